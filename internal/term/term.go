@@ -23,17 +23,12 @@ func (p PID) IsZero() bool { return p == PID{} }
 
 // String is <node.id.serial/creation>.
 func (p PID) String() string {
-	var b strings.Builder
-	b.WriteByte('<')
-	b.WriteString(string(p.Node))
-	b.WriteByte('.')
-	b.WriteString(strconv.FormatUint(uint64(p.ID), 10))
-	b.WriteByte('.')
-	b.WriteString(strconv.FormatUint(uint64(p.Serial), 10))
-	b.WriteByte('/')
-	b.WriteString(strconv.FormatUint(uint64(p.Creation), 10))
-	b.WriteByte('>')
-	return b.String()
+	b := append(make([]byte, 0, 96), '<')
+	b = append(b, p.Node...)
+	b = strconv.AppendUint(append(b, '.'), uint64(p.ID), 10)
+	b = strconv.AppendUint(append(b, '.'), uint64(p.Serial), 10)
+	b = strconv.AppendUint(append(b, '/'), uint64(p.Creation), 10)
+	return string(append(b, '>'))
 }
 
 // Reference is an Erlang reference: unique among all made by one incarnation of a node.
