@@ -83,15 +83,14 @@ func (n *Node) newPlain(fn func(*Self) error) *Self {
 	return p
 }
 
+// runPlain is the life of a plain process, on a goroutine of its own or on a link's reader. It and Receive wait with few
+// frames on the stack: each garbage collection walks those of all idle processes.
 func (p *Self) runPlain() {
 	p.plain.g.Store(goid.ID())
 	p.labelPlain()
-	p.plain.resume()
-	p.live()
-}
-
-// live is what a plain process does once it has its first token.
-func (p *Self) live() {
+	if p.plain.turns == nil { // a reader has taken the token already
+		p.plain.resume()
+	}
 	defer p.node.goroutines.end()
 	ok := false
 	defer func() {
@@ -174,14 +173,17 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 		if p.batch.Load() == 0 {
 			p.unchargeAll()
 		}
-		if ctx == context.Context(p) { // before anybody can call Wake
+		forever := ctx == context.Context(p)
+		if forever { // before anybody can call Wake
 			p.plain.pauseNear(false)
 		} else {
 			p.plain.pause()
 		}
 		p.scheduled = false
 		p.mu.Unlock()
-		if err := p.sleep(ctx, &timer); err != nil {
+		if forever {
+			p.plain.Sleep()
+		} else if err := p.sleep(ctx, &timer); err != nil {
 			return nil, err
 		}
 	}
@@ -342,16 +344,14 @@ func (p *Self) takeQueue() (from int) {
 func (p *Self) sleep(ctx context.Context, timer **time.Timer) error {
 	var done <-chan struct{}
 	var late <-chan time.Time
+	if w, ok := ctx.(*withinCtx); ok {
+		if *timer == nil {
+			*timer = time.NewTimer(w.d)
+		}
+		late, ctx = (*timer).C, w.Context
+	}
 	if ctx != context.Context(p) {
-		if w, ok := ctx.(*withinCtx); ok {
-			if *timer == nil {
-				*timer = time.NewTimer(w.d)
-			}
-			late, ctx = (*timer).C, w.Context
-		}
-		if ctx != context.Context(p) {
-			done = ctx.Done()
-		}
+		done = ctx.Done()
 	}
 	if done == nil && late == nil {
 		p.plain.Sleep()

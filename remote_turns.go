@@ -180,9 +180,7 @@ func (p *Self) runOn(t *Turns) {
 	}
 	t.pace.Store(pp.pace)
 	pp.turns = t
-	pp.g.Store(goid.ID())
-	p.labelPlain()
-	p.live()
+	p.runPlain()
 	t.pace.Store(nil)
 	pp.turns = nil
 	pp.g.Store(0) // the goroutine lives on

@@ -75,11 +75,15 @@ func (p *Plain) ReleaseAt(s *Seat, brief bool) {
 
 // Sleep waits for Wake.
 func (p *Plain) Sleep() {
-	s := p.seat
-	if s == nil {
+	if p.seat == nil {
 		<-p.woken
-		return
+	} else {
+		p.sit()
 	}
+}
+
+func (p *Plain) sit() {
+	s := p.seat
 	s.Sit()
 	p.leaves(s)
 }
