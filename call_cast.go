@@ -30,7 +30,10 @@ func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	if h == nil {
 		return undeliveredOp("cast", "zero Ref", m, ErrNoProcess)
 	}
-	rec := castRecord[S, M]()
+	rec := findRecord(keyOf[castKey[S, M]]()) // castRecord does that too, for the price of a call
+	if rec == nil {
+		rec = castRecord[S, M]()
+	}
 	if rec.err != nil {
 		return undeliveredOp("cast", h.String(), m, rec.err)
 	}
@@ -64,8 +67,10 @@ func (p *Self) deliver(ctx context.Context, from caller, e *envelope) error {
 		from.self.sent++
 	}
 	wake, crowded, err := p.put(e, false)
-	if wake {
-		p.wake(from.co, false)
+	if wake && p.plain == nil {
+		p.node.sched.Ready(&p.Task, from.co)
+	} else if wake {
+		p.plain.WakeBy(from.co)
 	}
 	if crowded && !noWait(ctx) {
 		p.waitRoom(from)

@@ -123,10 +123,7 @@ type recordTable struct {
 }
 
 func hashKey(k unsafe.Pointer) uintptr {
-	h := uintptr(k)
-	h ^= h >> 17
-	h *= 0x9E3779B97F4A7C15 & (1<<(unsafe.Sizeof(h)*8) - 1)
-	return h >> 7
+	return uintptr(uint64(uintptr(k)) * 0x9E3779B97F4A7C15 >> 40)
 }
 
 func (t *recordTable) find(k unsafe.Pointer) *record {
@@ -169,7 +166,7 @@ func addRecord(r *record) *record {
 	}
 	records.all = append(records.all, r)
 	n := uintptr(16)
-	for n < uintptr(len(records.all))*2 {
+	for n < uintptr(len(records.all))*4 {
 		n *= 2
 	}
 	t := &recordTable{mask: n - 1, slots: make([]*record, n)}

@@ -134,7 +134,9 @@ func (p *Self) guardedTurn(c *sched.Coro) (again bool) {
 	if p.co.Load() != c {
 		p.co.Store(c)
 	}
-	p.label(c)
+	if p.labelled || c.Label != p.kind {
+		p.label(c)
+	}
 	ok := false
 	defer func() {
 		if !ok {
@@ -195,8 +197,10 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 		if p.batch.Load() != 0 { // a store costs as much as a lock
 			p.batch.Store(0)
 		}
-		p.account(n)
-		n = 0
+		if n > 0 {
+			p.account(n)
+			n = 0
+		}
 		switch {
 		case p.exit != nil || p.dead.Load():
 			p.mu.Unlock()

@@ -63,7 +63,13 @@ func (p *Self) put(e *envelope, force bool) (wake, crowded bool, err error) {
 	if p.outer != nil {
 		n = len(p.outer.env)
 	}
-	if err := p.take(e, n, force); err != nil {
+	if p.bytes == 0 && p.outer == nil && p.firstState == firstEmpty && e.size <= freeBytes-envelopeBytes && p.batch.Load() == 0 {
+		e.size += envelopeBytes // no bound is near: the mailbox is empty, and the message is small
+		p.bytes = int64(e.size)
+		p.first.set(e)
+		p.firstState = firstFull
+		p.stats.in++
+	} else if err := p.take(e, n, force); err != nil {
 		p.mu.Unlock()
 		p.node.overflow(p)
 		return false, false, err

@@ -99,7 +99,7 @@ func (s *Scheduler) isClosed() bool {
 // anything runs, and exact when nothing does. It costs a load or two.
 func (s *Scheduler) Now() int64 {
 	if s.asleep.Load() {
-		return int64(time.Since(s.start))
+		return s.Exact()
 	}
 	return s.now.Load()
 }
