@@ -41,6 +41,9 @@ func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 		return undeliveredOp("cast", h.String(), m, errNilMessage)
 	}
 	if h.proc == nil {
+		if note := m; castScalar(ctx, h, rec, unsafe.Pointer(&note)) {
+			return nil
+		}
 		box := new(M) // not &m: that would put every local message on the heap
 		*box = m
 		if err := castRemote(ctx, h, rec, box); err != nil {

@@ -12,11 +12,14 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // wireName is how a message type is known on the wire.
 type wireName struct {
+	layout *scalar.Layout // of a cast that is a scalar record, else nil
+
 	tag    Atom // "": a map with __struct__
 	strct  string
 	fields int
@@ -125,6 +128,9 @@ func register(r *record, name string) {
 		panic(fmt.Sprintf("banyan: register %v: a message needs a name: %q gives it none", t, name))
 	}
 	w := &wireName{fields: typereg.Fields(t)}
+	if r.kind == kindCast && t.Size() <= maxScalarSize {
+		w.layout = scalar.Of(t)
+	}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
 	names := wire.names.Load().clone()

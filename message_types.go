@@ -32,6 +32,7 @@ type record struct {
 	// For transports, which know messages as pointers in an any.
 	newMsg, newReply func() any
 	msgPtr, replyPtr func(any) unsafe.Pointer
+	newMsgs          func(n int) unsafe.Pointer // an array of n; casts only
 }
 
 var errNilMessage = errors.New("the message is nil")
@@ -202,6 +203,7 @@ func castRecord[S any, M Note[S]]() *record {
 	}
 	r := newRecord[S, M](k, kindCast)
 	r.run = runCast[S, M]
+	r.newMsgs = func(n int) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(make([]M, n))) }
 	return addRecord(r)
 }
 

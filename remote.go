@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/sched"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -28,10 +29,12 @@ type remoteTable struct {
 // remoteNode is one live link, with all that has to end when it breaks.
 type remoteNode struct {
 	Peer
-	n       *Node
-	banyan  atomic.Bool // the peer said that it is one of us
-	newer   atomic.Bool // and of version 3 or later: it tells its load when asked, and hears that we drain
-	forgets atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
+	n        *Node
+	scalar   scalar.Link // the Peer, if it is one
+	outsider PID         // of n
+	banyan   atomic.Bool // the peer said that it is one of us
+	newer    atomic.Bool // and of version 3 or later: it tells its load when asked, and hears that we drain
+	forgets  atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
 
 	seat atomic.Pointer[sched.Seat] // at the link's reader, for who waits for what comes from there; nil: none
 
@@ -87,6 +90,8 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 	l := &remoteNode{Peer: peer, n: n, links: map[linkEnds]struct{}{}, monitors: map[Reference]*Self{},
 		watched: map[Reference]*Self{}, calls: map[Reference]*pendingReply{}, spawns: map[Reference]*spawning{},
 		full: map[PID]time.Time{}, told: map[PID]time.Time{}}
+	l.scalar, _ = peer.(scalar.Link)
+	l.outsider = n.outsider()
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}

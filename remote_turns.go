@@ -66,14 +66,19 @@ func (t *Turns) coro() *sched.Coro {
 
 // Deliver is Port's, but the process that the last message makes ready waits for Run, and functions do.
 func (t *Turns) Deliver(peer Peer, s *Signal) {
-	if m := t.p.n.remotes.nodes.Load(); m != t.nodes || peer != t.peer { // links have come or gone
-		t.peer, t.nodes, t.remote = peer, m, t.p.n.remotes.of(peer)
-		t.offerSeat(t.remote)
-	}
+	t.findLink(peer)
 	if s.Op > OpSendAlias || s.Body.Kind != BodyCast && s.Body.Kind != BodyTerm {
 		t.handOver(t.coro())
 	}
 	t.p.deliver(t.remote, s, t.coro(), t)
+}
+
+// findLink sets remote.
+func (t *Turns) findLink(peer Peer) {
+	if m := t.p.n.remotes.nodes.Load(); m != t.nodes || peer != t.peer { // links have come or gone
+		t.peer, t.nodes, t.remote = peer, m, t.p.n.remotes.of(peer)
+		t.offerSeat(t.remote)
+	}
 }
 
 // Complete is Port's, but whom the last message makes ready waits for Run.

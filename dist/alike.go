@@ -4,6 +4,7 @@ package dist
 
 import (
 	"bytes"
+	"encoding/binary"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
@@ -23,6 +24,9 @@ type alike struct {
 	signal  banyan.Signal // without the message
 	target  *banyan.Target
 	found   *banyan.MessageType
+
+	together bool     // the runtime has not declined to take several of them at once
+	fields   [][]byte // of such several; empty between
 }
 
 // tagged notes where the last cast has its tag, for alike.
@@ -36,7 +40,7 @@ func (a *alike) note(r *receiver, body []byte, terms int) {
 	a.atoms = append(a.atoms[:0], r.atoms...)
 	a.signal = banyan.Signal{Op: s.Op, From: s.From, To: s.To, Name: s.Name}
 	a.signal.Body.Kind = banyan.BodyCast
-	a.target, a.found = r.types.target, r.types.found
+	a.target, a.found, a.together = r.types.target, r.types.found, true
 }
 
 // castAlike handles a frame that begins as those before. False: it does not, or is to be handled as any other.
@@ -65,6 +69,39 @@ func (r *receiver) castAlike(body []byte) bool {
 	r.out().Deliver(r.l, s)
 	s.Body.Value = nil
 	return true
+}
+
+// Casts that are delivered at once share an allocation, which lives until the last of them is handled. So they are few.
+const maxTogether, maxTogetherBytes = 64, 16 << 10
+
+// castsAlike delivers the frames at the beginning of b at once, if several begin as those before. It returns their
+// length.
+func (rd *reader) castsAlike(b []byte) (used int) {
+	a := &rd.alike
+	if rd.turns == nil || a.learned != rd.in.Learned || len(rd.behind) > 0 {
+		return 0
+	}
+	head, fields := a.head, a.fields
+	for b = b[:min(len(b), maxTogetherBytes)]; len(b) >= 4 && len(fields) < maxTogether; {
+		n := binary.BigEndian.Uint32(b)
+		if b = b[4:]; n > uint32(len(b)) || !bytes.HasPrefix(b[:n], head) {
+			break
+		}
+		fields, b = append(fields, b[len(head):n]), b[n:]
+	}
+	if len(fields) > 1 {
+		a.signal.Body.Type = a.found
+		rd.to = rd.turns
+		taken := rd.turns.DeliverCasts(rd.l, &a.signal, fields)
+		a.together = taken == len(fields)
+		for _, f := range fields[:taken] {
+			used += 4 + len(head) + len(f)
+		}
+		rd.l.t.stats.received.Add(uint64(taken))
+	}
+	clear(fields)
+	a.fields = fields[:0]
+	return used
 }
 
 // whole handles a frame with a message in one piece.

@@ -56,6 +56,7 @@ type link struct {
 
 	mu      sync.Mutex
 	q       queue           // guarded by mu
+	heads   castHeads       // guarded by mu
 	asleep  bool            // guarded by mu; the writer waits for wake
 	wroteAt int64           // guarded by mu; when the last write began, as lastWrite
 	alone   bool            // guarded by mu; a sender wrote last, and no message has come on its heels

@@ -192,13 +192,8 @@ func (q *queue) frame(it *item) {
 	if it.urgent {
 		q.urgent += len(it.data)
 	}
-	if q.small == nil {
-		q.small = q.spares.get()
-	}
+	q.reserve(len(it.data))
 	at := len(q.small)
-	if at+len(it.data) > maxNow && cap(q.small)-at < len(it.data)+frameHead {
-		q.small = q.spares.grown(q.small, min(q.limit, mostAtOnce)/4*5)
-	}
 	b := append(q.small, 0, 0, 0, 0)
 	if q.cache == nil {
 		b = append(b, frame.PassThrough)
@@ -209,6 +204,16 @@ func (q *queue) frame(it *item) {
 	b = append(b, it.data...)
 	binary.BigEndian.PutUint32(b[at:], uint32(len(b)-at-4))
 	q.small = b
+}
+
+// reserve prepares small for a frame with n bytes of terms.
+func (q *queue) reserve(n int) {
+	if q.small == nil {
+		q.small = q.spares.get()
+	}
+	if at := len(q.small); at+n > maxNow && cap(q.small)-at < n+frameHead {
+		q.small = q.spares.grown(q.small, min(q.limit, mostAtOnce)/4*5)
+	}
 }
 
 // piece is one fragment to be written behind the small messages: its head and, by reference, its bytes.

@@ -78,17 +78,21 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	if kept { // before the writer can give the bytes back
 		l.t.encode.release(e)
 	}
-	switch {
-	case s.Soon && len(l.q.small) <= maxNow:
-		// Flush follows
-	case l.lies(), l.takesOver():
-		l.writeNow()
-	default:
-		l.kick()
+	if !s.Soon || len(l.q.small) > maxNow { // else Flush follows
+		l.startWrite()
 	}
 	l.mu.Unlock()
 	l.t.stats.sent.Add(1)
 	return nil
+}
+
+// startWrite sees to it that a message is written which was just put in line. Call with mu held; it may let go of it meanwhile.
+func (l *link) startWrite() {
+	if l.lies() || l.takesOver() {
+		l.writeNow()
+	} else {
+		l.kick()
+	}
 }
 
 // Flush sends what was to be sent soon. Whoever calls it has nothing to send meanwhile, so he writes if nobody else does.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -28,6 +29,11 @@ type plan struct {
 	receiver bool
 	// asError says that an interface holding a typ holds an error which travels as such.
 	asError bool
+
+	// scalar says that typ travels as its kind does, and may be a field of a scalar record.
+	scalar bool
+	// layout is that of a scalar record, nil for other types.
+	layout *scalar.Layout
 
 	// smallInt returns the value at p if it is an integer that fits a byte: lists of such are written as STRING.
 	// nil unless typ is an integer kind.
@@ -161,6 +167,7 @@ func (c *compiler) fill(p *plan, as, path string) error {
 			return err
 		}
 	}
+	p.scalar = isScalar(t)
 	return c.byKind(p, path)
 }
 

@@ -38,6 +38,9 @@ type OutCache struct {
 	used   [slots]bool
 	next   [sets]uint8 // whom to replace
 	lately lately
+
+	// Taught is how many atoms were put into the cache. While it stays the same, so does what a header means.
+	Taught uint64
 }
 
 // lately is the last header that brought no atom, and what it refers to. One message is much like the next.
@@ -114,6 +117,7 @@ func (c *OutCache) place(a etf.Atom) (slot int, known bool) {
 	}
 	slot = base + int(c.next[set])%ways
 	c.next[set]++
+	c.Taught++
 	c.atoms[slot], c.used[slot] = a, true
 	return slot, false
 }
