@@ -26,6 +26,7 @@ type reader struct {
 	have   int           // bytes of buf that were read and not handled
 	next   int           // where the frame ends in buf that is being handled
 	turns  *banyan.Turns // nil: all turns are the workers'. Each goroutine has its own.
+	piece  inPlace       // while there is one, have is 0
 	single bool          // what was read last was one frame: the peer has not much to say at a time
 	near   *near         // of the answer to what a turn has just written; src has it too
 }
@@ -79,17 +80,25 @@ func (rd *reader) loop() error {
 // more reads once, and handles what is whole then.
 func (rd *reader) more() error {
 	l := rd.l
-	n, err := rd.src(rd.buf[rd.have:])
+	into := rd.buf[rd.have:]
+	if rd.piece.data != nil {
+		into = rd.piece.room()
+	}
+	n, err := rd.src(into)
 	if n == 0 {
 		return err
 	}
-	rd.have += n
 	at := l.now() &^ waitsForMore
 	l.lastRead.Store(at)
 	l.t.stats.bytesIn.Add(uint64(n))
 	l.bytesIn.Add(uint64(n))
 	if n > tickSize {
 		l.sawData()
+	}
+	if rd.piece.data == nil {
+		rd.have += n
+	} else if err := rd.readInPlace(n); err != nil {
+		return err
 	}
 	if err := rd.handle(at); err != nil {
 		return err
@@ -109,6 +118,7 @@ func (rd *reader) handle(at int64) error {
 	if rd.buf, err = l.room(rd.buf, rd.have); err != nil {
 		return err
 	}
+	rd.beginInPlace()
 	l.lastRead.Store(at | waitsForMore)
 	return nil
 }
@@ -154,28 +164,36 @@ func (rd *reader) frames(b []byte) (used int, err error) {
 				continue
 			}
 		}
-		used += 4
-		if rd.turns != nil {
-			rd.turns.Last(used+n == len(b))
-			rd.to = rd.turns
-		}
-		rd.next = used + n
-		err := rd.frame(b[used : used+n])
-		if rd.slow != nil {
-			rd.settle()
-		}
-		if rd.relieved {
-			return used, rd.deliverHeld(err)
-		}
-		if err != nil {
+		used += 4 + n
+		rd.beforeFrame(used)
+		if err := rd.afterFrame(rd.frame(b[used-n : used])); err != nil {
 			return used, err
-		}
-		used += n
-		if rd.l.drops(0) {
-			return used, net.ErrClosed
 		}
 	}
 	return used, nil
+}
+
+// beforeFrame prepares for a frame behind which buf goes on at next.
+func (rd *reader) beforeFrame(next int) {
+	if rd.turns != nil {
+		rd.turns.Last(next == rd.have)
+		rd.to = rd.turns
+	}
+	rd.next = next
+}
+
+// afterFrame takes what came of a frame, and says why this goroutine is not to handle the next one.
+func (rd *reader) afterFrame(err error) error {
+	if rd.slow != nil {
+		rd.settle()
+	}
+	switch {
+	case rd.relieved:
+		return rd.deliverHeld(err)
+	case err == nil && rd.l.drops(0):
+		return net.ErrClosed
+	}
+	return err
 }
 
 // source returns how to read: if the connection is TCP, with a look for more before it sleeps, unless that is not wanted.

@@ -107,15 +107,40 @@ func (a *Assembler) add(seq uint64, s *sequence, body []byte) (*Message, error) 
 		return nil, err
 	}
 	s.Data = append(s.Data, body...)
-	a.total += len(body)
-	a.ahead -= len(body)
+	return a.added(seq, s, len(body)), nil
+}
+
+// Place gives the n bytes where the next fragment of a message is to stay, so that it can be read there. Placed must follow,
+// before any other call. What is behind them, up to their capacity, may be used until then. nil: there is no such place,
+// and the fragment is for Next.
+//
+// Huge messages get none. Their memory is new, and a socket is locked while the kernel finds pages for a read.
+func (a *Assembler) Place(seq, id uint64, n int) []byte {
+	s := a.open[seq]
+	if s == nil || id != s.want || cap(s.Data) > maxSpare || n > cap(s.Data)-len(s.Data) || a.reserve(s, n) != nil {
+		return nil
+	}
+	return s.Data[len(s.Data):][:n]
+}
+
+// Placed is Next for a fragment that was read into its Place.
+func (a *Assembler) Placed(seq uint64, n int) *Message {
+	s := a.open[seq]
+	s.Data = s.Data[:len(s.Data)+n]
+	return a.added(seq, s, n)
+}
+
+// added counts a piece of n bytes, and gives the message if that was its last.
+func (a *Assembler) added(seq uint64, s *sequence, n int) *Message {
+	a.total += n
+	a.ahead -= n
 	if s.want--; s.want > 0 {
-		return nil, nil
+		return nil
 	}
 	delete(a.open, seq)
 	a.total -= len(s.Data)
 	a.ahead -= cap(s.Data) - len(s.Data)
-	return &s.Message, nil
+	return &s.Message
 }
 
 // reserve makes room for n bytes more.
