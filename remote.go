@@ -253,9 +253,10 @@ func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64)
 
 // send puts a message onto the link, and waits for room if there is none, as link does for a connection.
 func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64) error {
+	s.MayWait = from.is(ctx) || !noWait(ctx)
 	for {
 		err := l.trySend(s)
-		if err != ErrLinkFull || noWait(ctx) {
+		if err != ErrLinkFull || !s.MayWait {
 			return err
 		}
 		if err := ctx.Err(); err != nil && !from.is(ctx) {

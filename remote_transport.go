@@ -26,8 +26,8 @@ type Peer interface {
 	Creation() uint32
 	// Hidden reports whether one of the two nodes is a hidden one: such a link is nobody else's business.
 	Hidden() bool
-	// Send puts a signal into the link's buffer, in the order of the calls, and never blocks. ErrLinkFull: nothing was
-	// taken, wait by OnRoom. ErrNoConnection: the link is gone. Any other error: the signal cannot be encoded.
+	// Send puts a signal into the link's buffer, in the order of the calls, and never blocks but see Signal.MayWait.
+	// ErrLinkFull: nothing was taken, wait by OnRoom. ErrNoConnection: the link is gone. Any other error: the signal cannot be encoded.
 	// The signal and all that it refers to may be changed once Send has returned.
 	Send(s *Signal) error
 	// OnRoom calls wake once, on any goroutine, when the buffer has room again or the link is gone; at once if it has.
@@ -85,6 +85,9 @@ type Signal struct {
 	// Soon, of an outgoing signal, says that Flush follows if the Peer is a Flusher: it may be kept until then. It must not be
 	// kept longer than what is sent behind it.
 	Soon bool
+	// MayWait, of an outgoing signal, says that its sender holds no lock and would wait for room. Send may then take a few
+	// milliseconds to write a large message from where it is, in place of a copy.
+	MayWait bool
 }
 
 // BodyKind says how a message is wrapped on the wire.

@@ -18,6 +18,9 @@ type encoder struct {
 	table etf.AtomTable
 	buf   []byte
 	again again
+
+	mayBorrow bool // the message may leave a gap
+	gap       gap  // that it has left
 }
 
 // keepEncoded is the largest buffer that goes back to a pool.
@@ -33,7 +36,11 @@ type encoderPool struct {
 }
 
 func newEncoderPool() *encoderPool {
-	return &encoderPool{pool: sync.Pool{New: func() any { return new(encoder) }}}
+	return &encoderPool{pool: sync.Pool{New: func() any {
+		e := new(encoder)
+		e.enc.Gap = e.leaveGap
+		return e
+	}}}
 }
 
 func (p *encoderPool) get() *encoder {
@@ -51,6 +58,7 @@ func (p *encoderPool) put(e *encoder) {
 		p.recycle(e.buf)
 		e.buf = nil
 	}
+	e.mayBorrow, e.gap = false, gap{}
 	e.enc.Reset(e.buf[:0], nil)
 	p.pool.Put(e)
 }

@@ -33,9 +33,10 @@ type link struct {
 	end  chan struct{} // closed by fail
 	gone chan struct{} // closed when the runtime has been told of the end
 
-	wake   chan struct{} // one token, for a writer that sleeps
-	direct *direct       // nil: only the writer writes
-	spare  []byte        // for direct; owned by who has writing
+	wake     chan struct{} // one token, for a writer that sleeps
+	direct   *direct       // nil: only the writer writes
+	spare    []byte        // for direct; owned by who has writing
+	borrower batch         // of writeBorrowed; likewise
 
 	lastRead, lastWrite atomic.Int64 // nanoseconds since born; written by reader and writer. See silence.go
 	atWork              atomic.Int64 // when somebody last found the reader at work
@@ -55,16 +56,17 @@ type link struct {
 	filled atomic.Bool // the queue was full, and nobody has found it otherwise since; written under mu
 
 	mu      sync.Mutex
-	q       queue           // guarded by mu
-	heads   castHeads       // guarded by mu
-	asleep  bool            // guarded by mu; the writer waits for wake
-	wroteAt int64           // guarded by mu; when the last write began, as lastWrite
-	alone   bool            // guarded by mu; a sender wrote last, and no message has come on its heels
-	crowded int             // guarded by mu; how often the writer is to write though the link lies idle
-	writing bool            // guarded by mu; somebody is in a write, or nobody may be yet: the handshake's last word is not out
-	reason  error           // guarded by mu; why the link failed
-	endedAt int64           // guarded by mu; when, as lastWrite
-	drained []chan struct{} // guarded by mu; closed when nothing is left to write
+	q       queue         // guarded by mu
+	borrows skipper       // guarded by mu; of writeBorrowed
+	heads   castHeads     // guarded by mu
+	asleep  bool          // guarded by mu; the writer waits for wake
+	wroteAt int64         // guarded by mu; when the last write began, as lastWrite
+	alone   bool          // guarded by mu; a sender wrote last, and no message has come on its heels
+	crowded int           // guarded by mu; how often the writer is to write though the link lies idle
+	writing bool          // guarded by mu; somebody is in a write, or nobody may be yet: the handshake's last word is not out
+	reason  error         // guarded by mu; why the link failed
+	endedAt int64         // guarded by mu; when, as lastWrite
+	drained chan struct{} // guarded by mu; closed when nothing is left to write. nil: nobody waits for that
 }
 
 // newLink makes a link that does nothing until run.
@@ -197,8 +199,8 @@ func (l *link) fail(reason error) {
 	l.mu.Unlock()
 	close(l.end)
 	l.conn.Close()
-	for _, c := range drained {
-		close(c)
+	if drained != nil {
+		close(drained)
 	}
 	for _, wake := range waiters {
 		wake()
@@ -215,8 +217,7 @@ func (l *link) drain(ctx context.Context) {
 		l.mu.Unlock()
 		return
 	}
-	c := make(chan struct{})
-	l.drained = append(l.drained, c)
+	c := l.whenDrained()
 	l.mu.Unlock()
 	timer := time.NewTimer(drainTime)
 	defer timer.Stop()
@@ -225,6 +226,14 @@ func (l *link) drain(ctx context.Context) {
 	case <-timer.C:
 	case <-ctx.Done():
 	}
+}
+
+// whenDrained gives what is closed when a link that is busy now has written all, or has failed. Call with mu held.
+func (l *link) whenDrained() <-chan struct{} {
+	if l.drained == nil {
+		l.drained = make(chan struct{})
+	}
+	return l.drained
 }
 
 // now is the time for lastRead and lastWrite.

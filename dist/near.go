@@ -9,18 +9,15 @@ import (
 
 // near decides whether a reader looks for the peer's answer before it goes to sleep. Where two processes answer each
 // other, to wake a thread at each end takes longer than all the rest. A look is worth its processor time only if it
-// mostly finds something: so each one in vain doubles the number of those that are left out then. The zero value is
-// ready; it belongs to the reader.
+// mostly finds something. The zero value is ready; it belongs to the reader.
 type near struct {
 	armed bool // something was written in reply to what was read last
-	skip  int  // half of the looks that are left out after the next one in vain
-	rest  int  // how many are left out now
+	skipper
 }
 
 const (
 	lookTime = 100 * time.Microsecond // more than a peer that is awake takes for a short answer
 	maxLooks = 2000                   // where time stands still, as in a test's bubble
-	maxSkip  = 1 << 12
 )
 
 // alone says that a peer on this machine could not run while we look.
@@ -32,21 +29,7 @@ func (n *near) wanted() bool {
 		return false
 	}
 	n.armed = false
-	if n.rest > 0 {
-		n.rest--
-		return false
-	}
-	return true
-}
-
-// looked notes what came of a look.
-func (n *near) looked(inTime bool) {
-	if inTime {
-		n.skip /= 2
-		return
-	}
-	n.skip = min(2*n.skip+1, maxSkip)
-	n.rest = n.skip
+	return n.due()
 }
 
 // look calls try until that succeeds or the time is up. In between it offers the processor to other threads, among
@@ -62,6 +45,6 @@ func (n *near) look(try func() bool) (found bool) {
 		yieldProcessor()
 		inTime = time.Since(start) < lookTime
 	}
-	n.looked(found && inTime)
+	n.tried(found && inTime)
 	return found
 }

@@ -13,7 +13,7 @@ func TestLooksInVainBecomeRare(t *testing.T) {
 			n.armed = true
 			if n.wanted() {
 				looked++
-				n.looked(found)
+				n.tried(found)
 			}
 		}
 		return looked

@@ -218,7 +218,10 @@ func (q *queue) reserve(n int) {
 
 // piece is one fragment to be written behind the small messages: its head and, by reference, its bytes.
 // whole is not nil with the last piece of a message: what may be recycled once it is written.
-type piece struct{ head, data, whole []byte }
+type piece struct {
+	head, data, whole []byte
+	of                *stream
+}
 
 // nextPiece takes a piece of the stream whose turn it is. ok is false if there is none, or if messages had to be framed
 // into small instead, which must be written first: the caller then takes those. buf is for the head.
@@ -232,6 +235,7 @@ func (q *queue) nextPiece(buf []byte) (p piece, ok bool) {
 			continue
 		}
 		p = q.cutPiece(it, buf)
+		p.of = s
 		q.bulk -= len(p.data)
 		if it.left == 0 {
 			p.whole = it.data

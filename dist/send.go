@@ -12,7 +12,7 @@ import (
 )
 
 // Send encodes s and puts it into the link's buffer; if the link lies idle it puts it onto the socket too. It never blocks
-// for longer than a copy, or a write that does not wait.
+// for longer than a copy, or a write that does not wait; with s.MayWait for borrowTime at most.
 //
 // Terms are encoded outside of the lock, against a table of the message's own; under it the header is made from that
 // table, so that headers leave in the order in which they changed the cache.
@@ -37,11 +37,12 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	e := l.t.encode.get()
 	defer l.t.encode.put(e)
+	e.mayBorrow = s.MayWait && s.Body.Typed && l.direct != nil
 	ctl, err := e.signal(l.t.nobody, s, l.plain, friend, l.forms)
 	if err == nil && friend && s.From.ID == outsider && len(e.enc.Bytes()) > frame.PieceSize {
 		l.bulkAt.Store(max(l.now(), 1))
 		if ownLane(s) { // the first for long: it says of whom it is
-			e.buf = e.enc.Bytes()
+			e.buf, e.gap = e.enc.Bytes(), gap{}
 			ctl, err = e.signal(l.t.nobody, s, l.plain, friend, l.forms)
 		}
 	}
@@ -53,6 +54,12 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), l.t.cfg.MaxMessage)
 	}
 	it := item{atoms: e.table.Atoms(), ctl: ctl, data: data}
+	if e.gap.bytes != nil {
+		if l.writeBorrowed(lane(s), it, e) {
+			return nil
+		}
+		e.gap.fill(data, 0)
+	}
 	l.mu.Lock()
 	if l.reason != nil {
 		l.mu.Unlock()
@@ -148,7 +155,7 @@ const muchSmall = 64 << 10
 // takesOver reports whether the sender should write, as much waits and nobody does. The writer has been woken, but other threads
 // have the processors; until it comes the buffer would only grow. Call with mu held.
 func (l *link) takesOver() bool {
-	return len(l.q.small) >= muchSmall && l.direct != nil && !l.writing && l.q.smallOnly()
+	return len(l.q.small) >= muchSmall && l.direct != nil && l.idle()
 }
 
 // crowd notes that a message came soon after another. Call with mu held.
@@ -161,33 +168,33 @@ func (l *link) crowd() {
 // writeNow writes the small messages, as far as the socket takes them at once; the writer is told to do the rest. It is
 // called with mu held and returns with it, but lets it go meanwhile.
 func (l *link) writeNow() {
-	l.writing, l.wroteAt = true, l.now()
 	b := l.q.take(l.spare)
 	l.spare = nil
-	wake := l.q.room()
-	l.mu.Unlock()
-	for _, f := range wake {
-		f()
-	}
+	l.beginWrite()
 	n, err := l.direct.write(b)
-	l.lastWrite.Store(l.now())
-	l.t.stats.bytesOut.Add(uint64(n))
-	l.bytesOut.Add(uint64(n))
+	l.wrote(n)
 	l.mu.Lock()
-	l.writing = false
-	switch {
-	case l.reason != nil:
+	if n < len(b) {
+		l.endWrite(b[n:], b, err)
 		return
-	case err != nil:
+	}
+	l.spare = b[:0]
+	l.endWrite(nil, nil, err)
+}
+
+// endWrite ends a sender's write, and leaves to the writer what there is still to do. rest is what was not written, whole the
+// buffer that it is the end of. It is called with mu held and returns with it.
+func (l *link) endWrite(rest, whole []byte, err error) {
+	if err != nil { // before anybody else writes behind half a frame
 		l.mu.Unlock()
 		l.fail(err)
 		l.mu.Lock()
-		return
-	case n < len(b):
-		l.q.rest, l.q.whole = b[n:], b
-	default:
-		l.spare = b[:0]
 	}
+	l.writing = false
+	if l.reason != nil {
+		return
+	}
+	l.q.rest, l.q.whole = rest, whole
 	if !l.q.empty() || l.drained != nil {
 		l.kick()
 	}

@@ -13,15 +13,56 @@ const piecesPerWrite = 4
 // keepBuffer is the largest outgoing buffer, of two, that a link keeps when it has nothing to write.
 const keepBuffer = 256 << 10
 
+// batch is what goes into one write, in this order. It belongs to who has link.writing, and is used again.
+type batch struct {
+	rest, small []byte
+	pieces      []piece
+
+	heads     [piecesPerWrite][]byte // buffers of the pieces' heads
+	buffers   net.Buffers            // all of that, for the connection
+	unwritten net.Buffers            // the end of buffers
+}
+
+// fill takes from the queue what is to be written next, but for its rest.
+func (b *batch) fill(q *queue) {
+	b.small = q.take(b.small) // before the pieces: their headers are built behind these
+	for i := range b.heads {
+		p, ok := q.nextPiece(b.heads[i][:0])
+		if !ok {
+			break
+		}
+		b.heads[i], b.pieces = p.head, append(b.pieces, p)
+	}
+}
+
+// add lists bytes for the write.
+func (b *batch) add(parts ...[]byte) {
+	for _, p := range parts {
+		if len(p) > 0 {
+			b.buffers = append(b.buffers, p)
+		}
+	}
+}
+
+// done lets go of what was written.
+func (b *batch) done(pool *encoderPool) {
+	for _, p := range b.pieces {
+		if p.whole != nil {
+			pool.recycle(p.whole)
+		}
+	}
+	clear(b.pieces)
+	clear(b.buffers)
+	b.rest, b.pieces, b.buffers = nil, b.pieces[:0], b.buffers[:0]
+}
+
 // write is the writer. It takes all there is at once, so it batches by itself: what is sent while one write runs goes
 // out with the next.
 func (l *link) write() {
-	var small, whole []byte
+	var b batch
+	var whole []byte
 	mine := true // whether writing speaks of this goroutine. The link was made with it, so that no sender comes first
-	var heads [piecesPerWrite][]byte
 	for {
-		var pieces [piecesPerWrite]piece
-		n := 0
 		l.mu.Lock()
 		if mine {
 			l.writing, mine = false, false
@@ -32,14 +73,14 @@ func (l *link) write() {
 		whole = nil
 		for l.reason == nil && (l.writing || l.q.empty()) { // a sender that writes tells if there is more
 			if !l.writing {
-				for _, c := range l.drained {
-					close(c)
+				if l.drained != nil {
+					close(l.drained)
+					l.drained = nil
 				}
-				l.drained = nil
 				l.q.shrink(keepBuffer)
 				l.spare = l.q.spares.keep(l.spare, keepBuffer)
 			}
-			small = l.q.spares.keep(small, keepBuffer)
+			b.small = l.q.spares.keep(b.small, keepBuffer)
 			l.asleep = true
 			l.mu.Unlock()
 			select {
@@ -52,60 +93,56 @@ func (l *link) write() {
 			l.mu.Unlock()
 			return
 		}
-		rest := l.q.rest
-		whole = l.q.whole
+		b.rest, whole = l.q.rest, l.q.whole
 		l.q.rest, l.q.whole = nil, nil
-		small = l.q.take(small) // before the pieces: their headers are built behind these
-		for n < piecesPerWrite {
-			p, ok := l.q.nextPiece(heads[n][:0])
-			if !ok {
-				break
-			}
-			heads[n], pieces[n] = p.head, p
-			n++
+		b.fill(&l.q)
+		mine = true
+		l.beginWrite()
+		b.add(b.rest, b.small)
+		for _, p := range b.pieces {
+			b.add(p.head, p.data)
 		}
-		l.writing, mine, l.wroteAt = true, true, l.now()
-		wake := l.q.room()
-		l.mu.Unlock()
-		for _, f := range wake {
-			f()
-		}
-		if err := l.put(rest, small, pieces[:n]); err != nil {
+		if err := l.put(&b); err != nil {
 			l.fail(err)
 			return
 		}
-		l.lastWrite.Store(l.now())
-		for _, p := range pieces[:n] {
-			l.t.encode.recycle(p.whole)
-		}
+		b.done(l.t.encode)
 	}
 }
 
-// put writes what is left of a write, the small messages and then the pieces.
-func (l *link) put(rest, small []byte, pieces []piece) error {
-	var err error
-	size := len(rest) + len(small)
-	switch {
-	case len(pieces) > 0 || len(rest) > 0:
-		bufs := make(net.Buffers, 0, 2+2*len(pieces))
-		for _, b := range [][]byte{rest, small} {
-			if len(b) > 0 {
-				bufs = append(bufs, b)
-			}
-		}
-		for _, p := range pieces {
-			bufs = append(bufs, p.head, p.data)
-			size += len(p.head) + len(p.data)
-		}
-		if c, ok := l.conn.(*tlsConn); ok {
-			err = c.WriteBuffers(bufs)
-		} else {
-			_, err = bufs.WriteTo(l.conn)
-		}
-	case size > 0:
-		_, err = l.conn.Write(small)
+// beginWrite is for who has taken something out of the queue to write it. It is called with mu held, and returns without it.
+func (l *link) beginWrite() {
+	l.writing, l.wroteAt = true, l.now()
+	wake := l.q.room()
+	l.mu.Unlock()
+	for _, f := range wake {
+		f()
 	}
-	l.t.stats.bytesOut.Add(uint64(size))
-	l.bytesOut.Add(uint64(size))
+}
+
+// put writes the buffers of b.
+func (l *link) put(b *batch) (err error) {
+	size := 0
+	for _, p := range b.buffers {
+		size += len(p)
+	}
+	switch c, isTLS := l.conn.(*tlsConn); {
+	case size == 0:
+	case len(b.buffers) == 1:
+		_, err = l.conn.Write(b.buffers[0])
+	case isTLS:
+		err = c.WriteBuffers(b.buffers)
+	default:
+		b.unwritten = b.buffers
+		_, err = b.unwritten.WriteTo(l.conn)
+	}
+	l.wrote(size)
 	return err
+}
+
+// wrote counts bytes that have gone out.
+func (l *link) wrote(n int) {
+	l.lastWrite.Store(l.now())
+	l.t.stats.bytesOut.Add(uint64(n))
+	l.bytesOut.Add(uint64(n))
 }

@@ -30,6 +30,11 @@ type Encoder struct {
 	// to an Erlang node, which would end the connection for that, it has one. A Decoder gives the zero Reference for
 	// both. Reset leaves it alone.
 	Banyan bool
+
+	// Gap, if set, is asked before a []byte of 128 KiB or more is copied that is a field of the outermost value. If it
+	// answers true the encoder only leaves room for b, from Bytes()[at] on, and the caller fills that or sends b in its
+	// place. After an error there are no gaps. Reset leaves it alone.
+	Gap func(at int, b []byte) bool
 }
 
 // Reset makes e append to buf. With atoms not nil, atoms become references into that table as long as it has room;
@@ -214,6 +219,22 @@ func (e *Encoder) Binary(b []byte) {
 		}
 	}
 	e.buf = append(e.buf, b...)
+}
+
+// minGap is the size from which on Gap is asked.
+const minGap = 128 << 10
+
+// binaryField is Binary for a Go value. Deeper ones leave no gap: they may be keys, which are read again, or what a
+// MarshalTerm has given, which it may use again.
+func (e *Encoder) binaryField(b []byte) {
+	const head = 5
+	if len(b) < minGap || e.Gap == nil || e.depth > 1 || !e.Gap(len(e.buf)+head, b) {
+		e.Binary(b)
+		return
+	}
+	e.count(tagBinary, len(b))
+	e.reserve(len(b))
+	e.buf = e.buf[:len(e.buf)+len(b)]
 }
 
 // reserve makes room for n bytes. Unlike slices.Grow it does not clear them in one go, nor at all where the memory is new.

@@ -30,7 +30,7 @@ func (c *compiler) slice(p *plan, as, path string) error {
 	t := p.typ
 	if as == "" && isByte(t.Elem()) {
 		p.enc = func(e *Encoder, p unsafe.Pointer) error {
-			e.Binary(*(*[]byte)(p))
+			e.binaryField(*(*[]byte)(p))
 			return nil
 		}
 		p.dec = func(d *Decoder, p unsafe.Pointer) error {
