@@ -73,6 +73,7 @@ type payload struct {
 	typ    reflect.Type
 	plan   *clone.Plan
 	flat   bool // nothing mutable: travels as it is
+	plain  bool // a copy runs no code of the user's, so that who encodes the value at once needs none
 	inline bool // no pointers and at most 16 bytes: rides inside the envelope
 	direct bool // in an interface the value is the data word itself, not behind it
 	refers bool // holds pointers (strings count): what it costs must be measured
@@ -89,6 +90,7 @@ func payloadOf(t reflect.Type) (payload, error) {
 		typ: t, plan: plan, flat: plan.Flat(), refers: refers, direct: isDirect(t),
 		inline: plan.Flat() && !refers && t.Size() <= 16 && t.Align() <= 8,
 		size:   int(t.Size()),
+		plain:  !plan.MayCallClone(),
 	}, nil
 }
 

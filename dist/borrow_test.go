@@ -9,6 +9,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -112,5 +113,33 @@ func TestNoBorrowWithoutWaiting(t *testing.T) {
 	push(t, l, s)
 	if l.bytesOut.Load() > 0 || !bytes.Contains(l.q.turn[0].items[0].data, u.Body) {
 		t.Errorf("%d bytes were written, or the message is not whole", l.bytesOut.Load())
+	}
+}
+
+type scales struct{}
+
+type weigh struct{ Body []byte }
+
+func (m weigh) Call(*scales, *banyan.Self) (int, error) { return len(m.Body), nil }
+
+// The body of a call to another node takes memory once: where it arrives.
+func TestLargeCallIsNotCloned(t *testing.T) {
+	banyan.RegisterCall[weigh]("weigh")
+	x, y := ledgerNodes(t)
+	if _, err := banyan.SpawnState(y, &scales{}, banyan.Name("scales")); err != nil {
+		t.Fatal(err)
+	}
+	m, least := weigh{make([]byte, 1<<20)}, uint64(1<<30)
+	for range 50 {
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		if n, err := banyan.Call(x.Context(t.Context()), banyan.At[*scales]("scales", "y@h"), m); n != len(m.Body) {
+			t.Fatal(n, err)
+		}
+		runtime.ReadMemStats(&after)
+		least = min(least, after.TotalAlloc-before.TotalAlloc)
+	}
+	if least > 3<<19 {
+		t.Errorf("a call of 1 MiB allocates %d bytes", least)
 	}
 }

@@ -62,6 +62,18 @@ func Of(t reflect.Type) (*Plan, error) {
 // Flat reports whether a value holds nothing that can be written, so that it may be handed over as it is.
 func (p *Plan) Flat() bool { return p.flat }
 
+// MayCallClone reports whether a copy may call a Clone method: the type holds one that has it, or an interface.
+func (p *Plan) MayCallClone() bool {
+	below := map[*Plan]bool{p: true}
+	p.visit(p, below)
+	for q := range below {
+		if q.class == byMethod || q.class == iface {
+			return true
+		}
+	}
+	return false
+}
+
 // Pointers reports whether the values contain pointers for the garbage collector, as strings do.
 func (p *Plan) Pointers() bool { return hasPointers(p.typ) }
 
