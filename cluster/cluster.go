@@ -52,6 +52,7 @@ type Cluster struct {
 	linked       map[banyan.Atom]time.Time          // guarded by mu; who was begun to be linked in the last second
 	layer        linkLayer                          // guarded by mu, set once; nil: links cannot be listened to
 	silence      *silenceDetector                   // guarded by mu; nil without layer
+	disputed     map[gossip.ID]time.Time            // guarded by mu; who is heard on its link, and when the gossip gave it up
 	hooks        []func(context.Context) error      // guarded by mu; of Drain
 	inService    context.Context                    // guarded by mu; ends with the next Undrain, and with it all drains
 	undrained    context.CancelFunc                 // guarded by mu; ends inService
@@ -119,7 +120,7 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 	c := &Cluster{node: node, cfg: cfg, begun: make(chan struct{}), done: make(chan struct{}), core: newCore(node.Name()),
 		watchers: map[*watcher]struct{}{}, linking: map[banyan.Atom]context.CancelFunc{}, linked: map[banyan.Atom]time.Time{}, known: newCandidates(),
 		telling: make(chan struct{}, 1), nudged: make(chan struct{}, 1), claims: make(chan struct{}, 1),
-		drains: make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}}
+		drains: make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
 	c.inService, c.undrained = context.WithCancel(context.Background())
 	c.log, c.logs = queuedLogger(node.Logger())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -318,6 +319,7 @@ func (h handler) Alive(id gossip.ID, addr string, meta []byte) {
 	if r.name != c.me.name && c.met.IsZero() {
 		c.met = time.Now()
 	}
+	delete(c.disputed, id)
 	c.apply(c.core.alive(r, addr, time.Now()))
 	c.seekProof(r.name)
 	if r.name == c.me.name && r.instance != c.me.instance {
@@ -336,8 +338,11 @@ func (h handler) Silent(id gossip.ID) {
 	if c.ctx.Err() != nil {
 		return
 	}
-	c.apply(c.core.silent(banyan.Atom(id.Name), id.Instance, time.Now()))
-	c.seekProof(banyan.Atom(id.Name))
+	if c.layer != nil && c.heardOnLink(id, c.layer.Links()) {
+		c.disputed[id] = time.Now()
+		return
+	}
+	c.markSilent(id, time.Now())
 }
 
 // Report takes a load report, or an instance's last one.

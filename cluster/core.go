@@ -51,6 +51,8 @@ type life struct {
 	record
 	addr  string
 	alive bool // the gossip hears it
+	// timedOut: this node has given it up before the gossip has, see liveness.go. Any sign of life ends that.
+	timedOut bool
 	// unproved: it takes part in the gossip, and has not had a link with this node yet. It is no member, and what it says of others
 	// of its name is not believed.
 	unproved bool
@@ -146,7 +148,7 @@ func (c *core) alive(r record, addr string, now time.Time) []Event {
 		} else if r.newer(x.record) {
 			x.record = r
 		}
-		if x.addr, x.alive = addr, true; !x.unproved {
+		if x.addr, x.alive, x.timedOut = addr, true, false; !x.unproved {
 			l.over = max(l.over, r.over)
 		}
 	})
@@ -159,7 +161,19 @@ func (c *core) silent(name banyan.Atom, instance uint64, now time.Time) []Event 
 	}
 	return c.change(name, now, func(l *lives) {
 		if x := l.by[instance]; x != nil {
-			x.alive = false
+			x.alive, x.timedOut = false, false
+		}
+	})
+}
+
+// probed: an instance has answered this node, or has not for too long.
+func (c *core) probed(name banyan.Atom, instance uint64, answered bool, now time.Time) []Event {
+	if c.names[name] == nil {
+		return nil
+	}
+	return c.change(name, now, func(l *lives) {
+		if x := l.by[instance]; x != nil {
+			x.timedOut = x.alive && !answered
 		}
 	})
 }
@@ -190,6 +204,7 @@ func (c *core) link(name banyan.Atom, up bool, creation uint32, via banyan.Atom,
 		}
 		l.linked, l.lost, l.via, l.quiet = up, !up, via, l.quiet && !up
 		for _, x := range l.by {
+			x.timedOut = x.timedOut && !(up && x.creation == creation)
 			if up && x.unproved && x.creation == creation {
 				x.unproved = false
 				l.over = max(l.over, x.over)
@@ -335,7 +350,7 @@ func (l *lives) view(x *life) (Member, bool) {
 	switch {
 	case x.state == Left:
 		m.Reach = Departed
-	case !x.alive:
+	case !x.alive, x.timedOut:
 		m.Reach = Unreachable
 	case l.linked && !l.quiet:
 		if l.via != "" {

@@ -31,7 +31,8 @@
 // State is what a member says of itself, or Down, which is final for its incarnation. Reach is how well this node hears it, and
 // nothing more; it changes back. Suspect: the link to it broke or cannot be made, which is known within milliseconds, or nothing comes over it, which
 // is known within a second. Unreachable: the gossip has given
-// it up, after 1.2 to 3 s. An Unreachable member may be alive and busy, and believe the same of us: nothing here decides
+// it up, or it answers neither on its link nor to this node's probes and no witness hears it; after 1.2 to 3 s.
+// An Unreachable member may be alive and busy, and believe the same of us: nothing here decides
 // that it is dead. Give new work to members that are [Member.Usable]; what must be done once only needs more than this package.
 //
 // # Partial cuts
@@ -41,7 +42,7 @@
 // is a straight way again; then what waits on the detour hears of its end once, and new calls go straight.
 //
 // How it is told from silence: members show life on their links every 200 ms. Who hears nothing for 600 ms asks up to five others, who say how long ago
-// they heard that member on their own links; one that has heard it since is evidence. Without any it is silence, and left to gossip.
+// they heard that member on their own links; one that has heard it since is evidence. Without any it is silence.
 // It takes three members, and a transport like package dist's; real Erlang nodes get no more than their ticks, and pass nothing on.
 //
 // # Leaving

@@ -34,7 +34,7 @@ const (
 // It is pure. Not safe for concurrent use.
 //
 //	heard -> silent for 3 beats -> others are asked -> one has heard it since -> cut -> the link is given up -> a detour -> straight again
-//	                               nobody has       -> left to the gossip
+//	                               nobody has       -> left to the gossip, and to checkLiveness
 type silenceDetector struct {
 	beat time.Duration // ours
 	last time.Time     // when we looked last
@@ -61,6 +61,9 @@ type hearing struct {
 	isTrying  bool
 	wasLinked bool // when we looked last
 	hadLink   bool // once, so that it should have one
+
+	probing   bool      // see Cluster.checkLiveness
+	nextProbe time.Time // not before then
 }
 
 // todo is what follows from a look.

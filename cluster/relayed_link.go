@@ -52,12 +52,13 @@ func (c *Cluster) look() {
 	}
 	now := time.Now()
 	c.silence.look(now)
+	c.settleDisputes(links, now)
 	for name, l := range c.core.names {
 		if link := linkTo(links, name); link != nil && c.core.linked(name) && c.core.links[name] != link.Creation {
 			c.apply(c.core.link(name, true, link.Creation, link.Via, now))
 		}
 		m, ok := l.known()
-		if !ok || name == c.me.name || m.State.Over() || m.Reach == Unreachable {
+		if !ok || name == c.me.name || m.State.Over() || !l.by[m.Instance].alive {
 			delete(c.silence.of, name)
 			if link := linkTo(links, name); ok && link != nil && link.Beat > 0 && deaf(link) {
 				c.sever(m) // it was heard on it when the gossip gave it up, and is not any more
@@ -66,6 +67,7 @@ func (c *Cluster) look() {
 		}
 		h := c.silence.member(now, c.me.name, name, m.Creation, linkTo(links, name), l.lost, &do)
 		c.heard(name, h, now)
+		c.checkLiveness(m, h, now)
 	}
 	c.silence.forget(func(n banyan.Atom) bool { return c.core.names[n] != nil })
 	for _, list := range [][]banyan.Atom{do.ask, do.giveUp, do.detour, do.straight} {

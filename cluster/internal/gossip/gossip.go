@@ -202,6 +202,41 @@ func (g *Gossip) Who(ctx context.Context, addr string) (ID, error) {
 	return id, c.Close()
 }
 
+// Probe reports whether an instance answers before ctx ends, to a packet or to a connection. It changes nothing of what
+// memberlist believes.
+func (g *Gossip) Probe(ctx context.Context, id ID, addr string) bool {
+	to, err := net.ResolveUDPAddr("udp", addr) // always an IP
+	if err != nil {
+		return false
+	}
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	connected := make(chan struct{})
+	again := time.NewTicker(g.probe)
+	defer again.Stop()
+	for first := true; ; first = false {
+		if _, err := g.list.Ping(id.String(), to); err == nil {
+			return true
+		}
+		if first { // packets may be filtered, or their answers late
+			wg.Go(func() {
+				if who, err := g.Who(ctx, addr); err == nil && who == id {
+					close(connected)
+				}
+			})
+		}
+		select {
+		case <-again.C:
+		case <-connected:
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
 // Tell changes what this node says of itself, and begins to spread it; it waits for that at most as long as ctx allows.
 func (g *Gossip) Tell(ctx context.Context, meta []byte) error {
 	g.d.set(meta)
