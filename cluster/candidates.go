@@ -106,3 +106,6 @@ func (k *candidates) tried(addr string, now time.Time, answered, refused bool) {
 
 // only reports whether addr is the one candidate.
 func (k *candidates) only(addr string) bool { return len(k.of) == 1 && k.of[addr] != nil }
+
+// untried reports whether addr is a candidate that was never tried.
+func (k *candidates) untried(addr string) bool { return k.of[addr] != nil && k.of[addr].after.IsZero() }

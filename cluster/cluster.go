@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
+	"github.com/banyan-go/banyan/internal/repeated"
 )
 
 // Cluster is a node's part in its cluster. Make it with Start.
@@ -53,6 +54,7 @@ type Cluster struct {
 	layer        linkLayer                          // guarded by mu, set once; nil: links cannot be listened to
 	silence      *silenceDetector                   // guarded by mu; nil without layer
 	disputed     map[gossip.ID]time.Time            // guarded by mu; who is heard on its link, and when the gossip gave it up
+	refusals     repeated.Series                    // guarded by mu; by nodes of other clusters
 	hooks        []func(context.Context) error      // guarded by mu; of Drain
 	inService    context.Context                    // guarded by mu; ends with the next Undrain, and with it all drains
 	undrained    context.CancelFunc                 // guarded by mu; ends inService

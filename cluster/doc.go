@@ -59,7 +59,8 @@
 // # Splits
 //
 // memberlist alone does not heal a split that lasts longer than its memory. Each node goes on trying the addresses of members it does not hear,
-// and of candidates that discovery found: every second while it misses somebody, every five otherwise, three at a time.
+// and of candidates that discovery found: every second while it misses somebody, every five otherwise. A round takes three of
+// those that were lost or found last, and three of the rest.
 // Clusters of different names never merge, and who does not have the secret is refused; both logs say who it was.
 //
 // # Concurrency

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -20,6 +19,12 @@ import (
 const (
 	// atOnce is how many addresses are tried at a time.
 	atOnce = 3
+	// stagger is how long addresses that do not answer hold up the next ones.
+	stagger = 250 * time.Millisecond
+	// lostTogether: members that were lost within this time are taken for one side of a split.
+	lostTogether = time.Minute
+	// resolveTime bounds the lookup of a name.
+	resolveTime = 15 * time.Second
 )
 
 // discover starts all discoveries, and makes this node known by those that can.
@@ -105,29 +110,82 @@ func (c *Cluster) missing(now time.Time) (addrs []string, urgent, alone bool) {
 			alone = false
 		}
 	}
-	for _, addr := range c.known.due(now) {
-		if !heard[addr] {
-			addrs = append(addrs, addr)
-		}
-	}
+	// A living member may have got the address of a lost one.
+	addrs = slices.DeleteFunc(append(addrs, c.known.due(now)...), func(addr string) bool { return heard[addr] })
 	slices.Sort(addrs)
 	addrs = slices.Compact(addrs)
 	c.shuffle(addrs)
 	return addrs, urgent || alone, alone
 }
 
-// try joins through some addresses at once.
-func (c *Cluster) try(ctx context.Context, addrs []string) (joined int, errs []error) {
+// choose takes the addresses of one round: some of the members that were lost last and of those never tried, and some
+// of the rest. Nodes that are long gone may be hundreds, and must not keep a split from healing.
+func (c *Cluster) choose(addrs []string) []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	lost := map[string]time.Time{}
+	var last time.Time
+	for _, l := range c.core.names {
+		if m, ok := l.member(); ok && m.Reach == Unreachable && !m.State.Over() && l.changed.After(lost[m.Addr]) {
+			lost[m.Addr] = l.changed
+			if l.changed.After(last) {
+				last = l.changed
+			}
+		}
+	}
+	var recent, rest []string
+	for _, addr := range addrs {
+		if at, ok := lost[addr]; ok && last.Sub(at) < lostTogether || !ok && c.known.untried(addr) {
+			recent = append(recent, addr)
+		} else {
+			rest = append(rest, addr)
+		}
+	}
+	return append(recent[:min(len(recent), atOnce)], rest[:min(len(rest), atOnce)]...)
+}
+
+// staggered calls join for a few addresses at a time, and for the next ones when those have ended or take long. Once it
+// is enough, those under way have a moment to end, and the others are left out. enough is told whether a join has
+// succeeded. The results are those of all that were begun.
+func staggered(ctx context.Context, addrs []string, join func(context.Context, string) error, enough func(bool) bool) (results []error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error)
+	next := time.NewTicker(stagger)
+	defer next.Stop()
+	var grace <-chan time.Time
+	for running, due := 0, true; ; {
+		if grace == nil && enough(slices.Contains(results, nil)) {
+			addrs, grace = nil, time.After(2*stagger)
+		}
+		if (due || running == 0) && ctx.Err() == nil {
+			n := min(len(addrs), atOnce)
+			for _, addr := range addrs[:n] {
+				go func() { ended <- join(ctx, addr) }()
+			}
+			addrs, running, due = addrs[n:], running+n, false
+		}
+		if running == 0 {
+			return results
+		}
+		select {
+		case err := <-ended:
+			results = append(results, err)
+			running--
+		case <-next.C:
+			due = true
+		case <-grace:
+			cancel()
+		}
+	}
+}
+
+// try joins through addresses until it is enough.
+func (c *Cluster) try(ctx context.Context, addrs []string, enough func(bool) bool) (joined int, errs []error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
-	results := make([]error, len(addrs))
-	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		wg.Go(func() { results[i] = c.joinOne(ctx, addr) })
-	}
-	wg.Wait()
-	for _, err := range results {
+	for _, err := range staggered(ctx, addrs, c.joinOne, enough) {
 		if err == nil {
 			joined++
 		} else {
@@ -142,24 +200,14 @@ func (c *Cluster) joinOne(ctx context.Context, addr string) error {
 	list, known, err := c.addresses(ctx, addr)
 	var refused *RefusedError
 	joined := known && len(list) == 0
-	for len(list) > 0 && !joined && ctx.Err() == nil {
-		n := min(len(list), atOnce)
-		results := make([]error, n)
-		var wg sync.WaitGroup
-		for i, a := range list[:n] {
-			wg.Go(func() { results[i] = c.g.Join(ctx, a) })
-		}
-		wg.Wait()
-		list = list[n:]
-		for _, e := range results {
-			switch {
-			case e == nil:
-				joined = true
-			case errors.Is(e, gossip.ErrSelf):
-				known = true
-			case refused == nil && errors.As(e, &refused), err == nil:
-				err = e
-			}
+	for _, e := range staggered(ctx, list, c.g.Join, func(joined bool) bool { return joined }) {
+		switch {
+		case e == nil:
+			joined = true
+		case errors.Is(e, gossip.ErrSelf):
+			known = true
+		case refused == nil && errors.As(e, &refused), err == nil:
+			err = e
 		}
 	}
 	if joined = joined || known && refused == nil; joined {
@@ -167,10 +215,13 @@ func (c *Cluster) joinOne(ctx context.Context, addr string) error {
 	}
 	c.mu.Lock()
 	c.known.tried(addr, time.Now(), joined, refused != nil)
-	tell := refused != nil && c.joined
+	times, tell := 0, false
+	if refused != nil && c.joined {
+		times, tell = c.refusals.Count("", time.Now())
+	}
 	c.mu.Unlock()
 	if tell {
-		c.log.Warn("a node that was found does not belong to this cluster", "error", refused)
+		c.log.Warn("a node that was found does not belong to this cluster", "error", refused, "times", times)
 	}
 	return err
 }
@@ -188,6 +239,8 @@ func (c *Cluster) addresses(ctx context.Context, addr string) (list []string, kn
 	if net.ParseIP(host) != nil {
 		return []string{addr}, false, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, resolveTime)
+	defer cancel()
 	ips, err := c.cfg.Network.(allResolver).ResolveAll(ctx, host) // ours and guardedNetwork both are
 	if err != nil {
 		return nil, false, err
@@ -236,24 +289,25 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	defer c.tellWait()()
 	tried := map[string]bool{}
 	var refusals []error
+	var failures []string
 	for !c.company() { // somebody may have found us
 		addrs, _, _ := c.missing(time.Now())
 		addrs = slices.DeleteFunc(addrs, func(a string) bool { return tried[a] })
-		addrs = addrs[:min(len(addrs), atOnce)]
 		for _, a := range addrs {
 			tried[a] = true
 		}
-		n, errs := c.try(bound, addrs)
+		n, errs := c.try(bound, addrs, func(bool) bool { return c.company() })
 		for _, err := range errs {
 			var refused *RefusedError
 			if errors.As(err, &refused) {
 				refusals = append(refusals, err)
 			}
+			failures = append(failures, guard.ErrorText(err))
 		}
 		if n > 0 && c.company() {
 			break
 		}
-		if len(addrs) > 0 {
+		if len(addrs) > 0 && bound.Err() == nil {
 			continue
 		}
 		if len(tried) > 0 || c.foundItself() { // what is found later is for the rejoin loop
@@ -272,7 +326,11 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	if len(refusals) > 0 {
 		return errors.Join(refusals...)
 	}
-	c.log.Info("no other node of the cluster was found; going on alone, and looking", "cluster", c.cfg.Cluster)
+	attrs := []any{"cluster", c.cfg.Cluster}
+	if len(failures) > 0 {
+		attrs = append(attrs, "tried", some(failures))
+	}
+	c.log.Info("no other node of the cluster was found; going on alone, and looking", attrs...)
 	return nil
 }
 
@@ -311,7 +369,7 @@ func (c *Cluster) rejoinLoop() {
 			return
 		}
 		addrs, _, _ := c.missing(time.Now())
-		if n, _ := c.try(c.ctx, addrs[:min(len(addrs), atOnce)]); n > 0 {
+		if n, _ := c.try(c.ctx, c.choose(addrs), func(bool) bool { return false }); n > 0 {
 			c.sayAgain()
 		}
 	}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/cluster"
+)
+
+// blackhole is a simulated network in which nothing answers in 198.18.0.0/16. It counts the other connections.
+type blackhole struct {
+	cluster.Network
+	dials atomic.Int64
+}
+
+func (b *blackhole) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	if strings.HasPrefix(addr, "198.18.") {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	b.dials.Add(1)
+	return b.Network.Dial(ctx, addr)
+}
+
+func silentHosts(n int) (ips []net.IP, addrs static) {
+	for i := range n {
+		ips = append(ips, net.IPv4(198, 18, byte(i>>8), byte(i)))
+		addrs = append(addrs, fmt.Sprint(ips[i], ":7946"))
+	}
+	return ips, addrs
+}
+
+func (p *pages) option() banyantest.ClusterOption {
+	return banyantest.NodeOptions(banyan.WithLogger(slog.New(slog.NewTextHandler(p, nil))))
+}
+
+// count is how many lines have all these words.
+func (p *pages) count(words ...string) (n int) {
+	synctest.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for line := range strings.Lines(p.text.String()) {
+		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
+			n++
+		}
+	}
+	return n
+}
+
+// Seeds whose hosts are switched off neither hold up a start nor make it go on alone.
+func TestSilentSeeds(t *testing.T) {
+	for _, byName := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 1)
+			w.sim.Start("b@sim")
+			ips, addrs := silentHosts(14)
+			hosts := map[string][]net.IP{"seeds": append(ips, w.sim.Host("n01@sim").IP())}
+			if w.seeds = append(addrs, w.addr("n01@sim")); byName {
+				w.seeds = static{"seeds"}
+			}
+			w.change = func(c *cluster.Config) { c.Network = names{&blackhole{Network: c.Network}, hosts} }
+			began := time.Now()
+			c := w.start("b@sim")
+			if _, ok := c.Member("n01@sim"); !ok || time.Since(began) > 2*time.Second {
+				t.Errorf("by name %v: after %v b sees\n%s", byName, time.Since(began), describe(c))
+			}
+		})
+	}
+}
+
+// A node that goes on alone says why its seeds were of no use.
+func TestLoneStartNamesTheCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pages
+		w := newWorld(t, 1, p.option())
+		w.sim.Start("b@sim")
+		w.seeds = static{"mistyped"}
+		w.start("b@sim")
+		if p.count("no other node", "mistyped", "no such host") != 1 {
+			t.Error("the log does not name the seed")
+		}
+	})
+}
+
+// The address of a lost member is given to another node, of this cluster or of another one. That is no reason to
+// exchange all state, or to log, every second.
+func TestAddressOfALostMemberIsReused(t *testing.T) {
+	for _, of := range []string{"shop", "bank"} {
+		synctest.Test(t, func(t *testing.T) {
+			var p pages
+			w := newWorld(t, 1, p.option())
+			w.sim.Start("b@sim")
+			b := &blackhole{Network: w.sim.Host("b@sim")}
+			w.change = func(c *cluster.Config) { c.Network = b }
+			c := w.start("b@sim")
+			w.sim.Kill("n01@sim")
+			w.await(c, settled, "n01 unreachable", is("n01@sim", cluster.Up, cluster.Unreachable))
+			w.sim.Restart("n01@sim") // its host, for the gossip of the new one
+			w.sim.Start("new@sim")
+			w.change = func(c *cluster.Config) {
+				c.Cluster, c.Network, c.Listen = of, w.sim.Host("n01@sim"), w.addr("n01@sim")
+			}
+			w.start("new@sim")
+			<-time.After(5 * time.Second)
+			b.dials.Store(0)
+			<-time.After(25 * time.Second)
+			if n := b.dials.Load(); of == "shop" && n > 5 {
+				t.Errorf("%d connections", n)
+			}
+			if n := p.count("a node that was found does not belong"); of == "bank" && (n == 0 || n > 8) {
+				t.Errorf("%d lines", n)
+			}
+		})
+	}
+}
