@@ -55,6 +55,7 @@ type Cluster struct {
 	silence      *silenceDetector                   // guarded by mu; nil without layer
 	disputed     map[gossip.ID]time.Time            // guarded by mu; who is heard on its link, and when the gossip gave it up
 	refusals     repeated.Series                    // guarded by mu; by nodes of other clusters
+	loopbacks    repeated.Series                    // guarded by mu; see tellLoopback
 	hooks        []func(context.Context) error      // guarded by mu; of Drain
 	inService    context.Context                    // guarded by mu; ends with the next Undrain, and with it all drains
 	undrained    context.CancelFunc                 // guarded by mu; ends inService
@@ -378,6 +379,7 @@ func (c *Cluster) apply(events []Event) {
 		c.unlink(e)
 		c.link(m)
 		if e.Kind == Joined {
+			c.tellLoopback(m)
 			if !c.joined {
 				poke(c.nudged) // this node has company before it has found any
 			}

@@ -130,6 +130,7 @@ func (c *Cluster) connect(ctx context.Context, name banyan.Atom) {
 		wait = pause
 	}
 	var failures repeated.Series
+	began := time.Now()
 	for {
 		if wait > 0 {
 			t := time.NewTimer(wait)
@@ -155,7 +156,7 @@ func (c *Cluster) connect(ctx context.Context, name banyan.Atom) {
 		}
 		if err != nil {
 			c.apply(c.core.link(name, false, 0, "", time.Now()))
-			c.tellUnproved(name, err, &failures)
+			c.tellUnlinked(name, err, began, &failures)
 		}
 		c.mu.Unlock()
 		wait = c.jitter(pause)

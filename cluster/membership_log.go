@@ -5,6 +5,7 @@ package cluster
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -50,6 +51,27 @@ func (c *Cluster) tellReach(e Event) {
 		level = slog.LevelInfo
 	}
 	c.log.Log(c.ctx, level, reachTexts[e.Member.Reach], "member", string(e.Member.Name), "was", e.Was.Reach.String())
+}
+
+// tellLoopback warns if one of two members advertises loopback and the other does not. They get together, since a join
+// needs only one direction. Then they lose each other again and again, unless they share a machine. With mu held.
+func (c *Cluster) tellLoopback(m Member) {
+	me, ok := c.core.member(c.me.name)
+	if !ok || isLoopback(me.Addr) == isLoopback(m.Addr) {
+		return
+	}
+	if isLoopback(me.Addr) {
+		m = me
+	}
+	if times, say := c.loopbacks.Count("", time.Now()); times == 1 || say && times > 5 {
+		c.log.Warn("a member advertises a loopback address, which other machines do not reach: set its Listen or Advertise",
+			"member", string(m.Name), "addr", m.Addr)
+	}
+}
+
+func isLoopback(addr string) bool {
+	a, err := netip.ParseAddrPort(addr)
+	return err == nil && a.Addr().IsLoopback()
 }
 
 // together is how long newcomers are collected: when a cluster starts they are one line, not a thousand.

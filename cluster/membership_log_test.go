@@ -81,3 +81,24 @@ func TestLogTellsWhoComesAndGoes(t *testing.T) {
 		expect()
 	})
 }
+
+// The log names the mistakes that let a node join and keep it from working.
+func TestLogNamesWrongSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pages
+		w := newWorld(t, 2, p.option())
+		w.awaitAll(settled)
+		<-time.After(time.Second)
+		w.spoilLink("n01@sim", "n02@sim")
+		<-time.After(15 * time.Second)
+		if n := p.count("cannot be linked", "member=n02@sim", "cookie"); n == 0 || n > 3 {
+			t.Errorf("%d lines on the link", n)
+		}
+		w.sim.Start("b@sim")
+		w.change = func(c *cluster.Config) { c.Advertise = "127.0.0.1" }
+		w.start("b@sim")
+		if n := p.count("advertises a loopback", "member=b@sim"); n < 2 {
+			t.Errorf("%d lines on the address", n)
+		}
+	})
+}

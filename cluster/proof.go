@@ -62,19 +62,22 @@ func (c *Cluster) awaitProofs(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// tellUnproved logs that a node is no member because it cannot be linked. With mu held.
-func (c *Cluster) tellUnproved(name banyan.Atom, err error, failures *repeated.Series) {
-	if !c.core.proof {
-		return
-	}
-	if !c.joined {
+// tellUnlinked logs why a node that the gossip hears cannot be linked. For a member that has just failed it is no news:
+// the attempts end when that is given up. With mu held.
+func (c *Cluster) tellUnlinked(name banyan.Atom, err error, since time.Time, failures *repeated.Series) {
+	if c.core.proof && !c.joined {
 		poke(c.nudged) // awaitProofs
 	}
-	if _, member := c.core.member(name); member {
+	m, member := c.core.member(name)
+	if member && (m.Reach == Indirect || time.Since(since) < 2*(probeAfter+probeFor)*c.cfg.Profile.timing().Probe) {
 		return
 	}
 	text := guard.ErrorText(err)
-	if times, say := failures.Count(text, time.Now()); times == 1 || say && times > 5 {
+	switch times, say := failures.Count(text, time.Now()); {
+	case !say, 1 < times && times <= 5:
+	case member:
+		c.log.Warn("a member is heard by gossip and cannot be linked", "member", string(name), "error", text, "times", times)
+	default:
 		c.log.Warn("a node knows the cluster's secret and has no link to this one: it is no member", "peer", string(name), "error", text, "times", times)
 	}
 }

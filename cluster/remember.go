@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/internal/wholefile"
 )
@@ -101,6 +102,7 @@ func (c *Cluster) recall() []acquaintance {
 
 // rememberLoop keeps the file in step with the members.
 func (c *Cluster) rememberLoop(old []acquaintance) {
+	var failures repeated.Series
 	for more := true; more; {
 		more = c.sleep(rememberEvery, nil)
 		list := c.acquaintances(old, time.Now())
@@ -110,7 +112,9 @@ func (c *Cluster) rememberLoop(old []acquaintance) {
 			continue
 		}
 		if err := writeAcquaintances(c.cfg.File, list); err != nil {
-			c.log.Warn("the members are not remembered on disk", "error", err)
+			if times, say := failures.Count("", time.Now()); say {
+				c.log.Warn("the members are not remembered on disk", "error", err, "times", times)
+			}
 			continue
 		}
 		old = list
