@@ -84,7 +84,11 @@ func Start(ctx context.Context, node *banyan.Node, cfg Config) (*Cluster, error)
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	cfg, err := cfg.withDefaults().withSecret(node)
+	cfg = cfg.withDefaults()
+	if cfg.weakSecret() { // the transport warns of a short cookie
+		node.Logger().Warn("the cluster's secret is so short that it can be guessed: take 20 random letters", "cluster", cfg.Cluster)
+	}
+	cfg, err := cfg.withSecret(node)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +142,8 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 // start does what Start does. After an error what it has begun goes on, until leave.
 func (c *Cluster) start(ctx context.Context) (err error) {
 	c.g, err = gossip.Start(ctx, gossip.Config{Cluster: c.cfg.Cluster, Secret: []byte(c.cfg.Secret), OtherSecret: []byte(c.cfg.OtherSecret), ID: c.id, Network: c.cfg.Network,
-		Listen: c.cfg.Listen, Advertise: c.cfg.Advertise, Meta: c.me.encode(), Handler: handler{c}, Logger: c.log, Timing: c.cfg.Profile.timing()})
+		Listen: c.cfg.Listen, Advertise: c.cfg.Advertise, Meta: c.me.encode(), Handler: handler{c}, Logger: c.log, Timing: c.cfg.Profile.timing(),
+		CallersProveFirst: c.cfg.CallersProveFirst})
 	if err != nil {
 		return err
 	}

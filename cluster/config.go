@@ -52,6 +52,10 @@ type Config struct {
 	// OtherSecret is understood, too, so that the secret can be changed while the cluster runs, as the cookie by
 	// dist.Config.OtherCookie. Default: that other cookie, if the cookie is the secret.
 	OtherSecret string
+	// CallersProveFirst makes whoever connects to this node's gossip prove the secret before this node does, as on links. A
+	// stranger then gets nothing to test guesses against. Nodes of the first release cannot connect to such a node, so it is
+	// off by default. Later ones can, whether or not they have it set.
+	CallersProveFirst bool
 	// Listen is the address of the gossip, host:port, for TCP and UDP. Default 127.0.0.1:0.
 	Listen string
 	// Advertise is the host, or host:port, at which others reach Listen. Default: Listen's host, or if that is every address
@@ -175,6 +179,18 @@ func (c Config) withSecret(n *banyan.Node) (Config, error) {
 		return c, fmt.Errorf("cluster: start %s: no Secret is given, and the node's transport has no cookie to take for it: give what all nodes of the cluster know", n.Name())
 	}
 	return c, nil
+}
+
+// weakSecret reports whether who reaches the gossip could guess a secret that was given. The lengths are those that package
+// dist asks of a cookie. Who reaches a user's Network is not known.
+func (c Config) weakSecret() bool {
+	least := 16
+	if isLoopback(c.Listen) {
+		least = 6
+	}
+	short := func(s string) bool { return s != "" && len(s) < least }
+	_, real := c.Network.(IP)
+	return real && (short(c.Secret) || short(c.OtherSecret))
 }
 
 func (c Config) withDefaults() Config {

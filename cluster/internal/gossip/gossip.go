@@ -56,6 +56,7 @@ type Config struct {
 	Cluster           string
 	Secret            []byte
 	OtherSecret       []byte // is understood, too; none: empty
+	CallersProveFirst bool
 	ID                ID
 	Network           Network
 	Listen, Advertise string
@@ -100,6 +101,9 @@ func Start(ctx context.Context, c Config) (*Gossip, error) {
 	t := &transport{net: c.Network, keys: k, me: hello{cluster: c.Cluster, id: c.ID}, ip: ip, port: port, log: c.Logger,
 		refused: &limiter{}, listener: l, socket: p, packets: make(chan *memberlist.Packet), streams: make(chan net.Conn),
 		conns: map[net.Conn]struct{}{}}
+	if c.CallersProveFirst {
+		t.me.code = statusProveFirst
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.start()
 	g := &Gossip{t: t, timeout: c.Timing.Stream, probe: c.Timing.Probe, joins: map[chan struct{}]struct{}{}}

@@ -4,6 +4,7 @@ package gossip
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/hkdf"
 	"crypto/hmac"
 	"crypto/sha256"
@@ -107,6 +108,9 @@ func deriveKeys(secret []byte, cluster string) (k keys, err error) {
 //
 // and a proof the HMAC-SHA256 of both hellos with the key for streams, and a byte for the side. The dialler proves itself with
 // the keys that the other has used.
+//
+// With statusProveFirst the other's hello comes without a proof. The dialler proves itself with its first keys, and only
+// then gets a proof, or zeros. Nodes of the first release do not know that status.
 const (
 	magic   = "BNYG"
 	version = 1
@@ -116,6 +120,7 @@ const (
 
 	statusOK           = 1
 	statusOtherCluster = 2
+	statusProveFirst   = 3
 
 	nonceSize = 16
 	proofSize = sha256.Size
@@ -192,7 +197,12 @@ func call(rw io.ReadWriter, ring keyring, me hello) (peer hello, err error) {
 	if peer.code == statusOtherCluster || peer.cluster != me.cluster {
 		return peer, ErrOtherCluster
 	}
-	if peer.code != statusOK {
+	proved := peer.code == statusProveFirst
+	if proved {
+		if _, err := rw.Write(ring[0].proof('D', mine, theirs)); err != nil {
+			return peer, err
+		}
+	} else if peer.code != statusOK {
 		return peer, fmt.Errorf("%w: status %d", ErrProtocol, peer.code)
 	}
 	proof := make([]byte, proofSize)
@@ -200,7 +210,12 @@ func call(rw io.ReadWriter, ring keyring, me hello) (peer hello, err error) {
 		return peer, err
 	}
 	k, ok := ring.proves(proof, 'A', mine, theirs)
-	if !ok {
+	switch {
+	case proved && ok:
+		return peer, nil
+	case proved:
+		return peer, ErrSecret
+	case !ok:
 		rw.Write(make([]byte, proofSize)) // no proof, so that the other side knows why this ends
 		return peer, ErrSecret
 	}
@@ -208,13 +223,14 @@ func call(rw io.ReadWriter, ring keyring, me hello) (peer hello, err error) {
 	return peer, err
 }
 
-// answer is the side that was dialled. It returns who calls, also with an error if that is known.
+// answer is the side that was dialled. It returns who calls, also with an error if that is known. The code of me is
+// statusProveFirst, or zero.
 func answer(rw io.ReadWriter, ring keyring, me hello) (peer hello, err error) {
 	peer, theirs, err := readHello(rw)
 	if err != nil {
 		return peer, err
 	}
-	if me.code = statusOK; peer.cluster != me.cluster {
+	if me.code = cmp.Or(me.code, statusOK); peer.cluster != me.cluster {
 		me.code = statusOtherCluster
 	}
 	mine := me.append(nil)
@@ -225,15 +241,22 @@ func answer(rw io.ReadWriter, ring keyring, me hello) (peer hello, err error) {
 	if _, err := rw.Write(out); err != nil {
 		return peer, err
 	}
-	if me.code != statusOK {
+	if me.code == statusOtherCluster {
 		return peer, ErrOtherCluster
 	}
 	proof := make([]byte, proofSize)
 	if _, err := io.ReadFull(rw, proof); err != nil {
 		return peer, err
 	}
-	if _, ok := ring.proves(proof, 'D', theirs, mine); !ok {
+	k, ok := ring.proves(proof, 'D', theirs, mine)
+	if me.code == statusProveFirst {
+		if clear(proof); ok {
+			proof = k.proof('A', theirs, mine)
+		}
+		_, err = rw.Write(proof)
+	}
+	if !ok {
 		return peer, ErrSecret
 	}
-	return peer, nil
+	return peer, err
 }

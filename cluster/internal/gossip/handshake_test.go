@@ -111,3 +111,33 @@ func TestID(t *testing.T) {
 		}
 	}
 }
+
+// With statusProveFirst a caller without the secret gets nothing that depends on it. The secret can still be changed.
+func TestCallerProvesFirst(t *testing.T) {
+	ring := func(secret, other string) keyring {
+		k, err := newKeyring("shop", []byte(secret), []byte(other))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return k
+	}
+	me := hello{code: purposeGossip, cluster: "shop", id: ID{"a@h", 1}}
+	you := hello{code: statusProveFirst, cluster: "shop", id: ID{"b@h", 2}}
+	rounds := []keyring{ring("old", ""), ring("old", "new"), ring("new", "old"), ring("new", "")}
+	for i, ours := range rounds {
+		for _, theirs := range rounds[max(i-1, 0):min(i+2, len(rounds))] {
+			if ce, ae, _, _ := shake(t, ours, theirs, me, you); ce != nil || ae != nil {
+				t.Error(i, ce, ae)
+			}
+		}
+	}
+	if ce, ae, _, _ := shake(t, rounds[0], rounds[3], me, you); !errors.Is(ce, ErrSecret) || !errors.Is(ae, ErrSecret) {
+		t.Error(ce, ae)
+	}
+	var got bytes.Buffer
+	zeros := make([]byte, proofSize)
+	_, err := answer(readWriter{bytes.NewReader(append(me.append(nil), zeros...)), &got}, rounds[0], you)
+	if !errors.Is(err, ErrSecret) || !bytes.Equal(got.Bytes(), append(you.append(nil), zeros...)) {
+		t.Errorf("a stranger got %x: %v", got.Bytes(), err)
+	}
+}

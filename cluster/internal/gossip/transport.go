@@ -23,7 +23,7 @@ import (
 type transport struct {
 	net     Network
 	keys    keyring
-	me      hello // without nonce
+	me      hello // without nonce; its code is what callers are answered with
 	ip      net.IP
 	port    int
 	log     *slog.Logger
@@ -190,7 +190,7 @@ func (t *transport) untrack(c net.Conn) {
 func (t *transport) greet(raw net.Conn) {
 	c := stream{raw, t}
 	c.SetDeadline(time.Now().Add(handshakeTime))
-	peer, err := answer(c, t.keys, t.hello(0))
+	peer, err := answer(c, t.keys, t.hello(t.me.code))
 	if err != nil {
 		c.Close()
 		if peer.id.Name != "" && (errors.Is(err, ErrOtherCluster) || errors.Is(err, ErrSecret)) { // not one that gave up waiting
