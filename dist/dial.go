@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // attempt is one try to get a link to a node, shared by all who want it. It ends with a link, whichever side made it, or
@@ -188,16 +189,22 @@ func (t *Transport) resolve(name banyan.Atom, a *attempt, l *link, err error) {
 
 // connect looks the node up, connects and shakes hands. On errYielded the peer is calling us.
 func (t *Transport) connect(ctx context.Context, name banyan.Atom, a *attempt) (*link, error) {
+	conn, err := t.reach(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return t.converse(ctx, conn, name, a)
+}
+
+// reach looks the node up and connects. Both may be the user's code, on a goroutine of ours.
+func (t *Transport) reach(ctx context.Context, name banyan.Atom) (_ net.Conn, err error) {
+	defer guard.Catch(&err, "Names.Lookup or Network.Dial")
 	alive, host, _ := strings.Cut(string(name), "@")
 	addr, err := t.cfg.Names.Lookup(ctx, host, alive)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := t.cfg.Network.Dial(ctx, addr)
-	if err != nil {
-		return nil, err
-	}
-	return t.converse(ctx, conn, name, a)
+	return t.cfg.Network.Dial(ctx, addr)
 }
 
 // converse shakes hands over a connection that is made; it closes it on an error.

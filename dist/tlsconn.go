@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // tlsConn is a connection under TLS. What is written at once leaves in few packets: records are gathered below it.
@@ -58,7 +59,7 @@ func shakeTLS(ctx context.Context, conn net.Conn) error {
 	if !ok {
 		return nil
 	}
-	err := c.HandshakeContext(ctx)
+	err := c.shake(ctx)
 	if err == nil {
 		return nil
 	}
@@ -73,6 +74,12 @@ func shakeTLS(ctx context.Context, conn net.Conn) error {
 		return fmt.Errorf("%w: no answer to the handshake; does the other side speak TLS? (%w)", ErrTLS, err)
 	}
 	return c.tlsError(err)
+}
+
+// shake is the handshake, which calls the functions in the configuration of a TLS.Provider.
+func (c *tlsConn) shake(ctx context.Context) (err error) {
+	defer guard.Catch(&err, "a function of the tls.Config")
+	return c.HandshakeContext(ctx)
 }
 
 // tlsError marks an error of the handshake. One that the peer reports comes, in TLS 1.3, with the first read.

@@ -13,6 +13,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // keyring gives the TLS configurations of a transport, and reads files anew when they have changed.
@@ -70,7 +72,8 @@ func (k *keyring) config(accept bool) (*tls.Config, error) {
 }
 
 // provided asks the program.
-func (k *keyring) provided(accept bool) (*tls.Config, error) {
+func (k *keyring) provided(accept bool) (_ *tls.Config, err error) {
+	defer guard.Catch(&err, "TLS.Provider")
 	c, err := k.cfg.Provider(accept)
 	if err != nil {
 		return nil, err
