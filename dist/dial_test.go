@@ -5,11 +5,14 @@ package dist
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/simnet"
 )
 
@@ -43,4 +46,34 @@ func TestPanicsWhileConnecting(t *testing.T) {
 			}
 		})
 	}
+}
+
+// slowResolver is a network in which each connection waits for DNS.
+type slowResolver struct{ Network }
+
+func (s slowResolver) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	select {
+	case <-time.After(answerTime + time.Second):
+		return s.Network.Dial(ctx, addr)
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// A resolver that is slow is not taken for a port mapper that hangs.
+func TestLookupWithSlowDNS(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		host := simnet.New(1).Host("h")
+		l, err := host.Listen("h:4369")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := epmd.NewServer()
+		go s.Serve(l)
+		defer s.Close()
+		e := &EPMD{Port: 4369, Network: slowResolver{host}}
+		if _, err := e.Lookup(t.Context(), "h", "nobody"); !errors.Is(err, epmd.ErrNotFound) {
+			t.Error(err)
+		}
+	})
 }

@@ -77,9 +77,17 @@ func (e *EPMD) Lookup(ctx context.Context, host, name string) (string, error) {
 	c.Timeout = answerTime
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
-	info, err := c.Lookup(ctx, name)
+	// Connecting to a name begins with DNS, which may take longer than answerTime each time.
+	ask := func() (epmd.Info, error) {
+		if net.ParseIP(host) == nil {
+			conn, err := e.network().Dial(ctx, c.Addr)
+			c.Dial = func(context.Context, string) (net.Conn, error) { return conn, err }
+		}
+		return c.Lookup(ctx, name)
+	}
+	info, err := ask()
 	for isTimeout(err) && ctx.Err() == nil {
-		info, err = c.Lookup(ctx, name)
+		info, err = ask()
 	}
 	if err != nil {
 		return "", err
