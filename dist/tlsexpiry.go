@@ -40,7 +40,7 @@ func (k *keyring) remind(now time.Time) {
 		if err != nil {
 			continue // who makes a link hears of it
 		}
-		for _, c := range chainOf(cfg) {
+		for _, c := range append(chainOf(cfg), expiringAuthority(cfg, now.Add(warnBefore))...) {
 			name := subject(c)
 			if now.Before(c.NotAfter.Add(-warnBefore)) || warned[name] {
 				continue
@@ -53,6 +53,25 @@ func (k *keyring) remind(now time.Time) {
 			k.log.Warn(text, "certificate", name, "expires", c.NotAfter.UTC().Format(time.RFC3339), "files", k.cfg.files())
 		}
 	}
+}
+
+// expiringAuthority is the authority of a configuration's own certificate, if that has expired at a time and no other
+// one takes its place. Other authorities in the same file are of no concern.
+func expiringAuthority(cfg *tls.Config, at time.Time) []*x509.Certificate {
+	chain := chainOf(cfg)
+	if len(chain) == 0 || cfg.RootCAs == nil {
+		return nil
+	}
+	opts := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool(), CurrentTime: at,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	for _, c := range chain[1:] {
+		opts.Intermediates.AddCert(c)
+	}
+	var bad x509.CertificateInvalidError
+	if _, err := chain[0].Verify(opts); errors.As(err, &bad) && bad.Reason == x509.Expired {
+		return []*x509.Certificate{bad.Cert}
+	}
+	return nil
 }
 
 // chainOf are the certificates that a configuration shows.
@@ -75,7 +94,7 @@ func (c *TLS) files() string {
 	case c.OptFile != "":
 		return c.OptFile
 	}
-	return c.CertFile
+	return c.CertFile + ", " + c.CAFile
 }
 
 // subject names a certificate as people know it.

@@ -89,3 +89,20 @@ func TestHostOfACertificate(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// An authority that expires before the certificates that it has signed is warned of as well.
+func TestExpiringAuthority(t *testing.T) {
+	ca := newAuthority(t)
+	end := ca.cert.NotAfter
+	var logged strings.Builder
+	k, err := newKeyring(*ca.issue(t, "a", end.AddDate(1, 0, 0), "h"), slog.New(slog.NewTextHandler(&logged, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for days, want := range map[int]int{-15: 0, -13: 1, 1: 1} {
+		logged.Reset()
+		if k.remind(end.AddDate(0, 0, days)); strings.Count(logged.String(), "CN=authority") != want {
+			t.Errorf("%d days after its end: %s", days, &logged)
+		}
+	}
+}
