@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 // TLS says how links are encrypted, as Erlang does under -proto_dist inet_tls. All nodes of a cluster must be configured alike:
@@ -83,7 +85,7 @@ func (r *role) build(accept bool) (*tls.Config, error) {
 	// No resumption: it would go on with what was verified before authorities were changed.
 	cfg := &tls.Config{MinVersion: r.min, MaxVersion: r.max, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 	if r.cert != "" {
-		cert, err := tls.LoadX509KeyPair(r.cert, r.key)
+		cert, err := textfile.KeyPair(r.cert, r.key)
 		if err != nil {
 			return nil, fmt.Errorf("the certificate in %s with the key in %s: %w", r.cert, r.key, err)
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 // keyring gives the TLS configurations of a transport, and reads files anew when they have changed.
@@ -150,9 +151,13 @@ func readAuthorities(name string) (*x509.CertPool, error) {
 	}
 	defer f.Close()
 	rest, err := io.ReadAll(io.LimitReader(f, maxAuthorities+1))
-	if err != nil || len(rest) > maxAuthorities {
-		return nil, fmt.Errorf("reading authorities from %s: over %d bytes, or %w", name, maxAuthorities, err)
+	if err == nil && len(rest) > maxAuthorities {
+		err = fmt.Errorf("it has over %d bytes", maxAuthorities)
 	}
+	if err != nil {
+		return nil, fmt.Errorf("reading authorities from %s: %w", name, err)
+	}
+	rest = textfile.PEM(rest)
 	pool, n := x509.NewCertPool(), 0
 	for {
 		var block *pem.Block

@@ -16,8 +16,11 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/textfile"
 )
 
 // agent is where requests go, and what goes with them.
@@ -104,7 +107,7 @@ func (s Service) token() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("CONSUL_HTTP_TOKEN_FILE: %w", err)
 	}
-	return strings.TrimSpace(strings.TrimPrefix(string(b), "\ufeff")), nil
+	return strings.TrimSpace(textfile.Decode(b)), nil
 }
 
 // yes reads a variable that says whether.
@@ -130,7 +133,12 @@ func tlsConfig() (*tls.Config, error) {
 	c.InsecureSkipVerify = !verify
 	files := []string{}
 	if dir := os.Getenv("CONSUL_CAPATH"); dir != "" {
-		if files, err = filepath.Glob(filepath.Join(dir, "*")); err != nil || len(files) == 0 {
+		files, err = filepath.Glob(filepath.Join(dir, "*"))
+		files = slices.DeleteFunc(files, func(file string) bool { // a volume of Kubernetes has ..data beside its files
+			info, err := os.Stat(file)
+			return err == nil && info.IsDir()
+		})
+		if err != nil || len(files) == 0 {
 			return nil, fmt.Errorf("CONSUL_CAPATH=%s: there are no files", dir)
 		}
 	}
@@ -145,12 +153,12 @@ func tlsConfig() (*tls.Config, error) {
 		if c.RootCAs == nil {
 			c.RootCAs = x509.NewCertPool()
 		}
-		if !c.RootCAs.AppendCertsFromPEM(pem) {
+		if !c.RootCAs.AppendCertsFromPEM(textfile.PEM(pem)) {
 			return nil, fmt.Errorf("CONSUL_CACERT or CONSUL_CAPATH: %s has no certificate", file)
 		}
 	}
 	if cert, key := os.Getenv("CONSUL_CLIENT_CERT"), os.Getenv("CONSUL_CLIENT_KEY"); cert != "" || key != "" {
-		pair, err := tls.LoadX509KeyPair(cert, key)
+		pair, err := textfile.KeyPair(cert, key)
 		if err != nil {
 			return nil, fmt.Errorf("CONSUL_CLIENT_CERT and CONSUL_CLIENT_KEY: %w", err)
 		}

@@ -5,6 +5,7 @@ package consul_test
 import (
 	"context"
 	"encoding/pem"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -86,6 +87,13 @@ func TestEnvironment(t *testing.T) {
 		t.Error(err, token.Load())
 	}
 
+	if err := os.WriteFile(file, []byte("\xff\xfe1\x006\x00\r\x00\n\x00"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := once(t, consul.Service{}); err != nil || token.Load() != "16" {
+		t.Error("UTF-16:", err, token.Load())
+	}
+
 	secure := httptest.NewTLSServer(asked)
 	defer secure.Close()
 	ca := filepath.Join(dir, "ca.pem")
@@ -96,6 +104,15 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("CONSUL_HTTP_SSL", "true")
 	if err := once(t, consul.Service{}); err == nil {
 		t.Error("a certificate that nobody trusts")
+	}
+	volume := t.TempDir()
+	marked := append([]byte("\ufeff"), pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: secure.Certificate().Raw})...)
+	if err := errors.Join(os.Mkdir(filepath.Join(volume, "..data"), 0o700), os.WriteFile(filepath.Join(volume, "ca"), marked, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("CONSUL_CAPATH", volume)
+	if err := once(t, consul.Service{}); err != nil {
+		t.Error(err)
 	}
 	t.Setenv("CONSUL_CACERT", ca)
 	if err := once(t, consul.Service{}); err != nil {

@@ -6,5 +6,5 @@
 //
 // # Concurrency
 //
-// Its function may be called from any goroutine.
+// Its functions may be called from any goroutine.
 package textfile

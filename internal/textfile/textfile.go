@@ -4,7 +4,9 @@ package textfile
 
 import (
 	"bytes"
+	"crypto/tls"
 	"encoding/binary"
+	"os"
 	"unicode/utf16"
 )
 
@@ -27,4 +29,21 @@ func Decode(b []byte) string {
 		units = append(units, order.Uint16(b))
 	}
 	return string(utf16.Decode(units))
+}
+
+// PEM is Decode for certificates and keys. Files that were joined have byte-order marks in the middle too, and package
+// pem passes over the block behind one without a word.
+func PEM(b []byte) []byte { return bytes.ReplaceAll([]byte(Decode(b)), []byte("\ufeff"), nil) }
+
+// KeyPair is tls.LoadX509KeyPair for such files.
+func KeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, err := os.ReadFile(certFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	key, err := os.ReadFile(keyFile)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(PEM(cert), PEM(key))
 }
