@@ -87,6 +87,10 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 		"\"a:1\"; 'b:2'\n":                                 "[a:1 b:2]",
 		"10.0.0.1, ::1, [fe80::1%eth0]:7946 shop.internal": "[10.0.0.1 ::1 [fe80::1%eth0]:7946 shop.internal]",
 		"a:1, http://b:2":                                  `[a:1 http://b:2] "http://b:2"`,
+		"# ours\ra:1\r\ufeffb:2":                           "[a:1 b:2]",
+		"SEEDS=a:1":                                        `[SEEDS=a:1] "SEEDS=a:1"`,
+		"${HOST}:1":                                        `[${HOST}:1] "${HOST}:1"`,
+		"a\x00b\x00":                                       "[a\x00b\x00] no address",
 		"a:one":                                            `[a:one] "a:one"`,
 		"a:70000":                                          `[a:70000] "a:70000"`,
 		":7946":                                            `[:7946] ":7946"`,
@@ -169,6 +173,24 @@ func TestDNS(t *testing.T) {
 	want(t, found[:1], "[[10.0.0.1:99]]")
 	found = watch(t, discover.DNS{SRV: true, Resolver: &answers{srv: []*net.SRV{{Target: "a.shop.", Port: 5}, nil, {Target: "b", Port: 0}}}})
 	want(t, found[:1], "[[a.shop:5]]")
+}
+
+// What can never find anything says so.
+func TestFailuresAreTold(t *testing.T) {
+	dir := t.TempDir()
+	for want, d := range map[string]cluster.Discovery{
+		"shop: server failure": discover.DNS{Name: "shop", Resolver: &answers{hosts: [][]string{nil}}},
+		dir:                    discover.File(dir),
+		"a,b":                  discover.Static("a,b"),
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			defer cancel()
+			if err := d.Discover(ctx, func([]string) {}); err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%T: %v, want %s", d, err, want)
+			}
+		})
+	}
 }
 
 func Example() {

@@ -4,6 +4,7 @@ package discover
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strconv"
 	"strings"
@@ -31,39 +32,48 @@ type DNS struct {
 	Resolver Resolver
 }
 
-// Discover asks until ctx ends. An answer that fails or is empty changes nothing; it is asked again.
+// Discover asks until ctx ends. An answer that fails or is empty changes nothing; it is asked again. Nothing but failures
+// for ten seconds are an error, which the cluster logs before it asks again.
 func (d DNS) Discover(ctx context.Context, found func([]string)) error {
-	return every(ctx, askEvery, func() {
+	answered := time.Now()
+	return every(ctx, askEvery, func() error {
 		bound, cancel := context.WithTimeout(ctx, askEvery)
 		defer cancel()
-		if addrs := d.ask(bound); len(addrs) > 0 {
+		addrs, err := d.ask(bound)
+		if len(addrs) > 0 {
 			found(addrs)
 		}
+		if len(addrs) > 0 || err == nil {
+			answered = time.Now()
+		} else if time.Since(answered) >= 2*askEvery && ctx.Err() == nil {
+			return fmt.Errorf("discover: DNS name %s: %w", d.Name, err)
+		}
+		return nil
 	})
 }
 
 // ask is one question. What came with an error is used as well: part of an answer is better than none.
-func (d DNS) ask(ctx context.Context) (addrs []string) {
+func (d DNS) ask(ctx context.Context) (addrs []string, _ error) {
 	var r Resolver = net.DefaultResolver
 	if d.Resolver != nil {
 		r = d.Resolver
 	}
 	if d.SRV {
-		_, list, _ := r.LookupSRV(ctx, "", "", d.Name)
+		_, list, err := r.LookupSRV(ctx, "", "", d.Name)
 		for _, s := range list {
 			if s != nil && s.Port != 0 {
 				addrs = append(addrs, net.JoinHostPort(strings.TrimSuffix(s.Target, "."), strconv.Itoa(int(s.Port))))
 			}
 		}
-		return addrs
+		return addrs, err
 	}
 	port := d.Port
 	if port == 0 {
 		port = 7946
 	}
-	list, _ := r.LookupHost(ctx, d.Name)
+	list, err := r.LookupHost(ctx, d.Name)
 	for _, host := range list {
 		addrs = append(addrs, net.JoinHostPort(host, strconv.Itoa(int(port))))
 	}
-	return addrs
+	return addrs, err
 }

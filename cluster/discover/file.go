@@ -30,23 +30,27 @@ const (
 type File string
 
 // Discover finds what the file has, until ctx ends, or the file has something that can be no address: that is an error.
-// The others are found, also then.
+// The others are found, also then. A file that is there and cannot be read is an error too.
 func (f File) Discover(ctx context.Context, found func([]string)) error {
 	last := ""
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var bad error
-	err := every(ctx, lookEvery, func() {
-		if text, err := read(string(f)); err == nil && text != last { // it may come yet
-			last = text
-			addrs := split(text)
-			found(addrs)
-			if bad = check(string(f), addrs); bad != nil {
-				cancel()
-			}
+	return every(ctx, lookEvery, func() error {
+		text, err := read(string(f))
+		if err != nil || text == last {
+			return unlessMissing(err)
 		}
+		last = text
+		addrs := split(text)
+		found(addrs)
+		return check(string(f), addrs)
 	})
-	return errors.Join(err, bad)
+}
+
+// unlessMissing is err, unless that is of a file that may come yet.
+func unlessMissing(err error) error {
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	return fmt.Errorf("discover: %w", err)
 }
 
 // Dir is a directory in which each node of a machine, or of a shared file system, leaves its address in a file of its own. It must
@@ -55,10 +59,10 @@ type Dir string
 
 // Discover finds the addresses that others have left, until ctx ends.
 func (d Dir) Discover(ctx context.Context, found func([]string)) error {
-	return every(ctx, lookEvery, func() {
+	return every(ctx, lookEvery, func() error {
 		dir, err := os.Open(string(d))
 		if err != nil {
-			return // it may come yet
+			return unlessMissing(err)
 		}
 		defer dir.Close()
 		names, _ := dir.Readdirnames(maxFiles) // what was read before an error is as good as any
@@ -72,6 +76,7 @@ func (d Dir) Discover(ctx context.Context, found func([]string)) error {
 			}
 		}
 		found(addrs)
+		return nil
 	})
 }
 
@@ -103,13 +108,15 @@ func read(path string) (string, error) {
 	return textfile.Decode(b), err
 }
 
-// every does it now, soon again, and then each d, until ctx ends. Nodes that are started together look before the others have come.
-func every(ctx context.Context, d time.Duration, do func()) error {
+// every does it now, soon again, and then each d, until ctx ends or it fails. Nodes that are started together look before the others have come.
+func every(ctx context.Context, d time.Duration, do func() error) error {
 	pause := min(50*time.Millisecond, d)
 	t := time.NewTimer(pause)
 	defer t.Stop()
 	for {
-		do()
+		if err := do(); err != nil {
+			return err
+		}
 		select {
 		case <-t.C:
 		case <-ctx.Done():

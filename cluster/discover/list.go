@@ -50,6 +50,9 @@ func check(where string, addrs []string) error {
 
 // possible reports whether a text can be an address.
 func possible(addr string) bool {
+	if strings.ContainsFunc(addr, func(r rune) bool { return r < ' ' || r > '~' || strings.ContainsRune(`,;"'={}$`, r) }) {
+		return false // no resolver takes that: a list in one text, a variable that was not expanded, another encoding
+	}
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil { // one without a port, perhaps
 		_, notIP := netip.ParseAddr(addr)
@@ -62,10 +65,10 @@ func possible(addr string) bool {
 // split gives the words of a text, which end at commas, semicolons, quotes and blanks; what follows a # in a line is
 // left out.
 func split(text string) (words []string) {
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(strings.ReplaceAll(text, "\r", "\n")) {
 		line, _, _ = strings.Cut(line, "#")
 		words = append(words, strings.FieldsFunc(line, func(r rune) bool {
-			return unicode.IsSpace(r) || strings.ContainsRune(`,;"'`, r)
+			return unicode.IsSpace(r) || r == '\ufeff' || strings.ContainsRune(`,;"'`, r)
 		})...)
 	}
 	return words

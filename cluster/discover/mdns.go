@@ -48,7 +48,7 @@ func (m MDNS) Discover(ctx context.Context, found func([]string)) error {
 	}
 	return m.talk(ctx, func(s *mdnsSocket) error {
 		go func() {
-			_ = every(s.ctx, askEvery, func() { s.send(question) })
+			_ = every(s.ctx, askEvery, func() error { s.send(question); return nil })
 		}()
 		return s.receive(func(packet []byte) {
 			if addrs := mdnsAddresses(packet, m.service()); len(addrs) > 0 {
@@ -66,7 +66,7 @@ func (m MDNS) Announce(ctx context.Context, addr string) error {
 	}
 	return m.talk(ctx, func(s *mdnsSocket) error {
 		go func() {
-			_ = every(s.ctx, mdnsSelf, func() { s.send(answer) })
+			_ = every(s.ctx, mdnsSelf, func() error { s.send(answer); return nil })
 		}()
 		var last time.Time
 		return s.receive(func(packet []byte) {
