@@ -79,7 +79,11 @@ func (s Service) ask(ctx context.Context) (addrs []string, err error) {
 	}
 	next := ""
 	for range maxPages {
-		body, err := s.get(ctx, client, at+"&continue="+url.QueryEscape(next))
+		page := "&resourceVersion=0" // from the API server's cache: every node asks, and etcd would be read each time
+		if next != "" {
+			page = "&continue=" + url.QueryEscape(next)
+		}
+		body, err := s.get(ctx, client, at+page)
 		if err != nil {
 			return addrs, err
 		}

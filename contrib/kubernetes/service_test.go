@@ -61,6 +61,9 @@ func TestAnswers(t *testing.T) {
 		if r.URL.Path != "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices" || q.Get("labelSelector") != "kubernetes.io/service-name=shop" {
 			t.Error(r.URL)
 		}
+		if cached := q.Get("resourceVersion") == "0"; cached == (q.Get("continue") != "") {
+			t.Error("the first page, and no other, is to come from the cache:", r.URL)
+		}
 		if r.Header.Get("Authorization") != "Bearer let me in" {
 			t.Errorf("%q", r.Header.Get("Authorization"))
 		}
