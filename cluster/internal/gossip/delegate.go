@@ -5,7 +5,9 @@ package gossip
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -26,6 +28,9 @@ type delegate struct {
 	last bool   // guarded by mu; our last report has been given
 	// lasts are the last reports of others, the newest behind. Guarded by mu; not changed in place.
 	lasts [][]byte
+	// peers are the others that are not given up. They are copies: memberlist changes its own under a lock that we cannot
+	// take. Guarded by mu; not changed in place.
+	peers map[string]*memberlist.Node
 }
 
 // lastsKept is how many last reports are kept for those who have missed them.
@@ -33,7 +38,7 @@ const lastsKept = 64
 
 func newDelegate(h Handler, meta []byte, nodes func() int) *delegate {
 	return &delegate{h: h, meta: meta, reports: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 3},
-		lastWords: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 8}}
+		lastWords: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 8}, peers: map[string]*memberlist.Node{}}
 }
 
 func (d *delegate) set(meta []byte) {
@@ -165,7 +170,26 @@ func (d *delegate) alive(n *memberlist.Node) {
 // NotifyJoin is for ourselves too.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.count(1)
+	if peer := *n; n.Name != d.list.Name { // an instance keeps its address
+		d.mu.Lock()
+		d.peers[n.Name] = &peer
+		d.mu.Unlock()
+	}
 	d.alive(n)
+}
+
+// node is one of peers, or nil.
+func (d *delegate) node(name string) *memberlist.Node {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.peers[name]
+}
+
+// others are any of peers, at most so many.
+func (d *delegate) others(most int) []*memberlist.Node {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Values(d.peers))[:min(most, len(d.peers))]
 }
 
 // patience is how many times longer a suspicion lasts that nobody else confirms. memberlist reads it, as it calls us,
@@ -188,6 +212,9 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.alive(n) }
 // NotifyLeave is for both who is given up and who has left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	d.count(-1)
+	d.mu.Lock()
+	delete(d.peers, n.Name)
+	d.mu.Unlock()
 	if id, ok := parseID(n.Name); ok {
 		d.h.Silent(id)
 	}

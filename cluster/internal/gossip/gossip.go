@@ -264,26 +264,24 @@ func (g *Gossip) Report(b []byte) { g.d.report(b, false) }
 // then.
 const told = 32
 
+// toldByStream is how many of those are told over a connection too: a firewall may let no packets through.
+const toldByStream = 3
+
 // LastReport is Report for the last time: what comes after it is not told.
 func (g *Gossip) LastReport(b []byte) {
 	g.d.report(b, true)
-	left := told
-	for _, n := range g.list.Members() {
-		if n.Name != g.t.me.id.String() && left > 0 {
-			left--
-			g.list.SendBestEffort(n, b) // what cannot be sent comes by gossip
+	for i, n := range g.d.others(told) {
+		g.list.SendBestEffort(n, b) // what cannot be sent comes by gossip
+		if i < toldByStream {
+			go g.list.SendReliable(n, b) // it ends with Stop at the latest
 		}
 	}
 }
 
 // SendDirect sends one instance b, in one packet that may be lost. Nothing happens if it is not heard.
 func (g *Gossip) SendDirect(to ID, b []byte) {
-	name := to.String()
-	for _, n := range g.list.Members() {
-		if n.Name == name {
-			g.list.SendBestEffort(n, append([]byte{0}, b...)) // what cannot be sent is lost
-			return
-		}
+	if n := g.d.node(to.String()); n != nil {
+		g.list.SendBestEffort(n, append([]byte{0}, b...)) // what cannot be sent is lost
 	}
 }
 
