@@ -14,6 +14,8 @@ type ProcessDetail struct {
 	GroupLeader PID
 	// Timers are those that are to send it something, at most 100 of them.
 	Timers []TimerInfo
+	// SystemMessages is how many of those of Inspect, Suspend and the like wait for it.
+	SystemMessages int
 }
 
 // TimerInfo is a timer of a process.
@@ -53,7 +55,7 @@ func (n *Node) Detail(pid PID) (d ProcessDetail, ok bool) {
 	if p.ext == nil {
 		return ProcessDetail{}, true
 	}
-	d.GroupLeader = p.ext.leader
+	d.GroupLeader, d.SystemMessages = p.ext.leader, p.ext.systems
 	for _, w := range p.ext.monitors {
 		if w.name != "" {
 			d.Watches = append(d.Watches, Watch{Name: w.name, Node: w.pid.Node})

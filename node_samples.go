@@ -2,7 +2,11 @@
 
 package banyan
 
-import "time"
+import (
+	"reflect"
+	"sync/atomic"
+	"time"
+)
 
 // Sample is what Samples reads of one process: its counters, and nothing that must be allocated.
 type Sample struct {
@@ -21,34 +25,107 @@ type Sample struct {
 	Waiting  bool // in a handler that waits, as for the answer to a call
 	Plain    bool // it has its own goroutine, and runs as long as it lives
 	Started  time.Time
+	// Suspended is a server that waits for Resume. It counts as Running.
+	Suspended bool
 }
 
 // Samples calls f for each process until it returns false, as Processes does, but allocates nothing: for
 // those who look at all processes again and again. f must not keep s.
-func (n *Node) Samples(f func(s *Sample) bool) {
-	var s Sample
-	n.procs.each(func(p *Self) bool {
-		p.sample(&s)
-		return f(&s)
-	})
+func (n *Node) Samples(f func(s *Sample) bool) { n.samples(true, f) }
+
+// BriefSamples is Samples without Name, Label, Parent, Restarts, Started and Suspended. These lie elsewhere in memory,
+// and take most of the time. Complete adds them for the few processes that matter.
+func (n *Node) BriefSamples(f func(s *Sample) bool) { n.samples(false, f) }
+
+// Complete adds to a sample what BriefSamples leaves out, unless its process has ended.
+func (n *Node) Complete(s *Sample) {
+	if p := n.procs.get(s.PID); p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.completeLocked(s)
+	}
 }
 
-func (p *Self) sample(s *Sample) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	*s = Sample{PID: p.pid, Kind: p.kind.name, Runtime: p.kind.own, In: p.stats.in, Out: p.stats.out, Turns: p.stats.turns, Queue: p.queueLen(),
-		Bytes: p.bytes, Running: p.scheduled, Waiting: p.waiting != nil, Plain: p.plain != nil}
-	if p.plain != nil {
-		s.Kind, s.Runtime = functionOf(p.plain.fn)
+func (n *Node) samples(complete bool, f func(s *Sample) bool) {
+	var s Sample
+	var batch [sampleBatch]*Self
+	var last lastFunction
+	size := 0
+	flush := func() bool {
+		list := batch[:size]
+		size = 0
+		for _, p := range list {
+			p.prefetch()
+		}
+		for _, p := range list {
+			if p.sample(&s, complete, &last); !f(&s) {
+				return false
+			}
+		}
+		return true
 	}
+	n.procs.each(func(p *Self) bool {
+		batch[size] = p
+		size++
+		return size < len(batch) || flush()
+	})
+	flush()
+}
+
+// sampleBatch is how many processes are fetched from memory together. A lock waits for its cache line before anything
+// else is read; plain loads overlap.
+const sampleBatch = 32
+
+// prefetch reads a word of each cache line that sample needs.
+func (p *Self) prefetch() {
+	atomic.LoadUint32(&p.pid.ID)
+	p.batch.Load()
+	p.cur.Load()
+	p.co.Load()
+}
+
+func (p *Self) sample(s *Sample, complete bool, last *lastFunction) {
+	p.mu.Lock()
+	s.PID, s.Kind, s.Runtime = p.pid, p.kind.name, p.kind.own
+	s.In, s.Out, s.Turns = p.stats.in, p.stats.out, p.stats.turns
+	s.Queue, s.Bytes = p.queueLen(), p.bytes
+	s.Running, s.Waiting, s.Plain = p.scheduled, p.waiting != nil, p.plain != nil
+	if s.Plain {
+		s.Kind, s.Runtime = last.of(p.plain.fn)
+	} else if b := p.inner; b != nil { // a batch counts as a whole until its end, which may be minutes away
+		s.Queue = max(s.Queue-b.freed, 0)
+	}
+	s.Parent, s.Name, s.Label, s.Restarts, s.Started, s.Suspended = PID{}, "", "", 0, time.Time{}, false
+	if complete {
+		p.completeLocked(s)
+	}
+	p.mu.Unlock()
+}
+
+func (p *Self) completeLocked(s *Sample) {
 	if r := p.ext; r != nil {
-		s.Parent = r.parent
+		s.Parent, s.Suspended = r.parent, r.suspended != nil
 		if len(r.names) > 0 {
 			s.Name = r.names[0]
 		}
 		s.Label, s.Restarts = r.child.labels()
 		s.Started = p.startedLocked()
 	}
+}
+
+// lastFunction spares looking up the name of one function again and again.
+type lastFunction struct {
+	code uintptr
+	name string
+	own  bool
+}
+
+func (l *lastFunction) of(f func(*Self) error) (name string, own bool) {
+	if code := reflect.ValueOf(f).Pointer(); code != l.code || l.name == "" {
+		l.code = code
+		l.name, l.own = functionOf(f)
+	}
+	return l.name, l.own
 }
 
 // labels are the child's name and its restarts; c may be nil.
