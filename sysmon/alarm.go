@@ -24,10 +24,18 @@ const (
 	BusyLink    Kind = "busy link"          // much waits to be written to a node
 	SilentLink  Kind = "silent link"        // a node does not show life as it has promised
 	Flapping    Kind = "link comes and goes"
+
+	GaveUp        Kind = "supervisor gave up" // it has reached its restart intensity, and ended with its children
+	LostMessages  Kind = "messages lost"      // many are lost with their process, or are answers that come too late
+	SlowGC        Kind = "garbage collection" // it takes much of the processors' time, or pauses the program for long
+	GoroutineLeak Kind = "goroutine leak"     // goroutines become more and more, and processes do not
+	ClockJump     Kind = "clock jump"         // the wall clock was set, or the machine was suspended
+	SourceFailed  Kind = "source failed"      // a function of AddSource panics, or does not return
 )
 
 // Kinds are all of them.
-var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, SlowNode, Memory, BusyLink, SilentLink, Flapping}
+var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, SlowNode, Memory, BusyLink, SilentLink, Flapping,
+	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed}
 
 // Alarm is something that needs a look. It lasts until it is cleared.
 type Alarm struct {

@@ -28,7 +28,8 @@ type active struct {
 }
 
 const (
-	// maxAlarms bounds those that are set at once.
+	// maxAlarms bounds those that are set at once. Beyond it only the first of a kind is set, up to as many again: a
+	// flood of one trouble must not hide another.
 	maxAlarms = 200
 	// calm is for how long nothing must have been read before an alarm is cleared.
 	calm = 4 * time.Second
@@ -36,25 +37,29 @@ const (
 
 // step takes the readings of a moment.
 func (c *core) step(now time.Time, list []Reading) (set, cleared []Alarm) {
+	kinds := map[Kind]bool{}
+	for k := range c.active {
+		kinds[k.kind] = true
+	}
 	for _, r := range list {
 		k := subject{r.Kind, r.On}
 		a := c.active[k]
 		if a == nil {
-			if !r.Over || len(c.active) >= maxAlarms {
+			if !r.Over || len(c.active) >= maxAlarms && kinds[r.Kind] || len(c.active) >= 2*maxAlarms {
 				continue
 			}
 			a = &active{Alarm: Alarm{Kind: r.Kind, Node: c.node, On: r.On, Since: now}}
 			if r.evidence != nil {
 				a.Evidence = r.evidence()
 			}
-			c.active[k] = a
+			c.active[k], kinds[r.Kind] = a, true
 			a.Text, a.Advice, a.PID = r.Text, r.Advice, r.PID
 			set = append(set, a.Alarm)
 		}
 		a.Text, a.Advice, a.PID, a.last = r.Text, r.Advice, r.PID, now
 	}
 	for k, a := range c.active {
-		if now.Sub(a.last) >= calm {
+		if now.Sub(a.last) >= calm-jitter {
 			delete(c.active, k)
 			cleared = append(cleared, a.Alarm)
 		}

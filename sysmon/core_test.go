@@ -48,4 +48,7 @@ func TestAlarmsAreBounded(t *testing.T) {
 	if set, _ := c.step(time.Unix(0, 0), list); len(set) != maxAlarms || len(c.alarms()) != maxAlarms {
 		t.Errorf("%d are set", len(set))
 	}
+	if set, _ := c.step(time.Unix(1, 0), append(list, Reading{Kind: Memory, Over: true})); len(set) != 1 {
+		t.Errorf("a flood of one kind hides another: %v", set)
+	}
 }

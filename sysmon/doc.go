@@ -16,11 +16,12 @@
 //
 // # Costs
 //
-// A look at 100,000 processes takes some ten milliseconds; with more than 50,000 it is taken every other
-// second. Processes do nothing for it. Only the alarm of a handler that does not return takes a stack, for
-// which Go stops the world for a moment: one each five seconds at most.
+// A look at 100,000 processes takes some milliseconds. For each 125,000 looks are a second further apart. Processes do
+// nothing for it. Only the alarm of a handler that does not return takes a stack, for which Go stops the world for a
+// moment: one each five seconds at most, and none in a program with more than 10,000 goroutines.
 //
 // # Not guaranteed
 //
-// What lasts less than a second may not be seen. At most 200 alarms are set at once; the others wait for their turn.
+// What lasts less than a second may not be seen. When 200 alarms are set, only the first one of another kind is added;
+// the others wait for their turn.
 package sysmon

@@ -23,7 +23,7 @@ type Monitor struct {
 	mu      sync.Mutex
 	core    core
 	past    remembered
-	sources []func(now time.Time) []Reading
+	sources []*source
 	events  []Event       // the last keepEvents
 	seen    uint64        // how many there were in all
 	news    chan struct{} // closed when there is one more
@@ -33,7 +33,8 @@ type Monitor struct {
 const (
 	keepEvents = 500
 	every      = time.Second
-	manyToSee  = 50_000 // processes: then every other second
+	jitter     = every / 10 // looks are not exactly a second apart
+	manyToSee  = 125_000    // processes: a second more between looks for each so many
 	maxTell    = 100
 )
 
@@ -59,7 +60,7 @@ func Start(node *banyan.Node, limits ...Limits) *Monitor {
 		m.SetLimits(limits[0])
 	}
 	go m.run(ctx)
-	node.AtStop(func(context.Context) { m.stop() })
+	node.AtStopUntil(m.done, func(context.Context) { m.Stop() })
 	return m
 }
 
@@ -71,7 +72,8 @@ func Of(node *banyan.Node) *Monitor {
 	return nil
 }
 
-func (m *Monitor) stop() {
+// Stop ends the monitor before its node does, and waits for that. Start then makes a new one.
+func (m *Monitor) Stop() {
 	m.cancel()
 	<-m.done
 	monitors.CompareAndDelete(m.node, m)
@@ -84,11 +86,12 @@ func (m *Monitor) SetLimits(l Limits) {
 }
 
 // AddSource has f asked each second what it sees: for alarms about things that this package does not know. It
-// must return soon.
+// is called on a goroutine of its own, and not again before it has returned. If it panics or hangs, that is the alarm
+// SourceFailed.
 func (m *Monitor) AddSource(f func(now time.Time) []Reading) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.sources = append(m.sources, f)
+	m.sources = append(m.sources, &source{read: f})
 }
 
 // Alarms are those that are set, the oldest first.
@@ -142,9 +145,21 @@ func (m *Monitor) Events(ctx context.Context) iter.Seq[Event] {
 func (m *Monitor) Subscribe(pid banyan.PID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.tell) < maxTell {
+	if len(m.subscribers()) < maxTell {
 		m.tell[pid] = struct{}{}
 	}
+}
+
+// subscribers are those that live. It forgets the others. With mu held.
+func (m *Monitor) subscribers() (list []banyan.PID) {
+	for pid := range m.tell {
+		if _, lives := m.node.Info(pid); lives {
+			list = append(list, pid)
+		} else {
+			delete(m.tell, pid)
+		}
+	}
+	return list
 }
 
 // Note adds an event, as of an action by hand. It is logged.
@@ -166,14 +181,7 @@ func (m *Monitor) add(list ...Event) {
 	m.seen += uint64(len(list))
 	close(m.news)
 	m.news = make(chan struct{})
-	var to []banyan.PID
-	for pid := range m.tell {
-		if _, lives := m.node.Info(pid); !lives {
-			delete(m.tell, pid)
-			continue
-		}
-		to = append(to, pid)
-	}
+	to := m.subscribers()
 	m.mu.Unlock()
 	ctx := m.node.Context(context.Background())
 	for _, pid := range to {
@@ -188,15 +196,15 @@ func (m *Monitor) run(ctx context.Context) {
 	t := time.NewTicker(every)
 	defer t.Stop()
 	g := newGauges(m.node)
+	defer g.supervisors.stop(m.node)
 	for turn := 0; ; turn++ {
 		select {
 		case <-ctx.Done():
 			return
-		case now := <-t.C:
-			if turn%2 == 1 && m.node.Stats().Processes > manyToSee {
-				continue
+		case <-t.C:
+			if turn%(1+m.node.Stats().Processes/manyToSee) == 0 {
+				m.look(g, time.Now()) // the tick's own time is old if the program stood still
 			}
-			m.look(g, now)
 		}
 	}
 }
@@ -207,9 +215,7 @@ func (m *Monitor) look(g *gauges, now time.Time) {
 	m.mu.Lock()
 	sources := m.sources
 	m.mu.Unlock()
-	for _, f := range sources {
-		readings = append(readings, f(now)...)
-	}
+	readings = append(readings, readSources(sources, now)...)
 	m.mu.Lock()
 	m.past.add(g.moment)
 	set, cleared := m.core.step(now, readings)

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sysmon
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// received is what a process had received.
+type received struct {
+	serial uint32
+	n      uint64
+}
+
+// run is a server that was in a handler.
+type run struct {
+	turns uint64
+	since time.Time // it has ended no handler
+	// The last message that waited at the time queued is taken when the server has had due turns.
+	due    uint64
+	queued time.Time
+}
+
+// load is what the processes of one kind got since the look before.
+type load struct {
+	kind      string
+	count     int
+	sum, most uint64
+	top       banyan.Sample
+}
+
+// name is how people know a process.
+func name(s *banyan.Sample) string {
+	if name := cmp.Or(string(s.Name), s.Label); name != "" {
+		return name
+	}
+	return s.PID.String()
+}
+
+// processes reads all processes, each once.
+func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
+	took := max(now.Sub(g.at).Seconds(), 0.001)
+	running := map[banyan.PID]run{}
+	loads, k := map[string]*load{}, &load{}
+	past, queue, count := g.node.Past(), 0, 0
+	in, out := past.In, past.Out
+	var fresh []banyan.PID // supervisors
+	g.plain = 0
+	if g.in == nil {
+		g.in = make([]received, g.node.Stats().Processes*9/8)
+	}
+	g.node.BriefSamples(func(s *banyan.Sample) bool {
+		in, out, queue = in+s.In, out+s.Out, queue+s.Queue
+		count++
+		if s.Plain {
+			g.plain++
+		}
+		if (s.Running && !s.Plain || s.Queue > 0) && len(list) < maxReadings {
+			list = g.busy(list, s, running, now, l)
+		}
+		if k.kind != s.Kind {
+			if k = loads[s.Kind]; k == nil {
+				k = &load{kind: s.Kind}
+				loads[s.Kind] = k
+			}
+		}
+		k.count++
+		i := int(s.PID.ID)
+		if i >= len(g.in) {
+			g.in = append(g.in, make([]received, i+1-len(g.in)+i/4)...)
+		}
+		if old := g.in[i]; old.serial == s.PID.Serial {
+			d := s.In - old.n
+			if k.sum += d; d > k.most {
+				k.most, k.top = d, *s
+			}
+		} else if s.Kind == supervisorKind {
+			fresh = append(fresh, s.PID)
+		}
+		g.in[i] = received{s.PID.Serial, s.In}
+		return true
+	})
+	g.running = running
+	g.supervisors.watch(g.node, fresh)
+	st := g.node.Stats()
+	list = slices.Concat(list, g.hot(loads, took, l), g.killed(now, st.Stuck), g.supervisors.readings(now))
+	lost := st.DeadLetters + st.Overflows + st.Unhandled
+	if g.sums.in > 0 {
+		g.moment.set(Received, since(g.sums.in, in, took))
+		g.moment.set(Sent, since(g.sums.out, out, took))
+		g.moment.set(Lost, since(g.sums.lost, lost, took))
+	}
+	g.sums.in, g.sums.out, g.sums.lost = max(in, 1), out, lost
+	g.moment.set(Waiting, float64(queue))
+	g.moment.set(Processes, float64(count))
+	if rate := since(g.sums.refused, st.Overflows, took); rate > 0 {
+		list = append(list, Reading{Kind: Refused, On: string(g.node.Name()), Over: true,
+			Text:   fmt.Sprintf("%.0f messages a second are refused: a mailbox is full", rate),
+			Advice: "Sort the processes by queue: the longest one refuses."})
+	}
+	g.sums.refused = st.Overflows
+	return list
+}
+
+// maxReadings bounds the work of a look at a node where everything hangs.
+const maxReadings = 50 * maxAlarms
+
+// busy adds what there is to say of a process that has work, and notes it in running.
+func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]run, now time.Time, l *Limits) []Reading {
+	patience := time.Duration(1)
+	if g.slow > 0 { // handlers wait for a processor, too, and the alarm about the node says so
+		patience = slowFactor
+	}
+	var waited time.Duration
+	if s.Running && !s.Plain {
+		r, ok := g.running[s.PID]
+		if !ok || r.turns != s.Turns {
+			r.turns, r.since = s.Turns, now
+		}
+		if s.Turns >= r.due || s.Queue == 0 {
+			r.due, r.queued = s.Turns+uint64(s.Queue), now
+		}
+		running[s.PID], waited = r, now.Sub(r.queued)+jitter
+		if d := now.Sub(r.since) + jitter; l.Handler > 0 && d >= l.Handler {
+			hangs := d >= patience*l.Handler
+			if list = append(list, g.stuck(s, d, now, hangs)); hangs {
+				return list // that it hangs is why messages wait, and that alarm counts them
+			}
+		}
+	}
+	long, late := l.Queue > 0 && s.Queue > l.Queue/10, l.Delay > 0 && s.Queue > 0 && waited >= l.Delay/5
+	if !long && !late {
+		return list
+	}
+	g.node.Complete(s)
+	text := fmt.Sprintf("%s for %s (%s)", messagesWait(s.Queue), name(s), s.Kind)
+	if late {
+		text += fmt.Sprintf(", the oldest for %s or more", waited.Round(time.Second))
+	}
+	return append(list, Reading{Kind: LongQueue, On: name(s), PID: s.PID, Text: text,
+		Over:   long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
+		Advice: "It gets more than it handles: look at what it does now, and who sends."})
+}
+
+// zombies are the processes that ran though they were killed, when they were last listed.
+type zombies struct {
+	list []banyan.Stuck
+	at   time.Time
+}
+
+// To take a stack Go stops the world, and prints those of all goroutines.
+const (
+	stackPause      = 5 * time.Second // at least, between two
+	stackGoroutines = 10_000          // with more none is taken unasked
+)
+
+// killed tells of n processes that run though they were killed. They may stay for months, so their stacks are taken
+// only when their number has changed.
+func (g *gauges) killed(now time.Time, n int) (list []Reading) {
+	switch z := &g.zombies; {
+	case n == 0:
+		z.list = nil
+	case n == len(z.list):
+	case runtime.NumGoroutine() > stackGoroutines:
+		return []Reading{{Kind: Unkillable, On: string(g.node.Name()), Over: true,
+			Text:   fmt.Sprintf("the handlers of killed processes do not return: %d", n),
+			Advice: "Node.Stuck gives their stacks. Only the end of the program ends them."}}
+	case now.Sub(z.at) >= stackPause:
+		*z = zombies{g.node.Stuck(), now}
+	}
+	for _, s := range g.zombies.list {
+		list = append(list, Reading{Kind: Unkillable, On: s.PID.String(), Over: true, evidence: func() string { return s.Stack },
+			Text:   fmt.Sprintf("%s (%s) was killed, and its handler does not return", s.PID, s.Kind),
+			Advice: "Its stack says where it hangs. Only the end of the program ends it."})
+	}
+	return list
+}
+
+func (g *gauges) stuck(s *banyan.Sample, d time.Duration, now time.Time, over bool) Reading {
+	g.node.Complete(s)
+	r := Reading{Kind: LongHandler, On: name(s), PID: s.PID, Over: over}
+	how := "in one handler"
+	if s.Suspended {
+		how, r.Advice = "suspended", "It handles nothing until somebody resumes it."
+	} else {
+		pid := s.PID
+		r.Advice = "Its stack says what it does, or waits for."
+		r.evidence = func() string {
+			if now.Sub(g.stack) < stackPause || runtime.NumGoroutine() > stackGoroutines {
+				return ""
+			}
+			g.stack = now
+			return g.node.Stack(pid)
+		}
+	}
+	r.Text = fmt.Sprintf("%s (%s) has been %s for %s, and %s", r.On, s.Kind, how, d.Round(time.Second), messagesWait(s.Queue))
+	return r
+}
+
+func messagesWait(n int) string {
+	switch n {
+	case 0:
+		return "no message waits"
+	case 1:
+		return "1 message waits"
+	}
+	return fmt.Sprint(n, " messages wait")
+}
+
+// manyOfAKind is how many processes of one kind there must be for one to stand out.
+const manyOfAKind = 4
+
+// hot finds processes that get nearly all that those of their kind get.
+func (g *gauges) hot(loads map[string]*load, took float64, l *Limits) (list []Reading) {
+	for kind, k := range loads {
+		rate := float64(k.most) / took
+		if l.Hot <= 0 || rate < float64(l.Hot)/2 || k.most*5 < k.sum*4 || k.count < manyOfAKind || k.top.Runtime || k.top.Plain {
+			continue
+		}
+		g.node.Complete(&k.top)
+		who := name(&k.top)
+		list = append(list, Reading{Kind: HotProcess, On: who, PID: k.top.PID, Over: rate >= float64(l.Hot),
+			Text:   fmt.Sprintf("%s gets %.0f messages a second, %d %% of those to all %s", who, rate, k.most*100/k.sum, kind),
+			Advice: "One key or name gets nearly all requests: spread it, or answer from a copy."})
+	}
+	return list
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sysmon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
+)
+
+// source is a function of AddSource. It runs beside the monitor, one call at a time, so that it can neither stop nor
+// end it.
+type source struct {
+	read func(now time.Time) []Reading
+
+	done   <-chan *guard.Panic // of the call that runs; nil if none does
+	began  time.Time
+	result []Reading // that call's, until it is done
+	last   []Reading // of the last call that returned
+	failed *guard.Panic
+}
+
+const (
+	sourceWait  = every / 10       // how long a look waits for its sources
+	sourceStuck = 10 * time.Second // then one that has not returned is an alarm
+)
+
+// readSources asks all at once. Of one that is late or fails, what it said last still counts.
+func readSources(sources []*source, now time.Time) (list []Reading) {
+	for _, s := range sources {
+		if s.done == nil {
+			s.began, s.done = now, guard.Go(func() { s.result = slices.Clone(s.read(now)) })
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), sourceWait)
+	defer cancel()
+	for i, s := range sources {
+		s.await(ctx.Done())
+		list = append(list, s.last...)
+		r := Reading{Kind: SourceFailed, On: fmt.Sprint("source ", i+1), Over: true,
+			Advice: "The program gave it to AddSource. Its alarms stay as they were until it works again."}
+		switch p := s.failed; {
+		case s.done != nil && now.Sub(s.began) >= sourceStuck:
+			r.Text = fmt.Sprintf("%s of alarms has not returned for %s", r.On, now.Sub(s.began).Round(time.Second))
+		case p != nil:
+			r.Text, r.evidence = r.On+" of alarms panics: "+p.Value, func() string { return p.Stack }
+		default:
+			continue
+		}
+		list = append(list, r)
+	}
+	return list
+}
+
+// await takes the result of the call that runs, if it is there or comes in time.
+func (s *source) await(late <-chan struct{}) {
+	if len(s.done) > 0 {
+		late = nil
+	}
+	select {
+	case s.failed = <-s.done:
+		s.done, s.last = nil, s.result
+	case <-late:
+	}
+}
