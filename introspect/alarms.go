@@ -56,3 +56,16 @@ func oneEach(lists ...*[]sysmon.Alarm) {
 		}
 	}
 }
+
+// stuckOn are the processes of a node that have the alarm LongHandler.
+func stuckOn(n *banyan.Node) map[banyan.PID]bool {
+	stuck := map[banyan.PID]bool{}
+	if m := sysmon.Of(n); m != nil {
+		for _, a := range m.Alarms() {
+			if a.Kind == sysmon.LongHandler {
+				stuck[a.PID] = true
+			}
+		}
+	}
+	return stuck
+}

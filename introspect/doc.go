@@ -22,8 +22,8 @@
 // # Costs
 //
 // Nothing is measured while nobody asks. With 100,000 processes a question about all of them takes a node
-// some ten milliseconds. Rates are those since an earlier question, of a second ago or more; the first one
-// waits a moment to have any.
+// some milliseconds. Rates are those since an earlier question, of a second ago or more; the first one
+// waits a moment to have any, unless it is asked [AtOnce].
 //
 // # Concurrency
 //

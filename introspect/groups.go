@@ -60,8 +60,11 @@ func (q groupsQuery) Call(s *inspector, self *banyan.Self) (Groups, error) {
 
 func (q groupsQuery) here(ctx context.Context, s *inspector) (g Groups, err error) {
 	var scopes []pg.Scope
-	s.node.Samples(func(x *banyan.Sample) bool {
-		if x.Kind == "*pg.server" && x.Name != "" {
+	s.node.BriefSamples(func(x *banyan.Sample) bool {
+		if x.Kind != "*pg.server" {
+			return true
+		}
+		if s.node.Complete(x); x.Name != "" {
 			scopes = append(scopes, pg.Scope(x.Name))
 		}
 		return true

@@ -79,10 +79,7 @@ func answer[Q question[Q, R], R any](s *inspector, self *banyan.Self, q Q, join 
 		s.working.Add(-1)
 		return zero, ErrBusy
 	}
-	end := time.Now().Add(5 * time.Second) // of a question from another node the deadline is not known
-	if long, ok := any(q).(lasting); ok {
-		end = end.Add(long.lasts())
-	}
+	end := time.Now().Add(5*time.Second + lastsOf(q)) // of a question from another node the deadline is not known
 	if t, ok := self.Deadline(); ok {
 		end = t
 	}
@@ -118,9 +115,10 @@ func answer[Q question[Q, R], R any](s *inspector, self *banyan.Self, q Q, join 
 func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nodes []banyan.Atom) []part[R] {
 	list := make([]part[R], len(nodes))
 	done := make(chan struct{}, len(nodes))
-	wait := Patience
+	lasts := lastsOf(q)
+	wait := lasts + Patience
 	if t, ok := ctx.Deadline(); ok {
-		wait = min(wait, time.Until(t)*3/4)
+		wait = min(wait, lasts+(time.Until(t)-lasts)*3/4)
 	}
 	for i, node := range nodes {
 		go func() {
@@ -176,6 +174,8 @@ func (s *inspector) members(ctx context.Context) []cluster.Member {
 	if _, ok := s.node.Whereis("banyan_cluster"); !ok {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, Patience/2)
+	defer cancel()
 	list, err := cluster.At(s.node.Name()).Members(ctx)
 	if err != nil {
 		return nil // it ends just now
@@ -193,11 +193,13 @@ func failures[R any](parts []part[R]) (list []Failure) {
 	return list
 }
 
+const cannotBeAsked = "it cannot be asked: its program has no package introspect, or an older one"
+
 // why says it in words for an operator.
 func why(err error) string {
 	switch {
 	case errors.Is(err, ErrCannotTell):
-		return "it cannot be asked: its program has no package introspect, or an older one"
+		return cannotBeAsked
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return "it gives no answer in time"
 	case errors.Is(err, banyan.ErrNoConnection):

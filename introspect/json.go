@@ -125,9 +125,11 @@ func fields(v reflect.Value, o object) object {
 	return o
 }
 
+var initialisms = strings.NewReplacer("OSPID", "OsPid", "PID", "Pid")
+
 // underscored turns MaxProcesses into max_processes, and OSPID into os_pid.
 func underscored(name string) string {
-	name = strings.NewReplacer("OSPID", "OsPid", "PID", "Pid", "LeftOut", "LeftOut").Replace(name)
+	name = initialisms.Replace(name)
 	var b strings.Builder
 	for i, r := range name {
 		if unicode.IsUpper(r) && i > 0 {

@@ -5,6 +5,7 @@ package introspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"os"
 	"runtime"
@@ -60,8 +61,25 @@ type Node struct {
 	Queues, Busiest, Restarted []Process
 }
 
-// Missing reports whether the node has not answered, and should have: one that has left, or is down, need not.
-func (n Node) Missing() bool { return n.Silent != "" && n.State != "left" && n.State != "down" }
+// Missing reports whether the node has not answered, and should have: one that has left, or is down, need not. Nor is
+// one missing that has said that it does not know the question.
+func (n Node) Missing() bool {
+	return n.Silent != "" && n.Silent != cannotBeAsked && n.State != "left" && n.State != "down"
+}
+
+// Absent says which nodes but one are missing or out of service: then that one should not be restarted.
+func Absent(nodes []Node, but banyan.Atom) (reasons []string) {
+	for _, n := range nodes {
+		switch {
+		case n.Name == but:
+		case n.Missing():
+			reasons = append(reasons, fmt.Sprintf("%s is missing already: %s", n.Name, n.Silent))
+		case n.Draining || n.State == cluster.Draining.String():
+			reasons = append(reasons, fmt.Sprintf("%s is being taken out of service", n.Name))
+		}
+	}
+	return reasons
+}
 
 // Belief is what a node thinks of a member.
 type Belief struct {
@@ -71,22 +89,44 @@ type Belief struct {
 
 // Nodes asks all nodes how they are, and the one that is asked which there are. The list is sorted by name.
 func (v View) Nodes(ctx context.Context) ([]Node, error) {
-	return put[[]Node](ctx, v, nodesQuery{})
+	return put[[]Node](ctx, v, nodesQuery{"", atOnce(ctx)})
 }
 
 // Node asks one node how it is.
 func (v View) Node(ctx context.Context, name banyan.Atom) (Node, error) {
-	list, err := put[[]Node](ctx, v, nodesQuery{name})
+	list, err := put[[]Node](ctx, v, nodesQuery{name, atOnce(ctx)})
 	if err != nil || len(list) == 0 {
 		return unknown(name), err
 	}
 	return list[0], nil
 }
 
-type nodesQuery struct{ Node banyan.Atom }
+// Names are those of the nodes that take part, sorted. Only the node that is looked through is asked.
+func (v View) Names(ctx context.Context) ([]banyan.Atom, error) {
+	return put[[]banyan.Atom](ctx, v, namesQuery{})
+}
+
+type namesQuery struct{ Node banyan.Atom }
+
+func (q namesQuery) whom() banyan.Atom              { return q.Node }
+func (q namesQuery) at(node banyan.Atom) namesQuery { return namesQuery{node} }
+
+// Call answers.
+func (q namesQuery) Call(s *inspector, self *banyan.Self) ([]banyan.Atom, error) {
+	return answer[namesQuery, []banyan.Atom](s, self, q.at(s.node.Name()), nil)
+}
+
+func (q namesQuery) here(ctx context.Context, s *inspector) ([]banyan.Atom, error) {
+	return s.others(ctx), nil
+}
+
+type nodesQuery struct {
+	Node   banyan.Atom
+	AtOnce bool
+}
 
 func (q nodesQuery) whom() banyan.Atom              { return q.Node }
-func (q nodesQuery) at(node banyan.Atom) nodesQuery { return nodesQuery{node} }
+func (q nodesQuery) at(node banyan.Atom) nodesQuery { return nodesQuery{node, q.AtOnce} }
 
 // Call answers.
 func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
@@ -152,25 +192,26 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	n := s.node
 	v := unknown(n.Name())
 	var sum totals
-	queues, busiest, restarted := newFirst(fewFirst, ByQueue.compare), newFirst(fewFirst, ByIn.compare), newFirst(fewFirst, ByRestarts.compare)
+	queues, busiest, restarted := newFirst(fewFirst, ByQueue), newFirst(fewFirst, ByIn), newFirst(fewFirst, ByRestarts)
 	s.traffic.note(n, time.Now()) // the survey takes a moment if there are no rates
-	s.rates.survey(ctx, n, true, func(r *row) {
+	s.rates.survey(ctx, n, wait.when(!q.AtOnce)|complete, func(r *row) {
 		sum.add(r)
 		if r.Runtime {
 			return
 		}
 		if r.Queue > 0 {
-			queues.add(processOf(r))
+			queues.add(r)
 		}
 		if r.in > 0 {
-			busiest.add(processOf(r))
+			busiest.add(r)
 		}
 		if r.Restarts > 0 {
-			restarted.add(processOf(r))
+			restarted.add(r)
 		}
 	})
 	v.Queues, v.Busiest, v.Restarted = queues.sorted(), busiest.sorted(), restarted.sorted()
-	st, t := n.Stats(), n.Totals()
+	st, t := n.Stats(), n.Past()
+	t.Started = t.Crashed + t.Killed + t.Ended + uint64(st.Processes)
 	v.Began, v.OSPID, v.Go, v.Draining = programBegan, os.Getpid(), runtime.Version(), n.Draining(n.Name())
 	if b, ok := debug.ReadBuildInfo(); ok {
 		v.Program = b.Path

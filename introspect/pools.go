@@ -68,7 +68,7 @@ func (q poolsQuery) Call(s *inspector, self *banyan.Self) (Pools, error) {
 
 func (q poolsQuery) here(ctx context.Context, s *inspector) (all Pools, err error) {
 	var keepers []banyan.PID
-	s.node.Samples(func(x *banyan.Sample) bool {
+	s.node.BriefSamples(func(x *banyan.Sample) bool {
 		if x.Kind == "*route.PoolServer" {
 			keepers = append(keepers, x.PID)
 		}

@@ -7,10 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/sysmon"
 )
 
 // Detail is what can be known of one process.
@@ -36,8 +38,12 @@ type Detail struct {
 	Mailbox []banyan.Queued
 	// Stack is where it is in its code; empty if it is idle.
 	Stack string
+	// NoStack says why WithCheapStack took none.
+	NoStack string
 	// Crashes are those that the node remembers of the child or the name that it is, the newest first.
 	Crashes []banyan.Crash
+	// Alarms are those about it.
+	Alarms []sysmon.Alarm
 }
 
 // Known is a process and what people call it: its name, or its type.
@@ -61,19 +67,24 @@ type Aspect uint8
 
 // The aspects. They can be joined with |.
 const (
-	// WithState asks the server for its state: the question waits at the head of its mailbox until the
-	// handler returns.
+	// WithState asks the server for its state: the question waits in its mailbox, as other messages do.
 	WithState Aspect = 1 << iota
 	// WithStack takes its stack, for which Go stops the world for a moment.
 	WithStack
+	// WithCheapStack is WithStack if the program has few goroutines: the stop is longer for each of them. It is for
+	// those who ask again and again.
+	WithCheapStack
 )
+
+// fewGoroutines take some milliseconds to print.
+const fewGoroutines = 1000
 
 // ErrNoProcess says that there is no such process, or no more.
 var ErrNoProcess = banyan.ErrNoProcess
 
 // Process asks for one process. ErrNoProcess: it has ended.
 func (v View) Process(ctx context.Context, pid banyan.PID, aspects Aspect) (Detail, error) {
-	return put[Detail](ctx, v, processQuery{pid, aspects})
+	return put[Detail](ctx, v, processQuery{pid, aspects, atOnce(ctx)})
 }
 
 // Find gives the process that is registered under a name on a node.
@@ -108,6 +119,7 @@ func (q findQuery) here(_ context.Context, s *inspector) (banyan.PID, error) {
 type processQuery struct {
 	PID     banyan.PID
 	Aspects Aspect
+	AtOnce  bool
 }
 
 func (q processQuery) whom() banyan.Atom           { return q.PID.Node }
@@ -120,9 +132,12 @@ func (q processQuery) Call(s *inspector, self *banyan.Self) (Detail, error) {
 
 // The bounds of what is told of a process.
 const (
-	maxRelated   = 100
-	maxMailbox   = 50
-	statePatient = 200 * time.Millisecond
+	maxRelated = 100
+	// maxUnanswered bounds the questions that wait for a busy server: a page that is left open must not use up the room
+	// that Suspend and Resume need.
+	maxUnanswered = 3
+	maxMailbox    = 50
+	statePatient  = 200 * time.Millisecond
 )
 
 func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err error) {
@@ -131,16 +146,16 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		return d, fmt.Errorf("%s: %w: it has ended", q.PID, ErrNoProcess)
 	}
 	found := false
-	s.rates.survey(ctx, s.node, false, func(r *row) { // for the rates
-		if r.PID == q.PID {
+	s.rates.survey(ctx, s.node, wait.when(!q.AtOnce), func(r *row) { // for the rates
+		if r.PID.ID == q.PID.ID && r.PID == q.PID {
 			d.Process, found = processOf(r), true
 		}
 	})
 	if !found {
 		return d, fmt.Errorf("%s: %w: it has just ended", q.PID, ErrNoProcess)
 	}
-	if i.Status == "suspended" || i.Status == "stuck" {
-		d.Status = i.Status
+	if m := sysmon.Of(s.node); m != nil {
+		d.Alarms = slices.DeleteFunc(m.Alarms(), func(a sysmon.Alarm) bool { return a.PID != q.PID })
 	}
 	d.Names, d.Trapping, d.Owed, d.Active = i.Names, i.Trapping, i.Owed, i.Active
 	rel, _ := s.node.Detail(q.PID)
@@ -150,10 +165,16 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	d.Timers = rel.Timers
 	slices.SortFunc(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
 	d.Mailbox = s.node.Mailbox(q.PID, maxMailbox)
-	if q.Aspects&WithStack != 0 && d.Status != "idle" {
+	switch n := runtime.NumGoroutine(); {
+	case d.Status == "idle" || q.Aspects&(WithStack|WithCheapStack) == 0:
+	case q.Aspects&WithStack == 0 && n > fewGoroutines:
+		d.NoStack = fmt.Sprintf("to take its stack Go stops the node, and prints all %d goroutines", n)
+	default:
 		d.Stack = clip(s.node.Stack(q.PID), 16<<10)
 	}
-	if q.Aspects&WithState != 0 {
+	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
+		d.NoState = "it is busy, and has yet to answer earlier questions for its state: its stack says with what"
+	} else if q.Aspects&WithState != 0 {
 		ctx, cancel := context.WithTimeout(ctx, statePatient)
 		defer cancel()
 		state, err := banyan.Inspect(ctx, q.PID)

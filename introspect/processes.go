@@ -26,10 +26,11 @@ const (
 	ByAge      Order = "age"      // the oldest first
 	ByNewest   Order = "newest"
 	ByName     Order = "name"
+	ByGrowth   Order = "growth" // of the queue
 )
 
 // Orders are all of them.
-var Orders = []Order{ByQueue, ByIn, ByOut, ByTurns, ByRestarts, ByBytes, ByAge, ByNewest, ByName}
+var Orders = []Order{ByQueue, ByIn, ByOut, ByTurns, ByRestarts, ByBytes, ByAge, ByNewest, ByName, ByGrowth}
 
 // ProcessQuery says which processes are wanted.
 type ProcessQuery struct {
@@ -41,7 +42,13 @@ type ProcessQuery struct {
 	System bool
 	// Most is how many are listed, 50 by default and 1000 at most.
 	Most int
+	// Window has the nodes watch for so long before they answer, MaxWindow at most. Rates, growth and restarts are then
+	// those of that time. The context must give it longer than that.
+	Window time.Duration
 }
+
+// MaxWindow bounds ProcessQuery.Window.
+const MaxWindow = time.Minute
 
 // Process is a row about a process. Numbers that are not known are negative.
 type Process struct {
@@ -52,6 +59,7 @@ type Process struct {
 	Parent banyan.PID
 	Queue  int   // messages that wait
 	Bytes  int64 // of them
+	Grown  int   // how many more wait than at the time that rates are measured from
 	// In, Out and Turns are messages a second: received, sent and handled. Received and Handled are all since
 	// its start.
 	In, Out, Turns    float64
@@ -73,12 +81,21 @@ type Processes struct {
 // Processes lists the processes that come first in some order, of one node or of all.
 func (v View) Processes(ctx context.Context, q ProcessQuery) (Processes, error) {
 	q.Sort, q.Most = cmp.Or(q.Sort, ByQueue), min(cmp.Or(max(q.Most, 0), 50), 1000)
-	return put[Processes](ctx, v, processesQuery(q))
+	return put[Processes](ctx, v, processesQuery{q.Node, q.Sort, q.Filter, q.System, q.Most, q.Window, atOnce(ctx)})
 }
 
-type processesQuery ProcessQuery
+type processesQuery struct {
+	Node   banyan.Atom
+	Sort   Order
+	Filter string
+	System bool
+	Most   int
+	Window time.Duration
+	AtOnce bool
+}
 
-func (q processesQuery) whom() banyan.Atom { return q.Node }
+func (q processesQuery) lasts() time.Duration { return min(max(q.Window, 0), MaxWindow) }
+func (q processesQuery) whom() banyan.Atom    { return q.Node }
 func (q processesQuery) at(node banyan.Atom) processesQuery {
 	q.Node = node
 	return q
@@ -101,17 +118,23 @@ func (q processesQuery) Call(s *inspector, self *banyan.Self) (Processes, error)
 
 func (q processesQuery) here(ctx context.Context, s *inspector) (a Processes, err error) {
 	fits := newFilter(q.Filter)
-	first := newFirst(max(q.Most, 1), q.Sort.compare)
-	s.rates.survey(ctx, s.node, true, func(r *row) {
+	first := newFirst(max(q.Most, 1), q.Sort)
+	each := func(r *row) {
 		a.All++
 		if r.Runtime && !q.System || !fits(r) {
 			return
 		}
 		a.Matching++
-		first.add(processOf(r))
-	})
+		first.add(r)
+	}
+	if q.Window > 0 {
+		err = surveyOver(ctx, s.node, q.lasts(), each)
+	} else {
+		counted := slices.Contains([]Order{ByQueue, ByIn, ByOut, ByTurns, ByBytes, ByGrowth}, q.Sort)
+		s.rates.survey(ctx, s.node, wait.when(!q.AtOnce)|complete.when(!counted || q.Filter != ""), each)
+	}
 	a.Rows = first.sorted()
-	return a, nil
+	return a, err
 }
 
 // newFilter says which processes have a text somewhere. The types of processes are few, so that each is looked at once.
@@ -128,13 +151,17 @@ func newFilter(text string) func(*row) bool {
 			kind = has(r.Kind)
 			kinds[r.Kind] = kind
 		}
-		return kind || has(string(r.Name)) || has(r.Label) || statusOf(r.Sample) == text ||
-			text[0] == '<' && strings.Contains(r.PID.String(), text)
+		return kind || has(string(r.Name)) || has(r.Label) || statusOf(r) == text ||
+			text[0] == '<' && has(r.PID.String())
 	}
 }
 
-func statusOf(s *banyan.Sample) string {
+func statusOf(s *row) string {
 	switch {
+	case s.Suspended:
+		return "suspended"
+	case s.stuck:
+		return "stuck"
 	case s.Waiting:
 		return "waiting"
 	case s.Running:
@@ -144,7 +171,10 @@ func statusOf(s *banyan.Sample) string {
 }
 
 func processOf(r *row) Process {
-	return Process{PID: r.PID, Name: cmp.Or(string(r.Name), r.Label), Kind: r.Kind, Status: statusOf(r.Sample), Parent: r.Parent, Queue: r.Queue, Bytes: r.Bytes,
+	if r.brief {
+		r.node.Complete(r.Sample)
+	}
+	return Process{PID: r.PID, Name: cmp.Or(string(r.Name), r.Label), Kind: r.Kind, Status: statusOf(r), Parent: r.Parent, Queue: r.Queue, Bytes: r.Bytes, Grown: r.grown,
 		In: r.in, Out: r.out, Turns: r.turns, Received: int64(r.Sample.In), Handled: int64(r.Sample.Turns), Restarts: int64(r.Restarts), Started: r.Started, System: r.Runtime}
 }
 
@@ -160,6 +190,8 @@ func (o Order) compare(a, b Process) int {
 		c = cmp.Compare(b.Turns, a.Turns)
 	case ByRestarts:
 		c = cmp.Compare(b.Restarts, a.Restarts)
+	case ByGrowth:
+		c = cmp.Compare(b.Grown, a.Grown)
 	case ByBytes:
 		c = cmp.Compare(b.Bytes, a.Bytes)
 	case ByAge, ByNewest:
@@ -176,7 +208,10 @@ func (o Order) compare(a, b Process) int {
 	default:
 		c = cmp.Or(cmp.Compare(b.Queue, a.Queue), cmp.Compare(b.In, a.In))
 	}
-	return cmp.Or(c, cmp.Compare(a.PID.Node, b.PID.Node), cmp.Compare(a.PID.ID, b.PID.ID), cmp.Compare(a.PID.Serial, b.PID.Serial))
+	if c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(a.PID.Node, b.PID.Node), cmp.Compare(a.PID.ID, b.PID.ID), cmp.Compare(a.PID.Serial, b.PID.Serial))
 }
 
 func zeroOne(b bool) int {
@@ -186,31 +221,50 @@ func zeroOne(b bool) int {
 	return 0
 }
 
-// first keeps the first n of many, without sorting all: it sorts when twice as many have come in.
-type first[T any] struct {
-	n       int
-	compare func(a, b T) int
-	list    []T
-	cut     bool // list[n-1] is the last that counts
+// before is compare(processOf(r), *p) < 0 for a process whose pid comes after p's, as in a survey. It makes no Process:
+// nearly all of them would be dropped.
+func (o Order) before(r *row, p *Process) bool {
+	switch o {
+	case ByIn:
+		return r.in > p.In
+	case ByOut:
+		return r.out > p.Out
+	case ByTurns:
+		return r.turns > p.Turns
+	case ByRestarts:
+		return int64(r.Restarts) > p.Restarts
+	case ByBytes:
+		return r.Bytes > p.Bytes
+	case ByGrowth:
+		return r.grown > p.Grown
+	case ByQueue:
+		return r.Queue > p.Queue || r.Queue == p.Queue && r.in > p.In
+	}
+	return o.compare(processOf(r), *p) < 0
 }
 
-func newFirst[T any](n int, compare func(a, b T) int) *first[T] {
-	return &first[T]{n: n, compare: compare, list: make([]T, 0, 2*n)}
+// first keeps the first n of a survey, without sorting all: it sorts when twice as many have come in.
+type first struct {
+	n     int
+	order Order
+	list  []Process
+	cut   bool // list[n-1] is the last that counts
 }
 
-func (f *first[T]) add(v T) {
-	if f.cut && f.compare(f.list[f.n-1], v) <= 0 {
+func newFirst(n int, o Order) *first { return &first{n: n, order: o, list: make([]Process, 0, 2*n)} }
+
+func (f *first) add(r *row) {
+	if f.cut && !f.order.before(r, &f.list[f.n-1]) {
 		return
 	}
-	if f.list = append(f.list, v); len(f.list) == 2*f.n {
+	if f.list = append(f.list, processOf(r)); len(f.list) == 2*f.n {
 		f.sorted()
 	}
 }
 
-func (f *first[T]) sorted() []T {
-	slices.SortFunc(f.list, f.compare)
+func (f *first) sorted() []Process {
+	slices.SortFunc(f.list, f.order.compare)
 	if len(f.list) >= f.n {
-		clear(f.list[f.n:])
 		f.list, f.cut = f.list[:f.n], true
 	}
 	return f.list

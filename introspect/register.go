@@ -12,6 +12,7 @@ import (
 func init() {
 	banyan.RegisterSpawn(string(inspectorName), newInspector)
 	banyan.RegisterCall[nodesQuery]("")
+	banyan.RegisterCall[namesQuery]("")
 	banyan.RegisterCall[processesQuery]("")
 	banyan.RegisterCall[processQuery]("")
 	banyan.RegisterCall[findQuery]("")

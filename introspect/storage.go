@@ -27,11 +27,27 @@ type Storage interface {
 	Unsafe(ctx context.Context, node banyan.Atom) ([]string, error)
 }
 
+// ReplicaStorage is what a Storage may be besides.
+type ReplicaStorage interface {
+	// Replicas is Database without the tables. The node answers by itself, at once, also without a majority.
+	Replicas(ctx context.Context, node banyan.Atom) (Database, error)
+}
+
+// Replicas asks for the nodes and groups of a database in the quickest way that s has.
+func Replicas(ctx context.Context, s Storage, node banyan.Atom) (Database, error) {
+	if r, ok := s.(ReplicaStorage); ok {
+		return r.Replicas(ctx, node)
+	}
+	return s.Database(ctx, node)
+}
+
 // Database is a replicated database.
 type Database struct {
 	Nodes  []DatabaseNode
 	Groups []DatabaseGroup
 	Tables []DatabaseTable
+	// NoTables says why the tables are not known; empty if they are.
+	NoTables string
 }
 
 // DatabaseNode is a node of it.
@@ -47,12 +63,18 @@ type DatabaseGroup struct {
 	Number    uint64
 	Leader    banyan.Atom // "": nobody leads, and nothing can be written
 	Voters    []banyan.Atom
+	Learners  int // replicas that do not vote
 	Alive     int // of the voters
 	Storage   string
 	Missing   int    // replicas that there should be
 	Behind    uint64 // entries that this replica has yet to carry out
 	Refused   string // why the replica does not run
 	Committed uint64
+}
+
+// Usable reports whether the group can be read and written.
+func (g DatabaseGroup) Usable() bool {
+	return g.Refused == "" && g.Leader != "" && g.Alive*2 > len(g.Voters)
 }
 
 // Trouble says what is wrong with a group; empty if nothing is.

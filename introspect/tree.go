@@ -20,6 +20,8 @@ type Tree struct {
 	Branches []Branch // parents before their children
 	// Others is how many processes belong to no supervisor of this node.
 	Others int
+	// LeftOut is how many supervisors are not shown with their children.
+	LeftOut int
 	// Own is where the trees of Banyan's own packages begin: those of the program come first.
 	Own    int
 	Silent string // why the node did not answer; empty if it did
@@ -51,6 +53,8 @@ type Branch struct {
 const (
 	maxChildren    = 50
 	maxSupervisors = 200
+	maxLeaves      = 400 // of a node: many supervisors share them
+	minChildren    = 2   // but each shows so many
 )
 
 // supervising are the types of processes that have children, and what those are called that have no name.
@@ -92,32 +96,9 @@ type parent struct {
 
 func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 	t := Tree{Node: s.node.Name()}
-	all := map[banyan.PID]*parent{}
-	s.node.Samples(func(x *banyan.Sample) bool {
-		if supervising[x.Kind] != "" && len(all) < maxSupervisors {
-			all[x.PID] = &parent{above: x.Parent}
-		}
-		return true
-	})
-	s.rates.survey(ctx, s.node, false, func(r *row) {
-		b := branchOf(r)
-		if p := all[r.PID]; p != nil {
-			b.Supervisor = true
-			p.self = b
-		}
-		for p := all[r.Parent]; p != nil && !r.Runtime && !p.users; p = all[p.above] {
-			p.users = true
-		}
-		switch up := all[r.Parent]; {
-		case up != nil:
-			if up.count++; len(up.children) < maxChildren || b.Supervisor {
-				up.children = append(up.children, b)
-			}
-		case all[r.PID] == nil && !r.Runtime:
-			t.Others++
-		}
-	})
-	describeAll(ctx, all)
+	all := t.survey(ctx, s)
+	most := childrenShown(all)
+	describeAll(ctx, all, most)
 	var roots []*parent
 	for _, p := range all {
 		if p.self.PID.IsZero() {
@@ -126,6 +107,7 @@ func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 		if p.said != nil {
 			p.follow()
 		}
+		p.trim(most)
 		if all[p.above] == nil {
 			roots = append(roots, p)
 		}
@@ -142,6 +124,91 @@ func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 	return []Tree{t}, nil
 }
 
+// survey finds the supervisors and their first children.
+func (t *Tree) survey(ctx context.Context, s *inspector) map[banyan.PID]*parent {
+	all, hidden := map[banyan.PID]*parent{}, map[banyan.PID]bool{}
+	supervises := func(x *banyan.Sample) bool { return x.Runtime && supervising[x.Kind] != "" }
+	s.node.BriefSamples(func(x *banyan.Sample) bool {
+		switch {
+		case !supervises(x):
+		case len(all) < maxSupervisors:
+			s.node.Complete(x)
+			all[x.PID] = &parent{above: x.Parent}
+		default:
+			hidden[x.PID] = true
+		}
+		return true
+	})
+	t.LeftOut = len(hidden)
+	var above banyan.PID // of the process before: mostly the same
+	var up *parent
+	s.rates.survey(ctx, s.node, complete, func(r *row) {
+		if r.Parent != above {
+			above, up = r.Parent, all[r.Parent]
+		}
+		for p := up; p != nil && !r.Runtime && !p.users; p = all[p.above] {
+			p.users = true
+		}
+		var self *parent
+		if supervises(r.Sample) {
+			if self = all[r.PID]; self != nil {
+				self.self = branchOf(r)
+				self.self.Supervisor = true
+			}
+		}
+		if up == nil {
+			if !r.Runtime && (t.LeftOut == 0 || !hidden[above]) {
+				t.Others++
+			}
+			return
+		}
+		switch up.count++; {
+		case self != nil:
+			up.children = append(up.children, self.self)
+		case len(up.children) < maxChildren, len(up.children) < 2*maxChildren && justRestarted(int64(r.Restarts), r.Started):
+			up.children = append(up.children, branchOf(r))
+		}
+	})
+	return all
+}
+
+// justRestarted is a child that is shown before others, if there is no room for all.
+func justRestarted(restarts int64, started time.Time) bool {
+	return restarts > 0 && time.Since(started) < time.Minute
+}
+
+// childrenShown is how many children each supervisor may show.
+func childrenShown(all map[banyan.PID]*parent) int {
+	for most := maxChildren; ; most-- {
+		sum := 0
+		for _, p := range all {
+			sum += min(p.count, most)
+		}
+		if sum <= maxLeaves || most == minChildren {
+			return most
+		}
+	}
+}
+
+// trim leaves the supervisors and so many other children: those just restarted, then the first.
+func (p *parent) trim(most int) {
+	restarted := 0
+	for _, b := range p.children {
+		if !b.Supervisor && justRestarted(b.Restarts, b.Started) {
+			restarted++
+		}
+	}
+	room := map[bool]int{true: most, false: most - restarted}
+	var kept []Branch
+	for _, b := range p.children {
+		if just := justRestarted(b.Restarts, b.Started); b.Supervisor || room[just] > 0 {
+			room[just] -= zeroOne(!b.Supervisor)
+			kept = append(kept, b)
+		}
+	}
+	p.children = kept
+}
+
 func branchOf(r *row) Branch {
 	p := processOf(r)
 	return Branch{Name: cmp.Or(r.Label, p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
@@ -149,7 +216,7 @@ func branchOf(r *row) Branch {
 
 // describeAll asks the supervisors for their rules. One that is busy, as with a child that does not stop, is
 // shown without.
-func describeAll(ctx context.Context, all map[banyan.PID]*parent) {
+func describeAll(ctx context.Context, all map[banyan.PID]*parent, most int) {
 	ctx, cancel := context.WithTimeout(ctx, statePatient)
 	defer cancel()
 	n := banyan.NodeOf(ctx)
@@ -160,7 +227,7 @@ func describeAll(ctx context.Context, all map[banyan.PID]*parent) {
 			continue // a pool
 		}
 		wg.Go(func() {
-			if d, err := supervisor.Describe(ctx, ref, maxChildren); err == nil {
+			if d, err := supervisor.Describe(ctx, ref, most); err == nil {
 				p.said = &d
 			}
 		})
@@ -194,7 +261,7 @@ func (p *parent) follow() {
 		list = append(list, b)
 	}
 	for _, b := range p.children { // those beyond the first, and helpers
-		if _, ok := run[b.PID]; ok && (b.Supervisor || len(list) < min(maxChildren, d.Size)) {
+		if _, ok := run[b.PID]; ok && (b.Supervisor || b.Restarts > 0 || len(list) < min(maxChildren, d.Size)) {
 			list = append(list, b)
 		}
 	}

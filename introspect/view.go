@@ -33,12 +33,16 @@ func (v View) Via() banyan.Atom { return v.via[v.last.Load()] }
 // lasting is a question whose answer takes its time.
 type lasting interface{ lasts() time.Duration }
 
+func lastsOf[Q any](q Q) time.Duration {
+	if long, ok := any(q).(lasting); ok {
+		return long.lasts()
+	}
+	return 0
+}
+
 // put puts a question to the nodes that are looked through, one after the other until one is reached.
 func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q) (r R, err error) {
-	first, limit := int(v.last.Load()), 3*Patience
-	if long, ok := any(q).(lasting); ok {
-		limit += long.lasts()
-	}
+	first, limit := int(v.last.Load()), 3*Patience+lastsOf(q)
 	for i := range v.via {
 		at := (first + i) % len(v.via)
 		try, cancel := ctx, context.CancelFunc(func() {})

@@ -26,17 +26,16 @@ type Storage struct{ node *banyan.Node }
 func New(node *banyan.Node) *Storage { return &Storage{node} }
 
 var (
-	_ introspect.Storage       = (*Storage)(nil)
-	_ introspect.EntityStorage = (*Storage)(nil)
+	_ introspect.Storage        = (*Storage)(nil)
+	_ introspect.ReplicaStorage = (*Storage)(nil)
+	_ introspect.EntityStorage  = (*Storage)(nil)
 )
 
 func (s *Storage) own(node banyan.Atom) banyan.Atom { return cmp.Or(node, s.node.Name()) }
 
-// Database is the database as a node sees it.
-func (s *Storage) Database(ctx context.Context, node banyan.Atom) (v introspect.Database, err error) {
-	ctx = s.node.Context(ctx)
-	at := db.At(s.own(node))
-	st, err := at.Status(ctx)
+// Replicas are the nodes and groups of the database as a node sees them.
+func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.Database, err error) {
+	st, err := db.At(s.own(node)).Status(s.node.Context(ctx))
 	if err != nil {
 		return v, err
 	}
@@ -48,7 +47,7 @@ func (s *Storage) Database(ctx context.Context, node banyan.Atom) (v introspect.
 	}
 	for _, g := range st.Groups {
 		x := introspect.DatabaseGroup{Number: g.Group, Leader: names[g.Leader], Storage: g.Storage, Missing: g.Missing, Refused: g.Refused,
-			Behind: g.Commit - min(g.Applied, g.Commit), Committed: g.Commit}
+			Behind: g.Commit - min(g.Applied, g.Commit), Committed: g.Commit, Learners: len(g.Learners)}
 		for _, n := range g.Voters {
 			x.Voters = append(x.Voters, names[n])
 			if up[n] {
@@ -65,8 +64,20 @@ func (s *Storage) Database(ctx context.Context, node banyan.Atom) (v introspect.
 		}
 		v.Groups = append(v.Groups, x)
 	}
-	tables, err := at.Tables(ctx)
+	return v, nil
+}
+
+// Database is the database as a node sees it.
+func (s *Storage) Database(ctx context.Context, node banyan.Atom) (introspect.Database, error) {
+	v, err := s.Replicas(ctx, node)
+	if err != nil {
+		return v, err
+	}
+	ctx, cancel := context.WithTimeout(s.node.Context(ctx), introspect.Patience)
+	defer cancel()
+	tables, err := db.At(s.own(node)).Tables(ctx)
 	if err != nil { // as without a majority: the rest is worth more then
+		v.NoTables = err.Error()
 		return v, nil
 	}
 	for _, t := range tables {
@@ -150,21 +161,34 @@ func (s *Storage) Rows(ctx context.Context, node banyan.Atom, table, from string
 
 // Unsafe says which groups of the database would have no majority without a node, as that node sees them.
 func (s *Storage) Unsafe(ctx context.Context, node banyan.Atom) (reasons []string, err error) {
-	v, err := s.Database(ctx, node)
+	v, err := s.Replicas(ctx, node)
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return nil, nil // it has no part of a database
 	}
 	if err != nil {
 		return nil, err
 	}
-	lost := 0
+	return without(v, s.own(node)), nil
+}
+
+// without says what the other nodes of a database lose with one.
+func without(v introspect.Database, node banyan.Atom) (reasons []string) {
+	others := slices.ContainsFunc(v.Nodes, func(n introspect.DatabaseNode) bool { return n.Name != node && n.State == "up" })
+	lost, only := 0, 0
 	for _, g := range v.Groups {
-		if alive := g.Alive - 1; slices.Contains(g.Voters, s.own(node)) && len(g.Voters) > 1 && alive*2 <= len(g.Voters) {
+		switch {
+		case !slices.Contains(g.Voters, node):
+		case len(g.Voters) > 1 && (g.Alive-1)*2 <= len(g.Voters):
 			lost++
+		case len(g.Voters) == 1 && g.Learners == 0 && others: // to a learner it would hand its vote over
+			only++
 		}
 	}
 	if lost > 0 {
 		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database would have no majority", lost, len(v.Groups)))
 	}
-	return reasons, nil
+	if only > 0 {
+		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database have their only copy there", only, len(v.Groups)))
+	}
+	return reasons
 }
