@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -22,7 +24,8 @@ type Options struct {
 	// Cluster makes a node wait that has not begun to join a cluster. One that has is not ready before it is
 	// a member.
 	Cluster bool
-	// Checks are the program's own. The text of an error is the reason.
+	// Checks are the program's own. The text of an error is the reason. They run at once, each on a goroutine of its
+	// own. One that panics, or has not returned when its context ends, has failed.
 	Checks []func(context.Context) error
 }
 
@@ -31,6 +34,10 @@ const patience = 2 * time.Second
 
 // Handler answers /health/live and /health/ready, whatever stands before that in the path.
 func Handler(node *banyan.Node, o Options) http.Handler {
+	o.Checks = slices.Clone(o.Checks)
+	for i, check := range o.Checks {
+		o.Checks[i] = bounded(check)
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(node.Context(r.Context()), patience)
 		defer cancel()
@@ -62,10 +69,13 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 // ErrHangs says that no new process gets its turn.
 var ErrHangs = errors.New("no process gets its turn: handlers hold all workers")
 
-// Live reports whether the node works: a new process gets its turn before ctx ends.
+// Live reports whether the node works: a new process gets its turn before ctx ends. A node that has as many processes
+// as it may have is alive: a restart would lose them all.
 func Live(ctx context.Context, node *banyan.Node) error {
 	ran := make(chan struct{})
-	if _, err := banyan.Go(node, func(*banyan.Self) error { close(ran); return nil }); err != nil {
+	if _, err := banyan.Go(node, func(*banyan.Self) error { close(ran); return nil }); errors.Is(err, banyan.ErrTooManyProcesses) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	select {
@@ -96,17 +106,53 @@ func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string)
 	if o.Storage != nil {
 		reasons = append(reasons, storage(ctx, node, o.Storage)...)
 	}
-	for _, check := range o.Checks {
-		if err := check(ctx); err != nil {
-			add("%v", err)
+	return append(reasons, runChecks(ctx, o.Checks)...)
+}
+
+// runChecks gives the reasons of those that fail.
+func runChecks(ctx context.Context, checks []func(context.Context) error) (reasons []string) {
+	errs, done := make([]error, len(checks)), make([]<-chan *guard.Panic, len(checks))
+	for i, check := range checks {
+		done[i] = guard.Go(func() { errs[i] = check(ctx) })
+	}
+	for i := range checks {
+		late := ctx.Done()
+		if len(done[i]) > 0 {
+			late = nil
+		}
+		select {
+		case p := <-done[i]:
+			if p != nil {
+				reasons = append(reasons, fmt.Sprintf("check %d panics: %s", i+1, p.Value))
+			} else if errs[i] != nil {
+				reasons = append(reasons, guard.ErrorText(errs[i]))
+			}
+		case <-late:
+			reasons = append(reasons, fmt.Sprintf("check %d gives no answer in time", i+1))
 		}
 	}
 	return reasons
 }
 
+// maxCalls bounds the calls of one check that run at once: probes come for ever, also to one that hangs.
+const maxCalls = 16
+
+func bounded(check func(context.Context) error) func(context.Context) error {
+	calls := make(chan struct{}, maxCalls)
+	return func(ctx context.Context) error {
+		select {
+		case calls <- struct{}{}:
+			defer func() { <-calls }()
+			return check(ctx)
+		case <-ctx.Done():
+			return errors.New("earlier calls of a check have not returned")
+		}
+	}
+}
+
 // storage says what is wrong with the node's part of the database.
 func storage(ctx context.Context, node *banyan.Node, s introspect.Storage) []string {
-	d, err := s.Database(ctx, node.Name())
+	d, err := introspect.Replicas(ctx, s, node.Name())
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return nil // it has none
 	}
@@ -115,7 +161,7 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage) []str
 	}
 	down, first := 0, ""
 	for _, g := range d.Groups {
-		if g.Refused != "" || g.Leader == "" || g.Alive*2 <= len(g.Voters) {
+		if !g.Usable() {
 			if down++; first == "" {
 				first = g.Trouble()
 			}

@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
@@ -60,5 +62,52 @@ func TestHealth(t *testing.T) {
 	n.SetDraining(true)
 	if code, body := ask("/health/ready", health.Options{}); code != 503 || body != "not ready\nit is being taken out of service\n" {
 		t.Errorf("draining: %d %q", code, body)
+	}
+}
+
+// electing is a database whose tables cannot be listed now.
+type electing struct{ store }
+
+func (electing) Database(ctx context.Context, _ banyan.Atom) (introspect.Database, error) {
+	<-ctx.Done()
+	return introspect.Database{}, ctx.Err()
+}
+func (e electing) Replicas(context.Context, banyan.Atom) (introspect.Database, error) {
+	return e.d, nil
+}
+
+// A probe waits for no other node, and has its answer also if a check hangs or panics.
+func TestProbeIsAnswered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var hanging atomic.Int32
+		h := health.Handler(banyantest.Node(t), health.Options{Storage: electing{}, Checks: []func(context.Context) error{
+			func(context.Context) error { hanging.Add(1); <-t.Context().Done(); return nil },
+			func(context.Context) error { panic("no paper") },
+			func(context.Context) error { return nil },
+		}})
+		for i := range 40 {
+			w := httptest.NewRecorder()
+			h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil))
+			if w.Code != 503 || i == 0 && w.Body.String() != "not ready\ncheck 1 gives no answer in time\ncheck 2 panics: no paper\n" {
+				t.Fatalf("%d %q", w.Code, w.Body)
+			}
+		}
+		if hanging.Load() > 16 {
+			t.Errorf("%d calls hang", hanging.Load())
+		}
+	})
+}
+
+func TestFullNodeIsAlive(t *testing.T) {
+	n, err := banyan.Start("full@127.0.0.1", banyan.WithMaxProcesses(20))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Stop(t.Context())
+	for err == nil {
+		_, err = banyan.SpawnState(n, new(int))
+	}
+	if err := health.Live(t.Context(), n); err != nil {
+		t.Error(err)
 	}
 }
