@@ -76,7 +76,7 @@ var (
 	alarms      = desc("alarms", "Alarms that are set, by kind.", "kind")
 	groups      = desc("db_groups", "Groups of the database that have a replica here: usable, or not.", "state")
 	leads       = desc("db_groups_led", "Groups of the database that this node leads.")
-	commits     = desc("db_commits_total", "Entries that the groups with a replica here have committed.")
+	commits     = desc("db_commits_total", "Entries that the groups with a replica here have committed since the first scrape.")
 	behind      = desc("db_behind_entries", "Entries that the slowest replica here has yet to carry out.")
 	entities    = desc("entities_awake", "Entities that run here, by kind.", "kind")
 	shards      = desc("entity_shards", "Parts of the keys of entities that are here, by kind.", "kind")
@@ -99,6 +99,9 @@ type collector struct {
 	mu   sync.Mutex // one scrape at a time looks at the processes
 	last banyan.Totals
 	ends banyan.CallTotals
+
+	indexes   map[uint64]uint64 // up to which each group had committed at the last scrape
+	committed uint64
 }
 
 // Describe lists the metrics.
@@ -174,7 +177,7 @@ func (c *collector) processes(out sink) {
 	t := c.node.Past()
 	kinds, most, bytes := map[string]*kind{}, 0, int64(0)
 	var list []*kind
-	c.node.Samples(func(s *banyan.Sample) bool {
+	c.node.BriefSamples(func(s *banyan.Sample) bool {
 		k := kinds[s.Kind]
 		if k == nil {
 			k = &kind{name: s.Kind}
@@ -273,25 +276,41 @@ func (c *collector) database(ctx context.Context, out sink) {
 	if c.opts.Storage == nil {
 		return
 	}
-	d, err := c.opts.Storage.Database(ctx, c.node.Name())
+	d, err := introspect.Replicas(ctx, c.opts.Storage, c.node.Name())
 	if err != nil {
 		return // there is none, or it does not answer: then its metrics are missing, which is an alert of its own
 	}
-	usable, led, done, most := 0, 0, uint64(0), uint64(0)
+	usable, led, most := 0, 0, uint64(0)
 	for _, g := range d.Groups {
-		if g.Refused == "" && g.Leader != "" && g.Alive*2 > len(g.Voters) {
+		if g.Usable() {
 			usable++
 		}
 		if g.Leader == c.node.Name() {
 			led++
 		}
-		done, most = done+g.Committed, max(most, g.Behind)
+		most = max(most, g.Behind)
 	}
 	out.gauge(groups, float64(usable), "usable")
 	out.gauge(groups, float64(len(d.Groups)-usable), "unusable")
 	out.gauge(leads, float64(led))
-	out.count(commits, done)
+	out.count(commits, c.commits(d.Groups))
 	out.gauge(behind, float64(most))
+}
+
+// commits adds what each group has committed since the last scrape. The sum of their indexes would fall when a replica
+// leaves, and leap when one comes or the node restarts: Prometheus reads either as a flood.
+func (c *collector) commits(groups []introspect.DatabaseGroup) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	indexes := make(map[uint64]uint64, len(groups))
+	for _, g := range groups {
+		old := c.indexes[g.Number]
+		if indexes[g.Number] = max(old, g.Committed); old > 0 {
+			c.committed += indexes[g.Number] - old
+		}
+	}
+	c.indexes = indexes
+	return c.committed
 }
 
 // entities has no key as a label: there are as many as users.

@@ -74,6 +74,34 @@ func TestScrape(t *testing.T) {
 	}
 }
 
+// moving is a database whose replicas come and go.
+type moving struct {
+	store
+	groups []introspect.DatabaseGroup
+}
+
+func (m *moving) Database(context.Context, banyan.Atom) (introspect.Database, error) {
+	return introspect.Database{Groups: m.groups}, nil
+}
+
+func TestCommitsWhenReplicasMove(t *testing.T) {
+	s := &moving{}
+	h := metrics.Handler(banyantest.Node(t), metrics.Options{Storage: s})
+	for i, groups := range [][]introspect.DatabaseGroup{
+		{{Number: 1, Committed: 100}, {Number: 2, Committed: 5000}},
+		{{Number: 1, Committed: 110}},
+		{{Number: 1, Committed: 120}, {Number: 3, Committed: 9000}},
+		{{Number: 1, Committed: 125}, {Number: 3, Committed: 9005}},
+	} {
+		s.groups = groups
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
+		if want := fmt.Sprintf("\nbanyan_db_commits_total %d\n", 10*i); !strings.Contains(w.Body.String(), want) {
+			t.Errorf("scrape %d lacks %q", i, want)
+		}
+	}
+}
+
 var name = regexp.MustCompile(`banyan_[a-z_]+`)
 
 // What the dashboard and the alerts ask for is exported, and what is exported is in docs/observing.md.
