@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+// The alarms about the replicas of the database that a node has.
+const (
+	noMajority    sysmon.Kind = "no majority"
+	replicaBehind sysmon.Kind = "replica is behind"
+)
+
+const (
+	// electionTime is for how long groups may be without a leader before that is an alarm.
+	electionTime = 5 * time.Second
+	// maxBehind is how many entries a replica has yet to carry out when that is one. It is cleared at a tenth.
+	maxBehind = 10_000
+)
+
+// watchReplicas has these alarms set while the service runs.
+func (s *Service) watchReplicas(m *sysmon.Monitor) {
+	var w replicaWatch
+	m.AddSource(func(now time.Time) []sysmon.Reading {
+		if !s.ready.Load() {
+			return nil
+		}
+		d, err := storage.New(s.Node).Replicas(context.Background(), "")
+		if err != nil {
+			return nil // it was closed, or the alarm about the disk says why
+		}
+		unusable, behind := 0, uint64(0)
+		for _, g := range d.Groups {
+			if behind = max(behind, g.Behind); !g.Usable() {
+				unusable++
+			}
+		}
+		return w.readings(now, unusable, len(d.Groups), behind)
+	})
+}
+
+// replicaWatch knows when all groups could last be used.
+type replicaWatch struct{ well time.Time }
+
+func (w *replicaWatch) readings(now time.Time, unusable, groups int, behind uint64) (list []sysmon.Reading) {
+	if unusable == 0 || w.well.IsZero() {
+		w.well = now
+	}
+	if unusable > 0 {
+		list = append(list, sysmon.Reading{Kind: noMajority, On: "database", Over: now.Sub(w.well) >= electionTime,
+			Text:   fmt.Sprintf("%d of %d groups of the database can neither be read nor written here", unusable, groups),
+			Advice: "Start the nodes that are missing, or mend the network: \"banyan db status\" lists them."})
+	}
+	if behind > maxBehind/10 {
+		list = append(list, sysmon.Reading{Kind: replicaBehind, On: "database", Over: behind >= maxBehind,
+			Text:   fmt.Sprintf("a replica has yet to carry out %d entries", behind),
+			Advice: "More is written than this node takes: look at its disk and its processors."})
+	}
+	return list
+}

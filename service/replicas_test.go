@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+// An election is no alarm. A majority that stays lost is one, and so is a replica far behind.
+func TestReplicaReadings(t *testing.T) {
+	var w replicaWatch
+	for _, c := range []struct {
+		second   int64
+		unusable int
+		behind   uint64
+		want     sysmon.Kind
+	}{{0, 1, 0, ""}, {3, 0, 0, ""}, {7, 2, 0, ""}, {8, 2, 0, noMajority}, {9, 0, 5000, ""}, {10, 0, 10_000, replicaBehind}} {
+		var got sysmon.Kind
+		for _, r := range w.readings(time.Unix(c.second, 0), c.unusable, 8, c.behind) {
+			if r.Over {
+				got += r.Kind
+			}
+		}
+		if got != c.want {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
