@@ -107,6 +107,9 @@ func (o *Observer) who(r *http.Request) (v visitor, why string) {
 	if !isLoopback(r.RemoteAddr) || !localAddr(r) {
 		return visitor{}, "This observer has no users, so it answers to its own machine only. Give it Options.Users or Options.Authenticate."
 	}
+	if r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip") != "" {
+		return visitor{}, "This request came through a proxy, and this observer has no users. Give it Options.Users or Options.Authenticate."
+	}
 	if !localHost(r.Host) {
 		return visitor{}, "Call this page by the address of this machine: 127.0.0.1 or localhost. Other names are refused, for a web site could have pointed its own here."
 	}

@@ -3,6 +3,7 @@
 package observer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -131,16 +132,27 @@ func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do intro
 		}
 		up := above[b.Depth-1]
 		switch {
+		case b.Rule == "":
+			return unknownRule(up.Name)
 		case b.Rule == "temporary":
 			return fmt.Sprintf("Its supervisor %s does not start it again: it is temporary.", up.Name)
 		case b.Rule == "transient" && do == introspect.Exit:
 			return fmt.Sprintf("Its supervisor %s does not start it again after an orderly end: it is transient.", up.Name)
-		case up.Intensity > 0 && up.Recent >= up.Intensity:
+		case up.Recent >= up.Intensity:
 			return fmt.Sprintf("Its supervisor %s has restarted %d children within %s. One more is too many: it gives up, and ends with all of them.", up.Name, up.Recent, age(up.Period))
 		}
-		return fmt.Sprintf("Its supervisor %s starts it again: that was done %d times of %d within %s.", up.Name, up.Recent, up.Intensity, age(up.Period))
+		others := map[string]string{"one_for_all": ", and all its other children too", "rest_for_one": ", and the children after it too"}[up.Strategy]
+		return fmt.Sprintf("Its supervisor %s starts it again%s. That is restart %d of the %d that it allows within %s.", up.Name, others, up.Recent+1, up.Intensity, age(up.Period))
+	}
+	supervised := slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.PID == d.Parent })
+	if !d.Parent.IsZero() && (supervised || trees[0].LeftOut > 0 || d.Parent.Node != d.PID.Node) { // large trees are cut
+		return unknownRule(cmp.Or(d.Called(d.Parent), d.Parent.String()))
 	}
 	return "It belongs to no supervisor: nobody starts it again."
+}
+
+func unknownRule(parent string) string {
+	return fmt.Sprintf("Its parent, %q, may start it again: by what rule is not known here.", parent)
 }
 
 // confirmNode says what it means to take a node out of service, or back.

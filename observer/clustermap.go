@@ -5,24 +5,29 @@ package observer
 import (
 	"context"
 	"math"
+	"net"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/sysmon"
 )
 
 // clusterMap is who sees whom.
 type clusterMap struct {
-	Nodes  []introspect.Node
-	Rows   []sight
-	Splits []split
-	Dots   []dot
-	Lines  []line
-	Size   int // of the drawing; 0: too many nodes for one
-	Silent int // nodes that do not answer
-	More   int // nodes that are left out of the table
+	Nodes   []introspect.Node
+	Rows    []sight
+	Splits  []split
+	Alarms  []sysmon.Alarm // about links
+	Present int            // nodes that have neither left nor are down
+	Dots    []dot
+	Lines   []line
+	Size    int // of the drawing; 0: too many nodes for one
+	Silent  int // nodes that do not answer
+	More    int // nodes that are left out of the table
 }
 
 // sight is what one node sees of the others.
@@ -79,6 +84,14 @@ func mapOf(nodes []introspect.Node) clusterMap {
 	for _, n := range nodes {
 		if n.Missing() {
 			m.Silent++
+		}
+		if n.State != "left" && n.State != "down" {
+			m.Present++
+		}
+		for _, a := range n.Alarms {
+			if a.Kind == sysmon.Flapping || a.Kind == sysmon.BusyLink || a.Kind == sysmon.SilentLink {
+				m.Alarms = append(m.Alarms, a)
+			}
 		}
 	}
 	for _, n := range shown {
@@ -167,14 +180,23 @@ func (m *clusterMap) draw() {
 			if a.Silent != "" || b.Silent != "" {
 				continue
 			}
-			l.Bad = sees(a, b.Name).Bad || sees(b, a.Name).Bad
+			l.Bad = sees(a, b.Name).Bad || sees(b, a.Name).Bad || slices.ContainsFunc(m.Alarms, func(x sysmon.Alarm) bool {
+				return x.Node == a.Name && x.On == string(b.Name) || x.Node == b.Name && x.On == string(a.Name)
+			})
 			m.Lines = append(m.Lines, l)
 		}
 	}
 }
 
-// short is a node's name without its host.
+// short is a node's name without its domain, or without its host if that is this machine. Elsewhere it is often the
+// host alone that tells nodes apart.
 func short(n banyan.Atom) string {
-	s, _, _ := strings.Cut(string(n), "@")
-	return s
+	name, host, _ := strings.Cut(string(n), "@")
+	switch {
+	case host == "" || host == "localhost" || host == "127.0.0.1":
+		return name
+	case net.ParseIP(host) == nil:
+		host, _, _ = strings.Cut(host, ".")
+	}
+	return name + "@" + host
 }

@@ -5,28 +5,29 @@
 package observer_test
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
-	"os"
-	"os/exec"
+	"runtime"
 	"slices"
-	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/observer"
+	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 var (
-	costTime = flag.Duration("cost", 0, "measure for so long what those cost who look at a busy node")
-	costRole = flag.String("cost.role", "", "what a process of that measurement is")
+	costTime = flag.Duration("cost", 0, "measure what viewers cost a busy node, each number of them for so long")
+	named    = flag.Bool("named", false, "give each process of the busy node a name and a supervisor")
 	crowded  = flag.Duration("crowded", 0, "serve a node with 100,000 processes for so long, to be looked at")
 )
 
@@ -38,6 +39,8 @@ const (
 )
 
 type counter struct{ n int }
+
+func newCounter(context.Context, *banyan.Self) (*counter, error) { return &counter{}, nil }
 
 type one struct{}
 
@@ -51,8 +54,24 @@ func busyNode(ctx context.Context, t *testing.T) *banyan.Node {
 		t.Fatal(err)
 	}
 	refs := make([]banyan.Ref[*counter], manyProcesses)
+	const children = 1000 // of each supervisor
+	name := func(i int) banyan.Atom { return banyan.Atom(fmt.Sprint("counter_", i)) }
+	for first := 0; *named && first < len(refs); first += children {
+		var items []supervisor.Item
+		for i := first; i < first+children; i++ {
+			items = append(items, supervisor.Worker(string(name(i)), newCounter, supervisor.With(banyan.Name(name(i)))))
+		}
+		if _, err := supervisor.New(fmt.Sprint("counters_", first), supervisor.OneForOne, items...).Start(n); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for i := range refs {
-		if refs[i], err = banyan.SpawnState(n, &counter{}); err != nil {
+		if pid, ok := n.Whereis(name(i)); ok {
+			refs[i], err = banyan.RefOf[*counter](n, pid)
+		} else {
+			refs[i], err = banyan.SpawnState(n, &counter{})
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -68,89 +87,84 @@ func busyNode(ctx context.Context, t *testing.T) *banyan.Node {
 	return n
 }
 
-// What viewers cost a node with 100,000 processes and 200,000 messages a second: processor time of its program, beside
-// that of the same program before anybody could watch it. Two programs that do the same differ by more than a viewer costs.
+// costTurn is how long one setting is measured at a time.
+const costTurn = 10 * time.Second
+
+// What viewers cost a node with 100,000 processes and 200,000 messages a second: the processor time of its program with
+// a monitor and 0, 1 and 5 viewers, in turns with neither. Two programs that do the same differ by more than a viewer
+// costs, so it is one. Each viewer has another page open, and its HTTP client counts too. It takes four times -cost.
 //
-//	go test ./observer -run Cost -cost 25s
+//	go test ./observer -run Cost -v -cost 5m -timeout 30m
 func TestCost(t *testing.T) {
-	switch {
-	case strings.HasPrefix(*costRole, "view "):
-		view(t, strings.TrimPrefix(*costRole, "view "))
-		return
-	case *costRole == "node":
-		watched(t)
-		return
-	case *costTime == 0:
+	if *costTime == 0 {
 		t.Skip("-cost says for how long")
 	}
-	var alone []float64
-	more := make([][]float64, len(viewers))
-	for range 3 {
-		c := exec.Command(os.Args[0], "-test.run=^TestCost$", "-test.timeout=1h", "-cost.role=node", "-cost="+costTime.String())
-		out, err := c.CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-		took := make([]float64, 1+len(viewers))
-		for i := range took {
-			_, rest, _ := strings.Cut(string(out), "cores: ")
-			if _, err := fmt.Sscanf(rest, "%f", &took[i]); err != nil {
-				t.Fatalf("%v\n%s", err, out)
+	n := busyNode(t.Context(), t)
+	const unwatched = -1
+	settings, used := []int{unwatched, 0, 1, 5}, map[int][]float64{}
+	runtime.GC()
+	for range max(*costTime/costTurn, 2) {
+		for _, viewers := range settings {
+			before, began := processorTime(t), time.Now()
+			if viewers == unwatched {
+				<-time.After(costTurn)
+			} else {
+				watch(t, n, viewers)
 			}
-			out = []byte(rest)
+			used[viewers] = append(used[viewers], 100*(processorTime(t)-before).Seconds()/time.Since(began).Seconds())
 		}
-		alone = append(alone, took[0])
-		for i := range viewers {
-			more[i] = append(more[i], 100*(took[1+i]-took[0]))
-		}
+		slices.Reverse(settings) // so that a drift cancels out
 	}
-	slices.Sort(alone)
-	fmt.Printf("not watched: %.2f %% of a core\n", 100*alone[1])
-	for i, n := range viewers {
-		slices.Sort(more[i])
-		fmt.Printf("%d viewers: %+.2f %% of a core (all: %+.2f)\n", n, more[i][1], more[i])
+	t.Logf("not watched: %s", meanOf(used[unwatched]))
+	for _, viewers := range []int{0, 1, 5} {
+		for i, alone := range used[unwatched] {
+			used[viewers][i] -= alone
+		}
+		t.Logf("%d viewers: %s more", viewers, meanOf(used[viewers]))
 	}
 }
 
-// viewers is how many look on, one after another.
-var viewers = []int{0, 1, 5}
-
-// watched is the busy node, at first without and then with viewers.
-func watched(t *testing.T) {
-	n := busyNode(t.Context(), t)
-	measure := func() {
-		<-time.After(3 * time.Second)
-		before, began := processorTime(t), time.Now()
-		<-time.After(*costTime)
-		fmt.Printf("cores: %.5f\n", (processorTime(t)-before).Seconds()/time.Since(began).Seconds())
+// meanOf prints the mean and its standard error.
+func meanOf(list []float64) string {
+	n, mean, squares := float64(len(list)), 0.0, 0.0
+	for _, v := range list {
+		mean += v / n
 	}
-	measure()
-	sysmon.Start(n)
+	for _, v := range list {
+		squares += (v - mean) * (v - mean)
+	}
+	return fmt.Sprintf("%.2f ± %.2f %% of a core", mean, math.Sqrt(squares/(n-1)/n))
+}
+
+// watch gives a node a monitor, an observer and viewers for one turn.
+func watch(t *testing.T, n *banyan.Node, viewers int) {
+	defer sysmon.Start(n).Stop()
 	s, err := observer.Start(n, "127.0.0.1:0", observer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	pages := []string{"?live=1", "processes?live=1", "load?live=1", "tree?live=1", "processes?sort=in&live=1"}
-	open := 0
-	for _, many := range viewers {
-		for ; open < many; open++ {
-			c := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestCost$", "-cost.role=view "+s.URL()+pages[open])
-			if err := c.Start(); err != nil {
-				t.Fatal(err)
+	defer s.Close()
+	const pause = 2 * time.Second // as the script's
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for _, page := range []string{"?", "processes?", "load?", "tree?", "processes?sort=in&"}[:viewers] {
+		wg.Go(func() {
+			for range costTurn / pause {
+				next := time.After(pause)
+				r, err := http.Get(s.URL() + page + "live=1")
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				_, err = io.Copy(io.Discard, r.Body)
+				if err = errors.Join(err, r.Body.Close()); err != nil || r.StatusCode != http.StatusOK {
+					t.Error(page, r.Status, err)
+				}
+				<-next
 			}
-			defer func() { _ = c.Process.Kill(); _ = c.Wait() }()
-		}
-		measure()
+		})
 	}
-}
-
-// view reads a page that is live, until it is killed.
-func view(t *testing.T, url string) {
-	r, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, _ = io.Copy(io.Discard, bufio.NewReader(r.Body))
+	<-time.After(costTurn + busyPace) // the monitor's last look is in it
 }
 
 func processorTime(t *testing.T) time.Duration {

@@ -4,12 +4,10 @@
 // trees, processes and their state, tables, databases, groups and names, alarms and events.
 //
 //	s, err := observer.Start(node, "127.0.0.1:4040", observer.Options{})   // one line in a program
-//	http.Handle("/observer/", observer.New(node, observer.Options{Prefix: "/observer"}))   // or in a
-//
-// server of one's own
+//	http.Handle("/observer/", observer.New(node, observer.Options{Prefix: "/observer"}))   // or in your server
 //
 // One observer shows all nodes whose programs import package introspect, or this one. Pages are plain HTML that the
-// server renders, and sends again while somebody looks. They work without JavaScript, without a network and offline.
+// server renders, and that an open page asks for again. They work without JavaScript, without a network and offline.
 // Every page has its address, with ?format=json for programs.
 //
 // # Who may do what

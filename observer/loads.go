@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -32,6 +33,23 @@ type overview struct {
 
 // firstRows is how many processes the overview shows of each list.
 const firstRows = 5
+
+// FirstAlarms are the oldest few of each kind: hundreds of one must hide neither another nor the nodes.
+func (v overview) FirstAlarms() (list []sysmon.Alarm) {
+	const few = 3
+	seen := map[sysmon.Kind]int{}
+	for _, a := range v.Alarms {
+		if seen[a.Kind]++; seen[a.Kind] <= few {
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+// Measured reports whether there are rates yet.
+func (v overview) Measured() bool {
+	return slices.ContainsFunc(v.Nodes, func(n introspect.Node) bool { return n.In >= 0 })
+}
 
 func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
 	var v overview
@@ -81,7 +99,10 @@ func (h *history) add(nodes []introspect.Node, now time.Time) map[banyan.Atom][]
 	h.at = now
 	h.list = map[banyan.Atom][]float64{}
 	for _, n := range nodes {
-		l := append(slices.Clone(old[n.Name]), max(n.In, 0))
+		l := slices.Clone(old[n.Name])
+		if n.In >= 0 {
+			l = append(l, n.In)
+		}
 		h.list[n.Name] = l[max(0, len(l)-maxHistory):]
 	}
 	return h.list
@@ -102,7 +123,7 @@ func loadNode(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 			}{Node: n}
 			if o.opts.Storage != nil && n.Silent == "" {
 				v.Unsafe, err = o.opts.Storage.Unsafe(ctx, name)
-				v.Asked = err == nil
+				v.Unsafe, v.Asked = append(introspect.Absent(nodes, name), v.Unsafe...), err == nil
 			}
 			return v, nil
 		}
@@ -117,7 +138,7 @@ func loadTree(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	}
 	var v treePage
 	for _, t := range list {
-		v.Nodes = append(v.Nodes, nodeTree{t.Node, t.Silent, t.Others, nest(t.Branches[:min(t.Own, len(t.Branches))]), nest(t.Branches[min(t.Own, len(t.Branches)):])})
+		v.Nodes = append(v.Nodes, nodeTree{t.Node, t.Silent, t.Others, t.LeftOut, nest(t.Branches[:min(t.Own, len(t.Branches))]), nest(t.Branches[min(t.Own, len(t.Branches)):])})
 	}
 	return v, nil
 }
@@ -126,11 +147,12 @@ func loadTree(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 type treePage struct{ Nodes []nodeTree }
 
 type nodeTree struct {
-	Node   banyan.Atom
-	Silent string
-	Others int
-	Below  []*branch
-	Own    []*branch // of Banyan's own packages
+	Node    banyan.Atom
+	Silent  string
+	Others  int
+	LeftOut int
+	Below   []*branch
+	Own     []*branch // of Banyan's own packages
 }
 
 type branch struct {
@@ -169,24 +191,9 @@ func loadProcesses(ctx context.Context, o *Observer, q url.Values, _ visitor) (a
 	return v, err
 }
 
-// names are the nodes to choose from, as they were when somebody last looked at all.
-func (o *Observer) names(ctx context.Context) (list []banyan.Atom) {
-	o.history.mu.Lock()
-	for n := range o.history.list {
-		list = append(list, n)
-	}
-	o.history.mu.Unlock()
-	if len(list) == 0 {
-		nodes, err := o.view.Nodes(ctx)
-		if err != nil {
-			return nil
-		}
-		o.history.add(nodes, time.Now())
-		for _, n := range nodes {
-			list = append(list, n.Name)
-		}
-	}
-	slices.Sort(list)
+// names are the nodes to choose from.
+func (o *Observer) names(ctx context.Context) []banyan.Atom {
+	list, _ := o.view.Names(ctx) // the page is worth more than the choice
 	return list
 }
 
@@ -195,9 +202,12 @@ func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (a
 	if err != nil {
 		return nil, trouble{What: "That is no process", Why: err.Error(), Link: "processes", Text: "See all processes"}
 	}
-	aspects := introspect.WithStack
+	aspects := introspect.WithCheapStack
 	if who.role >= Inspector {
 		aspects |= introspect.WithState
+		if q.Has("stack") {
+			aspects |= introspect.WithStack
+		}
 	}
 	d, err := o.view.Process(ctx, pid, aspects)
 	if errors.Is(err, introspect.ErrNoProcess) {
@@ -265,7 +275,8 @@ type groupsPage struct {
 	Routers    introspect.Routers
 	Placements []placement
 	Entities   []introspect.EntityKind
-	Placed     bool // there may be some
+	Placed     bool     // there may be some
+	Unknown    []string // what is missing, and why
 }
 
 // placement is a placed process, or all copies of one.
@@ -306,22 +317,52 @@ func folded(list []introspect.Placement) (short []placement) {
 }
 
 func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any, error) {
-	v := groupsPage{Placed: o.opts.Storage != nil}
-	var err error
+	var v groupsPage
+	var mu sync.Mutex
 	var wg sync.WaitGroup
-	wg.Go(func() { v.Groups, err = o.view.Groups(ctx, "") })
-	wg.Go(func() { v.Pools, _ = o.view.Pools(ctx, "") })     // the groups are worth more than the error
-	wg.Go(func() { v.Routers, _ = o.view.Routers(ctx, "") }) // likewise
-	if v.Placed {
+	part := func(what string, load func() ([]introspect.Failure, error)) { // the others are worth more than its error
 		wg.Go(func() {
-			list, _ := o.opts.Storage.Placements(ctx, o.view.Via()) // likewise
-			v.Placements = folded(list)
+			var silent []introspect.Failure
+			var err error
+			if p := guard.Call(func() { silent, err = load() }); p != nil {
+				err = errors.New("panic: " + p.Value)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				v.Unknown = append(v.Unknown, what+" are not known: "+reason(err))
+			}
+			for _, f := range silent {
+				v.Unknown = append(v.Unknown, fmt.Sprintf("%s is missing here: %s.", f.Node, f.Why))
+			}
+		})
+	}
+	part("Pools", func() (_ []introspect.Failure, err error) {
+		v.Pools, err = o.view.Pools(ctx, "")
+		return v.Pools.Silent, err
+	})
+	part("Routers", func() (_ []introspect.Failure, err error) {
+		v.Routers, err = o.view.Routers(ctx, "")
+		return v.Routers.Silent, err
+	})
+	if o.opts.Storage != nil {
+		part("Placed processes", func() ([]introspect.Failure, error) {
+			list, err := o.opts.Storage.Placements(ctx, o.view.Via())
+			v.Placements, v.Placed = folded(list), err == nil
+			return nil, err
 		})
 	}
 	if s, ok := o.opts.Storage.(introspect.EntityStorage); ok {
-		wg.Go(func() { v.Entities, _, _ = s.AllEntities(ctx, o.view.Via(), 0) }) // likewise
+		part("Entities", func() (_ []introspect.Failure, err error) {
+			v.Entities, _, err = s.AllEntities(ctx, o.view.Via(), 0) // the pools name the nodes that are silent
+			return nil, err
+		})
 	}
+	var err error
+	v.Groups, err = o.view.Groups(ctx, "")
 	wg.Wait()
+	slices.Sort(v.Unknown)
+	v.Unknown = slices.Compact(v.Unknown)
 	return v, err
 }
 

@@ -41,7 +41,7 @@ type Options struct {
 type Sheet struct {
 	// Path is its address, one word. Title stands in the menu.
 	Path, Title string
-	// Show makes its content. It is called again every second while somebody looks.
+	// Show makes its content. It is called again twice a second while somebody looks.
 	Show func(ctx context.Context) (template.HTML, error)
 	// Act does what its forms ask for, which are sent to the page itself. It needs an Operator.
 	Act func(ctx context.Context, form func(name string) string) (said string, err error)
@@ -57,11 +57,7 @@ type Observer struct {
 	history  history
 	profiles profiles
 	view     introspect.View
-	viewers  chan struct{} // a seat for each page that is open
 }
-
-// maxViewers bounds the pages that are kept up to date at once.
-const maxViewers = 100
 
 // New makes the handler for a server of one's own.
 func New(node *banyan.Node, o Options) *Observer {
@@ -69,7 +65,7 @@ func New(node *banyan.Node, o Options) *Observer {
 	if o.Title == "" {
 		o.Title = string(node.Name())
 	}
-	v := &Observer{node: node, opts: o, view: introspect.Through(o.Through...), mux: http.NewServeMux(), viewers: make(chan struct{}, maxViewers)}
+	v := &Observer{node: node, opts: o, view: introspect.Through(o.Through...), mux: http.NewServeMux()}
 	v.routes()
 	return v
 }
@@ -116,7 +112,8 @@ func Start(node *banyan.Node, addr string, o Options) (*Server, error) {
 	h := New(node, o)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{url: "http://" + l.Addr().String() + h.opts.Prefix + "/", cancel: cancel, done: make(chan struct{})}
-	s.http = &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, MaxHeaderBytes: 16 << 10, BaseContext: func(net.Listener) context.Context { return ctx }}
+	s.http = &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute,
+		MaxHeaderBytes: 16 << 10, BaseContext: func(net.Listener) context.Context { return ctx }}
 	go func() {
 		defer close(s.done)
 		s.err = s.http.Serve(l)

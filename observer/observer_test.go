@@ -3,7 +3,6 @@
 package observer
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"io"
@@ -100,6 +99,7 @@ func TestRoles(t *testing.T) {
 		{"from here", open, "GET", process, here, nil, 200, "till", "swordfish"},
 		{"from elsewhere", open, "GET", process, there, nil, 403, "own machine only", "till"},
 		{"by a foreign name", open, "GET", process, here, []string{"Host", "evil.example"}, 403, "127.0.0.1 or localhost", "till"},
+		{"through a proxy here", open, "GET", process, here, []string{"X-Forwarded-For", "192.0.2.7"}, 403, "through a proxy", "till"},
 		{"a viewer from here kills", open, "POST", "/act", here, nil, 403, "needs the role operator", ""},
 		{"without a secret", closed, "GET", process, here, nil, 403, "Your secret", "till"},
 		{"with a wrong one", closed, "GET", process, there, []string{"Authorization", "Bearer nothing"}, 403, "Your secret", "till"},
@@ -143,12 +143,11 @@ func TestServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Body.Close()
-	line, err := bufio.NewReader(r.Body).ReadString('\n')
-	if err != nil || !strings.HasPrefix(line, "data: ") || r.Header.Get("Content-Type") != "text/event-stream" {
-		t.Errorf("%q, %v, %v", line, err, r.Header)
+	part, err := io.ReadAll(r.Body)
+	if err != nil || !strings.HasPrefix(string(part), "\n<h1") || !strings.HasPrefix(r.Header.Get("Banyan-Title"), "Overview") {
+		t.Errorf("%q, %v, %v", part, err, r.Header)
 	}
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	_, _ = io.Copy(io.Discard, r.Body) // it ends with the server
 }

@@ -10,13 +10,14 @@ import (
 	"fmt"
 	"html"
 	"html/template"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -97,7 +98,7 @@ func (o *Observer) routes() {
 		if p.path == "" {
 			at += "{$}" // and nothing below it
 		}
-		o.mux.Handle(at, o.guard(p.needs, o.show(p, menu)))
+		o.mux.Handle(at, compress(o.guard(p.needs, o.show(p, menu))))
 	}
 	cross := http.NewCrossOriginProtection()
 	o.mux.Handle("POST /act", cross.Handler(o.guard(Operator, o.act)))
@@ -108,18 +109,21 @@ func (o *Observer) routes() {
 			o.mux.Handle("POST /"+s.Path, cross.Handler(o.guard(Operator, func(w http.ResponseWriter, r *http.Request, _ visitor) { o.sheetAct(w, r, s) })))
 		}
 	}
-	o.mux.Handle("GET /files/", http.HandlerFunc(serveFile))
+	o.mux.Handle("GET /files/", compress(http.HandlerFunc(serveFile)))
 }
 
 // serveFile gives the style and the script.
 func serveFile(w http.ResponseWriter, r *http.Request) {
 	name := strings.TrimPrefix(r.URL.Path, "/files/")
-	if name != "observer.css" && name != "observer.js" && name != "icon.svg" {
+	kind := map[string]string{"observer.css": "text/css; charset=utf-8", "observer.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml"}[name]
+	if kind == "" {
 		http.NotFound(w, r)
 		return
 	}
 	w.Header().Set("Cache-Control", "max-age=300")
-	http.ServeFileFS(w, r, files, "files/"+name)
+	w.Header().Set("Content-Type", kind)
+	b, _ := files.ReadFile("files/" + name) // it is embedded
+	_, _ = w.Write(b)                       // who looks may have gone
 }
 
 // guard lets in who may.
@@ -143,7 +147,7 @@ type frame struct {
 	Menu                   []page
 	Path                   string
 	Who                    visitor
-	Live                   bool
+	Live                   time.Duration // see page.pause
 	Body                   template.HTML
 	Login                  bool
 }
@@ -167,15 +171,29 @@ func (o *Observer) show(p page, menu []page) func(http.ResponseWriter, *http.Req
 		switch {
 		case q.Get("format") == "json" && p.sheet == nil:
 			o.json(w, r, p, v)
-		case q.Get("live") == "1":
-			o.live(w, r, p, v)
+		case q.Get("live") == "1": // an open page asks for its part that changes
+			body, title, code := o.body(r.Context(), p, q, v)
+			w.Header().Set("Content-Type", "text/html; charset=utf-8")
+			w.Header().Set("Banyan-Title", url.PathEscape(title+" · "+o.opts.Title))
+			w.WriteHeader(code)
+			_, _ = io.WriteString(w, string(body)) // who looks may have gone
 		default:
-			ctx, cancel := context.WithTimeout(r.Context(), patience+time.Second)
-			defer cancel()
-			body, title, code := o.body(ctx, p, q, v)
-			o.write(w, code, frame{Title: title, Menu: menu, Path: p.path, Who: v, Live: p.path != "act" && p.path != "table" && p.path != "rows", Body: body})
+			body, title, code := o.body(introspect.AtOnce(r.Context()), p, q, v)
+			o.write(w, code, frame{Title: title, Menu: menu, Path: p.path, Who: v, Live: p.pause(q), Body: body})
 		}
 	}
+}
+
+// pause is how long an open page waits before it asks again; 0 if it stays as it is. It asks, and is not sent a stream:
+// proxies and middleware hold streams back, and a server that shuts down waits for them.
+func (p page) pause(q url.Values) time.Duration {
+	switch {
+	case p.sheet != nil:
+		return every / 4
+	case p.path == "act", p.path == "table", p.path == "rows", q.Has("stack"):
+		return 0
+	}
+	return every
 }
 
 // write sends a whole page.
@@ -193,26 +211,18 @@ func (o *Observer) write(w http.ResponseWriter, code int, f frame) {
 
 // body makes the part of a page that changes, or takes it from somebody who has just looked at the same.
 func (o *Observer) body(ctx context.Context, p page, q url.Values, v visitor) (body template.HTML, title string, code int) {
-	q.Del("live")
 	age := fresh
 	if p.sheet != nil {
 		age = freshSheet
 	}
-	m := o.pages.get(fmt.Sprint(v.role, " ", p.path, "?", q.Encode()), age, func() made {
+	m := o.pages.get(ctx, fmt.Sprint(v.role, " ", p.path, "?", q.Encode()), age, func() made {
 		ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(ctx)), patience)
 		defer cancel()
 		data, err := p.load(ctx, o, q, v)
-		code := http.StatusOK
-		name := "main"
+		code, name := http.StatusOK, "main"
 		if err != nil {
-			t := trouble{What: "This cannot be shown", Why: reason(err)}
-			code = http.StatusBadGateway
-			if errors.Is(err, introspect.ErrNoProcess) {
-				t, code = trouble{What: "This process has ended", Why: "Its supervisor may have started it again: look for its name among the processes."}, http.StatusNotFound
-			} else if errors.As(err, &t) {
-				code = http.StatusNotFound
-			}
-			data, name = t, "trouble"
+			data, code = troubleOf(err)
+			name = "trouble"
 		}
 		return p.render(input{Prefix: o.opts.Prefix, Data: data, Who: v, Query: q, Menu: p.menu}, name, code)
 	})
@@ -251,9 +261,20 @@ type trouble struct{ What, Why, Link, Text string }
 // Error lets a page give it.
 func (t trouble) Error() string { return t.What + ": " + t.Why }
 
+// troubleOf is what a page says of an error, and its status.
+func troubleOf(err error) (t trouble, code int) {
+	switch {
+	case errors.Is(err, introspect.ErrNoProcess):
+		return trouble{What: "This process has ended", Why: "Its supervisor may have started it again: look for its name among the processes."}, http.StatusNotFound
+	case errors.As(err, &t):
+		return t, http.StatusNotFound
+	}
+	return trouble{What: "This cannot be shown", Why: reason(err)}, http.StatusBadGateway
+}
+
 func reason(err error) string {
 	switch {
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, banyan.ErrTimeout):
 		return "The node gives no answer in time. It may be busy, or cut off."
 	case errors.Is(err, introspect.ErrCannotTell):
 		return "The node's program lacks package introspect, or has an older one."
@@ -267,7 +288,8 @@ func (o *Observer) json(w http.ResponseWriter, r *http.Request, p page, v visito
 	data, err := p.load(ctx, o, r.URL.Query(), v)
 	w.Header().Set("Content-Type", "application/json")
 	if err != nil {
-		w.WriteHeader(http.StatusBadGateway)
+		_, code := troubleOf(err)
+		w.WriteHeader(code)
 		data = struct{ Error string }{reason(err)}
 	}
 	b, err := introspect.JSON(data)
@@ -276,44 +298,6 @@ func (o *Observer) json(w http.ResponseWriter, r *http.Request, p page, v visito
 		return
 	}
 	_, _ = w.Write(append(b, '\n')) // who looks may have gone
-}
-
-// live sends the part of a page that changes, whenever it has changed.
-func (o *Observer) live(w http.ResponseWriter, r *http.Request, p page, v visitor) {
-	select {
-	case o.viewers <- struct{}{}:
-		defer func() { <-o.viewers }()
-	default:
-		http.Error(w, "Too many pages are open. Close one.", http.StatusServiceUnavailable)
-		return
-	}
-	pause := every
-	if p.sheet != nil {
-		pause = every / 4
-	}
-	w.Header().Set("Content-Type", "text/event-stream")
-	out := http.NewResponseController(w)
-	t := time.NewTicker(pause)
-	defer t.Stop()
-	sent := template.HTML("")
-	for {
-		body, _, _ := o.body(r.Context(), p, r.URL.Query(), v)
-		text := ": nothing new\n\n"
-		if body != sent {
-			text, sent = "data: "+strings.ReplaceAll(strings.ReplaceAll(string(body), "\r", ""), "\n", "\ndata: ")+"\n\n", body
-		}
-		_ = out.SetWriteDeadline(time.Now().Add(10 * time.Second)) // not all servers have one
-		if _, err := w.Write([]byte(text)); err != nil || out.Flush() != nil {
-			return
-		}
-		select {
-		case <-t.C:
-		case <-r.Context().Done():
-			return
-		case <-o.node.Done():
-			return
-		}
-	}
 }
 
 // refuse asks for a secret, where there are users.
@@ -329,56 +313,4 @@ func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, what, why
 	var b bytes.Buffer
 	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: o.opts.Prefix, Data: trouble{What: what, Why: why}}) // it is made of text
 	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: pages[:1]})
-}
-
-// made is a page that was made.
-type made struct {
-	at    time.Time
-	body  template.HTML
-	title string
-	code  int
-}
-
-// cache keeps pages for a moment, so that all who look at the same one cost as much as one.
-type cache struct {
-	mu   sync.Mutex
-	list map[string]*kept
-}
-
-type kept struct {
-	mu sync.Mutex
-	made
-}
-
-const (
-	fresh      = every * 3 / 4
-	freshSheet = every / 8
-	maxKept    = 300
-)
-
-// forget makes all pages anew, after somebody has changed something.
-func (c *cache) forget() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.list = nil
-}
-
-func (c *cache) get(key string, fresh time.Duration, render func() made) made {
-	c.mu.Lock()
-	if c.list == nil || len(c.list) >= maxKept {
-		c.list = map[string]*kept{}
-	}
-	k := c.list[key]
-	if k == nil {
-		k = &kept{}
-		c.list[key] = k
-	}
-	c.mu.Unlock()
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if time.Since(k.at) > fresh {
-		k.made = render()
-		k.at = time.Now()
-	}
-	return k.made
 }

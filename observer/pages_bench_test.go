@@ -3,47 +3,46 @@
 package observer
 
 import (
+	"fmt"
 	"net/http"
-	"net/url"
+	"runtime"
+	"strings"
 	"testing"
+	"time"
 
-	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// What a page costs a node with 100,000 processes. A page is to be there within 100 ms.
+// How long a page takes from the request to its last byte, compressed and not from the cache, on a node with 100,000
+// named processes under 100 supervisors. A page is to be there within 100 ms.
 //
-//	go test ./observer -run - -bench Pages
+//	go test ./observer -run - -bench Pages -benchtime 20x
 func BenchmarkPages(b *testing.B) {
-	n, err := banyan.Start("crowd@127.0.0.1")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer n.Stop(b.Context())
+	n := banyantest.Node(b)
 	sysmon.Start(n)
-	for range 100_000 {
-		if _, err := banyan.SpawnState(n, new(int)); err != nil {
-			b.Fatal(err)
-		}
+	for i := range 100 {
+		workers(b, n, fmt.Sprint("shop", i), supervisor.OneForOne, 1000)
 	}
+	runtime.GC()
 	o := New(n, Options{Local: Operator})
-	for _, address := range []string{"", "map", "load", "tree", "processes", "processes?sort=name", "processes?q=nothing", "tables", "groups", "events", "logs", "node?name=crowd@127.0.0.1"} {
-		u, err := url.Parse(address)
-		if err != nil {
-			b.Fatal(err)
-		}
-		for _, p := range pages {
-			if p.path != u.Path {
-				continue
+	for _, address := range []string{"", "map", "load", "tree", "processes", "processes?sort=name", "processes?sort=newest", "processes?q=nothing",
+		"processes?q=<nothing", "tables", "groups", "events", "logs", "node?name=" + string(n.Name()), "process?pid=", "act?do=kill&pid="} {
+		b.Run("page="+address, func(b *testing.B) {
+			if strings.HasSuffix(address, "pid=") {
+				address += pidOf(n, "shop7_7")
 			}
-			b.Run("page="+address, func(b *testing.B) {
-				for b.Loop() {
-					o.pages.forget()
-					if body, _, code := o.body(b.Context(), p, u.Query(), visitor{"Ann", Operator}); code != http.StatusOK {
-						b.Fatal(body)
-					}
+			var worst time.Duration
+			for b.Loop() {
+				o.pages.forget()
+				began := time.Now()
+				if w := request(o, "GET", "/"+address, here, nil, "Accept-Encoding", "gzip"); w.Code != http.StatusOK {
+					b.Fatal(w.Code)
 				}
-			})
-		}
+				worst = max(worst, time.Since(began))
+			}
+			b.ReportMetric(worst.Seconds()*1000, "worst-ms")
+		})
 	}
 }

@@ -182,7 +182,7 @@ func nodeState(n introspect.Node) string {
 	switch {
 	case n.State == "left", n.State == "down":
 		return n.State
-	case n.Silent != "":
+	case n.Missing():
 		return "no answer"
 	case n.Draining:
 		return "draining"
@@ -234,7 +234,7 @@ type choice struct {
 }
 
 func orders() []choice {
-	return []choice{{introspect.ByQueue, "most waiting"}, {introspect.ByIn, "most received"}, {introspect.ByOut, "most sent"}, {introspect.ByRestarts, "most restarts"},
+	return []choice{{introspect.ByQueue, "most waiting"}, {introspect.ByGrowth, "fastest growing queue"}, {introspect.ByIn, "most received"}, {introspect.ByOut, "most sent"}, {introspect.ByRestarts, "most restarts"},
 		{introspect.ByBytes, "most waiting bytes"}, {introspect.ByAge, "oldest"}, {introspect.ByNewest, "newest"}, {introspect.ByName, "by name"}}
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -128,7 +129,11 @@ func TestPages(t *testing.T) {
 	do(t, ctx, "a process", chromedp.Navigate(pages[len(pages)-1]))
 	pages = append(pages, ask[[]string](t, ctx, `[...document.querySelectorAll('a[href*="do=kill"]')].map(a => a.href)`)...)
 	find("tables", `a[href*="/table?"]`)
-	pages = append(pages, url+"process?pid=nobody", url+"processes?q=nothing+is+called+this")
+	find("", `.alarm a[href*="/process?"]`)
+	if slices.Contains(pages, url+"database") {
+		find("database", `a[href*="/rows?"]`)
+	}
+	pages = append(pages, url+"profile", url+"process?pid=nobody", url+"processes?q=nothing+is+called+this")
 	for _, width := range []int64{1280, 390} {
 		for _, scheme := range []string{"light", "dark"} {
 			theme(t, ctx, scheme)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Keeps a page up to date: the server sends its changing part whole, and only what differs is touched, so that focus,
+// Keeps a page up to date: it asks for its changing part whole, and only what differs is touched, so that focus,
 // selection and what was opened stay.
 "use strict";
 const main = document.querySelector("main[data-live]"), live = document.getElementById("live"), pause = document.getElementById("pause");
@@ -7,6 +7,7 @@ const main = document.querySelector("main[data-live]"), live = document.getEleme
 function key(n) { return n.nodeType === 1 ? n.getAttribute("data-key") : null; }
 
 function morph(old, now) {
+  if (old.nodeName === "FORM" && old.querySelector(":is(input, select, textarea):focus")) return; // somebody types there
   for (const a of [...old.attributes]) if (!now.hasAttribute(a.name) && a.name !== "open") old.removeAttribute(a.name);
   for (const a of now.attributes) if (a.name !== "open" && old.getAttribute(a.name) !== a.value) old.setAttribute(a.name, a.value);
   const keyed = new Map();
@@ -21,39 +22,62 @@ function morph(old, now) {
       if (want.nodeType === 1) morph(have, want); else if (have.data !== want.data) have.data = want.data;
     } else {
       old.insertBefore(want, at);
+      if (k && want.closest(".tree")) want.classList.add("new"); // it has started, or moved here
     }
   }
   while (at) { const next = at.nextSibling; at.remove(); at = next; }
 }
 
-function typing() { const e = document.activeElement; return e && main.contains(e) && ["INPUT", "SELECT", "TEXTAREA"].includes(e.nodeName); }
+function say(text, how) {
+  if (live.textContent !== text) live.textContent = text;
+  live.className = "live " + how;
+}
 
-if (main && window.EventSource) {
-  let source;
-  const say = (text, how) => { if (live.textContent !== text) live.textContent = text; live.className = "live " + how; };
-  const open = () => {
-    const u = new URL(location.href);
-    u.searchParams.set("live", "1");
-    source = new EventSource(u);
-    source.onopen = () => say("Live", "on");
-    source.onmessage = e => {
-      if (typing()) return;
-      const t = document.createElement("template");
-      t.innerHTML = e.data;
-      const now = document.createElement("main");
-      now.append(t.content);
-      for (const a of main.attributes) now.setAttribute(a.name, a.value);
-      morph(main, now);
-    };
-    source.onerror = () => say("Connection lost, trying again", "lost");
-  };
+function show(html) {
+  const now = main.cloneNode(false), focus = document.activeElement;
+  now.innerHTML = html;
+  morph(main, now);
+  if (focus && focus.isConnected && focus !== document.activeElement) focus.focus({preventScroll: true}); // its row has moved
+}
+
+let paused = false, asking = false, timer, shown = new Date();
+
+async function refresh() {
+  clearTimeout(timer);
+  if (paused || asking || document.hidden) return; // a page that nobody sees costs nothing
+  asking = true;
+  const u = new URL(location.origin + location.pathname + location.search);
+  u.searchParams.set("live", "1");
+  let trouble = "No connection, trying again";
+  try {
+    const r = await fetch(u, {signal: AbortSignal.timeout(8000), redirect: "manual"});
+    const title = r.headers.get("Banyan-Title"), html = await r.text(); // a proxy's own page has no such title
+    if (title && !paused) {
+      show(html);
+      document.title = decodeURIComponent(title);
+      shown = new Date();
+      trouble = "";
+    } else if (r.status === 401 || r.status === 403 || r.type === "opaqueredirect") {
+      trouble = "Logged out, load the page again";
+    }
+  } catch {
+    // trouble says it
+  }
+  asking = false;
+  if (paused) return;
+  if (trouble) say(trouble + ". This is from " + shown.toLocaleTimeString(), "lost"); else say("Live", "on");
+  timer = setTimeout(refresh, Number(main.dataset.live));
+}
+
+if (main) {
   pause.hidden = false;
   pause.addEventListener("click", () => {
-    if (source) { source.close(); source = null; say("Paused", ""); pause.textContent = "Go on"; } else { pause.textContent = "Pause"; open(); }
+    paused = !paused;
+    pause.textContent = paused ? "Go on" : "Pause";
+    if (paused) say("Paused", "");
+    refresh();
   });
-  document.addEventListener("visibilitychange", () => { // a page that nobody sees costs nothing
-    if (pause.textContent !== "Pause") return;
-    if (document.hidden && source) { source.close(); source = null; } else if (!document.hidden && !source) open();
-  });
-  open();
+  document.addEventListener("visibilitychange", refresh);
+  say("Live", "on");
+  refresh();
 }

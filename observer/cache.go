@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package observer
+
+import (
+	"context"
+	"html/template"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
+)
+
+// made is a page that was made.
+type made struct {
+	body  template.HTML
+	title string
+	code  int
+}
+
+// cache keeps pages for a moment, so that all who look at the same one cost as much as one.
+type cache struct {
+	mu     sync.Mutex
+	list   map[string]*kept
+	making int
+}
+
+// kept is a page that is made, or is being made.
+type kept struct {
+	done chan struct{} // closed when it is made
+	at   time.Time     // zero until then; guarded by the cache's mu
+	made
+}
+
+const (
+	fresh      = every * 3 / 4
+	freshSheet = every / 8
+	maxKept    = 300
+	maxMaking  = 100
+)
+
+// forget makes all pages anew, after somebody has changed something.
+func (c *cache) forget() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.list = nil
+}
+
+// get gives a page in time, also if render hangs or panics: a part of it may be the program's own.
+func (c *cache) get(ctx context.Context, key string, fresh time.Duration, render func() made) made {
+	k := c.begin(key, fresh, render)
+	if k == nil {
+		return unmade(http.StatusServiceUnavailable, "Too many pages are being made at once.")
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience+time.Second)
+	defer cancel()
+	select {
+	case <-k.done:
+		return k.made
+	case <-ctx.Done():
+		return unmade(http.StatusGatewayTimeout, "The function that makes this page does not return.")
+	}
+}
+
+// begin has a page made unless there is one; nil if there is no room for that.
+func (c *cache) begin(key string, fresh time.Duration, render func() made) *kept {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if k := c.list[key]; k != nil && (k.at.IsZero() || time.Since(k.at) <= fresh) {
+		return k
+	}
+	if c.making >= maxMaking {
+		return nil
+	}
+	if c.list == nil || len(c.list) >= maxKept {
+		c.list = map[string]*kept{}
+	}
+	k := &kept{done: make(chan struct{})}
+	c.list[key] = k
+	c.making++
+	go func() { // ends with render's context
+		if p := <-guard.Go(func() { k.made = render() }); p != nil {
+			k.made = unmade(http.StatusInternalServerError, "The function that makes this page panics: "+p.Value)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.making--
+		k.at = time.Now()
+		close(k.done)
+	}()
+	return k
+}
+
+func unmade(code int, why string) made {
+	return page{}.render(input{Data: trouble{What: "This cannot be shown", Why: why}}, "trouble", code)
+}
