@@ -94,37 +94,20 @@ func eventsCommand() *cobra.Command {
 const forever = 365 * 24 * time.Hour
 
 func printEvents(ctx context.Context, c *cobra.Command, v introspect.View, on banyan.Atom, most int, follow bool, f format) error {
-	var last time.Time
-	for first := true; ; first = false {
-		one, cancel := context.WithTimeout(ctx, answerTime)
-		e, err := v.Events(one, on, most)
-		cancel()
-		if err != nil {
-			return err
-		}
-		slices.Reverse(e.Rows) // the newest last, as in a log
-		fresh := slices.DeleteFunc(e.Rows, func(x sysmon.Event) bool { return !first && !x.At.After(last) })
-		if len(fresh) > 0 {
-			last = fresh[len(fresh)-1].At
-		}
-		r := show(fresh, 4, []string{"TIME", "NODE", "EVENT", "TEXT", "ON"}, func(x sysmon.Event) string { return x.Text },
-			func(x sysmon.Event) []string {
-				return []string{x.At.Local().Format("15:04:05"), string(x.Node), string(x.What), x.Text, x.On}
-			})
-		r.bare = !first
-		if len(fresh) > 0 || first {
-			if err := r.print(c.OutOrStdout(), f); err != nil {
-				return err
-			}
-		}
-		if !follow {
-			return partly(unwatched(e))
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Second):
-			most = 500
-		}
-	}
+	return feed[sysmon.Event]{
+		ask: func(ctx context.Context, most int) ([]sysmon.Event, []introspect.Failure, error) {
+			e, err := v.Events(ctx, on, most)
+			slices.Reverse(e.Rows) // the newest last, as in a log
+			return e.Rows, unwatched(e), err
+		},
+		when: func(x sysmon.Event) (banyan.Atom, time.Time) { return x.Node, x.At },
+		print: func(list []sysmon.Event, first bool) error {
+			r := show(list, 4, []string{"TIME", "NODE", "EVENT", "TEXT", "ON"}, func(x sysmon.Event) string { return x.Text },
+				func(x sysmon.Event) []string {
+					return []string{x.At.Local().Format("15:04:05"), string(x.Node), string(x.What), x.Text, x.On}
+				})
+			r.bare = !first
+			return r.print(c.OutOrStdout(), f)
+		},
+	}.run(ctx, c.ErrOrStderr(), most, follow)
 }

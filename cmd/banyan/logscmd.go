@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -40,7 +39,7 @@ func logsCommand() *cobra.Command {
 				k.timeout = forever
 			}
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
-				return printLogs(ctx, c, f, follow, func(ctx context.Context) (introspect.Logs, error) { return v.Logs(ctx, on, from, most) })
+				return logFeed(c, f, v, on, from).run(ctx, c.ErrOrStderr(), most, follow)
 			})
 		},
 	}
@@ -53,35 +52,20 @@ func logsCommand() *cobra.Command {
 	return strict(c)
 }
 
-func printLogs(ctx context.Context, c *cobra.Command, f format, follow bool, ask func(context.Context) (introspect.Logs, error)) error {
-	last := map[banyan.Atom]time.Time{}
-	for first := true; ; first = false {
-		one, cancel := context.WithTimeout(ctx, answerTime)
-		l, err := ask(one)
-		cancel()
-		if err != nil {
-			return err
-		}
-		fresh := slices.DeleteFunc(l.Rows, func(r introspect.LogRecord) bool { return !r.At.After(last[r.Node]) })
-		for _, r := range fresh {
-			last[r.Node] = r.At
-		}
-		r := show(fresh, 4, []string{"TIME", "NODE", "LEVEL", "TEXT"}, func(r introspect.LogRecord) string { return r.Text },
-			func(r introspect.LogRecord) []string {
-				return []string{r.At.Local().Format("15:04:05.000"), string(r.Node), r.Level, r.Text}
-			})
-		if r.bare = !first; first || len(fresh) > 0 {
-			if err := r.print(c.OutOrStdout(), f); err != nil {
-				return err
-			}
-		}
-		if !follow {
-			return partly(l.Silent)
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Second):
-		}
+func logFeed(c *cobra.Command, f format, v introspect.View, on banyan.Atom, from slog.Level) feed[introspect.LogRecord] {
+	return feed[introspect.LogRecord]{
+		ask: func(ctx context.Context, most int) ([]introspect.LogRecord, []introspect.Failure, error) {
+			l, err := v.Logs(ctx, on, from, most)
+			return l.Rows, l.Silent, err
+		},
+		when: func(r introspect.LogRecord) (banyan.Atom, time.Time) { return r.Node, r.At },
+		print: func(list []introspect.LogRecord, first bool) error {
+			r := show(list, 4, []string{"TIME", "NODE", "LEVEL", "TEXT"}, func(r introspect.LogRecord) string { return r.Text },
+				func(r introspect.LogRecord) []string {
+					return []string{r.At.Local().Format("15:04:05.000"), string(r.Node), r.Level, r.Text}
+				})
+			r.bare = !first
+			return r.print(c.OutOrStdout(), f)
+		},
 	}
 }

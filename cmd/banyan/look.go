@@ -99,17 +99,17 @@ func printJSON(c *cobra.Command, v any) error {
 	return e.Encode(shown[any]{v})
 }
 
-// completeTime bounds a completion: nobody waits longer for a key.
-const completeTime = time.Second
+// completeTime bounds a completion: it takes that long only if a node is silent.
+const completeTime = 2 * introspect.Patience
 
 // completeProcesses offers the names of living processes.
 func (k *connection) completeProcesses(c *cobra.Command, args []string, typed string) (list []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		k.timeout = completeTime
 		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // without an answer there is nothing to offer
-			p, err := v.Processes(ctx, introspect.ProcessQuery{Filter: typed, Sort: introspect.ByName, Most: 200})
+			p, err := v.Processes(introspect.AtOnce(ctx), introspect.ProcessQuery{Filter: typed, Sort: introspect.ByName, Most: 200})
 			for _, r := range p.Rows {
-				if strings.HasPrefix(r.Name, typed) {
+				if r.Name != "" && strings.HasPrefix(r.Name, typed) {
 					list = append(list, r.Name+"\t"+string(r.PID.Node)+" "+r.Kind)
 				}
 			}
@@ -124,12 +124,17 @@ func (k *connection) completeNodes(c *cobra.Command, args []string, _ string) (l
 	if len(args) == 0 {
 		k.timeout = completeTime
 		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // likewise
-			nodes, err := v.Nodes(ctx)
+			nodes, err := v.Names(ctx)
 			for _, n := range nodes {
-				list = append(list, string(n.Name))
+				list = append(list, string(n))
 			}
 			return err
 		})
 	}
 	return list, cobra.ShellCompDirectiveNoFileComp
+}
+
+// completeOn offers them for the flag --on, whatever arguments there are.
+func (k *connection) completeOn(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
+	return k.completeNodes(c, nil, typed)
 }

@@ -33,7 +33,8 @@ Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
 				source = ownSource()
 			}
 			if source == "" {
-				return usage("this command does not know where its own source is, which the project needs until it can be fetched: give a clone's folder by --source")
+				return usage("the project needs a clone of Banyan, and this command does not know where that is: it was built with -trimpath, "+
+					"or the clone has moved. Name the clone's folder: banyan new %s --source FOLDER", args[0])
 			}
 			dir, err := filepath.Abs(source)
 			if err != nil {

@@ -27,7 +27,7 @@ func psCommand() *cobra.Command {
 		Use: "ps [TEXT]", Short: "List the processes of all nodes that come first in some order", Args: cobra.MaximumNArgs(1),
 		Long: `Ps lists those processes whose name, type, pid or status has TEXT in it; without one all but Banyan's own.
 
-Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied, 6 some nodes did not answer.`,
+Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in time, 5 denied, 6 some nodes did not answer.`,
 		Example: "  banyan ps --node a@127.0.0.1 --sort restarts\n  banyan ps cart --on b@127.0.0.1 -n 20",
 		RunE: func(c *cobra.Command, args []string) error {
 			q.Node, q.Sort = banyan.Atom(on), introspect.Order(sort)
@@ -37,7 +37,14 @@ Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied,
 			if !slices.Contains(introspect.Orders, q.Sort) {
 				return usage("--sort %s: want one of %s", sort, orderNames())
 			}
+			if q.Window < 0 || q.Window > introspect.MaxWindow {
+				return usage("--window %s: want %s at most", q.Window, introspect.MaxWindow)
+			}
+			k.timeout += q.Window
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
+				if err := takesPart(ctx, v, q.Node); err != nil {
+					return err
+				}
 				list, err := v.Processes(ctx, q)
 				if err != nil {
 					return err
@@ -57,9 +64,22 @@ Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied,
 	c.Flags().StringVar(&on, "on", "", "only those of this node")
 	c.Flags().StringVar(&sort, "sort", string(introspect.ByQueue), "which come first: "+orderNames())
 	c.Flags().IntVarP(&q.Most, "most", "n", 50, "how many, 1000 at most")
+	c.Flags().DurationVar(&q.Window, "window", 0, "watch for so long, a minute at most: rates, growth and restarts are those of that time")
 	c.Flags().BoolVar(&q.System, "system", false, "Banyan's own too")
-	_ = c.RegisterFlagCompletionFunc("on", k.completeNodes)
+	_ = c.RegisterFlagCompletionFunc("on", k.completeOn)
 	return strict(c)
+}
+
+// takesPart checks the node of --on, if there is one: a wrong name must not look as if the cluster were not reached.
+func takesPart(ctx context.Context, v introspect.View, on banyan.Atom) error {
+	if on == "" {
+		return nil
+	}
+	names, err := v.Names(ctx)
+	if err == nil && !slices.Contains(names, on) {
+		return coded{exitNotFound, fmt.Errorf("--on %s: no node of the cluster is called so (banyan node ls lists them)", on)}
+	}
+	return err
 }
 
 func orderNames() string {
@@ -71,11 +91,11 @@ func orderNames() string {
 }
 
 func processTable(list []introspect.Process, now time.Time) rows[shown[introspect.Process]] {
-	return show(list, 9, []string{"NAME", "NODE", "TYPE", "STATUS", "QUEUE", "IN/S", "OUT/S", "RESTARTS", "PID", "AGE", "BYTES", "HANDLED"},
+	return show(list, 9, []string{"NAME", "NODE", "TYPE", "STATUS", "QUEUE", "IN/S", "OUT/S", "RESTARTS", "PID", "AGE", "BYTES", "HANDLED", "GROWN"},
 		func(p introspect.Process) string { return p.PID.String() },
 		func(p introspect.Process) []string {
 			return []string{p.Name, string(p.PID.Node), p.Kind, p.Status, known(p.Queue), perSecond(p.In), perSecond(p.Out), known(p.Restarts), p.PID.String(), age(p.Started, now),
-				known(p.Bytes), known(p.Handled)}
+				known(p.Bytes), known(p.Handled), known(p.Grown)}
 		})
 }
 
@@ -85,7 +105,8 @@ func procCommand() *cobra.Command {
 		Long: `A process is named by its pid as "banyan ps" prints it, or by its name: registered, or its place under its supervisor. Where several nodes
 have one of that name --on says which is meant.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such process, 4 not reached or no answer in time, 5 denied.`,
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such process, 4 not reached or no answer in time, 5 denied,
+6 not found while some nodes did not answer.`,
 		RunE: func(*cobra.Command, []string) error {
 			return usage("proc wants info, state, stack, exit, kill, suspend or resume")
 		},
@@ -98,20 +119,24 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such process, 4 not reached or
 
 // process finds the one that is meant.
 func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID, error) {
-	if strings.HasPrefix(who, "<") || strings.Contains(who, "/") {
-		pid, err := introspect.ParsePID(who)
-		if err != nil {
-			return pid, coded{exitUsage, err}
-		}
+	if pid, err := introspect.ParsePID(who); err == nil {
 		return pid, nil
+	} else if strings.HasPrefix(who, "<") {
+		return pid, coded{exitUsage, err}
 	}
-	list, err := v.Processes(ctx, introspect.ProcessQuery{Filter: who, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
+	if err := takesPart(ctx, v, banyan.Atom(on)); err != nil {
+		return banyan.PID{}, err
+	}
+	list, err := v.Processes(introspect.AtOnce(ctx), introspect.ProcessQuery{Filter: who, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
 	if err != nil {
 		return banyan.PID{}, err
 	}
 	found := slices.DeleteFunc(list.Rows, func(p introspect.Process) bool { return p.Name != who })
 	switch len(found) {
 	case 0:
+		if err := partly(list.Silent); err != nil {
+			return banyan.PID{}, coded{exitPartial, fmt.Errorf("%s was not found, but %v", who, err)}
+		}
 		return banyan.PID{}, coded{exitNotFound, fmt.Errorf("no process is called %s (banyan ps lists them)", who)}
 	case 1:
 		return found[0].PID, nil
@@ -141,6 +166,7 @@ func withProcess(use, short string, f *format, do func(context.Context, *cobra.C
 	}
 	k.flags(c, answerTime)
 	c.Flags().StringVar(&on, "on", "", "the node that has it, if several have one of that name")
+	_ = c.RegisterFlagCompletionFunc("on", k.completeOn)
 	if f != nil {
 		f.flags(c)
 	}
@@ -217,6 +243,8 @@ func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command
 		}
 		text := d.State
 		switch {
+		case aspect == introspect.WithStack && d.Stack == "" && d.Status != "idle":
+			return fmt.Errorf("%s is %s, but its stack was not found: it was between two turns, or the node has too many goroutines", pid, d.Status)
 		case aspect == introspect.WithStack && d.Stack == "":
 			return fmt.Errorf("%s is %s: it has no stack while it waits for messages", pid, d.Status)
 		case aspect == introspect.WithStack:

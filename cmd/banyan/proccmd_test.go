@@ -45,6 +45,13 @@ func TestLookCommands(t *testing.T) {
 	try(t, 0, `(?s)NODE .*`, flags, "top")
 	try(t, exitNotFound, "", flags, "node", "safe", "other@127.0.0.1")
 	try(t, 0, "shop@127.0.0.1 may be restarted\n", flags, "node", "safe", "shop@127.0.0.1")
+	if _, err := banyan.SpawnState(n, &till{}, banyan.Name("place/till")); err != nil {
+		t.Fatal(err)
+	}
+	try(t, 0, `(?s).*name +place/till\n.*`, flags, "proc", "info", "place/till")
+	try(t, 0, `NAME .*\nplace/till .*\n`, flags, "ps", "place/", "--window", "10ms", "--on", "shop@127.0.0.1")
+	try(t, exitUsage, "", flags, "ps", "--window", "1h")
+	try(t, exitNotFound, "", flags, "ps", "--on", "other@127.0.0.1")
 
 	_, err := rpc.Start(n, rpc.Func2("shop", "price", func(_ context.Context, what string, n int) (int, error) { return len(what) * n, nil }))
 	if err != nil {

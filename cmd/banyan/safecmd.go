@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -53,21 +54,9 @@ func unsafeReasons(ctx context.Context, v introspect.View, node banyan.Atom) (re
 	if err != nil {
 		return nil, err
 	}
-	there := false
-	for _, n := range nodes {
-		switch {
-		case n.Name == node:
-			there = true
-		case n.State == "left" || n.State == "down":
-		case n.Silent != "":
-			reasons = append(reasons, fmt.Sprintf("%s is missing already: %s", n.Name, n.Silent))
-		case n.Draining:
-			reasons = append(reasons, fmt.Sprintf("%s is being taken out of service", n.Name))
-		}
-	}
-	if !there {
+	if !slices.ContainsFunc(nodes, func(n introspect.Node) bool { return n.Name == node }) {
 		return nil, coded{exitNotFound, fmt.Errorf("no node of the cluster is called %s", node)}
 	}
 	more, err := storage.New(banyan.NodeOf(ctx)).Unsafe(ctx, node)
-	return append(reasons, more...), err
+	return append(introspect.Absent(nodes, node), more...), err
 }

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -148,19 +149,19 @@ func (t *top) command(key string) deed {
 			return doQuit
 		}
 		t.query.Filter = ""
-	case "q":
+	case "q", "f10":
 		return doQuit
 	case "enter":
 		if len(t.list.Rows) > 0 {
 			return doDetail
 		}
-	case "k":
+	case "k", "f9":
 		t.killing, t.victim = len(t.list.Rows) > 0, t.chosen()
-	case "p":
+	case "p", "Z":
 		t.paused = !t.paused
-	case "/":
+	case "/", "\\", "f3", "f4":
 		t.typing = true
-	case "s":
+	case "s", ">", "f6":
 		i := slices.Index(introspect.Orders, t.query.Sort)
 		t.query.Sort = introspect.Orders[(i+1)%len(introspect.Orders)]
 	case "n":
@@ -212,7 +213,11 @@ func (t *top) text() string {
 		head += ", paused"
 	}
 	add("%s", head)
-	const row = "%s %-22s %-12s %7s %8s %5s %8s %-9s %s" // what matters stands within 80 columns
+	wide := 12 // what matters stands within 80 columns; where there are more, nodes have their whole names
+	for _, n := range t.nodes {
+		wide = max(wide, min(len(n.Name), t.width-80))
+	}
+	row := "%s %-22s %-" + strconv.Itoa(wide) + "s %7s %8s %5s %8s %-9s %s"
 	figure, of := t.figure()
 	kind := func(text string) string {
 		if t.width < 100 {
@@ -228,7 +233,7 @@ func (t *top) text() string {
 		if first+i == t.at && t.height > 0 {
 			mark = ">"
 		}
-		add(row, mark, fit(called(p), 22), fit(string(p.PID.Node), 12), known(p.Queue), of(p), age(p.Started, t.now()), known(p.Restarts), p.Status, kind(p.Kind))
+		add(row, mark, fit(called(p), 22), fit(string(p.PID.Node), wide), known(p.Queue), of(p), age(p.Started, t.now()), known(p.Restarts), p.Status, kind(p.Kind))
 	}
 	end := "q quit  enter details  s sort  / filter  n node  k kill  p pause"
 	if t.killing {
@@ -256,6 +261,8 @@ func (t *top) figure() (head string, of func(introspect.Process) string) {
 		return "OUT/S", func(p introspect.Process) string { return perSecond(p.Out) }
 	case introspect.ByTurns:
 		return "DONE/S", func(p introspect.Process) string { return perSecond(p.Turns) }
+	case introspect.ByGrowth:
+		return "GROWN", func(p introspect.Process) string { return known(p.Grown) }
 	case introspect.ByBytes:
 		return "BYTES", func(p introspect.Process) string { return known(p.Bytes) }
 	}

@@ -19,7 +19,8 @@ func topCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "top", Short: "Watch the processes of all nodes", Args: cobra.NoArgs,
 		Long: `Top shows the nodes, their alarms, and the processes that come first, again and again. Keys: arrows and page keys choose a process, Enter shows it, s sorts by
-something else, / looks for a name, n takes the next node, k kills, p pauses, q ends. Where the output is no terminal it prints one picture.`,
+something else, / looks for a name, n takes the next node, k kills, p pauses, q ends. F3, F4, F6, F9 and F10 are as in htop.
+Where the output is no terminal it prints one picture.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			terminal := isTerminal(os.Stdout) && isTerminal(os.Stdin)
 			if terminal {

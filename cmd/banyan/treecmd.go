@@ -127,6 +127,9 @@ func printTrees(w io.Writer, list []introspect.Tree) error {
 			}
 			b.WriteString(map[bool]string{true: "└─ ", false: "├─ "}[last] + printable(x.Name) + remarks(x) + "\n")
 		}
+		if t.LeftOut > 0 {
+			fmt.Fprintf(&b, "   and the children of %d more supervisors\n", t.LeftOut)
+		}
 		if t.Others > 0 {
 			fmt.Fprintf(&b, "   and %d that belong to no supervisor here\n", t.Others)
 		}

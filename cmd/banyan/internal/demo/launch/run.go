@@ -76,6 +76,9 @@ func Run(ctx context.Context, o Options) (err error) {
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()
 		r.screen.say("status page   %sjob", s.URL())
+		if r.o.Sick {
+			r.screen.say("six faults    to be found from %s", s.URL())
+		}
 	}
 	return r.all(ctx)
 }

@@ -119,7 +119,9 @@ func Fall(ctx context.Context, n *banyan.Node, cure time.Duration) error {
 				_ = banyan.Cast(out, to("key_5"), hello{}) // likewise
 			})
 		}, func() {
-			every(ctx, 2*time.Second, func() { n.Disconnect("a@127.0.0.1") })
+			cut := func() { n.Disconnect("a@127.0.0.1") }
+			cut() // the illness begins with the first loss
+			every(ctx, 2*time.Second, cut)
 		})
 	}
 	if _, err := supervisor.New("sick", supervisor.OneForOne, items...).Start(n); err != nil {
