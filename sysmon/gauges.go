@@ -24,6 +24,7 @@ type gauges struct {
 	in          []received // by the number of the process
 	running     map[banyan.PID]run
 	crashed     time.Time // of the last crash that was told
+	backlog     backlog
 	zombies     zombies
 	supervisors supervisors
 	trends      trends
@@ -138,14 +139,18 @@ func (g *gauges) goRuntime(now time.Time, l *Limits) (list []Reading) {
 	if v := g.runtime[0].Value; v.Kind() == metrics.KindFloat64Histogram {
 		p99 := percentile99(&g.waits, v.Float64Histogram())
 		g.moment.set(Delay, p99)
-		if l.Latency > 0 && p99 >= l.Latency.Seconds() {
+		if l.Latency > 0 && (p99 >= l.Latency.Seconds() || g.backlog.overloaded()) {
 			g.slow++
 		} else {
 			g.slow = 0
 		}
-		if l.Latency > 0 && p99 >= l.Latency.Seconds()/3 {
+		if l.Latency > 0 && (p99 >= l.Latency.Seconds()/3 || g.backlog.overloaded()) {
+			text := fmt.Sprintf("one goroutine in a hundred waits %.0f ms or more for a processor", p99*1000)
+			if g.backlog.overloaded() {
+				text = fmt.Sprintf("%d processes wait for their turn, many for a second or more", g.backlog.ready)
+			}
 			list = append(list, Reading{Kind: SlowNode, On: string(g.node.Name()), Over: g.slow >= slowLooks,
-				Text:   fmt.Sprintf("one goroutine in a hundred waits %.0f ms or more for a processor", p99*1000),
+				Text:   text,
 				Advice: "The node has more to do than its processors can: look at who is busy, or at what else runs on the machine."})
 		}
 	}

@@ -52,6 +52,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	in, out := past.In, past.Out
 	var fresh []banyan.PID // supervisors
 	g.plain = 0
+	g.backlog.begin(runtime.NumGoroutine())
 	if g.in == nil {
 		g.in = make([]received, g.node.Stats().Processes*9/8)
 	}
@@ -87,6 +88,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 		return true
 	})
 	g.running = running
+	g.backlog.end(now)
 	g.supervisors.watch(g.node, fresh)
 	st := g.node.Stats()
 	list = slices.Concat(list, g.hot(loads, took, l), g.killed(now, st.Stuck), g.supervisors.readings(now))
@@ -118,15 +120,8 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 		patience = slowFactor
 	}
 	var waited time.Duration
-	if s.Running && !s.Plain {
-		r, ok := g.running[s.PID]
-		if !ok || r.turns != s.Turns {
-			r.turns, r.since = s.Turns, now
-		}
-		if s.Turns >= r.due || s.Queue == 0 {
-			r.due, r.queued = s.Turns+uint64(s.Queue), now
-		}
-		running[s.PID], waited = r, now.Sub(r.queued)+jitter
+	if r, ok := g.track(s, running, now); ok && (s.Waiting || !g.backlog.lasts(g.at)) {
+		waited = now.Sub(r.queued) + jitter
 		if d := now.Sub(r.since) + jitter; l.Handler > 0 && d >= l.Handler {
 			hangs := d >= patience*l.Handler
 			if list = append(list, g.stuck(s, d, now, hangs)); hangs {
@@ -147,6 +142,52 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 		Over:   long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
 		Advice: "It gets more than it handles: look at what it does now, and who sends."})
 }
+
+// track notes in running how long a server has been at its work. It is false for one that is not tracked.
+func (g *gauges) track(s *banyan.Sample, running map[banyan.PID]run, now time.Time) (run, bool) {
+	if !s.Running || s.Plain {
+		return run{}, false
+	}
+	g.backlog.ready++
+	r, known := g.running[s.PID]
+	switch {
+	case known && r.turns == s.Turns:
+		g.backlog.stalled++
+	case len(running) >= 2*g.backlog.goroutines+maxTracked:
+		return r, false
+	default:
+		r.turns, r.since = s.Turns, now
+	}
+	if s.Turns >= r.due || s.Queue == 0 {
+		r.due, r.queued = s.Turns+uint64(s.Queue), now
+	}
+	running[s.PID] = r
+	return r, true
+}
+
+// maxTracked bounds the servers that are tracked beyond those that can be in a handler: a node that is overloaded has
+// no time for a long look.
+const maxTracked = 1000
+
+// backlog tells servers that wait for a worker from those that hang. A sample shows both as running, but a handler has
+// a goroutine. So if more servers stand still than there are goroutines, the node is slow and they are not stuck.
+type backlog struct {
+	goroutines     int
+	ready, stalled int // servers that run or are about to, and those of them without a turn since the look before
+	seen           time.Time
+}
+
+func (b *backlog) begin(goroutines int) { *b = backlog{goroutines: goroutines, seen: b.seen} }
+
+func (b *backlog) overloaded() bool { return b.stalled > b.goroutines }
+
+func (b *backlog) end(now time.Time) {
+	if b.overloaded() {
+		b.seen = now
+	}
+}
+
+func (b *backlog) lasts(now time.Time) bool { return now.Sub(b.seen) < calm }
 
 // zombies are the processes that ran though they were killed, when they were last listed.
 type zombies struct {

@@ -57,3 +57,29 @@ func TestStacksOfTheKilledAreKept(t *testing.T) {
 		t.Errorf("%+v", list)
 	}
 }
+
+// Servers that wait for their turn on an overloaded node are not stuck: the node is slow. As many that hang are stuck.
+func TestBacklog(t *testing.T) {
+	for goroutines, want := range map[int]Kind{20: SlowNode, 3020: LongHandler} {
+		g, l := newGauges(banyantest.Node(t)), Limits{Latency: time.Hour, Memory: -1}.withDefaults()
+		kinds := map[Kind]bool{}
+		for range 20 {
+			now, running := g.at.Add(time.Second), map[banyan.PID]run{}
+			var list []Reading
+			g.backlog.begin(goroutines)
+			for i := range uint32(3000) {
+				list = g.busy(list, &banyan.Sample{PID: banyan.PID{ID: i}, Running: true, Queue: 4}, running, now, &l)
+			}
+			g.backlog.end(now)
+			for _, r := range append(list, g.goRuntime(now, &l)...) {
+				if r.Over {
+					kinds[r.Kind] = true
+				}
+			}
+			g.running, g.at = running, now
+		}
+		if len(kinds) != 1 || !kinds[want] {
+			t.Errorf("with %d goroutines: %v", goroutines, kinds)
+		}
+	}
+}
