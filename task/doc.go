@@ -42,6 +42,7 @@
 //
 // Await that comes to its deadline does not end the caller, only the task. Anybody may await, and again. A stream's items do
 // not take the consumer with them when they crash; each is an error in its place. Start counts an error as a crash.
+// A linked task also ends when its owner ends normally: use NoLink for one that is to go on.
 //
 // # Costs
 //

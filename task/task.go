@@ -171,6 +171,9 @@ func (t *Task[R]) Kill() {
 
 func (t *Task[R]) unlink() {
 	if t.owner != nil {
+		t.w.mu.Lock()
+		t.w.unlinked = true
+		t.w.mu.Unlock()
 		t.owner.Unlink(t.PID())
 	}
 }

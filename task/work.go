@@ -22,6 +22,7 @@ type work[R any] struct {
 	mu       sync.Mutex
 	pid      banyan.PID         // once it has been set to work
 	unwanted bool               // who asked for the task has given up before it was set to work, or then
+	unlinked bool               // the owner has undone the link, perhaps before it was made
 	cancel   context.CancelFunc // of fn's context, once it runs
 	told     error              // the exit signal that fn was told of
 	done     bool               // value and err, or reason, hold
@@ -52,7 +53,7 @@ func (w *work[R]) enlist(self *banyan.Self) (wanted bool, err error) {
 		return false, nil
 	}
 	w.pid = self.PID()
-	if !w.owner.IsZero() {
+	if !w.owner.IsZero() && !w.unlinked {
 		err = self.Link(w.owner)
 	}
 	return true, err
@@ -106,7 +107,11 @@ func (w *work[R]) run(self *banyan.Self, life context.Context) error {
 
 // Info hears exit signals: the function is told by its context, and the process ends when it has returned.
 func (w *work[R]) Info(_ *banyan.Self, m any) error {
-	if x, ok := m.(banyan.Exit); ok && x.Reason != banyan.ErrNormal {
+	x, ok := m.(banyan.Exit)
+	if ok && x.Reason == banyan.ErrNormal && x.From == w.owner && !w.owner.IsZero() {
+		x.Reason = banyan.ErrShutdown // a task ends with its owner, however that ends
+	}
+	if ok && x.Reason != banyan.ErrNormal {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.told == nil {
