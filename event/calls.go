@@ -48,23 +48,20 @@ func (n syncNotify[E]) Call(m *Manager[E], self *banyan.Self) (banyan.Atom, erro
 // the handler from then on. The manager must be on this node. ErrHandlerExists, ErrTooManyHandlers, or a *HandlerError with the
 // error of start. OTP: add_handler.
 func Add[E any, H Handler[E]](ctx context.Context, to banyan.Dest[*Manager[E]], id banyan.Atom, start Starter[H]) error {
-	return add(ctx, to, id, start, false)
+	return add(ctx, to, id, start, nil)
 }
 
 // AddSup is Add for a process that wants to be told when the handler leaves, by Gone. The two are linked: the end of the process
 // removes the handler, with its exit reason; a manager that is killed is an exit signal to the process, one that is stopped is
 // not. OTP: add_sup_handler.
 func AddSup[E any, H Handler[E]](self *banyan.Self, to banyan.Dest[*Manager[E]], id banyan.Atom, start Starter[H]) error {
-	return add(self, to, id, start, true)
+	return add(self, to, id, start, self)
 }
 
-func add[E any, H Handler[E]](ctx context.Context, to banyan.Dest[*Manager[E]], id banyan.Atom, start Starter[H], sup bool) error {
+func add[E any, H Handler[E]](ctx context.Context, to banyan.Dest[*Manager[E]], id banyan.Atom, start Starter[H], adder *banyan.Self) error {
 	_, err := banyan.Call(ctx, to, change[E]{func(m *Manager[E], self *banyan.Self) error {
-		var adder banyan.PID
-		if sup {
-			if adder = self.Caller(); adder.IsZero() {
-				return fmt.Errorf("add handler %s: %w: AddSup is for a process's own turn", id, banyan.ErrNoProcess)
-			}
+		if adder != nil && self.Caller().IsZero() {
+			return fmt.Errorf("add handler %s: %w: AddSup is for a process's own turn", id, banyan.ErrNoProcess)
 		}
 		return m.add(self, id, adder, func() (Handler[E], error) {
 			h, err := start(self, self)

@@ -55,7 +55,7 @@ func (e *HandlerError) Unwrap() error { return e.Reason }
 
 // Gone is the plain message (to Info, or Receive) for a process whose handler, added by AddSup, has left. Reason is
 // banyan.ErrNormal if it was removed, ErrSwapped, banyan.ErrShutdown if the manager ended, or why it crashed.
-// OTP: {gen_event_EXIT, Handler, Reason}.
+// It passes the bounds of the mailbox, unless it tells of a swap. OTP: {gen_event_EXIT, Handler, Reason}.
 type Gone struct {
 	Manager banyan.PID
 	ID      banyan.Atom

@@ -29,10 +29,11 @@ type Manager[E any] struct {
 
 // entry is one handler.
 type entry[E any] struct {
-	id    banyan.Atom
-	h     Handler[E]
-	adder banyan.PID // who is linked, zero for none
-	gone  bool       // removed, while a loop over the handlers may still come to it
+	id        banyan.Atom
+	h         Handler[E]
+	adder     *banyan.Self // who is linked, nil for none
+	olderLink bool         // the adder was linked before it had a handler, and stays so
+	gone      bool         // removed, while a loop over the handlers may still come to it
 }
 
 // New is the constructor of a manager:
@@ -123,22 +124,44 @@ func (m *Manager[E]) remove(self *banyan.Self, e *entry[E], why, told error) {
 				"handler", string(e.id), "reason", err.Error())
 		}
 	}
-	if !e.adder.IsZero() {
-		m.release(self, e.adder)
-		// Who is not there any more needs no message.
-		_ = banyan.Send(self, e.adder, Gone{self.PID(), e.id, told})
+	if e.adder != nil {
+		if !e.olderLink && m.addedBy(e.adder) == nil {
+			self.Unlink(e.adder.PID())
+		}
+		tell(self, e.adder, Gone{self.PID(), e.id, told})
 	}
 }
 
-// release unlinks a process of which no handler is left.
-func (m *Manager[E]) release(self *banyan.Self, adder banyan.PID) {
-	if !slices.ContainsFunc(m.handlers, func(e *entry[E]) bool { return e.adder == adder }) {
-		self.Unlink(adder)
+// tell tells an adder that its handler has left. The last Gone of an AddSup passes the bounds of the mailbox, as the
+// Down of a monitor does. Those of swaps do not: there may be any number of them.
+func tell(self, adder *banyan.Self, g Gone) {
+	err := banyan.Send(self, adder.PID(), g)
+	if g.Reason != ErrSwapped && (errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrNodeBusy)) {
+		adder.SendAfter(0, g)
 	}
+}
+
+// addedBy finds a handler that a process has added by AddSup; nil if there is none.
+func (m *Manager[E]) addedBy(adder *banyan.Self) *entry[E] {
+	for _, e := range m.handlers {
+		if e.adder == adder {
+			return e
+		}
+	}
+	return nil
+}
+
+// hasOlderLink reports whether a process is linked with the manager for another reason than its handlers.
+func (m *Manager[E]) hasOlderLink(self, adder *banyan.Self) bool {
+	if e := m.addedBy(adder); e != nil {
+		return e.olderLink
+	}
+	info, _ := self.Node().Info(self.PID())
+	return slices.Contains(info.Links, adder.PID())
 }
 
 // add puts a handler before all others.
-func (m *Manager[E]) add(self *banyan.Self, id banyan.Atom, adder banyan.PID, start func() (Handler[E], error)) error {
+func (m *Manager[E]) add(self *banyan.Self, id banyan.Atom, adder *banyan.Self, start func() (Handler[E], error)) error {
 	switch {
 	case m.find(id) != nil:
 		return fmt.Errorf("%w: %s", ErrHandlerExists, id)
@@ -149,26 +172,28 @@ func (m *Manager[E]) add(self *banyan.Self, id banyan.Atom, adder banyan.PID, st
 	if err := attempt(func() (err error) { h, err = start(); return err }); err != nil {
 		return &HandlerError{id, err}
 	}
-	if !adder.IsZero() {
-		if err := self.Link(adder); err != nil {
+	e := &entry[E]{id: id, h: h, adder: adder}
+	if adder != nil {
+		e.olderLink = m.hasOlderLink(self, adder)
+		if err := self.Link(adder.PID()); err != nil {
 			return err
 		}
 	}
-	m.handlers = append([]*entry[E]{{id: id, h: h, adder: adder}}, m.handlers...)
+	m.handlers = append([]*entry[E]{e}, m.handlers...)
 	return nil
 }
 
 // swap replaces a handler, which may be nil, by another. The link with who added the old one goes over.
 func (m *Manager[E]) swap(self *banyan.Self, old *entry[E], id banyan.Atom, start Heir[E, Handler[E]]) error {
 	var h Handler[E]
-	var adder banyan.PID
+	var adder *banyan.Self
 	if old != nil {
 		h, adder = old.h, old.adder
 		m.remove(self, old, ErrSwapped, ErrSwapped)
 	}
 	err := m.add(self, id, adder, func() (Handler[E], error) { return start(self, self, h) })
-	if err != nil && !adder.IsZero() {
-		_ = banyan.Send(self, adder, Gone{self.PID(), id, err}) // as in remove
+	if err != nil && adder != nil {
+		tell(self, adder, Gone{self.PID(), id, err})
 	}
 	return err
 }
@@ -181,8 +206,8 @@ func (m *Manager[E]) Info(self *banyan.Self, v any) error {
 	}
 	if x, ok := v.(banyan.Exit); ok {
 		for _, e := range slices.Clone(m.handlers) {
-			if e.adder == x.From {
-				e.adder = banyan.PID{} // there is nobody to tell
+			if e.adder != nil && e.adder.PID() == x.From {
+				e.adder = nil // there is nobody to tell
 				m.remove(self, e, x.Reason, nil)
 			}
 		}
