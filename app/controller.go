@@ -5,6 +5,8 @@ package app
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
@@ -18,10 +20,14 @@ type controller struct {
 	masters []*master       // of those that have started, in order; nil for a library, and once one has ended
 	stop    context.Context // ends when the applications are to stop
 	ready   chan error
+	claimed atomic.Bool // by the process when it begins, or by Start if it was killed before that
 }
 
 // main is the process. When it returns all that it has started is gone.
 func (c *controller) main(self *banyan.Self, start context.Context) error {
+	if c.claimed.Swap(true) {
+		return nil
+	}
 	defer c.finish(self)
 	err := c.startAll(self, start)
 	if err != nil {
@@ -37,6 +43,24 @@ func (c *controller) main(self *banyan.Self, start context.Context) error {
 		return banyan.Shutdown(err)
 	}
 	return nil
+}
+
+// awaitStart waits until the applications have started, or have not. A process that is killed before it begins never
+// runs, and so tells nobody.
+func (c *controller) awaitStart() error {
+	for !c.claimed.Load() {
+		select {
+		case err := <-c.ready:
+			return err
+		case <-time.After(50 * time.Millisecond):
+		}
+		if _, alive := c.node.Info(c.run.pid); !alive && !c.claimed.Swap(true) {
+			c.run.cancel(nil)
+			close(c.run.done)
+			return &EndError{string(ControllerName), banyan.ErrKilled}
+		}
+	}
+	return <-c.ready
 }
 
 // finish gives the name back before it tells that all have stopped, so that another set may be started at once.
@@ -88,6 +112,9 @@ func (c *controller) startOne(self *banyan.Self, start context.Context, a *App) 
 		exit, ended := msg.(banyan.Exit)
 		if !ended {
 			return m, nil
+		}
+		if !m.claimed.Swap(true) {
+			return nil, exit.Reason
 		}
 		select {
 		case <-m.ended:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -22,6 +23,7 @@ type master struct {
 	controller banyan.PID
 	pid        banyan.PID    // its own
 	ended      chan struct{} // closed when the application has ended; never if its start function hangs
+	claimed    atomic.Bool   // by the process when it begins, or by the controller if it was killed before that
 
 	// Written by the master, to be read when it has said that it started, or when ended is closed.
 	top    banyan.PID // zero for an application that runs no process
@@ -37,6 +39,9 @@ const killTimeout = 5 * time.Second
 
 // main is the process.
 func (m *master) main(self *banyan.Self) error {
+	if m.claimed.Swap(true) {
+		return nil
+	}
 	defer func() { // deferred, because a start function may call runtime.Goexit
 		if m.failed != nil {
 			endChildren(self, m.app.stop)

@@ -104,7 +104,7 @@ func Start(ctx context.Context, node *banyan.Node, apps ...Application) (*Runnin
 		}
 		return nil, fmt.Errorf("app: %w", err)
 	}
-	if err := <-c.ready; err != nil {
+	if err := c.awaitStart(); err != nil {
 		<-r.done
 		return nil, err
 	}
