@@ -20,15 +20,15 @@ const sweepEvery = time.Second
 type keeper struct {
 	tables map[*info]*entry
 	named  map[banyan.Atom]*entry
-	// watched counts an owner's tables. Invariant: every owner of a table is in it, unless that is the node.
+	// watched has an owner's tables. Invariant: every owner of a table is in it, unless that is the node.
 	watched map[banyan.PID]*watch
 	ticking bool
 	owed    []transfer // messages that new owners have no room for yet
 }
 
 type watch struct {
-	ref banyan.Reference
-	n   int
+	ref    banyan.Reference
+	tables map[*entry]struct{}
 }
 
 // entry is a table as the keeper knows it.
@@ -115,7 +115,7 @@ func (m enter) Call(k *keeper, self *banyan.Self) (struct{}, error) {
 		k.named[m.e.name] = m.e
 	}
 	k.tables[m.e.info] = m.e
-	k.watch(self, m.e.owner)
+	k.watch(self, m.e.owner, m.e)
 	if !k.ticking {
 		k.ticking = true
 		self.Every(sweepEvery, tick{})
@@ -183,28 +183,28 @@ func (k *keeper) forget(self *banyan.Self, e *entry) {
 	if k.named[e.name] == e {
 		delete(k.named, e.name)
 	}
-	k.unwatch(self, e.ownerNow())
+	k.unwatch(self, e.ownerNow(), e)
 }
 
-func (k *keeper) watch(self *banyan.Self, pid banyan.PID) {
+func (k *keeper) watch(self *banyan.Self, pid banyan.PID, e *entry) {
 	if pid.IsZero() {
 		return
 	}
 	w := k.watched[pid]
 	if w == nil {
-		w = &watch{}
+		w = &watch{tables: map[*entry]struct{}{}}
 		k.watched[pid] = w
 		w.ref = self.Monitor(pid)
 	}
-	w.n++
+	w.tables[e] = struct{}{}
 }
 
-func (k *keeper) unwatch(self *banyan.Self, pid banyan.PID) {
+func (k *keeper) unwatch(self *banyan.Self, pid banyan.PID, e *entry) {
 	w := k.watched[pid]
 	if w == nil {
 		return
 	}
-	if w.n--; w.n == 0 {
+	if delete(w.tables, e); len(w.tables) == 0 {
 		self.Demonitor(w.ref)
 		delete(k.watched, pid)
 	}

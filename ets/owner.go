@@ -91,7 +91,11 @@ func (k *keptCore[K, V]) transfer(from banyan.PID, data any) any {
 
 // orphaned gives the tables of a process that has ended to their heirs, or drops them.
 func (k *keeper) orphaned(self *banyan.Self, pid banyan.PID) {
-	for _, e := range k.tables {
+	w := k.watched[pid]
+	if w == nil {
+		return
+	}
+	for e := range w.tables {
 		if e.ownerNow() != pid {
 			continue
 		}
@@ -124,8 +128,8 @@ func (k *keeper) move(self *banyan.Self, e *entry, from, to banyan.PID, data any
 	if !e.own(to) {
 		return ErrNoTable
 	}
-	k.unwatch(self, from)
-	k.watch(self, to)
+	k.unwatch(self, from, e)
+	k.watch(self, to, e)
 	return banyan.Send(self, to, e.table.transfer(from, data))
 }
 
@@ -190,8 +194,8 @@ func (m give) Call(k *keeper, self *banyan.Self) (struct{}, error) {
 	}
 	err := k.move(self, e, m.from, m.to, m.data)
 	if err != nil && e.disown(m.to, m.from) { // it is there, but its mailbox is full
-		k.unwatch(self, m.to)
-		k.watch(self, m.from)
+		k.unwatch(self, m.to, e)
+		k.watch(self, m.from, e)
 	}
 	return struct{}{}, err
 }
