@@ -92,10 +92,11 @@ func Add[K comparable, V Number](to tableOf[K, V], k K, d V) (V, error) {
 // negative.
 func AddUpTo[K comparable, V Number](to tableOf[K, V], k K, d, limit, reset V) (V, error) {
 	return count(to.table(), k, func(v V) V {
-		if v += d; d >= 0 && v > limit || d < 0 && v < limit {
+		sum := v + d // it may wrap around
+		if d >= 0 && (sum > limit || sum < v) || d < 0 && (sum < limit || sum > v) {
 			return reset
 		}
-		return v
+		return sum
 	})
 }
 

@@ -129,6 +129,11 @@ func (c *core[K, V]) ownCounted(b *block[K, V]) {
 // put stores a row, with b locked. ErrFull if there is no room for a new one. held says that the write has the room of one
 // row for sure, because it gave one up or reserved it; put gives what is left of that.
 func (c *core[K, V]) put(b *block[K, V], k K, v V, ttl time.Duration, held bool) (left bool, err error) {
+	if (ttl > 0 || c.evicts) && k != k {
+		if _, unordered := b.rows.(*hashed[K, V]); unordered {
+			return held, errNaNKey
+		}
+	}
 	if c.capacity > 0 {
 		if _, old := b.rows.get(k); !old {
 			if !held && !c.reserve() {

@@ -4,6 +4,7 @@ package ets
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/banyan-go/banyan"
 )
@@ -30,3 +31,6 @@ var (
 func opError(op string, table banyan.Atom, err error) error {
 	return &banyan.OpError{Op: "ets " + op, To: string(table), Err: err}
 }
+
+// errNaNKey refuses a row that could never expire or be evicted: a table without order cannot find it again.
+var errNaNKey = fmt.Errorf("ets: %w: the key is NaN, so its row could never leave the table", banyan.ErrBadArgument)

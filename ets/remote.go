@@ -46,7 +46,8 @@ func init() {
 }
 
 // Serve lets other nodes read a table: by starts a process for it, linked if by is a process, which ends when it is stopped
-// or, with ErrNoTable, when it is asked and the table is gone. The table must have a name.
+// or, with ErrNoTable, when it is asked and the table is gone. The table must have a name. It takes the place
+// of a table of that name that is gone; banyan.ErrNameTaken if it is served already.
 func Serve[K comparable, V any](by banyan.Spawner, t Reader[K, V], opts ...banyan.SpawnOption) (banyan.PID, error) {
 	if t.info.name == "" {
 		return banyan.PID{}, opError("serve", "", errors.New("the table has no name by which others could ask for it"))
@@ -56,7 +57,27 @@ func Serve[K comparable, V any](by banyan.Spawner, t Reader[K, V], opts ...banya
 		opts = append(opts, banyan.Linked())
 	}
 	ref, err := banyan.SpawnState(by, &server[K, V]{t}, opts...)
+	if errors.Is(err, banyan.ErrNameTaken) {
+		w, _ := caller(by) // it could spawn
+		name := serverName(t.info.name)
+		_, _ = banyan.Call(w.ctx, banyan.At[anyServer](name, ""), vacate{name}) // the next try tells what came of it
+		ref, err = banyan.SpawnState(by, &server[K, V]{t}, opts...)
+	}
 	return ref.PID(), err
+}
+
+// anyServer is the server of a table of any types.
+type anyServer interface{ check(*banyan.Self) error }
+
+// vacate asks a server whose table is gone to end, and to free its name before it answers.
+type vacate struct{ name banyan.Atom }
+
+// Call leaves the server of a living table as it is.
+func (m vacate) Call(s anyServer, self *banyan.Self) (struct{}, error) {
+	if s.check(self) != nil {
+		self.Node().Unregister(m.name)
+	}
+	return struct{}{}, nil
 }
 
 // server answers for one table.

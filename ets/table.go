@@ -18,7 +18,8 @@ func (t Table[K, V]) ReadOnly() Reader[K, V] { return t.Reader }
 func (t Table[K, V]) void(op string) error { return opError(op, t.info.name, ErrNoTable) }
 
 // Insert stores a row in place of the one with the same key, if any. ErrFull, ErrNoTable, or an error that names what in the
-// value cannot be copied.
+// value cannot be copied. banyan.ErrBadArgument: the key is NaN, in a table without order, and the row may expire or be
+// evicted.
 func (t Table[K, V]) Insert(k K, v V) error {
 	return t.insert(k, v, t.core.ttl)
 }
