@@ -109,7 +109,8 @@ func (l *Leader) Info(self *banyan.Self, m any) error {
 	}
 	if l.waiting == nil {
 		l.waiting, l.watched = newQueue(l.cfg.MaxWaiting), make(map[banyan.PID]bool)
-		go l.read(l.waiting) // until Terminate closes it
+		go l.read(l.waiting)                               // until the queue is closed
+		context.AfterFunc(self.Context(), l.waiting.close) // a kill calls no Terminate
 	}
 	if !l.waiting.add(r) {
 		l.reply(self, r, failed(etf.Atom("enomem")))
@@ -163,7 +164,7 @@ const maxLate = 1000
 func (l *Leader) reply(ctx context.Context, r request, v any) {
 	answer := etf.Tuple{etf.Atom("io_reply"), r.as, v}
 	err := banyan.Send(banyan.NoWait(ctx), r.from, answer)
-	if errors.Is(err, banyan.ErrLinkFull) && l.late.Add(1) <= maxLate {
+	if errors.Is(err, banyan.ErrLinkFull) && l.reserveLate() {
 		go func() {
 			defer l.late.Add(-1)
 			ctx, cancel := context.WithTimeout(l.node.Context(context.Background()), replyWait)
@@ -173,6 +174,15 @@ func (l *Leader) reply(ctx context.Context, r request, v any) {
 		return
 	}
 	l.replied(r, err)
+}
+
+// reserveLate counts one more reply that waits; false if there are too many.
+func (l *Leader) reserveLate() bool {
+	if l.late.Add(1) <= maxLate {
+		return true
+	}
+	l.late.Add(-1)
+	return false
 }
 
 func (l *Leader) replied(r request, err error) {
