@@ -43,7 +43,7 @@ func (p *PoolServer) Terminate(self *banyan.Self, _ error) {
 			me.Monitor(pid)
 		}
 		return f, nil
-	}, banyan.Linked())
+	}, banyan.Linked(), banyan.TrapExits()) // so that it ends with a pool that ends normally, too
 	if err != nil { // the node itself ends: it sees them off
 		tellEnd(self, pids, banyan.ErrShutdown)
 		return
