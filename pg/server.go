@@ -238,10 +238,12 @@ func (m leaveCall) Call(s *server, self *banyan.Self) (left int, _ error) {
 func (m monitorCall) Call(s *server, self *banyan.Self) (snapshot, error) {
 	snap := snapshot{Ref: self.Monitor(m.who)}
 	s.watchers.add(snap.Ref, m)
-	for k, e := range s.core.members {
-		if m.all || k == m.group {
+	if m.all {
+		for k, e := range s.core.members {
 			snap.Groups = append(snap.Groups, groupState{k, e.all()})
 		}
+	} else if e := s.core.members[m.group]; e != nil {
+		snap.Groups = []groupState{{m.group, e.all()}}
 	}
 	return snap, nil
 }
