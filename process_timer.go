@@ -101,10 +101,16 @@ func (t *Timer) begin(d time.Duration) *Timer {
 	}
 	r.timers[t] = struct{}{}
 	t.mu.Lock()
-	t.due = p.node.sched.Now() + int64(d)
+	t.setDue(d)
 	t.t = time.AfterFunc(d, t.fire)
 	t.mu.Unlock()
 	return t
+}
+
+// setDue notes when the timer fires: in a century at the latest, so that no clock overflows. With mu held.
+func (t *Timer) setDue(d time.Duration) {
+	const century = 100 * 365 * 24 * time.Hour
+	t.due = t.p.node.sched.Now() + int64(min(d, century))
 }
 
 const tickName = "tick"
@@ -163,7 +169,7 @@ func (t *Timer) fire() {
 func (t *Timer) taken() {
 	t.mu.Lock()
 	if !t.stopped {
-		t.due = t.p.node.sched.Now() + int64(t.every)
+		t.setDue(t.every)
 		t.t.Reset(t.every)
 	}
 	t.mu.Unlock()
