@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // Via is a Dest that chooses a target for each message and hears how that went: a router. Call and Cast ask it for another
@@ -56,9 +58,12 @@ type Unmeasured interface{ Unmeasured() }
 // when it is not known whether the first target handled it.
 type Idempotent interface{ Idempotent() bool }
 
-func idempotent(m any) bool {
-	i, ok := m.(Idempotent)
-	return ok && i.Idempotent()
+// idempotent asks a message. One whose method panics is not.
+func idempotent(m any) (is bool) {
+	if i, ok := m.(Idempotent); ok {
+		_ = guard.Call(func() { is = i.Idempotent() })
+	}
+	return is
 }
 
 // unreached are the errors for which another target may do better. Others that are ErrNotDelivered are about the message,
