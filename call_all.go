@@ -72,10 +72,14 @@ func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts
 		defer abandonAll(calls, gens, from) // also if the loop's body panics
 		w := ways{ctx: ctx, g: g}
 		defer w.close()
+		inFlight := 0
 		start := func(i int) (goOn bool) {
 			h := refs[i].h
 			var err error
 			calls[i], gens[i], err = startCall(w.context(h), h, rec, q, from, g, i, w.options(h, from, opts), false)
+			if err == nil {
+				inFlight++
+			}
 			if err == nil || w.wait(h, i, err) {
 				return true
 			}
@@ -89,7 +93,7 @@ func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts
 		if !from.is(ctx) && ctx.Done() != nil {
 			defer context.AfterFunc(ctx, func() { g.arrived(allOver, nil) })()
 		}
-		for count(calls)+len(w.open) > 0 {
+		for inFlight+len(w.open) > 0 {
 			i, err := g.next(from)
 			switch {
 			case err != nil: // this process is to end: say so for each one left, or the result would pass for a whole
@@ -134,6 +138,7 @@ func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts
 					r.Err = c.failed(refs[i].h, r.Err)
 				}
 				calls[i] = nil
+				inFlight--
 				c.release(from)
 				if !yield(r) {
 					return
