@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 // keeperName is under which the process is registered that knows the tables of a node. It starts with the first table.
@@ -114,6 +115,7 @@ func (m enter) Call(k *keeper, self *banyan.Self) (struct{}, error) {
 		}
 		k.named[m.e.name] = m.e
 	}
+	pausepoint.Here("ets: name taken, owner not watched")
 	k.tables[m.e.info] = m.e
 	k.watch(self, m.e.owner, m.e)
 	if !k.ticking {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 // Transfer is the message by which a process becomes the owner of a table: because it was the heir, or by GiveAway. H is
@@ -128,6 +129,7 @@ func (k *keeper) move(self *banyan.Self, e *entry, from, to banyan.PID, data any
 	if !e.own(to) {
 		return ErrNoTable
 	}
+	pausepoint.Here("ets: owner changed, not watched or told")
 	k.unwatch(self, from, e)
 	k.watch(self, to, e)
 	return banyan.Send(self, to, e.table.transfer(from, data))

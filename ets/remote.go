@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 // Remote reads a table of another node, or of this one, by calls to the process that Serve started there. K and V must be what
@@ -172,6 +173,7 @@ func (m getPage[K, V]) Call(s *server[K, V], self *banyan.Self) (w rowsOnTheWire
 		}
 		w.More, w.Hash = !at.end, at.hash|c.identity
 	}
+	pausepoint.Here("ets: page read, not sent")
 	for _, x := range rows { // the reply is copied on its way out
 		w.Keys, w.Values = append(w.Keys, x.k), append(w.Values, x.v)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 // server is the process global_name_server: it hands events to the core and does what that says. It never waits: who waits
@@ -158,6 +159,7 @@ func (s *server) step(self *banyan.Self, event func()) {
 	s.table.mu.Lock()
 	event()
 	s.table.mu.Unlock()
+	pausepoint.Here("global: names or locks changed, nobody told")
 	for _, e := range s.core.take() {
 		s.do(self, e)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 // table is a scope of one node, as everybody there reads it. It outlives the scope's process, and is used again by the next.
@@ -87,6 +88,7 @@ func (s *server) step(self *banyan.Self, event func()) {
 	s.table.mu.Lock()
 	event()
 	s.table.mu.Unlock()
+	pausepoint.Here("pg: members changed, nobody told")
 	for _, e := range s.core.take() {
 		s.do(self, e)
 	}

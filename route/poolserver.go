@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/restart"
 	"github.com/banyan-go/banyan/supervisor"
@@ -205,6 +206,7 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 		p.bad[node] = failure{"it could not start a worker: " + fmt.Sprint(err), time.Now().Add(max(badFor, tooLong*time.Since(began)))}
 		return err
 	}
+	pausepoint.Here("pool: worker started, not published")
 	old := p.slots[i].pid
 	delete(p.byPID, old)
 	p.slots[i] = slot{pid: pid, why: why}
