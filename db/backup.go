@@ -213,7 +213,7 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 		}
 		return fmt.Errorf("%w: it does not begin with %q", ErrBackup, backupWords)
 	}
-	var names []string
+	var staged []tableRef
 	var ref tableRef
 	rows := uint64(0)
 	for {
@@ -230,7 +230,7 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			if ref, err = d.restoreTable(ctx, name, rest); err != nil {
 				return fmt.Errorf("table %q: %w", name, err)
 			}
-			names = append(names, name)
+			staged = append(staged, ref)
 		case frameRows:
 			n, err := d.restoreRows(ctx, &ref, data)
 			if err != nil {
@@ -238,10 +238,10 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			}
 			rows += n
 		case frameEnd:
-			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(names)) || binary.BigEndian.Uint64(data[8:]) != rows {
-				return fmt.Errorf("%w: it has %d tables and %d rows, and its end says otherwise", ErrBackup, len(names), rows)
+			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(staged)) || binary.BigEndian.Uint64(data[8:]) != rows {
+				return fmt.Errorf("%w: it has %d tables and %d rows, and its end says otherwise", ErrBackup, len(staged), rows)
 			}
-			return d.nameRestored(ctx, names)
+			return d.nameRestored(ctx, staged)
 		default:
 			return fmt.Errorf("%w: it has a part of kind %q, of a newer build", ErrBackup, kind)
 		}
@@ -282,20 +282,16 @@ func (d *DB) restoreTable(ctx context.Context, name string, encoded []byte) (ref
 	if err != nil {
 		return ref, fmt.Errorf("%w: the definition is damaged, or of a newer build", ErrBackup)
 	}
-	err = d.View(ctx, func(tx *Tx) error {
-		_, there, err := tx.get(definitionKey(name))
-		if err == nil && there {
-			err = ErrExists
-		}
-		return err
-	})
-	if err != nil {
-		return ref, err
+	return d.stage(ctx, name, def, func(tx *Tx) error { return tx.absent(name) })
+}
+
+// absent is ErrExists if there is a table of that name.
+func (tx *Tx) absent(name string) error {
+	_, there, err := tx.get(definitionKey(name))
+	if err == nil && there {
+		err = ErrExists
 	}
-	if err := d.Drop(ctx, name+halfRestored); err != nil && !errors.Is(err, ErrNoTable) {
-		return ref, err
-	}
-	return d.define(ctx, name+halfRestored, def)
+	return err
 }
 
 // restoreRows writes the rows of a frame, a transaction for each group.
@@ -344,35 +340,21 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uin
 }
 
 // nameRestored gives all restored tables their names.
-func (d *DB) nameRestored(ctx context.Context, names []string) error {
+func (d *DB) nameRestored(ctx context.Context, staged []tableRef) error {
 	return d.Update(ctx, func(tx *Tx) error {
 		if err := raiseTokens(tx, time.Now()); err != nil {
 			return err
 		}
-		for _, name := range names {
-			_, there, err := tx.get(definitionKey(name))
-			if err == nil && there {
-				err = fmt.Errorf("table %q: %w", name, ErrExists)
+		for _, ref := range staged {
+			name := strings.TrimSuffix(ref.name, halfRestored)
+			err := tx.absent(name)
+			if err == nil {
+				err = tx.publish(ref, name)
 			}
 			if err != nil {
-				return err
-			}
-			if err := tx.nameWhole(name); err != nil {
 				return fmt.Errorf("table %q: %w", name, err)
 			}
 		}
 		return nil
 	})
-}
-
-// nameWhole gives a table that was half restored its own name.
-func (tx *Tx) nameWhole(name string) error {
-	def, ok, err := tx.get(definitionKey(name + halfRestored))
-	if err == nil && !ok {
-		err = fmt.Errorf("%w: somebody else has dropped it, or makes it, too", ErrNoTable)
-	}
-	if err != nil {
-		return err
-	}
-	return errors.Join(tx.write(txn.Write{Key: definitionKey(name), Value: def}), tx.write(txn.Write{Key: definitionKey(name + halfRestored), Delete: true}))
 }

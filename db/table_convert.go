@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Convert gives a table other types of keys or values, or other options: f makes the new rows of the old ones. It is
@@ -21,6 +22,7 @@ import (
 //
 // While it runs nobody can use the table: transactions of programs that have it open end with ErrNoTable, then and
 // afterwards. The new rows appear all at once. If it is broken off, the table cannot be used until it is called again.
+// Several nodes may call it at a time: the last one converts, and the others wait for it.
 // Errors: ErrNoTable; ErrType, if the stored keys are not K, or two rows get one key.
 func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row[K, V]) Row[L, W], options ...TableOption) error {
 	if err := convert(ctx, d, name, f, options); err != nil {
@@ -38,19 +40,39 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 	if err != nil {
 		return err
 	}
-	have, done, err := d.closeTable(ctx, name, oldKey, want)
-	if done || err != nil {
-		return err
+	for wait := patience; ; wait *= 2 {
+		old, done, err := d.closeTable(ctx, name, oldKey, want)
+		if done || err != nil {
+			return err
+		}
+		old.system = true // it has no marks any more
+		unconverted := func(tx *Tx) error { _, err := tx.current(old); return err }
+		staged, err := d.stage(ctx, name, want, unconverted)
+		if err == nil {
+			err = convertRows(ctx, d, newTable[K, V](old, oldKey, nil), newTable[L, W](staged, key, partOf), f)
+		}
+		if err == nil {
+			err = d.Update(ctx, func(tx *Tx) error {
+				if err := unconverted(tx); err != nil {
+					return err
+				}
+				return errors.Join(tx.publish(staged, name), tx.empty(old))
+			})
+		}
+		if !errors.Is(err, ErrNoTable) {
+			return err
+		}
+		// Another node has taken over. It may die, so it has only so much time: more with each round.
+		for began := time.Now(); time.Since(began) < wait && !errors.Is(d.View(ctx, unconverted), ErrNoTable); {
+			if err := d.rest(ctx, tick); err != nil {
+				return err
+			}
+		}
 	}
-	if err := d.Drop(ctx, name+halfRestored); err != nil && !errors.Is(err, ErrNoTable) {
-		return err
-	}
-	ref, err := d.define(ctx, name+halfRestored, want)
-	if err != nil {
-		return err
-	}
-	have.system = true // it has no marks any more
-	from, to := newTable[K, V](have, oldKey, nil), newTable[L, W](ref, key, partOf)
+}
+
+// convertRows fills one table with what f makes of the rows of another.
+func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], to *Table[L, W], f func(Row[K, V]) Row[L, W]) error {
 	const page = 200
 	for next := (Range[K]{}); ; {
 		var rows []Row[K, V]
@@ -78,18 +100,16 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 		for i, r := range rows {
 			made[i] = f(r)
 		}
-		if err := createAll(ctx, d, to, made); err != nil {
+		err = inHalves(made, func(part []Row[L, W]) error { return createAll(ctx, d, to, part) })
+		if err != nil || !more {
 			return err
-		}
-		if !more {
-			return d.nameConverted(ctx, name, have)
 		}
 	}
 }
 
-// createAll writes rows, in as many transactions as they need.
+// createAll writes rows that must not be there yet.
 func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[K, V]) error {
-	err := d.Update(ctx, func(tx *Tx) error {
+	return d.Update(ctx, func(tx *Tx) error {
 		for _, r := range rows {
 			if err := t.Create(tx, r.Key, r.Value); errors.Is(err, ErrExists) {
 				return fmt.Errorf("%w: two rows get the key %v", ErrType, r.Key)
@@ -99,12 +119,6 @@ func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[
 		}
 		return nil
 	})
-	if n := len(rows) / 2; errors.Is(err, ErrTooLarge) && n > 0 {
-		if err = createAll(ctx, d, t, rows[:n]); err == nil {
-			err = createAll(ctx, d, t, rows[n:])
-		}
-	}
-	return err
 }
 
 // closeTable takes a table's marks away, so that no transaction that uses it commits any more. It is done if the table
@@ -132,16 +146,6 @@ func (d *DB) closeTable(ctx context.Context, name string, key keyCodec, want def
 		return tx.unmark(ref)
 	})
 	return ref, done, err
-}
-
-// nameConverted puts the converted table in the place of the old one, whose rows go.
-func (d *DB) nameConverted(ctx context.Context, name string, old tableRef) error {
-	return d.Update(ctx, func(tx *Tx) error {
-		if err := tx.nameWhole(name); err != nil {
-			return err
-		}
-		return tx.empty(old)
-	})
 }
 
 // orderOf are the names of a value's fields if its encoded form tells them by their order: if it is a tuple.

@@ -183,10 +183,15 @@ func (d definition) fits(want definition) error {
 // define finds a table's definition, or makes it, and the groups that it lies in. Programs do that when they start, often all at once on busy machines: so it waits
 // for a majority, as Start does, until ctx ends. Doing it twice is doing it once.
 func (d *DB) define(ctx context.Context, name string, want definition) (ref tableRef, err error) {
+	return d.defineAfter(ctx, name, want, func(*Tx) error { return nil })
+}
+
+// defineAfter is define, with something that the same transaction does first.
+func (d *DB) defineAfter(ctx context.Context, name string, want definition, first func(*Tx) error) (ref tableRef, err error) {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	for attempt := 0; ; attempt++ {
-		ref, err = d.defineOnce(ctx, name, want)
+		ref, err = d.defineOnce(ctx, name, want, first)
 		if errors.Is(err, errUnmade) && ctx.Err() == nil {
 			if err = d.makeGroups(ctx, want.class()); err == nil {
 				continue
@@ -198,8 +203,11 @@ func (d *DB) define(ctx context.Context, name string, want definition) (ref tabl
 	}
 }
 
-func (d *DB) defineOnce(ctx context.Context, name string, want definition) (ref tableRef, err error) {
+func (d *DB) defineOnce(ctx context.Context, name string, want definition, first func(*Tx) error) (ref tableRef, err error) {
 	err = d.Update(ctx, func(tx *Tx) error {
+		if err := first(tx); err != nil {
+			return err
+		}
 		b, ok, err := tx.get(definitionKey(name))
 		if err != nil {
 			return err
@@ -272,17 +280,19 @@ func (tx *Tx) empty(ref tableRef) (err error) {
 // Drop removes a table with all its rows. Transactions that use it and are not committed yet end with ErrNoTable. A table that is not there is
 // ErrNoTable too.
 func (d *DB) Drop(ctx context.Context, name string) error {
-	return d.Update(ctx, func(tx *Tx) error {
-		def, err := tx.definition(name)
-		if err != nil {
-			return err
-		}
-		ref := def.ref(name)
-		if err := tx.made(ref.class); err != nil {
-			return err
-		}
-		return errors.Join(tx.empty(ref), tx.unmark(ref), tx.write(txn.Write{Key: definitionKey(name), Delete: true}))
-	})
+	return d.Update(ctx, func(tx *Tx) error { return tx.drop(name) })
+}
+
+func (tx *Tx) drop(name string) error {
+	def, err := tx.definition(name)
+	if err != nil {
+		return err
+	}
+	ref := def.ref(name)
+	if err := tx.made(ref.class); err != nil {
+		return err
+	}
+	return errors.Join(tx.empty(ref), tx.unmark(ref), tx.write(txn.Write{Key: definitionKey(name), Delete: true}))
 }
 
 // TableInfo describes a table.
