@@ -326,14 +326,16 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uin
 		if err != nil {
 			break
 		}
-		err = d.Update(ctx, func(tx *Tx) error {
-			err := tx.use(ref, group)
-			for _, w := range list {
-				if err == nil {
-					err = tx.write(w)
+		err = inHalves(list, func(part []txn.Write) error {
+			return d.Update(ctx, func(tx *Tx) error {
+				err := tx.use(ref, group)
+				for _, w := range part {
+					if err == nil {
+						err = tx.write(w)
+					}
 				}
-			}
-			return err
+				return err
+			})
 		})
 	}
 	return n, err
