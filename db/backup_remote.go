@@ -32,7 +32,6 @@ const (
 // transfers are backups that other nodes read here, and restores that they write, a piece at a time.
 type transfers struct {
 	mu   sync.Mutex
-	last uint64
 	list map[uint64]*transfer
 }
 
@@ -65,13 +64,13 @@ func (t *transfers) get(m *member, id uint64, work func(ctx context.Context, x *
 	if t.list == nil {
 		t.list = map[uint64]*transfer{}
 	}
-	t.last++
-	t.list[t.last] = x
+	id = newID() // not a count: the other side may outlive this process
+	t.list[id] = x
 	m.run(func(context.Context) {
 		defer cancel()
 		x.end <- work(ctx, x)
 	})
-	return t.last, x, nil
+	return id, x, nil
 }
 
 // drop ends one, or all that were not used for so long.

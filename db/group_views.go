@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -70,9 +71,9 @@ func (m *member) keep(v *localView) (id uint64, ok bool) {
 	if len(m.views) >= views || m.ctx.Err() != nil {
 		return 0, false
 	}
-	m.lastView++
-	m.views[m.lastView] = &servedView{v, time.Now()}
-	return m.lastView, true
+	id = rand.Uint64() // not a count: readers may outlive this process
+	m.views[id] = &servedView{v, time.Now()}
+	return id, true
 }
 
 // kept takes a view out to use it: nobody closes it meanwhile.

@@ -45,7 +45,6 @@ type member struct {
 	strangers map[banyan.Atom]uint64 // nodes that serve another database, and which
 	twins     map[banyan.Atom]bool   // nodes that run on a copy of another one's folder
 	views     map[uint64]*servedView
-	lastView  uint64
 	transfers transfers
 	moving    map[uint64]bool // groups that a change is under way of
 	said      string          // the last log line about how many nodes there are

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+// TestViewOfARestartedNode: a reader stands still while the node that keeps its view, or its backup, is restarted.
+// It does not go on in what the new process keeps for somebody else.
+func TestViewOfARestartedNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 2, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		d := p.dbs["n2@sim"]
+		tab := table[int, []byte](t, d, "rows")
+		update(t, d, func(tx *Tx) error { return tab.Put(tx, 1, make([]byte, 3*pieceBytes)) })
+		ctx, server := d.member.node.Context(t.Context()), At("n1@sim").server()
+		afterRestart := func() (view, uint64) {
+			if err := p.dbs["n1@sim"].Close(); err != nil {
+				t.Fatal(err)
+			}
+			p.start("n1@sim")
+			pause(ctx, 2*time.Second)
+			v, err := d.shards[txn.GroupOf(tab.at(1))].view(ctx, false)
+			piece, err2 := banyan.Call(ctx, server, backupCall{})
+			if err != nil || err2 != nil {
+				t.Fatal(err, err2)
+			}
+			return v, piece.ID
+		}
+		v, backup := afterRestart()
+		afterRestart()
+		if _, err := v.get(ctx, tab.at(1)); !errors.Is(err, errViewOver) {
+			t.Errorf("a read in the view of before ends with %v", err)
+		}
+		if _, err := banyan.Call(ctx, server, backupCall{backup}); err == nil {
+			t.Error("the backup of before goes on")
+		}
+	})
+}
