@@ -108,7 +108,7 @@ type RecoveredGroup struct {
 // Recover says what this node has of groups whose majority is lost, and with the database's name as confirm lets
 // them go on with that. It is for the case that the other nodes never come back: what they alone had is lost, and
 // they must not be started again with their folders. Run it on the node that has the most, and then on others that
-// are left.
+// are left, never on two at a time.
 //
 // Errors: ErrNotLost, if all groups here have a majority and no group is without a replica, or confirm names another
 // database.
@@ -125,14 +125,20 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 			r.Lost, silent = append(r.Lost, string(n.name)), append(silent, n.number)
 		}
 	}
+	others, unanswered := m.otherReplicas(ctx, false)
 	for _, s := range m.spreads {
+		if slices.ContainsFunc(others, func(g GroupStatus) bool { return g.Group == s.group && m.goesOn(g) }) {
+			continue // a second recovery would make two groups of one
+		}
 		st, ok := d.engineOf(s.group).host().Status(s.group)
 		if ok && !s.majority() && d.engineOf(s.group) == &d.engine {
 			r.Groups = append(r.Groups, RecoveredGroup{Group: s.group, Last: st.Last.Index, Tables: m.tablesIn(s.group)})
 		}
 	}
-	if r.Empty, err = m.nowhere(ctx, false); err != nil {
-		return r, err
+	if unanswered == nil { // else it is not known: what is here can be recovered all the same
+		if r.Empty, err = m.nowhere(others); err != nil {
+			return r, err
+		}
 	}
 	switch {
 	case len(r.Groups)+len(r.Empty) == 0:
@@ -180,9 +186,9 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 	}
 }
 
-// nowhere lists the groups of which no node has a replica. Those that are not heard count as lost; with all, they must
+// otherReplicas lists the replicas on the other nodes. Nodes that are not heard count as lost; with all, they must
 // have been removed before, or it is an error.
-func (m *member) nowhere(ctx context.Context, all bool) (list []RecoveredGroup, err error) {
+func (m *member) otherReplicas(ctx context.Context, all bool) (list []GroupStatus, err error) {
 	var heard []banyan.Atom
 	for _, r := range m.localNodes() {
 		switch {
@@ -200,11 +206,20 @@ func (m *member) nowhere(ctx context.Context, all bool) (list []RecoveredGroup, 
 		}
 		return err
 	})
-	if err != nil && !all { // it is not known: what is here can be recovered all the same
-		return nil, nil
-	} else if err != nil {
-		return nil, err
+	for _, a := range answers {
+		list = append(list, a.Groups...)
 	}
+	return list, err
+}
+
+// goesOn reports whether a replica elsewhere has voters that are all heard, as it has after its recovery.
+func (m *member) goesOn(g GroupStatus) bool {
+	lost := func(node uint64) bool { return m.health.silence(node) >= silentTicks }
+	return g.Refused == "" && len(g.Voters) > 0 && !slices.ContainsFunc(g.Voters, lost)
+}
+
+// nowhere lists the groups that have no replica here, and none among others.
+func (m *member) nowhere(others []GroupStatus) (list []RecoveredGroup, err error) {
 	have := map[uint64]bool{}
 	if !m.db.engine.do(func(c *host.Core) {
 		for _, g := range c.Groups() {
@@ -214,10 +229,8 @@ func (m *member) nowhere(ctx context.Context, all bool) (list []RecoveredGroup, 
 	}) {
 		return nil, m.db.stopped()
 	}
-	for _, a := range answers {
-		for _, g := range a.Groups {
-			have[g.Group] = have[g.Group] || g.Refused == ""
-		}
+	for _, g := range others {
+		have[g.Group] = have[g.Group] || g.Refused == ""
 	}
 	there := groups()
 	for g, r := range m.homes() {
@@ -243,7 +256,11 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 		return r, fmt.Errorf("db: a database of one node has all of its groups: %w", ErrNotLost)
 	}
 	r.Database = databaseName(m.cluster)
-	if r.Empty, err = m.nowhere(ctx, true); err != nil {
+	others, err := m.otherReplicas(ctx, true)
+	if err != nil {
+		return r, err
+	}
+	if r.Empty, err = m.nowhere(others); err != nil {
 		return r, err
 	}
 	switch {

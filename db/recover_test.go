@@ -145,3 +145,43 @@ func TestBeginEmpty(t *testing.T) {
 		}
 	})
 }
+
+// TestRecoverOnEachNode: a script recovers both nodes that are left, one right after the other. They stay one
+// database.
+func TestRecoverOnEachNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 5, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		counts := partitioned[string, int](t, p.dbs["n1@sim"], "counts", Replicas(5))
+		p.until(time.Minute, "five voters", func() bool { return p.shape(txn.GroupOf(counts.at("a"))) == "5+0" })
+		pause(t.Context(), time.Second)
+		for _, name := range p.names[:3] {
+			p.sim.Kill(name)
+			_ = p.dbs[name].Close() // its node is gone
+			delete(p.dbs, name)
+		}
+		pause(t.Context(), 3*time.Second)
+		recovered := map[uint64]bool{}
+		for _, name := range p.names[3:] {
+			d := p.dbs[name]
+			r, err := d.Recover(t.Context(), databaseName(d.cluster()))
+			if err != nil && !errors.Is(err, ErrNotLost) {
+				t.Fatal(err)
+			}
+			for _, g := range r.Groups {
+				if recovered[g.Group] {
+					t.Errorf("group %d goes on twice", g.Group)
+				}
+				recovered[g.Group] = true
+			}
+		}
+		pause(t.Context(), 5*time.Second)
+		for i, name := range p.names[3:] {
+			update(t, p.dbs[name], func(tx *Tx) error { return counts.Put(tx, name, 1) })
+			if sum, err := total(t.Context(), p.dbs[name], counts); sum != i+1 || err != nil {
+				t.Errorf("%s sees %d of %d rows, %v", name, sum, i+1, err)
+			}
+		}
+	})
+}
