@@ -70,8 +70,7 @@ type removeCall struct{ Node banyan.Atom }
 
 // Call implements banyan.Query.
 func (q removeCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
-	ctx := context.WithoutCancel(self.Context())
-	return answerLater(d, self, d.m.cluster, func(context.Context) (bool, error) {
+	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Hour)
 		defer cancel()
 		return true, d.m.db.Remove(ctx, q.Node)

@@ -3,6 +3,7 @@
 package db
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -182,6 +183,25 @@ func TestRecoverOnEachNode(t *testing.T) {
 			if sum, err := total(t.Context(), p.dbs[name], counts); sum != i+1 || err != nil {
 				t.Errorf("%s sees %d of %d rows, %v", name, sum, i+1, err)
 			}
+		}
+	})
+}
+
+// TestCloseWhileRemoving: a node that waits for another one to leave can be closed.
+func TestCloseWhileRemoving(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 2, Options{})
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		p.until(time.Minute, "a voter and a learner", p.settled("1+1", "1+1"))
+		ctx, cancel := context.WithTimeout(t.Context(), tick)
+		defer cancel()
+		if err := At("n1@sim").Remove(p.sim.Node("n1@sim").Context(ctx), "n2@sim"); err == nil {
+			t.Fatal("the node has left already")
+		}
+		began := time.Now()
+		if err := p.dbs["n1@sim"].Close(); err != nil || time.Since(began) > 5*time.Second {
+			t.Errorf("closed after %v: %v", time.Since(began), err)
 		}
 	})
 }
