@@ -49,7 +49,7 @@ func (tx *Tx) lastly(err error, attempt int) error {
 func (d *DB) again(ctx context.Context, tx *Tx, attempt int, out txn.Outcome) error {
 	d.marks.doubt(out.Key)
 	err := d.txns().Again(ctx, tx.start, attempt, out)
-	if err == nil || errors.Is(err, ErrClosed) {
+	if err == nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrNoQuorum) {
 		return err
 	}
 	return fmt.Errorf("%w, %d times, last at key %x: %w", ErrConflict, attempt+1, out.Key, err)

@@ -187,9 +187,9 @@ func (c *Coordinator) enter(ctx context.Context, p Part, id txn.Entry, kind txn.
 }
 
 // giveUp ends a transaction that was not decided, and never will be: no decision was sent, or it is known how that ended. Its locks are given back before it is
-// tried again, or it would be in its own way.
+// tried again, or it would be in its own way. A refusal does not wait for that.
 func (c *Coordinator) giveUp(ctx context.Context, others []Part, id txn.Entry, out txn.Outcome, err error) (txn.Outcome, error) {
-	if late := c.resolveAll(ctx, others, id, false); late != nil {
+	if errors.Is(err, ErrNoQuorum) || c.resolveAll(ctx, others, id, false) != nil {
 		c.Later(func(ctx context.Context) error { return c.resolveAll(ctx, others, id, false) })
 	}
 	return out, surelyNot(err)

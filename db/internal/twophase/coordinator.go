@@ -156,11 +156,14 @@ func (c *Coordinator) ended(ctx context.Context, s Shard) (bool, error) {
 }
 
 // Again clears what was in the way of a transaction that began at start, as far as it may, and waits, before it is tried once more. An error says that it
-// cannot be: that of Pause.
+// cannot be: that of Pause, or ErrNoQuorum if nobody can decide on what is in the way.
 func (c *Coordinator) Again(ctx context.Context, start uint64, attempt int, out txn.Outcome) error {
 	if out.Verdict == txn.Blocked {
-		if verdict, err := c.push(ctx, out.Holder, txn.GroupOf(out.Key), start); err == nil && verdict != txn.Prepared {
+		switch verdict, err := c.push(ctx, out.Holder, txn.GroupOf(out.Key), start); {
+		case err == nil && verdict != txn.Prepared:
 			return nil // the way is free
+		case errors.Is(err, ErrNoQuorum) && ctx.Err() == nil:
+			return surelyNot(err)
 		}
 	}
 	return c.Pause(ctx, attempt)
