@@ -12,7 +12,7 @@ import (
 )
 
 // Commit commits a transaction that began at start. An outcome that is not Committed says why it is not; it may be tried again then, see Again. After
-// ErrUnknown the number of id is held until its session has many more such ones, so that Outcome can be asked. After ErrEnded a coordinator with a new session is needed.
+// ErrUnknown Outcome can be asked of id, until its session has many more such ones. After ErrEnded a coordinator with a new session is needed.
 func (c *Coordinator) Commit(ctx context.Context, start uint64, parts []Part) (out txn.Outcome, id ID, err error) {
 	if len(parts) == 1 {
 		if out, id, err = c.commitOne(ctx, parts[0]); err == nil && out.Verdict == txn.Closed { // nobody else closes those
@@ -58,7 +58,7 @@ func (c *Coordinator) commitOne(ctx context.Context, p Part) (txn.Outcome, ID, e
 	defer c.Numbers.end(e.Seq)
 	out, err := c.Propose(ctx, p.Shard, e)
 	if errors.Is(err, ErrUnknown) {
-		c.Numbers.keep(e.Seq)
+		c.keep(ID{e.Seq, p.Group})
 	}
 	return out, ID{e.Seq, p.Group}, err
 }
@@ -93,7 +93,7 @@ func (c *Coordinator) commitMany(ctx context.Context, start uint64, parts []Part
 	out, err = c.decide(ctx, record, id)
 	switch {
 	case errors.Is(err, ErrUnknown):
-		c.Numbers.keep(id.Seq)
+		c.keep(known)
 		c.Later(func(ctx context.Context) error { return c.closeMany(ctx, others, record, id) })
 		return out, known, err
 	case err != nil || out.Verdict != txn.Committed: // something has changed, or somebody was older, or has lost patience

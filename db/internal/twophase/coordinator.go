@@ -129,7 +129,10 @@ func unknown(open bool, err error) error {
 // If it was not carried out so far, it never will be. ErrUnknown: too many came after it, and it stays unknown.
 func (c *Coordinator) Outcome(ctx context.Context, id ID) (committed bool, err error) {
 	if !c.Numbers.hold(id.Seq) {
-		return false, fmt.Errorf("%w for good: more than %d others have been unknown since", ErrUnknown, unknowns)
+		if committed, ok := c.Numbers.outcome(id.Seq); ok {
+			return committed, nil
+		}
+		return false, errForgotten
 	}
 	defer c.Numbers.end(id.Seq)
 	s, err := c.Shard(id.Record)
@@ -143,7 +146,28 @@ func (c *Coordinator) Outcome(ctx context.Context, id ID) (committed bool, err e
 			err = unknown(true, ErrEnded)
 		}
 	}
+	if err == nil {
+		c.Numbers.settle(id.Seq, out.Verdict == txn.Committed)
+	}
 	return out.Verdict == txn.Committed, err
+}
+
+var errForgotten = fmt.Errorf("%w for good: more than %d others have been unknown since", ErrUnknown, unknowns)
+
+// Settle is Outcome for who only waits for the transaction's end. After nil there is no use in asking again.
+func (c *Coordinator) Settle(ctx context.Context, id ID) error {
+	_, err := c.Outcome(ctx, id)
+	if errors.Is(err, errForgotten) || errors.Is(err, ErrEnded) {
+		return nil
+	}
+	return err
+}
+
+// keep lets Outcome be asked of a transaction, and finds it out in the background: as long as its number is held,
+// the groups keep the outcomes of all later ones.
+func (c *Coordinator) keep(id ID) {
+	c.Numbers.keep(id.Seq)
+	c.Later(func(ctx context.Context) error { return c.Settle(ctx, id) })
 }
 
 // ended finds out whether a group takes on nothing more for the coordinator, by an entry that does nothing.

@@ -2,7 +2,10 @@
 
 package twophase
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // unknowns is how many transactions of unknown outcome are remembered.
 const unknowns = 1024
@@ -12,8 +15,9 @@ type Numbers struct {
 	mu      sync.Mutex
 	next    uint64
 	low     uint64
-	held    map[uint64]int // how many have a use for a number; none for those that are done. Invariant: no number below low is held
-	unknown []uint64
+	held    map[uint64]int  // how many have a use for a number; none for those that are done. Invariant: no number below low is held
+	unknown []uint64        // the last that ended unknown. Invariant: each is held once for that, or is in settled
+	settled map[uint64]bool // whether they are committed
 }
 
 // Begin gives a number, which is held once, and the low one.
@@ -21,7 +25,7 @@ func (s *Numbers) Begin() (seq, low uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.held == nil {
-		s.held = map[uint64]int{}
+		s.held, s.settled = map[uint64]int{}, map[uint64]bool{}
 	}
 	seq = s.next
 	s.next++
@@ -63,7 +67,28 @@ func (s *Numbers) keep(seq uint64) {
 	defer s.mu.Unlock()
 	s.held[seq]++
 	if s.unknown = append(s.unknown, seq); len(s.unknown) > unknowns {
-		s.release(s.unknown[0])
+		if _, ok := s.settled[s.unknown[0]]; !ok {
+			s.release(s.unknown[0])
+		}
+		delete(s.settled, s.unknown[0])
 		s.unknown = s.unknown[1:]
 	}
+}
+
+// settle remembers the outcome of a number that was kept, and gives back the hold of keep.
+func (s *Numbers) settle(seq uint64, committed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, ok := s.settled[seq]; !ok && slices.Contains(s.unknown, seq) {
+		s.settled[seq] = committed
+		s.release(seq)
+	}
+}
+
+// outcome is what settle was told, if it is still remembered.
+func (s *Numbers) outcome(seq uint64) (committed, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	committed, ok = s.settled[seq]
+	return committed, ok
 }
