@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/liveness"
+	"github.com/banyan-go/banyan/db/internal/twophase"
 )
 
 // registration is a name that a process of this node is to have. Those that come while others are written share a
@@ -121,6 +122,9 @@ func (n *Names) writeTogether(list []*registration) {
 		}
 		return nil
 	})
+	if unknown, ok := errors.AsType[*UnknownError](err); ok {
+		n.takeBackAfter(unknown.ID, list)
+	}
 	if err != nil && n.ctx.Err() != nil {
 		err = fmt.Errorf("%w: %w", ErrClosed, err)
 	} else if errors.Is(err, ErrUnknown) {
@@ -136,6 +140,23 @@ func (n *Names) writeTogether(list []*registration) {
 			n.answer(r, steps.token(done.version), nil)
 		}
 	}
+}
+
+// takeBackAfter gives names back once more, when the transaction that was to write them has ended. Until then a copy
+// of it may be under way, and write them after they were found to be free.
+func (n *Names) takeBackAfter(id TxID, list []*registration) {
+	n.db.later(func(ctx context.Context) error {
+		if c := n.db.txns(); c.Session == id.session { // an ended session commits nothing
+			if err := c.Settle(ctx, twophase.ID{Seq: id.seq, Record: id.group}); err != nil {
+				return err
+			}
+		}
+		for _, r := range list {
+			n.takeBack(r.name, r.row.Grant)
+		}
+		n.free(ctx, "") // nobody else does once the names are closed
+		return nil
+	})
 }
 
 // put writes a row, unless it is refused: the name is taken, or the voucher void. mine is this node's life.
