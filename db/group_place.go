@@ -38,6 +38,7 @@ func (m *member) tend(ctx context.Context) {
 	defer t.Stop()
 	leads := map[uint64]*leadership{}
 	var rows []nodeRow
+	stalled := false
 	for n := 0; ; n++ {
 		select {
 		case <-t.C:
@@ -48,6 +49,10 @@ func (m *member) tend(ctx context.Context) {
 			rows = m.localNodes()
 		}
 		m.look(rows)
+		was := stalled
+		if stalled = m.db.host().Stalled(); stalled && !was {
+			m.node.Logger().Error("db: a write to the disk hangs; other nodes take over until it ends", "folder", m.db.dir)
+		}
 		if n%placeEvery == 0 {
 			homes := m.place(rows, leads)
 			k.look(rows, homes)

@@ -178,7 +178,7 @@ func (s *spread) route(ctx context.Context, here func(ctx context.Context) error
 		return here(ctx)
 	}
 	if node == 0 || node == s.m.number {
-		if _, ok := s.m.watch.of(s.group); ok {
+		if s.m.watch.has(s.group) && !s.m.db.silent() {
 			return here(ctx) // it finds no leader, and wakes the group up, so that there will be one
 		}
 		if node = s.guess(); node == 0 || node == s.m.number {

@@ -38,10 +38,21 @@ type transport struct {
 func (c *transport) Send(f *host.Frame) { c.send(f, isFrame) }
 
 // ramTransport is the transport for the host in memory.
-type ramTransport struct{ *transport }
+type ramTransport struct {
+	*transport
+	db *DB
+}
 
-// Send implements host.Transport.
-func (c ramTransport) Send(f *host.Frame) { c.send(f, isRAMFrame) }
+// Send implements host.Transport. It is silent while the host on the disk is: other nodes do not call this one then,
+// so it must not lead.
+func (c ramTransport) Send(f *host.Frame) {
+	if !c.db.silent() {
+		c.send(f, isRAMFrame)
+	}
+}
+
+// silent reports whether this node sends no frames, since its disk hangs or has failed.
+func (d *DB) silent() bool { return d.host().Stalled() || d.Err() != nil }
 
 func (c *transport) send(f *host.Frame, kind byte) {
 	light, heavy := split(f)

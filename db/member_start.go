@@ -363,7 +363,7 @@ func (m *member) serve(create bool) error {
 		return err
 	}
 	d.engine.part().host = host.Start(core, tick, c)
-	if err := d.startRAM(m.config(m.number), ramTransport{c}); err != nil {
+	if err := d.startRAM(m.config(m.number), ramTransport{c, d}); err != nil {
 		return err
 	}
 	d.shards = map[uint64]shard{}

@@ -39,6 +39,9 @@ func (q troubleCall) Call(d *rpcServer, self *banyan.Self) ([]Trouble, error) {
 // trouble is this node's, if it has any.
 func (m *member) trouble() []Trouble {
 	if m.db.Err() == nil {
+		if m.db.host().Stalled() {
+			return []Trouble{{m.node.Name(), "its disk does not answer"}}
+		}
 		return nil
 	}
 	return []Trouble{{m.node.Name(), "its disk failed: " + disk.Cause(m.db.log().Err(), m.db.state().Err())}}
@@ -60,8 +63,8 @@ func (m *member) troubles(ctx context.Context) []Trouble {
 	return slices.Concat(lists...)
 }
 
-// Troubles asks which nodes have stopped their part of the database, and why: those whose disk has failed, or is full.
-// They go on by themselves when it works.
+// Troubles asks which nodes have stopped their part of the database, and why: those whose disk has failed, hangs, or
+// is full. They go on by themselves when it works.
 func (i Inspector) Troubles(ctx context.Context) ([]Trouble, error) {
 	return banyan.Call(ctx, i.server(), troubleCall{All: true})
 }

@@ -18,6 +18,7 @@ type Tx struct {
 
 	parts map[uint64]*part // by group
 	stale bool             // it reads what is here, whether anybody vouches for it or not
+	fresh bool             // it reads the newest state, though it is checked when it commits
 	still []uint64         // groups that writers are held up in while their views are opened
 	after []func()
 

@@ -12,6 +12,9 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
+// freshEvery is after how many conflicts an update makes sure that their cause is not a replica here that stands still.
+const freshEvery = 8
+
 // Update runs fn in a transaction, and commits it when fn returns nil; see the package's comment for how that can end. fn may
 // run several times. An error of fn ends the transaction and is returned as it is; nothing is written then. Without a deadline in ctx it tries for 10 s.
 func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
@@ -19,7 +22,7 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	defer cancel()
 	start := uint64(time.Now().UnixNano())
 	for attempt := 0; ; attempt++ {
-		tx := &Tx{db: d, ctx: ctx, start: start}
+		tx := &Tx{db: d, ctx: ctx, start: start, fresh: attempt%freshEvery == freshEvery-1}
 		out, err := d.attempt(tx, fn)
 		if err != nil {
 			return tx.lastly(err, attempt)

@@ -43,7 +43,7 @@ func (tx *Tx) open(p *part) error {
 		return nil
 	}
 	here := true // a transaction that writes is checked when it commits
-	if tx.readOnly && !tx.stale {
+	if tx.readOnly && !tx.stale || tx.fresh {
 		var err error
 		if here, err = tx.db.txns().Confirm(tx.ctx, p.shard); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/state"
@@ -27,6 +28,8 @@ type Host struct {
 	inbox   []func(*Core)
 	pieces  []*Apply
 	stopped bool
+
+	writeTicks atomic.Int64 // for how long the write of the log has been under way
 
 	wake    chan struct{} // the core has something to do
 	apply   chan struct{} // pieces has something
@@ -73,6 +76,13 @@ func (h *Host) Done() <-chan struct{} { return h.done }
 // Err says why the host stopped; valid once Done is closed.
 func (h *Host) Err() error { return h.err }
 
+// stallTicks is how long a write of the log may take until the disk counts as stalled.
+const stallTicks = 50
+
+// Stalled reports whether a write of the log hangs. The host sends nothing meanwhile, so that others take over:
+// heartbeats need no disk, and would keep a leader in office that applies nothing.
+func (h *Host) Stalled() bool { return h.writeTicks.Load() >= stallTicks }
+
 // Stop stops the host and waits for its goroutines. Proposals under way end with ErrUnknown. If a store has died, one of its goroutines may be
 // stuck in it, and is left.
 func (h *Host) Stop() {
@@ -105,6 +115,9 @@ func (h *Host) run(tick time.Duration) {
 		case <-h.wake:
 		case <-t.C:
 			c.Tick()
+			if c.writing {
+				h.writeTicks.Add(1)
+			}
 		case <-hold.C:
 			c.Release(held)
 			held = 0
@@ -133,7 +146,7 @@ func (h *Host) run(tick time.Duration) {
 
 // carry hands out work. True: it has carried some of it out itself, and there may be more.
 func (h *Host) carry(w Work) bool {
-	if h.transport != nil {
+	if h.transport != nil && !h.Stalled() {
 		for _, f := range w.Frames {
 			h.transport.Send(f)
 		}
@@ -179,7 +192,10 @@ func (h *Host) write() {
 	defer h.lanes.Done()
 	for a := range h.appends {
 		a.Run()
-		h.Do(func(c *Core) { c.Appended(a) })
+		h.Do(func(c *Core) {
+			h.writeTicks.Store(0)
+			c.Appended(a)
+		})
 	}
 }
 
