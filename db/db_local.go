@@ -3,6 +3,7 @@
 package db
 
 import (
+	"bytes"
 	"context"
 	"errors"
 
@@ -26,15 +27,22 @@ func (d *DB) locally(f func(v view) error) error {
 	return err
 }
 
-// eachIn goes through the rows of a range.
+// eachIn goes through the rows of a range in one slot.
 func eachIn(ctx context.Context, v view, s txn.Scan, f func(stored row) error) error {
-	runs, err := v.page(ctx, s, false, 1<<30)
-	for _, run := range runs {
-		for _, stored := range run.rows {
+	for {
+		runs, err := v.page(ctx, s, false, 1<<30)
+		if err != nil || len(runs) == 0 {
+			return err
+		}
+		rows := runs[0].rows
+		for _, stored := range rows {
 			err = errors.Join(err, f(stored))
 		}
+		if err != nil || !runs[0].more {
+			return err
+		}
+		s.From = append(bytes.Clone(rows[len(rows)-1].key), 0)
 	}
-	return err
 }
 
 // inView goes through a table, with the versions of the rows.

@@ -28,7 +28,7 @@ type view interface {
 	at() uint64
 	// get reads a row; version 0: it is not there. The value belongs to the caller.
 	get(ctx context.Context, key []byte) (row, error)
-	// page reads the first rows of a range, or with backward the last ones, at most max of each slot. The rows belong to the caller.
+	// page reads the first rows of a range, or with backward the last ones, at most max of each slot, and fewer of large ones. The rows belong to the caller.
 	page(ctx context.Context, s txn.Scan, backward bool, max int) ([]run, error)
 	// writers are those whose outcome may be that what the entry has read is not what it seems.
 	writers(ctx context.Context, e *txn.Entry) ([]txn.Holder, error)
@@ -40,6 +40,8 @@ type row struct {
 	key, value []byte
 	version    uint64
 }
+
+func (r row) size() int { return len(r.key) + len(r.value) }
 
 // run is what a page has of one slot: rows in order, falling ones if the page is a backward one.
 type run struct {

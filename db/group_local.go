@@ -117,7 +117,7 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 	} else {
 		v.it.SetBounds(from, to)
 	}
-	it := v.it
+	it, share := v.it, pageBytes/(int(s.More)+1)
 	err = s.Each(it, func(from, to []byte) error {
 		var r run
 		ok, step := true, it.Next
@@ -126,8 +126,8 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 			ok, step = it.SeekLT(to), it.Prev
 			within = func() bool { return bytes.Compare(it.Key(), from) >= 0 }
 		}
-		for ; ok && within(); ok = step() {
-			if len(r.rows) == max {
+		for size := 0; ok && within(); ok = step() {
+			if len(r.rows) == max || size > share {
 				r.more = true
 				break
 			}
@@ -136,6 +136,7 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 				return err
 			}
 			r.rows = append(r.rows, row)
+			size += row.size()
 		}
 		runs = append(runs, r)
 		return nil

@@ -243,6 +243,14 @@ func (v *farView) get(ctx context.Context, key []byte) (row, error) {
 func (v *farView) page(ctx context.Context, s txn.Scan, backward bool, most int) (runs []run, err error) {
 	e := txn.Entry{Kind: txn.KindCommit, Scans: []txn.Scan{s}}
 	a, err := read(ctx, v, pageCall{v.id, e.Append(nil), backward, most})
+	if err != nil && !a.Over && s.More > 0 && ctx.Err() == nil { // a row of each slot may be too much for a message
+		low, high := s.Halves()
+		if runs, err = v.page(ctx, low, backward, most); err != nil {
+			return nil, err
+		}
+		rest, err := v.page(ctx, high, backward, most)
+		return append(runs, rest...), err
+	}
 	for _, far := range a.Runs {
 		r := run{more: far.More}
 		for _, x := range far.Rows {

@@ -4,12 +4,15 @@ package db
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/dist"
 )
 
 // TestViewOfARestartedNode: a reader stands still while the node that keeps its view, or its backup, is restarted.
@@ -43,6 +46,34 @@ func TestViewOfARestartedNode(t *testing.T) {
 		}
 		if _, err := banyan.Call(ctx, server, backupCall{backup}); err == nil {
 			t.Error("the backup of before goes on")
+		}
+	})
+}
+
+// TestLargeRowsElsewhere: a table is read from another node though a few of its rows fill a message.
+func TestLargeRowsElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 2, Options{}, banyantest.DistConfig(func(c *dist.Config) { c.MaxMessage = 3 << 20 }))
+		p.opts.Expect = sims(p.names)
+		p.start(p.names...)
+		d, value := p.dbs["n2@sim"], strings.Repeat("x", 300<<10)
+		const many = 12
+		for name, options := range map[string][]TableOption{"one slot": nil, "many slots": {Partitioned()}} {
+			tab := partitioned[int, string](t, d, name, options...)
+			group := txn.GroupOf(tab.at(0))
+			for key, n := 0, 0; n < many; key++ {
+				if txn.GroupOf(tab.at(key)) == group {
+					update(t, d, func(tx *Tx) error { return tab.Put(tx, key, value) })
+					n++
+				}
+			}
+			d.shards[group].(*spread).behind.Store(int64(d.clock() + time.Hour)) // it is read at its leader
+			want(t, len(rows(t, d, tab, Range[int]{}, false)), many)
+			n := 0
+			err := At("n1@sim").Rows(d.member.node.Context(t.Context()), name, "", "", func(RowText) bool { n++; return true })
+			if n != many || err != nil {
+				t.Errorf("%s: a scan has %d rows, %v", name, n, err)
+			}
 		}
 	})
 }

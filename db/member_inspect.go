@@ -315,11 +315,11 @@ func (q textCall) read(tx *Tx) (a textAnswer, err error) {
 			ranges[i].To = append(bytes.Clone(prefix), before...)
 		}
 	}
-	skip := len(txn.Prefix(0, 0))
+	skip, size := len(txn.Prefix(0, 0)), 0
 	var bad error
 	err = tx.rows(ranges, false, func(key, value []byte) bool {
 		key = key[skip:]
-		if len(a.Rows) >= max(q.Most, 1) {
+		if len(a.Rows) >= max(q.Most, 1) || size > pageBytes {
 			a.More, a.Next = !q.One, bytes.Clone(key)
 			return false
 		}
@@ -327,7 +327,8 @@ func (q textCall) read(tx *Tx) (a textAnswer, err error) {
 		if _, bad = codec.cut(key, v); bad != nil {
 			return false
 		}
-		a.Rows = append(a.Rows, RowText{string(must(json.Marshal(keyText(v)))), valueText(value)})
+		r := RowText{string(must(json.Marshal(keyText(v)))), valueText(value)}
+		a.Rows, size = append(a.Rows, r), size+len(r.Key)+len(r.Value)
 		return true
 	})
 	if bad != nil {

@@ -29,13 +29,13 @@ type party struct {
 	dirs  func(name string) string // nil: all are called db
 }
 
-func newParty(t testing.TB, n int, o Options) *party {
+func newParty(t testing.TB, n int, o Options, more ...banyantest.ClusterOption) *party {
 	p := &party{t: t, dbs: map[string]*DB{}, fs: map[string]vfs.FS{}, opts: o}
 	for i := range n {
 		p.names = append(p.names, fmt.Sprintf("n%d@sim", i+1))
 		p.fs[p.names[i]] = vfs.NewMem()
 	}
-	p.sim = banyantest.Cluster(t, banyantest.Nodes(p.names...))
+	p.sim = banyantest.Cluster(t, append(more, banyantest.Nodes(p.names...))...)
 	p.sim.Connect()
 	t.Cleanup(func() {
 		for _, d := range p.dbs {

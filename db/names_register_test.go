@@ -94,3 +94,20 @@ func TestGiveBackTwoGrants(t *testing.T) {
 		}
 	})
 }
+
+// TestNamesOfSeveralPages: a node that reads the names anew has all of them, though they fill more than a page.
+func TestNamesOfSeveralPages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, node, n := namesOfOne(t, "")
+		holder := waiter(t, node)
+		for i := range 20 {
+			if _, err := n.Register(t.Context(), fmt.Sprintf("%*d", pageBytes/16, i), holder); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var c nameCache
+		if err := c.load(d); err != nil || len(c.rows) != 20 {
+			t.Errorf("%d names, %v", len(c.rows), err)
+		}
+	})
+}

@@ -13,6 +13,9 @@ import (
 // Pages grow from the one to the other, in rows.
 const firstPage, lastPage = 16, 256
 
+// pageBytes is how large a page is, about. It has one row of each slot at least.
+const pageBytes = 2 << 20
+
 // cursor goes through the rows of one slot, a page at a time.
 type cursor struct {
 	p        *part
@@ -83,7 +86,8 @@ func (m *merge) take(tx *Tx) (row, error) {
 	*c.counted++
 	c.rows = c.rows[1:]
 	if len(c.rows) == 0 && c.more {
-		runs, err := c.p.view.page(tx.ctx, c.rest, c.backward, c.size)
+		fit := txn.Groups*pageBytes/m.Len()/r.size() + 1 // all cursors hold a page at a time
+		runs, err := c.p.view.page(tx.ctx, c.rest, c.backward, min(c.size, fit))
 		if err != nil {
 			return row{}, err
 		}

@@ -48,6 +48,13 @@ func (s Scan) Bounds() (from, to []byte) {
 	return s.From, InSlot(s.To, slotOf(s.From)+s.More)
 }
 
+// Halves divides the slots of a range that has several.
+func (s Scan) Halves() (low, high Scan) {
+	low = Scan{From: s.From, To: s.To, More: s.More / 2}
+	slot := slotOf(s.From) + low.More + 1
+	return low, Scan{From: InSlot(s.From, slot), To: InSlot(s.To, slot), More: s.More - low.More - 1}
+}
+
 // Each calls fn for each slot in which the range has rows, with the range there, and with the iterator, whose bounds are those of the scan, on the
 // first of them. fn may move the iterator.
 func (s Scan) Each(it *pebble.Iterator, fn func(from, to []byte) error) error {
