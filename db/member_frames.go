@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/binary"
 	"sync"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -29,7 +30,8 @@ func init() {
 // in it, or when too many wait: raft sends again.
 //
 // Each node has two senders, processes of its own, because what one process sends keeps its order on a link: entries and snapshots of
-// some hundred kilobytes wait for each other, and what must be on time (heartbeats, votes, acknowledgements) passes them.
+// some hundred kilobytes wait for each other, and what must be on time (heartbeats, votes, acknowledgements) passes them. The frames of a single
+// small commit go to the link directly, when nothing waits that they would overtake.
 type transport struct {
 	heartbeats, entries *sender
 }
@@ -107,8 +109,34 @@ type sender struct {
 	name  banyan.Atom // of the process
 	limit int         // packets that may wait
 
-	mu    sync.Mutex
-	queue []packet // Invariant: if there is a packet in it, a nudge is on its way to the process, or the process is about to look
+	mu     sync.Mutex
+	queue  []packet  // Invariant: if there is a packet in it, a nudge is on its way to the process, or the process is about to look
+	busy   bool      // the process sends what it has taken from the queue
+	large  time.Time // when it last sent a frame that a link may let others pass
+	direct []byte    // buffer for frames that do not go by way of the process
+}
+
+const (
+	// directBytes is how long a frame may be that the core sends itself.
+	directBytes = 4 << 10
+	// largeBytes is a little less than a link sends in one piece. Small messages of other senders pass what is more.
+	largeBytes = 63 << 10
+	// largeFor is how long a large frame may wait in a link. An append that passes it is refused, and sent again.
+	largeFor = 5 * time.Second
+)
+
+// isSingle reports whether a frame is what a single small commit sends: an entry or its acknowledgement, and what
+// was held back of the commit before. To wake a process for it would cost more than to send it.
+func isSingle(f *host.Frame) bool {
+	entries := 0
+	for i := range f.Messages {
+		m := f.Messages[i].Raft
+		if t := m.GetType(); t != pb.MsgApp && t != pb.MsgAppResp {
+			return false
+		}
+		entries += len(m.GetEntries())
+	}
+	return len(f.Messages) > 0 && len(f.Messages) <= 2 && entries <= 1 && frameBytes(f) <= directBytes
 }
 
 // sending is the process's own.
@@ -131,10 +159,15 @@ func (s *sender) drop() {
 	s.queue = nil
 }
 
-// put queues a packet, or drops it. It never waits: it is called by the host's core.
+// put sends a packet, queues it, or drops it. It never waits: it is called by the host's core.
 func (s *sender) put(p packet) {
 	s.mu.Lock()
 	n := len(s.queue)
+	if n == 0 && !s.busy && isSingle(p.Frame) && time.Since(s.large) > largeFor {
+		defer s.mu.Unlock()
+		s.direct = s.m.sendFrame(s.m.ctx, s.direct, p)
+		return
+	}
 	if n < s.limit {
 		s.queue = append(s.queue, p)
 	}
@@ -151,23 +184,31 @@ type frameNudge struct{}
 func (frameNudge) Cast(s *sending, self *banyan.Self) error {
 	s.mu.Lock()
 	packets := s.queue
-	s.queue = nil
+	s.queue, s.busy = nil, true
 	s.mu.Unlock()
+	large := false
 	for _, p := range joined(packets) {
-		name := s.m.peers.name(p.To)
-		if name == "" {
-			continue
-		}
-		var err error
-		if s.buf, err = p.Append(appendEnvelope(s.buf[:0], p.kind, s.m.cluster, s.m.node.Name())); err != nil {
-			return err // numbers and bytes: it cannot fail
-		}
-		_ = banyan.Cast(banyan.NoWait(self), banyan.At[*frameServer](frameName, name), frameNote{s.buf}) // dropped: raft sends again
+		s.buf = s.m.sendFrame(self, s.buf, p)
+		large = large || len(s.buf) > largeBytes
 	}
 	if cap(s.buf) > 1<<20 {
 		s.buf = nil
 	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.busy = false; large {
+		s.large = time.Now()
+	}
 	return nil
+}
+
+// sendFrame encodes a packet into buf, which it returns, and sends it or drops it: raft sends again.
+func (m *member) sendFrame(ctx context.Context, buf []byte, p packet) []byte {
+	buf, err := p.Append(appendEnvelope(buf[:0], p.kind, m.cluster, m.node.Name()))
+	if name := m.peers.name(p.To); name != "" && err == nil { // numbers and bytes: it cannot fail
+		_ = banyan.Cast(banyan.NoWait(ctx), banyan.At[*frameServer](frameName, name), frameNote{buf})
+	}
+	return buf
 }
 
 // joinBytes is how long a frame may become by joining others to it, about.
@@ -264,7 +305,7 @@ func (m frameNote) Cast(g *frameServer, _ *banyan.Self) error {
 		return nil
 	}
 	f.Origin = string(name)
-	e.host().Do(func(c *host.Core) {
+	e.host().Run(isSingle(f), func(c *host.Core) {
 		if c.Receive(f) {
 			in.peers.learn(f.From, name)
 		} else {

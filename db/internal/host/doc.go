@@ -12,7 +12,7 @@
 // does that in one goroutine under its own clock; [Start] does it with three goroutines and the real one, or with two
 // for a log that is volatile, which the core's writes itself. The code that can lose data is the same in both.
 //
-// All methods of a Core belong to one goroutine. The functions handed to it are called on that goroutine, and must not
+// All methods of a Core belong to one goroutine at a time. The functions handed to it are called on that goroutine, and must not
 // block. Append.Run and Apply.Run may run on others, beside the core.
 //
 // # The rules

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,6 +25,11 @@ type Transport interface {
 type Host struct {
 	core      *Core
 	transport Transport
+
+	// turn is held by the goroutine that runs the core. It is taken before mu.
+	turn sync.Mutex
+	hold *time.Timer
+	held uint64 // what hold is for; 0: it does not run
 
 	mu      sync.Mutex
 	inbox   []func(*Core)
@@ -43,7 +50,7 @@ type Host struct {
 // Stop it, and close its stores afterwards.
 func Start(core *Core, tick time.Duration, transport Transport) *Host {
 	h := &Host{core: core, transport: transport, wake: make(chan struct{}, 1), apply: make(chan struct{}, 1),
-		appends: make(chan *Append, 1), done: make(chan struct{})}
+		appends: make(chan *Append, 1), done: make(chan struct{}), hold: time.NewTimer(holdFor), held: 1}
 	h.lanes.Add(2)
 	go h.write()
 	go h.applier()
@@ -60,6 +67,41 @@ func (h *Host) Do(f func(*Core)) bool {
 	}
 	h.inbox = append(h.inbox, f)
 	nudge(h.wake)
+	return true
+}
+
+// Run is Do. With single, f is all that there is to do for now: then the caller runs the core itself if that is idle,
+// which saves waking its goroutine. It may wait for the disk then, and must hold no lock. Under load the core's own
+// goroutine is faster, since it takes many things in one turn.
+func (h *Host) Run(single bool, f func(*Core)) {
+	if !single || !h.runIdle(f) {
+		h.Do(f)
+	}
+}
+
+// runIdle runs f and what follows from it, unless the core is busy, has stopped, or has something to do first.
+func (h *Host) runIdle(f func(*Core)) (ran bool) {
+	if !h.turn.TryLock() {
+		return false
+	}
+	defer h.turn.Unlock()
+	h.mu.Lock()
+	idle := !h.stopped && len(h.inbox) == 0
+	h.mu.Unlock()
+	if !idle || h.core.Err() != nil || h.core.Empty() { // one that is empty no more must tick faster; see run
+		return false
+	}
+	defer func() {
+		if v := recover(); v != nil { // the caller may survive it; a core that is half done must not
+			stack := debug.Stack()
+			ran = h.Do(func(*Core) { panic(fmt.Sprintf("%v\n%s", v, stack)) })
+		}
+	}()
+	f(h.core)
+	h.work()
+	if h.core.Err() != nil {
+		nudge(h.wake)
+	}
 	return true
 }
 
@@ -97,11 +139,11 @@ const holdFor = 2 * time.Millisecond
 func (h *Host) run(tick time.Duration) {
 	t := time.NewTicker(tick)
 	defer t.Stop()
-	hold := time.NewTimer(holdFor)
-	defer hold.Stop()
-	held := uint64(1) // what hold is for; 0: it does not run
+	defer h.hold.Stop()
 	every := tick
 	c := h.core
+	h.turn.Lock()
+	defer h.turn.Unlock()
 	for c.Err() == nil {
 		want := tick
 		if c.Empty() { // it has only to see time go by
@@ -111,21 +153,7 @@ func (h *Host) run(tick time.Duration) {
 			every = want
 			t.Reset(every)
 		}
-		select {
-		case <-h.wake:
-		case <-t.C:
-			c.Tick()
-			if c.writing {
-				h.writeTicks.Add(1)
-			}
-		case <-hold.C:
-			c.Release(held)
-			held = 0
-		case <-c.cfg.Log.Dead():
-			c.Fail(c.cfg.Log.Err())
-		case <-c.cfg.State.Dead():
-			c.Fail(c.cfg.State.Err())
-		}
+		h.wait(t)
 		h.mu.Lock()
 		in := h.inbox
 		h.inbox = nil
@@ -133,15 +161,52 @@ func (h *Host) run(tick time.Duration) {
 		for _, f := range in {
 			f(c)
 		}
-		for h.carry(c.Work()) {
-		}
-		if held == 0 {
-			if held = c.Held(); held != 0 {
-				hold.Reset(holdFor)
-			}
-		}
+		h.work()
 	}
 	h.end()
+}
+
+// wait lets go of the core until something happens, and tells it what.
+func (h *Host) wait(t *time.Ticker) {
+	c := h.core
+	var ticked, due bool
+	var dead error
+	h.turn.Unlock()
+	select {
+	case <-h.wake:
+	case <-t.C:
+		ticked = true
+	case <-h.hold.C:
+		due = true
+	case <-c.cfg.Log.Dead():
+		dead = c.cfg.Log.Err()
+	case <-c.cfg.State.Dead():
+		dead = c.cfg.State.Err()
+	}
+	h.turn.Lock()
+	switch {
+	case ticked:
+		c.Tick()
+		if c.writing {
+			h.writeTicks.Add(1)
+		}
+	case due:
+		c.Release(h.held)
+		h.held = 0
+	case dead != nil:
+		c.Fail(dead)
+	}
+}
+
+// work hands out all that the core wants done.
+func (h *Host) work() {
+	for h.carry(h.core.Work()) {
+	}
+	if h.held == 0 {
+		if h.held = h.core.Held(); h.held != 0 {
+			h.hold.Reset(holdFor)
+		}
+	}
 }
 
 // carry hands out work. True: it has carried some of it out itself, and there may be more.
@@ -192,7 +257,7 @@ func (h *Host) write() {
 	defer h.lanes.Done()
 	for a := range h.appends {
 		a.Run()
-		h.Do(func(c *Core) {
+		h.Run(a.entries() == 1, func(c *Core) {
 			h.writeTicks.Store(0)
 			c.Appended(a)
 		})
@@ -208,7 +273,7 @@ func (h *Host) applier() {
 		h.mu.Unlock()
 		for _, a := range pieces {
 			a.Run()
-			h.Do(func(c *Core) { c.Applied(a) })
+			h.Run(len(pieces) == 1 && len(a.entries) == 1, func(c *Core) { c.Applied(a) })
 		}
 	}
 }

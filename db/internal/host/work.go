@@ -51,6 +51,13 @@ func (a *Append) Run() {
 	a.err = a.store.Commit(batch, a.sync)
 }
 
+func (a *Append) entries() (n int) {
+	for _, it := range a.items {
+		n += len(it.write.Entries)
+	}
+	return n
+}
+
 // Sync reports whether somebody waits for the batch to be durable.
 func (a *Append) Sync() bool { return a.sync }
 
