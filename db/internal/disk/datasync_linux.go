@@ -75,7 +75,7 @@ func (s *syncer) close() error {
 	return s.event.Close()
 }
 
-// sync is fdatasync(2). errors.ErrUnsupported: nothing was done, and never will be with this file.
+// sync is fdatasync(2). errors.ErrUnsupported: nothing was done.
 func (s *syncer) sync(fd uintptr) error {
 	if s.refused {
 		return errors.ErrUnsupported
@@ -84,7 +84,7 @@ func (s *syncer) sync(fd uintptr) error {
 	_, _, e := syscall.Syscall(syscall.SYS_IO_SUBMIT, s.ctx, 1, uintptr(unsafe.Pointer(&cb)))
 	runtime.KeepAlive(cb)
 	if e != 0 {
-		s.refused = true
+		s.refused = e != syscall.EAGAIN && e != syscall.EINTR
 		return errors.ErrUnsupported
 	}
 	var n [8]byte

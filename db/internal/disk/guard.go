@@ -157,8 +157,13 @@ func (g *Guard) open(what string, f func() (vfs.File, error)) (vfs.File, error) 
 
 // Create implements vfs.FS.
 func (g *Guard) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.open("create "+name, func() (vfs.File, error) {
-		f, err := g.FS.Create(name, c)
+	return g.create("create "+name, c, func() (vfs.File, error) { return g.FS.Create(name, c) })
+}
+
+// create is open for a file that may be one of pebble's log.
+func (g *Guard) create(what string, c vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
+	return g.open(what, func() (vfs.File, error) {
+		f, err := open()
 		if err == nil && c == walCategory && f.Fd() != vfs.InvalidFd {
 			f = newLogFile(f)
 		}
@@ -182,7 +187,7 @@ func (g *Guard) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (g *Guard) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.open("reuse "+old, func() (vfs.File, error) { return g.FS.ReuseForWrite(old, name, c) })
+	return g.create("reuse "+old, c, func() (vfs.File, error) { return g.FS.ReuseForWrite(old, name, c) })
 }
 
 // Rename implements vfs.FS.

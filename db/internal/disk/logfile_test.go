@@ -4,6 +4,7 @@ package disk
 
 import (
 	"errors"
+	"os"
 	"path/filepath"
 	"runtime"
 	"testing"
@@ -49,6 +50,24 @@ func TestLogFileSync(t *testing.T) {
 	}
 	write() // in the usual way
 	if err := f.Close(); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestRecycledLogFile: a file of the log that is used again, as nearly all are, is synced as a new one is.
+func TestRecycledLogFile(t *testing.T) {
+	old := filepath.Join(t.TempDir(), "log")
+	if err := os.WriteFile(old, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := NewGuard(vfs.Default).ReuseForWrite(old, old+"2", walCategory)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := f.(*guarded).File.(*logFile); !ok {
+		t.Error("it is a plain file")
+	}
+	if err := errors.Join(f.SyncData(), f.Close()); err != nil {
 		t.Error(err)
 	}
 }
