@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 )
 
@@ -66,14 +68,18 @@ func (l *Lock) Unlock() error {
 	return errors.Join(unlockFile(f), f.Close())
 }
 
-// Private makes folders that nobody but this user can look into. Those of others stay as they are.
+// Private makes folders that nobody but this user can look into. It warns of those that were open.
 func Private(dirs ...string) error {
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		if st, err := os.Stat(dir); err == nil && st.Mode().Perm()&0o077 != 0 {
-			_ = os.Chmod(dir, 0o700) // refused to those who do not own it
+			if err := os.Chmod(dir, 0o700); err != nil { // refused to those who do not own it
+				slog.Warn("db: other users of this machine may read the rows: give the folder mode 0700", "error", err)
+			} else if runtime.GOOS != "windows" { // which has no such modes
+				slog.Warn("db: other users of this machine could read the rows; the folder has mode 0700 now", "folder", dir)
+			}
 		}
 	}
 	return nil
