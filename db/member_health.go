@@ -14,11 +14,11 @@ const silentTicks = 10
 // health is who is heard, as of the last tick.
 type health struct {
 	mu    sync.Mutex
-	nodes map[uint64]*pulse
+	nodes map[uint64]*peerHealth
 }
 
-// pulse is one node. ctx lives as long as the node is heard.
-type pulse struct {
+// peerHealth is one node. ctx lives as long as the node is heard.
+type peerHealth struct {
 	silent int // ticks
 	known  time.Time
 	ctx    context.Context
@@ -30,11 +30,11 @@ func (h *health) note(ctx context.Context, node uint64, silent int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.nodes == nil {
-		h.nodes = map[uint64]*pulse{}
+		h.nodes = map[uint64]*peerHealth{}
 	}
 	p := h.nodes[node]
 	if p == nil {
-		p = &pulse{silent: silentTicks, known: time.Now()}
+		p = &peerHealth{silent: silentTicks, known: time.Now()}
 		h.nodes[node] = p
 	}
 	was := p.silent

@@ -60,7 +60,7 @@ func (c *Core) Lead(leading bool) {
 
 // Tick moves time on. It should come every Every.
 func (c *Core) Tick(now Time) {
-	c.pulse(now)
+	c.noteStall(now)
 	c.voter.ticked = now
 	c.heartbeat(now)
 	c.linger(now)
@@ -97,7 +97,7 @@ func (c *Core) Every() time.Duration {
 
 // Receive takes a message.
 func (c *Core) Receive(now Time, m Message) {
-	c.pulse(now)
+	c.noteStall(now)
 	c.handle(now, m)
 	c.settle(now)
 }

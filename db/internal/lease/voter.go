@@ -31,8 +31,8 @@ type support struct {
 	until Time
 }
 
-// pulse notes a stall of this node.
-func (c *Core) pulse(now Time) {
+// noteStall notes a stall of this node.
+func (c *Core) noteStall(now Time) {
 	if now-c.voter.ticked > c.cfg.stall() {
 		c.voter.calm = now + c.cfg.TTL/3
 		c.voter.ticked = now
