@@ -54,6 +54,7 @@ type seat struct {
 	leaving bool
 	left    int // how often it has left, and joined again
 	paused  bool
+	stops   []int64 // when it was paused
 	full    bool
 }
 
@@ -239,6 +240,7 @@ func (s *seat) pause(on bool) {
 	defer s.mu.Unlock()
 	s.paused = on
 	if on {
+		s.stops = append(s.stops, now())
 		s.p.signal(syscall.SIGSTOP)
 	} else {
 		s.p.signal(syscall.SIGCONT)

@@ -146,8 +146,12 @@ func (v *verdict) refusals() {
 			}
 			took = append(took, e.Took)
 			if e.Took > bar {
+				why := e.Why
+				if slices.ContainsFunc(v.stops[e.Process/100], func(at int64) bool { return at >= e.Call && at < e.Call+bar }) {
+					why += "; its own process got SIGSTOP meanwhile"
+				}
 				v.wrong("refusal", "%s, process %d: a %s called %v after the node was cut off ended after %v (%s)", e.Life, e.Process, e.Kind,
-					time.Duration(e.Call-c.from), time.Duration(e.Took), e.Why)
+					time.Duration(e.Call-c.from), time.Duration(e.Took), why)
 			}
 		}
 	}
