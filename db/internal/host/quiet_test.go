@@ -116,3 +116,15 @@ func TestReadWhileMembersGo(t *testing.T) {
 		t.Errorf("in the end: %+v", st)
 	}
 }
+
+// TestSilenceGoesOn: the time for which a node has been silent does not begin anew when its death is told again.
+func TestSilenceGoesOn(t *testing.T) {
+	c := newThree(t, 1).cores[0]
+	for range 30 {
+		c.PeerDown(2)
+		c.Tick()
+	}
+	if n := c.Silent(2); n < 30 {
+		t.Errorf("silent for %d ticks", n)
+	}
+}

@@ -100,7 +100,7 @@ func (c *Core) PeerDown(node uint64) {
 		return
 	}
 	p := c.peer(node)
-	p.silent, p.up = c.cfg.ElectionTicks, false
+	p.silent, p.up = max(p.silent, c.cfg.ElectionTicks), false
 	for _, r := range c.order {
 		if m, ok := r.conf.Member(r.lead); ok && m.Node == node {
 			c.orphan(r, node)
