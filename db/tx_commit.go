@@ -94,6 +94,7 @@ func (tx *Tx) failed(err error) (txn.Outcome, error) {
 		return txn.Outcome{}, err
 	}
 	switch out, wrong := tx.validate(); {
+	case errors.Is(wrong, ErrNoQuorum) && errors.Is(err, ErrNoQuorum): // once is enough
 	case wrong != nil:
 		return txn.Outcome{}, fmt.Errorf("%w: it cannot be found out whether this is so: %w", wrong, err)
 	case out.Verdict != txn.Committed:

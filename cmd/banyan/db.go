@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -32,7 +33,16 @@ func dbCommand() *cobra.Command {
 
 // askDB runs do with the database's inspector.
 func askDB(ctx context.Context, k *connection, f *format, do func(context.Context, db.Inspector) error) error {
-	return k.ask(ctx, f, nil, func(ctx context.Context, node banyan.Atom) error { return explain(node, do(ctx, db.At(node))) })
+	return k.ask(ctx, f, nil, func(ctx context.Context, node banyan.Atom) error { return explainDB(node, do(ctx, db.At(node))) })
+}
+
+// explainDB is explain for a node that may answer, and lack a majority.
+func explainDB(node banyan.Atom, err error) error {
+	if !errors.Is(err, db.ErrNoQuorum) {
+		return explain(node, err)
+	}
+	const advice = "db status shows who is missing; get and scan read without a majority by --stale"
+	return coded{exitCode(err), fmt.Errorf("%s answers: %w (%s)", node, cause(err), advice)}
 }
 
 func dbStatusCommand() *cobra.Command {

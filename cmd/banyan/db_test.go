@@ -94,3 +94,11 @@ lines +\{string int\} +\[\]string +- +ram +1/all *
 	try(t, 3, "", flags, "db", "remove", "nobody@127.0.0.1")
 	try(t, 1, "", flags, "db", "remove", "shop@127.0.0.1") // the last one
 }
+
+// TestDBWithoutMajority: a node that answers is not said to be out of reach.
+func TestDBWithoutMajority(t *testing.T) {
+	err := explainDB("shop@127.0.0.1", db.ErrNoQuorum)
+	if text := err.Error(); exitCode(err) != exitUnreachable || strings.Contains(text, "is it running") || !strings.Contains(text, "--stale") {
+		t.Errorf("code %d: %s", exitCode(err), text)
+	}
+}
