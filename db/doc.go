@@ -49,7 +49,7 @@
 //	ErrConflict    surely not done: what it read kept changing until ctx ended. Try again later, or touch fewer rows
 //	ErrNoQuorum    surely not done: nobody could decide until ctx ended. Try again
 //	ErrUnknown     done or not: see UnknownError and DB.Outcome
-//	ErrDead        the disk failed. The process should end, and start again on what the disk really holds
+//	ErrDead        the disk failed. The database goes on by itself when it works again: see DB.Done
 //	others         the function's own errors, and mistakes in the use of tables: nothing is done
 //
 // # Several nodes
