@@ -8,12 +8,14 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+
+	"github.com/banyan-go/banyan/db/internal/host"
 )
 
 // TestRegisterTogether: names that are asked for at one moment share transactions, and each has its own answer.
 func TestRegisterTogether(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, node, n := namesOfOne(t, "")
+		d, node, n := namesOfOne(t, "")
 		holder := waiter(t, node)
 		if _, err := n.Register(t.Context(), "name 7", holder); err != nil {
 			t.Fatal(err)
@@ -21,9 +23,13 @@ func TestRegisterTogether(t *testing.T) {
 		const many = 60
 		tokens, errs := make([]Token, many+1), make([]error, many+1)
 		var asked sync.WaitGroup
+		allAsked := make(chan struct{})
+		d.host().Do(func(*host.Core) { <-allAsked }) // a commit takes longer than asking
 		for i := range many + 1 {
 			asked.Go(func() { tokens[i], errs[i] = n.Register(t.Context(), fmt.Sprint("name ", i%many), holder) }) // one of them twice
 		}
+		synctest.Wait()
+		close(allAsked)
 		asked.Wait()
 		moments := map[uint64]bool{}
 		for i, token := range tokens {
