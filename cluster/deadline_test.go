@@ -4,7 +4,6 @@ package cluster_test
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -102,10 +101,8 @@ func TestDeadlinesOnASilentHost(t *testing.T) {
 				<-time.After(time.Second)
 			}
 			sim.Isolate("b@sim")
-			for i := 0; link == "a full" && i < 3; i++ {
-				for !errors.Is(banyan.Send(banyan.NoWait(ctx), pid, make([]byte, 8<<10)), banyan.ErrLinkFull) {
-				}
-				synctest.Wait()
+			if link == "a full" {
+				fillLink(ctx, pid)
 			}
 			var wg sync.WaitGroup
 			for name, wait := range waysToWait(pid) {
@@ -134,5 +131,39 @@ func TestDeadlinesOnASilentHost(t *testing.T) {
 			}
 			wg.Wait()
 		})
+	}
+}
+
+// fillLink sends until the link to a silent node and the buffers behind it are full.
+func fillLink(ctx context.Context, to banyan.PID) {
+	for range 3 {
+		for banyan.Send(banyan.NoWait(ctx), to, make([]byte, 8<<10)) == nil {
+		}
+		synctest.Wait()
+	}
+}
+
+// Many frozen peers hold up the stop of a node no longer than one does.
+func TestStopWithFrozenPeers(t *testing.T) {
+	stop := func(peers int) (took time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			names := nodeNames(1 + peers)
+			sim := banyantest.Cluster(t, banyantest.Nodes(names...))
+			n := sim.Node(names[0])
+			for _, peer := range names[1:] {
+				sim.Connect(names[0], peer)
+				sim.Isolate(peer)
+				fillLink(n.Context(t.Context()), banyan.PID{Node: banyan.Atom(peer), ID: 99, Creation: sim.Node(peer).Creation()})
+			}
+			began := time.Now()
+			if err := n.Stop(t.Context()); err != nil {
+				t.Error(err)
+			}
+			took = time.Since(began)
+		})
+		return took
+	}
+	if one, many := stop(1), stop(16); one == 0 || many > one+one/2 {
+		t.Errorf("one peer: %v, sixteen: %v", one, many)
 	}
 }

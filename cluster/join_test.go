@@ -86,8 +86,12 @@ func TestLoneStartNamesTheCause(t *testing.T) {
 		var p pages
 		w := newWorld(t, 1, p.option())
 		w.sim.Start("b@sim")
-		w.seeds = static{"mistyped"}
+		w.seeds = static{"mistyped", "198.18.0.1"}
+		w.change = func(c *cluster.Config) { c.Network = &blackhole{Network: c.Network} }
 		w.start("b@sim")
+		if p.count("waits for other nodes", "198.18.0.1") != 1 {
+			t.Error("the log does not say whom it waits for")
+		}
 		if p.count("no other node", "mistyped", "no such host") != 1 {
 			t.Error("the log does not name the seed")
 		}

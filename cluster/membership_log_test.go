@@ -102,3 +102,17 @@ func TestLogNamesWrongSettings(t *testing.T) {
 		}
 	})
 }
+
+// A function that another node asks for in vain is one line with its name.
+func TestLogNamesUndefinedFunction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var p pages
+		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"), p.option())
+		if _, err := banyan.RunAt(sim.Node("a@sim").Context(t.Context()), "b@sim", "shop", "missing", nil); err != nil {
+			t.Fatal(err)
+		}
+		if n := p.count("shop:missing/0"); n != 1 {
+			t.Errorf("%d lines", n)
+		}
+	})
+}

@@ -77,3 +77,17 @@ func TestLookupWithSlowDNS(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreadableEPMDPort(t *testing.T) {
+	for _, port := range []string{"abc", "0", "70000", `"4369"`} {
+		t.Setenv("ERL_EPMD_PORT", port)
+		e := &EPMD{Network: newMemory()}
+		_, lookup := e.Lookup(t.Context(), "h", "a")
+		_, _, register := e.Register(t.Context(), "a", 1, true)
+		for _, err := range []error{lookup, register} {
+			if err == nil || !strings.Contains(err.Error(), "ERL_EPMD_PORT="+port) {
+				t.Errorf("%s: %v", port, err)
+			}
+		}
+	}
+}
