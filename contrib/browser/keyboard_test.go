@@ -43,6 +43,7 @@ func TestKeyboard(t *testing.T) {
 	enter("the processes", `location.pathname.endsWith("/processes") && document.querySelector("tbody a")`)
 	tabTo(t, ctx, `tbody a[href*="/process?"]`)
 	ask[bool](t, ctx, `window.updates = 0; window.focused = document.activeElement;
+		document.querySelector("main section").before(document.createElement("p")); // a note that goes with the next update
 		new MutationObserver(() => window.updates++).observe(document.querySelector("main"), {subtree: true, childList: true, characterData: true}); true`)
 	until(t, ctx, "the page was brought up to date", `window.updates > 0`)
 	if !ask[bool](t, ctx, `document.activeElement === window.focused && getComputedStyle(document.activeElement).outlineStyle !== "none"`) {

@@ -6,6 +6,13 @@ const main = document.querySelector("main[data-live]"), live = document.getEleme
 
 function key(n) { return n.nodeType === 1 ? n.getAttribute("data-key") : null; }
 
+// alike finds an element's twin from at on: a note that has come or gone before it must not have it made anew.
+function alike(at, want) {
+  if (want.nodeType !== 1) return at;
+  while (at && (at.nodeName !== want.nodeName || key(at))) at = at.nextSibling;
+  return at;
+}
+
 function morph(old, now) {
   if (old.nodeName === "FORM" && old.querySelector(":is(input, select, textarea):focus")) return; // somebody types there
   for (const a of [...old.attributes]) if (!now.hasAttribute(a.name) && a.name !== "open") old.removeAttribute(a.name);
@@ -15,7 +22,7 @@ function morph(old, now) {
   let at = old.firstChild;
   for (const want of [...now.childNodes]) {
     const k = key(want);
-    let have = k ? keyed.get(k) : at;
+    let have = k ? keyed.get(k) : alike(at, want);
     if (k && have) keyed.delete(k);
     if (have && have.nodeType === want.nodeType && have.nodeName === want.nodeName && key(have) === k) {
       if (have === at) at = at.nextSibling; else old.insertBefore(have, at);
