@@ -18,8 +18,8 @@ const (
 )
 
 const (
-	// electionTime is for how long groups may be without a leader before that is an alarm.
-	electionTime = 5 * time.Second
+	// majorityTime is for how long groups may be without a majority before that is an alarm.
+	majorityTime = 5 * time.Second
 	// maxBehind is how many entries a replica has yet to carry out when that is one. It is cleared at a tenth.
 	maxBehind = 10_000
 )
@@ -37,7 +37,7 @@ func (s *Service) watchReplicas(m *sysmon.Monitor) {
 		}
 		unusable, behind := 0, uint64(0)
 		for _, g := range d.Groups {
-			if behind = max(behind, g.Behind); !g.Usable() {
+			if behind = max(behind, g.Behind); len(g.Voters) > 0 && g.Alive*2 <= len(g.Voters) {
 				unusable++
 			}
 		}
@@ -53,7 +53,7 @@ func (w *replicaWatch) readings(now time.Time, unusable, groups int, behind uint
 		w.well = now
 	}
 	if unusable > 0 {
-		list = append(list, sysmon.Reading{Kind: noMajority, On: "database", Over: now.Sub(w.well) >= electionTime,
+		list = append(list, sysmon.Reading{Kind: noMajority, On: "database", Over: now.Sub(w.well) >= majorityTime,
 			Text:   fmt.Sprintf("%d of %d groups of the database can neither be read nor written here", unusable, groups),
 			Advice: "Start the nodes that are missing, or mend the network: \"banyan db status\" lists them."})
 	}

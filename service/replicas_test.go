@@ -9,7 +9,7 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// An election is no alarm. A majority that stays lost is one, and so is a replica far behind.
+// A short loss is no alarm. A majority that stays lost is one, and so is a replica far behind.
 func TestReplicaReadings(t *testing.T) {
 	var w replicaWatch
 	for _, c := range []struct {
