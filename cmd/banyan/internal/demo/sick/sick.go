@@ -86,11 +86,15 @@ func Fall(ctx context.Context, n *banyan.Node, cure time.Duration) error {
 		add("hangs", nil)
 		add("too_slow", nil)
 		illness = append(illness, func() { _ = banyan.Cast(out, to("hangs"), wait{}) }) // it lives
-		for range 60 {                                                                  // each waits a little for room in a long queue
+		for sender := range 60 {                                                        // each waits a little for room in a long queue
+			most := 15_000
+			if sender < 3 { // these go on, a little faster than it works
+				most = 50_000
+			}
 			illness = append(illness, func() {
 				every(ctx, 10*time.Millisecond, func() {
 					if pid, ok := n.Whereis("too_slow"); ok {
-						if i, _ := n.Info(pid); i.Queue < 50_000 { // more would only be refused
+						if i, _ := n.Info(pid); i.Queue < most { // more would only be refused
 							_ = banyan.Cast(out, to("too_slow"), work{}) // likewise
 						}
 					}
