@@ -16,9 +16,11 @@
 //
 // # Costs
 //
-// A look at 100,000 processes takes some milliseconds. For each 125,000 looks are a second further apart. Processes do
-// nothing for it. Only the alarm of a handler that does not return takes a stack, for which Go stops the world for a
-// moment: one each five seconds at most, and none in a program with more than 10,000 goroutines.
+// A look at 100,000 processes takes some milliseconds. From 60,000 on it is taken every other second, from 120,000 on
+// every third.
+//
+// Processes do nothing for it. Only the alarm of a handler that does not return takes a stack, for which Go stops the
+// world for a moment: one each five seconds at most, and none in a program with more than 10,000 goroutines.
 //
 // # Not guaranteed
 //

@@ -34,7 +34,8 @@ const (
 	keepEvents = 500
 	every      = time.Second
 	jitter     = every / 10 // looks are not exactly a second apart
-	manyToSee  = 125_000    // processes: a second more between looks for each so many
+	manyToSee  = 60_000     // processes: a second more between looks for each so many
+	maxApart   = 3          // seconds between looks: a crash must be seen within lastTime
 	maxTell    = 100
 )
 
@@ -202,7 +203,7 @@ func (m *Monitor) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			if turn%(1+m.node.Stats().Processes/manyToSee) == 0 {
+			if turn%min(1+m.node.Stats().Processes/manyToSee, maxApart) == 0 {
 				m.look(g, time.Now()) // the tick's own time is old if the program stood still
 			}
 		}
