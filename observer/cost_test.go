@@ -103,6 +103,7 @@ func TestCost(t *testing.T) {
 	const unwatched = -1
 	settings, used := []int{unwatched, 0, 1, 5}, map[int][]float64{}
 	runtime.GC()
+	received, start := n.Totals().In, time.Now()
 	for range max(*costTime/costTurn, 2) {
 		for _, viewers := range settings {
 			before, began := processorTime(t), time.Now()
@@ -115,6 +116,7 @@ func TestCost(t *testing.T) {
 		}
 		slices.Reverse(settings) // so that a drift cancels out
 	}
+	t.Logf("%.0f messages a second", float64(n.Totals().In-received)/time.Since(start).Seconds()) // fewer on a busy machine
 	t.Logf("not watched: %s", meanOf(used[unwatched]))
 	for _, viewers := range []int{0, 1, 5} {
 		for i, alone := range used[unwatched] {
