@@ -150,9 +150,7 @@ func (g *Guest) take(t *Task) bool {
 	if old != nil {
 		s.wakeOne()
 	}
-	if s.asleep.Load() {
-		s.kickMonitor()
-	}
+	s.tokenTaken()
 	return true
 }
 

@@ -38,9 +38,7 @@ func (s *Scheduler) Lend(t *Task, until Waiting) bool {
 	s.nidle.Store(int32(n - 1))
 	g := s.lender(k)
 	s.mu.Unlock()
-	if s.asleep.Load() {
-		s.kickMonitor()
-	}
+	s.tokenTaken()
 	if g.lend(t, until) && g.giveUp(k) {
 		s.release(k)
 	}

@@ -12,7 +12,7 @@ import (
 
 const (
 	tick        = time.Millisecond
-	quietTicks  = 20                    // ticks with all tokens idle after which the monitor sleeps
+	quietTicks  = 10                    // ticks without any turn after which the monitor sleeps
 	rescue      = 10                    // ticks after which even a CPU-bound turn is replaced, times (1 + lost/tokens) squared
 	rescueExtra = 2                     // likewise for what ran on the extra token: it was quick before
 	lateBy      = 40 * time.Millisecond // own lateness from which on a token is withheld
@@ -47,6 +47,9 @@ func (s *Scheduler) monitor() {
 			s.onTimeAgain()
 		}
 		last = now
+		if s.taken.Swap(false) {
+			quiet = 0
+		}
 		if s.allIdle() {
 			quiet++
 			continue
@@ -70,6 +73,17 @@ func (s *Scheduler) sleep() bool {
 	s.refresh()
 	s.asleep.Store(false)
 	return false
+}
+
+// tokenTaken has the monitor watch. Short turns between its ticks keep it awake too: else it would fall asleep beside
+// steady traffic, and every so many messages would wait while a thread is woken for it.
+func (s *Scheduler) tokenTaken() {
+	if !s.taken.Load() {
+		s.taken.Store(true)
+	}
+	if s.asleep.Load() {
+		s.kickMonitor()
+	}
 }
 
 func (s *Scheduler) kickMonitor() {

@@ -153,9 +153,7 @@ func (p *Plain) takeIdle() bool {
 	p.since = 0
 	s.mu.Unlock()
 	s.setLong(k, p.task.class == long)
-	if s.asleep.Load() {
-		s.kickMonitor()
-	}
+	s.tokenTaken()
 	return true
 }
 

@@ -20,6 +20,7 @@ type Scheduler struct {
 	nidle  atomic.Int32 // len(idle), for a look without the lock; written under mu
 	glen   atomic.Int32 // tasks in shared, likewise
 	asleep atomic.Bool  // the monitor waits on kick, and now is stale
+	taken  atomic.Bool  // a token was taken since the monitor's last tick
 	late   atomic.Bool  // the node's own ticks run late: the last token is withheld
 	nlong  atomic.Int32 // tokens that a long turn runs on, or that are withheld
 	nquick atomic.Int32 // quick tasks in shared; written under mu
@@ -305,9 +306,7 @@ func (s *Scheduler) giveLocked(k *token) {
 		s.mu.Unlock()
 		go w.main()
 	}
-	if s.asleep.Load() {
-		s.kickMonitor()
-	}
+	s.tokenTaken()
 }
 
 // withholds reports whether the token is the one that goes to nobody while ticks run late.
