@@ -21,6 +21,7 @@ func (b *bench) remote(role string, poll time.Duration) (*banyan.Node, context.C
 	banyan.RegisterCast[mark]("mark")
 	banyan.RegisterCall[total]("total")
 	banyan.RegisterCall[inc]("inc")
+	banyan.RegisterCall[weigh]("weigh")
 	banyan.RegisterCall[meetAdder]("meet_adder")
 	return b.node(role+"@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{
 		Cookie: cookie(), PollTime: poll,

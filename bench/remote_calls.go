@@ -4,6 +4,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"sync"
 	"time"
@@ -44,7 +45,28 @@ func remoteCallTests() []*test {
 		}
 		tests = append(tests, &x)
 	}
-	return tests
+	large := &test{row: "10", name: "remote-call-1MiB", title: "remote calls with 1 MiB, one goroutine outside", n: 1000, paired: true,
+		figures: []figure{rate("calls", 0, 0)}, module: "remote", function: "large_call"}
+	large.client[ours], large.server[ours], large.missing[plain] = remoteLargeCalls, adderServer, "not run"
+	return append(tests, large)
+}
+
+// weigh asks for the size of a body.
+type weigh struct{ Body []byte }
+
+// Call tells it.
+func (m weigh) Call(*adder, *banyan.Self) (int, error) { return len(m.Body), nil }
+
+func remoteLargeCalls(b *bench) {
+	_, ctx := b.remote("client", 0)
+	to, body := findAdder(b, ctx), bytes.Repeat([]byte{1}, 1<<20)
+	start := time.Now()
+	for range b.n {
+		size, err := banyan.Call(ctx, to, weigh{body})
+		b.must(err)
+		b.equal("size", size, len(body))
+	}
+	b.rate(b.n, start)
 }
 
 // findAdder gives a handle of the server's adder.

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,7 +129,7 @@ func oneWay(pairs, size int) work {
 		for i := range refs {
 			to, err := banyan.Call(ctx, banyan.At[*catcher](catcherName(i), serverNode), meet{})
 			b.must(err)
-			refs[i] = spawn(b, n, &pitcher{b, to, make([]byte, size-wordBytes), &wg})
+			refs[i] = spawn(b, n, &pitcher{b, to, slices.Repeat([]byte{1}, size-wordBytes), &wg})
 		}
 		each := b.n / pairs
 		start := time.Now()

@@ -3,7 +3,7 @@
 -module(bench_remote).
 -behaviour(gen_server).
 -export([pingpong/0, pingpong_server/0, cpu/0, cpu_server/0, calls/0, calls_server/0, call/0, call_server/0,
-         idle/0, idle_server/0, bulk/0, bulk_server/0, kill/0, kill_server/0,
+         idle/0, idle_server/0, bulk/0, bulk_server/0, kill/0, kill_server/0, large_call/0, large_call_server/0,
          oneway_1_100/0, oneway_1_100_server/0, oneway_8_100/0, oneway_8_100_server/0,
          oneway_1_8192/0, oneway_1_8192_server/0, oneway_1_1048576/0, oneway_1_1048576_server/0]).
 -export([init/1, handle_call/3, handle_cast/2]).
@@ -46,6 +46,7 @@ catcher(Count, Sum, Bytes, Marks) ->
 
 calls_server() -> register_adder().
 call_server() -> register_adder().
+large_call_server() -> register_adder().
 
 register_adder() ->
     {ok, _} = gen_server:start({local, adder}, ?MODULE, {0, 0}, []),
@@ -53,6 +54,7 @@ register_adder() ->
 
 init(State) -> {ok, State}.
 handle_call({inc, N}, _, {Calls, Sum}) -> {reply, N + 1, {Calls + 1, Sum + N}};
+handle_call({weigh, Body}, _, State) -> {reply, byte_size(Body), State};
 handle_call(meet, _, State) -> {reply, self(), State}.
 handle_cast(_, State) -> {noreply, State}.
 
@@ -141,6 +143,13 @@ ask(I, N, Server) ->
     Next = I + 1,
     Next = gen_server:call(Server, {inc, I}, 5000),
     ask(Next, N, Server).
+
+large_call() ->
+    Server = gen_server:call({adder, ?SERVER}, meet),
+    Body = binary:copy(<<1>>, 1048576),
+    Start = erlang:monotonic_time(),
+    [1048576 = gen_server:call(Server, {weigh, Body}, 5000) || _ <- lists:seq(1, n())],
+    rate(n(), Start).
 
 %% --- ping beside bulk
 
