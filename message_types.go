@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"encoding"
 	"errors"
 	"reflect"
 	"sync"
@@ -73,12 +74,15 @@ type payload struct {
 	typ    reflect.Type
 	plan   *clone.Plan
 	flat   bool // nothing mutable: travels as it is
-	plain  bool // a copy runs no code of the user's, so that who encodes the value at once needs none
+	plain  bool // no code of the user's copies or encodes it: who encodes it at once needs no copy
 	inline bool // no pointers and at most 16 bytes: rides inside the envelope
 	direct bool // in an interface the value is the data word itself, not behind it
 	refers bool // holds pointers (strings count): what it costs must be measured
 	size   int  // bytes of the value itself
 }
+
+// termMarshaler is etf.TermMarshaler.
+type termMarshaler interface{ MarshalTerm() (any, error) }
 
 func payloadOf(t reflect.Type) (payload, error) {
 	plan, err := clone.Of(t)
@@ -90,7 +94,7 @@ func payloadOf(t reflect.Type) (payload, error) {
 		typ: t, plan: plan, flat: plan.Flat(), refers: refers, direct: isDirect(t),
 		inline: plan.Flat() && !refers && t.Size() <= 16 && t.Align() <= 8,
 		size:   int(t.Size()),
-		plain:  !plan.MayCallClone(),
+		plain:  !plan.MayHaveMethod(reflect.TypeFor[termMarshaler](), reflect.TypeFor[encoding.TextMarshaler]()),
 	}, nil
 }
 

@@ -6,10 +6,12 @@ package dist
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"testing"
 
@@ -125,15 +127,12 @@ func (m weigh) Call(*scales, *banyan.Self) (int, error) { return len(m.Body), ni
 // The body of a call to another node takes memory once: where it arrives.
 func TestLargeCallIsNotCloned(t *testing.T) {
 	banyan.RegisterCall[weigh]("weigh")
-	x, y := ledgerNodes(t)
-	if _, err := banyan.SpawnState(y, &scales{}, banyan.Name("scales")); err != nil {
-		t.Fatal(err)
-	}
+	ctx, to := remoteScales(t)
 	m, least := weigh{make([]byte, 1<<20)}, uint64(1<<30)
 	for range 50 {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
-		if n, err := banyan.Call(x.Context(t.Context()), banyan.At[*scales]("scales", "y@h"), m); n != len(m.Body) {
+		if n, err := banyan.Call(ctx, to, m); n != len(m.Body) {
 			t.Fatal(n, err)
 		}
 		runtime.ReadMemStats(&after)
@@ -142,4 +141,33 @@ func TestLargeCallIsNotCloned(t *testing.T) {
 	if least > 3<<19 {
 		t.Errorf("a call of 1 MiB allocates %d bytes", least)
 	}
+}
+
+// sortedSet sorts itself when it is written.
+type sortedSet []int
+
+func (s sortedSet) MarshalTerm() (any, error) {
+	slices.Sort(s)
+	return []int(s), nil
+}
+
+type lightest struct{ Of sortedSet }
+
+func (m lightest) Call(*scales, *banyan.Self) (int, error) { return m.Of[0], nil }
+
+func TestMarshalTermGetsACopyOfAQuery(t *testing.T) {
+	banyan.RegisterCall[lightest]("lightest")
+	ctx, to := remoteScales(t)
+	m := lightest{sortedSet{3, 1, 2}}
+	if n, err := banyan.Call(ctx, to, m); n != 1 || m.Of[0] != 3 {
+		t.Errorf("%d, %v; the caller has %v now", n, err, m)
+	}
+}
+
+func remoteScales(t *testing.T) (context.Context, banyan.Named[*scales]) {
+	x, y := ledgerNodes(t)
+	if _, err := banyan.SpawnState(y, &scales{}, banyan.Name("scales")); err != nil {
+		t.Fatal(err)
+	}
+	return x.Context(t.Context()), banyan.At[*scales]("scales", "y@h")
 }

@@ -4,6 +4,7 @@ package clone
 
 import (
 	"reflect"
+	"slices"
 	"sync"
 	"unsafe"
 )
@@ -62,12 +63,12 @@ func Of(t reflect.Type) (*Plan, error) {
 // Flat reports whether a value holds nothing that can be written, so that it may be handed over as it is.
 func (p *Plan) Flat() bool { return p.flat }
 
-// MayCallClone reports whether a copy may call a Clone method: the type holds one that has it, or an interface.
-func (p *Plan) MayCallClone() bool {
+// MayHaveMethod reports whether something that a copy replaces may have Clone, or one of these interfaces.
+func (p *Plan) MayHaveMethod(of ...reflect.Type) bool {
 	below := map[*Plan]bool{p: true}
 	p.visit(p, below)
 	for q := range below {
-		if q.class == byMethod || q.class == iface {
+		if q.class == byMethod || q.class == iface || slices.ContainsFunc(of, reflect.PointerTo(q.typ).Implements) {
 			return true
 		}
 	}

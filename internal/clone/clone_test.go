@@ -629,13 +629,13 @@ type snapshot struct{ N []int }
 
 func (s snapshot) Clone() snapshot { return s }
 
-func TestMayCallClone(t *testing.T) {
+func TestMayHaveMethod(t *testing.T) {
 	type tree struct{ Below []*tree }
 	for _, c := range []struct {
 		value any
 		want  bool
 	}{{0, false}, {[]byte{}, false}, {tree{}, false}, {snapshot{}, true}, {map[int][]snapshot{}, true}, {struct{ V any }{}, true}} {
-		if p, err := Of(reflect.TypeOf(c.value)); err != nil || p.MayCallClone() != c.want {
+		if p, err := Of(reflect.TypeOf(c.value)); err != nil || p.MayHaveMethod() != c.want {
 			t.Errorf("%T: want %v; %v", c.value, c.want, err)
 		}
 	}
