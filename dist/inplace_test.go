@@ -67,3 +67,17 @@ func TestFragmentsAreReadInPlace(t *testing.T) {
 		t.Errorf("%d of %d bytes were read in place", placed, all)
 	}
 }
+
+// A reader that takes over from a slow message with nothing to handle waits for the peer: that is silence, not work.
+func TestSilenceAfterASlowMessage(t *testing.T) {
+	l := heldLink()
+	l.lastRead.Store(l.now() &^ waitsForMore)
+	next, silence := newReader(l).successor(&slowMessage{}), int64(0)
+	next.src = func([]byte) (int, error) {
+		silence = l.silence(l.now() + 1e9)
+		return 0, io.EOF
+	}
+	if err := next.loop(); err != errClosed || silence == 0 {
+		t.Errorf("%v, after a silence of %d ns", err, silence)
+	}
+}

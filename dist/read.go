@@ -49,7 +49,7 @@ func (rd *reader) loop() error {
 		rd.turns = turns
 		defer turns.Close()
 	}
-	left := rd.have > 0 // by another one, where this one goes on
+	left := rd.have > 0 || len(rd.behind) > 0 // by another one, who has not ended his work on what he read
 	for {
 		var err error
 		if left {
