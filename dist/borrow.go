@@ -50,15 +50,9 @@ func (g gap) fill(message []byte, from int) {
 	}
 }
 
-// writeBorrowed sends the message that e has encoded with a gap. False: nothing was done. Meanwhile the sender is the
-// link's writer, also for what others send: so nobody else reads the gap.
-func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) bool {
-	until := time.Now().Add(borrowTime)
-	l.mu.Lock()
-	if !l.q.cut || !l.borrows.due() || !l.awaitIdle() {
-		l.mu.Unlock()
-		return false
-	}
+// writeBorrowed sends the message that e has encoded with a gap. Meanwhile the sender is the link's writer, also for
+// what others send: so nobody else reads the gap. It is called with mu held on an idle link, and returns without it.
+func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) {
 	l.q.openStream(from, it.own(true))
 	l.t.encode.release(e)
 	l.t.stats.sent.Add(1)
@@ -66,7 +60,7 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) bool {
 	b := &l.borrower
 	b.small, l.spare = l.spare, nil
 	var rest []byte
-	err := l.conn.SetWriteDeadline(until)
+	err := l.conn.SetWriteDeadline(time.Now().Add(borrowTime))
 	for l.writing = true; cut < len(it.data) && err == nil && l.reason == nil; {
 		b.fill(&l.q)
 		l.beginWrite()
@@ -96,29 +90,27 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) bool {
 	l.spare, b.small = b.small[:0], nil
 	l.endWrite(rest, nil, err)
 	l.mu.Unlock()
-	return true
 }
 
-// awaitIdle reports whether nobody writes and only small messages wait. It waits a moment for that: else a sender of
-// many large messages who has had to copy one would always find the link busy with the one before. Call with mu held;
-// it lets go of it meanwhile.
-func (l *link) awaitIdle() bool {
-	if l.reason == nil && !l.idle() {
-		drained := l.whenDrained()
-		l.mu.Unlock()
-		timer := time.NewTimer(borrowTime / 2)
-		select {
-		case <-drained:
-		case <-timer.C:
-		}
-		timer.Stop()
+// awaitWriter waits a moment until all is written. It is for a sender who has found the link busy, and has put a copy
+// in line: else each of his next messages would find the link busy with the one before. Call with mu held; it lets go
+// of it meanwhile.
+func (l *link) awaitWriter() {
+	if l.reason != nil || l.idle() {
+		return
+	}
+	drained := l.whenDrained()
+	l.mu.Unlock()
+	timer := time.NewTimer(borrowTime)
+	defer timer.Stop()
+	select {
+	case <-drained:
 		l.mu.Lock()
+	case <-timer.C:
+		l.mu.Lock()
+		l.borrows.tried(false)
 	}
-	if l.reason == nil && l.idle() {
-		return true
-	}
-	l.borrows.tried(false)
-	return false
 }
 
+// idle reports whether nobody writes, and only small messages wait. Call with mu held.
 func (l *link) idle() bool { return !l.writing && l.q.smallOnly() }

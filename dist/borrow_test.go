@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
@@ -170,4 +171,23 @@ func remoteScales(t *testing.T) (context.Context, banyan.Named[*scales]) {
 		t.Fatal(err)
 	}
 	return x.Context(t.Context()), banyan.At[*scales]("scales", "y@h")
+}
+
+// Senders who find the link busy are in line before they wait: if one is killed, his exit comes behind his message. And
+// one busy moment is one failure, however many meet it.
+func TestBorrowOnABusyLink(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, u, to := heldLink(), newUpload(1, 128<<10), banyan.PID{Node: "b@h", ID: 7}
+		l.direct, l.q.limit = &direct{}, 1<<30
+		var wg sync.WaitGroup
+		for i := range uint32(16) {
+			wg.Go(func() { push(t, l, u.signal(banyan.PID{Node: "a@h", ID: 7 + i}, to)) })
+		}
+		synctest.Wait()
+		push(t, l, &banyan.Signal{Op: banyan.OpExit, From: banyan.PID{Node: "a@h", ID: 7}, To: to, Reason: banyan.ErrKilled})
+		wg.Wait()
+		if len(l.q.small) > 0 || l.borrows.rest != 1 {
+			t.Errorf("%d bytes go before the messages; the next %d are copied", len(l.q.small), l.borrows.rest)
+		}
+	})
 }

@@ -54,13 +54,19 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), l.t.cfg.MaxMessage)
 	}
 	it := item{atoms: e.table.Atoms(), ctl: ctl, data: data}
+	l.mu.Lock()
+	catchUp := false
 	if e.gap.bytes != nil {
-		if l.writeBorrowed(lane(s), it, e) {
+		due := l.q.cut && l.reason == nil && l.borrows.due()
+		if due && l.idle() {
+			l.writeBorrowed(lane(s), it, e)
 			return nil
 		}
+		catchUp = due
+		l.mu.Unlock()
 		e.gap.fill(data, 0)
+		l.mu.Lock()
 	}
-	l.mu.Lock()
 	if l.reason != nil {
 		l.mu.Unlock()
 		return banyan.ErrNoConnection
@@ -87,6 +93,9 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	if !s.Soon || len(l.q.small) > maxNow { // else Flush follows
 		l.startWrite()
+	}
+	if catchUp {
+		l.awaitWriter()
 	}
 	l.mu.Unlock()
 	l.t.stats.sent.Add(1)

@@ -24,8 +24,8 @@ func (s *skipper) due() bool {
 func (s *skipper) tried(ok bool) {
 	if ok {
 		s.skip /= 2
-		return
+	} else if s.rest == 0 { // attempts that fail side by side count once
+		s.skip = min(2*s.skip+1, maxSkip)
+		s.rest = s.skip
 	}
-	s.skip = min(2*s.skip+1, maxSkip)
-	s.rest = s.skip
 }
