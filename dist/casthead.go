@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/control"
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/scalar"
 )
 
@@ -16,9 +17,11 @@ var _ scalar.Link = (*link)(nil)
 
 // BeginCast implements scalar.Link. It declines whenever send would do more than to frame a small message.
 func (l *link) BeginCast(from, to *banyan.PID, name banyan.Atom, record *scalar.Layout, size int) []byte {
-	if l.plain || l.simple || l.forms != allForms || size+frameHead > min(frame.PieceSize, l.t.cfg.MaxMessage) ||
-		from.ID == outsider && l.bulkAt.Load() != 0 {
+	if l.plain || l.simple || l.forms != allForms || size+frameHead > min(frame.PieceSize, l.t.cfg.MaxMessage) {
 		return nil
+	}
+	if from.ID == outsider && l.bulkAt.Load() != 0 && goid.Supported { // as ownLane does
+		from = &banyan.PID{Node: from.Node, ID: outsider, Serial: goroutineLane(), Creation: from.Creation}
 	}
 	l.mu.Lock()
 	q := &l.q

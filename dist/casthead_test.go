@@ -120,3 +120,15 @@ func TestScalarCastsArrive(t *testing.T) {
 		t.Errorf("%d of %d have come, or not as they were sent: %v", len(got), len(want), err)
 	}
 }
+
+func TestScalarCastsAllocateNothing(t *testing.T) {
+	banyan.RegisterCast[stroke]("alike_stroke")
+	l, layout := heldLink(), scalar.Of(reflect.TypeFor[stroke]())
+	l.bulkAt.Store(1) // another goroutine has sent something large
+	from, to := banyan.PID{Node: "a@h", ID: outsider}, banyan.PID{Node: "b@h", ID: 7}
+	if n := testing.AllocsPerRun(100, func() {
+		l.EndCast(layout.Append(l.BeginCast(&from, &to, "", layout, 22), unsafe.Pointer(&stroke{1, 2})))
+	}); n != 0 {
+		t.Errorf("%v allocations", n)
+	}
+}

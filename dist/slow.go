@@ -205,8 +205,11 @@ func ownLane(s *banyan.Signal) bool {
 	}
 	switch s.Op {
 	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias:
-		s.From.Serial = uint32(goid.ID()>>4) | 1
+		s.From.Serial = goroutineLane()
 		return true
 	}
 	return false
 }
+
+// goroutineLane is the serial by which the calling goroutine differs from other outsiders.
+func goroutineLane() uint32 { return uint32(goid.ID()>>4) | 1 }
