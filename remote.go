@@ -95,7 +95,7 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}
-	n.newLinks.call()
+	n.newLinks.call(n.logger)
 	l.greet() // first of all
 	t.mu.Lock()
 	t.fulfil(l)

@@ -3,8 +3,11 @@
 package banyan
 
 import (
+	"log/slog"
 	"slices"
 	"sync"
+
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // newLinks are functions that are called for each new link.
@@ -13,12 +16,14 @@ type newLinks struct {
 	list []*func()
 }
 
-func (h *newLinks) call() {
+func (h *newLinks) call(log *slog.Logger) {
 	h.mu.Lock()
 	list := slices.Clone(h.list)
 	h.mu.Unlock()
 	for _, f := range list {
-		(*f)()
+		if p := guard.Call(*f); p != nil {
+			log.Error("function of BeforeLink failed", "panic", p.Value, "stack", p.Stack)
+		}
 	}
 }
 

@@ -67,3 +67,17 @@ func TestDisconnectFrom(t *testing.T) {
 		}
 	})
 }
+
+// TestBeforeLinkPanics: that costs neither the link nor the other functions.
+func TestBeforeLinkPanics(t *testing.T) {
+	linked(t, func(t *testing.T, n *Node, _ *narrow, _ *remoteNode) {
+		called, next := false, &narrow{}
+		n.BeforeLink(func() { panic("as it should") })
+		n.BeforeLink(func() { called = true })
+		n.remotes.up(n, next)
+		if !called || n.remotes.of(next) == nil {
+			t.Errorf("the second function was called: %v; links: %v", called, n.Nodes())
+		}
+		n.remotes.down(n, next)
+	})
+}

@@ -54,6 +54,7 @@ func (s *spawning) giveUp(err error) {
 // it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout. The error
 // names the node if it has no such constructor.
 //
+// A constructor may take any time, as on this node: only ctx, StartTimeout and the end of the link bound the wait.
 // If ctx is over first, the process may come into being all the same. One that was to be Linked then ends, for the reason
 // abandoned, as soon as this node hears of it; the caller hears nothing more.
 func SpawnAt[S any](ctx context.Context, node Atom, name string, opts ...SpawnOption) (Ref[S], error) {
