@@ -18,10 +18,10 @@ import (
 
 // config is the command line and the environment.
 type config struct {
-	node, nodes, meet, gossip, data, http, observer, cookieFile, tls, restore string
-	epmd                                                                      int
-	drain                                                                     time.Duration
-	print, cookieGroup                                                        bool
+	node, nodes, meet, gossip, data, http, observer, cookieFile, otherCookieFile, tls, restore string
+	epmd                                                                                       int
+	drain                                                                                      time.Duration
+	print, cookieGroup                                                                         bool
 
 	flags   *flag.FlagSet
 	sources map[string]string // of settings that are not the default
@@ -47,6 +47,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the `address` to answer HTTP at")
 	f.StringVar(&c.observer, "observer", "", "an `address` for the observer, which shows the cluster; none without it")
 	f.StringVar(&c.cookieFile, "cookie-file", "", "the `file` with the cluster's secret; Erlang's if it is not given")
+	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted, while the secret is changed")
 	f.BoolVar(&c.cookieGroup, "cookie-group", false, "the cookie's file may be readable by its group, as Kubernetes mounts secrets")
 	f.StringVar(&c.tls, "tls", "", "encrypt links: the `file` of certificates, as for Erlang's -ssl_dist_optfile")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")

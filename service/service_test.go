@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -24,6 +27,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
@@ -330,6 +334,29 @@ func TestWrongCookie(t *testing.T) {
 			t.Error(err)
 		}
 		return done
+	}))
+	if !errors.Is(err, done) {
+		t.Error(err)
+	}
+}
+
+// A node that has only the second cookie gets a link.
+func TestOtherCookie(t *testing.T) {
+	t.Parallel()
+	other := filepath.Join(t.TempDir(), "other")
+	if err := os.WriteFile(other, []byte("the-next-secret-of-this-test"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	args := alone(t, "-node", "a@127.0.0.1", "-other-cookie-file", other)
+	port, _ := strconv.Atoi(args[slices.Index(args, "-epmd")+1])
+	done := errors.New("done")
+	err := Run(t.Context(), "secret", args, Start(func(ctx context.Context, _ *Service) error {
+		links := dist.New(dist.Config{CookieFile: other, Names: &dist.EPMD{Port: port}})
+		n, err := banyan.Start("b@127.0.0.1", banyan.WithTransport(links))
+		if err != nil {
+			return err
+		}
+		return cmp.Or(n.Connect(ctx, "a@127.0.0.1"), n.Stop(ctx), done)
 	}))
 	if !errors.Is(err, done) {
 		t.Error(err)
