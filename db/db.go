@@ -194,7 +194,8 @@ func openStores(fs vfs.FS, dir string) (_ *DB, err error) {
 
 // openDisk opens the stores on the disk. After an error some of them may be open.
 func (d *DB) openDisk(r *running) (err error) {
-	if r.log, err = raftlog.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "log"), MemTableBytes: 32 << 20}, newID); err != nil {
+	// Pebble keeps up to six files of the size of a memtable to write its own log into: they are most of a small database.
+	if r.log, err = raftlog.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "log"), MemTableBytes: 20 << 20}, newID); err != nil {
 		return err
 	}
 	r.state, err = state.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "state"), CacheBytes: 64 << 20, MemTableBytes: 32 << 20}, r.log.ID(),
