@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"runtime/metrics"
 	"strings"
 	"testing"
 
@@ -112,4 +113,29 @@ func TestMailboxAndStack(t *testing.T) {
 	if got := n.Mailbox(ref.PID(), 3); len(got) != 3 || !strings.HasSuffix(got[0].Type, "hold") {
 		t.Errorf("waiting: %+v", got)
 	}
+}
+
+func TestStackStopsTheWorldOnce(t *testing.T) {
+	bubble(t, func(t *testing.T, n *banyan.Node) {
+		ref, err := banyan.SpawnState(n, &worksWell{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for range 2000 {
+			go func() { <-t.Context().Done() }()
+		}
+		stops := func() (sum uint64) {
+			s := []metrics.Sample{{Name: "/sched/pauses/total/other:seconds"}}
+			metrics.Read(s)
+			for _, count := range s[0].Value.Float64Histogram().Counts {
+				sum += count
+			}
+			return sum
+		}
+		before := stops()
+		n.Stack(ref.PID())
+		if got := stops() - before; got != 1 {
+			t.Errorf("%d stops", got)
+		}
+	})
 }

@@ -171,10 +171,12 @@ func (n *Node) Stuck() []Stuck {
 	return list
 }
 
+// allStacks stops the world for each try, so the first has room for stacks of the usual depth, and the second is the last.
 func allStacks() []string {
-	for size := 1 << 16; ; size *= 2 {
+	const least, each, most = 256 << 10, 4 << 10, 16 << 20
+	for size := min(least+each*runtime.NumGoroutine(), most); ; size = most {
 		buf := make([]byte, size)
-		if n := runtime.Stack(buf, true); n < size || size >= 16<<20 {
+		if n := runtime.Stack(buf, true); n < size || size == most {
 			return strings.Split(string(buf[:n]), "\n\n")
 		}
 	}
