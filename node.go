@@ -261,7 +261,7 @@ func (p *Self) info() ProcessInfo {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	i := ProcessInfo{PID: p.pid, Kind: p.kind.name, In: p.stats.in, Out: p.stats.out, Turns: p.stats.turns,
-		Queue: p.queueLen(), Bytes: p.bytes, Trapping: p.trap, Status: "idle", Waiting: p.waiting != nil, Started: p.startedLocked()}
+		Queue: p.unhandledLocked(), Bytes: p.bytes, Trapping: p.trap, Status: "idle", Waiting: p.waiting != nil, Started: p.startedLocked()}
 	if p.stats.active > 0 {
 		i.Active = p.node.sched.Time(p.stats.active)
 	}

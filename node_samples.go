@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"sync/atomic"
 	"time"
+	"unsafe"
 )
 
 // Sample is what Samples reads of one process: its counters, and nothing that must be allocated.
@@ -79,6 +80,7 @@ const sampleBatch = 32
 // prefetch reads a word of each cache line that sample needs.
 func (p *Self) prefetch() {
 	atomic.LoadUint32(&p.pid.ID)
+	atomic.LoadPointer((*unsafe.Pointer)(unsafe.Pointer(&p.proc))) // beside mu
 	p.batch.Load()
 	p.cur.Load()
 	p.co.Load()
@@ -88,18 +90,26 @@ func (p *Self) sample(s *Sample, complete bool, last *lastFunction) {
 	p.mu.Lock()
 	s.PID, s.Kind, s.Runtime = p.pid, p.kind.name, p.kind.own
 	s.In, s.Out, s.Turns = p.stats.in, p.stats.out, p.stats.turns
-	s.Queue, s.Bytes = p.queueLen(), p.bytes
+	s.Queue, s.Bytes = p.unhandledLocked(), p.bytes
 	s.Running, s.Waiting, s.Plain = p.scheduled, p.waiting != nil, p.plain != nil
 	if s.Plain {
 		s.Kind, s.Runtime = last.of(p.plain.fn)
-	} else if b := p.inner; b != nil { // a batch counts as a whole until its end, which may be minutes away
-		s.Queue = max(s.Queue-b.freed, 0)
 	}
 	s.Parent, s.Name, s.Label, s.Restarts, s.Started, s.Suspended = PID{}, "", "", 0, time.Time{}, false
 	if complete {
 		p.completeLocked(s)
 	}
 	p.mu.Unlock()
+}
+
+// unhandledLocked is queueLen without what a server is known to have handled of its batch. There a batch counts as a
+// whole until its end, which may be minutes away.
+func (p *Self) unhandledLocked() int {
+	n := p.queueLen()
+	if n > 0 && p.plain == nil && p.inner != nil {
+		return max(n-p.inner.freed, 0)
+	}
+	return n
 }
 
 func (p *Self) completeLocked(s *Sample) {
