@@ -88,7 +88,7 @@ func (q treeQuery) Call(s *inspector, self *banyan.Self) ([]Tree, error) {
 type parent struct {
 	self     Branch
 	above    banyan.PID
-	children []Branch
+	children []*Branch
 	count    int
 	users    bool // there is a process below it that is not of Banyan's own packages
 	said     *supervisor.Description
@@ -124,51 +124,75 @@ func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 	return []Tree{t}, nil
 }
 
-// survey finds the supervisors and their first children.
+// parents are the supervisors that a survey has found.
+type parents struct {
+	node   *banyan.Node
+	shown  map[banyan.PID]*parent
+	hidden map[banyan.PID]bool // beyond maxSupervisors
+	asked  map[banyan.PID]bool // looked up before the survey came to them
+}
+
+// add notes a supervisor. It gives nil if there is no room for it.
+func (ps *parents) add(pid banyan.PID) *parent {
+	switch {
+	case ps.shown[pid] != nil:
+	case len(ps.shown) < maxSupervisors:
+		ps.shown[pid] = &parent{}
+	default:
+		ps.hidden[pid] = true
+	}
+	return ps.shown[pid]
+}
+
+// of is the supervisor of a process, or nil. A survey goes by rising numbers, and these are used again: so a child may
+// come before its parent.
+func (ps *parents) of(r *row) *parent {
+	if r.Parent.ID > r.PID.ID && !ps.asked[r.Parent] {
+		ps.asked[r.Parent] = true
+		if i, _ := ps.node.Info(r.Parent); supervising[i.Kind] != "" {
+			return ps.add(r.Parent)
+		}
+	}
+	return ps.shown[r.Parent]
+}
+
+// survey finds the supervisors and their first children. It reads each process once.
 func (t *Tree) survey(ctx context.Context, s *inspector) map[banyan.PID]*parent {
 	all, hidden := map[banyan.PID]*parent{}, map[banyan.PID]bool{}
-	supervises := func(x *banyan.Sample) bool { return x.Runtime && supervising[x.Kind] != "" }
-	s.node.BriefSamples(func(x *banyan.Sample) bool {
-		switch {
-		case !supervises(x):
-		case len(all) < maxSupervisors:
-			s.node.Complete(x)
-			all[x.PID] = &parent{above: x.Parent}
-		default:
-			hidden[x.PID] = true
-		}
-		return true
-	})
-	t.LeftOut = len(hidden)
+	found := parents{s.node, all, hidden, map[banyan.PID]bool{}}
 	var above banyan.PID // of the process before: mostly the same
 	var up *parent
 	s.rates.survey(ctx, s.node, complete, func(r *row) {
 		if r.Parent != above {
-			above, up = r.Parent, all[r.Parent]
-		}
-		for p := up; p != nil && !r.Runtime && !p.users; p = all[p.above] {
-			p.users = true
+			above, up = r.Parent, found.of(r)
 		}
 		var self *parent
-		if supervises(r.Sample) {
-			if self = all[r.PID]; self != nil {
-				self.self = branchOf(r)
+		if r.Runtime && supervising[r.Kind] != "" {
+			if self = found.add(r.PID); self != nil {
+				self.self, self.above = *branchOf(r), r.Parent
 				self.self.Supervisor = true
 			}
 		}
 		if up == nil {
-			if !r.Runtime && (t.LeftOut == 0 || !hidden[above]) {
+			if !r.Runtime && (len(hidden) == 0 || !hidden[above]) {
 				t.Others++
 			}
 			return
 		}
+		up.users = up.users || !r.Runtime
 		switch up.count++; {
 		case self != nil:
-			up.children = append(up.children, self.self)
+			up.children = append(up.children, new(self.self))
 		case len(up.children) < maxChildren, len(up.children) < 2*maxChildren && justRestarted(int64(r.Restarts), r.Started):
 			up.children = append(up.children, branchOf(r))
 		}
 	})
+	t.LeftOut = len(hidden)
+	for _, p := range all {
+		for q := all[p.above]; p.users && q != nil && !q.users; q = all[q.above] {
+			q.users = true
+		}
+	}
 	return all
 }
 
@@ -199,7 +223,7 @@ func (p *parent) trim(most int) {
 		}
 	}
 	room := map[bool]int{true: most, false: most - restarted}
-	var kept []Branch
+	var kept []*Branch
 	for _, b := range p.children {
 		if just := justRestarted(b.Restarts, b.Started); b.Supervisor || room[just] > 0 {
 			room[just] -= zeroOne(!b.Supervisor)
@@ -209,9 +233,9 @@ func (p *parent) trim(most int) {
 	p.children = kept
 }
 
-func branchOf(r *row) Branch {
+func branchOf(r *row) *Branch {
 	p := processOf(r)
-	return Branch{Name: cmp.Or(r.Label, p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
+	return &Branch{Name: cmp.Or(r.Label, p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
 }
 
 // describeAll asks the supervisors for their rules. One that is busy, as with a child that does not stop, is
@@ -241,15 +265,15 @@ func (p *parent) follow() {
 	p.self.Name = cmp.Or(p.self.Name, d.Name)
 	p.self.Strategy, p.self.Recent, p.self.Intensity, p.self.Period = d.Strategy.String(), d.Restarts, d.Intensity, d.Period
 	p.count = max(p.count, d.Size)
-	run := map[banyan.PID]Branch{}
+	run := make(map[banyan.PID]*Branch, len(p.children))
 	for _, b := range p.children {
 		run[b.PID] = b
 	}
-	list := make([]Branch, 0, len(d.Children))
+	list := make([]*Branch, 0, len(p.children))
 	for _, c := range d.Children {
 		b, ok := run[c.PID]
 		if !ok {
-			b = Branch{Name: c.ID, PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
+			b = &Branch{Name: c.ID, PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
 			if c.Restarting {
 				b.Status = "restarting"
 			} else if c.Running() { // on another node
@@ -283,6 +307,6 @@ func (t *Tree) grow(all map[banyan.PID]*parent, p *parent, depth int) {
 			continue
 		}
 		c.Depth = depth + 1
-		t.Branches = append(t.Branches, c)
+		t.Branches = append(t.Branches, *c)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"net/url"
 	"reflect"
 	"strconv"
 	"strings"
@@ -22,7 +23,7 @@ var functions = template.FuncMap{
 	"clean": clean, "num": number, "rate": rate, "size": size, "wait": wait, "ago": ago, "age": age, "since": since, "recent": recent, "clock": clock, "time": timeOfDay,
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
-	"bytes": func(rate float64) string { return size(int64(rate)) },
+	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink,
 }
 
 // beginning is the first part of a text that is too long for a row, as one with a stack; "" of one that is not.
@@ -213,6 +214,14 @@ func spark(values []float64) template.HTML {
 		fmt.Fprintf(&b, "%d,%.1f ", i*(maxHistory-1)/max(len(values)-1, maxHistory/3), 19-17*v/top)
 	}
 	return template.HTML(`<svg class="spark" viewBox="0 0 59 20" preserveAspectRatio="none" aria-hidden="true"><polyline points="` + strings.TrimSpace(b.String()) + `"/></svg>`)
+}
+
+// branchLink is the link to a process of a tree. A template makes a call by reflection for each value and each way to
+// escape it, which for hundreds of links takes longer than to read 100,000 processes.
+func branchLink(prefix string, b *branch) template.HTML {
+	pid, escape := b.PID.String(), template.HTMLEscapeString
+	address := prefix + "/process?pid=" + url.QueryEscape(pid) + "&as=" + url.QueryEscape(b.Name)
+	return template.HTML(`<a href="` + escape(address) + `" title="` + escape(clean(b.Kind+" "+pid)) + `">` + escape(clean(b.Name)) + `</a>`)
 }
 
 // dict hands several values to a template.

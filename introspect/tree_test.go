@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package introspect_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/introspect"
+)
+
+// Numbers of processes are used again, so a child may have a lower one than its supervisor.
+func TestChildBeforeItsSupervisor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := banyantest.Node(t)
+		ctx := n.Context(t.Context())
+		churn := func(times int) {
+			for range times {
+				if _, err := banyan.Go(n, func(*banyan.Self) error { return nil }); err != nil {
+					t.Fatal(err)
+				}
+				synctest.Wait()
+			}
+		}
+		churn(3000)
+		shop(t, n, 1)
+		churn(2000)
+		act(ctx, t, "cart 0", introspect.Kill)
+		trees, err := introspect.Through().Trees(ctx, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b := trees[0].Branches; len(b) != 3 || b[2].PID.ID > b[1].PID.ID || b[2].Kind == "" || trees[0].Others != 0 {
+			t.Errorf("%+v", trees)
+		}
+	})
+}
