@@ -89,6 +89,8 @@ func Live(ctx context.Context, node *banyan.Node) error {
 // Ready says why the node should get no work now. Empty: it should.
 func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string) {
 	add := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
+	checked := make(chan []string, 1)
+	go func() { checked <- runChecks(ctx, o.Checks) }() // beside the rest, which must not use up their time
 	if node.Draining(node.Name()) {
 		add("it is being taken out of service")
 	}
@@ -106,7 +108,7 @@ func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string)
 	if o.Storage != nil {
 		reasons = append(reasons, storage(ctx, node, o.Storage)...)
 	}
-	return append(reasons, runChecks(ctx, o.Checks)...)
+	return append(reasons, <-checked...)
 }
 
 // runChecks gives the reasons of those that fail.
@@ -150,9 +152,34 @@ func bounded(check func(context.Context) error) func(context.Context) error {
 	}
 }
 
+// How long a group that has a majority may take to know its leader, and how often that is asked.
+const (
+	leaderTime = 600 * time.Millisecond // Kubernetes gives a probe a second
+	leaderPoll = 50 * time.Millisecond
+)
+
+// replicas waits a moment for leaders, as a transaction does. A replica forgets its leader when their link ends, and
+// knows it again with the first heartbeat over the next link, or after an election.
+func replicas(ctx context.Context, node *banyan.Node, s introspect.Storage) (introspect.Database, error) {
+	leaderless := func(g introspect.DatabaseGroup) bool {
+		return g.Leader == "" && g.Refused == "" && g.Alive*2 > len(g.Voters)
+	}
+	for began := time.Now(); ; {
+		d, err := introspect.Replicas(ctx, s, node.Name())
+		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(d.Groups, leaderless) {
+			return d, err
+		}
+		select {
+		case <-time.After(leaderPoll):
+		case <-ctx.Done():
+			return d, nil
+		}
+	}
+}
+
 // storage says what is wrong with the node's part of the database.
 func storage(ctx context.Context, node *banyan.Node, s introspect.Storage) []string {
-	d, err := introspect.Replicas(ctx, s, node.Name())
+	d, err := replicas(ctx, node, s)
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return nil // it has none
 	}
