@@ -25,6 +25,9 @@ type Server struct {
 	parent banyan.PID
 	log    *slog.Logger
 	began  time.Time
+
+	restarted string // the child that caused the last restart
+	checking  bool   // a checkIntensity is on its way
 }
 
 // child is one child. It keeps its identity over restarts: the core knows it by its address.
@@ -161,6 +164,8 @@ func (s *Server) Info(self *banyan.Self, m any) error {
 			return orNormal(m.Reason) // and Terminate stops the children
 		}
 		// Else a child that was stopped a moment ago, or a stranger: as in OTP nobody but the parent ends a supervisor.
+	case checkIntensity:
+		s.check(self)
 	case retry:
 		if m.free {
 			return s.resume(self, m.c)
@@ -239,6 +244,8 @@ func (s *Server) follow(self *banyan.Self, c *child, d restart.Decision[*child],
 		}
 		failed, err := s.startAll(self, d.Start)
 		s.logRestart(e, s.outcome(d, failed))
+		s.restarted = c.spec.ID
+		s.checkSoon(self)
 		return s.failed(self, failed, err)
 	}
 	return nil

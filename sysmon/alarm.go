@@ -25,6 +25,7 @@ const (
 	SilentLink  Kind = "silent link"        // a node does not show life as it has promised
 	Flapping    Kind = "link comes and goes"
 
+	NearIntensity Kind = "few restarts left"  // a supervisor has used four fifths of its restart intensity
 	GaveUp        Kind = "supervisor gave up" // it has reached its restart intensity, and ended with its children
 	LostMessages  Kind = "messages lost"      // many are lost with their process, or are answers that come too late
 	SlowGC        Kind = "garbage collection" // it takes much of the processors' time, or pauses the program for long
@@ -35,7 +36,7 @@ const (
 
 // Kinds are all of them.
 var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, SlowNode, Memory, BusyLink, SilentLink, Flapping,
-	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed}
+	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed, NearIntensity}
 
 // Alarm is something that needs a look. It lasts until it is cleared.
 type Alarm struct {

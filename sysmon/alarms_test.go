@@ -91,6 +91,9 @@ func TestMailboxDelay(t *testing.T) {
 			}
 			return true
 		})
+		if i, _ := n.Info(ref.PID()); i.Queue < 199 || i.Queue > 450 {
+			t.Errorf("Info says that %d wait, where 200 do", i.Queue)
+		}
 		expect(t, m, 7*time.Second)
 	})
 }
@@ -110,16 +113,10 @@ func TestSuspendedIsSaid(t *testing.T) {
 // Two crashes may end a whole tree, before they are an alarm themselves.
 func TestSupervisorGivesUp(t *testing.T) {
 	ill(t, sysmon.Limits{}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
-		start := func(context.Context, *banyan.Self) (*patient, error) { return &patient{}, nil }
-		if _, err := supervisor.New("shop", supervisor.OneForOne, supervisor.Intensity(1, time.Minute),
-			supervisor.Worker("printer", start, supervisor.With(banyan.Name("printer")))).Start(n); err != nil {
-			t.Fatal(err)
-		}
+		crash := shop(ctx, t, n, 1)
 		for range 2 {
 			expect(t, m, time.Second)
-			if err := banyan.Cast(ctx, banyan.At[*patient]("printer", n.Name()), fail{}); err != nil {
-				t.Fatal(err)
-			}
+			crash()
 		}
 		expect(t, m, time.Second, sysmon.GaveUp)
 		if on := m.Alarms()[0].On; on != `supervisor "shop", child "printer"` {
@@ -129,5 +126,56 @@ func TestSupervisorGivesUp(t *testing.T) {
 		if m.Stop(); sysmon.Of(n) != nil {
 			t.Error("it is still there")
 		}
+	})
+}
+
+// shop starts a supervisor that allows so many restarts in a minute. The function crashes its child.
+func shop(ctx context.Context, t *testing.T, n *banyan.Node, intensity int) (crash func()) {
+	start := func(context.Context, *banyan.Self) (*patient, error) { return &patient{}, nil }
+	if _, err := supervisor.New("shop", supervisor.OneForOne, supervisor.Intensity(intensity, time.Minute),
+		supervisor.Worker("printer", start, supervisor.With(banyan.Name("printer")))).Start(n); err != nil {
+		t.Fatal(err)
+	}
+	return func() {
+		if err := banyan.Cast(ctx, banyan.At[*patient]("printer", n.Name()), fail{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The alarm lasts as long as the restarts count. A child that crashes fast has its own, and there is no second.
+func TestNearIntensity(t *testing.T) {
+	ill(t, sysmon.Limits{}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
+		crash := shop(ctx, t, n, 5)
+		for range 4 {
+			expect(t, m, 6*time.Second)
+			crash()
+		}
+		expect(t, m, 2*time.Second, sysmon.NearIntensity)
+		if a := m.Alarms()[0]; a.On != "shop" || !strings.Contains(a.Text, "4 of its 5") {
+			t.Errorf("%+v", a)
+		}
+		expect(t, m, 40*time.Second, sysmon.NearIntensity)
+		expect(t, m, 10*time.Second)
+		expect(t, m, time.Minute)
+		for range 4 {
+			crash()
+			after(m, time.Second)
+		}
+		expect(t, m, 3*time.Second, sysmon.Crashing)
+	})
+}
+
+func TestWatcherIsKilled(t *testing.T) {
+	ill(t, sysmon.Limits{}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
+		crash := shop(ctx, t, n, 0)
+		expect(t, m, 2*time.Second)
+		pid, ok := n.Whereis("banyan_sysmon")
+		if err := banyan.SendExit(ctx, pid, banyan.ErrKill); err != nil || !ok {
+			t.Fatal(ok, err)
+		}
+		expect(t, m, 2*time.Second)
+		crash()
+		expect(t, m, time.Second, sysmon.GaveUp)
 	})
 }

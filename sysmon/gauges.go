@@ -68,6 +68,7 @@ type peer struct {
 
 func newGauges(n *banyan.Node) *gauges {
 	return &gauges{node: n, running: map[banyan.PID]run{}, links: map[banyan.Atom]*peer{}, at: time.Now(),
+		supervisors: supervisors{ended: map[string]time.Time{}, near: map[banyan.PID]warning{}},
 		runtime: []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/cpu/classes/total:cpu-seconds"},
 			{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/sched/goroutines:goroutines"}, {Name: "/gc/heap/live:bytes"},
 			{Name: "/sched/pauses/total/gc:seconds"}, {Name: "/cpu/classes/gc/mark/idle:cpu-seconds"}}}
@@ -115,14 +116,18 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 			events = append(events, Event{At: c.At, Node: g.node.Name(), What: Crash, On: who, PID: c.PID, Text: who + " crashed: " + c.Reason, Evidence: c.Stack})
 		}
 	}
+	crashing := map[string]bool{}
 	for who, a := range count {
+		if l.Crashes > 0 && a.n >= l.Crashes {
+			crashing[a.last.Label] = true
+		}
 		if l.Crashes > 0 && now.Sub(a.last.At) < lastTime {
 			list = append(list, Reading{Kind: Crashing, On: who, Over: a.n >= l.Crashes, evidence: func() string { return a.last.Stack },
 				Text:   fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, a.n, a.last.Reason),
 				Advice: "Its last message was " + cmp.Or(a.last.LastMessage, "none") + ". Its supervisor gives up when it crashes too often."})
 		}
 	}
-	return list, events
+	return append(list, g.supervisors.warnings(now, crashing)...), events
 }
 
 const (

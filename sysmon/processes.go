@@ -51,6 +51,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	past, queue, count := g.node.Past(), 0, 0
 	in, out := past.In, past.Out
 	var fresh []banyan.PID // supervisors
+	watching := g.supervisors.watching(g.node)
 	g.plain = 0
 	g.backlog.begin(runtime.NumGoroutine())
 	if g.in == nil {
@@ -81,7 +82,8 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 			if k.sum += d; d > k.most {
 				k.most, k.top = d, *s
 			}
-		} else if s.Kind == supervisorKind {
+		}
+		if (!watching || g.in[i].serial != s.PID.Serial) && s.Kind == supervisorKind {
 			fresh = append(fresh, s.PID)
 		}
 		g.in[i] = received{s.PID.Serial, s.In}

@@ -4,6 +4,7 @@ package sysmon
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"time"
@@ -12,11 +13,25 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
-// What this package knows of package supervisor, which it does not import. TestSupervisorGivesUp holds them together.
+// What this package knows of package supervisor, which it does not import. TestSupervisorGivesUp and
+// TestNearIntensity hold them together.
 const (
 	supervisorKind  = "*supervisor.Server"
 	intensityReason = "restart intensity reached"
+	watcherName     = "banyan_sysmon"
 )
+
+// nearIntensity is what a supervisor sends to the watcher each second while it has few restarts left.
+type nearIntensity interface {
+	Supervisor() (pid banyan.PID, name, child string)
+	Restarts() (used, allowed int)
+}
+
+// warning is the last such message of a supervisor.
+type warning struct {
+	nearIntensity
+	at time.Time
+}
 
 const (
 	maxSupervisors = 10_000 // that are watched
@@ -27,10 +42,10 @@ const (
 // supervisors tells of those that give up. That is an orderly end, so it is not among the node's crashes.
 type supervisors struct {
 	watcher banyan.Ref[*watcher]
-	started bool
 
 	mu    sync.Mutex
 	ended map[string]time.Time // by what the reason says of supervisor and child
+	near  map[banyan.PID]warning
 }
 
 // watcher is the process that monitors them.
@@ -51,8 +66,11 @@ func (m watch) Cast(w *watcher, self *banyan.Self) error {
 	return nil
 }
 
-// Info notes a supervisor that gave up.
+// Info notes a supervisor that gave up, or soon may.
 func (w *watcher) Info(_ *banyan.Self, m any) error { //lint:any the runtime's messages
+	if near, ok := m.(nearIntensity); ok {
+		w.of.note(near)
+	}
 	down, ok := m.(banyan.Down)
 	if !ok {
 		return nil
@@ -61,29 +79,46 @@ func (w *watcher) Info(_ *banyan.Self, m any) error { //lint:any the runtime's m
 	who, _, gaveUp := strings.Cut(guard.ErrorText(down.Reason), ": "+intensityReason)
 	w.of.mu.Lock()
 	defer w.of.mu.Unlock()
+	delete(w.of.near, down.PID)
 	if gaveUp && len(w.of.ended) < maxAlarms {
 		w.of.ended[strings.TrimPrefix(who, "shutdown: ")] = time.Now()
 	}
 	return nil
 }
 
+func (s *supervisors) note(m nearIntensity) {
+	pid, _, _ := m.Supervisor()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, known := s.near[pid]; known || len(s.near) < maxAlarms {
+		s.near[pid] = warning{m, time.Now()}
+	}
+}
+
+// watching reports whether the watcher runs. If not, as after somebody has killed it, all supervisors are fresh.
+func (s *supervisors) watching(n *banyan.Node) bool {
+	if _, lives := n.Whereis(watcherName); !lives {
+		s.watcher = banyan.Ref[*watcher]{}
+	}
+	return !s.watcher.IsZero()
+}
+
 func (s *supervisors) watch(n *banyan.Node, fresh []banyan.PID) {
 	if len(fresh) == 0 {
 		return
 	}
-	if !s.started {
-		s.ended = map[string]time.Time{}
-		ref, err := banyan.SpawnState(n, &watcher{of: s})
+	if s.watcher.IsZero() {
+		ref, err := banyan.SpawnState(n, &watcher{of: s}, banyan.Name(watcherName))
 		if err != nil {
-			return // the node stops, or is full
+			return // the node stops, or is full: the next look tries again
 		}
-		s.watcher, s.started = ref, true
+		s.watcher = ref
 	}
 	_ = banyan.Cast(n.Context(context.Background()), s.watcher, watch{fresh}) // it ends with the node
 }
 
 func (s *supervisors) stop(n *banyan.Node) {
-	if s.started {
+	if !s.watcher.IsZero() {
 		_ = banyan.SendExit(n.Context(context.Background()), s.watcher.PID(), banyan.ErrShutdown) // it may have ended
 	}
 }
@@ -99,6 +134,23 @@ func (s *supervisors) readings(now time.Time) (list []Reading) {
 		list = append(list, Reading{Kind: GaveUp, On: who, Over: true,
 			Text:   who + ": one restart too many, so the supervisor has ended with all its children",
 			Advice: "The events say why the child ended. The supervision tree says whether they run again."})
+	}
+	return list
+}
+
+// warnings tells of those that are near their intensity. crashing are the children whose own alarm says it already.
+func (s *supervisors) warnings(now time.Time, crashing map[string]bool) (list []Reading) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for pid, w := range s.near {
+		if now.Sub(w.at) > 2*every {
+			delete(s.near, pid)
+		} else if _, name, child := w.Supervisor(); !crashing[child] {
+			used, allowed := w.Restarts()
+			list = append(list, Reading{Kind: NearIntensity, On: name, PID: pid, Over: true,
+				Text:   fmt.Sprintf("supervisor %q has used %d of its %d restarts, the last for child %q", name, used, allowed, child),
+				Advice: "With one too many it ends with all its children. The events say why they ended."})
+		}
 	}
 	return list
 }
