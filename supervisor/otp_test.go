@@ -350,6 +350,7 @@ func TestStuckChildDoesNotBlock(t *testing.T) {
 			w.worker("a", supervisor.With(banyan.Name("a"))), w.worker("b")))
 		w.sorted()
 		w.cast(w.pid(sup, "a"), hang{g})
+		synctest.Wait() // until a is in its handler
 		w.end(sup, "b", errCrash)
 		<-time.After(5100 * time.Millisecond)
 		w.expect("stop b, start a, start b")
