@@ -93,7 +93,7 @@ func (p *Self) take(e *envelope, n int, force bool) error {
 		return ErrMailboxFull
 	}
 	e.size = uint32(size)
-	if p.bytes += size; p.bytes > freeBytes+int64(p.reserved)*chunkBytes && !p.reserve() && !force {
+	if p.bytes += size; p.unreserved() && !p.reserve() && !force {
 		p.bytes -= size
 		return ErrNodeBusy
 	}
@@ -123,6 +123,9 @@ func (p *Self) wake(co *sched.Coro, called bool) {
 	}
 	p.node.sched.Ready(&p.Task, co)
 }
+
+// unreserved reports whether the mailbox holds more than it has of the node's budget. With mu held.
+func (p *Self) unreserved() bool { return p.bytes > freeBytes+int64(p.reserved)*chunkBytes }
 
 // reserve takes more of the node's byte budget. With mu held.
 func (p *Self) reserve() bool {

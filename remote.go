@@ -20,6 +20,8 @@ import (
 type remoteTable struct {
 	nodes   atomic.Pointer[map[Atom]*remoteNode] // copy on write
 	version atomic.Uint64                        // changes after nodes, and what is known of them
+	// byCreation finds most links of pids without hashing a name. It has a part of nodes, and is written after it.
+	byCreation [16]atomic.Pointer[remoteNode]
 
 	mu     sync.Mutex       // guards the writing of nodes
 	wanted map[Atom]*wanted // guarded by mu; what waits for a link that is being made
@@ -31,6 +33,7 @@ type remoteNode struct {
 	Peer
 	n        *Node
 	scalar   scalar.Link // the Peer, if it is one
+	name     Atom        // of the Peer
 	outsider PID         // of n
 	banyan   atomic.Bool // the peer said that it is one of us
 	newer    atomic.Bool // and of version 3 or later: it tells its load when asked, and hears that we drain
@@ -75,6 +78,14 @@ func (t *remoteTable) get(node Atom) *remoteNode {
 	return nil
 }
 
+// toPID is get for the node of a process. The link may have ended a moment ago.
+func (t *remoteTable) toPID(pid *PID) *remoteNode {
+	if l := t.byCreation[pid.Creation%uint32(len(t.byCreation))].Load(); l != nil && l.name == pid.Node {
+		return l
+	}
+	return t.get(pid.Node)
+}
+
 // of finds a link by its transport's side.
 func (t *remoteTable) of(peer Peer) *remoteNode {
 	if l := t.get(peer.Node()); l != nil && l.Peer == peer {
@@ -91,7 +102,7 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 		watched: map[Reference]*Self{}, calls: map[Reference]*pendingReply{}, spawns: map[Reference]*spawning{},
 		full: map[PID]time.Time{}, told: map[PID]time.Time{}}
 	l.scalar, _ = peer.(scalar.Link)
-	l.outsider = n.outsider()
+	l.name, l.outsider = peer.Node(), n.outsider()
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}
@@ -119,6 +130,13 @@ func (t *remoteTable) changeLocked(f func(map[Atom]*remoteNode)) {
 	}
 	f(m)
 	t.nodes.Store(&m)
+	var index [len(t.byCreation)]*remoteNode
+	for _, l := range m {
+		index[l.Creation()%uint32(len(index))] = l
+	}
+	for i, l := range index {
+		t.byCreation[i].Store(l)
+	}
 	t.version.Add(1)
 }
 

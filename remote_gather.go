@@ -34,21 +34,32 @@ const (
 
 // gather takes a message for q. False: it is all that a read has brought, and goes into the mailbox at once.
 func (t *Turns) gather(l *remoteNode, q *Self, e *envelope, pid bool) bool {
-	g := &t.gathered
-	if g.to != nil && (g.to != q || g.pid != pid) {
-		t.handOver(t.coro())
-	}
-	if g.to == nil {
-		if t.last {
-			return false
-		}
-		g.to, g.link, g.pid = q, l, pid
+	g := t.gatherFor(l, q, pid)
+	if t.last && len(g.list) == 0 {
+		g.to = nil
+		return false
 	}
 	g.list = append(g.list, *e)
-	if n := len(g.list); n%gatherLook == 0 && (n >= gatherMost || g.rest > 0 || q.atWork()) {
+	t.handOverMany(len(g.list) - 1)
+	return true
+}
+
+// gatherFor makes q the process for which messages are gathered.
+func (t *Turns) gatherFor(l *remoteNode, q *Self, pid bool) *gathered {
+	g := &t.gathered
+	if g.to != q || g.pid != pid {
+		t.handOver(t.coro())
+		g.to, g.link, g.pid = q, l, pid
+	}
+	return g
+}
+
+// handOverMany looks now and then whether what is gathered should wait no longer. There were so many before.
+func (t *Turns) handOverMany(before int) {
+	g := &t.gathered
+	if n := len(g.list); n/gatherLook > before/gatherLook && (n >= gatherMost || g.rest > 0 || g.to.atWork()) {
 		t.handOver(t.coro())
 	}
-	return true
 }
 
 // atWork reports whether the process has messages, and a turn for them.
@@ -114,7 +125,7 @@ func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
 		p.mu.Unlock()
 		return false, len(list), ErrNoProcess
 	}
-	for i := range list {
+	for i := p.takeAll(list); i < len(list); i++ {
 		n := 0
 		if p.outer != nil {
 			n = len(p.outer.env)
@@ -132,6 +143,30 @@ func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
 		p.node.overflow(p)
 	}
 	return wake, refused, err
+}
+
+// takeAll is take for several messages, if there is room for all of them. It returns how many it took. With mu held.
+func (p *Self) takeAll(list []envelope) int {
+	size := int64(len(list)) * envelopeBytes
+	for i := range list {
+		size += int64(list[i].size)
+	}
+	if len(list) < 2 || p.queueLen()+len(list) > p.limits.Messages || p.bytes+size > p.limits.Bytes {
+		return 0
+	}
+	if p.bytes += size; p.unreserved() && !p.reserve() {
+		p.bytes -= size
+		return 0
+	}
+	for i := range list {
+		list[i].size += envelopeBytes
+	}
+	if p.outer == nil {
+		p.outer = newBuffer()
+	}
+	p.outer.env = append(p.outer.env, list...)
+	p.stats.in += uint64(len(list))
+	return len(list)
 }
 
 // runGathered hands over what is left and runs the turn of the process that was made ready, see Run.

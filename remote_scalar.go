@@ -4,6 +4,7 @@ package banyan
 
 import (
 	"context"
+	"slices"
 	"unsafe"
 )
 
@@ -17,7 +18,7 @@ func castScalar(ctx context.Context, h *handle, rec *record, m unsafe.Pointer) b
 	if w == nil || w.layout == nil || h.name != nil && *h.name == "" {
 		return false
 	}
-	l := h.node.remotes.get(h.pid.Node)
+	l := h.node.remotes.toPID(&h.pid)
 	if l == nil || l.scalar == nil || l.waiting.Load() || l.anyFull.Load() && l.isFull(h.pid) {
 		return false
 	}
@@ -58,16 +59,20 @@ func (t *Turns) DeliverCasts(peer Peer, s *Signal, fields [][]byte) int {
 		return 0
 	}
 	t.last = false // they are gathered until Run
-	notes := rec.newMsgs(len(fields))
-	e := envelope{rec: rec}
+	g := t.gatherFor(t.remote, q, s.Op == OpSend)
+	notes, before := rec.newMsgs(len(fields)), len(g.list)
+	list := slices.Grow(g.list, len(fields))
 	for i, b := range fields {
-		e.ptr = unsafe.Add(notes, i*rec.msg.size)
-		held, ok := layout.Decode(b, e.ptr)
+		note := unsafe.Add(notes, i*rec.msg.size)
+		held, ok := layout.Decode(b, note)
 		if !ok {
-			return i
+			break
 		}
-		e.size = uint32(rec.msg.size + held)
-		t.gather(t.remote, q, &e, s.Op == OpSend)
+		list = list[:len(list)+1] // what is behind the list is zero
+		e := &list[len(list)-1]
+		e.rec, e.ptr, e.size = rec, note, uint32(rec.msg.size+held)
 	}
-	return len(fields)
+	g.list = list
+	t.handOverMany(before)
+	return len(list) - before
 }
