@@ -49,7 +49,7 @@ func (rd *reader) readInPlace(n int) error {
 		return nil
 	}
 	p := rd.piece
-	rd.piece = inPlace{}
+	rd.piece, rd.placed = inPlace{}, true
 	rd.have = copy(rd.buf, p.data[len(p.data):p.have])
 	m := rd.pieces.Placed(p.seq, len(p.data))
 	if m == nil {

@@ -102,7 +102,7 @@ func tune(c net.Conn) {
 		return
 	}
 	if a, ok := t.RemoteAddr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
-		t.SetReadBuffer(loopbackBuffer)
+		t.SetReadBuffer(2 * loopbackBuffer) // the peer goes on writing while this end collects garbage
 		t.SetWriteBuffer(loopbackBuffer)
 	}
 	limitUnsent(t, 128<<10)

@@ -27,6 +27,7 @@ type reader struct {
 	next   int           // where the frame ends in buf that is being handled
 	turns  *banyan.Turns // nil: all turns are the workers'. Each goroutine has its own.
 	piece  inPlace       // while there is one, have is 0
+	placed bool          // what was read last has ended such a piece
 	single bool          // what was read last was one frame: the peer has not much to say at a time
 	near   *near         // of the answer to what a turn has just written; src has it too
 }
@@ -83,6 +84,8 @@ func (rd *reader) more() error {
 	into := rd.buf[rd.have:]
 	if rd.piece.data != nil {
 		into = rd.piece.room()
+	} else if rd.placed { // the first fragment of another message may follow, and the second is to be read in place
+		into, rd.placed = into[:min(len(into), frame.PieceSize+2*frameHead)], false
 	}
 	n, err := rd.src(into)
 	if n == 0 {
