@@ -246,7 +246,7 @@ func (n *Node) startAndWait(p *Self, parent *Self, run func(*Self) error, opts [
 		st.ready = c.ready
 	}
 	if c.timeout > 0 {
-		st.deadline = n.sched.Exact() + int64(c.timeout)
+		st.deadline = n.sched.Exact() + int64(min(c.timeout, century))
 	}
 	p.starting.Store(st)
 	p.scheduled = true // before anybody can send: the first turn is ours to begin

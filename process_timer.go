@@ -109,7 +109,6 @@ func (t *Timer) begin(d time.Duration) *Timer {
 
 // setDue notes when the timer fires: in a century at the latest, so that no clock overflows. With mu held.
 func (t *Timer) setDue(d time.Duration) {
-	const century = 100 * 365 * 24 * time.Hour
 	t.due = t.p.node.sched.Now() + int64(min(d, century))
 }
 
