@@ -38,6 +38,7 @@ func (l *link) BeginCast(from, to *banyan.PID, name banyan.Atom, record *scalar.
 	if cap(q.small)-len(q.small) < size+frameHead {
 		q.reserve(size)
 	}
+	l.cork.from(from.ID, l.bytesIn.Load())
 	b := q.small
 	if len(h.framed) > 0 && h.taught == q.cache.Taught {
 		b = append(b, h.framed...)
@@ -60,7 +61,9 @@ func (l *link) EndCast(b []byte) {
 	if len(b) >= l.q.limit {
 		l.filled.Store(true)
 	}
-	l.startWrite()
+	if !l.corks(len(b) - at) {
+		l.startWrite()
+	}
 	l.mu.Unlock()
 	l.t.stats.sent.Add(1)
 }
