@@ -71,7 +71,7 @@ func underFaults(ctx context.Context, long time.Duration, seed uint64, megabytes
 		return err
 	}
 	v.cuts, v.faults, v.crashes = n.cuts, n.faults, f.crashes
-	v.stops = map[int][]int64{}
+	v.stops = map[int][]stop{}
 	for _, s := range seats {
 		v.left += s.left
 		v.stops[s.n] = s.stops
@@ -172,7 +172,7 @@ type verdict struct {
 	events       []event
 	without      []int64 // moments without a connected majority
 	cuts         []cut
-	stops        map[int][]int64 // by host: when its process was paused
+	stops        map[int][]stop // by host: when its process was paused
 	faults       map[string]int
 	crashes      []string
 	left         int

@@ -239,3 +239,9 @@ func TestSettled(t *testing.T) {
 		}
 	}
 }
+
+func TestPausedFor(t *testing.T) {
+	if got := pausedFor([]stop{{1, 5}, {8, 12}, {14, 15}, {18, 30}, {40, 50}, {from: 16}}, 10, 20); got != 2+1+2 {
+		t.Error(got)
+	}
+}

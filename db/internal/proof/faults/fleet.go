@@ -54,7 +54,7 @@ type seat struct {
 	leaving bool
 	left    int // how often it has left, and joined again
 	paused  bool
-	stops   []int64 // when it was paused
+	stops   []stop // when it was paused
 	full    bool
 }
 
@@ -234,15 +234,21 @@ func (s *seat) release() {
 	s.held = false
 }
 
+// stop is the time from a SIGSTOP to its SIGCONT.
+type stop struct{ from, to int64 }
+
 // pause stops the node, or has it go on.
 func (s *seat) pause(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.paused = on
 	if on {
-		s.stops = append(s.stops, now())
+		s.stops = append(s.stops, stop{from: now()})
 		s.p.signal(syscall.SIGSTOP)
 	} else {
+		if n := len(s.stops); n > 0 && s.stops[n-1].to == 0 {
+			s.stops[n-1].to = now()
+		}
 		s.p.signal(syscall.SIGCONT)
 	}
 }

@@ -144,14 +144,11 @@ func (v *verdict) refusals() {
 				e.Outcome == check.Committed && e.Why == "" {
 				continue
 			}
-			took = append(took, e.Took)
-			if e.Took > bar {
-				why := e.Why
-				if slices.ContainsFunc(v.stops[e.Process/100], func(at int64) bool { return at >= e.Call && at < e.Call+bar }) {
-					why += "; its own process got SIGSTOP meanwhile"
-				}
+			waited := e.Took - pausedFor(v.stops[e.Process/100], e.Call, e.Call+e.Took)
+			took = append(took, waited)
+			if waited > bar {
 				v.wrong("refusal", "%s, process %d: a %s called %v after the node was cut off ended after %v (%s)", e.Life, e.Process, e.Kind,
-					time.Duration(e.Call-c.from), time.Duration(e.Took), why)
+					time.Duration(e.Call-c.from), time.Duration(waited), e.Why)
 			}
 		}
 	}
@@ -161,4 +158,12 @@ func (v *verdict) refusals() {
 	slices.Sort(took)
 	v.say("refusals: %d on nodes that were cut off, p50 %v, p99 %v, longest %v", len(took), time.Duration(took[len(took)/2]).Round(time.Millisecond),
 		time.Duration(took[len(took)*99/100]).Round(time.Millisecond), time.Duration(took[len(took)-1]).Round(time.Millisecond))
+}
+
+// pausedFor is how much of a time a process was stopped. Its clients stand still with it, whatever the database does.
+func pausedFor(stops []stop, from, to int64) (sum int64) {
+	for _, s := range stops {
+		sum += max(min(s.to, to)-max(s.from, from), 0)
+	}
+	return sum
 }
