@@ -29,7 +29,7 @@ type Guest struct {
 	lends bool
 	round int32 // counts how often it was lent; above the state, so that who comes late to replace a goroutine finds out
 	until Waiting
-	over  int64         // when a message was handled after the wait was over, 0: none
+	over  int64         // from when overstay counts, 0: not yet
 	on    *Coro         // which runs; written before it does
 	free  chan struct{} // closed when another goroutine waits in its place
 }

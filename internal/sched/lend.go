@@ -13,6 +13,10 @@ import (
 // his own wait is over. It is worth that to wake nobody for a few short messages.
 const overstay = 50_000
 
+// timedEvery is how many lent turns of quick tasks share one reading of the clock after their first message. A turn that
+// lasts is timed all the same, since the monitor flags it. The reading is for a monitor that gets no processor.
+const timedEvery = 16
+
 // Waiting is what a goroutine waits for while it lends itself.
 type Waiting interface{ Over() bool }
 
@@ -23,15 +27,75 @@ type Waiting interface{ Over() bool }
 //
 // It returns early when a turn lasts: after two ticks of the monitor, or at Recall, another goroutine takes the
 // caller's place.
-func (s *Scheduler) Lend(t *Task, until Waiting) bool {
-	if s.nidle.Load() == 0 || s.glen.Load() > 0 || t.class == long || !canReplace || !goid.Unlocked() {
+//
+// p is the caller's Plain, or nil. The turn gets its token, and it may come back without one.
+//
+// Lend switches to the coroutine itself, and should be called from close to the user's code: see Coro.plain.
+func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
+	if s.glen.Load() > 0 || t.class == long || !canReplace || !goid.Unlocked() {
 		return false
+	}
+	var g *Guest
+	var k *token
+	if p != nil {
+		g, k = p.lendToken()
+	} else {
+		g, k = s.lendIdleToken()
+	}
+	if g == nil {
+		return false
+	}
+	w, now := &g.w, s.Now()
+	w.last = now + int64(tick) // it may be a tick behind, and a short turn must not be taken for a long one
+	w.every, w.left = 1, 1
+	if t.class == quick && g.round%timedEvery != 0 {
+		w.left, g.over = 2, now
+	}
+	g.task, g.until = t, until
+	pausepoint.Here("sched: goroutine lent, turn not begun")
+	for w.tok.Load() != nil || w.resume != nil || g.task != nil { // t, and what it wakes while the wait lasts
+		c := w.resume
+		w.resume = nil
+		if c == nil {
+			c = w.coro()
+		}
+		c.w, g.on = w, c
+		if !c.flipped {
+			c.next() // as enter does
+		} else {
+			c.enter()
+		}
+		if g.state.Load() != g.in(onDuty) { // another goroutine is the worker now
+			g.state.Store(g.in(replaced))
+			close(g.free)
+			return true
+		}
+		g.forgetLoss()
+		if c.why == whyNothing {
+			w.keep(c)
+			g.drop()
+			break
+		}
+		if c.why == whyEnded {
+			go c.enter() // its goroutine ends there
+		} else {
+			w.came(c)
+		}
+	}
+	g.giveUp(k, p)
+	return true
+}
+
+// lendIdleToken gives an idle token to its lender; nil if there is none.
+func (s *Scheduler) lendIdleToken() (*Guest, *token) {
+	if s.nidle.Load() == 0 {
+		return nil, nil
 	}
 	s.mu.Lock()
 	n := len(s.idle)
 	if n == 0 || s.closed {
 		s.mu.Unlock()
-		return false
+		return nil, nil
 	}
 	k := s.idle[n-1]
 	s.idle = s.idle[:n-1]
@@ -39,33 +103,21 @@ func (s *Scheduler) Lend(t *Task, until Waiting) bool {
 	g := s.lender(k)
 	s.mu.Unlock()
 	s.tokenTaken()
-	if g.lend(t, until) && g.giveUp(k) {
-		s.release(k)
-	}
-	return true
+	return g, k
 }
 
-// Lend is the scheduler's Lend for the goroutine of a Plain, whose own token the turn gets. The goroutine may come
-// back without one.
-func (p *Plain) Lend(t *Task, until Waiting) bool {
-	s, k := p.s, p.tok.Load()
-	if k == nil || k == s.extra || p.guest != nil || s.glen.Load() > 0 || t.class == long || !canReplace || !goid.Unlocked() {
-		return false
+// lendToken gives the Plain's token to its lender; nil if it has none to lend.
+func (p *Plain) lendToken() (*Guest, *token) {
+	k := p.tok.Load()
+	if k == nil || k == p.s.extra || p.guest != nil {
+		return nil, nil
 	}
 	if !p.tok.CompareAndSwap(k, nil) {
-		return false // the monitor has it; Release will see to that
-	}
-	g := s.lender(k)
-	p.since = 0 // the calls are not one long turn
-	if g.lend(t, until) && g.giveUp(k) {
-		p.hold(k)
-		if k.hasWork() {
-			s.flush(k)
-		}
-		return true
+		return nil, nil // the monitor has it; Release will see to that
 	}
 	p.task.holding = false
-	return true
+	p.since = 0 // the calls are not one long turn
+	return p.s.lender(k), k
 }
 
 // Recall lets all go on who have lent themselves and are still in a turn. It is called when a wait has ended
@@ -104,48 +156,13 @@ func (s *Scheduler) lender(k *token) *Guest {
 	g.over = 0
 	g.round++
 	w.tok.Store(k)
-	k.guest.Store(g)
-	k.holder.Store(&w.tok)
-	return g
-}
-
-// lend runs the turn of t, and those of what it wakes as long as the wait is not over. False: another goroutine is
-// the worker now.
-func (g *Guest) lend(t *Task, until Waiting) bool {
-	w := &g.w
-	w.last = w.s.Now() + int64(tick) // it may be a tick behind, and a short turn must not be taken for a long one
-	w.every, w.left = 1, 1
-	g.task, g.until = t, until
-	pausepoint.Here("sched: goroutine lent, turn not begun")
-	for w.tok.Load() != nil || w.resume != nil || g.task != nil {
-		c := w.resume
-		w.resume = nil
-		if c == nil {
-			c = w.coro()
-		}
-		c.w = w
-		g.on = c
-		c.enter()
-		if g.state.Load() != g.in(onDuty) {
-			g.state.Store(g.in(replaced))
-			close(g.free)
-			return false
-		}
-		g.forgetLoss()
-		switch c.why {
-		case whyEnded:
-			go c.enter() // its goroutine ends there
-		case whyNothing:
-			w.keep(c)
-			g.drop()
-			g.until = nil
-			return true
-		default:
-			w.came(c)
-		}
+	if k.guest.Load() != g {
+		k.guest.Store(g)
 	}
-	g.until = nil
-	return true
+	if k.holder.Load() != &w.tok {
+		k.holder.Store(&w.tok)
+	}
+	return g
 }
 
 // next is what to run next: at first the task that the goroutine lends itself for.
@@ -168,19 +185,27 @@ func (g *Guest) drop() {
 	}
 }
 
-// giveUp takes the token from the Guest, which stays with it for the next one. False: the token is somebody else's
-// by now, and the Guest of no more use.
-func (g *Guest) giveUp(k *token) bool {
+// giveUp returns the token to p, or to the idle ones. The Guest stays with it for the next one, unless the token is
+// somebody else's by now.
+func (g *Guest) giveUp(k *token, p *Plain) {
 	pausepoint.Here("sched: lent turn over, token not given up")
-	w := &g.w
-	if w.tok.CompareAndSwap(k, nil) {
-		w.holding = false
-		k.lender = g
-		return true
+	w, s := &g.w, g.w.s
+	g.until = nil
+	if !w.tok.CompareAndSwap(k, nil) {
+		g.forgetLoss() // the monitor took it this very moment
+		g.Close()
+		return
 	}
-	g.forgetLoss() // the monitor took it this very moment
-	g.Close()
-	return false
+	w.holding = false
+	k.lender = g
+	if p == nil {
+		s.release(k)
+		return
+	}
+	p.hold(k)
+	if k.hasWork() {
+		s.flush(k)
+	}
 }
 
 // forgetLoss is noteLoss for one who has lent himself, and so is none of the workers that Close waits for.
@@ -285,13 +310,18 @@ func (c *Coro) back() (goOn bool) {
 	if !c.flipped {
 		goOn = c.yield(struct{}{})
 	} else {
-		c.next()
-		goOn = !c.stopped
+		goOn = c.yieldFlipped()
 	}
 	if goOn {
 		c.entered()
 	}
 	return goOn
+}
+
+// yieldFlipped is yield where that has changed sides with next.
+func (c *Coro) yieldFlipped() (goOn bool) {
+	c.next()
+	return !c.stopped
 }
 
 // comesHome is called before the coroutine goes back to the goroutine that has lent itself. False: another one is

@@ -57,7 +57,7 @@ func TestTokenTakenAsALentTurnBegins(t *testing.T) {
 		})
 		var a answer
 		start := time.Now()
-		if !s.Lend(&j.Task, &a) {
+		if !s.Lend(&j.Task, &a, nil) {
 			t.Fatal("it did not lend itself")
 		}
 		if d := time.Since(start); d > 20*tick {
@@ -77,12 +77,12 @@ func TestTokenTakenAsALentTurnEnds(t *testing.T) {
 			var a answer
 			j := newJob(func(*Coro) bool { a.Store(true); return false })
 			if !plain {
-				s.Lend(&j.Task, &a)
+				s.Lend(&j.Task, &a, nil)
 				return
 			}
 			p := newPlain(s)
 			p.Acquire()
-			p.Lend(&j.Task, &a)
+			s.Lend(&j.Task, &a, p)
 			if p.tok.Load() != nil {
 				t.Error("the token was not taken")
 			}
@@ -104,7 +104,7 @@ func TestLentTurnEndsWhileItsCallerIsReplaced(t *testing.T) {
 		})()
 		var a answer
 		j := newJob(func(*Coro) bool { <-claimed; a.Store(true); return false })
-		if !s.Lend(&j.Task, &a) || !a.Over() {
+		if !s.Lend(&j.Task, &a, nil) || !a.Over() {
 			t.Error("the turn was not run")
 		}
 	})

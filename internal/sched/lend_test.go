@@ -54,7 +54,7 @@ func TestLendRunsTheTurn(t *testing.T) {
 				s.Ready(&last.Task, c)
 				return false
 			})
-			if !s.Lend(&first.Task, &a) || order != "123" {
+			if !s.Lend(&first.Task, &a, nil) || order != "123" {
 				t.Fatal(order)
 			}
 			<-later
@@ -75,7 +75,7 @@ func TestPlainLends(t *testing.T) {
 		k := p.tok.Load()
 		for range 100 {
 			var a answer
-			if !p.Lend(&newJob(func(c *Coro) bool { a.Store(c.w.tok.Load() == k); return false }).Task, &a) || !a.Over() || p.tok.Load() != k {
+			if !s.Lend(&newJob(func(c *Coro) bool { a.Store(c.w.tok.Load() == k); return false }).Task, &a, p) || !a.Over() || p.tok.Load() != k {
 				t.Fatal("the turn had another token, or the Plain has")
 			}
 		}
@@ -107,12 +107,12 @@ func TestLendIsNotForLong(t *testing.T) {
 					start := time.Now()
 					if plain {
 						p.Acquire()
-						p.Lend(&j.Task, &a)
+						s.Lend(&j.Task, &a, p)
 						p.Release()
 						p.Acquire()
 						defer p.Release()
 					} else {
-						s.Lend(&j.Task, &a)
+						s.Lend(&j.Task, &a, nil)
 					}
 					if d := time.Since(start); d > 2*tick || d < c.atLeast {
 						t.Errorf("it came back after %v", d)
@@ -138,7 +138,7 @@ func TestLentTurnGoesOn(t *testing.T) {
 				runtime.Goexit()
 				return false
 			})
-			s.Lend(&j.Task, &a)
+			s.Lend(&j.Task, &a, nil)
 			<-asked
 			synctest.Wait()
 			s.Ready(&j.Task, nil)
@@ -154,7 +154,7 @@ func TestGoexitSparesTheCaller(t *testing.T) {
 		go func() {
 			defer close(returned)
 			var a answer
-			s.Lend(&newJob(func(*Coro) bool { runtime.Goexit(); return false }).Task, &a)
+			s.Lend(&newJob(func(*Coro) bool { runtime.Goexit(); return false }).Task, &a, nil)
 			returned <- true
 		}()
 		if !<-returned {
@@ -170,10 +170,10 @@ func TestLendRefuses(t *testing.T) {
 		var a answer
 		j := newJob(func(*Coro) bool { t.Error("it ran"); return false })
 		runtime.LockOSThread()
-		locked := s.Lend(&j.Task, &a)
+		locked := s.Lend(&j.Task, &a, nil)
 		runtime.UnlockOSThread()
 		j.class = long
-		if locked || s.Lend(&j.Task, &a) {
+		if locked || s.Lend(&j.Task, &a, nil) {
 			t.Error("it lent itself")
 		}
 	})
@@ -210,7 +210,7 @@ func TestLendIsReplacedAtAnyMoment(t *testing.T) {
 			a.Store(true)
 			return false
 		})
-		if !s.Lend(&j.Task, &a) {
+		if !s.Lend(&j.Task, &a, nil) {
 			s.Ready(&j.Task, nil)
 		}
 		for !a.Over() {
@@ -226,6 +226,11 @@ func TestLendIsReplacedAtAnyMoment(t *testing.T) {
 
 // Who has his answer does not wait until all that others have sent is handled.
 func TestLenderDoesNotServeOthersForLong(t *testing.T) {
+	lenderServesOthers(t, unknown)
+	lenderServesOthers(t, quick) // its first message is not timed
+}
+
+func lenderServesOthers(t *testing.T, known class) {
 	inBubble(t, func(t *testing.T, s *Scheduler) {
 		const each = 20 * time.Microsecond
 		var a answer
@@ -243,8 +248,10 @@ func TestLenderDoesNotServeOthersForLong(t *testing.T) {
 			close(done)
 			return false
 		})
+		j.class = known
+		time.Sleep(tick) //lint:sleep the clock leaves 0, in virtual time
 		start := time.Now()
-		s.Lend(&j.Task, &a)
+		s.Lend(&j.Task, &a, nil)
 		if d := time.Since(start); d > overstay+3*each {
 			t.Errorf("it came back after %v", d)
 		}
@@ -277,7 +284,7 @@ func TestCallsOfAPlainAreNotOneLongTurn(t *testing.T) {
 		p.since = 1 // as if it had waited for the token
 		for range 10 {
 			var a answer
-			p.Lend(&newJob(func(*Coro) bool { time.Sleep(tick / 2); a.Store(true); return false }).Task, &a) //lint:sleep a turn that lasts is what is tested, in virtual time
+			s.Lend(&newJob(func(*Coro) bool { time.Sleep(tick / 2); a.Store(true); return false }).Task, &a, p) //lint:sleep a turn that lasts is what is tested, in virtual time
 		}
 		p.tok.Load().flagged.Store(true) // a tick
 		p.Release()
@@ -292,7 +299,7 @@ func TestCloseBesideLateTasks(t *testing.T) {
 	for range 50 {
 		s := New(2, turn)
 		var a answer
-		s.Lend(&newJob(func(*Coro) bool { a.Store(true); return false }).Task, &a)
+		s.Lend(&newJob(func(*Coro) bool { a.Store(true); return false }).Task, &a, nil)
 		late := make(chan struct{})
 		go s.Ready(&newJob(func(*Coro) bool { close(late); return false }).Task, nil)
 		s.Close()

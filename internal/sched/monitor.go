@@ -124,7 +124,7 @@ func (s *Scheduler) checkTokens(samples []metrics.Sample) {
 			k = s.tokens[i]
 		}
 		h := k.holder.Load()
-		if h == nil {
+		if h == nil || h.Load() != k {
 			k.stuck = 0
 			continue
 		}

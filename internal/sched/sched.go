@@ -322,8 +322,10 @@ func (s *Scheduler) release(k *token) {
 	}
 	s.setLong(k, false)
 	s.mu.Lock()
-	k.holder.Store(nil)
-	if k.guest.Load() != nil {
+	if g := k.guest.Load(); g == nil {
+		k.holder.Store(nil)
+	} else if g != k.lender { // that one is likely to be the next, too
+		k.holder.Store(nil)
 		k.guest.Store(nil)
 	}
 	if k.hasWork() { // a guest runs little of what is queued; nobody else would look there

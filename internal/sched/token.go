@@ -18,8 +18,9 @@ type token struct {
 	queue list         // guarded by mu
 	qlen  atomic.Int32 // queue.n, for a look without the lock; written under mu
 
-	// holder is the field that names this token in the worker or Plain that runs on it; nil while idle. Whoever moves the
-	// token CASes *holder from the token to nil first: so exactly one takes it.
+	// holder is the field that names this token in the worker or Plain that runs on it. While the token is idle it is nil,
+	// or lender's field, which names none. Whoever moves the token CASes *holder from the token to nil first: so exactly
+	// one takes it.
 	holder atomic.Pointer[atomic.Pointer[token]]
 	worker atomic.Bool           // the holder is a worker, not a Plain; written with holder
 	guest  atomic.Pointer[Guest] // the worker is a guest's, or nil; likewise

@@ -327,9 +327,15 @@ func (c *Coro) body(yield func(struct{}) bool) {
 		t := c.w.find(c)
 		if t == nil {
 			goOn := false
-			if !c.plain() {
-				goOn = c.back()
-			} else if goOn = c.yield(struct{}{}); goOn && c.w.guest != nil {
+			if g := c.w.guest; g != nil && g.lends { // as back does, see plain
+				g.comesHome()
+			}
+			if !c.flipped {
+				goOn = c.yield(struct{}{})
+			} else {
+				goOn = c.yieldFlipped()
+			}
+			if goOn && c.w.guest != nil {
 				c.entered()
 			}
 			if !goOn {
