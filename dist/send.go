@@ -117,7 +117,7 @@ func (l *link) Flush() {
 	defer l.mu.Unlock()
 	switch {
 	case l.reason != nil || l.q.empty():
-	case l.direct != nil && l.asleep && !l.writing && l.q.smallOnly() && len(l.q.small) <= maxNow:
+	case l.direct != nil && l.asleep && l.idle() && len(l.q.small) <= maxNow:
 		l.writeNow()
 	default:
 		l.kick()
@@ -142,7 +142,7 @@ func (l *link) lies() bool {
 	if l.direct == nil {
 		return false
 	}
-	if !l.asleep || l.writing || !l.q.smallOnly() || len(l.q.small) > maxNow {
+	if !l.asleep || !l.idle() || len(l.q.small) > maxNow {
 		l.crowd()
 		return false
 	}
