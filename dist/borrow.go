@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/frame"
 )
 
 // A large binary need not be copied to be sent. The encoder leaves a gap for it, and the sender itself writes the
@@ -60,9 +61,13 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) {
 	b := &l.borrower
 	b.small, l.spare = l.spare, nil
 	var rest []byte
+	pieces := piecesPerWrite
+	if l.fast {
+		pieces = piecesPerFastWrite
+	}
 	err := l.conn.SetWriteDeadline(time.Now().Add(borrowTime))
 	for l.writing = true; cut < len(it.data) && err == nil && l.reason == nil; {
-		b.fill(&l.q)
+		b.fill(&l.q, pieces)
 		l.beginWrite()
 		b.add(b.small)
 		for _, p := range b.pieces {
@@ -84,6 +89,7 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) {
 		l.mu.Lock()
 	}
 	l.borrows.tried(err == nil)
+	l.fast = err == nil && cut > piecesPerFastWrite*frame.PieceSize
 	if err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		err = l.conn.SetWriteDeadline(time.Time{})
 	}

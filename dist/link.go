@@ -58,6 +58,7 @@ type link struct {
 	mu      sync.Mutex
 	q       queue         // guarded by mu
 	borrows skipper       // guarded by mu; of writeBorrowed
+	fast    bool          // guarded by mu; see piecesPerFastWrite
 	cork    cork          // guarded by mu
 	heads   castHeads     // guarded by mu
 	asleep  bool          // guarded by mu; the writer waits for wake

@@ -10,6 +10,10 @@ import (
 // comes meanwhile, so it must be little; a write must not be tiny either.
 const piecesPerWrite = 4
 
+// piecesPerFastWrite takes its place for a borrowed message, if the link has taken the one before within borrowTime. A
+// mebibyte and its head go in two writes.
+const piecesPerFastWrite = 9
+
 // keepBuffer is the largest outgoing buffer, of two, that a link keeps when it has nothing to write.
 const keepBuffer = 256 << 10
 
@@ -18,15 +22,15 @@ type batch struct {
 	rest, small []byte
 	pieces      []piece
 
-	heads     [piecesPerWrite][]byte // buffers of the pieces' heads
-	buffers   net.Buffers            // all of that, for the connection
-	unwritten net.Buffers            // the end of buffers
+	heads     [piecesPerFastWrite][]byte // buffers of the pieces' heads
+	buffers   net.Buffers                // all of that, for the connection
+	unwritten net.Buffers                // the end of buffers
 }
 
 // fill takes from the queue what is to be written next, but for its rest.
-func (b *batch) fill(q *queue) {
+func (b *batch) fill(q *queue, pieces int) {
 	b.small = q.take(b.small) // before the pieces: their headers are built behind these
-	for i := range b.heads {
+	for i := range pieces {
 		p, ok := q.nextPiece(b.heads[i][:0])
 		if !ok {
 			break
@@ -95,7 +99,7 @@ func (l *link) write() {
 		}
 		b.rest, whole = l.q.rest, l.q.whole
 		l.q.rest, l.q.whole = nil, nil
-		b.fill(&l.q)
+		b.fill(&l.q, piecesPerWrite)
 		mine = true
 		l.beginWrite()
 		b.add(b.rest, b.small)
