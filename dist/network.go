@@ -104,7 +104,6 @@ func tune(c net.Conn) {
 	if a, ok := t.RemoteAddr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
 		t.SetReadBuffer(2 * loopbackBuffer) // the peer goes on writing while this end collects garbage
 		t.SetWriteBuffer(loopbackBuffer)
-		disablePacing(t)
 	}
 	limitUnsent(t, 128<<10)
 }

@@ -18,13 +18,3 @@ func limitUnsent(t *net.TCPConn, n int) {
 	}
 	raw.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpNotsentLowat, n) })
 }
-
-// disablePacing chooses Reno for congestion control, which every kernel has and allows to everybody. It is for loopback.
-// There is no congestion there, but BBR, the default of many machines, would hold packets back by a timer.
-func disablePacing(t *net.TCPConn) {
-	if raw, err := t.SyscallConn(); err == nil {
-		raw.Control(func(fd uintptr) {
-			syscall.SetsockoptString(int(fd), syscall.IPPROTO_TCP, syscall.TCP_CONGESTION, "reno")
-		})
-	}
-}

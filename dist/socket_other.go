@@ -8,6 +8,3 @@ import "net"
 
 // limitUnsent does nothing here.
 func limitUnsent(*net.TCPConn, int) {}
-
-// disablePacing does nothing here.
-func disablePacing(*net.TCPConn) {}
