@@ -13,8 +13,8 @@ import (
 // his own wait is over. It is worth that to wake nobody for a few short messages.
 const overstay = 50_000
 
-// timedEvery is how many lent turns of quick tasks share one reading of the clock after their first message. A turn that
-// lasts is timed all the same, since the monitor flags it. The reading is for a monitor that gets no processor.
+// timedEvery is how many lent turns of quick tasks share one reading of the clock after their first message. A turn
+// that lasts is timed all the same, since the monitor flags it. The reading is for a monitor that gets no processor.
 const timedEvery = 16
 
 // Waiting is what a goroutine waits for while it lends itself.
@@ -32,6 +32,9 @@ type Waiting interface{ Over() bool }
 //
 // Lend switches to the coroutine itself, and should be called from close to the user's code: see Coro.plain.
 func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
+	if p != nil {
+		s = p.s // the task may be of another node of this program
+	}
 	if s.glen.Load() > 0 || t.class == long || !canReplace || !goid.Unlocked() {
 		return false
 	}
@@ -155,13 +158,13 @@ func (s *Scheduler) lender(k *token) *Guest {
 	w.holding, w.picks = true, 0
 	g.over = 0
 	g.round++
-	w.tok.Store(k)
 	if k.guest.Load() != g {
 		k.guest.Store(g)
 	}
 	if k.holder.Load() != &w.tok {
 		k.holder.Store(&w.tok)
 	}
+	w.tok.Store(k) // last: from here on the monitor may give the token to another
 	return g
 }
 

@@ -226,11 +226,19 @@ func TestLendIsReplacedAtAnyMoment(t *testing.T) {
 
 // Who has his answer does not wait until all that others have sent is handled.
 func TestLenderDoesNotServeOthersForLong(t *testing.T) {
-	lenderServesOthers(t, unknown)
-	lenderServesOthers(t, quick) // its first message is not timed
+	lend := func(s *Scheduler, t *Task, a *answer) { s.Lend(t, a, nil) }
+	lenderServesOthers(t, unknown, lend)
+	lenderServesOthers(t, quick, lend) // its first message is not timed
+	lenderServesOthers(t, quick, func(s *Scheduler, t *Task, a *answer) {
+		older, p := &Scheduler{}, newPlain(s) // the task's node has another clock
+		older.now.Store(int64(time.Hour))
+		p.Acquire()
+		older.Lend(t, a, p)
+		p.Release()
+	})
 }
 
-func lenderServesOthers(t *testing.T, known class) {
+func lenderServesOthers(t *testing.T, known class, lend func(*Scheduler, *Task, *answer)) {
 	inBubble(t, func(t *testing.T, s *Scheduler) {
 		const each = 20 * time.Microsecond
 		var a answer
@@ -251,7 +259,7 @@ func lenderServesOthers(t *testing.T, known class) {
 		j.class = known
 		time.Sleep(tick) //lint:sleep the clock leaves 0, in virtual time
 		start := time.Now()
-		s.Lend(&j.Task, &a, nil)
+		lend(s, &j.Task, &a)
 		if d := time.Since(start); d > overstay+3*each {
 			t.Errorf("it came back after %v", d)
 		}

@@ -248,7 +248,6 @@ func (p *Plain) hold(k *token) {
 		k.ranLong.Store(false)
 	}
 	p.task.holding = true
-	p.tok.Store(k)
 	if k.worker.Load() {
 		k.worker.Store(false)
 	}
@@ -256,6 +255,7 @@ func (p *Plain) hold(k *token) {
 		k.guest.Store(p.guest)
 	}
 	k.holder.Store(&p.tok)
+	p.tok.Store(k) // last: from here on the monitor may give the token to another
 }
 
 // plainOf finds the Plain that a task belongs to.
