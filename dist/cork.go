@@ -10,7 +10,7 @@ import "time"
 // Whoever else sends something has all written at once. And whatever the peer says ends the stream, for the sender may
 // wait for such an answer. So only the last casts of a stream wait, for corkTime. It is guarded by the link's mu.
 type cork struct {
-	sender   uint32 // the ID of who has cast last
+	sender   uint32 // the ID of who has cast last, or the lane of an outside goroutine
 	read     uint64 // the link's bytesIn when he began
 	streamed int    // bytes since then, up to corkAfter
 
@@ -26,6 +26,9 @@ const (
 
 // from notes who casts, and how much the link has read so far.
 func (c *cork) from(sender uint32, read uint64) {
+	if sender == outsider {
+		sender = goroutineLane()
+	}
 	if c.sender != sender || c.read != read {
 		c.sender, c.read, c.streamed = sender, read, 0
 	}

@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/scalar"
 )
 
@@ -59,5 +60,20 @@ func TestCork(t *testing.T) {
 				t.Errorf("still held back, although %s", why)
 			}
 		})
+	}
+}
+
+// Goroutines that are no process send under one ID. The stream of one does not hold back another.
+func TestCorkTellsGoroutinesApart(t *testing.T) {
+	var c cork
+	c.from(outsider, 0)
+	c.streamed = corkAfter
+	if c.from(outsider, 0); c.streamed == 0 {
+		t.Fatal("a goroutine has ended its own stream")
+	}
+	done := make(chan struct{})
+	go func() { c.from(outsider, 0); close(done) }()
+	if <-done; c.streamed != 0 && goid.Supported {
+		t.Error("another goroutine's cast is part of the stream")
 	}
 }
