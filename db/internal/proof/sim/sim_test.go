@@ -143,7 +143,7 @@ func TestPowerCuts(t *testing.T) {
 	var sum Stats
 	for i := *first; sum.PowerCuts < *cuts && !t.Failed(); i++ {
 		flags := fmt.Sprintf("-seed %d -cuts 1", i)
-		s := seed(t, Options{Seed: i, Calm: true, Cuts: each, Length: each * 2500 * time.Millisecond, Heal: 5 * time.Second}, flags)
+		s := seed(t, troubled(Options{Seed: i, Calm: true, Cuts: each, Length: each * 2500 * time.Millisecond, Heal: 5 * time.Second}), flags)
 		if s.Stats().PowerCuts < each {
 			t.Errorf("seed %d: the power went %d times%s", i, s.Stats().PowerCuts, again(t.Name(), flags))
 		}
@@ -204,12 +204,12 @@ func TestSoak(t *testing.T) {
 					next.Add(^uint64(0))
 					return
 				}
-				s := New(Options{Seed: i, Log: *text})
+				s := New(troubled(Options{Seed: i, Log: *text}))
 				err := s.Run()
 				if *text {
 					t.Log(s.Text())
 				}
-				if second := New(Options{Seed: i}); *replay && err == nil {
+				if second := New(troubled(Options{Seed: i})); *replay && err == nil {
 					if err = second.Run(); second.Hash() != s.Hash() {
 						err = errors.Join(err, fmt.Errorf("seed %d did not replay", i))
 					}

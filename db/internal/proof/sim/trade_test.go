@@ -42,7 +42,7 @@ func TestTrade(t *testing.T) {
 	}
 	var sum Stats
 	for i := *first; i < *first+n; i++ {
-		s := seed(t, trading(i), fmt.Sprintf("-seed %d -trades 1", i))
+		s := seed(t, troubled(trading(i)), fmt.Sprintf("-seed %d -trades 1", i))
 		sum.add(s.Stats())
 	}
 	t.Logf("%+v", sum)
@@ -54,7 +54,7 @@ func TestTradePowerCuts(t *testing.T) {
 	const each = 4
 	var sum Stats
 	for i := *first; sum.PowerCuts < *cuts/8 && !t.Failed(); i++ {
-		o, flags := trading(i), fmt.Sprintf("-seed %d -cuts 8", i)
+		o, flags := troubled(trading(i)), fmt.Sprintf("-seed %d -cuts 8", i)
 		o.Calm, o.Cuts, o.Length = true, each, each*2500*time.Millisecond
 		s := seed(t, o, flags)
 		if s.Stats().PowerCuts < each {

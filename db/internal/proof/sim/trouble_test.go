@@ -26,6 +26,25 @@ func expel(o *Options)   { o.Expel, o.Calm = true, true }
 func dawdle(o *Options)  { o.Dawdle, o.Calm = true, true }
 func twin(o *Options)    { o.Twin, o.Calm = true, true }
 
+// troubled adds one trouble, or none, to the faults of a run. The seed says which: each meets each mood.
+func troubled(o Options) Options {
+	switch o.Seed / uint64(moods) % 8 {
+	case 1, 2:
+		o.Installing, o.FlushBytes = true, 1<<10
+	case 3:
+		o.Expel = o.Traders > 0
+	case 4:
+		o.Dawdle = true
+	case 5:
+		o.PutBack = true
+	case 6:
+		if o.Cuts == 0 {
+			twin(&o) // alone: with its original away, a copy is a voter that has forgotten its word, which raft cannot bear
+		}
+	}
+	return o
+}
+
 // TestTroubles: none of them makes transactions wrong.
 func TestTroubles(t *testing.T) {
 	needs.Time(t)
