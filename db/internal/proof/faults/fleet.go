@@ -151,15 +151,21 @@ func (s *seat) launch() (*process, error) {
 	if s.held {
 		return nil, nil
 	}
+	var err error
+	s.p, err = s.startNode(string(s.f.name(s.n)), s.disk.data())
+	return s.p, err
+}
+
+// startNode starts a process on this host. With mu held.
+func (s *seat) startNode(name, dir string) (*process, error) {
 	s.life++
 	id := fmt.Sprintf("n%d.%d", s.n, s.life)
-	config, err := json.Marshal(nodeConfig{Number: s.n, Name: string(s.f.name(s.n)), Host: host(s.n), Dir: s.disk.data(), Meet: filepath.Join(s.f.root, "meet"),
+	config, err := json.Marshal(nodeConfig{Number: s.n, Name: name, Host: host(s.n), Dir: dir, Meet: filepath.Join(s.f.root, "meet"),
 		Journal: filepath.Join(s.f.root, "history", id+".jsonl"), Expect: s.f.expect, Nodes: len(s.f.seats) - 1, Seed: s.f.seed, Life: s.life})
 	if err != nil {
 		return nil, err
 	}
-	s.p, err = startProcess(s.f.net.ns(s.n), string(config), s.machine, filepath.Join(s.f.root, "log", id+".log"), func(line string) { s.f.heard(s.n, line) })
-	return s.p, err
+	return startProcess(s.f.net.ns(s.n), string(config), s.machine, filepath.Join(s.f.root, "log", id+".log"), func(line string) { s.f.heard(s.n, line) })
 }
 
 // arrived: the node serves.

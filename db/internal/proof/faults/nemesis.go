@@ -8,8 +8,11 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/db"
 )
 
 // nemesis does things to the fleet: one goroutine to its network, another to its nodes.
@@ -17,11 +20,13 @@ type nemesis struct {
 	f  *fleet
 	wg sync.WaitGroup
 
+	networkFault sync.Mutex // held while there is one, or must be none
+	troubles     int        // how many there were; of the goroutine for nodes
+	troubled     int64      // when the last one ended; likewise
+
 	mu     sync.Mutex
 	faults map[string]int
 	cuts   []cut
-	lost   int64 // when a disk was lost, or a node left, last
-	leaves bool  // a node left then
 }
 
 // cut is a time in which some nodes reached nobody else.
@@ -30,14 +35,16 @@ type cut struct {
 	minority []int
 }
 
-func newNemesis(f *fleet) *nemesis { return &nemesis{f: f, faults: map[string]int{}, lost: now()} }
+func newNemesis(f *fleet) *nemesis { return &nemesis{f: f, faults: map[string]int{}, troubled: now()} }
 
 // run goes on until ctx ends, and leaves everything as it should be, but that nodes may still be on their way up.
 func (n *nemesis) run(ctx context.Context) {
 	n.wg.Go(func() {
 		rng := rand.New(rand.NewPCG(n.f.seed, 1))
 		for pause(ctx, between(rng, 3*time.Second, 9*time.Second)) {
+			n.networkFault.Lock()
 			n.network(ctx, rng)
+			n.networkFault.Unlock()
 		}
 		n.f.net.heal()
 	})
@@ -151,7 +158,11 @@ func (n *nemesis) nodes(ctx context.Context, rng *rand.Rand) {
 	few, _ := n.parts(rng)
 	long := between(rng, 100*time.Millisecond, 6*time.Second)
 	one := n.f.seats[few[0]]
-	switch rng.IntN(8) {
+	if now()-n.troubled > int64(30*time.Second) && n.whole() {
+		n.trouble(ctx, rng, one)
+		return
+	}
+	switch rng.IntN(7) {
 	case 0, 1:
 		n.begin("kill", "%v, for %v", few, long)
 		n.down(ctx, few, long)
@@ -186,27 +197,11 @@ func (n *nemesis) nodes(ctx context.Context, rng *rand.Rand) {
 		if err := one.setFull(false); err != nil {
 			n.f.crash("the disk of n%d cannot be freed: %v", one.n, err)
 		}
-	case 6, 7:
-		if now()-n.lost < int64(30*time.Second) || !n.whole() {
-			n.begin("pause", "n%d, for %v", one.n, long)
-			one.pause(true)
-			pause(ctx, long)
-			one.pause(false)
-			return
-		}
-		n.lost, n.leaves = now(), !n.leaves
-		if n.leaves {
-			n.begin("leave", "n%d", one.n)
-			one.leave()
-			return
-		}
-		n.begin("lost disk", "n%d, for %v", one.n, long)
-		one.kill()
-		if err := one.disk.lose(); err != nil {
-			n.f.crash("n%d: its folder cannot be emptied: %v", one.n, err)
-		}
+	case 6:
+		n.begin("pause", "n%d, for %v", one.n, long)
+		one.pause(true)
 		pause(ctx, long)
-		one.release()
+		one.pause(false)
 	}
 }
 
@@ -231,5 +226,8 @@ func (n *nemesis) whole() bool {
 		return false
 	}
 	list, err := n.f.statuses(seats)
-	return err == nil && settled(list, len(seats))
+	refuses := func(st db.Status) bool {
+		return slices.ContainsFunc(st.Groups, func(g db.GroupStatus) bool { return g.Refused != "" })
+	}
+	return err == nil && settled(list, len(seats)) && !slices.ContainsFunc(list, refuses)
 }

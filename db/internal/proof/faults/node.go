@@ -222,6 +222,8 @@ func (w *worker) serve() error {
 						}
 					}
 				}()
+			case "remove":
+				go w.remove(banyan.Atom(strings.TrimPrefix(line, "remove ")))
 			case "status":
 				go w.status()
 			case "even":
@@ -253,6 +255,17 @@ func (w *worker) halt() error {
 	}
 	w.work.Wait()
 	return nil
+}
+
+// remove takes another node out of the database.
+func (w *worker) remove(node banyan.Atom) {
+	ctx, cancel := context.WithTimeout(w.ctx, patience)
+	defer cancel()
+	if err := w.db.Remove(ctx, node); err != nil && !errors.Is(err, db.ErrNoNode) {
+		w.say("remove %v", err)
+		return
+	}
+	w.say("remove ok")
 }
 
 func (w *worker) status() {

@@ -18,6 +18,8 @@ import (
 
 // process is a node as the runner sees it.
 type process struct {
+	logFile string
+
 	cmd  *exec.Cmd
 	in   io.WriteCloser
 	up   chan struct{}
@@ -46,7 +48,7 @@ func startProcess(ns, config, machine, logFile string, down func(line string)) (
 		return nil, err
 	}
 	defer log.Close()
-	p := &process{cmd: exec.Command("ip", args...), up: make(chan struct{}), done: make(chan struct{}), wait: map[string]chan string{}, down: down}
+	p := &process{logFile: logFile, cmd: exec.Command("ip", args...), up: make(chan struct{}), done: make(chan struct{}), wait: map[string]chan string{}, down: down}
 	p.cmd.Env = append(os.Environ(), childEnv+"="+config, "GOMAXPROCS=2")
 	p.cmd.Stderr = log
 	if p.in, err = p.cmd.StdinPipe(); err != nil {
