@@ -41,6 +41,8 @@ type member struct {
 	ends      atomic.Bool      // this process ends soon, and hands its votes over
 	trees     []supervisor.Ref // supervisors of the processes
 
+	recovering atomic.Bool // see lockRecovery
+
 	mu        sync.Mutex
 	strangers map[banyan.Atom]uint64 // nodes that serve another database, and which
 	twins     map[banyan.Atom]bool   // nodes that run on a copy of another one's folder

@@ -107,16 +107,22 @@ type RecoveredGroup struct {
 // Recover says what this node has of groups whose majority is lost, and with the database's name as confirm lets
 // them go on with that. It is for the case that the other nodes never come back: what they alone had is lost, and
 // they must not be started again with their folders. Run it on the node that has the most, and then on others that
-// are left, never on two at a time.
+// are left, one after the other.
 //
 // Errors: ErrNotLost, if all groups here have a majority and no group is without a replica, or confirm names another
-// database.
+// database; ErrRecovering.
 func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error) {
 	m := d.member
 	if m == nil {
 		return r, fmt.Errorf("db: a database of one node has no majority to lose: %w", ErrNotLost)
 	}
 	r.Database = databaseName(m.cluster)
+	if confirm != "" {
+		if err := m.lockRecovery(ctx); err != nil {
+			return r, err
+		}
+		defer m.unlockRecovery()
+	}
 	rows := m.localNodes()
 	var silent []uint64
 	for _, n := range rows {
@@ -185,18 +191,26 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 	}
 }
 
-// otherReplicas lists the replicas on the other nodes. Nodes that are not heard count as lost; with all, they must
-// have been removed before, or it is an error.
-func (m *member) otherReplicas(ctx context.Context, all bool) (list []GroupStatus, err error) {
-	var heard []banyan.Atom
+// otherNodes are those that are not gone.
+func (m *member) otherNodes() (heard, silent []banyan.Atom) {
 	for _, r := range m.localNodes() {
 		switch {
 		case r.state == placement.Gone || r.number == m.number:
 		case m.health.silence(r.number) < silentTicks:
 			heard = append(heard, r.name)
-		case all:
-			return nil, fmt.Errorf("db: node %s is not heard, and may have what is missing: recover, or remove it, first: %w", r.name, ErrNotLost)
+		default:
+			silent = append(silent, r.name)
 		}
+	}
+	return heard, silent
+}
+
+// otherReplicas lists the replicas on the other nodes. Nodes that are not heard count as lost; with all, they must
+// have been removed before, or it is an error.
+func (m *member) otherReplicas(ctx context.Context, all bool) (list []GroupStatus, err error) {
+	heard, silent := m.otherNodes()
+	if all && len(silent) > 0 {
+		return nil, fmt.Errorf("db: node %s is not heard, and may have what is missing: recover, or remove it, first: %w", silent[0], ErrNotLost)
 	}
 	answers := make([]Status, len(heard))
 	err = m.db.world.Each(ctx, len(heard), func(ctx context.Context, i int) (err error) {
@@ -255,6 +269,12 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 		return r, fmt.Errorf("db: a database of one node has all of its groups: %w", ErrNotLost)
 	}
 	r.Database = databaseName(m.cluster)
+	if confirm != "" {
+		if err := m.lockRecovery(ctx); err != nil {
+			return r, err
+		}
+		defer m.unlockRecovery()
+	}
 	others, err := m.otherReplicas(ctx, true)
 	if err != nil {
 		return r, err

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -149,7 +150,12 @@ func TestBeginEmpty(t *testing.T) {
 
 // TestRecoverOnEachNode: a script recovers both nodes that are left, one right after the other. They stay one
 // database.
-func TestRecoverOnEachNode(t *testing.T) {
+func TestRecoverOnEachNode(t *testing.T) { recoverOnEachNode(t, false) }
+
+// TestRecoverOnTwoNodesAtOnce: one is refused, or both; it works when they try again in turn.
+func TestRecoverOnTwoNodesAtOnce(t *testing.T) { recoverOnEachNode(t, true) }
+
+func recoverOnEachNode(t *testing.T, atOnce bool) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 5, Options{})
 		p.opts.Expect = sims(p.names)
@@ -163,19 +169,27 @@ func TestRecoverOnEachNode(t *testing.T) {
 			delete(p.dbs, name)
 		}
 		pause(t.Context(), 3*time.Second)
-		recovered := map[uint64]bool{}
-		for _, name := range p.names[3:] {
-			d := p.dbs[name]
+		var recovered sync.Map
+		recoverOn := func(d *DB, mayBeRefused bool) {
 			r, err := d.Recover(t.Context(), databaseName(d.cluster()))
-			if err != nil && !errors.Is(err, ErrNotLost) {
-				t.Fatal(err)
+			if err != nil && !errors.Is(err, ErrNotLost) && !(mayBeRefused && errors.Is(err, ErrRecovering)) {
+				t.Error(err)
 			}
 			for _, g := range r.Groups {
-				if recovered[g.Group] {
+				if _, twice := recovered.Swap(g.Group, true); twice {
 					t.Errorf("group %d goes on twice", g.Group)
 				}
-				recovered[g.Group] = true
 			}
+		}
+		if atOnce {
+			var both sync.WaitGroup
+			for _, d := range p.dbs {
+				both.Go(func() { recoverOn(d, true) })
+			}
+			both.Wait()
+		}
+		for _, name := range p.names[3:] {
+			recoverOn(p.dbs[name], false)
 		}
 		pause(t.Context(), 5*time.Second)
 		for i, name := range p.names[3:] {
