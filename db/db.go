@@ -55,6 +55,8 @@ type DB struct {
 	losses listeners[Lost]
 	marks  marks
 
+	conflicts atomic.Uint64
+
 	coordinator atomic.Pointer[twophase.Coordinator] // of this process's session; see txns
 	world       *world                               // of the coordinator
 	left        later

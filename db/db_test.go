@@ -298,6 +298,26 @@ func TestConflictUntilTheEnd(t *testing.T) {
 	}
 }
 
+// A transaction counts as one conflict if it ends so, however often it was tried.
+func TestConflictsAreCounted(t *testing.T) {
+	d := openOn(t, vfs.NewMem())
+	tb := table[string, int](t, d, "t")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	err := d.Update(ctx, func(tx *Tx) error {
+		n, err := tb.Get(tx, "n")
+		if n == 3 {
+			cancel()
+			return ctx.Err()
+		}
+		update(t, d, func(tx *Tx) error { return tb.Put(tx, "n", n+1) })
+		return errors.Join(err, tb.Put(tx, "n", -1))
+	})
+	if !errors.Is(err, ErrConflict) || d.Conflicts() != 1 {
+		t.Errorf("%v; %d are counted", err, d.Conflicts())
+	}
+}
+
 func TestMisuse(t *testing.T) {
 	d := openOn(t, vfs.NewMem())
 	tb := table[string, int](t, d, "t")

@@ -40,9 +40,13 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	}
 }
 
+// Conflicts is how many transactions have ended with ErrConflict here since the database was opened.
+func (d *DB) Conflicts() uint64 { return d.conflicts.Load() }
+
 // lastly is the error of the last attempt. If it is that the time was over, what came before says more.
 func (tx *Tx) lastly(err error, attempt int) error {
 	if attempt > 0 && tx.ctx.Err() != nil && errors.Is(err, tx.ctx.Err()) && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrNoQuorum) {
+		tx.db.conflicts.Add(1)
 		return fmt.Errorf("%w, %d times: %w", ErrConflict, attempt, err)
 	}
 	return err
@@ -55,6 +59,7 @@ func (d *DB) again(ctx context.Context, tx *Tx, attempt int, out txn.Outcome) er
 	if err == nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrNoQuorum) {
 		return err
 	}
+	d.conflicts.Add(1)
 	return fmt.Errorf("%w, %d times, last at key %x: %w", ErrConflict, attempt+1, out.Key, err)
 }
 

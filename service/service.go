@@ -213,6 +213,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer end(s.DB.Close)
 	s.watchDisk(monitor)
 	s.watchReplicas(monitor)
+	s.watchConflicts(monitor)
 	if c.restore != "" {
 		if err := s.restore(ctx, c); err != nil {
 			return s.brokenOff(ctx, err)
