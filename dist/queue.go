@@ -360,8 +360,8 @@ func (s *spareBuffers) keep(b []byte, most int) []byte {
 		return b
 	}
 	if s != nil {
-		b = b[:0]
-		s.pool.Put(&b)
+		spare := b[:0] // not &b: that would be allocated at every call
+		s.pool.Put(&spare)
 	}
 	return nil
 }
