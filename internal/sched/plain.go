@@ -197,7 +197,33 @@ func (p *Plain) Release() {
 	}
 	p.s.mu.Lock()
 	k.holder.Store(nil)
-	p.s.giveLocked(k)
+	next := p.s.popPlainLocked(k)
+	if next == nil {
+		p.s.giveLocked(k)
+		return
+	}
+	p.s.mu.Unlock()
+	next.grant(k)
+}
+
+// popPlainLocked takes the Plain that a worker would give k to at once, if there is one: then no worker has to wake up.
+func (s *Scheduler) popPlainLocked(k *token) *Plain {
+	if k.hasWork() || s.withholds(k) {
+		return nil
+	}
+	for _, c := range order(s.picks + 1) {
+		switch t := s.shared[c].head; {
+		case t == nil:
+		case !t.plain || c == long: // a worker lets other goroutines run before a long turn
+			return nil
+		default:
+			s.picks++
+			s.shared[c].pop()
+			s.countLocked()
+			return plainOf(t)
+		}
+	}
+	return nil
 }
 
 // ranLong reports whether the goroutine has had the token for long. The monitor tells; where many wait it is itself late,
@@ -261,7 +287,7 @@ func (p *Plain) hold(k *token) {
 // plainOf finds the Plain that a task belongs to.
 func plainOf(t *Task) *Plain { return (*Plain)(unsafe.Pointer(t)) }
 
-// grant is called by the worker that found the request; it gives its own token.
+// grant is called by who found the request; he gives his own token.
 func (p *Plain) grant(k *token) {
 	p.hold(k)
 	p.s.setLong(k, p.task.class == long)
