@@ -47,7 +47,7 @@ func remoteCallTests() []*test {
 	}
 	large := &test{row: "10", name: "remote-call-1MiB", title: "remote calls with 1 MiB, one goroutine outside", n: 1000, paired: true,
 		figures: []figure{rate("calls", 0, 0)}, module: "remote", function: "large_call"}
-	large.client[ours], large.server[ours], large.missing[plain] = remoteLargeCalls, adderServer, "not run"
+	large.client[ours], large.server[ours], large.missing[plain] = remoteLargeCalls, adderServer, "not compared"
 	return append(tests, large)
 }
 
