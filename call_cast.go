@@ -120,11 +120,15 @@ func runInfo(p *Self, e *envelope) {
 // infoEnvelope wraps a value that nobody else holds. The two words of the interface ride inside: its value in ptr, and its
 // type in word, where the garbage collector does not look; types are never collected.
 func infoEnvelope(v any) envelope {
-	e := envelope{rec: infoRecord}
+	var e envelope
+	e.setInfo(v)
+	return e
+}
+
+func (e *envelope) setInfo(v any) {
 	words := (*[2]unsafe.Pointer)(unsafe.Pointer(&v))
 	*(*uintptr)(unsafe.Pointer(&e.word)) = uintptr(words[0])
-	e.ptr = words[1]
-	return e
+	e.rec, e.ptr = infoRecord, words[1]
 }
 
 // info is the value that infoEnvelope has wrapped.
@@ -134,31 +138,28 @@ func (e *envelope) info() (v any) {
 	return v
 }
 
-// copyInfo copies a value that its sender could still change.
-func copyInfo(v any) (envelope, error) {
-	if v == nil {
-		return infoEnvelope(nil), nil
+// copyInfo puts a value into an empty envelope; a copy, if its sender could still change it.
+func (e *envelope) copyInfo(v any) error {
+	if e.setInfo(v); v == nil {
+		return nil
 	}
 	p, err := infoPayload(reflect.TypeOf(v))
-	if err != nil {
-		return envelope{}, err
-	}
-	if !p.flat {
+	switch {
+	case err != nil:
+		return err
+	case !p.flat:
 		c, err := clone.Any(v)
 		if err != nil {
-			return envelope{}, cloneFailed(err)
+			return cloneFailed(err)
 		}
-		e := infoEnvelope(c)
+		e.setInfo(c)
 		e.size = uint32(min(anyPayload().plan.Size(unsafe.Pointer(&c)), 1<<31))
-		return e, nil
-	} else {
-		e := infoEnvelope(v)
+	case p.refers && !p.direct:
+		e.size = uint32(min(p.plan.Size(e.ptr), 1<<31))
+	default:
 		e.size = uint32(p.size)
-		if p.refers && !p.direct {
-			e.size = uint32(min(p.plan.Size(e.ptr), 1<<31))
-		}
-		return e, nil
 	}
+	return nil
 }
 
 // infoPayload is what is known of a type that is sent as a plain value.
@@ -200,7 +201,7 @@ var anyPayload = sync.OnceValue(func() *payload {
 // nil means that it is on its way; a process that is not there swallows it, as in Erlang.
 func Send(ctx context.Context, to PID, m any) error {
 	from := callerOf(ctx)
-	n := nodeOf(ctx)
+	n := from.node
 	if n == nil {
 		return undeliveredOp("send", to.String(), m, ErrNoNode)
 	}
@@ -216,7 +217,7 @@ func Send(ctx context.Context, to PID, m any) error {
 // SendName is Send to a registered name; node "" is the sender's own.
 func SendName(ctx context.Context, name, node Atom, m any) error {
 	from := callerOf(ctx)
-	n := nodeOf(ctx)
+	n := from.node
 	if n == nil {
 		return undeliveredOp("send", string(name), m, ErrNoNode)
 	}
@@ -236,7 +237,7 @@ func SendName(ctx context.Context, name, node Atom, m any) error {
 // SendAlias is Send to an alias, see Self.Alias. A message to an alias that is gone is dropped.
 func SendAlias(ctx context.Context, alias Reference, m any) error {
 	from := callerOf(ctx)
-	n := nodeOf(ctx)
+	n := from.node
 	if n == nil {
 		return undeliveredOp("send", alias.String(), m, ErrNoNode)
 	}
@@ -253,8 +254,8 @@ func sendLocal(ctx context.Context, from caller, p *Self, m any) error {
 	if p == nil {
 		return nil
 	}
-	e, err := copyInfo(m)
-	if err != nil {
+	var e envelope
+	if err := e.copyInfo(m); err != nil {
 		return err
 	}
 	if err := p.deliver(ctx, from, &e); err != nil && err != ErrNoProcess {

@@ -118,6 +118,8 @@ type ofType[T any] struct{}
 
 func (ofType[T]) match(m any) bool { _, ok := m.(T); return ok }
 
+func (ofType[T]) byTypeAlone() {}
+
 type when[T any] func(T) bool
 
 func (f when[T]) match(m any) bool { v, ok := m.(T); return ok && f(v) }
@@ -150,8 +152,10 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 	}
 	var timer *time.Timer
 	for {
-		if m, ok := p.scan(from, match); ok {
-			return m, nil
+		if p.inner != nil {
+			if m, ok := p.scan(from, match); ok {
+				return m, nil
+			}
 		}
 		p.mu.Lock()
 		if p.exit != nil || p.dead.Load() {
@@ -202,9 +206,6 @@ func ReceiveOf[T any](ctx context.Context, self *Self) (T, error) {
 // scan looks through the save queue from a position on.
 func (p *Self) scan(from int, match []Matcher) (any, bool) {
 	b := p.inner
-	if b == nil {
-		return nil, false
-	}
 	for i := from; i < len(b.env); i++ {
 		e := &b.env[i]
 		if e.rec == nil {
@@ -250,9 +251,16 @@ func infoPeek(e *envelope) any {
 // takeFirst takes the only message there is, past all buffers; if nobody picks it, it becomes the save queue. It is called
 // with mu held, and returns without it.
 func (p *Self) takeFirst(match []Matcher) (any, bool) {
-	e := p.first
-	p.first, p.firstState = envelope{}, firstEmpty
-	if len(match) == 0 {
+	var e envelope
+	e.set(&p.first)
+	p.first = envelope{}
+	p.firstState = firstEmpty
+	picked := len(match) == 0
+	if !picked {
+		_, ours := match[0].(interface{ byTypeAlone() }) // the user's code must not run under the lock
+		picked = ours && match[0].match(infoPeek(&e))
+	}
+	if picked {
 		p.unchargeAll()
 	} else {
 		p.batch.Add(1)
@@ -261,7 +269,7 @@ func (p *Self) takeFirst(match []Matcher) (any, bool) {
 	room := p.takeRoom()
 	p.mu.Unlock()
 	room.wakeAll(nil)
-	if len(match) == 0 || p.picksOrKeeps(match, &e) {
+	if picked || p.picksOrKeeps(match, &e) {
 		return infoValue(&e), true
 	}
 	return nil, false
