@@ -223,10 +223,10 @@ func (l *remoteNode) tellGaveUp(call Reference) {
 	_ = l.Peer.Send(kernelSignal(l, &m))
 }
 
-// forget drops the reply to a call whose caller has given up. Only what still waits is looked for, and only while
-// something does.
+// forget drops the reply to a call whose caller has given up. A reply that is not made yet is dropped if it would
+// have to wait: a server that has stood still makes many at once.
 func (l *remoteNode) forget(call Reference) {
-	if l.deferred.drop(call) || !l.waiting.Load() {
+	if l.deferred.drop(call) {
 		return
 	}
 	l.mu.Lock()

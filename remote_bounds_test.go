@@ -173,6 +173,22 @@ func TestBacklogIsBounded(t *testing.T) {
 	})
 }
 
+// Callers give up while a server stands still and the link is idle. Its late replies do not go before exit signals.
+func TestRepliesForNobodyDoNotPileUp(t *testing.T) {
+	linked(t, func(t *testing.T, _ *Node, p *narrow, l *remoteNode) {
+		for i := range 100 {
+			l.forget(callOf(i))
+		}
+		p.full = true
+		for i := range 101 {
+			l.control(replySignal(PID{Node: "far@h", ID: 9, Creation: 1}, callOf(i), nil, new(int), nil))
+		}
+		if sent := p.open(); len(sent) != 1 || sent[0].Body.Tag != callOf(100) {
+			t.Errorf("%d replies are sent, and one caller waits", len(sent))
+		}
+	})
+}
+
 type boundServer struct{}
 
 type boundQuery struct{}
