@@ -158,11 +158,10 @@ func (l *locker) serve() error {
 	}
 	h := l.waiting[rand.IntN(len(l.waiting))]
 	requester := l.requester(h.locker)
-	ok, err := l.lockAll(requester, []atom{h.node})
-	if err != nil || !ok {
+	all, err := l.lockAll(requester, []atom{h.node})
+	if all == nil {
 		return err
 	}
-	all := append([]atom{l.node, h.node}, l.known...)
 	l.say(true, h.locker, h.version, h.his)
 	for {
 		m, err := l.self.Receive(l.self, banyan.When(func(m lockerMsg) bool {
@@ -199,15 +198,15 @@ func (l *locker) answer(m lockSet) error {
 		return nil
 	}
 	requester := l.requester(m.locker)
-	ok, err := l.lockAll(requester, nil)
+	all, err := l.lockAll(requester, nil)
 	if err != nil {
 		return err
 	}
-	l.say(ok, m.locker, h.version, h.his)
-	if !ok {
+	l.say(all != nil, m.locker, h.version, h.his)
+	if all == nil {
 		return nil
 	}
-	return l.hold(h, requester, append([]atom{l.node}, l.known...))
+	return l.hold(h, requester, all)
 }
 
 // hold keeps the lock until the session is over: its server then cancels it.
@@ -252,32 +251,33 @@ func (l *locker) say(ok bool, to banyan.PID, vsn int, tag any) {
 }
 
 // lockAll takes the global lock at the boss first (the greatest node name), so that most who compete learn it there; then here
-// and at extra, then at all others.
-func (l *locker) lockAll(requester any, extra []atom) (bool, error) {
+// and at extra, then at all others. It returns where it has the lock, or nil. The boss may be known no more by then,
+// and still have a link: it must get the lock back too.
+func (l *locker) lockAll(requester any, extra []atom) ([]atom, error) {
 	lock := globalLock(requester)
 	boss := slices.Max(append([]atom{l.node}, l.known...))
 	if boss != l.node {
 		if free, err := askServer[bool](l.self, freeCall{requester}); err != nil || !free {
-			return false, err
+			return nil, err
 		}
 	}
 	if !linked(l.self, l.known) || !setLock(l.self, lock, []atom{boss}) {
-		return false, l.self.Err()
+		return nil, l.self.Err()
 	}
 	if err := l.catchUp(); err != nil {
-		return false, err
+		return nil, err
 	}
 	second := slices.DeleteFunc(append([]atom{l.node}, extra...), func(n atom) bool { return n == boss })
 	if !setLock(l.self, lock, second) {
 		delLock(l.self, lock, []atom{boss})
-		return false, l.self.Err()
+		return nil, l.self.Err()
 	}
 	rest := slices.DeleteFunc(slices.Clone(l.known), func(n atom) bool { return n == boss })
 	if !linked(l.self, l.known) || !setLock(l.self, lock, rest) {
 		delLock(l.self, lock, append(second, boss))
-		return false, l.self.Err()
+		return nil, l.self.Err()
 	}
-	return true, nil
+	return slices.Concat([]atom{boss}, second, rest), nil
 }
 
 // unlock gives the lock back, at the boss last.
