@@ -52,6 +52,8 @@ type core struct {
 	creation int64 // ours, extended, see lost_connection
 	opID     int64
 
+	entropy antiEntropy
+
 	out []effect
 }
 
@@ -103,7 +105,8 @@ func newCore(node atom, locker banyan.PID, l limits, overlap bool, tag, creation
 	return &core{node: node, locker: locker, limits: l, overlap: overlap, tag: tag, creation: creation, links: map[atom]bool{}, known: map[atom]int{},
 		pending: map[atom]int{}, removing: map[atom]bool{}, synced: map[atom]bool{}, sessions: map[atom]*session{},
 		waiting: map[int]map[atom]bool{}, overlaps: map[atom]uint32{}, doubts: map[atom]bool{}, names: map[string]*entry{}, locks: map[string]*lock{},
-		unsure: map[atom]int{}, hung: map[atom]int{}, greeted: map[atom]int{}, uses: map[banyan.PID]*use{}, lost: map[lostKey]lostInfo{}, peers: map[atom]peer{}}
+		unsure: map[atom]int{}, hung: map[atom]int{}, greeted: map[atom]int{}, uses: map[banyan.PID]*use{}, lost: map[lostKey]lostInfo{}, peers: map[atom]peer{},
+		entropy: antiEntropy{sums: map[atom]uint64{}, differences: map[atom]difference{}}}
 }
 
 func (c *core) do(e effect) { c.out = append(c.out, e) }
@@ -150,6 +153,8 @@ func (c *core) linkDown(node atom) {
 	delete(c.doubts, node)
 	delete(c.oldDoubts, node)
 	delete(c.unsure, node)
+	clear(c.entropy.differences) // the loss may have spoilt a repair
+	c.entropy.rounds = digestRounds
 	c.part(node, partLost)
 	delete(c.peers, node)
 	c.buryAll(node)
@@ -224,6 +229,7 @@ func (c *core) join(nodes []atom) {
 
 // learn adds nodes to those that are known; it returns those that are new.
 func (c *core) learn(list []member) (added []atom) {
+	c.entropy.rounds = digestRounds
 	for _, m := range list {
 		if m.node == c.node || m.node == "" {
 			continue

@@ -29,6 +29,10 @@
 // When a node loses another it reports that to all others (lost_connection), who pass it on once and part from the lost
 // one, asking it to do the same (remove_connection). A node that stops tells nobody.
 //
+// Where all are Banyan nodes, nobody parts. Instead they send digests of their names for a minute after nodes have met
+// or lost each other (banyan_digest). Two that differ for 20 s compare all names again (banyan_repair). A name that was
+// unregistered at only one of them comes back then.
+//
 // # Concurrency
 //
 // All functions may be called from any goroutine; ctx says which node they work on. Names are registered one after the
@@ -55,6 +59,8 @@
 // One holder in a partition: two parts of a cluster that are cut off from each other each register what they like, and
 // resolve it when they meet. A lock is no fence: who has it does not learn at once that the others believe it dead. Package place has leases
 // for that.
+//
+// That the loser of a name is told, where partitions overlap: a node that hears both sides takes the later word.
 //
 // A method that Erlang gave to a name of a process of ours cannot be called, but for OTP's own: RandomExit takes its place.
 //

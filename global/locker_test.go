@@ -7,24 +7,13 @@ import (
 	"testing/synctest"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/supervisor"
 )
 
 // The link to the boss was lost and is back. The locker learns of the loss after it has taken the lock there.
 func TestLockGoesBackToAForgottenBoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		visible := banyantest.DistConfig(func(c *dist.Config) { c.Visible = true })
-		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "boss@sim"), visible)
-		a, boss := sim.Node("a@sim"), sim.Node("boss@sim")
-		for _, n := range []*banyan.Node{a, boss} {
-			tree := supervisor.New("", supervisor.OneForOne, supervisor.Spec{ID: "global", Start: Config{}.Launch})
-			if _, err := tree.Start(n); err != nil {
-				t.Fatal(err)
-			}
-		}
-		sim.Connect()
+		nodes := connectedServers(t, "a@sim", "boss@sim")
+		a, boss := nodes[0], nodes[1]
 		served := make(chan error)
 		pid, err := banyan.Go(a, func(self *banyan.Self) error {
 			_ = pause(self, tickEvery) // the two have met

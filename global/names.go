@@ -46,9 +46,11 @@ func (c *core) insert(n named) {
 		return
 	}
 	if old != nil {
+		c.entropy.toggle(k, old.pid)
 		c.release(old.pid, k, false)
 	}
 	c.names[k] = &entry{n}
+	c.entropy.toggle(k, n.pid)
 	c.using(n.pid).names[k] = true
 }
 
@@ -57,6 +59,7 @@ func (c *core) unregister(name any) {
 	k, err := etf.Key(name)
 	if e := c.names[k]; err == nil && e != nil {
 		delete(c.names, k)
+		c.entropy.toggle(k, e.pid)
 		c.release(e.pid, k, false)
 	}
 }
@@ -135,6 +138,7 @@ func (c *core) down(pid banyan.PID) {
 	}
 	for k := range u.names {
 		delete(c.names, k)
+		c.entropy.toggle(k, pid)
 	}
 }
 

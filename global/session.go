@@ -18,6 +18,7 @@ type session struct {
 	his     any   // his tag, nil if he has not
 	version int
 	early   *greeting // came before we began
+	repairs bool      // we have asked for it, see antiEntropy
 
 	locked    bool // our locker has the lock
 	requester any  // of that lock
@@ -358,6 +359,7 @@ const (
 // message because its mailbox was full. lost: this one may have, since the last check. A node that has not greeted us
 // may have no name server: its link stays.
 func (c *core) check(lost bool) {
+	c.sendDigests()
 	for node := range c.links {
 		n, unsure := c.unsure[node]
 		if _, known := c.known[node]; known {

@@ -151,6 +151,13 @@ func (s *server) info(self *banyan.Self, m any) {
 			if understood = ok1 && ok2; understood {
 				s.core.lostConnection(nodeArg(args, 0), int64(creation), int64(op), nodeArg(args, 3), time.Now())
 			}
+		case tag == "banyan_digest" && len(args) == 2:
+			digest, _ := args[1].([]byte)
+			if understood = len(digest) == digestSize; understood {
+				s.core.compareDigest(nodeArg(args, 0), digest)
+			}
+		case tag == "banyan_repair" && len(args) == 1:
+			s.core.askedToRepair(nodeArg(args, 0))
 		case tag == "remove_connection" && len(args) == 1:
 			s.core.removeConnection(nodeArg(args, 0))
 		case tag == "lock_set" && len(args) == 3: // of version 5
