@@ -20,6 +20,8 @@ type antiEntropy struct {
 	sums        map[atom]uint64 // of the names, by the node of their process
 	rounds      int             // checks at which digests are yet to be sent
 	differences map[atom]difference
+	// repairing are not known until that session is over. Names that change meanwhile must not pass them by.
+	repairing map[atom]bool
 }
 
 // difference is what a node's digest has differed by, so many times in a row.
@@ -33,6 +35,10 @@ const (
 	differsAfter = 3 // times
 	digestSize   = 16
 )
+
+func newAntiEntropy() antiEntropy {
+	return antiEntropy{sums: map[atom]uint64{}, differences: map[atom]difference{}, repairing: map[atom]bool{}}
+}
 
 func hash(v ...any) uint64 {
 	sum := sha256.Sum256(fmt.Appendln(nil, v...))
@@ -61,8 +67,8 @@ func (c *core) digest() []byte {
 
 // sendDigests is called at each check.
 func (c *core) sendDigests() {
-	for node, s := range c.sessions {
-		if s.repairs && s.his == nil { // his mailbox may have been full
+	for node := range c.entropy.repairing {
+		if c.node < node && c.session(node).his == nil { // his mailbox may have been full
 			c.repair(node)
 		}
 	}
@@ -105,7 +111,6 @@ func (c *core) compareDigest(node atom, his []byte) {
 func (c *core) repair(node atom) {
 	c.info(node, atom("banyan_repair"), c.node)
 	c.meetAgain(node)
-	c.session(node).repairs = true
 }
 
 // askedToRepair is the other end of repair.
@@ -119,5 +124,6 @@ func (c *core) askedToRepair(node atom) {
 func (c *core) meetAgain(node atom) {
 	c.overlapped(node)
 	c.part(node, partSilent)
+	c.entropy.repairing[node] = true
 	c.meet(node)
 }

@@ -3,6 +3,7 @@
 package global
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,7 +50,16 @@ func TestNamesThatDifferAreRepaired(t *testing.T) {
 			}
 			want[n.Name()] = pid
 		}
-		<-time.After(2 * time.Minute)
+		for i := 0; time.Since(began) < 2*time.Minute; i++ { // meanwhile they stay one cluster
+			one, other := nodes[i%3].Context(t.Context()), nodes[(i+1)%3].Context(t.Context())
+			if err := Register(one, i, want["a@sim"]); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := Whereis(other, i); err != nil {
+				t.Fatal("a name has passed a node by:", err)
+			}
+			<-time.After(170 * time.Millisecond)
+		}
 		winner, err := Whereis(nodes[0].Context(t.Context()), atom("shared"))
 		if err != nil {
 			t.Fatal(err)
@@ -86,5 +96,19 @@ func TestOnlyALastingDifferenceIsRepaired(t *testing.T) {
 		if repairs := len(c.take()) > 0; repairs != (i == 7) {
 			t.Errorf("digest %d: repairs: %v", i, repairs)
 		}
+	}
+}
+
+// A node that loses the request is asked again, also after the session was begun anew for another reason.
+func TestRepairIsAskedForUntilItBegins(t *testing.T) {
+	c := newCore("a@h", banyan.PID{}, Config{}.limits(), false, 1, 1)
+	c.links["b@h"], c.known["b@h"] = true, version
+	c.repair("b@h")
+	asks := func(e effect) bool { tag, _, _ := split(e.term); return tag == "banyan_repair" }
+	for i := range 20 {
+		if !slices.ContainsFunc(c.take(), asks) {
+			t.Fatalf("not asked at check %d", i)
+		}
+		c.check(i == 0)
 	}
 }

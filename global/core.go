@@ -106,7 +106,7 @@ func newCore(node atom, locker banyan.PID, l limits, overlap bool, tag, creation
 		pending: map[atom]int{}, removing: map[atom]bool{}, synced: map[atom]bool{}, sessions: map[atom]*session{},
 		waiting: map[int]map[atom]bool{}, overlaps: map[atom]uint32{}, doubts: map[atom]bool{}, names: map[string]*entry{}, locks: map[string]*lock{},
 		unsure: map[atom]int{}, hung: map[atom]int{}, greeted: map[atom]int{}, uses: map[banyan.PID]*use{}, lost: map[lostKey]lostInfo{}, peers: map[atom]peer{},
-		entropy: antiEntropy{sums: map[atom]uint64{}, differences: map[atom]difference{}}}
+		entropy: newAntiEntropy()}
 }
 
 func (c *core) do(e effect) { c.out = append(c.out, e) }
@@ -242,6 +242,7 @@ func (c *core) learn(list []member) (added []atom) {
 			continue
 		}
 		c.known[m.node] = m.version
+		delete(c.entropy.repairing, m.node)
 		added = append(added, m.node)
 	}
 	if len(added) > 0 {

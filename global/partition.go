@@ -43,6 +43,7 @@ func (c *core) part(node atom, how parting) {
 	}
 	delete(c.pending, node)
 	delete(c.known, node)
+	delete(c.entropy.repairing, node)
 	delete(c.synced, node)
 	c.noLongerAwaited(node)
 }

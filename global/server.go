@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -354,11 +355,10 @@ func (m freeCall) Call(s *server, _ *banyan.Self) (bool, error) {
 	return s.core.free(atom("global"), m.Requester), nil
 }
 
-// Call lists the nodes that are known.
-func (knownCall) Call(s *server, _ *banyan.Self) (nodes []atom, _ error) {
-	for _, m := range s.core.members() {
-		nodes = append(nodes, m.node)
-	}
+// Call lists the nodes that are known, and those with which names are being repaired.
+func (knownCall) Call(s *server, _ *banyan.Self) ([]atom, error) {
+	nodes := slices.AppendSeq(slices.Collect(maps.Keys(s.core.known)), maps.Keys(s.core.entropy.repairing))
+	slices.Sort(nodes)
 	return nodes, nil
 }
 

@@ -18,7 +18,6 @@ type session struct {
 	his     any   // his tag, nil if he has not
 	version int
 	early   *greeting // came before we began
-	repairs bool      // we have asked for it, see antiEntropy
 
 	locked    bool // our locker has the lock
 	requester any  // of that lock
