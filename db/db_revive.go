@@ -92,6 +92,8 @@ func (d *DB) revive(c host.Config, t host.Transport) error {
 func (r *running) abandon() (err error) {
 	if r.state != nil {
 		err = r.state.Abandon()
+	} else if r.log != nil {
+		_ = r.log.Close() // nobody has used it. A state that stays damaged must not cost a store at each attempt
 	}
 	if r.log != nil {
 		err = errors.Join(err, r.log.Abandon())

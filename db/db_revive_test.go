@@ -5,10 +5,12 @@ package db
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -131,4 +133,27 @@ func TestFullDiskOfOne(t *testing.T) {
 			t.Errorf("%s sees %d, %v", name, sum, err)
 		}
 	}
+}
+
+// noState is a file system on which the state's store does not open.
+type noState struct{ vfs.FS }
+
+func (fs noState) MkdirAll(dir string, mode os.FileMode) error {
+	if strings.HasSuffix(dir, "state") {
+		return syscall.EIO
+	}
+	return fs.FS.MkdirAll(dir, mode)
+}
+
+// TestVainRevivalLeavesNothing: a goroutine of the log's store would not let the bubble end.
+func TestVainRevivalLeavesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d, r := &DB{fs: noState{vfs.NewMem()}, dir: "db"}, &running{}
+		if err := d.openDisk(r); !errors.Is(err, syscall.EIO) || r.log == nil {
+			t.Fatal(err)
+		}
+		if err := r.abandon(); err != nil {
+			t.Error(err)
+		}
+	})
 }
