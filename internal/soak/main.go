@@ -3,10 +3,13 @@
 package main
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
+	"time"
 )
 
 func main() {
@@ -23,17 +26,28 @@ func main() {
 		run("run", "./db/internal/proof/faults", fmt.Sprintf("-for=%gm", *minutes), fmt.Sprintf("-seed=%d", *seed))
 		return
 	}
-	test, args := "^TestSoak$", []string{fmt.Sprintf("-soak=%gm", *minutes), fmt.Sprintf("-most=%d", *seeds), fmt.Sprintf("-replay=%t", *replay)}
 	switch {
 	case *cuts > 0:
-		test, args = "^Test(Trade)?PowerCuts$", []string{fmt.Sprintf("-cuts=%d", *cuts)}
+		simulate("^Test(Trade)?PowerCuts$", *seed, fmt.Sprintf("-cuts=%d", *cuts))
 	case *full > 0:
-		test, args = "^TestFullDisk$", []string{fmt.Sprintf("-fulls=%d", *full)}
+		simulate("^TestFullDisk$", *seed, fmt.Sprintf("-fulls=%d", *full))
 	case *damage > 0:
-		test, args = "^TestDamage$", []string{fmt.Sprintf("-rots=%d", *damage)}
+		simulate("^TestDamage$", *seed, fmt.Sprintf("-rots=%d", *damage))
+	default:
+		end, all := time.Now().Add(time.Duration(*minutes*float64(time.Minute))), cmp.Or(*seeds, math.MaxUint64)
+		for done := uint64(0); done < all && time.Now().Before(end); done += seedsPerProcess {
+			simulate("^TestSoak$", *seed+done, fmt.Sprintf("-soak=%v", time.Until(end)),
+				fmt.Sprintf("-most=%d", min(all-done, seedsPerProcess)), fmt.Sprintf("-replay=%t", *replay))
+		}
 	}
-	// What is run is internal to package db, so it is run as db's own test.
-	run(append([]string{"test", "./db/internal/proof/sim", "-run", test, "-count=1", "-timeout=0", "-v", "-args", fmt.Sprintf("-seed=%d", *seed)}, args...)...)
+}
+
+// seedsPerProcess bounds memory. A store that has failed cannot be closed, so each seed leaves some 10 MB behind.
+const seedsPerProcess = 100
+
+// simulate runs a test of the simulation. That is internal to package db, so it is run as db's own test.
+func simulate(test string, seed uint64, args ...string) {
+	run(append([]string{"test", "./db/internal/proof/sim", "-run", test, "-count=1", "-timeout=0", "-v", "-args", fmt.Sprintf("-seed=%d", seed)}, args...)...)
 }
 
 // run runs the go command, and fails as it does.
