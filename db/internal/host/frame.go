@@ -34,7 +34,7 @@ const (
 	KindWake                    // the group must tick again
 	KindLost                    // the sender is not the replica that was addressed: it lost its log
 	KindGone                    // the addressed replica has been removed from its group
-	KindChunk                   // part of a snapshot: Stream, Seq, Last, Data, Raft (in the last)
+	KindChunk                   // part of a snapshot: Stream, Seq, Last, Data, Raft
 	KindChunkOK                 // Stream, Seq were taken; Last: all of it, or Refused: give it up
 )
 

@@ -22,6 +22,12 @@ type incoming struct {
 	stalled     int
 }
 
+// has reports whether a chunk is of this snapshot. A sender that was started anew uses the numbers of streams again.
+func (in *incoming) has(m *Message) bool {
+	meta := m.Raft.GetSnapshot().GetMetadata()
+	return in.from == m.From && in.stream == m.Stream && in.m.At == state.Applied{Index: meta.GetIndex(), Term: meta.GetTerm()}
+}
+
 // takeChunk takes a part of a snapshot. Only the next one of its stream is taken; a gap ends the stream, and the sender
 // begins again.
 func (c *Core) takeChunk(r *replica, m *Message) {
@@ -33,7 +39,7 @@ func (c *Core) takeChunk(r *replica, m *Message) {
 		return
 	}
 	in := c.incoming[r.group]
-	if in != nil && (in.from != m.From || in.stream != m.Stream) && m.Seq == 1 {
+	if in != nil && !in.has(m) && m.Seq == 1 {
 		c.dropIncoming(in)
 		in = nil
 	}
@@ -45,7 +51,7 @@ func (c *Core) takeChunk(r *replica, m *Message) {
 		}
 	}
 	switch {
-	case in == nil || in.from != m.From || in.stream != m.Stream || m.Seq > in.next:
+	case in == nil || !in.has(m) || m.Seq > in.next:
 		answer(true)
 		return
 	case m.Seq < in.next:

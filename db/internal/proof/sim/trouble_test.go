@@ -74,3 +74,7 @@ func TestBrokenInstallations(t *testing.T) {
 	}
 	t.Logf("%+v", sum)
 }
+
+// TestSenderRestartsInASnapshot: a leader crashes while it sends one, leads again, and sends a newer one under the same
+// number. The two are not mixed.
+func TestSenderRestartsInASnapshot(t *testing.T) { seed(t, troubled(trading(654)), "") }
