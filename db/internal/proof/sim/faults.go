@@ -83,7 +83,7 @@ func (s *Sim) putBack(n *node) {
 	s.stats.Losses++
 	n.stop()
 	n.disk = newDisk(n.copied, n.disk.rng)
-	n.copied = nil
+	n.copied, n.putBack = nil, true
 	s.after(time.Millisecond, n.start)
 }
 

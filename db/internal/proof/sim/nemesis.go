@@ -257,7 +257,7 @@ func (s *Sim) mayLose(n *node) bool {
 		return false
 	}
 	for _, o := range s.nodes {
-		if o.rotten || o.wiped {
+		if o.rotten || o.wiped || o.putBack {
 			return false
 		}
 	}

@@ -47,6 +47,8 @@ type node struct {
 	copied  *vfs.MemFS        // what its disk had when somebody took a copy
 	noted   map[uint64]uint64 // by group: the index of a snapshot whose installation was broken off
 	later   []func()          // what came while it was paused
+
+	putBack bool // its disk is an old copy: a loss that nobody may have noticed yet
 }
 
 func (s *Sim) addNode(id uint64) {
