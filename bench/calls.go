@@ -19,10 +19,10 @@ func callTests() []*test {
 	}
 	return []*test{
 		mk("call-handler", "call from a handler", 1_000_000, 2e6, 2, callFromHandlers(1), callGoroutines(1), "one"),
-		mk("call-process", "call from a plain process", 1_000_000, 0, 0, callFromProcess, callGoroutines(1), "one"),
+		mk("call-process", "call from a plain process", 1_000_000, 1.6e6, 0, callFromProcess, callGoroutines(1), "one"),
 		mk("call-handlers-64", "call, 64 handlers to one", 2_000_000, 4e6, 2, callFromHandlers(64), callGoroutines(64), "many"),
 		mk("call-goroutines-64", "call, 64 goroutines to one", 2_000_000, 0, 0, callFromGoroutines(64, byDefault), callGoroutines(64), "many"),
-		mk("call-goroutine", "call from a goroutine, default deadline", 1_000_000, 1.4e6, 0, callFromGoroutines(1, byDefault), callGoroutines(1), "one"),
+		mk("call-goroutine", "call from a goroutine, default deadline", 1_000_000, 1.6e6, 0, callFromGoroutines(1, byDefault), callGoroutines(1), "one"),
 		mk("call-goroutine-shared", "call from a goroutine, one context deadline for all", 1_000_000, 1.4e6, 0, callFromGoroutines(1, byShared), callGoroutines(1), "one"),
 		mk("call-goroutine-within", "call from a goroutine, banyan.Within", 1_000_000, 0, 0, callFromGoroutines(1, byWithin), callGoroutines(1), "one"),
 		mk("call-goroutine-each", "call from a goroutine, context.WithTimeout for each", 500_000, 0, 0, callFromGoroutines(1, byEach), callWithTimeout, "one"),
