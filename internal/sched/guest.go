@@ -126,14 +126,11 @@ func (g *Guest) take(t *Task) bool {
 		return false
 	}
 	s.mu.Lock()
-	n := len(s.idle)
-	if n == 0 {
+	if len(s.idle) == 0 {
 		s.mu.Unlock()
 		return false
 	}
-	k := s.idle[n-1]
-	s.idle = s.idle[:n-1]
-	s.nidle.Store(int32(n - 1))
+	k := s.popIdleLocked()
 	w.startClock()
 	w.picks = 0
 	g.ticks.Store(0)

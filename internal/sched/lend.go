@@ -95,14 +95,11 @@ func (s *Scheduler) lendIdleToken() (*Guest, *token) {
 		return nil, nil
 	}
 	s.mu.Lock()
-	n := len(s.idle)
-	if n == 0 || s.closed {
+	if len(s.idle) == 0 || s.closed {
 		s.mu.Unlock()
 		return nil, nil
 	}
-	k := s.idle[n-1]
-	s.idle = s.idle[:n-1]
-	s.nidle.Store(int32(n - 1))
+	k := s.popIdleLocked()
 	g := s.lender(k)
 	s.mu.Unlock()
 	s.tokenTaken()
@@ -305,11 +302,12 @@ func (c *Coro) enter() {
 // functions return to, and after a switch of coroutines it guesses wrong for each function that is left.
 func (c *Coro) plain() bool { return c.w.guest == nil && !c.flipped }
 
-// back returns to whoever runs the coroutine; false: it should end.
-func (c *Coro) back() (goOn bool) {
+// back returns to whoever runs the coroutine.
+func (c *Coro) back() {
 	if g := c.w.guest; g != nil && g.lends {
 		g.comesHome()
 	}
+	var goOn bool
 	if !c.flipped {
 		goOn = c.yield(struct{}{})
 	} else {
@@ -318,7 +316,6 @@ func (c *Coro) back() (goOn bool) {
 	if goOn {
 		c.entered()
 	}
-	return goOn
 }
 
 // yieldFlipped is yield where that has changed sides with next.

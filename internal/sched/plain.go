@@ -141,14 +141,11 @@ func (p *Plain) takeIdle() bool {
 		return false
 	}
 	s.mu.Lock()
-	n := len(s.idle)
-	if n == 0 {
+	if len(s.idle) == 0 {
 		s.mu.Unlock()
 		return false
 	}
-	k := s.idle[n-1]
-	s.idle = s.idle[:n-1]
-	s.nidle.Store(int32(n - 1))
+	k := s.popIdleLocked()
 	p.hold(k)
 	p.since = 0
 	s.mu.Unlock()

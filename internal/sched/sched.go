@@ -277,15 +277,20 @@ func (s *Scheduler) wanted() bool {
 // wakeOne gives an idle token to a worker, if there is one.
 func (s *Scheduler) wakeOne() {
 	s.mu.Lock()
-	n := len(s.idle)
-	if n == 0 {
+	if len(s.idle) == 0 {
 		s.mu.Unlock()
 		return
 	}
-	k := s.idle[n-1]
-	s.idle = s.idle[:n-1]
-	s.nidle.Store(int32(n - 1))
-	s.giveLocked(k)
+	s.giveLocked(s.popIdleLocked())
+}
+
+// popIdleLocked takes the token that became idle last. There is one, and mu is held.
+func (s *Scheduler) popIdleLocked() *token {
+	last := len(s.idle) - 1
+	k := s.idle[last]
+	s.idle = s.idle[:last]
+	s.nidle.Store(int32(last))
+	return k
 }
 
 // giveLocked hands a token that nobody holds to a worker. It is called with mu held and returns without it.
