@@ -16,7 +16,7 @@ const window = 4
 type outgoing struct {
 	r       *replica
 	to      uint64
-	msg     *pb.Message // raft's, which goes with the last chunk
+	msg     *pb.Message // raft's, which goes with each chunk
 	stream  uint64
 	export  *state.Export
 	sent    uint64 // chunks
