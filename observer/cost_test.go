@@ -87,8 +87,10 @@ func busyNode(ctx context.Context, t *testing.T) *banyan.Node {
 	return n
 }
 
-// costTurn is how long one setting is measured at a time.
-const costTurn = 10 * time.Second
+const (
+	costTurn  = 10 * time.Second        // how long one setting is measured at a time
+	costStart = 1100 * time.Millisecond // from the monitor's start until its first look is over
+)
 
 // What viewers cost a node with 100,000 processes and 200,000 messages a second: the processor time of its program with
 // a monitor and 0, 1 and 5 viewers, in turns with neither. Two programs that do the same differ by more than a viewer
@@ -102,22 +104,23 @@ func TestCost(t *testing.T) {
 	n := busyNode(t.Context(), t)
 	const unwatched = -1
 	settings, used := []int{unwatched, 0, 1, 5}, map[int][]float64{}
+	var starts []float64
 	runtime.GC()
 	received, start := n.Totals().In, time.Now()
 	for range max(*costTime/costTurn, 2) {
 		for _, viewers := range settings {
-			before, began := processorTime(t), time.Now()
 			if viewers == unwatched {
-				<-time.After(costTurn)
-			} else {
-				watch(t, n, viewers)
+				used[viewers] = append(used[viewers], share(t, func() { <-time.After(costTurn) }))
+				continue
 			}
-			used[viewers] = append(used[viewers], 100*(processorTime(t)-before).Seconds()/time.Since(began).Seconds())
+			start, turn := watch(t, n, viewers)
+			starts, used[viewers] = append(starts, start), append(used[viewers], turn)
 		}
 		slices.Reverse(settings) // so that a drift cancels out
 	}
 	t.Logf("%.0f messages a second", float64(n.Totals().In-received)/time.Since(start).Seconds()) // fewer on a busy machine
 	t.Logf("not watched: %s", meanOf(used[unwatched]))
+	t.Logf("in the first %v of monitor and observer: %s", costStart, meanOf(starts))
 	for _, viewers := range []int{0, 1, 5} {
 		for i, alone := range used[unwatched] {
 			used[viewers][i] -= alone
@@ -138,14 +141,33 @@ func meanOf(list []float64) string {
 	return fmt.Sprintf("%.2f ± %.2f %% of a core", mean, math.Sqrt(squares/(n-1)/n))
 }
 
-// watch gives a node a monitor, an observer and viewers for one turn.
-func watch(t *testing.T, n *banyan.Node, viewers int) {
-	defer sysmon.Start(n).Stop()
-	s, err := observer.Start(n, "127.0.0.1:0", observer.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
+// share is how many percent of a core the program uses while f runs.
+func share(t *testing.T, f func()) float64 {
+	before, began := processorTime(t), time.Now()
+	f()
+	return 100 * (processorTime(t) - before).Seconds() / time.Since(began).Seconds()
+}
+
+// watch gives a node a monitor, an observer and viewers for one turn. Their start has a share of its own, since a
+// service starts them once.
+func watch(t *testing.T, n *banyan.Node, viewers int) (start, turn float64) {
+	var s *observer.Server
+	start = share(t, func() {
+		firstLook := time.After(costStart)
+		sysmon.Start(n)
+		var err error
+		if s, err = observer.Start(n, "127.0.0.1:0", observer.Options{}); err != nil {
+			t.Fatal(err)
+		}
+		<-firstLook
+	})
+	defer sysmon.Of(n).Stop()
 	defer s.Close()
+	return start, share(t, func() { view(t, s, viewers) })
+}
+
+// view has pages open for one turn.
+func view(t *testing.T, s *observer.Server, viewers int) {
 	const pause = 2 * time.Second // as the script's
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -166,7 +188,7 @@ func watch(t *testing.T, n *banyan.Node, viewers int) {
 			}
 		})
 	}
-	<-time.After(costTurn + busyPace) // the monitor's last look is in it
+	<-time.After(costTurn)
 }
 
 func processorTime(t *testing.T) time.Duration {
