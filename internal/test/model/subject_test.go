@@ -62,13 +62,14 @@ func (s *subject) enter(what string) (leave func()) {
 	w.mu.Lock()
 	s.running++
 	overdue := !s.signalled.IsZero() && w.late(s.signalled)
-	gone := s.downs > 0
+	gone, ended, why := s.downs > 0, s.ended, s.reason
 	w.mu.Unlock()
 	if overdue {
 		w.broke("after a deadly signal the server handles no further message: it began %s", what)
 	}
 	if gone {
-		w.broke("the dead do nothing: a process began %s after its monitor had fired", what)
+		w.broke("the dead do nothing: a process began %s after its monitor had fired, %v ago, with %v",
+			what, time.Since(ended), text(why))
 	}
 	return func() {
 		w.mu.Lock()
