@@ -6,7 +6,6 @@ package cluster_test
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -195,12 +195,7 @@ func TestBusyNodeIsNotGivenUp(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	epmd := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	epmd := erltest.FreePort(t)
 	dir := t.TempDir()
 	var ps []*process
 	names := []string{"busy@127.0.0.1", "p1@127.0.0.1", "p2@127.0.0.1", "killed@127.0.0.1"}

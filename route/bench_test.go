@@ -5,11 +5,11 @@ package route_test
 import (
 	"context"
 	"log/slog"
-	"net"
 	"testing"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -25,12 +25,7 @@ func init() { banyan.RegisterCall[echo]("echo") }
 // quicks are eight servers on the caller's own node, or on another one over loopback TCP.
 func quicks(tb testing.TB, remote bool) (*banyan.Node, []banyan.Ref[*quick]) {
 	tb.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		tb.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := erltest.FreePort(tb)
 	start := func(name string) *banyan.Node {
 		n, err := banyan.Start(name, banyan.WithLogger(slog.New(slog.DiscardHandler)),
 			banyan.WithTransport(dist.New(dist.Config{Cookie: "c", Names: &dist.EPMD{Port: port}})))

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -56,13 +55,8 @@ func newTestPlace(t *testing.T) *testCluster {
 	for _, env := range []string{"BANYAN_NODE", "BANYAN_COOKIE_FILE", "BANYAN_EPMD_PORT", "BANYAN_TIMEOUT", "BANYAN_TLS"} {
 		t.Setenv(env, "")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	k := &testCluster{t: t, port: l.Addr().(*net.TCPAddr).Port, cookie: cookieFile(t, "right"), dir: t.TempDir(),
+	k := &testCluster{t: t, port: erltest.FreePort(t), cookie: cookieFile(t, "right"), dir: t.TempDir(),
 		nodes: map[string]*banyan.Node{}, c: map[string]*cluster.Cluster{}}
-	l.Close()
 	return k
 }
 

@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"net"
 	"regexp"
 	"strconv"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 )
 
 // shop starts a node with a port mapper and a cookie of its own, and gives the flags by which it is reached.
@@ -23,13 +23,8 @@ func shop(t *testing.T) (n *banyan.Node, flags []string) {
 	for _, env := range []string{"BANYAN_NODE", "BANYAN_COOKIE_FILE", "BANYAN_EPMD_PORT", "BANYAN_TIMEOUT"} {
 		t.Setenv(env, "")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port, cookie := l.Addr().(*net.TCPAddr).Port, cookieFile(t, "secret")
-	l.Close()
-	n, err = banyan.Start("shop@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{CookieFile: cookie, Names: &dist.EPMD{Port: port}})))
+	port, cookie := erltest.FreePort(t), cookieFile(t, "secret")
+	n, err := banyan.Start("shop@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{CookieFile: cookie, Names: &dist.EPMD{Port: port}})))
 	if err != nil {
 		t.Fatal(err)
 	}

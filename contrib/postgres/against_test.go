@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -59,12 +59,7 @@ func TestAgainstPlain(t *testing.T) {
 	if _, err := pool.Exec(ctx, `CREATE TABLE plain (name text PRIMARY KEY, data bytea, state jsonb)`); err != nil {
 		t.Fatal(err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	l.Close()
+	port := erltest.FreePort(t)
 	node, err := banyan.Start("postgres@127.0.0.1", banyan.WithLogger(slog.New(slog.DiscardHandler)),
 		banyan.WithTransport(dist.New(dist.Config{Cookie: "a cookie of this test", Listen: "127.0.0.1:0", Names: &dist.EPMD{Port: port, Listen: "127.0.0.1"}})))
 	if err != nil {

@@ -320,12 +320,8 @@ func run(ctx context.Context, out io.Writer) error {
 	if err := os.WriteFile(filepath.Join(dir, "cookie"), []byte(rand.Text()), 0o600); err != nil {
 		return err
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0") // a port for a port mapper of our own
+	port, err := freePort()
 	if err != nil {
-		return err
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	if err := l.Close(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
@@ -344,4 +340,17 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+// freePort finds a port for a port mapper of our own. It is below those that the system gives out by itself: one of
+// those could go to somebody else before the mapper listens.
+func freePort() (port int, err error) {
+	for i := range 100 {
+		port = 10000 + (os.Getpid()+i)%2000
+		var l net.Listener
+		if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			return port, l.Close()
+		}
+	}
+	return 0, err
 }

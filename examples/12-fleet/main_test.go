@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/erltest"
 )
 
 // TestMain: the test's program is the nodes, too.
@@ -36,15 +38,6 @@ type fleet struct {
 	ports map[string]int
 	nodes map[string]*exec.Cmd
 	as    func(name string) *syscall.SysProcAttr // nil: as this process
-}
-
-func port(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 func (f *fleet) start(name string) {
@@ -75,7 +68,7 @@ func (f *fleet) start(name string) {
 }
 
 func newFleet(t *testing.T) *fleet {
-	f := &fleet{t: t, dir: t.TempDir(), epmd: port(t), ports: map[string]int{"a": port(t), "b": port(t), "c": port(t)}}
+	f := &fleet{t: t, dir: t.TempDir(), epmd: erltest.FreePort(t), ports: map[string]int{"a": erltest.FreePort(t), "b": erltest.FreePort(t), "c": erltest.FreePort(t)}}
 	f.begin()
 	return f
 }

@@ -16,6 +16,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/erltest"
 )
 
 var (
@@ -96,7 +98,7 @@ func TestSoak(t *testing.T) {
 	if *soak == 0 {
 		t.Skip("it needs -soak 10m")
 	}
-	f := &fleet{t: t, dir: t.TempDir(), epmd: port(t), ports: map[string]int{"a": port(t), "b": port(t), "c": port(t)}}
+	f := &fleet{t: t, dir: t.TempDir(), epmd: erltest.FreePort(t), ports: map[string]int{"a": erltest.FreePort(t), "b": erltest.FreePort(t), "c": erltest.FreePort(t)}}
 	kinds, cuts := []string{"killed", "paused", "drained"}, newCuts(t)
 	if cuts != nil {
 		kinds = append(kinds, "cut off")

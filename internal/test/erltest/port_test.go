@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/freeport"
 )
 
 // A port that was given stays free for its owner, whatever connections are made, and nobody else gets it until the test has ended.
@@ -19,7 +21,7 @@ func TestFreePortIsKept(t *testing.T) {
 	} else {
 		first, last = 32768, 65535
 	}
-	if top := firstPort + 2*portPairs; firstPort <= last && first < top {
+	if freeport.First <= last && first <= freeport.Last {
 		t.Skipf("SKIPPED: this system takes ports %d to %d for connections, so that no port can be kept free", first, last)
 	}
 	given := map[int]bool{}

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"os/signal"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/freeport"
 )
 
 const cookie = "soaksoaksoaksoaksoak"
@@ -37,15 +37,6 @@ type cluster struct {
 	theirs []*erlang
 }
 
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
-}
-
 func start(dir string) (c *cluster, err error) {
 	c = &cluster{}
 	defer func() {
@@ -53,7 +44,7 @@ func start(dir string) (c *cluster, err error) {
 			c.stop()
 		}
 	}()
-	port, err := freePort()
+	port, err := freeport.Find()
 	if err != nil {
 		return c, err
 	}

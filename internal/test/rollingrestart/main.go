@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -62,14 +62,11 @@ func drive(o options, out io.Writer) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := freeport.Find()
 	if err != nil {
 		return err
 	}
-	f := &fleet{o: o, out: out, dir: dir, epmd: l.Addr().(*net.TCPAddr).Port}
-	if err := l.Close(); err != nil {
-		return err
-	}
+	f := &fleet{o: o, out: out, dir: dir, epmd: port}
 	defer f.kill()
 	if err := os.Mkdir(filepath.Join(dir, "nodes"), 0o700); err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/freeport"
 )
 
 // The nodes of a run. Workers and callers are on different ones: each call goes over a link.
@@ -27,7 +27,7 @@ type cluster struct {
 
 // startCluster starts the nodes and links each caller's to each worker's.
 func startCluster(ctx context.Context, perNode int) (*cluster, error) {
-	port, err := freePort()
+	port, err := freeport.Find()
 	if err != nil {
 		return nil, err
 	}
@@ -74,14 +74,4 @@ func (c *cluster) stop() error {
 		errs = append(errs, n.Stop(ctx))
 	}
 	return errors.Join(errs...)
-}
-
-// freePort is a port for a name server of our own.
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
 }

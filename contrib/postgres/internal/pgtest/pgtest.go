@@ -4,7 +4,6 @@ package pgtest
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"os/user"
@@ -13,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -37,12 +37,8 @@ func New(t *testing.T) *Server {
 	if path, err := exec.LookPath(name); err == nil {
 		name = path
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &Server{t: t, bin: filepath.Dir(name), port: l.Addr().(*net.TCPAddr).Port}
-	l.Close()
+	s := &Server{t: t, bin: filepath.Dir(name), port: erltest.FreePort(t)}
+	var err error
 	if s.dir, err = os.MkdirTemp("", "postgres"); err != nil {
 		t.Fatal(err)
 	}

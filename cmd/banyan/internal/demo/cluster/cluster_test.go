@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/index"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -99,14 +99,7 @@ func testConfig(t *testing.T, least time.Duration) Config {
 		t.Skip("runs nodes for seconds")
 	}
 	t.Parallel() // most of that is waiting
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	port := l.Addr().(*net.TCPAddr).Port
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	port := erltest.FreePort(t)
 	dir := t.TempDir()
 	for i := range 100 {
 		text := strings.Repeat(fmt.Sprintf("some words of file%d ", i), 50+i)

@@ -7,7 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/cluster"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/page"
+	"github.com/banyan-go/banyan/internal/freeport"
 )
 
 // ErrInterrupted says that the run was ended before its time.
@@ -85,7 +85,7 @@ func Run(ctx context.Context, o Options) (err error) {
 
 // configure makes what all nodes are told.
 func (r *run) configure() error {
-	port, err := freePort()
+	port, err := freeport.Find()
 	if err != nil {
 		return fmt.Errorf("finding a free port: %w", err)
 	}
@@ -117,21 +117,12 @@ func (r *run) reach() page.Cluster {
 	return c
 }
 
-// freePort finds a port that nobody listens at.
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	return l.Addr().(*net.TCPAddr).Port, l.Close()
-}
-
 // start starts a node.
 func (r *run) start(i int) error {
 	c := r.config
 	c.Name = cluster.Name(i)
 	if r.o.Metrics {
-		port, err := freePort()
+		port, err := freeport.Find()
 		if err != nil {
 			return err
 		}
