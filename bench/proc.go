@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -112,12 +113,15 @@ func (p *process) quit() {
 	_ = p.cmd.Wait()
 }
 
-// freePort is a TCP port that nobody listens on.
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
+// freePort is a TCP port that nobody listens on, below those that the system gives out by itself. Package freeport does
+// not serve here: this program is also built with libraries that lack it.
+func freePort() (port int, err error) {
+	for range 1000 {
+		port = 12000 + rand.IntN(20000)
+		var l net.Listener
+		if l, err = net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
+			return port, l.Close()
+		}
 	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port, nil
+	return 0, err
 }

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -63,15 +63,12 @@ type site struct {
 
 // open starts n nodes. The database expects all of them.
 func open(n int, placed ...place.Placed) (*site, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	epmd, err := freeport.Find()
 	if err != nil {
 		return nil, err
 	}
-	s := &site{epmd: l.Addr().(*net.TCPAddr).Port, nodes: make([]*banyan.Node, n), members: make([]*cluster.Cluster, n),
+	s := &site{epmd: epmd, nodes: make([]*banyan.Node, n), members: make([]*cluster.Cluster, n),
 		dbs: make([]*db.DB, n), placers: make([]*place.Placer, n)}
-	if err := l.Close(); err != nil {
-		return nil, err
-	}
 	if s.dir, err = os.MkdirTemp("", "banyan-entities"); err != nil {
 		return nil, err
 	}

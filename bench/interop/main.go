@@ -12,13 +12,14 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/freeport"
 )
 
 //go:embed client.erl
@@ -64,12 +65,10 @@ func run(rounds int, raw string) error {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w: %s", err, out)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	epmd, err := freeport.Find()
 	if err != nil {
 		return err
 	}
-	epmd := l.Addr().(*net.TCPAddr).Port
-	l.Close()
 
 	stopGo, err := serve(command(dir, epmd, filepath.Join(dir, "target"), "--name", "bt@127.0.0.1", "--cookie", cookie, "--hidden", "--stdin"))
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/bench/internal/figures"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -30,7 +31,7 @@ type three struct {
 }
 
 func startThree(all ...place.Placed) (*three, error) {
-	epmd, err := freePort()
+	epmd, err := freeport.Find()
 	if err != nil {
 		return nil, err
 	}

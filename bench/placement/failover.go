@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"sync"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/bench/internal/figures"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -34,14 +34,6 @@ type fleet struct {
 	dir    string
 	count  int
 	seats  []*seat
-}
-
-func freePort() (int, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return 0, err
-	}
-	return l.Addr().(*net.TCPAddr).Port, l.Close()
 }
 
 func (f *fleet) launch(name banyan.Atom) (*seat, error) {
@@ -124,7 +116,7 @@ func (f *fleet) await(at banyan.Atom) (seen, error) {
 func failover(how string, rounds, count int) error {
 	f := &fleet{count: count}
 	var err error
-	if f.epmd, err = freePort(); err != nil {
+	if f.epmd, err = freeport.Find(); err != nil {
 		return err
 	}
 	if f.dir, err = os.MkdirTemp("", "banyan-placement"); err != nil {
