@@ -45,7 +45,7 @@ func (s *Scheduler) releaseExtra() {
 	s.flushLocked(s.extra)
 	s.lent.Store(false)
 	s.mu.Unlock()
-	if s.nidle.Load() > 0 && s.wanted() {
+	if s.idle.len() > 0 && s.wanted() {
 		s.wakeOne()
 	}
 	s.helpQuick()

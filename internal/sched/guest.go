@@ -122,15 +122,15 @@ func (g *Guest) wakeBrought() {
 // take takes an idle token with t in its slot.
 func (g *Guest) take(t *Task) bool {
 	s, w := g.w.s, &g.w
-	if s.nidle.Load() == 0 {
+	if s.idle.len() == 0 {
 		return false
 	}
 	s.mu.Lock()
-	if len(s.idle) == 0 {
+	k := s.idle.pop()
+	if k == nil {
 		s.mu.Unlock()
 		return false
 	}
-	k := s.popIdleLocked()
 	w.startClock()
 	w.picks = 0
 	g.ticks.Store(0)

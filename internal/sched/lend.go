@@ -91,19 +91,19 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 
 // lendIdleToken gives an idle token to its lender; nil if there is none.
 func (s *Scheduler) lendIdleToken() (*Guest, *token) {
-	if s.nidle.Load() == 0 {
+	if s.isClosed() {
 		return nil, nil
 	}
-	s.mu.Lock()
-	if len(s.idle) == 0 || s.closed {
-		s.mu.Unlock()
+	k := s.idle.pop()
+	if k == nil {
 		return nil, nil
 	}
-	k := s.popIdleLocked()
-	g := s.lender(k)
-	s.mu.Unlock()
 	s.tokenTaken()
-	return g, k
+	if s.isClosed() { // the monitor may have ended, and nobody would recall the caller
+		s.release(k)
+		return nil, nil
+	}
+	return s.lender(k), k
 }
 
 // lendToken gives the Plain's token to its lender; nil if it has none to lend.
@@ -385,16 +385,18 @@ func (c *Coro) replace() bool {
 
 // closeLenders ends the coroutines that idle tokens keep for those who lend themselves.
 func (s *Scheduler) closeLenders() {
-	var lenders []*Guest
-	s.mu.Lock()
-	for _, k := range s.idle {
-		if g := k.takeLender(); g != nil {
-			lenders = append(lenders, g)
-		}
+	var idle []*token
+	for k := s.idle.pop(); k != nil; k = s.idle.pop() {
+		idle = append(idle, k)
 	}
-	s.mu.Unlock()
-	for _, g := range lenders {
-		g.Close()
+	for _, k := range idle {
+		if g := k.takeLender(); g != nil {
+			g.Close()
+		}
+		s.idle.push(k)
+	}
+	for i := 0; i < len(idle) && s.wanted(); i++ { // for those who found no token meanwhile
+		s.wakeOne()
 	}
 }
 

@@ -33,8 +33,8 @@ func oneToken(t *testing.T, f func(s *Scheduler, another func())) {
 		f(s, func() { s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil) })
 		synchronize(s)
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 || len(s.idle) != 1 {
-			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), len(s.idle))
+		if s.live != 0 || s.lost.Load() != 0 || s.idle.len() != 1 {
+			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), s.idle.len())
 		}
 	})
 }

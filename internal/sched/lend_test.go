@@ -28,8 +28,8 @@ func inBubble(t *testing.T, f func(t *testing.T, s *Scheduler)) {
 		f(t, s)
 		synchronize(s)
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 || len(s.idle) != 2 {
-			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), len(s.idle))
+		if s.live != 0 || s.lost.Load() != 0 || s.idle.len() != 2 {
+			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), s.idle.len())
 		}
 	})
 }

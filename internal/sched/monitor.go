@@ -94,9 +94,10 @@ func (s *Scheduler) kickMonitor() {
 }
 
 func (s *Scheduler) allIdle() bool {
-	n := int(s.nidle.Load())
+	n := s.idle.len()
 	if s.late.Load() {
 		s.mu.Lock()
+		n = s.idle.len() // or a token that was withheld meanwhile would count twice
 		if s.withheld != nil {
 			n++
 		}
@@ -146,7 +147,7 @@ func (s *Scheduler) checkTokens(samples []metrics.Sample) {
 			s.mu.Lock()
 			s.flushLocked(k)
 			s.mu.Unlock()
-			if s.nidle.Load() > 0 {
+			if s.idle.len() > 0 {
 				s.wakeOne()
 			}
 			s.helpQuick()

@@ -137,18 +137,12 @@ func (p *Plain) Wake() {
 // takeIdle takes a token that nobody holds, if there is one.
 func (p *Plain) takeIdle() bool {
 	s := p.s
-	if s.nidle.Load() == 0 {
+	k := s.idle.pop()
+	if k == nil {
 		return false
 	}
-	s.mu.Lock()
-	if len(s.idle) == 0 {
-		s.mu.Unlock()
-		return false
-	}
-	k := s.popIdleLocked()
-	p.hold(k)
 	p.since = 0
-	s.mu.Unlock()
+	p.hold(k)
 	s.setLong(k, p.task.class == long)
 	s.tokenTaken()
 	return true

@@ -17,8 +17,9 @@ type Scheduler struct {
 	turn   Turn
 	start  time.Time
 
-	nidle  atomic.Int32 // len(idle), for a look without the lock; written under mu
-	glen   atomic.Int32 // tasks in shared, likewise
+	idle   idleStack
+	glen   atomic.Int32 // tasks in shared, for a look without the lock; written under mu
+	closed atomic.Bool  // written under mu
 	asleep atomic.Bool  // the monitor waits on kick, and now is stale
 	taken  atomic.Bool  // a token was taken since the monitor's last tick
 	late   atomic.Bool  // the node's own ticks run late: the last token is withheld
@@ -33,10 +34,8 @@ type Scheduler struct {
 	mu       sync.Mutex
 	shared   [classes]list // ready, from outside or overflown
 	picks    uint32
-	idle     []*token  // nobody holds them
 	withheld *token    // taken away while late
 	spare    []*worker // waiting for a token
-	closed   bool
 
 	loans   atomic.Int32                   // guests whose thread is lent
 	lenders [maxLoans]atomic.Pointer[Seat] // where; nil: nobody
@@ -49,16 +48,16 @@ type Scheduler struct {
 	over chan struct{} // the monitor has ended
 }
 
-// New starts a scheduler with that many tokens, at least one. turn runs the tasks.
+// New starts a scheduler with that many tokens, from one to maxTokens. turn runs the tasks.
 func New(tokens int, turn Turn) *Scheduler {
 	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{})}
-	for i := range max(tokens, 1) {
+	for i := range min(max(tokens, 1), maxTokens) {
 		k := &token{id: i}
 		s.tokens = append(s.tokens, k)
-		s.idle = append(s.idle, k)
+		s.idle.push(k)
 	}
 	s.extra = &token{id: len(s.tokens)}
-	s.nidle.Store(int32(len(s.idle)))
+	s.idle.all = s.tokens
 	s.asleep.Store(true)
 	go s.monitor()
 	return s
@@ -68,7 +67,7 @@ func New(tokens int, turn Turn) *Scheduler {
 // none may become ready afterwards. Turns without a token (stuck in a handler) are not waited for.
 func (s *Scheduler) Close() {
 	s.mu.Lock()
-	s.closed = true
+	s.closed.Store(true)
 	spare := s.spare
 	s.spare = nil
 	s.endedLocked(0)
@@ -85,16 +84,12 @@ func (s *Scheduler) Close() {
 // endedLocked notes that n workers have ended, or run on without a token.
 func (s *Scheduler) endedLocked(n int) {
 	s.live -= n
-	if s.closed && s.live == 0 {
+	if s.isClosed() && s.live == 0 {
 		s.once.Do(func() { close(s.done) })
 	}
 }
 
-func (s *Scheduler) isClosed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.closed
-}
+func (s *Scheduler) isClosed() bool { return s.closed.Load() }
 
 // Now is a coarse monotonic clock in nanoseconds since the scheduler's start: within about a tick of the real one while
 // anything runs, and exact when nothing does. It costs a load or two.
@@ -153,7 +148,7 @@ func (s *Scheduler) Ready(t *Task, from *Coro) {
 				k.push(t)
 				if from.w.tok.Load() != k {
 					s.flush(k)
-				} else if k.shares.Load() && s.nidle.Load() > 0 {
+				} else if k.shares.Load() && s.idle.len() > 0 {
 					s.wakeOne()
 				}
 				return
@@ -171,7 +166,7 @@ func (s *Scheduler) ReadyBehind(t *Task, from *Coro) {
 			k.push(t)
 			if from.w.tok.Load() != k {
 				s.flush(k)
-			} else if k.shares.Load() && s.nidle.Load() > 0 {
+			} else if k.shares.Load() && s.idle.len() > 0 {
 				s.wakeOne()
 			}
 			return
@@ -190,7 +185,7 @@ func (s *Scheduler) push(t *Task) {
 
 // wakeForShared sees to it that somebody comes for what has just been put into the shared queues.
 func (s *Scheduler) wakeForShared() {
-	if s.nidle.Load() > 0 {
+	if s.idle.len() > 0 {
 		s.wakeOne()
 		return
 	}
@@ -277,20 +272,12 @@ func (s *Scheduler) wanted() bool {
 // wakeOne gives an idle token to a worker, if there is one.
 func (s *Scheduler) wakeOne() {
 	s.mu.Lock()
-	if len(s.idle) == 0 {
+	k := s.idle.pop()
+	if k == nil {
 		s.mu.Unlock()
 		return
 	}
-	s.giveLocked(s.popIdleLocked())
-}
-
-// popIdleLocked takes the token that became idle last. There is one, and mu is held.
-func (s *Scheduler) popIdleLocked() *token {
-	last := len(s.idle) - 1
-	k := s.idle[last]
-	s.idle = s.idle[:last]
-	s.nidle.Store(int32(last))
-	return k
+	s.giveLocked(k)
 }
 
 // giveLocked hands a token that nobody holds to a worker. It is called with mu held and returns without it.
@@ -325,8 +312,9 @@ func (s *Scheduler) release(k *token) {
 		s.releaseExtra()
 		return
 	}
-	s.setLong(k, false)
-	s.mu.Lock()
+	if k.long.Load() {
+		s.setLong(k, false)
+	}
 	if g := k.guest.Load(); g == nil {
 		k.holder.Store(nil)
 	} else if g != k.lender { // that one is likely to be the next, too
@@ -334,27 +322,32 @@ func (s *Scheduler) release(k *token) {
 		k.guest.Store(nil)
 	}
 	if k.hasWork() { // a guest runs little of what is queued; nobody else would look there
-		s.flushLocked(k)
-	}
-	if s.withholds(k) && s.withheld == nil {
-		s.withheld = k
+		s.mu.Lock()
 		s.flushLocked(k)
 		s.mu.Unlock()
-		s.setLong(k, true)
-		if s.wanted() {
-			s.wakeOne()
+	}
+	if !s.withholds(k) || !s.withhold(k) {
+		if s.isClosed() && k.lender != nil { // Close may have been here. A later one waits for the token
+			go k.takeLender().Close()
 		}
-		return
+		s.idle.push(k)
 	}
-	if s.closed && k.lender != nil { // Close has been here
-		go k.takeLender().Close()
-	}
-	s.idle = append(s.idle, k)
-	s.nidle.Store(int32(len(s.idle)))
-	s.mu.Unlock()
-	if s.wanted() { // who pushed before nidle rose woke nobody
+	if s.wanted() { // who pushed before the token was idle woke nobody
 		s.wakeOne()
 	}
+}
+
+// withhold keeps a token from everybody until ticks are on time again. False: they are.
+func (s *Scheduler) withhold(k *token) bool {
+	s.mu.Lock()
+	if !s.withholds(k) {
+		s.mu.Unlock()
+		return false
+	}
+	s.withheld = k
+	s.mu.Unlock()
+	s.setLong(k, true)
+	return true
 }
 
 // flush lets any worker have what is queued at a token. Whoever queues a task there calls it if the token was taken from him

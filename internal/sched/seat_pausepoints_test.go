@@ -108,7 +108,7 @@ func standStill(t *testing.T, seed uint64) {
 	wakers.Wait()
 	g.Close()
 	s.Close()
-	if s.live != 0 || s.lost.Load() != 0 || len(s.idle) != 2 || s.loans.Load() != 0 {
-		t.Errorf("live is %d, lost %d, idle %d, loans %d", s.live, s.lost.Load(), len(s.idle), s.loans.Load())
+	if s.live != 0 || s.lost.Load() != 0 || s.idle.len() != 2 || s.loans.Load() != 0 {
+		t.Errorf("live is %d, lost %d, idle %d, loans %d", s.live, s.lost.Load(), s.idle.len(), s.loans.Load())
 	}
 }

@@ -55,8 +55,8 @@ func TestTaskQueuedAfterTheTokenWasTaken(t *testing.T) {
 					return queue(s, c, &late.Task, &other.Task)
 				}).Task, nil)
 				<-time.After(time.Second)
-				if !passed.Load() || ran.Load() != 1 || s.nidle.Load() != 1 {
-					t.Fatalf("passed %v, %d have run, %d tokens are idle", passed.Load(), ran.Load(), s.nidle.Load())
+				if !passed.Load() || ran.Load() != 1 || s.idle.len() != 1 {
+					t.Fatalf("passed %v, %d have run, %d tokens are idle", passed.Load(), ran.Load(), s.idle.len())
 				}
 				s.tokens[0].shares.Store(false) // as a worker leaves it that had short tasks only
 				close(gate)

@@ -25,6 +25,8 @@ type token struct {
 	worker atomic.Bool           // the holder is a worker, not a Plain; written with holder
 	guest  atomic.Pointer[Guest] // the worker is a guest's, or nil; likewise
 
+	below atomic.Uint32 // while it is idle: length and uppermost id of the idleStack under it
+
 	lender *Guest // for whoever lends himself next, see Lend; owned by who has the token
 
 	long atomic.Bool // a long turn runs on it: counted in the scheduler's nlong

@@ -167,7 +167,7 @@ func (w *worker) readClock() {
 		w.every *= 2
 	}
 	w.left = w.every
-	if d := now - w.yielded; d > yieldEvery && (d > 5*yieldEvery || w.s.nidle.Load() == 0) {
+	if d := now - w.yielded; d > yieldEvery && (d > 5*yieldEvery || w.s.idle.len() == 0) {
 		w.yield = true // less often where a processor is free: Gosched wakes it, and it may take this goroutine
 	}
 }
@@ -204,7 +204,7 @@ func (w *worker) share(yes bool) {
 	if k.shares.Load() != yes {
 		k.shares.Store(yes)
 	}
-	if yes && k.qlen.Load() > 0 && w.s.nidle.Load() > 0 {
+	if yes && k.qlen.Load() > 0 && w.s.idle.len() > 0 {
 		w.s.wakeOne()
 	}
 }
@@ -293,7 +293,7 @@ func (w *worker) came(c *Coro) {
 func (w *worker) wait() bool {
 	s := w.s
 	s.mu.Lock()
-	if s.closed || len(s.spare) >= maxSpare {
+	if s.isClosed() || len(s.spare) >= maxSpare {
 		s.mu.Unlock()
 		return false // a parked coroutine lives on without it
 	}
