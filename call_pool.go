@@ -13,9 +13,10 @@ import (
 // callPool keeps calls for outside goroutines, in stripes so that callers rarely meet. Processes keep their own.
 type callPool struct {
 	stripes [16]struct {
+		one  atomic.Pointer[call] // a caller who is alone at the stripe needs no lock
 		mu   sync.Mutex
 		free []*call
-		_    [32]byte
+		_    [24]byte
 	}
 }
 
@@ -23,6 +24,11 @@ const maxFreeCalls = 4096 // per stripe; more go to the garbage collector
 
 func (p *callPool) get(n *Node) *call {
 	s := &p.stripes[stripe()]
+	if s.one.Load() != nil {
+		if c := s.one.Swap(nil); c != nil {
+			return c
+		}
+	}
 	s.mu.Lock()
 	if k := len(s.free); k > 0 {
 		c := s.free[k-1]
@@ -39,6 +45,9 @@ func (p *callPool) get(n *Node) *call {
 func (p *callPool) put(c *call) {
 	c.gather = nil
 	s := &p.stripes[stripe()]
+	if s.one.Load() == nil && s.one.CompareAndSwap(nil, c) {
+		return
+	}
 	s.mu.Lock()
 	if len(s.free) < maxFreeCalls {
 		s.free = append(s.free, c)
