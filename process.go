@@ -217,10 +217,8 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			if p.bytes -= int64(p.first.size); p.bytes <= 0 {
 				p.unchargeAll()
 			}
-			room := p.takeRoom()
 			p.mu.Unlock()
 			b.free()
-			room.wakeAll(c)
 			if p.first.rec != nil {
 				n++
 				total++
