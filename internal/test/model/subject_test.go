@@ -29,6 +29,7 @@ type subject struct {
 	killed     bool      // somebody tried to, or its node is stopped
 	contends   bool      // for a global name: where clusters meet again, it may be killed
 	signalled  time.Time // a signal that ends it had been sent by then
+	overtaken  bool      // a kill came between the call of a handler and its first line
 	terminated int
 	ended      time.Time // when its witness heard of it
 	downs      int       // how often
@@ -63,6 +64,11 @@ func (s *subject) enter(what string) (leave func()) {
 	s.running++
 	overdue := !s.signalled.IsZero() && w.late(s.signalled)
 	gone, ended, why := s.downs > 0, s.ended, s.reason
+	// A kill does not wait for a handler, and this line is in one. So one handler may get here after the Down of a
+	// kill, but no time passes on its way.
+	if gone && s.mayBeKilled() && errors.Is(why, banyan.ErrKilled) && time.Since(ended) == 0 && !s.overtaken {
+		gone, s.overtaken = false, true
+	}
 	w.mu.Unlock()
 	if overdue {
 		w.broke("after a deadly signal the server handles no further message: it began %s", what)
