@@ -6,12 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
 	"sync"
-	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/readmostly"
 	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -28,25 +27,14 @@ type wireName struct {
 // wire is the program's registry for messages, constructors and errors that cross the wire. It is filled at start-up, by
 // the Register functions, and only grows.
 var wire struct {
-	names atomic.Pointer[wireNames] // copy on write: looked up for each message from another node
+	// Looked up for each message from another node. Written with mu held.
+	tagged  readmostly.Map[tagKey, *record]
+	structs readmostly.Map[structKey, *record]
 
 	mu     sync.RWMutex
 	spawns map[Atom]*constructor
 	codes  map[string]error
 	errs   []codedError
-}
-
-// wireNames is never changed once it can be seen.
-type wireNames struct {
-	tagged map[tagKey]*record
-	struc  map[structKey]*record
-}
-
-func (w *wireNames) clone() *wireNames {
-	if w == nil {
-		return &wireNames{map[tagKey]*record{}, map[structKey]*record{}}
-	}
-	return &wireNames{maps.Clone(w.tagged), maps.Clone(w.struc)}
 }
 
 // tagKey is where a tag is looked up: per server type, call or cast, and number of fields.
@@ -133,23 +121,21 @@ func register(r *record, name string) {
 	}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
-	names := wire.names.Load().clone()
 	if form == typereg.Struct {
 		w.strct = wireTag
 		key := structKey{r.server, r.kind, w.strct}
-		if old := names.struc[key]; old != nil && old != r {
+		if old, ok := wire.structs.Load(key); ok && old != r {
 			panic(fmt.Sprintf("banyan: register %v: %s has %v for %s already", t, r.server, old.msg.typ, w.strct))
 		}
-		names.struc[key] = r
+		wire.structs.Store(key, r)
 	} else {
 		w.tag = Atom(wireTag)
 		key := tagKey{r.server, r.kind, w.tag, w.fields}
-		if old := names.tagged[key]; old != nil && old != r {
+		if old, ok := wire.tagged.Load(key); ok && old != r {
 			panic(fmt.Sprintf("banyan: register %v: %s has %v for %s/%d already", t, r.server, old.msg.typ, name, w.fields))
 		}
-		names.tagged[key] = r
+		wire.tagged.Store(key, r)
 	}
-	wire.names.Store(names)
 	r.wire.Store(w)
 }
 

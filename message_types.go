@@ -123,10 +123,10 @@ type (
 	castKey[S, M any]    struct{}
 )
 
-// recordTable is an open hash table that is never changed once it can be seen.
+// recordTable is an open hash table whose slots are written once.
 type recordTable struct {
 	mask  uintptr
-	slots []*record
+	slots []atomic.Pointer[record]
 }
 
 func hashKey(k unsafe.Pointer) uintptr {
@@ -135,7 +135,7 @@ func hashKey(k unsafe.Pointer) uintptr {
 
 func (t *recordTable) find(k unsafe.Pointer) *record {
 	for i := hashKey(k) & t.mask; ; i = (i + 1) & t.mask {
-		r := t.slots[i]
+		r := t.slots[i].Load()
 		if r == nil || r.key == k {
 			return r
 		}
@@ -144,10 +144,10 @@ func (t *recordTable) find(k unsafe.Pointer) *record {
 
 func (t *recordTable) insert(r *record) {
 	i := hashKey(r.key) & t.mask
-	for t.slots[i] != nil {
+	for t.slots[i].Load() != nil {
 		i = (i + 1) & t.mask
 	}
-	t.slots[i] = r
+	t.slots[i].Store(r)
 }
 
 // records is the program's registry of message types. It only grows, by the types that the program has.
@@ -172,11 +172,15 @@ func addRecord(r *record) *record {
 		return old
 	}
 	records.all = append(records.all, r)
+	if t := records.table.Load(); t != nil && len(t.slots) >= len(records.all)*4 {
+		t.insert(r)
+		return r
+	}
 	n := uintptr(16)
 	for n < uintptr(len(records.all))*4 {
 		n *= 2
 	}
-	t := &recordTable{mask: n - 1, slots: make([]*record, n)}
+	t := &recordTable{mask: n - 1, slots: make([]atomic.Pointer[record], n)}
 	for _, r := range records.all {
 		t.insert(r)
 	}

@@ -41,14 +41,11 @@ func (l Leftover) Name() (name string, fields int) {
 // NewLeftover is one to read a note into that was left on another node. False: this program has no such note for
 // servers whose state is S.
 func NewLeftover[S any](name string, fields int) (l Leftover, ok bool) {
-	names, server := wire.names.Load(), reflect.TypeFor[S]()
-	if names == nil {
-		return l, false
-	}
+	server := reflect.TypeFor[S]()
 	if strct, is := strings.CutPrefix(name, "%"); is {
-		l.rec = names.struc[structKey{server, kindCast, strct}]
+		l.rec, _ = wire.structs.Load(structKey{server, kindCast, strct})
 	} else {
-		l.rec = names.tagged[tagKey{server, kindCast, Atom(name), fields}]
+		l.rec, _ = wire.tagged.Load(tagKey{server, kindCast, Atom(name), fields})
 	}
 	if l.rec == nil {
 		return l, false

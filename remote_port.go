@@ -67,20 +67,16 @@ func (p *Port) Target(s *Signal) *Target {
 
 // Lookup finds the message type for a tag and a number of fields; nil if the server has none.
 func (t *Target) Lookup(call bool, tag Atom, arity int) *MessageType {
-	if names := wire.names.Load(); names != nil {
-		if r := names.tagged[tagKey{t.server, kindOf(call), tag, arity}]; r != nil {
-			return &r.asType
-		}
+	if r, ok := wire.tagged.Load(tagKey{t.server, kindOf(call), tag, arity}); ok {
+		return &r.asType
 	}
 	return nil
 }
 
 // LookupStruct finds the message type for the __struct__ of a map.
 func (t *Target) LookupStruct(call bool, name string) *MessageType {
-	if names := wire.names.Load(); names != nil {
-		if r := names.struc[structKey{t.server, kindOf(call), name}]; r != nil {
-			return &r.asType
-		}
+	if r, ok := wire.structs.Load(structKey{t.server, kindOf(call), name}); ok {
+		return &r.asType
 	}
 	return nil
 }

@@ -11,9 +11,8 @@
 // [Parse] lists the names and the forms that they stand for. The package also passes on how errors travel, by [SetErrors],
 // for the same reason.
 //
-// Concurrency: every function may be called from any goroutine at any time. Lookups take no lock: they read a table that
-// a registration replaces as a whole. A registration costs a copy of the table, which is right for a few hundred types
-// registered while a program starts and looked up for ever.
+// Concurrency: every function may be called from any goroutine at any time. Lookups take no lock once registrations
+// have ceased.
 //
 // Guarantees: a type keeps the name it was first given for the life of the process, so what a reader derived from a
 // lookup (a compiled plan) stays valid. A '__struct__' name belongs to one type. A tuple name may belong to many, as

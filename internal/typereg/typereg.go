@@ -5,12 +5,12 @@ package typereg
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"path"
 	"reflect"
 	"strings"
 	"sync"
-	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/readmostly"
 )
 
 // entry is what is known of one type. Invariant: never changed once published.
@@ -19,15 +19,10 @@ type entry struct {
 	form Form
 }
 
-// tables is one immutable state of the registry.
-type tables struct {
-	types   map[reflect.Type]entry
-	structs map[string]reflect.Type // '__struct__' name to type
-}
-
 var (
-	mu      sync.Mutex             // held by Register, so that two copies cannot lose an entry
-	current atomic.Pointer[tables] // nil until the first registration
+	mu      sync.Mutex // held by Register, so that a name has one owner
+	types   readmostly.Map[reflect.Type, entry]
+	structs readmostly.Map[string, reflect.Type] // by '__struct__' name
 )
 
 // Register gives the struct type t its name and form on the wire, see [Parse].
@@ -44,55 +39,33 @@ func Register(t reflect.Type, name string) error {
 	e.name, e.form = Parse(t, name)
 	mu.Lock()
 	defer mu.Unlock()
-	old := current.Load()
-	if old == nil {
-		old = &tables{}
-	}
-	if was, ok := old.types[t]; ok {
+	if was, ok := types.Load(t); ok {
 		if was == e {
 			return nil
 		}
 		return fmt.Errorf("typereg: %s is registered as %s already and cannot become %s", t, was.form.show(was.name), e.form.show(e.name))
 	}
-	if owner, ok := old.structs[e.name]; ok && e.form == Struct {
+	if owner, ok := structs.Load(e.name); ok && e.form == Struct {
 		return fmt.Errorf("typereg: %s.%s and %s.%s would both be '__struct__' => '%s': register one of them with a name",
 			owner.PkgPath(), owner.Name(), t.PkgPath(), t.Name(), e.name)
 	}
-	next := &tables{types: maps.Clone(old.types), structs: old.structs}
-	if next.types == nil {
-		next.types = make(map[reflect.Type]entry)
-	}
-	next.types[t] = e
+	types.Store(t, e) // first: who finds the type by its name asks for its form
 	if e.form == Struct {
-		next.structs = maps.Clone(old.structs)
-		if next.structs == nil {
-			next.structs = make(map[string]reflect.Type)
-		}
-		next.structs[e.name] = t
+		structs.Store(e.name, t)
 	}
-	current.Store(next)
 	return nil
 }
 
 // Name returns the name and the form t was registered under: the tag of a Record, or the '__struct__' name of a Struct.
 // ok is false for a type that was never registered.
 func Name(t reflect.Type) (name string, form Form, ok bool) {
-	tab := current.Load()
-	if tab == nil {
-		return "", 0, false
-	}
-	e, ok := tab.types[t]
+	e, ok := types.Load(t)
 	return e.name, e.form, ok
 }
 
 // StructType returns the type registered as the Struct of this name.
 func StructType(structName string) (reflect.Type, bool) {
-	tab := current.Load()
-	if tab == nil {
-		return nil, false
-	}
-	t, ok := tab.structs[structName]
-	return t, ok
+	return structs.Load(structName)
 }
 
 // StructName is what stands behind '__struct__' for t: the last element of its package path and its name, as in
