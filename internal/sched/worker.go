@@ -244,6 +244,7 @@ func (w *worker) main() {
 	for {
 		k := w.tok.Load()
 		if k == nil && w.resume == nil {
+			w.noteLoss() // if the monitor took the token between two turns
 			if !w.wait() {
 				break
 			}

@@ -1,0 +1,37 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slowParker keeps a worker between two turns until it is closed.
+type slowParker chan struct{}
+
+func (p slowParker) CommitPark() bool { <-p; return true }
+
+// A worker that loses its token between two turns is counted again afterwards. Else rescues come ever later, and Close
+// returns early or never.
+func TestTokenTakenBetweenTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, gate := New(1, turn), make(slowParker)
+		parks := newJob(func(c *Coro) bool { c.Park(gate); return false })
+		s.Ready(&parks.Task, nil)
+		s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil)
+		<-time.After(time.Second)
+		if s.lost.Load() != 1 {
+			t.Error("the monitor has not taken the token")
+		}
+		close(gate)
+		synctest.Wait()
+		s.Ready(&parks.Task, nil)
+		s.Close()
+		synctest.Wait()
+		if s.live != 0 || s.lost.Load() != 0 {
+			t.Errorf("live is %d and lost %d after Close", s.live, s.lost.Load())
+		}
+	})
+}
