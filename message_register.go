@@ -127,6 +127,7 @@ func register(r *record, name string) {
 		if old, ok := wire.structs.Load(key); ok && old != r {
 			panic(fmt.Sprintf("banyan: register %v: %s has %v for %s already", t, r.server, old.msg.typ, w.strct))
 		}
+		r.wire.Store(w) // first: who finds the record by its name reads this
 		wire.structs.Store(key, r)
 	} else {
 		w.tag = Atom(wireTag)
@@ -134,9 +135,9 @@ func register(r *record, name string) {
 		if old, ok := wire.tagged.Load(key); ok && old != r {
 			panic(fmt.Sprintf("banyan: register %v: %s has %v for %s/%d already", t, r.server, old.msg.typ, name, w.fields))
 		}
+		r.wire.Store(w)
 		wire.tagged.Store(key, r)
 	}
-	r.wire.Store(w)
 }
 
 // RegisterSpawn lets other nodes start a server: SpawnAt by this name, Erlang by spawn(Node, banyan, name, []).
