@@ -26,9 +26,11 @@ import (
 )
 
 var (
-	costTime = flag.Duration("cost", 0, "measure what viewers cost a busy node, each number of them for so long")
-	named    = flag.Bool("named", false, "give each process of the busy node a name and a supervisor")
-	crowded  = flag.Duration("crowded", 0, "serve a node with 100,000 processes for so long, to be looked at")
+	costTime    = flag.Duration("cost", 0, "measure what viewers cost a busy node, each number of them for so long")
+	costTurn    = flag.Duration("turn", 10*time.Second, "with -cost: how long one setting is measured at a time")
+	mostViewers = flag.Int("viewers", 5, "with -cost: leave out the settings with more viewers")
+	named       = flag.Bool("named", false, "give each process of the busy node a name and a supervisor")
+	crowded     = flag.Duration("crowded", 0, "serve a node with 100,000 processes for so long, to be looked at")
 )
 
 // The busy node.
@@ -88,8 +90,8 @@ func busyNode(ctx context.Context, t *testing.T) *banyan.Node {
 }
 
 const (
-	costTurn  = 10 * time.Second        // how long one setting is measured at a time
-	costStart = 1100 * time.Millisecond // from the monitor's start until its first look is over
+	costPeriod = 2 * time.Second         // of the monitor's looks at so many processes, and of the script's requests
+	costStart  = 1100 * time.Millisecond // from the monitor's start until its first look is over
 )
 
 // What viewers cost a node with 100,000 processes and 200,000 messages a second: the processor time of its program with
@@ -101,16 +103,20 @@ func TestCost(t *testing.T) {
 	if *costTime == 0 {
 		t.Skip("-cost says for how long")
 	}
+	if *costTurn <= 0 || *costTurn%costPeriod != 0 {
+		t.Fatalf("-turn must be a multiple of %v, so that each turn has its part of the work", costPeriod)
+	}
 	n := busyNode(t.Context(), t)
 	const unwatched = -1
-	settings, used := []int{unwatched, 0, 1, 5}, map[int][]float64{}
+	watched := slices.DeleteFunc([]int{0, 1, 5}, func(viewers int) bool { return viewers > *mostViewers })
+	settings, used := append([]int{unwatched}, watched...), map[int][]float64{}
 	var starts []float64
 	runtime.GC()
 	received, start := n.Totals().In, time.Now()
-	for range max(*costTime/costTurn, 2) {
+	for range max(*costTime / *costTurn, 2) {
 		for _, viewers := range settings {
 			if viewers == unwatched {
-				used[viewers] = append(used[viewers], share(t, func() { <-time.After(costTurn) }))
+				used[viewers] = append(used[viewers], share(t, func() { <-time.After(*costTurn) }))
 				continue
 			}
 			start, turn := watch(t, n, viewers)
@@ -121,7 +127,7 @@ func TestCost(t *testing.T) {
 	t.Logf("%.0f messages a second", float64(n.Totals().In-received)/time.Since(start).Seconds()) // fewer on a busy machine
 	t.Logf("not watched: %s", meanOf(used[unwatched]))
 	t.Logf("in the first %v of monitor and observer: %s", costStart, meanOf(starts))
-	for _, viewers := range []int{0, 1, 5} {
+	for _, viewers := range watched {
 		for i, alone := range used[unwatched] {
 			used[viewers][i] -= alone
 		}
@@ -168,13 +174,12 @@ func watch(t *testing.T, n *banyan.Node, viewers int) (start, turn float64) {
 
 // view has pages open for one turn.
 func view(t *testing.T, s *observer.Server, viewers int) {
-	const pause = 2 * time.Second // as the script's
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	for _, page := range []string{"?", "processes?", "load?", "tree?", "processes?sort=in&"}[:viewers] {
 		wg.Go(func() {
-			for range costTurn / pause {
-				next := time.After(pause)
+			for range *costTurn / costPeriod {
+				next := time.After(costPeriod)
 				r, err := http.Get(s.URL() + page + "live=1")
 				if err != nil {
 					t.Error(err)
@@ -188,7 +193,7 @@ func view(t *testing.T, s *observer.Server, viewers int) {
 			}
 		})
 	}
-	<-time.After(costTurn)
+	<-time.After(*costTurn)
 }
 
 func processorTime(t *testing.T) time.Duration {
