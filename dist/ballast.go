@@ -6,6 +6,9 @@ import (
 	"math"
 	"runtime/debug"
 	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/dist/internal/frame"
 )
 
 // ballast is memory that a program with links holds and never touches, so that the garbage collector, which lets the heap
@@ -18,6 +21,7 @@ type ballast struct {
 	mu    sync.Mutex
 	links int    // guarded by mu
 	bytes []byte // guarded by mu; noscan: the collector does not look into it
+	more  []byte // likewise; see double
 }
 
 const ballastSize = 16 << 20
@@ -37,6 +41,38 @@ func (b *ballast) hold() {
 	}
 }
 
+// double is called when large messages stream in. They fill the heap a hundred times a second, and each collection
+// finds the caches cold.
+func (b *ballast) double() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.bytes != nil && b.more == nil && roomy(debug.SetMemoryLimit(-1)/2) {
+		b.more = frame.Uncleared(ballastSize) // make would touch all of it, if a part has been in use
+	}
+}
+
+// streamTime is how long a stream takes at most to bring ballastSize bytes.
+const streamTime = 100 * time.Millisecond
+
+// streamMeter tells a stream of large messages from single ones.
+type streamMeter struct {
+	since int64 // on the link's clock: when the message came after which bytes are counted
+	bytes int
+}
+
+// add counts a message, and reports whether it is part of a stream.
+func (m *streamMeter) add(now int64, size int) bool {
+	if m.since == 0 || now-m.since > int64(streamTime) {
+		*m = streamMeter{since: now}
+		return false
+	}
+	if m.bytes += size; m.bytes < ballastSize {
+		return false
+	}
+	*m = streamMeter{since: now}
+	return true
+}
+
 // roomy reports whether a program with that memory limit can afford it.
 func roomy(limit int64) bool { return limit == math.MaxInt64 || limit >= tightLimit }
 
@@ -45,6 +81,6 @@ func (b *ballast) release() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.links--; b.links == 0 {
-		b.bytes = nil
+		b.bytes, b.more = nil, nil
 	}
 }

@@ -39,6 +39,8 @@ type receiver struct {
 	last     *slowMessage   // since this one
 
 	complained int64 // when an unreadable message was logged, on the link's clock; 0: never
+
+	stream streamMeter // of messages in fragments
 }
 
 // maxUnfinished is how many messages of one peer may be in pieces at a time.
@@ -100,6 +102,9 @@ func (r *receiver) fragments() bool { return !r.l.plain && r.l.flags.Has(handsha
 // assembled handles a message that came in pieces. Its buffer is given away to the binary that most of it is, if there is one:
 // whoever sends large messages is spared a copy of each. One that is much too large for the message is not.
 func (r *receiver) assembled(m *frame.Message) error {
+	if r.stream.add(r.l.now(), len(m.Data)) {
+		heapBallast.double()
+	}
 	r.dec.Owned, r.dec.Lent = cap(m.Data)-len(m.Data) <= len(m.Data)/4, false
 	err := r.message(m.Atoms, m.Data)
 	r.dec.Owned = false

@@ -200,7 +200,7 @@ func TestAssemblerReservesFreely(t *testing.T) {
 // It has the room that was asked for and can be written to.
 func TestUncleared(t *testing.T) {
 	for _, n := range []int{0, 1, 31, 100, 64 << 10, 3 << 20} {
-		b := uncleared(n)
+		b := Uncleared(n)
 		if len(b) != 0 || cap(b) < n {
 			t.Fatalf("%d: length %d, capacity %d", n, len(b), cap(b))
 		}
