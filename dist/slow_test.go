@@ -67,6 +67,7 @@ func TestSlowMessagesHoldUpNobody(t *testing.T) {
 		hear(5)
 		finish(6)
 		hear(7)
+		synctest.Wait() // or 8 may queue behind 7, and Disconnect drops what is queued
 		slow(7, 8)
 		say(7, 9)
 		say(9, 10)
