@@ -28,7 +28,11 @@ type reader struct {
 	over             chan struct{}
 }
 
+// read adds ten at a time. A loop of single additions takes half as long again in some builds, whatever the library.
 func (r *reader) read(v []int) {
+	for ; len(v) >= 10; v = v[10:] {
+		r.sum += v[0] + v[1] + v[2] + v[3] + v[4] + v[5] + v[6] + v[7] + v[8] + v[9]
+	}
 	for _, x := range v {
 		r.sum += x
 	}
