@@ -27,6 +27,9 @@
 // none. Then the error is ErrNotDelivered, and mostly ErrNowhere. A call that was being handled when the process ended
 // is not sent again, unless its message is banyan.Idempotent: its caller gets a ProcessError.
 //
+// A cast waits for a place, not for a constructor: a process has its mailbox from its first moment. The cast is lost if
+// that start fails, or if it reaches another node between two starts. Call if a message must arrive.
+//
 // Placer.List says who has what, and so does "banyan place ls" of a running cluster.
 //
 // # Trees

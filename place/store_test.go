@@ -5,6 +5,7 @@ package place_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -399,15 +400,16 @@ func init() {
 }
 
 // TestNobodyThere: without a deadline a message whose process cannot be reached is given up after five seconds, calls
-// and casts alike.
+// and casts alike. The cast goes to one that no node may run: any start would take it into its mailbox.
 func TestNobodyThere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		never := place.Singleton("never", func(context.Context, *banyan.Self) (*till, error) { return nil, errors.New("not today") })
-		s := startAlone(t, never)
+		nowhere := place.Singleton("nowhere", newTill, place.Role("of no node"))
+		s := startAlone(t, never, nowhere)
 		began := time.Now()
-		err := banyan.Cast(s.ctx, never, crash{})
+		_, err := banyan.Call(s.ctx, never, pay{1, 1}) // while its starts fail
 		if took := time.Since(began); !errors.Is(err, banyan.ErrNotDelivered) || took > 6*time.Second {
-			t.Errorf("a cast: %v after %v", err, took)
+			t.Errorf("a call: %v after %v", err, took)
 		}
 		began = time.Now()
 		_, err = banyan.Call(s.ctx, never, pay{1, 1}, banyan.Timeout(200*time.Millisecond))
@@ -415,12 +417,60 @@ func TestNobodyThere(t *testing.T) {
 			t.Errorf("a call with a time of its own: %v after %v", err, took)
 		}
 		began = time.Now()
-		_, err = banyan.Call(s.ctx, never, pay{1, 1})
+		err = banyan.Cast(s.ctx, nowhere, crash{})
 		if took := time.Since(began); !errors.Is(err, banyan.ErrNotDelivered) || took > 6*time.Second {
-			t.Errorf("a call: %v after %v", err, took)
+			t.Errorf("a cast: %v after %v", err, took)
 		}
 	})
 }
+
+// TestMessagesDuringAStart: a cast does not wait for the constructor, which may itself wait for the sender. If the
+// start fails, the cast is counted as lost, and a call goes to the next start.
+func TestMessagesDuringAStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, outcome := make(chan struct{}), make(chan error)
+		slow := place.Singleton("slow", func(context.Context, *banyan.Self) (*inbox, error) {
+			began <- struct{}{}
+			return &inbox{}, <-outcome
+		})
+		s := startAlone(t, slow)
+		cast := func(m letter) {
+			t.Helper()
+			if err := banyan.Cast(s.ctx, slow, m); err != nil {
+				t.Errorf("%s: %v", m.Text, err)
+			}
+		}
+		<-began
+		cast(letter{"to the start that fails"})
+		var calls sync.WaitGroup
+		calls.Go(func() { ask(t, s, slow, letters{}) })
+		synctest.Wait()
+		outcome <- errors.New("not today")
+		<-began
+		cast(letter{"to the next start"})
+		outcome <- nil
+		calls.Wait()
+		if got := ask(t, s, slow, letters{}); !slices.Equal(got, []string{"to the next start"}) {
+			t.Errorf("it has handled %q", got)
+		}
+		if lost := s.node.Stats().DeadLetters; lost == 0 {
+			t.Error("the lost cast is not counted")
+		}
+	})
+}
+
+type inbox struct{ texts []string }
+
+type letter struct{ Text string }
+
+func (m letter) Cast(b *inbox, _ *banyan.Self) error {
+	b.texts = append(b.texts, m.Text)
+	return nil
+}
+
+type letters struct{}
+
+func (letters) Call(b *inbox, _ *banyan.Self) ([]string, error) { return b.texts, nil }
 
 // TestCutFromHolder: a node that cannot reach the holder, while others can, does not try for ever.
 func TestCutFromHolder(t *testing.T) {
