@@ -4,12 +4,11 @@ package etf
 
 import (
 	"fmt"
-	"maps"
 	"reflect"
 	"sync"
-	"sync/atomic"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/readmostly"
 	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -47,19 +46,16 @@ type eface struct {
 	data unsafe.Pointer
 }
 
-// The cache is copied on write: reading is one atomic load and one map access, and programs have few types.
-// It only holds plans whose whole graph compiled; an error is not kept, as the missing registration may follow.
+// The cache only holds plans whose whole graph compiled; an error is not kept, as the missing registration may follow.
 var (
 	planMu sync.Mutex // held while compiling
-	plans  atomic.Pointer[map[unsafe.Pointer]*plan]
+	plans  readmostly.Map[unsafe.Pointer, *plan]
 )
 
 // planOf returns the plan of the dynamic type of v, which is not nil.
 func planOf(v any) (*plan, error) {
-	if m := plans.Load(); m != nil {
-		if p := (*m)[(*eface)(unsafe.Pointer(&v)).typ]; p != nil {
-			return p, nil
-		}
+	if p, ok := plans.Load((*eface)(unsafe.Pointer(&v)).typ); ok {
+		return p, nil
 	}
 	return planFor(reflect.TypeOf(v))
 }
@@ -82,36 +78,26 @@ func planFor(t reflect.Type) (*plan, error) {
 	if t.Kind() == reflect.Interface {
 		return interfacePlan(t), nil
 	}
-	word := typeWord(t)
-	if m := plans.Load(); m != nil && (*m)[word] != nil {
-		return (*m)[word], nil
+	if p, ok := plans.Load(typeWord(t)); ok {
+		return p, nil
 	}
 	planMu.Lock()
 	defer planMu.Unlock()
 	c := compiler{seen: make(map[planKey]*plan)}
-	if m := plans.Load(); m != nil {
-		c.done = *m
-	}
 	p, err := c.plan(t, "", t.String())
 	if err != nil {
 		return nil, err
 	}
-	next := maps.Clone(c.done)
-	if next == nil {
-		next = make(map[unsafe.Pointer]*plan)
-	}
 	for key, p := range c.seen {
 		if key.as == "" && key.typ.Kind() != reflect.Interface {
-			next[typeWord(key.typ)] = p
+			plans.Store(typeWord(key.typ), p)
 		}
 	}
-	plans.Store(&next)
 	return p, nil
 }
 
 // compiler makes the plans of a type and of all that it is made of.
 type compiler struct {
-	done map[unsafe.Pointer]*plan
 	seen map[planKey]*plan // in the making; a recursive type finds itself here
 }
 
@@ -125,7 +111,7 @@ type planKey struct {
 // recursive: whoever uses it must call through the *plan and not copy its functions.
 func (c *compiler) plan(t reflect.Type, as, path string) (*plan, error) {
 	if t.Kind() != reflect.Interface && as == "" {
-		if p := c.done[typeWord(t)]; p != nil {
+		if p, ok := plans.Load(typeWord(t)); ok {
 			return p, nil
 		}
 	}
