@@ -69,12 +69,6 @@ func (c *Cluster) linkIs(name banyan.Atom, up bool) {
 	}
 	if l == nil {
 		l = &dist.LinkInfo{}
-		if up && c.layer != nil { // the transport tells of a link a moment before it has it in its list
-			c.run(func() {
-				c.sleep(time.Millisecond, nil)
-				c.look()
-			})
-		}
 	}
 	c.apply(c.core.link(name, up, l.Creation, l.Via, now))
 	if m, ok := c.core.known(name); ok {

@@ -171,10 +171,13 @@ func (l *link) queued() int {
 	return len(l.q.rest) + len(l.q.small) + l.q.bulk
 }
 
-// Links tells how each link is, sorted by node.
+// Links tells how each link is, sorted by node. Who has heard that a link is up finds it here, until it ends.
 func (t *Transport) Links() []LinkInfo {
 	t.mu.Lock()
 	links := t.linksLocked(nil)
+	if l := t.announced; l != nil && l.alive() {
+		links = append(links, l)
+	}
 	t.mu.Unlock()
 	list := make([]LinkInfo, len(links))
 	for i, l := range links {

@@ -122,10 +122,14 @@ func (t *Transport) up(ctx context.Context, l, old *link) error {
 		}
 	}
 	heapBallast.hold() // until down
-	t.port.Up(l)
+	t.mu.Lock()
+	t.announced = l
+	t.mu.Unlock()
 	t.stats.links.Add(1)
+	t.port.Up(l)
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.announced = nil
 	n := t.get(l.peer)
 	n.link = l
 	if a := n.attempt; a != nil {

@@ -45,6 +45,26 @@ func TestDialErrors(t *testing.T) {
 	}
 }
 
+// Who hears that a link is up may ask for it before the transport has taken another step.
+func TestLinkIsListedWhenItIsAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory()
+		a := newFakePortOf("a@h", 1)
+		ta := beginOn(t, m, a, nil)
+		tb, _ := begin(t, m, "b@h", nil)
+		a.events <- &event{what: "filler"} // so that Up stands still
+		go tb.Peer(t.Context(), "a@h")
+		synctest.Wait()
+		for _, step := range []string{"filler", "up"} {
+			if links := ta.Links(); len(links) != 1 || links[0].Node != "b@h" || ta.Stats().Links != 1 {
+				t.Errorf("before %s is taken: %+v, %+v", step, links, ta.Stats())
+			}
+			a.next(t, step)
+			synctest.Wait()
+		}
+	})
+}
+
 // All who want a link share one, and get a new one after its end, which was told before.
 func TestSharedAttemptAndReconnect(t *testing.T) {
 	m := newMemory()

@@ -45,6 +45,8 @@ type Transport struct {
 	// upMu is held while a link is put in, so that two handshakes of one peer that end together cannot both be. Lock
 	// order: upMu, mu. The port is called under upMu, never under mu.
 	upMu sync.Mutex
+	// announced is the link that the port is being told of. It is not in the table yet. Guarded by mu.
+	announced *link
 
 	mu     sync.Mutex
 	open   bool                               // guarded by mu

@@ -73,7 +73,6 @@ func TestOf(t *testing.T) {
 		sim.Partition("a@sim", "c@sim")
 		expect(5*time.Second, route.Suspect)
 		expect(5*time.Second, route.Up)
-		<-time.After(2 * time.Millisecond) // the cluster may learn the way of a new link a millisecond after the link
 		if m, _ := clusters["a@sim"].Member("c@sim"); m.Via != "b@sim" || !m.Usable() {
 			t.Errorf("c is up, and a sees %+v", m)
 		}
