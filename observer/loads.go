@@ -178,6 +178,8 @@ type processesPage struct {
 	introspect.Processes
 	Query introspect.ProcessQuery
 	Nodes []banyan.Atom
+	// Until is the end of the window that the rows are of; zero while the first one runs, and without any.
+	Until time.Time
 }
 
 func loadProcesses(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
@@ -186,7 +188,16 @@ func loadProcesses(ctx context.Context, o *Observer, q url.Values, _ visitor) (a
 		v.Query.Sort = introspect.ByQueue
 	}
 	var err error
-	v.Processes, err = o.view.Processes(ctx, v.Query)
+	if v.Query.Window, err = parseWindow(q.Get("window")); err != nil {
+		return nil, err
+	}
+	if v.Query.Window > 0 {
+		var last ranking
+		last, err = o.lastRanking(v.Query)
+		v.Processes, v.Until = last.processes, last.ended
+	} else {
+		v.Processes, err = o.view.Processes(ctx, v.Query)
+	}
 	v.Nodes = o.names(ctx)
 	return v, err
 }

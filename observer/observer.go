@@ -56,6 +56,7 @@ type Observer struct {
 	pages    cache
 	history  history
 	profiles profiles
+	rankings rankings
 	view     introspect.View
 }
 

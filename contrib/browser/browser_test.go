@@ -133,7 +133,7 @@ func TestPages(t *testing.T) {
 	if slices.Contains(pages, url+"database") {
 		find("database", `a[href*="/rows?"]`)
 	}
-	pages = append(pages, url+"profile", url+"process?pid=nobody", url+"processes?q=nothing+is+called+this")
+	pages = append(pages, url+"profile", url+"processes?sort=growth&window=1s", url+"process?pid=nobody", url+"processes?q=nothing+is+called+this")
 	for _, width := range []int64{1280, 390} {
 		for _, scheme := range []string{"light", "dark"} {
 			theme(t, ctx, scheme)
