@@ -132,6 +132,7 @@ func (s *Scheduler) checkTokens(samples []metrics.Sample) {
 		if g := k.guest.Load(); g != nil {
 			g.tick()
 		}
+		pausepoint.Here("sched: tick counted, token not flagged")
 		if !k.flagged.Swap(true) {
 			k.stuck = 0
 			continue
@@ -176,8 +177,8 @@ func (s *Scheduler) take(k *token, h *atomic.Pointer[token]) {
 		s.endedLocked(1)
 	}
 	s.giveLocked(k)
-	if g != nil && g.lends {
-		g.recall() // nobody finds it by its token any more
+	if g != nil {
+		g.relieve() // nobody finds it by its token any more
 	}
 }
 
