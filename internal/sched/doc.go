@@ -19,7 +19,7 @@
 //   - A monitor ticks each millisecond while something runs. It takes the token from a turn that has run for a tick and
 //     gives it to another worker: at once if the machine has idle capacity (the turn is blocked in I/O), after ten ticks
 //     and more otherwise (a crowd of CPU-bound turns is not multiplied). The worker that lost its token ends its turn
-//     and becomes a spare.
+//     and becomes a spare. If nobody waits the token is taken after a second, so that the monitor can sleep.
 //   - A queue belongs to its worker until tasks wait in it for 0.1 ms or turns are not short: then others may take from it,
 //     and one is woken. Before that, a second processor would spend more on fetching what the tasks share than it could help.
 //   - A goroutine that calls a task, and would only wait for it, runs the task's turn itself ([Scheduler.Lend], [Plain.Lend]): it resumes a

@@ -15,6 +15,7 @@ const (
 	quietTicks  = 10                    // ticks without any turn after which the monitor sleeps
 	rescue      = 10                    // ticks after which even a CPU-bound turn is replaced, times (1 + lost/tokens) squared
 	rescueExtra = 2                     // likewise for what ran on the extra token: it was quick before
+	abandoned   = 1000                  // ticks after which a turn loses its token though nobody waits for one
 	lateBy      = 40 * time.Millisecond // own lateness from which on a token is withheld
 	onTime      = 50                    // ticks in time after which it is given back
 )
@@ -141,7 +142,7 @@ func (s *Scheduler) checkTokens(samples []metrics.Sample) {
 		k.ranLong.Store(true)
 		s.setLong(k, true)
 		closed := s.isClosed() && k.stuck >= rescue
-		if !closed && !s.hasWork() {
+		if !closed && k.stuck < abandoned && !s.hasWork() {
 			continue
 		}
 		if k.hasWork() { // nobody else looks there, and its holder is busy
