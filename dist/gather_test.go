@@ -189,3 +189,47 @@ func TestSlowMessagesThatBeginAlike(t *testing.T) {
 		t.Errorf("%v, want %v: %v", got, want, err)
 	}
 }
+
+// A cast that begins alike, takes long and cannot be decoded is read once more, header and all. The goroutine that
+// reads on meanwhile understands the headers that come to it all the same.
+func TestSlowMessageIsReadAgainBesideItsSuccessor(t *testing.T) {
+	banyan.RegisterCast[riddle]("alike_riddle")
+	synctest.Test(t, func(t *testing.T) {
+		x, y := ledgerNodes(t)
+		riddleGate = make(chan struct{})
+		got := &ledger{got: map[int][]string{}}
+		server, err := banyan.SpawnState(y, got)
+		if err != nil {
+			t.Fatal(err)
+		}
+		to, err := banyan.RefOf[*ledger](x, server.PID())
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := x.Context(context.Background())
+		cast := func(n int) {
+			if err := banyan.Cast(ctx, to, riddle{3, slowWord{n}}); err != nil {
+				t.Error(err)
+			}
+		}
+		for range 3 {
+			cast(1)
+			riddleGate <- struct{}{}
+		}
+		cast(-1)
+		<-time.After(2 * slowAfter)
+		if _, err := banyan.Go(x, func(self *banyan.Self) error { // of another sender, and with a shorter header
+			return banyan.Send(self, server.PID(), 1)
+		}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		close(riddleGate)
+		synctest.Wait()
+		cast(2)
+		synctest.Wait()
+		if want := []string{"riddle 1", "riddle 1", "riddle 1", "riddle 2"}; !slices.Equal(got.got[3], want) {
+			t.Errorf("%v, want %v; links to %v", got.got[3], want, y.Nodes())
+		}
+	})
+}

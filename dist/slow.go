@@ -92,7 +92,8 @@ func (rd *reader) leaveBehind(m *slowMessage) {
 // successor makes the reader that goes on behind m.
 func (rd *reader) successor(m *slowMessage) *reader {
 	next := newReader(rd.l)
-	next.src, next.near, next.in, next.pieces = rd.src, rd.near, rd.in, rd.pieces
+	next.src, next.near, next.pieces = rd.src, rd.near, rd.pieces
+	rd.in.CopyTo(&next.in) // rd may read its header once more, see castAlike
 	next.behind = append(slices.Clone(rd.behind), m)
 	rest := rd.buf[rd.next:rd.have]
 	if len(rest) > len(next.buf) {

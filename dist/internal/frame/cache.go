@@ -132,6 +132,12 @@ type InCache struct {
 	Learned uint64
 }
 
+// CopyTo makes to know what c knows. They share nothing, so each may be used by a goroutine of its own.
+func (c *InCache) CopyTo(to *InCache) {
+	*to = *c
+	to.lately = lately{}
+}
+
 // ParseHeader reads a distribution header (from the number of references on) and returns the atoms it refers to,
 // appended to atoms[:0], and its length. The atoms do not alias b.
 func (c *InCache) ParseHeader(b []byte, atoms []etf.Atom) ([]etf.Atom, int, error) {
