@@ -98,10 +98,13 @@ func (l *link) run() {
 
 // read is a reader's goroutine. Of those that a link has had, the last one ends the link.
 func (l *link) read(rd *reader) {
-	err := rd.loop()
-	if err == errRelieved {
-		return
+	if err := rd.loop(); err != errRelieved {
+		l.finish(rd, err)
 	}
+}
+
+// finish ends the link whose last reader was rd, and reports that.
+func (l *link) finish(rd *reader, err error) {
 	l.fail(err)
 	l.others.Wait()
 	for _, m := range rd.behind { // what has come before the end is delivered

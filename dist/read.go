@@ -50,14 +50,21 @@ func (rd *reader) loop() error {
 		rd.turns = turns
 		defer turns.Close()
 	}
+	handles := false
+	defer func() {
+		if handles {
+			rd.quit()
+		}
+	}()
 	left := rd.have > 0 || len(rd.behind) > 0 // by another one, who has not ended his work on what he read
 	for {
 		var err error
-		if left {
+		if handles = true; left {
 			err, left = rd.handle(l.now()&^waitsForMore), false
 		} else {
 			err = rd.more()
 		}
+		handles = false
 		if err != nil {
 			if isEOF(err) {
 				return errClosed

@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/goid"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // A message may take long to decode: it has tens of megabytes, or its type has an UnmarshalTerm that lasts. Others
@@ -89,18 +90,46 @@ func (rd *reader) leaveBehind(m *slowMessage) {
 	go rd.l.read(rd.successor(m))
 }
 
-// successor makes the reader that goes on behind m.
-func (rd *reader) successor(m *slowMessage) *reader {
+// successor makes the reader that goes on behind the message that is being decoded: m, unless it is lost.
+func (rd *reader) successor(m ...*slowMessage) *reader {
 	next := newReader(rd.l)
 	next.src, next.near, next.pieces = rd.src, rd.near, rd.pieces
 	rd.in.CopyTo(&next.in) // rd may read its header once more, see castAlike
-	next.behind = append(slices.Clone(rd.behind), m)
+	next.behind = slices.Concat(rd.behind, m)
 	rest := rd.buf[rd.next:rd.have]
 	if len(rest) > len(next.buf) {
 		next.buf = make([]byte, len(rest))
 	}
 	next.have = copy(next.buf, rest)
 	return next
+}
+
+// quit is the last thing that a goroutine does which runtime.Goexit ends while it handles frames. If a type's own
+// method has called that, its message is lost and another goroutine goes on. Else nobody knows where: the link ends.
+func (rd *reader) quit() {
+	l := rd.l
+	if rd.slow == nil && !rd.relieved {
+		go l.finish(rd, guard.ErrGoexit)
+		return
+	}
+	l.t.stats.undecodable.Add(1)
+	if rd.slow != nil {
+		rd.settle()
+	}
+	if !rd.relieved {
+		l.lastRead.Or(waitsForMore)
+		go l.read(rd.successor())
+		return
+	}
+	go func() {
+		var err error
+		defer func() {
+			if err == nil { // deliverHeld returns an error
+				rd.quit()
+			}
+		}()
+		err = rd.deliverHeld(nil)
+	}()
 }
 
 // out is where goes what has been decoded.

@@ -4,6 +4,7 @@ package dist
 
 import (
 	"reflect"
+	"runtime"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -199,4 +200,56 @@ func index(list []string, s string) int {
 		}
 	}
 	return -1
+}
+
+// quitting ends the goroutine that decodes it, when the test wants.
+type quitting struct{}
+
+func (*quitting) UnmarshalTerm(_, _ any) error {
+	<-lastingGate
+	runtime.Goexit()
+	return nil
+}
+
+// An UnmarshalTerm that calls runtime.Goexit costs its message: what is behind it comes, and the link's end is told.
+func TestDecodingEndsItsGoroutine(t *testing.T) {
+	for _, after := range []time.Duration{0, 2 * slowAfter} {
+		synctest.Test(t, func(t *testing.T) {
+			lastingGate = make(chan struct{})
+			_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
+			for i := range 3 {
+				tag := a.ref(uint32(i))
+				a.expect(tag, reflect.TypeFor[quitting]())
+				ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(7), To: a.pid(1),
+					Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: i}})
+				ba.Send(text(b.pid(7), a.pid(1), i))
+			}
+			<-time.After(after)
+			close(lastingGate)
+			for i := range 3 {
+				if got := a.next(t, "signal").signal.Body.Value; got != i {
+					t.Errorf("%v, want %d", got, i)
+				}
+			}
+			ba.Disconnect(nil)
+			a.next(t, "down")
+		})
+	}
+}
+
+// Where something else ends the reader's goroutine, a log handler perhaps, the link ends and that is told.
+func TestDeliveringEndsItsGoroutine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, a := newMemory(), newFakePort("a@h")
+		a.deliver = func(banyan.Peer, *banyan.Signal) { runtime.Goexit() }
+		beginOn(t, m, a, noPoll)
+		tb, b := begin(t, m, "b@h", noPoll)
+		ba, err := tb.Peer(t.Context(), "a@h")
+		if err != nil {
+			t.Fatal(err)
+		}
+		a.next(t, "up")
+		ba.Send(text(b.pid(7), a.pid(1), 1))
+		a.next(t, "down")
+	})
 }
