@@ -54,7 +54,8 @@ type item struct {
 	left  uint64
 	seq   uint64
 
-	urgent bool // it passed the limit
+	urgent bool   // it passed the limit
+	by     uint32 // the lane of the goroutine that has sent it, if that is no process
 }
 
 // stream is what waits behind an unfinished big message of one sender, and that message.
@@ -127,6 +128,24 @@ func (q *queue) put(from banyan.PID, it item, limited bool) (kept bool, err erro
 	}
 	q.frame(&it)
 	return false, nil
+}
+
+// laneOf is the lane for a signal of the goroutine by, which is no process and sends as from: where it has something
+// waiting, if it has. So it does not overtake itself when lanes begin or end.
+func (q *queue) laneOf(from banyan.PID, by uint32) banyan.PID {
+	own, shared := from, from
+	own.Serial, shared.Serial = by, 0
+	if q.streams[own] != nil {
+		return own
+	}
+	if s := q.streams[shared]; s != nil && from != shared {
+		for i := len(s.items) - 1; i >= 0; i-- {
+			if s.items[i].by == by {
+				return shared
+			}
+		}
+	}
+	return from
 }
 
 // overrun reports whether so much waits that must not be refused that the peer must be given up. One message is always taken.

@@ -54,6 +54,9 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(data), l.t.cfg.MaxMessage)
 	}
 	it := item{atoms: e.table.Atoms(), ctl: ctl, data: data}
+	if s.From.ID == outsider {
+		it.by = goroutineLane()
+	}
 	l.mu.Lock()
 	catchUp := false
 	if e.gap.bytes != nil {
@@ -72,9 +75,12 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		return banyan.ErrNoConnection
 	}
 	var kept bool
-	if s.Op == banyan.OpDown && s.From.IsZero() {
+	switch {
+	case s.Op == banyan.OpDown && s.From.IsZero():
 		kept, err = l.q.putLate(it)
-	} else {
+	case s.From.ID == outsider && friend && len(l.q.turn) > 0:
+		kept, err = l.q.put(l.q.laneOf(s.From, it.by), it, limited)
+	default:
 		kept, err = l.q.put(lane(s), it, limited)
 	}
 	if small, bulk := l.q.full(); small || bulk {

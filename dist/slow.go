@@ -208,7 +208,7 @@ func (m *slowMessage) hold(from banyan.PID, atoms []etf.Atom, data []byte, most 
 	switch {
 	case m.state == delivered:
 		return delivered
-	case from != m.from && !from.IsZero():
+	case !m.mayBeOf(from):
 		return decoding
 	case len(m.queue) >= maxHeld || m.bytes >= most:
 		m.mu.Unlock()
@@ -219,6 +219,12 @@ func (m *slowMessage) hold(from banyan.PID, atoms []etf.Atom, data []byte, most 
 	m.queue = append(m.queue, held{slices.Clone(atoms), slices.Clone(data)})
 	m.bytes += len(data)
 	return leftBehind
+}
+
+// mayBeOf reports whether m may have the same sender as what comes from there. A goroutine that is no process may have
+// sent it before it got a lane.
+func (m *slowMessage) mayBeOf(from banyan.PID) bool {
+	return from == m.from || from.IsZero() || from.ID == outsider && m.from.ID == outsider && m.from.Serial == 0
 }
 
 // outsider is the ID in whose name goroutines send that are no process. To them order matters for each goroutine:
@@ -234,7 +240,7 @@ func ownLane(s *banyan.Signal) bool {
 		return false
 	}
 	switch s.Op {
-	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias:
+	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias, banyan.OpExit2, banyan.OpSpawn:
 		s.From.Serial = goroutineLane()
 		return true
 	}

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dist
+
+import (
+	"fmt"
+	"net"
+	"reflect"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/goid"
+)
+
+// gatedConn writes only while its gate is open.
+type gatedConn struct {
+	net.Conn
+	gate chan struct{} // holds a token while it is open
+}
+
+func (c gatedConn) Write(b []byte) (int, error) {
+	c.gate <- <-c.gate
+	return c.Conn.Write(b)
+}
+
+// stalledLink is a link from a to b that writes nothing until arrivals is called.
+type stalledLink struct {
+	*link
+	t    *testing.T
+	a, b *fakePort
+	gate chan struct{}
+}
+
+func stalled(t *testing.T, f func(l *stalledLink)) {
+	if !goid.Supported {
+		t.Skip("goroutines have lanes only where they can be told apart")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		m, gate := newMemory(), make(chan struct{}, 1)
+		gate <- struct{}{}
+		m.dialled = func(c net.Conn) net.Conn { return gatedConn{c, gate} }
+		_, _, a, b, ab, _ := connected(t, m, func(c *Config) { c.PollTime, c.TickTime = -1, time.Hour })
+		synctest.Wait()
+		<-gate
+		l := &stalledLink{ab.(*link), t, a, b, gate}
+		l.put(text(a.pid(7), b.pid(1), "first")) // the writer stands still with it
+		synctest.Wait()
+		f(l)
+	})
+}
+
+func (l *stalledLink) put(s *banyan.Signal) {
+	l.t.Helper()
+	if err := l.Send(s); err != nil {
+		l.t.Error(err)
+	}
+}
+
+// binary sends so many bytes as a goroutine that is no process.
+func (l *stalledLink) binary(size int) {
+	l.t.Helper()
+	l.put(text(l.a.pid(outsider), l.b.pid(1), make([]byte, size)))
+}
+
+// arrivals lets the link write, and checks what comes: the sizes of binaries, "exit" or "spawn".
+func (l *stalledLink) arrivals(want ...any) {
+	l.t.Helper()
+	l.gate <- struct{}{}
+	l.b.next(l.t, "signal")
+	var got []any
+	for range want {
+		switch s := l.b.next(l.t, "signal").signal; s.Op {
+		case banyan.OpExit2:
+			got = append(got, "exit")
+		case banyan.OpSpawn:
+			got = append(got, "spawn")
+		default:
+			got = append(got, len(s.Body.Value.([]byte)))
+		}
+	}
+	if !slices.Equal(got, want) {
+		l.t.Errorf("%v, want %v", got, want)
+	}
+}
+
+const laneBig, laneLarge = 900_000, 100_000
+
+// A goroutine whose first message makes the link sends it before the peer has greeted, and so without a lane. What it
+// sends in its lane stays behind that. Other goroutines pass.
+func TestOrderWhenLanesBegin(t *testing.T) {
+	stalled(t, func(l *stalledLink) {
+		l.binary(laneBig)
+		l.Agreed(friendVersion)
+		l.binary(laneLarge)
+		l.binary(1)
+		go l.binary(2)
+		synctest.Wait()
+		l.arrivals(2, laneBig, laneLarge, 1)
+	})
+}
+
+// A message may be on its way for longer than lanes last.
+func TestOrderWhenLanesEnd(t *testing.T) {
+	stalled(t, func(l *stalledLink) {
+		l.Agreed(friendVersion)
+		l.binary(laneBig)
+		l.bulkAt.Store(0) // as the clock does
+		l.binary(1)
+		l.arrivals(laneBig, 1)
+	})
+}
+
+// A goroutine's exit signals and spawn requests stay behind its messages.
+func TestSignalsKeepToTheLaneOfTheirGoroutine(t *testing.T) {
+	stalled(t, func(l *stalledLink) {
+		l.Agreed(friendVersion)
+		l.binary(laneBig)
+		from := l.a.pid(outsider)
+		l.put(&banyan.Signal{Op: banyan.OpExit2, From: from, To: l.b.pid(1), Reason: banyan.ErrShutdown})
+		l.put(&banyan.Signal{Op: banyan.OpSpawn, From: from, Ref: l.a.ref(1),
+			Spawn: &banyan.SpawnRequest{Module: "m", Function: "f", GroupLeader: from}})
+		l.arrivals(laneBig, "exit", "spawn")
+	})
+}
+
+// What a goroutine has sent before it got a lane may take long to decode. What it sends in its lane waits for that.
+func TestSlowMessageBeforeLanesBegin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lastingGate = make(chan struct{})
+		_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
+		ba.(banyan.Friend).Agreed(friendVersion)
+		tag := a.ref(1)
+		a.expect(tag, reflect.TypeFor[lasting]())
+		ba.Send(&banyan.Signal{Op: banyan.OpSend, From: b.pid(outsider), To: a.pid(1),
+			Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: 1}})
+		ba.Send(text(b.pid(outsider), a.pid(1), make([]byte, laneLarge)))
+		<-time.After(time.Second)
+		close(lastingGate)
+		if got := fmt.Sprint((<-a.events).what, " ", (<-a.events).what); got != "complete signal" {
+			t.Error("the large message has overtaken the slow one:", got)
+		}
+	})
+}
