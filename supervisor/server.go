@@ -268,12 +268,18 @@ func (s *Server) startAll(self *banyan.Self, list []*child) (failed *child, err 
 func (s *Server) failed(self *banyan.Self, c *child, err error) error {
 	switch {
 	case c == nil:
-	case errors.Is(err, banyan.ErrNodeStopped):
+	case errors.Is(err, banyan.ErrNodeStopped) && stopping(self.Node()): // and no other node
 		return banyan.ErrShutdown // nothing can be started here any more
 	default:
 		s.logStart(c, err, s.again(self, c, err))
 	}
 	return nil
+}
+
+// stopping reports whether a node starts no more processes, as it is being stopped.
+func stopping(n *banyan.Node) bool {
+	_, err := banyan.Go(n, func(*banyan.Self) error { return nil })
+	return errors.Is(err, banyan.ErrNodeStopped)
 }
 
 // again sees to it that a failed restart is tried again, and says how. By a timer, also at once: it passes the bounds of
