@@ -190,7 +190,8 @@ func (s *Server) exited(self *banyan.Self, c *child, reason error) error {
 	e := &ended{c: c, pid: c.pid, reason: orNormal(reason), report: c.report.Swap(nil)}
 	delete(s.byPID, c.pid)
 	c.pid = banyan.PID{}
-	if e.pid.Node != self.Node().Name() && errors.Is(reason, banyan.ErrNoConnection) && c.spec.NodeLoss != LossRestarts {
+	// An error that only wraps ErrNoConnection is the child's own, and speaks of another link.
+	if e.pid.Node != self.Node().Name() && reason == banyan.ErrNoConnection && c.spec.NodeLoss != LossRestarts {
 		return s.lost(self, c, e)
 	}
 	class := restart.Normal

@@ -4,6 +4,7 @@ package supervisor_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -40,4 +41,40 @@ func TestStartThatFailsAsAnotherNodeStops(t *testing.T) {
 			t.Errorf("the child is not started again: %v, %v", list, err)
 		}
 	})
+}
+
+// loseTouch ends a farmer with an error that wraps the loss of some other link.
+type loseTouch struct{}
+
+func (loseTouch) Cast(*farmer, *banyan.Self) error {
+	return fmt.Errorf("asking the stock: %w", banyan.ErrNoConnection)
+}
+
+func init() { banyan.RegisterCast[loseTouch]("lose_touch") }
+
+// A child that crashes because it has lost a third node has crashed: its own node is there.
+func TestCrashOverALostLinkIsNoNodeLoss(t *testing.T) {
+	for _, loss := range []supervisor.NodeLoss{supervisor.LossIgnored, supervisor.LossEscalates} {
+		synctest.Test(t, func(t *testing.T) {
+			a := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim")).Node("a@sim")
+			ctx := a.Context(t.Context())
+			sup, err := supervisor.New("top", supervisor.OneForOne,
+				supervisor.WorkerAt("farmer", []banyan.Atom{"b@sim"}, "supervisor_test.farmer", loss)).Start(a)
+			if err != nil {
+				t.Fatal(err)
+			}
+			list, err := supervisor.Which(ctx, sup)
+			if err != nil {
+				t.Fatal(err)
+			}
+			child, err := banyan.RefOf[*farmer](a, list[0].PID)
+			if err := errors.Join(err, banyan.Cast(ctx, child, loseTouch{})); err != nil {
+				t.Fatal(err)
+			}
+			<-time.After(time.Second)
+			if list, err := supervisor.Which(ctx, sup); err != nil || !list[0].Running() || list[0].Restarts != 1 {
+				t.Errorf("NodeLoss %d: the child is not restarted: %v, %v", loss, list, err)
+			}
+		})
+	}
 }
