@@ -295,9 +295,9 @@ func (p *PoolServer) withItsNode(self *banyan.Self, node banyan.Atom, reason err
 		return "", false
 	case reason == banyan.ErrNoConnection: // and no error of its own that only wraps it
 		return "the link to its node was lost", true
-	case errors.Is(reason, banyan.ErrShutdown):
+	case !banyan.Abnormal(reason) && errors.Is(reason, banyan.ErrShutdown): // a crash may wrap it, too
 		return "its node told it to shut down", true
-	case errors.Is(reason, banyan.ErrKilled) && self.Node().Draining(node):
+	case reason == banyan.ErrKilled && self.Node().Draining(node):
 		return "its node is leaving, and killed it", true
 	}
 	return "", false
