@@ -75,7 +75,7 @@ func Intensity(n int, period time.Duration) PoolOption {
 func Pace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.pace = d }) }
 
 // Grace is how long a worker that was moved still takes messages of routers which have not heard of it; 1 s by default. Then
-// it ends when it has handled what is queued.
+// it ends when it has handled what is queued and has given the replies that it has deferred, or else after 30 s.
 func Grace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.grace = d }) }
 
 // Patience is how long workers may take to end when the pool does, all of them at once; 5 s by default. Then they are killed. The pool's own

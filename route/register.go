@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+	"time"
 
 	"github.com/banyan-go/banyan"
 )
@@ -29,11 +30,18 @@ func Register[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	banyan.RegisterCast[retire[S]]("banyan_retire")
 }
 
-// retire ends a worker once it has handled all that was queued before.
+// retire ends a worker once it has handled all that was queued before, and has given the replies that it has deferred.
 type retire[S any] struct{}
 
-// Cast ends it, in good order.
-func (retire[S]) Cast(_ S, self *banyan.Self) error {
+// retireAgain is when a worker that owes replies looks again whether it may end.
+const retireAgain = 100 * time.Millisecond
+
+// Cast ends it, in good order. One that goes on owing is ended by its pool: see stopTimeout.
+func (m retire[S]) Cast(_ S, self *banyan.Self) error {
+	if info, _ := self.Node().Info(self.PID()); info.Owed > 0 {
+		banyan.CastAfter[S](self, retireAgain, m)
+		return nil
+	}
 	self.Stop(banyan.ErrShutdown)
 	return nil
 }
