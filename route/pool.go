@@ -107,6 +107,10 @@ func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, erro
 		options: restart.Options{Strategy: restart.OneForOne, Intensity: 3, Period: 5 * time.Second},
 		pace:    min(200*time.Millisecond, 4*time.Second/time.Duration(max(size, 1))),
 		start: func(self *banyan.Self, node banyan.Atom) (banyan.PID, error) {
+			if node == self.Node().Name() {
+				ref, err := banyan.Spawn(self, start, banyan.Linked())
+				return ref.PID(), err
+			}
 			ctx, stop := whileItAnswers(self, node)
 			defer stop()
 			ref, err := banyan.SpawnAt[S](banyan.Within(ctx, startTimeout), node, name, banyan.Linked())
