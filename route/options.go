@@ -109,7 +109,7 @@ func Bound(times float64) Option { return option(func(c *config) { c.balance.Bou
 func Hedge(budget float64) Option { return option(func(c *config) { c.hedge = budget }) }
 
 // Refresh is how long a list of targets is believed; 50 ms by default. It is looked up anew at once when a target turns
-// out not to be there.
+// out not to be there, and for each message while it is empty.
 func Refresh(d time.Duration) Option { return option(func(c *config) { c.refresh = d }) }
 
 // Seed makes chance repeatable.

@@ -187,7 +187,7 @@ func (r *Router[S]) refresh(ctx context.Context, v uint64) error {
 		r.set(nodes)
 	}
 	began, have := r.now(), len(r.group.Targets()) > 0
-	if began < r.until || r.busy && have {
+	if have && (began < r.until || r.busy) { // that there is nobody is not believed: the message would be lost for it
 		return nil
 	}
 	if banyan.NodeOf(ctx) == nil {
