@@ -57,7 +57,8 @@ type NodesChanged struct{}
 
 // links is the nodes that this node has a link to, and itself.
 type links struct {
-	n *banyan.Node
+	n       *banyan.Node
+	foreign bool // nodes that are not Banyan count too: they have servers for a router, but no workers for a pool
 
 	mu      sync.Mutex
 	version uint64     // of list; guarded by mu
@@ -75,7 +76,11 @@ func (l *links) List() []NodeInfo {
 	if l.list != nil && version == l.version {
 		return l.list
 	}
-	names := append(l.n.BanyanNodes(), l.n.Name())
+	linked := l.n.BanyanNodes
+	if l.foreign {
+		linked = l.n.Nodes
+	}
+	names := append(linked(), l.n.Name())
 	slices.Sort(names)
 	list := make([]NodeInfo, len(names))
 	for i, name := range names {

@@ -79,7 +79,8 @@ func (l Locality) router(c *config) { c.balance.Near = balance.Near(l) }
 // Slack is how much busier near targets may be than all of them before those farther off are used; 1.3 by default.
 func Slack(times float64) Option { return option(func(c *config) { c.balance.Slack = times }) }
 
-// Among is where the router learns of nodes: their zones, weights and states. The default is Links.
+// Among is where the router learns of nodes: their zones, weights and states. The default is Links, and with
+// them the Erlang nodes that this one is linked to.
 func Among(n Nodes) Option { return option(func(c *config) { c.nodes = n }) }
 
 // Ejection says when a target that fails, or is silent, gets nothing for a while. The zero value is the defaults.

@@ -53,7 +53,7 @@ var (
 func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 	c := newConfig(opts)
 	if c.nodes == nil {
-		c.nodes = Links(n)
+		c.nodes = &links{n: n, foreign: true}
 	}
 	c.balance.Here = string(n.Name())
 	if info, ok := stateOf(c.nodes.List(), n.Name()); ok {
