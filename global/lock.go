@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -48,6 +49,37 @@ type lockCall struct {
 	Nodes               []atom
 	Retries             int // negative: for ever
 	Until               time.Time
+	wish                *wish
+}
+
+// Immutable lets it be sent as it is: its terms are copies, and its wish is to be shared.
+func (lockCall) Immutable() {}
+
+// wish is how a caller of SetLock tells the holder that he has given up. The holder's reply cannot tell: it comes only
+// with the lock, and may cross the caller's leaving.
+type wish struct {
+	mu      sync.Mutex
+	holder  *banyan.Self // once it runs
+	givenUp bool
+}
+
+// serve reports whether the lock is still wanted. If that changes, holder gets a release.
+func (w *wish) serve(holder *banyan.Self) (wanted bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.holder = holder
+	return !w.givenUp
+}
+
+// giveUp has the holder stop trying, or give back what it has got.
+func (w *wish) giveUp() {
+	w.mu.Lock()
+	w.givenUp = true
+	holder := w.holder
+	w.mu.Unlock()
+	if holder != nil {
+		holder.SendAfter(0, release{}) // a timer: it finds room in any mailbox
+	}
 }
 
 type releaseCall struct{ Holder banyan.PID }
@@ -59,7 +91,7 @@ func SetLock(ctx context.Context, id ID, opts ...LockOption) (*Lock, error) {
 	if n == nil {
 		return nil, fmt.Errorf("global: lock %v: %w", id.Resource, banyan.ErrNoNode)
 	}
-	c := lockCall{Retries: -1, Resource: id.Resource, Requester: id.Requester}
+	c := lockCall{Retries: -1, Resource: id.Resource, Requester: id.Requester, wish: new(wish)}
 	for _, o := range opts {
 		o.lock(&c)
 	}
@@ -74,6 +106,7 @@ func SetLock(ctx context.Context, id ID, opts ...LockOption) (*Lock, error) {
 	c.Until, _ = ctx.Deadline()
 	holder, err := banyan.Call(ctx, server1, c)
 	if err != nil {
+		c.wish.giveUp()
 		return nil, fmt.Errorf("global: lock %v: %w", id.Resource, explain(err))
 	}
 	return &Lock{n, holder}, nil
@@ -170,6 +203,10 @@ type holder struct {
 }
 
 func (h *holder) run(self *banyan.Self) error {
+	if !h.wish.serve(self) {
+		_ = h.done.Fail(ErrLocked) // nobody hears it, but the server owes the reply no more
+		return nil
+	}
 	if h.Requester == nil {
 		h.Requester = self.PID()
 	}
@@ -229,6 +266,6 @@ func (h *holder) connect(self *banyan.Self) {
 
 // wait waits between tries; it reports whether nobody wants the lock any more.
 func (h *holder) wait(self *banyan.Self, d time.Duration) (gone bool) {
-	_, err := self.Receive(banyan.Within(self, d), banyan.OfType[banyan.Down]())
+	_, err := self.Receive(banyan.Within(self, d), banyan.OfType[release](), banyan.OfType[banyan.Down]())
 	return err == nil || self.Err() != nil
 }
