@@ -110,7 +110,7 @@ func (s *stream[T, R]) run(by banyan.Spawner, seq iter.Seq[T]) {
 		if !s.deliver() {
 			return
 		}
-		for s.busy >= s.cfg.max || len(s.open) >= aheadOfSlowest*s.cfg.max {
+		for s.busy >= s.cfg.max || len(s.open)/aheadOfSlowest >= s.cfg.max { // a product could overflow
 			if !s.wait() {
 				return
 			}
