@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -19,7 +20,21 @@ var ErrTooManyTasks = errors.New("too many tasks")
 // made by NewSupervisor, or by Supervise with other bounds.
 type Supervisor struct {
 	limits SupervisorOptions
-	tasks  map[banyan.PID]struct{}
+	tasks  map[banyan.PID]*seat
+	taken  atomic.Int64 // seats
+}
+
+// seat is what a task has of MaxTasks. The task leaves it before anybody sees its result, which is before the
+// supervisor hears of its end.
+type seat struct {
+	of atomic.Pointer[Supervisor] // nil while it is not taken
+}
+
+// leave frees it, if it is taken.
+func (s *seat) leave() {
+	if of := s.of.Swap(nil); of != nil {
+		of.taken.Add(-1)
+	}
 }
 
 // SupervisorOptions bound a Supervisor.
@@ -50,12 +65,13 @@ func Supervise(o SupervisorOptions) func(context.Context, *banyan.Self) (*Superv
 	}
 	return func(_ context.Context, self *banyan.Self) (*Supervisor, error) {
 		self.TrapExits(true)
-		return &Supervisor{o, map[banyan.PID]struct{}{}}, nil
+		return &Supervisor{limits: o, tasks: map[banyan.PID]*seat{}}, nil
 	}
 }
 
 // launch starts a task. It carries a function, which belongs to the task from then on.
 type launch struct {
+	seat  *seat
 	start func(self *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID, error)
 }
 
@@ -64,14 +80,18 @@ func (launch) Immutable() {}
 
 // Call starts the task in the supervisor's process.
 func (m launch) Call(s *Supervisor, self *banyan.Self) (banyan.PID, error) {
-	if len(s.tasks) >= s.limits.MaxTasks {
+	if s.taken.Load() >= int64(s.limits.MaxTasks) {
 		return banyan.PID{}, ErrTooManyTasks
 	}
+	s.taken.Add(1)
+	m.seat.of.Store(s)
 	pid, err := m.start(self, logged(self.Node(), "its owner is told"))
-	if err == nil {
-		s.tasks[pid] = struct{}{}
+	if err != nil {
+		m.seat.leave()
+		return pid, err
 	}
-	return pid, err
+	s.tasks[pid] = m.seat
+	return pid, nil
 }
 
 // logged has the one record of a crash say what becomes of it.
@@ -94,7 +114,8 @@ func Running(ctx context.Context, sup banyan.Dest[*Supervisor]) ([]banyan.PID, e
 
 // Info hears of tasks that end.
 func (s *Supervisor) Info(_ *banyan.Self, m any) error {
-	if x, ok := m.(banyan.Exit); ok {
+	if x, ok := m.(banyan.Exit); ok && s.tasks[x.From] != nil {
+		s.tasks[x.From].leave() // one that was killed has not
 		delete(s.tasks, x.From)
 	}
 	return nil

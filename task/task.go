@@ -79,11 +79,12 @@ func start[R any](by banyan.Spawner, w *work[R], opts []Option) (*Task[R], error
 		return nil, &banyan.OpError{Op: "start task", Err: banyan.ErrNoNode}
 	}
 	if c.sup != nil {
-		var pid banyan.PID
-		pid, err = banyan.Call(ctx, c.sup, launch{func(self *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID, error) {
+		spawn := func(self *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID, error) {
 			ref, err := run(self.Node(), self, w, opts...)
 			return ref.PID(), err
-		}})
+		}
+		var pid banyan.PID
+		pid, err = banyan.Call(ctx, c.sup, launch{&w.seat, spawn})
 		if err == nil {
 			t.ref, err = banyan.RefOf[*work[R]](t.node, pid)
 		} else {

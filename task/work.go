@@ -18,6 +18,7 @@ type work[R any] struct {
 	fn    func(ctx context.Context) (R, error)
 	owner banyan.PID // linked before fn runs; zero for none
 	exits bool       // an error of fn is the exit reason, as nobody waits for it
+	seat  seat       // under a supervisor
 
 	mu       sync.Mutex
 	pid      banyan.PID         // once it has been set to work
@@ -131,6 +132,7 @@ func (w *work[R]) finish(v R, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.done {
+		w.seat.leave()
 		w.done, w.value, w.err = true, v, err
 	}
 }
@@ -139,6 +141,7 @@ func (w *work[R]) die(reason error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.done {
+		w.seat.leave()
 		w.done, w.died, w.reason = true, true, reason
 	}
 }
