@@ -19,8 +19,34 @@ import (
 //
 // It waits until ctx is over; without an end it waits as long as the link to the node holds. Errors: *Error for an
 // exception, banyan.ErrNoConnection, banyan.ErrTimeout or the context's error (the function may go on), ErrSystemLimit,
-// ErrNoServer. args may be anything that can travel.
+// ErrNoServer. args may be anything that can travel. Under a ctx that has ended already nothing is sent, here and by
+// Async and MultiCall: its error is banyan.ErrNotDelivered too.
 func Call[R any](ctx context.Context, node, module, function banyan.Atom, args ...any) (R, error) { //lint:any terms
+	if err := endedBefore(ctx); err != nil {
+		var zero R
+		return zero, opError("call", node, key{module, function, len(args)}, err)
+	}
+	return callAnyway[R](ctx, node, module, function, args)
+}
+
+// endedBefore is why nothing is sent under a context; nil if it has not ended. A process may call while it ends, as
+// with banyan.Call.
+func endedBefore(ctx context.Context) error {
+	if _, ok := ctx.(*banyan.Self); ok {
+		return nil
+	}
+	switch err := ctx.Err(); err {
+	case nil:
+		return nil
+	case context.DeadlineExceeded:
+		return fmt.Errorf("%w, %w", banyan.ErrTimeout, banyan.ErrNotDelivered)
+	default:
+		return fmt.Errorf("%w, %w", err, banyan.ErrNotDelivered)
+	}
+}
+
+// callAnyway is Call for those who have looked at the context.
+func callAnyway[R any](ctx context.Context, node, module, function banyan.Atom, args []any) (R, error) {
 	var r R
 	n := banyan.NodeOf(ctx)
 	if n == nil {

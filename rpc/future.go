@@ -24,6 +24,9 @@ func Async[R any](ctx context.Context, node, module, function banyan.Atom, args 
 	k := key{module, function, len(args)}
 	n := banyan.NodeOf(ctx)
 	list, err := termsOf(args)
+	if err == nil {
+		err = endedBefore(ctx)
+	}
 	if n == nil {
 		err = banyan.ErrNoNode
 	}

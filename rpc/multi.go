@@ -25,6 +25,9 @@ func MultiCall[R any](ctx context.Context, nodes []banyan.Atom, module, function
 		k := key{module, function, len(args)}
 		n := banyan.NodeOf(ctx)
 		list, err := termsOf(args) // once, and before the caller can change them
+		if err == nil {
+			err = endedBefore(ctx)
+		}
 		if n == nil {
 			err = banyan.ErrNoNode
 		}
@@ -41,7 +44,7 @@ func MultiCall[R any](ctx context.Context, nodes []banyan.Atom, module, function
 		a := &arrivals[R]{}
 		for i, node := range nodes {
 			go func() { // ends with its call, which ends when this loop does
-				v, err := Call[R](out, node, module, function, list...)
+				v, err := callAnyway[R](out, node, module, function, list)
 				a.add(i, Outcome[R]{node, v, err})
 			}()
 		}
