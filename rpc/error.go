@@ -34,7 +34,8 @@ const (
 
 // Error is an exception of a function that was called: it ran, or at least began. errors.As and errors.Is see through it to
 // what the reason means in Go: *banyan.UndefinedError for undef, *banyan.PanicError for a panic, an error that was
-// registered by banyan.RegisterError, and so on.
+// registered by banyan.RegisterError, and so on. They never find ErrSystemLimit or ErrNoServer, which say that the
+// function did not run.
 type Error struct {
 	// Class is throw, exit or error.
 	Class Class
@@ -98,7 +99,12 @@ func (e *Error) Unwrap() error {
 			return u
 		}
 	}
-	return banyan.Nested(dist.TermReason(e.Reason)) // the function began, whatever a call of its own came to
+	// The function began, whatever a call of its own came to.
+	reason := dist.TermReason(e.Reason)
+	if errors.Is(reason, ErrSystemLimit) || errors.Is(reason, ErrNoServer) {
+		return nil
+	}
+	return banyan.Nested(reason)
 }
 
 // undefinedAt reads {M, F, Args, _}.
