@@ -43,6 +43,9 @@ func (q actQuery) at(banyan.Atom) actQuery { return q }
 
 // Call does it.
 func (q actQuery) Call(s *inspector, self *banyan.Self) (banyan.Atom, error) {
+	if q.PID.Node == "" {
+		return "", errNoPID
+	}
 	return answer(s, self, q, func([]part[banyan.Atom]) banyan.Atom { return "" })
 }
 

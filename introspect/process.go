@@ -82,6 +82,9 @@ const fewGoroutines = 1000
 // ErrNoProcess says that there is no such process, or no more.
 var ErrNoProcess = banyan.ErrNoProcess
 
+// errNoPID is for a pid without a node, as the zero one. To answer, no node means all of them.
+var errNoPID = fmt.Errorf("%w: the pid is empty", ErrNoProcess)
+
 // Process asks for one process. ErrNoProcess: it has ended.
 func (v View) Process(ctx context.Context, pid banyan.PID, aspects Aspect) (Detail, error) {
 	return put[Detail](ctx, v, processQuery{pid, aspects, atOnce(ctx)})
@@ -127,6 +130,9 @@ func (q processQuery) at(banyan.Atom) processQuery { return q }
 
 // Call answers.
 func (q processQuery) Call(s *inspector, self *banyan.Self) (Detail, error) {
+	if q.PID.Node == "" {
+		return Detail{}, errNoPID
+	}
 	return answer(s, self, q, func([]part[Detail]) Detail { return Detail{} })
 }
 

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package introspect_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/introspect"
+)
+
+// A child that does not run has the zero pid. A question about that is not one for all nodes.
+func TestZeroPID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, ctx := linked(t, "a@sim", "b@sim", "c@sim")
+		v := introspect.Through()
+		if d, err := v.Process(ctx, banyan.PID{}, 0); !errors.Is(err, introspect.ErrNoProcess) {
+			t.Errorf("%+v, %v", d.Process, err)
+		}
+		if err := v.Act(ctx, banyan.PID{}, introspect.Kill, "a test"); !errors.Is(err, introspect.ErrNoProcess) {
+			t.Errorf("kill: %v", err)
+		}
+		if list, err := v.Processes(ctx, introspect.ProcessQuery{}); err != nil || len(list.Silent) > 0 {
+			t.Errorf("afterwards: %v, %v", list.Silent, err)
+		}
+	})
+}
+
+// linked starts nodes that have greeted each other. ctx is that of the first.
+func linked(t *testing.T, names ...string) (sim *banyantest.Sim, ctx context.Context) {
+	sim = banyantest.Cluster(t, banyantest.Nodes(names...))
+	sim.Connect(names...)
+	<-time.After(time.Second)
+	return sim, sim.Node(names[0]).Context(t.Context())
+}
