@@ -24,6 +24,7 @@ type inspector struct {
 	node    *banyan.Node
 	rates   rates
 	traffic traffic
+	overdue overdue
 	quiet   bool
 	working atomic.Int32 // questions that are being answered
 }

@@ -181,19 +181,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
 		d.NoState = "it is busy, and has yet to answer earlier questions for its state: its stack says with what"
 	} else if q.Aspects&WithState != 0 {
-		ctx, cancel := context.WithTimeout(ctx, statePatient)
-		defer cancel()
-		state, err := banyan.Inspect(ctx, q.PID)
-		switch {
-		case errors.Is(err, banyan.ErrNotUnderstood):
-			d.NoState = "it is a plain process: its state is in its goroutine"
-		case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-			d.NoState = "it is busy, and did not answer within 0.2 s: its stack says with what"
-		case err != nil:
-			d.NoState = why(err)
-		default:
-			d.State = Text(state)
-		}
+		d.State, d.NoState = s.state(ctx, q.PID)
 	}
 	for _, c := range slices.Backward(s.node.Crashes()) {
 		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < 5 {
@@ -201,6 +189,26 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		}
 	}
 	return d, nil
+}
+
+// state is what a server holds, as text, or why that is missing.
+func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing string) {
+	short, cancel := context.WithTimeout(ctx, statePatient)
+	defer cancel()
+	state, err := banyan.Inspect(short, pid)
+	switch {
+	case errors.Is(err, banyan.ErrNotUnderstood):
+		return "", "it is a plain process: its state is in its goroutine"
+	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
+		return "", "it is busy, and did not answer within 0.2 s: its stack says with what"
+	case err != nil:
+		return "", why(err)
+	}
+	text, err = inTime(ctx, &s.overdue, pid, Patience, func() (string, error) { return Text(state), nil })
+	if err != nil {
+		return "", "it cannot be printed: a String method in it does not return"
+	}
+	return text, ""
 }
 
 // known names whom a process is tied to.

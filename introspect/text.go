@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // The bounds of a state's text.
@@ -65,7 +66,9 @@ func (p *printer) value(v any, deep int) {
 	case banyan.Atom:
 		p.b.WriteString(strings.ToValidUTF8(string(v), "?"))
 	case fmt.Stringer:
-		p.b.WriteString(v.String())
+		if e := guard.Call(func() { p.b.WriteString(v.String()) }); e != nil {
+			fmt.Fprintf(&p.b, "(String of %T panics: %s)", v, e.Value)
+		}
 	default:
 		p.other(reflect.ValueOf(v), deep)
 	}
