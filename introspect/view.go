@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -84,7 +85,7 @@ func ask[R any, Q banyan.Query[*inspector, R]](ctx context.Context, node banyan.
 	if errors.Is(err, banyan.ErrNoProcess) {
 		if _, err = banyan.SpawnAt[*inspector](ctx, node, string(inspectorName)); err == nil || errors.Is(err, banyan.ErrNormal) { // normal: another question has just started it
 			r, err = banyan.Call(ctx, to, q)
-		} else if !errors.Is(err, banyan.ErrNoConnection) && !errors.Is(err, banyan.ErrTimeout) && ctx.Err() == nil {
+		} else if !troubled(err) && ctx.Err() == nil {
 			err = fmt.Errorf("%s: %w (%w)", node, ErrCannotTell, err)
 		}
 	}
@@ -92,4 +93,14 @@ func ask[R any, Q banyan.Query[*inspector, R]](ctx context.Context, node banyan.
 		err = fmt.Errorf("%s: %w", node, ErrCannotTell)
 	}
 	return r, err
+}
+
+// troubled reports whether a spawn has failed for how its node is now, and not for what its program lacks.
+func troubled(err error) bool {
+	if said, ok := errors.AsType[*banyan.RemoteError](err); ok { // from another node these come as text
+		return said.Text == "system_limit" || strings.Contains(said.Text, banyan.ErrTooManyProcesses.Error()) ||
+			strings.Contains(said.Text, banyan.ErrNodeStopped.Error())
+	}
+	return errors.Is(err, banyan.ErrNoConnection) || errors.Is(err, banyan.ErrTimeout) ||
+		errors.Is(err, banyan.ErrTooManyProcesses) || errors.Is(err, banyan.ErrNodeStopped)
 }

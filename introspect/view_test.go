@@ -5,6 +5,7 @@ package introspect_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,4 +38,23 @@ func linked(t *testing.T, names ...string) (sim *banyantest.Sim, ctx context.Con
 	sim.Connect(names...)
 	<-time.After(time.Second)
 	return sim, sim.Node(names[0]).Context(t.Context())
+}
+
+// A node that has no room for one more process is in trouble. It is not one of an older program.
+func TestFullNodeIsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"), banyantest.NodeOptions(banyan.WithMaxProcesses(50)))
+		sim.Connect("a@sim", "b@sim")
+		<-time.After(time.Second)
+		for err := error(nil); err == nil; {
+			_, err = banyan.SpawnState(sim.Node("b@sim"), &cart{})
+		}
+		nodes, err := introspect.Through().Nodes(sim.Node("a@sim").Context(t.Context()))
+		if err != nil || len(nodes) != 2 {
+			t.Fatal(nodes, err)
+		}
+		if b := nodes[1]; !b.Missing() || !strings.Contains(b.Silent, "too many processes") {
+			t.Errorf("missing: %v, since %q", b.Missing(), b.Silent)
+		}
+	})
 }
