@@ -117,9 +117,10 @@ func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nod
 	list := make([]part[R], len(nodes))
 	done := make(chan struct{}, len(nodes))
 	lasts := lastsOf(q)
-	wait := lasts + Patience
+	wait, longest := lasts+Patience, lasts+3*Patience
 	if t, ok := ctx.Deadline(); ok {
-		wait = min(wait, lasts+(time.Until(t)-lasts)*3/4)
+		longest = lasts + (time.Until(t)-lasts)*3/4
+		wait = min(wait, longest)
 	}
 	for i, node := range nodes {
 		go func() {
@@ -129,14 +130,22 @@ func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nod
 			began := time.Now()
 			p := &list[i]
 			p.node = node
-			if e := guard.Call(func() {
+			var value R
+			var err error
+			ended := guard.Go(func() {
 				if node == s.node.Name() {
-					p.value, p.err = q.at(node).here(ctx, s)
+					value, err = q.at(node).here(ctx, s)
 				} else {
-					p.value, p.err = ask[R](ctx, node, q.at(node))
+					value, err = ask[R](ctx, node, q.at(node))
 				}
-			}); e != nil {
-				p.err = fmt.Errorf("panic: %s", e.Value)
+			})
+			select {
+			case e := <-ended:
+				if p.value, p.err = value, err; e != nil {
+					p.err = fmt.Errorf("panic: %s", e.Value)
+				}
+			case <-time.After(longest): // not all that the own node does ends with ctx
+				p.err = banyan.ErrTimeout
 			}
 			p.took = time.Since(began)
 		}()

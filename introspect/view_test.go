@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -56,5 +57,28 @@ func TestFullNodeIsMissing(t *testing.T) {
 		if b := nodes[1]; !b.Missing() || !strings.Contains(b.Silent, "too many processes") {
 			t.Errorf("missing: %v, since %q", b.Missing(), b.Silent)
 		}
+	})
+}
+
+// If the node that asks the others cannot answer for itself, theirs are still given.
+func TestOwnNodeHasItsTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim, ctx := linked(t, "a@sim", "b@sim")
+		for _, name := range []string{"a@sim", "b@sim"} {
+			if _, err := ets.NewSet[string, int](sim.Node(name), "stock"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		keeper, _ := sim.Node("a@sim").Whereis("banyan_ets")
+		if err := banyan.Suspend(ctx, keeper); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(ctx, 2*introspect.Patience)
+		defer cancel()
+		all, err := introspect.Through().Tables(ctx, "")
+		if err != nil || len(all.Rows) != 1 || len(all.Silent) != 1 || all.Silent[0].Node != "a@sim" {
+			t.Errorf("%+v, %v", all, err)
+		}
+		<-time.After(10 * time.Second) // the call to the keeper ends
 	})
 }
