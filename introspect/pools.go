@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/route"
@@ -77,30 +78,41 @@ func (q poolsQuery) here(ctx context.Context, s *inspector) (all Pools, err erro
 	if n := len(keepers) - maxPools; n > 0 {
 		keepers, all.LeftOut = keepers[:maxPools], n
 	}
-	for _, pid := range keepers {
-		p := Pool{PID: pid, Size: -1, Why: "it does not say: it is busy"}
-		ref, err := banyan.RefOf[*route.PoolServer](s.node, pid)
-		if err != nil {
-			continue // it has ended
-		}
-		if i, ok := s.node.Info(pid); ok && len(i.Names) > 0 {
-			p.Name = string(i.Names[0])
-		}
-		if x, err := route.Explain(ctx, ref, banyan.Timeout(statePatient)); err == nil {
-			p.Name, p.Size, p.Restarts, p.Why = x.Pool, x.Size, x.Restarts, ""
-			on := map[banyan.Atom]int{}
-			for _, slot := range x.Slots {
-				if slot.PID.IsZero() {
-					p.Why = cmp.Or(p.Why, slot.Why, "a worker does not run")
-				} else {
-					on[slot.PID.Node]++
-				}
-			}
-			p.On = shares(on)
-		}
-		all.Rows = append(all.Rows, p)
+	all.Rows = make([]Pool, len(keepers))
+	var wg sync.WaitGroup
+	for i, pid := range keepers {
+		wg.Go(func() { all.Rows[i] = s.pool(ctx, pid) })
 	}
+	wg.Wait()
+	all.Rows = slices.DeleteFunc(all.Rows, func(p Pool) bool { return p.PID.IsZero() })
 	return all, nil
+}
+
+// pool asks the keeper of a pool. It gives the zero Pool if that has ended.
+func (s *inspector) pool(ctx context.Context, pid banyan.PID) Pool {
+	ref, err := banyan.RefOf[*route.PoolServer](s.node, pid)
+	if err != nil {
+		return Pool{}
+	}
+	p := Pool{PID: pid, Size: -1, Why: "it does not say: it is busy"}
+	if i, ok := s.node.Info(pid); ok && len(i.Names) > 0 {
+		p.Name = string(i.Names[0])
+	}
+	x, err := route.Explain(ctx, ref, banyan.Timeout(statePatient))
+	if err != nil {
+		return p
+	}
+	p.Name, p.Size, p.Restarts, p.Why = x.Pool, x.Size, x.Restarts, ""
+	on := map[banyan.Atom]int{}
+	for _, slot := range x.Slots {
+		if slot.PID.IsZero() {
+			p.Why = cmp.Or(p.Why, slot.Why, "a worker does not run")
+		} else {
+			on[slot.PID.Node]++
+		}
+	}
+	p.On = shares(on)
+	return p
 }
 
 // shares lists how many each node has.
