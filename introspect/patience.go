@@ -42,3 +42,15 @@ func inTime[R any](ctx context.Context, o *overdue, pid banyan.PID, limit time.D
 		return none, banyan.ErrTimeout
 	}
 }
+
+// longestCall is for how long a call to a server that stands still keeps others from being made.
+const longestCall = time.Hour
+
+// askOnce makes a call to a server of the own node, and waits a moment for the answer. One that has yet to answer is
+// not called again: a page that is left open must not fill its mailbox.
+func askOnce[R any](ctx context.Context, s *inspector, pid banyan.PID,
+	call func(context.Context) (R, error)) (R, error) {
+	return inTime(ctx, &s.overdue, pid, statePatient, func() (R, error) {
+		return call(banyan.Within(s.node.Context(context.Background()), longestCall))
+	})
+}

@@ -98,7 +98,7 @@ func (s *inspector) pool(ctx context.Context, pid banyan.PID) Pool {
 	if i, ok := s.node.Info(pid); ok && len(i.Names) > 0 {
 		p.Name = string(i.Names[0])
 	}
-	x, err := route.Explain(ctx, ref, banyan.Timeout(statePatient))
+	x, err := askOnce(ctx, s, pid, func(ctx context.Context) (route.Placement, error) { return route.Explain(ctx, ref) })
 	if err != nil {
 		return p
 	}

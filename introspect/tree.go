@@ -98,7 +98,7 @@ func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 	t := Tree{Node: s.node.Name()}
 	all := t.survey(ctx, s)
 	most := childrenShown(all)
-	describeAll(ctx, all, most)
+	s.describeAll(ctx, all, most)
 	var roots []*parent
 	for _, p := range all {
 		if p.self.PID.IsZero() {
@@ -240,18 +240,18 @@ func branchOf(r *row) *Branch {
 
 // describeAll asks the supervisors for their rules. One that is busy, as with a child that does not stop, is
 // shown without.
-func describeAll(ctx context.Context, all map[banyan.PID]*parent, most int) {
-	ctx, cancel := context.WithTimeout(ctx, statePatient)
-	defer cancel()
-	n := banyan.NodeOf(ctx)
+func (s *inspector) describeAll(ctx context.Context, all map[banyan.PID]*parent, most int) {
 	var wg sync.WaitGroup
 	for pid, p := range all {
-		ref, err := banyan.RefOf[*supervisor.Server](n, pid)
+		ref, err := banyan.RefOf[*supervisor.Server](s.node, pid)
 		if err != nil {
 			continue // a pool
 		}
 		wg.Go(func() {
-			if d, err := supervisor.Describe(ctx, ref, most); err == nil {
+			d, err := askOnce(ctx, s, pid, func(ctx context.Context) (supervisor.Description, error) {
+				return supervisor.Describe(ctx, ref, most)
+			})
+			if err == nil {
 				p.said = &d
 			}
 		})
