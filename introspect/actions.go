@@ -4,7 +4,9 @@ package introspect
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -49,6 +51,11 @@ func (q actQuery) Call(s *inspector, self *banyan.Self) (banyan.Atom, error) {
 	return answer(s, self, q, func([]part[banyan.Atom]) banyan.Atom { return "" })
 }
 
+var (
+	errSuspendInspector = errors.New("this process answers all questions about its node: nobody could resume it")
+	errPlain            = errors.New("it is a plain process: only servers can be suspended and resumed")
+)
+
 func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 	i, ok := s.node.Info(q.PID)
 	if !ok {
@@ -61,11 +68,18 @@ func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 	case Kill:
 		err = banyan.SendExit(ctx, q.PID, banyan.ErrKill)
 	case Suspend:
-		err = banyan.Suspend(ctx, q.PID)
+		if slices.Contains(i.Names, inspectorName) {
+			err = errSuspendInspector
+		} else {
+			err = banyan.Suspend(ctx, q.PID)
+		}
 	case Resume:
 		err = banyan.Resume(ctx, q.PID)
 	default:
 		err = fmt.Errorf("%q: %w", q.Do, ErrCannotTell)
+	}
+	if errors.Is(err, banyan.ErrNotUnderstood) { // who asks would take that for an older node
+		err = errPlain
 	}
 	who := i.Label
 	if len(i.Names) > 0 {
