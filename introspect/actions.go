@@ -116,6 +116,13 @@ const drainTime = 15 * time.Minute
 // ActOnNode does something to a node. by says who wants it: that is logged there, and is an event of its monitor.
 // Drain has only begun when it returns; how it ends is an event too.
 func (v View) ActOnNode(ctx context.Context, node banyan.Atom, do Action, by string) error {
+	if node == "" { // if an answer is lost, the next node that is looked through must not take it for itself
+		pid, err := v.Find(ctx, "", inspectorName)
+		if err != nil {
+			return err
+		}
+		node = pid.Node
+	}
 	_, err := put[banyan.Atom](ctx, v, nodeActQuery{node, do, by})
 	return err
 }

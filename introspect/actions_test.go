@@ -5,12 +5,16 @@ package introspect_test
 import (
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -46,4 +50,36 @@ func TestSuspendPlainProcess(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The node that is looked through is to drain, and the answers of the first are lost. Only one drains.
+func TestDrainMeansOneNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim, ctx := linked(t, "tool@sim", "a@sim", "b@sim")
+		for _, name := range []string{"a@sim", "b@sim"} {
+			join(t, sim, name, name)
+		}
+		v := introspect.Through("a@sim", "b@sim")
+		if _, err := v.Names(ctx); err != nil {
+			t.Fatal(err)
+		}
+		sim.Drop("a@sim", "tool@sim")
+		err := v.ActOnNode(ctx, "", introspect.Drain, "a test")
+		<-time.After(time.Second)
+		if a, b := sim.Node("a@sim").Draining("a@sim"), sim.Node("b@sim").Draining("b@sim"); a == b || err != nil {
+			t.Errorf("a drains: %v, b drains: %v, error: %v", a, b, err)
+		}
+		sim.Heal("a@sim", "tool@sim")
+	})
+}
+
+// join makes a node a member of the cluster of another, or of its own.
+func join(t *testing.T, sim *banyantest.Sim, name, seed string) {
+	t.Helper()
+	addr := func(name string) string { return net.JoinHostPort(sim.Host(name).IP().String(), "7946") }
+	_, err := cluster.Start(t.Context(), sim.Node(name), cluster.Config{Secret: "a secret of this test", Listen: addr(name),
+		Network: sim.Host(name), Discovery: []cluster.Discovery{discover.Static(addr(seed))}})
+	if err != nil {
+		t.Fatal(err)
+	}
 }
