@@ -17,6 +17,7 @@ import (
 type View struct {
 	via  []banyan.Atom
 	last *atomic.Int32 // of via, the one that answered last
+	next *atomic.Int32 // and the one that is asked first
 }
 
 // Through is the view that a node has, the first of them that is reached; without any it is the own one. None
@@ -25,7 +26,7 @@ func Through(nodes ...banyan.Atom) View {
 	if len(nodes) == 0 {
 		nodes = []banyan.Atom{""}
 	}
-	return View{nodes, new(atomic.Int32)}
+	return View{nodes, new(atomic.Int32), new(atomic.Int32)}
 }
 
 // Via is the node that is asked: the one that answered last. "" is the own one.
@@ -43,7 +44,7 @@ func lastsOf[Q any](q Q) time.Duration {
 
 // put puts a question to the nodes that are looked through, one after the other until one is reached.
 func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q) (r R, err error) {
-	first, limit := int(v.last.Load()), 3*Patience+lastsOf(q)
+	first, limit := int(v.next.Load()), 3*Patience+lastsOf(q)
 	for i := range v.via {
 		at := (first + i) % len(v.via)
 		try, cancel := ctx, context.CancelFunc(func() {})
@@ -54,9 +55,11 @@ func put[R any, Q banyan.Query[*inspector, R]](ctx context.Context, v View, q Q)
 		cancel()
 		if err == nil || !errors.Is(err, banyan.ErrNoConnection) && !errors.Is(err, banyan.ErrTimeout) && !errors.Is(err, context.DeadlineExceeded) {
 			v.last.Store(int32(at))
+			v.next.Store(int32(at))
 			return r, err
 		}
 	}
+	v.next.CompareAndSwap(int32(first), int32((first+1)%len(v.via))) // the first may have taken the others' time
 	return r, err
 }
 

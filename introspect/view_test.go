@@ -82,3 +82,23 @@ func TestOwnNodeHasItsTimeLimit(t *testing.T) {
 		<-time.After(10 * time.Second) // the call to the keeper ends
 	})
 }
+
+// Nodes that stand still may take all the time of one question. They do not take that of every question.
+func TestViewGetsPastSilentNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim, ctx := linked(t, "tool@sim", "a@sim", "b@sim", "c@sim")
+		sim.Drop("a@sim", "tool@sim")
+		sim.Drop("b@sim", "tool@sim")
+		v := introspect.Through("a@sim", "b@sim", "c@sim")
+		var err error
+		for range 3 {
+			ctx, cancel := context.WithTimeout(ctx, 4*time.Second)
+			_, err = v.Names(ctx)
+			cancel()
+		}
+		if err != nil || v.Via() != "c@sim" {
+			t.Errorf("through %s: %v", v.Via(), err)
+		}
+		sim.HealAll()
+	})
+}
