@@ -160,7 +160,8 @@ func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nod
 // to. A tool, as the command banyan, is not among them.
 func (s *inspector) others(ctx context.Context) []banyan.Atom {
 	list := []banyan.Atom{s.node.Name()}
-	for _, m := range s.members(ctx) {
+	members, _ := s.members(ctx)
+	for _, m := range members {
 		if !m.State.Over() && m.Name != s.node.Name() {
 			list = append(list, m.Name)
 		}
@@ -179,18 +180,16 @@ func (s *inspector) others(ctx context.Context) []banyan.Atom {
 // maxNodes bounds how many nodes are asked.
 const maxNodes = 500
 
-// members are those of the cluster, as this node sees them; none if it is in no cluster.
-func (s *inspector) members(ctx context.Context) []cluster.Member {
+// members are those of the cluster, as this node sees them; none if it is in no cluster. answered is false if its
+// membership is busy, or ends just now.
+func (s *inspector) members(ctx context.Context) (list []cluster.Member, answered bool) {
 	if _, ok := s.node.Whereis("banyan_cluster"); !ok {
-		return nil
+		return nil, true
 	}
 	ctx, cancel := context.WithTimeout(ctx, Patience/2)
 	defer cancel()
 	list, err := cluster.At(s.node.Name()).Members(ctx)
-	if err != nil {
-		return nil // it ends just now
-	}
-	return list
+	return list, err == nil
 }
 
 // failures are the nodes that gave no answer.

@@ -134,7 +134,8 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 		ctx, cancel := context.WithTimeout(s.node.Context(context.Background()), Patience/2)
 		defer cancel()
 		members := map[banyan.Atom]cluster.Member{}
-		for _, m := range s.members(ctx) {
+		known, answered := s.members(ctx)
+		for _, m := range known {
 			members[m.Name] = m
 		}
 		for _, p := range parts {
@@ -151,11 +152,21 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 			}
 			list = append(list, n)
 		}
-		for _, m := range members { // those that have left, or were given up
+		for _, m := range members { // those that were not asked
 			n := unknown(m.Name)
 			n.addMember(m)
-			n.Silent = "it is no member any more"
+			switch {
+			case m.State.Over():
+				n.Silent = "it is no member any more"
+			case m.Reach == cluster.Reachable:
+				continue // it has just joined
+			default:
+				n.Silent = why(banyan.ErrNoConnection)
+			}
 			list = append(list, n)
+		}
+		if !answered {
+			list = append(list, hearsay(list)...)
 		}
 		slices.SortFunc(list, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 		alarms := make([]*[]sysmon.Alarm, len(list))
@@ -165,6 +176,24 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 		oneEach(alarms...)
 		return list
 	})
+}
+
+// hearsay are the members that are not in a list, though nodes in it know them.
+func hearsay(list []Node) (more []Node) {
+	listed := map[banyan.Atom]bool{}
+	for _, n := range list {
+		listed[n.Name] = true
+	}
+	for _, n := range list {
+		for _, b := range n.Sees {
+			if !listed[b.Node] {
+				x := unknown(b.Node)
+				x.State, x.Reach, x.Silent = b.State, b.Reach, why(banyan.ErrNoConnection)
+				more, listed[b.Node] = append(more, x), true
+			}
+		}
+	}
+	return more
 }
 
 func unknown(name banyan.Atom) Node {
@@ -232,7 +261,8 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	v.Queue, v.QueueBytes, v.In, v.Out, v.Turns = sum.queue, sum.bytes, sum.in, sum.out, sum.turns
 	v.Started, v.Crashed, v.Killed = int64(t.Started), int64(t.Crashed), int64(t.Killed)
 	v.Late, v.Expired, v.Unhandled, v.DeadLetters, v.Overflows = int64(st.Late), int64(st.Expired), int64(st.Unhandled), int64(st.DeadLetters), int64(st.Overflows)
-	for _, m := range s.members(ctx) {
+	members, _ := s.members(ctx)
+	for _, m := range members {
 		v.Sees = append(v.Sees, Belief{m.Name, m.State.String(), m.Reach.String()})
 	}
 	v.Links = s.traffic.links(ctx, n)
