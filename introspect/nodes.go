@@ -198,7 +198,8 @@ func hearsay(list []Node) (more []Node) {
 
 func unknown(name banyan.Atom) Node {
 	return Node{Name: name, Processors: -1, Runnable: -1, Goroutines: -1, Memory: -1, Processes: -1, Queue: -1, QueueBytes: -1, In: -1, Out: -1, Turns: -1,
-		Started: -1, Crashed: -1, Killed: -1, Late: -1, Expired: -1, Unhandled: -1, DeadLetters: -1, Overflows: -1, Stuck: -1}
+		Started: -1, Crashed: -1, Killed: -1, Late: -1, Expired: -1, Unhandled: -1, DeadLetters: -1, Overflows: -1, Stuck: -1,
+		MaxProcesses: -1, MemoryLimit: -1}
 }
 
 // addMember adds what the membership tells.
@@ -254,8 +255,8 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	if x := m[1].Value; x.Kind() == metrics.KindUint64 {
 		v.Memory = int64(x.Uint64())
 	}
-	if l := debug.SetMemoryLimit(-1); l != math.MaxInt64 {
-		v.MemoryLimit = l
+	if v.MemoryLimit = debug.SetMemoryLimit(-1); v.MemoryLimit == math.MaxInt64 {
+		v.MemoryLimit = 0
 	}
 	v.Processes, v.MaxProcesses, v.Stuck = st.Processes, n.MaxProcesses(), st.Stuck
 	v.Queue, v.QueueBytes, v.In, v.Out, v.Turns = sum.queue, sum.bytes, sum.in, sum.out, sum.turns

@@ -62,3 +62,19 @@ func TestNodeJoinsMeanwhile(t *testing.T) {
 		sim.HealAll()
 	})
 }
+
+// What a node does not tell is not known. It is not 0.
+func TestLimitsOfSilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim, ctx := linked(t, "a@sim", "b@sim")
+		sim.Drop("b@sim", "a@sim")
+		nodes, err := introspect.Through().Nodes(ctx)
+		if err != nil || len(nodes) != 2 {
+			t.Fatal(nodes, err)
+		}
+		if a, b := nodes[0], nodes[1]; a.MaxProcesses < 0 || a.MemoryLimit < 0 || b.MaxProcesses >= 0 || b.MemoryLimit >= 0 {
+			t.Error(a.MaxProcesses, a.MemoryLimit, b.MaxProcesses, b.MemoryLimit)
+		}
+		sim.HealAll()
+	})
+}
