@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 	"time"
@@ -79,7 +80,7 @@ func plain(v reflect.Value) any {
 		return time.Duration(v.Int()).Seconds()
 	}
 	if s, ok := v.Interface().(fmt.Stringer); ok && v.Kind() != reflect.Pointer {
-		if v.IsZero() {
+		if v.IsZero() && !v.CanInt() && !v.CanUint() { // of named numbers the first is 0
 			return nil
 		}
 		return s.String()
@@ -95,7 +96,7 @@ func plain(v reflect.Value) any {
 			return nil
 		}
 	case reflect.Float64:
-		if v.Float() < 0 {
+		if f := v.Float(); f < 0 || math.IsNaN(f) || math.IsInf(f, 0) {
 			return nil
 		}
 	case reflect.Slice:
