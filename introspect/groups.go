@@ -5,10 +5,11 @@ package introspect
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
+	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/global"
 	"github.com/banyan-go/banyan/pg"
 )
@@ -69,41 +70,62 @@ func (q groupsQuery) here(ctx context.Context, s *inspector) (g Groups, err erro
 		}
 		return true
 	})
+	slices.Sort(scopes)
 	for _, scope := range scopes {
 		names, err := scope.Groups(ctx)
 		if err != nil {
 			continue // it ends just now
 		}
-		for _, name := range names {
-			if len(g.Groups) >= maxGroups {
-				g.LeftOut++
-				continue
-			}
-			pids, _ := scope.Members(ctx, name) // none: everybody has just left
-			x := Group{Scope: string(scope), Name: clip(fmt.Sprint(name), 200), Members: len(pids)}
+		shown := firstNames(names, maxGroups-len(g.Groups))
+		g.LeftOut += len(names) - len(shown)
+		for _, name := range shown {
+			pids, _ := scope.Members(ctx, name.term) // none: everybody has just left
 			on := map[banyan.Atom]int{}
 			for _, pid := range pids {
 				on[pid.Node]++
 			}
-			x.On = shares(on)
-			g.Groups = append(g.Groups, x)
+			g.Groups = append(g.Groups, Group{Scope: string(scope), Name: name.text, Members: len(pids), On: shares(on)})
 		}
 	}
-	slices.SortFunc(g.Groups, func(a, b Group) int { return cmp.Or(cmp.Compare(a.Scope, b.Scope), cmp.Compare(a.Name, b.Name)) })
 	names, err := global.Names(ctx)
 	if err != nil {
 		return g, nil // global does not run here
 	}
-	for _, name := range names {
-		if len(g.Names) >= maxGroups {
-			g.LeftOut++
-			continue
-		}
-		pid, err := global.Whereis(ctx, name)
-		if err == nil {
-			g.Names = append(g.Names, GlobalName{clip(fmt.Sprint(name), 200), pid})
+	shown := firstNames(names, maxGroups)
+	g.LeftOut += len(names) - len(shown)
+	for _, name := range shown {
+		if pid, err := global.Whereis(ctx, name.term); err == nil {
+			g.Names = append(g.Names, GlobalName{name.text, pid})
 		}
 	}
-	slices.SortFunc(g.Names, func(a, b GlobalName) int { return cmp.Compare(a.Name, b.Name) })
 	return g, nil
+}
+
+// termName is the name of a group, or a global one.
+type termName struct {
+	term any
+	text string
+}
+
+// firstNames are the first of some names, by their texts.
+func firstNames(terms []any, most int) []termName {
+	list := make([]termName, len(terms))
+	for i, term := range terms {
+		list[i] = termName{term, clip(nameText(term), 200)}
+	}
+	slices.SortFunc(list, func(a, b termName) int { return cmp.Compare(a.text, b.text) })
+	return list[:min(len(list), most)]
+}
+
+// nameText prints a name. One that was a string has become bytes.
+func nameText(term any) string {
+	switch t := term.(type) {
+	case banyan.Atom:
+		return string(t)
+	case []byte:
+		if utf8.Valid(t) {
+			return string(t)
+		}
+	}
+	return etf.Format(term)
 }
