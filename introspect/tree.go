@@ -294,12 +294,12 @@ func (p *parent) follow() {
 
 // grow adds a supervisor and all below it.
 func (t *Tree) grow(all map[banyan.PID]*parent, p *parent, depth int) {
+	if depth > maxDeep {
+		p.children = nil
+	}
 	b := p.self
 	b.Depth, b.Children, b.LeftOut = depth, p.count, max(p.count-len(p.children), 0)
 	t.Branches = append(t.Branches, b)
-	if depth > maxDeep {
-		return
-	}
 	for _, c := range p.children {
 		if below := all[c.PID]; below != nil && !c.PID.IsZero() && !below.self.PID.IsZero() {
 			below.self.Rule, below.self.Name = c.Rule, c.Name
