@@ -57,6 +57,17 @@ func oneEach(lists ...*[]sysmon.Alarm) {
 	}
 }
 
+// alarmsOf are those of a monitor, with texts of bounded length: a source may be the program's own.
+func alarmsOf(m *sysmon.Monitor) []sysmon.Alarm {
+	list := m.Alarms()
+	for i := range list {
+		a := &list[i]
+		a.On, a.Evidence = clip(a.On, maxName), clip(a.Evidence, maxStack)
+		a.Text, a.Advice = clip(a.Text, maxSentence), clip(a.Advice, maxSentence)
+	}
+	return list
+}
+
 // stuckOn are the processes of a node that have the alarm LongHandler.
 func stuckOn(n *banyan.Node) map[banyan.PID]bool {
 	stuck := map[banyan.PID]bool{}

@@ -58,7 +58,11 @@ func (q eventsQuery) here(_ context.Context, s *inspector) (e Events, err error)
 		e.Unwatched = []banyan.Atom{s.node.Name()}
 		return e, nil
 	}
-	e.Alarms, e.Rows = m.Alarms(), m.Recent(q.Most)
+	e.Alarms, e.Rows = alarmsOf(m), m.Recent(q.Most)
+	for i := range e.Rows {
+		r := &e.Rows[i]
+		r.On, r.Text, r.Evidence = clip(r.On, maxName), clip(r.Text, maxSentence), clip(r.Evidence, maxStack)
+	}
 	slices.Reverse(e.Rows)
 	return e, nil
 }

@@ -268,7 +268,7 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	}
 	v.Links = s.traffic.links(ctx, n)
 	if m := sysmon.Of(n); m != nil {
-		v.Watched, v.Alarms = true, m.Alarms()
+		v.Watched, v.Alarms = true, alarmsOf(m)
 	}
 	return []Node{v}, nil
 }

@@ -29,7 +29,7 @@ type Detail struct {
 	Timers      []banyan.TimerInfo
 	// Known are those of these processes that are on its node, and what they are called.
 	Known []Known
-	// More is how many links and monitors are left out: of each 100 are listed.
+	// More is how many names, links and monitors are left out: of each 100 are listed.
 	More int
 
 	// State is what its server holds, as text; see WithState. NoState says why it is missing.
@@ -161,12 +161,18 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		return d, fmt.Errorf("%s: %w: it has just ended", q.PID, ErrNoProcess)
 	}
 	if m := sysmon.Of(s.node); m != nil {
-		d.Alarms = slices.DeleteFunc(m.Alarms(), func(a sysmon.Alarm) bool { return a.PID != q.PID })
+		d.Alarms = slices.DeleteFunc(alarmsOf(m), func(a sysmon.Alarm) bool { return a.PID != q.PID })
 	}
-	d.Names, d.Trapping, d.Owed, d.Active = i.Names, i.Trapping, i.Owed, i.Active
+	d.Trapping, d.Owed, d.Active = i.Trapping, i.Owed, i.Active
+	for _, name := range bounded(&d, i.Names) {
+		d.Names = append(d.Names, sendable(name))
+	}
 	rel, _ := s.node.Detail(q.PID)
 	d.GroupLeader = rel.GroupLeader
 	d.Links, d.Watches, d.WatchedBy = bounded(&d, i.Links), bounded(&d, rel.Watches), bounded(&d, rel.WatchedBy)
+	for k, w := range d.Watches {
+		d.Watches[k].Name = sendable(w.Name)
+	}
 	d.Known = known(s.node, d)
 	d.Timers = rel.Timers
 	slices.SortFunc(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
@@ -176,7 +182,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	case q.Aspects&WithStack == 0 && n > fewGoroutines:
 		d.NoStack = fmt.Sprintf("to take its stack Go stops the node, and prints all %d goroutines", n)
 	default:
-		d.Stack = clip(s.node.Stack(q.PID), 16<<10)
+		d.Stack = clip(s.node.Stack(q.PID), maxStack)
 	}
 	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
 		d.NoState = "it is busy, and has yet to answer earlier questions for its state: its stack says with what"
@@ -185,6 +191,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	}
 	for _, c := range slices.Backward(s.node.Crashes()) {
 		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < 5 {
+			c.Name, c.Label = sendable(c.Name), clip(c.Label, maxName)
 			d.Crashes = append(d.Crashes, c)
 		}
 	}
@@ -202,7 +209,7 @@ func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing st
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
 		return "", "it is busy, and did not answer within 0.2 s: its stack says with what"
 	case err != nil:
-		return "", why(err)
+		return "", clip(why(err), maxSentence)
 	}
 	text, err = inTime(ctx, &s.overdue, pid, Patience, func() (string, error) { return Text(state), nil })
 	if err != nil {

@@ -174,7 +174,8 @@ func processOf(r *row) Process {
 	if r.brief {
 		r.node.Complete(r.Sample)
 	}
-	return Process{PID: r.PID, Name: cmp.Or(string(r.Name), r.Label), Kind: r.Kind, Status: statusOf(r), Parent: r.Parent, Queue: r.Queue, Bytes: r.Bytes, Grown: r.grown,
+	name := clip(cmp.Or(string(r.Name), r.Label), maxName)
+	return Process{PID: r.PID, Name: name, Kind: r.Kind, Status: statusOf(r), Parent: r.Parent, Queue: r.Queue, Bytes: r.Bytes, Grown: r.grown,
 		In: r.in, Out: r.out, Turns: r.turns, Received: int64(r.Sample.In), Handled: int64(r.Sample.Turns), Restarts: int64(r.Restarts), Started: r.Started, System: r.Runtime}
 }
 

@@ -55,6 +55,7 @@ func (q tablesQuery) here(_ context.Context, s *inspector) (t Tables, err error)
 	}
 	list, err := ets.Tables(s.node)
 	for _, x := range list {
+		x.Name = sendable(x.Name)
 		t.Rows = append(t.Rows, Table{s.node.Name(), x})
 	}
 	return t.bounded(), err

@@ -44,6 +44,19 @@ func clip(s string, most int) string {
 	return s[:most]
 }
 
+// The bounds of what a program has named or said. Each atom fits into maxName.
+const (
+	maxName     = 1 << 10
+	maxSentence = 4 << 10
+	maxStack    = 16 << 10
+)
+
+// sendable is a name as an atom can be on the wire. One that cannot would cost the whole answer.
+func sendable(name banyan.Atom) banyan.Atom {
+	letters := []rune(clip(string(name), maxName)) // what is no UTF-8 is replaced
+	return banyan.Atom(letters[:min(len(letters), 255)])
+}
+
 type printer struct{ b strings.Builder }
 
 type entry struct{ key, value any }

@@ -235,7 +235,7 @@ func (p *parent) trim(most int) {
 
 func branchOf(r *row) *Branch {
 	p := processOf(r)
-	return &Branch{Name: cmp.Or(r.Label, p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
+	return &Branch{Name: cmp.Or(clip(r.Label, maxName), p.Name, supervising[p.Kind], p.Kind), Kind: p.Kind, PID: p.PID, Status: p.Status, Queue: p.Queue, Turns: p.Turns, Restarts: p.Restarts, Started: p.Started}
 }
 
 // describeAll asks the supervisors for their rules. One that is busy, as with a child that does not stop, is
@@ -262,7 +262,7 @@ func (s *inspector) describeAll(ctx context.Context, all map[banyan.PID]*parent,
 // follow puts the children in the supervisor's order, and adds those that do not run.
 func (p *parent) follow() {
 	d := p.said
-	p.self.Name = cmp.Or(p.self.Name, d.Name)
+	p.self.Name = cmp.Or(p.self.Name, clip(d.Name, maxName))
 	p.self.Strategy, p.self.Recent, p.self.Intensity, p.self.Period = d.Strategy.String(), d.Restarts, d.Intensity, d.Period
 	p.count = max(p.count, d.Size)
 	run := make(map[banyan.PID]*Branch, len(p.children))
@@ -273,7 +273,7 @@ func (p *parent) follow() {
 	for _, c := range d.Children {
 		b, ok := run[c.PID]
 		if !ok {
-			b = &Branch{Name: c.ID, PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
+			b = &Branch{Name: clip(c.ID, maxName), PID: c.PID, Status: "stopped", Turns: -1, Restarts: int64(c.Restarts), Supervisor: c.Kind == supervisor.KindSupervisor}
 			if c.Restarting {
 				b.Status = "restarting"
 			} else if c.Running() { // on another node
