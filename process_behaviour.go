@@ -70,6 +70,13 @@ func (m Message) Run(self *Self) {
 	}
 }
 
+// Abandoned reports whether m is a call that Run has dropped unread, or a kept one that Run would drop: its caller has
+// given up.
+func (m Message) Abandoned() bool {
+	e := m.e
+	return e.rec.kind == kindCall && (e.word[0] == droppedCall || e.word[0] == keptCall && (*call)(e.ptr).ended(e.gen))
+}
+
 // Ending reports whether the process has been killed, or is to end after the present handler: because of its own error, Stop, or
 // an exit signal. For the process's own turn.
 func (p *Self) Ending() bool { return p.stopped || p.dead.leaving() }
@@ -104,12 +111,17 @@ func (m Message) Keep(self *Self) (Message, error) {
 // Drop counts a message that will not be handled as a dead letter.
 func (m Message) Drop(self *Self) { self.node.deadLetters.Add(1) }
 
-// keptCall, in the word of a call's envelope, says that the call was claimed before, and is among the tickets.
-const keptCall = 1
+// What the word of a call's envelope may say.
+const (
+	keptCall    = 1 // it was claimed before, and is among the tickets
+	droppedCall = 2 // its turn has come, and its caller had given up
+)
 
 // reclaim takes a kept call to serve it again.
 func (p *Self) reclaim(c *call, e *envelope) bool {
-	return e.word[0] == keptCall && p.takeTicket(c, e.gen) && !c.ended(e.gen)
+	kept := e.word[0] == keptCall
+	e.word[0] = 0
+	return kept && p.takeTicket(c, e.gen) && !c.ended(e.gen)
 }
 
 // setState gives the process its state, and finds out whether it has a behaviour.

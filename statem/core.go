@@ -73,8 +73,9 @@ type running[E any] struct {
 // core decides which event comes next: gen_statem's engine without process and clock. Events are of any type E; whoever
 // drives it handles them, and keeps the real timers.
 //
-// One step is: arrive or next gives an event; its handler fills a said; move says whether the state is entered, and then
-// the enter handler may add orders; settle does the rest. Then next again, until there is none; then the mailbox.
+// One step is: the mailbox or next gives an event; its handler fills a said; handled is told; move says whether the
+// state is entered, and then the enter handler may add orders; settle does the rest. Then next again, until there is
+// none; then the mailbox.
 type core[St comparable, E any] struct {
 	state St
 	// queue is what comes before anything in the mailbox: inserted events and postponed ones to be tried again. The last is
@@ -87,14 +88,14 @@ type core[St comparable, E any] struct {
 	zero   []timerKey
 	timers map[timerKey]running[E]
 	seq    uint64
-	alarms []alarm // for the driver, from the last arrive, next or settle
+	alarms []alarm // for the driver, from the last handled or settle
 }
 
-// arrive is told that an event from the mailbox is about to be handled.
-func (c *core[St, E]) arrive() { c.cancel(timerKey{kind: eventTimer}) }
+// handled is told that the handler of an event has run.
+func (c *core[St, E]) handled() { c.cancel(timerKey{kind: eventTimer}) }
 
 // expired is told that a real timer has fired. ok is false if it was cancelled meanwhile: then nothing has happened. Else
-// its event is to be handled, after arrive.
+// its event is to be handled.
 func (c *core[St, E]) expired(k timerKey, seq uint64) (ev E, ok bool) {
 	t, ok := c.timers[k]
 	if !ok || t.zero || t.seq != seq {
@@ -119,7 +120,6 @@ func (c *core[St, E]) next() (ev E, ok bool) {
 	} else {
 		return ev, false
 	}
-	c.arrive()
 	return ev, true
 }
 

@@ -95,6 +95,7 @@ func (w *world) settleAll(s *said[string, string]) {
 
 func (w *world) step(ev string) {
 	w.trace = append(w.trace, w.state+"/"+ev)
+	w.handled()
 	var s said[string, string]
 	if w.steps++; w.steps < mostSteps {
 		for _, a := range w.prog[w.state+" "+ev] {
@@ -116,7 +117,6 @@ func (w *world) drain() {
 
 // send is an event from the mailbox.
 func (w *world) send(ev string) {
-	w.arrive()
 	w.step(ev)
 	w.drain()
 }

@@ -42,7 +42,6 @@ func (e *engine[St]) Handle(self *banyan.Self, ev banyan.Message) error {
 			delete(m.alarms, x.key)
 		}
 	}
-	m.core.arrive()
 	if err := m.step(self, ev); err != nil || self.Ending() {
 		return err
 	}
@@ -69,6 +68,9 @@ func (m *Machine[St]) step(self *banyan.Self, ev banyan.Message) error {
 	m.current = banyan.Message{}
 	if self.Ending() {
 		return nil // what was said does not matter any more
+	}
+	if m.said.postpone || !ev.Abandoned() { // a call that is dropped unread is no event: nobody would set the time-out anew
+		m.core.handled()
 	}
 	return m.settle(self)
 }

@@ -5,6 +5,8 @@ package statem
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 )
@@ -43,6 +45,7 @@ type Machine[St comparable] struct {
 	limits  banyan.Limits // of the postponed events
 	bytes   int64         // of the postponed events
 	dropped int           // since a change of state last made room
+	swept   time.Time     // when calls that nobody waits for were last dropped from them
 
 	enter   Enterer[St]
 	self    *banyan.Self // while something runs
@@ -76,7 +79,8 @@ type Option func(*options)
 type options struct{ limits banyan.Limits }
 
 // Postponed bounds the events that may wait for another state: 10,000 and 64 MiB by default. Past it a call is answered
-// ErrTooManyPostponed, and a note or plain message is a dead letter, with one log record.
+// ErrTooManyPostponed, and a note or plain message is a dead letter, with one log record. Calls whose callers have given
+// up make room.
 func Postponed(l banyan.Limits) Option { return func(o *options) { o.limits = l } }
 
 // In gives a machine that begins in a state, to be embedded.
@@ -127,9 +131,11 @@ func (m *Machine[St]) Postpone() error {
 		return nil
 	case m.said.postpone:
 		return nil
-	case len(m.core.postponed) >= m.limits.Messages && m.limits.Messages > 0,
-		m.limits.Bytes > 0 && m.bytes+m.current.Size() > m.limits.Bytes && len(m.core.postponed) > 0:
-		return m.full()
+	}
+	if !m.fits() {
+		if m.sweep(); !m.fits() {
+			return m.full()
+		}
 	}
 	kept, err := m.current.Keep(m.self)
 	if err != nil {
@@ -137,6 +143,32 @@ func (m *Machine[St]) Postpone() error {
 	}
 	m.said.postpone, m.said.event = true, kept
 	return nil
+}
+
+// fits reports whether the present event may be postponed.
+func (m *Machine[St]) fits() bool {
+	n := len(m.core.postponed)
+	return n == 0 || (m.limits.Messages <= 0 || n < m.limits.Messages) &&
+		(m.limits.Bytes <= 0 || m.bytes+m.current.Size() <= m.limits.Bytes)
+}
+
+// sweepEvery keeps a flood of events that do not fit from costing a pass over all postponed ones each.
+const sweepEvery = 10 * time.Millisecond
+
+// sweep drops the postponed calls whose callers have given up.
+func (m *Machine[St]) sweep() {
+	if time.Since(m.swept) < sweepEvery {
+		return
+	}
+	m.swept = time.Now()
+	m.core.postponed = slices.DeleteFunc(m.core.postponed, func(ev banyan.Message) bool {
+		if !ev.Abandoned() {
+			return false
+		}
+		m.bytes -= ev.Size()
+		ev.Drop(m.self)
+		return true
+	})
 }
 
 // full refuses an event.
