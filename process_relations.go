@@ -583,7 +583,7 @@ func (r *relations) tell(p *Self, reason error, mine bool) {
 // breakLink tells one linked process.
 func (r *relations) breakLink(p *Self, to PID, l *link, reason error, mine bool) {
 	switch {
-	case p.starting.Load() != nil && to == r.parent: // the spawner is told by the error
+	case p.starting.Load() != nil && to == r.parent && to.Node == p.node.name: // the spawner is told by the error
 		p.unlinkHere(to)
 	case to.Node != p.node.name:
 		if l.active {

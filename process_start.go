@@ -161,7 +161,7 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 	if c.leave != nil {
 		p.related().leave = c.leave
 	}
-	if c.onCrash != nil || parent != nil || !c.leader.IsZero() || c.name != "" || c.child != nil {
+	if c.onCrash != nil || parent != nil || !c.parent.IsZero() || !c.leader.IsZero() || c.name != "" || c.child != nil {
 		r := p.related()
 		r.began = max(n.sched.Now(), 1) // 0 is not known
 		r.onCrash, r.leader, r.parent, r.child = c.onCrash, c.leader, c.parent, c.child

@@ -54,6 +54,8 @@ func (s *spawning) giveUp(err error) {
 // it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout. The error
 // names the node if it has no such constructor.
 //
+// The calling process is the server's parent, as on this node. Under a ctx that has ended already nothing is sent.
+//
 // A constructor may take any time, as on this node: only ctx, StartTimeout and the end of the link bound the wait.
 // If ctx is over first, the process may come into being all the same. One that was to be Linked then ends, for the reason
 // abandoned, as soon as this node hears of it; the caller hears nothing more.
@@ -160,6 +162,9 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 	}
 	if (c.linked || c.monitored != nil) && from.self == nil {
 		return PID{}, errNoParent
+	}
+	if err := from.over(ctx); err != nil {
+		return PID{}, undelivered(err)
 	}
 	req.Link, req.Monitor = c.linked, c.monitored != nil
 	if c.timeout > 0 {
@@ -299,6 +304,9 @@ func (n *Node) spawnFrom(l *remoteNode, s *Signal, t *Turns) {
 	}
 	opt := spawnOption(func(c *spawnConfig) {
 		c.leader = req.GroupLeader
+		if from.ID != n.outsider().ID { // a goroutine that is no process is no parent, on any node
+			c.parent = from
+		}
 		c.ready = func(p *Self) {
 			l.answerSpawn(p, &Signal{Op: OpSpawnReply, To: from, Ref: ref, From: p.pid, Linked: req.Link, Monitored: req.Monitor})
 		}

@@ -41,3 +41,22 @@ func TestStartTimeoutOnAnotherNode(t *testing.T) {
 		}
 	})
 }
+
+// Under a context that has ended no server is started, whose pid nobody would have.
+func TestSpawnUnderAnEndedContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTrio(t, nil)
+		if err := w.a.Connect(t.Context(), "nb@h"); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		before := w.b.Totals().Started
+		ctx, cancel := context.WithCancel(w.a.Context(t.Context()))
+		cancel()
+		_, err := banyan.SpawnAt[*neverStarts](ctx, "nb@h", "never_starts")
+		<-time.After(time.Second)
+		if !errors.Is(err, context.Canceled) || !errors.Is(err, banyan.ErrNotDelivered) || w.b.Totals().Started != before {
+			t.Errorf("%v, and %d processes were started", err, w.b.Totals().Started-before)
+		}
+	})
+}
