@@ -80,7 +80,8 @@ func (l Locality) router(c *config) { c.balance.Near = balance.Near(l) }
 func Slack(times float64) Option { return option(func(c *config) { c.balance.Slack = times }) }
 
 // Among is where the router learns of nodes: their zones, weights and states. The default is Links, and with
-// them the Erlang nodes that this one is linked to.
+// them the Erlang nodes that this one is linked to. Then a router makes the link to a target's node if there is none;
+// that target gets messages once the link is there.
 func Among(n Nodes) Option { return option(func(c *config) { c.nodes = n }) }
 
 // Ejection says when a target that fails, or is silent, gets nothing for a while. The zero value is the defaults.

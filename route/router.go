@@ -27,6 +27,8 @@ type Router[S any] struct {
 	cfg   config
 	begin time.Time
 
+	relinks bool // its nodes are those with a link, so nobody else makes a lost one again
+
 	mu    sync.Mutex
 	group *balance.Group[banyan.PID]
 	refs  map[banyan.PID]banyan.Ref[S] // of the members of group
@@ -40,6 +42,8 @@ type Router[S any] struct {
 	hedge hedging
 	stats Stats
 	news  changes
+
+	nextDial map[banyan.Atom]time.Duration // when relink may try a node again
 }
 
 var (
@@ -52,7 +56,8 @@ var (
 // they are is looked up when messages come, so of.ResolveAll must be fast.
 func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 	c := newConfig(opts)
-	if c.nodes == nil {
+	relinks := c.nodes == nil
+	if relinks {
 		c.nodes = &links{n: n, foreign: true}
 	}
 	c.balance.Here = string(n.Name())
@@ -60,7 +65,7 @@ func New[S any](n *banyan.Node, of banyan.Many[S], opts ...Option) *Router[S] {
 		c.balance.Zone = info.Zone
 	}
 	r := &Router[S]{
-		node: n, of: of, cfg: c, begin: time.Now(),
+		node: n, of: of, cfg: c, begin: time.Now(), relinks: relinks,
 		group: balance.New[banyan.PID](c.balance, rand.New(rand.NewPCG(c.seed, 0))),
 		refs:  map[banyan.PID]banyan.Ref[S]{},
 	}
@@ -216,6 +221,7 @@ func (r *Router[S]) refresh(ctx context.Context, v uint64) error {
 	}
 	r.list, r.known, r.seen = refs, true, v // of these nodes: others may have seen newer ones meanwhile
 	r.set(nodes)
+	r.relink(nodes)
 	r.until = again
 	return nil
 }
@@ -237,6 +243,7 @@ func (r *Router[S]) lookAside() {
 			if err == nil {
 				r.list, r.known, r.seen = refs, true, v
 				r.set(nodes)
+				r.relink(nodes)
 			}
 		}()
 		refs, v, nodes, err = r.ask(banyan.Within(self, lookBesides))
