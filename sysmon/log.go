@@ -38,6 +38,8 @@ var recorded struct {
 // KeepLog makes a handler remember the last 1000 records, and hand them on: so that they can be seen from elsewhere,
 // as by "banyan logs". Give it to the node, by banyan.WithLogger, or to the whole program, by slog.SetDefault.
 //
+// It remembers a record before h sees it. Hide secrets with slog.LogValuer: a ReplaceAttr of h comes too late.
+//
 // The handler that slog begins with writes by package log, and SetDefault makes that write by the new default: each
 // record would wait for itself. In its place a slog.TextHandler writes to where package log writes now.
 func KeepLog(h slog.Handler) slog.Handler {
@@ -63,7 +65,7 @@ func (k *keeper) WithAttrs(attrs []slog.Attr) slog.Handler {
 	c.next = k.next.WithAttrs(attrs)
 	var b strings.Builder
 	for _, a := range attrs {
-		k.write(&b, a)
+		writeAttr(&b, k.prefix, a)
 	}
 	c.attrs += b.String()
 	return &c
@@ -79,9 +81,23 @@ func (k *keeper) WithGroup(name string) slog.Handler {
 	return &c
 }
 
-func (k *keeper) write(b *strings.Builder, a slog.Attr) {
-	if text := a.Value.Resolve().String(); text != "" && b.Len() < keepText {
-		b.WriteString(" " + k.prefix + a.Key + "=" + text)
+// writeAttr resolves each member of a group: the group's own text would show what a slog.LogValuer hides.
+func writeAttr(b *strings.Builder, prefix string, a slog.Attr) {
+	if b.Len() >= keepText {
+		return
+	}
+	v := a.Value.Resolve()
+	if v.Kind() != slog.KindGroup {
+		if text := v.String(); text != "" {
+			b.WriteString(" " + prefix + a.Key + "=" + text)
+		}
+		return
+	}
+	if a.Key != "" {
+		prefix += a.Key + "."
+	}
+	for _, member := range v.Group() {
+		writeAttr(b, prefix, member)
 	}
 }
 
@@ -90,7 +106,7 @@ func (k *keeper) Handle(ctx context.Context, r slog.Record) error {
 	var b strings.Builder
 	b.WriteString(r.Message + k.attrs)
 	r.Attrs(func(a slog.Attr) bool {
-		k.write(&b, a)
+		writeAttr(&b, k.prefix, a)
 		return true
 	})
 	text := b.String()
