@@ -25,5 +25,5 @@
 // # Not guaranteed
 //
 // What lasts less than a second may not be seen. When 200 alarms are set, only the first one of another kind is added;
-// the others wait for their turn.
+// the others wait for their turn. While the log stands still, 1,000 records wait for it, and further ones are lost.
 package sysmon

@@ -5,6 +5,7 @@ package sysmon
 import (
 	"context"
 	"iter"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,7 @@ type Monitor struct {
 	limits atomic.Pointer[Limits]
 	cancel context.CancelFunc
 	done   chan struct{}
+	log    logQueue
 
 	mu      sync.Mutex
 	core    core
@@ -47,7 +49,7 @@ var monitors sync.Map
 func Start(node *banyan.Node, limits ...Limits) *Monitor {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{node: node, cancel: cancel, done: make(chan struct{}), news: make(chan struct{}), tell: map[banyan.PID]struct{}{},
-		core: core{node: node.Name(), active: map[subject]*active{}}}
+		log: logQueue{to: node.Logger().Handler()}, core: core{node: node.Name(), active: map[subject]*active{}}}
 	m.SetLimits(Limits{})
 	if old, there := monitors.LoadOrStore(node, m); there {
 		cancel()
@@ -166,7 +168,7 @@ func (m *Monitor) subscribers() (list []banyan.PID) {
 // Note adds an event, as of an action by hand. It is logged.
 func (m *Monitor) Note(e Event) {
 	e.At, e.Node = time.Now(), m.node.Name()
-	m.node.Logger().Info(e.Text, "event", string(e.What), "on", e.On)
+	m.log.write(record(slog.LevelInfo, e.Text, "event", string(e.What), "on", e.On))
 	m.add(e)
 }
 
@@ -221,15 +223,18 @@ func (m *Monitor) look(g *gauges, now time.Time) {
 	m.past.add(g.moment)
 	set, cleared := m.core.step(now, readings)
 	m.mu.Unlock()
-	log := m.node.Logger()
+	var records []slog.Record
 	for _, a := range set {
-		log.Warn("alarm: "+string(a.Kind), "on", a.On, "text", a.Text, "advice", a.Advice, "evidence", a.Evidence)
+		records = append(records, record(slog.LevelWarn, "alarm: "+string(a.Kind),
+			"on", a.On, "text", a.Text, "advice", a.Advice, "evidence", a.Evidence))
 		events = append(events, Event{At: now, Node: a.Node, What: Set, On: a.On, PID: a.PID, Text: string(a.Kind) + ": " + a.Text, Evidence: a.Evidence})
 	}
 	for _, a := range cleared {
-		log.Info("alarm cleared: "+string(a.Kind), "on", a.On, "lasted", now.Sub(a.Since).Round(time.Second).String())
+		records = append(records, record(slog.LevelInfo, "alarm cleared: "+string(a.Kind),
+			"on", a.On, "lasted", now.Sub(a.Since).Round(time.Second).String()))
 		events = append(events, Event{At: now, Node: a.Node, What: Cleared, On: a.On, PID: a.PID,
 			Text: string(a.Kind) + ": over for " + a.On + ", after " + now.Sub(a.Since).Round(time.Second).String()})
 	}
+	m.log.write(records...)
 	m.add(events...)
 }
