@@ -118,7 +118,7 @@ func (m *Monitor) Events(ctx context.Context) iter.Seq[Event] {
 	at := m.seen
 	m.mu.Unlock()
 	return func(yield func(Event) bool) {
-		for {
+		for last := false; ; {
 			m.mu.Lock()
 			missed := int(min(m.seen-at, uint64(len(m.events))))
 			list, news := slices.Clone(m.events[len(m.events)-missed:]), m.news
@@ -129,17 +129,25 @@ func (m *Monitor) Events(ctx context.Context) iter.Seq[Event] {
 					return
 				}
 			}
-			if missed > 0 {
-				continue
+			if last {
+				return
 			}
 			select {
 			case <-news:
 			case <-ctx.Done():
-				return
 			case <-m.done:
-				return
 			}
+			last = ctx.Err() != nil || m.stopped() // what has happened until now is still given
 		}
+	}
+}
+
+func (m *Monitor) stopped() bool {
+	select {
+	case <-m.done:
+		return true
+	default:
+		return false
 	}
 }
 
