@@ -24,6 +24,8 @@
 //
 // # Not guaranteed
 //
+// Of the crashes between two looks the last 64 are seen.
+//
 // What lasts less than a second may not be seen. When 200 alarms are set, only the first one of another kind is added;
 // the others wait for their turn. While the log stands still, 1,000 records wait for it, and further ones are lost.
 package sysmon

@@ -3,7 +3,6 @@
 package sysmon
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"runtime"
@@ -23,7 +22,7 @@ type gauges struct {
 	at          time.Time
 	in          []received // by the number of the process
 	running     map[banyan.PID]run
-	crashed     time.Time // of the last crash that was told
+	crashed     crashed
 	backlog     backlog
 	zombies     zombies
 	supervisors supervisors
@@ -68,6 +67,7 @@ type peer struct {
 
 func newGauges(n *banyan.Node) *gauges {
 	return &gauges{node: n, running: map[banyan.PID]run{}, links: map[banyan.Atom]*peer{}, at: time.Now(),
+		crashed:     crashed{of: map[string]*repeats{}},
 		supervisors: supervisors{ended: map[string]time.Time{}, near: map[banyan.PID]warning{}},
 		runtime: []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/cpu/classes/total:cpu-seconds"},
 			{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/sched/goroutines:goroutines"}, {Name: "/gc/heap/live:bytes"},
@@ -91,44 +91,6 @@ const (
 	lossTime  = 30 * time.Second
 	lastTime  = 4 * time.Second
 )
-
-func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Event) {
-	type again struct {
-		n    int
-		last banyan.Crash
-	}
-	count := map[string]*again{}
-	for _, c := range g.node.Crashes() {
-		who := cmp.Or(string(c.Name), c.Label, c.Kind)
-		a := count[who]
-		if a == nil {
-			a = &again{}
-			count[who] = a
-		}
-		if now.Sub(c.At) < crashTime {
-			a.n++
-			a.last = c
-		}
-		if !c.At.After(g.crashed) {
-			continue
-		}
-		if g.crashed = c.At; l.Crashes <= 0 || a.n <= l.Crashes { // after that the alarm says it all
-			events = append(events, Event{At: c.At, Node: g.node.Name(), What: Crash, On: who, PID: c.PID, Text: who + " crashed: " + c.Reason, Evidence: c.Stack})
-		}
-	}
-	crashing := map[string]bool{}
-	for who, a := range count {
-		if l.Crashes > 0 && a.n >= l.Crashes {
-			crashing[a.last.Label] = true
-		}
-		if l.Crashes > 0 && now.Sub(a.last.At) < lastTime {
-			list = append(list, Reading{Kind: Crashing, On: who, Over: a.n >= l.Crashes, evidence: func() string { return a.last.Stack },
-				Text:   fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, a.n, a.last.Reason),
-				Advice: "Its last message was " + cmp.Or(a.last.LastMessage, "none") + ". Its supervisor gives up when it crashes too often."})
-		}
-	}
-	return append(list, g.supervisors.warnings(now, crashing)...), events
-}
 
 const (
 	// slowLooks is how many looks in a row a node must be slow.
