@@ -39,6 +39,7 @@ type gauges struct {
 
 	moment moment // what this look measures
 	sums   sums
+	untold uint64 // events that subscribers had no room for
 }
 
 // sums grow as long as the node runs.
@@ -66,7 +67,9 @@ type peer struct {
 }
 
 func newGauges(n *banyan.Node) *gauges {
+	st := n.Stats()
 	return &gauges{node: n, running: map[banyan.PID]run{}, links: map[banyan.Atom]*peer{}, at: time.Now(),
+		sums:        sums{refused: st.Overflows, dropped: st.DeadLetters + st.Late},
 		crashed:     crashed{of: map[string]*repeats{}},
 		supervisors: supervisors{ended: map[string]time.Time{}, near: map[banyan.PID]warning{}},
 		runtime: []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/cpu/classes/total:cpu-seconds"},

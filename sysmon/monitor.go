@@ -4,6 +4,7 @@ package sysmon
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"log/slog"
 	"slices"
@@ -18,6 +19,7 @@ import (
 type Monitor struct {
 	node   *banyan.Node
 	limits atomic.Pointer[Limits]
+	untold atomic.Uint64 // events that subscribers had no room for
 	cancel context.CancelFunc
 	done   chan struct{}
 	log    logQueue
@@ -62,7 +64,7 @@ func Start(node *banyan.Node, limits ...Limits) *Monitor {
 	if len(limits) > 0 {
 		m.SetLimits(limits[0])
 	}
-	go m.run(ctx)
+	go m.run(ctx, newGauges(node))
 	node.AtStopUntil(m.done, func(context.Context) { m.Stop() })
 	return m
 }
@@ -152,7 +154,7 @@ func (m *Monitor) stopped() bool {
 }
 
 // Subscribe has a process of this node get every Event as a message, as long as it lives. There is room for
-// 100 of them.
+// 100 of them. One whose mailbox is full misses events.
 func (m *Monitor) Subscribe(pid banyan.PID) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -197,16 +199,17 @@ func (m *Monitor) add(list ...Event) {
 	ctx := m.node.Context(context.Background())
 	for _, pid := range to {
 		for _, e := range list {
-			_ = banyan.Send(ctx, pid, e) // one whose mailbox is full misses it
+			if err := banyan.Send(ctx, pid, e); errors.Is(err, banyan.ErrMailboxFull) || errors.Is(err, banyan.ErrNodeBusy) {
+				m.untold.Add(1)
+			}
 		}
 	}
 }
 
-func (m *Monitor) run(ctx context.Context) {
+func (m *Monitor) run(ctx context.Context, g *gauges) {
 	defer close(m.done)
 	t := time.NewTicker(every)
 	defer t.Stop()
-	g := newGauges(m.node)
 	defer g.supervisors.stop(m.node)
 	for turn := 0; ; turn++ {
 		select {
@@ -222,6 +225,7 @@ func (m *Monitor) run(ctx context.Context) {
 
 // look takes one round of readings.
 func (m *Monitor) look(g *gauges, now time.Time) {
+	g.untold = m.untold.Load()
 	readings, events := g.read(now, m.limits.Load())
 	m.mu.Lock()
 	sources := m.sources

@@ -103,12 +103,13 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	g.sums.in, g.sums.out, g.sums.lost = max(in, 1), out, lost
 	g.moment.set(Waiting, float64(queue))
 	g.moment.set(Processes, float64(count))
-	if rate := since(g.sums.refused, st.Overflows, took); rate > 0 {
+	refused := st.Overflows - min(g.untold, st.Overflows) // else the events of this alarm would raise it anew
+	if rate := since(g.sums.refused, refused, took); rate > 0 {
 		list = append(list, Reading{Kind: Refused, On: string(g.node.Name()), Over: true,
 			Text:   fmt.Sprintf("%.0f messages a second are refused: a mailbox is full", rate),
 			Advice: "Sort the processes by queue: the longest one refuses."})
 	}
-	g.sums.refused = st.Overflows
+	g.sums.refused = refused
 	return list
 }
 

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sysmon_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+// full is a process that takes no message, and has no room for another.
+func full(ctx context.Context, t *testing.T, n *banyan.Node) banyan.PID {
+	t.Helper()
+	pid, err := banyan.Go(n, func(self *banyan.Self) error {
+		_, _ = self.Receive(self, banyan.OfType[wait]()) // it ends with the node
+		return nil
+	}, banyan.Mailbox(banyan.Limits{Messages: 1}))
+	for err == nil {
+		err = banyan.Send(ctx, pid, "paper")
+	}
+	if !errors.Is(err, banyan.ErrMailboxFull) {
+		t.Fatal(err)
+	}
+	return pid
+}
+
+// What was refused before the monitor started is over.
+func TestRefusedLongAgo(t *testing.T) {
+	ill(t, sysmon.Limits{}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
+		m.Stop()
+		full(ctx, t, n)
+		<-time.After(time.Hour)
+		expect(t, sysmon.Start(n), 2*time.Second)
+	})
+}
+
+// An event that a subscriber has no room for raises no alarm: its events would raise the next one, for ever.
+func TestFullSubscriber(t *testing.T) {
+	ill(t, sysmon.Limits{}, func(ctx context.Context, n *banyan.Node, m *sysmon.Monitor) {
+		m.Subscribe(full(ctx, t, n))
+		expect(t, m, 2*time.Second, sysmon.Refused)
+		expect(t, m, time.Minute)
+		if events := m.Recent(100); len(events) != 2 {
+			t.Errorf("%d events", len(events))
+		}
+	})
+}
