@@ -41,6 +41,7 @@ func (c *core) step(now time.Time, list []Reading) (set, cleared []Alarm) {
 	for k := range c.active {
 		kinds[k.kind] = true
 	}
+	over := map[subject]bool{}
 	for _, r := range list {
 		k := subject{r.Kind, r.On}
 		a := c.active[k]
@@ -56,7 +57,9 @@ func (c *core) step(now time.Time, list []Reading) (set, cleared []Alarm) {
 			a.Text, a.Advice, a.PID = r.Text, r.Advice, r.PID
 			set = append(set, a.Alarm)
 		}
-		a.Text, a.Advice, a.PID, a.last = r.Text, r.Advice, r.PID, now
+		if r.Over || !over[k] { // of several with one name, the alarm tells of one that is beyond the limit
+			a.Text, a.Advice, a.PID, a.last, over[k] = r.Text, r.Advice, r.PID, now, r.Over
+		}
 	}
 	for k, a := range c.active {
 		if now.Sub(a.last) >= calm-jitter {
