@@ -14,6 +14,7 @@ tests:
       - { series: 'banyan_calls_total{instance="a",result="timeout"}', values: '0+1x40' }
       - { series: 'banyan_cluster_unreachable{instance="a"}', values: '0+0x40' }
       - { series: 'banyan_db_groups{instance="a",state="unusable"}', values: '0+0x40' }
+      - { series: 'banyan_db_groups{instance="a",state="no answer"}', values: '0+0x40' }
       - { series: 'banyan_messages_lost_total{instance="a",why="no room"}', values: '7+0x40' }
       - { series: 'banyan_process_ends_total{instance="a",how="crashed"}', values: '0+0x20 1+0x20' }
     promql_expr_test:
@@ -30,6 +31,7 @@ tests:
       - { series: 'banyan_calls_total{instance="b",result="timeout"}', values: '0+10x40' }
       - { series: 'banyan_cluster_unreachable{instance="a"}', values: '1+0x40' }
       - { series: 'banyan_db_groups{instance="a",state="unusable"}', values: '2+0x40' }
+      - { series: 'banyan_db_groups{instance="b",state="no answer"}', values: '9+0x40' }
       - { series: 'banyan_messages_lost_total{instance="a",why="no room"}', values: '7+5x40' }
       - { series: 'banyan_process_ends_total{instance="b",how="crashed"}', values: '0+10x40' }
     promql_expr_test:
@@ -42,5 +44,6 @@ tests:
           - { value: 1, labels: '{alertname="BanyanNoMetrics"}' }
           - { value: 1, labels: '{alertname="BanyanNodeUnreachable"}' }
           - { value: 1, labels: '{alertname="BanyanDatabaseWithoutMajority"}' }
+          - { value: 1, labels: '{alertname="BanyanDatabaseGivesNoAnswer"}' }
           - { value: 1, labels: '{alertname="BanyanMessagesRefused"}' }
           - { value: 1, labels: '{alertname="BanyanCrashes"}' }

@@ -43,6 +43,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: {{ $value }} groups of the database cannot be used"
           description: "Too few of their nodes are up. Start those that are missing; \"banyan db status\" lists them."
+      - alert: BanyanDatabaseGivesNoAnswer
+        expr: banyan_db_groups{state="no answer"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: its part of the database gives no answer"
+          description: "Its disk is full or broken, or it hangs. The node's /health/ready says why."
       - alert: BanyanMessagesRefused
         expr: rate(banyan_messages_lost_total{why="no room"}[1m]) > 0
         for: 30s

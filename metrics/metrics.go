@@ -5,6 +5,7 @@ package metrics
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -74,7 +76,7 @@ var (
 	members     = desc("cluster_members", "Members of the cluster as this node sees them, by state.", "state")
 	unreachable = desc("cluster_unreachable", "Members that this node does not reach.")
 	alarms      = desc("alarms", "Alarms that are set, by kind.", "kind")
-	groups      = desc("db_groups", "Groups of the database that have a replica here: usable, or not.", "state")
+	groups      = desc("db_groups", "Groups of the database that have a replica here: usable, unusable, or no answer.", "state")
 	leads       = desc("db_groups_led", "Groups of the database that this node leads.")
 	commits     = desc("db_commits_total", "Entries that the groups with a replica here have committed since the first scrape.")
 	behind      = desc("db_behind_entries", "Entries that the slowest replica here has yet to carry out.")
@@ -148,9 +150,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- h
 	}
 	c.links(out)
-	c.members(ctx, out)
-	c.database(ctx, out)
-	c.entities(ctx, out)
+	askAll(ctx, out, c.members, c.database, c.entities)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}
 		for _, k := range sysmon.Kinds {
@@ -161,6 +161,21 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		}
 		for k, v := range n {
 			out.gauge(alarms, float64(v), string(k))
+		}
+	}
+}
+
+// askAll asks the parts at once: one that hangs must not use up the time of the others. One that panics is an error of
+// the scrape.
+func askAll(ctx context.Context, out sink, parts ...func(context.Context, sink)) {
+	var asked []<-chan *guard.Panic
+	for _, part := range parts {
+		asked = append(asked, guard.Go(func() { part(ctx, out) }))
+	}
+	for _, done := range asked {
+		if p := <-done; p != nil {
+			err := (*banyan.PanicError)(p)
+			out <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		}
 	}
 }
@@ -277,8 +292,12 @@ func (c *collector) database(ctx context.Context, out sink) {
 		return
 	}
 	d, err := introspect.Replicas(ctx, c.opts.Storage, c.node.Name())
+	if errors.Is(err, banyan.ErrNoProcess) {
+		return // there is none
+	}
 	if err != nil {
-		return // there is none, or it does not answer: then its metrics are missing, which is an alert of its own
+		out.gauge(groups, float64(max(c.knownGroups(), 1)), "no answer")
+		return
 	}
 	usable, led, most := 0, 0, uint64(0)
 	for _, g := range d.Groups {
@@ -292,9 +311,17 @@ func (c *collector) database(ctx context.Context, out sink) {
 	}
 	out.gauge(groups, float64(usable), "usable")
 	out.gauge(groups, float64(len(d.Groups)-usable), "unusable")
+	out.gauge(groups, 0, "no answer")
 	out.gauge(leads, float64(led))
 	out.count(commits, c.commits(d.Groups))
 	out.gauge(behind, float64(most))
+}
+
+// knownGroups is how many groups there were at the last answer.
+func (c *collector) knownGroups() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.indexes)
 }
 
 // commits adds what each group has committed since the last scrape. The sum of their indexes would fall when a replica

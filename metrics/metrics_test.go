@@ -25,7 +25,7 @@ type store struct{ introspect.Storage }
 
 func (store) Database(context.Context, banyan.Atom) (introspect.Database, error) {
 	voters := []banyan.Atom{"a@x", "b@x", "c@x"}
-	return introspect.Database{Groups: []introspect.DatabaseGroup{{Leader: "a@x", Voters: voters, Alive: 3, Committed: 7}, {Voters: voters, Alive: 1, Behind: 4}}}, nil
+	return introspect.Database{Groups: []introspect.DatabaseGroup{{Leader: "a@x", Voters: voters, Alive: 3, Committed: 7}, {Number: 1, Voters: voters, Alive: 1, Behind: 4}}}, nil
 }
 func (store) Placements(context.Context, banyan.Atom) ([]introspect.Placement, error) {
 	return nil, nil
