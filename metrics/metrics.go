@@ -124,10 +124,12 @@ func (s sink) gauge(d *prometheus.Desc, v float64, labels ...string) {
 	s <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, valid(labels)...)
 }
 
-// valid makes users' text what Prometheus takes: UTF-8.
+// label makes users' text what Prometheus takes: UTF-8. Two texts may become one label, which must have one series.
+func label(text string) string { return strings.ToValidUTF8(text, "?") }
+
 func valid(labels []string) []string {
 	for i, l := range labels {
-		labels[i] = strings.ToValidUTF8(l, "?")
+		labels[i] = label(l)
 	}
 	return labels
 }
@@ -157,7 +159,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 			n[k] = 0
 		}
 		for _, a := range m.Alarms() {
-			n[a.Kind]++
+			n[sysmon.Kind(label(string(a.Kind)))]++
 		}
 		for k, v := range n {
 			out.gauge(alarms, float64(v), string(k))
@@ -350,11 +352,18 @@ func (c *collector) entities(ctx context.Context, out sink) {
 	if err != nil {
 		return // it ends just now
 	}
+	sums := map[string]introspect.EntityKind{}
 	for _, k := range list[:min(len(list), maxKinds)] {
-		out.gauge(entities, float64(k.Awake), k.Name)
-		out.gauge(shards, float64(k.Shards), k.Name)
-		out.count(entityRuns, k.Starts, k.Name, "ok")
-		out.count(entityRuns, k.Failed, k.Name, "failed")
-		out.count(entityMoves, k.Moves, k.Name)
+		sum := sums[label(k.Name)]
+		sum.Awake, sum.Shards = sum.Awake+k.Awake, sum.Shards+k.Shards
+		sum.Starts, sum.Failed, sum.Moves = sum.Starts+k.Starts, sum.Failed+k.Failed, sum.Moves+k.Moves
+		sums[label(k.Name)] = sum
+	}
+	for name, k := range sums {
+		out.gauge(entities, float64(k.Awake), name)
+		out.gauge(shards, float64(k.Shards), name)
+		out.count(entityRuns, k.Starts, name, "ok")
+		out.count(entityRuns, k.Failed, name, "failed")
+		out.count(entityMoves, k.Moves, name)
 	}
 }
