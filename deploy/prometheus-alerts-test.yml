@@ -47,3 +47,24 @@ tests:
           - { value: 1, labels: '{alertname="BanyanDatabaseGivesNoAnswer"}' }
           - { value: 1, labels: '{alertname="BanyanMessagesRefused"}' }
           - { value: 1, labels: '{alertname="BanyanCrashes"}' }
+  - name: a scrape each minute, between the evaluations
+    interval: 5s
+    input_series:
+      - { series: 'up{job="banyan",instance="b"}', values: '1+0x120' }
+      - series: 'banyan_processor_wait_seconds_bucket{instance="b",le="0.1"}'
+        values: '_ 0 _x11 9 _x11 18 _x11 27 _x11 36 _x11 45 _x11 54 _x11 63 _x11 72'
+      - series: 'banyan_processor_wait_seconds_bucket{instance="b",le="0.5"}'
+        values: '_ 0 _x11 10 _x11 20 _x11 30 _x11 40 _x11 50 _x11 60 _x11 70 _x11 80'
+      - series: 'banyan_processor_wait_seconds_bucket{instance="b",le="+Inf"}'
+        values: '_ 0 _x11 10 _x11 20 _x11 30 _x11 40 _x11 50 _x11 60 _x11 70 _x11 80'
+      - series: 'banyan_calls_total{instance="b",result="timeout"}'
+        values: '_ 0 _x11 1 _x11 2 _x11 3 _x11 4 _x11 5 _x11 6 _x11 7 _x11 8'
+      - series: 'banyan_messages_lost_total{instance="b",why="no room"}'
+        values: '_ 0 _x11 1 _x11 2 _x11 3 _x11 4 _x11 5 _x11 6 _x11 7 _x11 8'
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 8m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanSlowNode"}' }
+          - { value: 1, labels: '{alertname="BanyanCallsTimeOut"}' }
+          - { value: 1, labels: '{alertname="BanyanMessagesRefused"}' }

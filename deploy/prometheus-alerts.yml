@@ -1,4 +1,5 @@
 # Alerts for Banyan nodes. What each means, and what to look at: docs/observing.md.
+# A rate needs two scrapes in its window. The windows suit a scrape_interval of up to 1m, the default of Prometheus.
 groups:
   - name: banyan
     rules:
@@ -9,15 +10,15 @@ groups:
           summary: "{{ $labels.instance }}: {{ $labels.kind }}"
           description: "The node has raised an alarm. The observer's overview, or \"banyan alarms\", says what it is about."
       - alert: BanyanSlowNode
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(banyan_processor_wait_seconds_bucket[1m]))) > 0.1
+        expr: histogram_quantile(0.99, sum by (instance, le) (rate(banyan_processor_wait_seconds_bucket[3m]))) > 0.1
         for: 30s
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has more to do than its processors can"
           description: "One goroutine in a hundred waits {{ $value | humanizeDuration }} or more for a processor. The observer's page Profile shows which processes keep them busy."
       - alert: BanyanCallsTimeOut
-        expr: sum by (instance) (rate(banyan_calls_total{result="timeout"}[1m])) > 0.01 * sum by (instance) (rate(banyan_calls_total[1m]))
-        for: 1m
+        expr: sum by (instance) (rate(banyan_calls_total{result="timeout"}[3m])) > 0.01 * sum by (instance) (rate(banyan_calls_total[3m]))
+        for: 3m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: more than one call in a hundred gets no answer in time"
@@ -51,7 +52,7 @@ groups:
           summary: "{{ $labels.instance }}: its part of the database gives no answer"
           description: "Its disk is full or broken, or it hangs. The node's /health/ready says why."
       - alert: BanyanMessagesRefused
-        expr: rate(banyan_messages_lost_total{why="no room"}[1m]) > 0
+        expr: rate(banyan_messages_lost_total{why="no room"}[3m]) > 0
         for: 30s
         labels: { severity: warning }
         annotations:
