@@ -68,3 +68,10 @@ tests:
           - { value: 1, labels: '{alertname="BanyanSlowNode"}' }
           - { value: 1, labels: '{alertname="BanyanCallsTimeOut"}' }
           - { value: 1, labels: '{alertname="BanyanMessagesRefused"}' }
+  - name: one scrape falls into an election
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x9' }
+      - { series: 'banyan_db_groups{instance="a",state="unusable"}', values: '0 0 1 0 0 0 0 0 0 0' }
+    promql_expr_test:
+      - { expr: 'count_over_time(ALERTS{alertstate="firing"}[9m])', eval_time: 9m, exp_samples: [] }

@@ -38,7 +38,10 @@ groups:
           summary: "{{ $value }} nodes of the cluster are not reached"
           description: "They are down, or cut off. The observer's page Cluster shows who sees whom."
       - alert: BanyanDatabaseWithoutMajority
-        expr: banyan_db_groups{state="unusable"} > 0
+        # In the last two scrapes: a single one may fall into an election.
+        expr: >
+          banyan_db_groups{state="unusable"} > 0
+          and banyan_db_groups{state="unusable"} > idelta(banyan_db_groups{state="unusable"}[3m])
         for: 15s
         labels: { severity: critical }
         annotations:
