@@ -75,3 +75,21 @@ tests:
       - { series: 'banyan_db_groups{instance="a",state="unusable"}', values: '0 0 1 0 0 0 0 0 0 0' }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[9m])', eval_time: 9m, exp_samples: [] }
+  - name: alerts say which of two clusters is meant
+    interval: 15s
+    input_series:
+      - { series: 'up{job="banyan",cluster="east",instance="a"}', values: '1+0x40' }
+      - { series: 'banyan_cluster_unreachable{cluster="east",instance="a"}', values: '1+0x40' }
+      - { series: 'banyan_cluster_unreachable{cluster="east",instance="b"}', values: '1+0x40' }
+      - { series: 'banyan_cluster_unreachable{cluster="west",instance="a"}', values: '0+0x40' }
+      - { series: 'banyan_calls_total{cluster="east",instance="a",result="timeout"}', values: '0+10x40' }
+      - { series: 'banyan_calls_total{cluster="west",instance="a",result="answered"}', values: '0+10000x40' }
+      - { series: 'banyan_processor_wait_seconds_bucket{cluster="east",instance="a",le="0.5"}', values: '0+0x40' }
+      - { series: 'banyan_processor_wait_seconds_bucket{cluster="east",instance="a",le="+Inf"}', values: '0+9x40' }
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanNodeUnreachable",cluster="east"}' }
+          - { value: 1, labels: '{alertname="BanyanCallsTimeOut",cluster="east"}' }
+          - { value: 1, labels: '{alertname="BanyanSlowNode",cluster="east"}' }

@@ -10,14 +10,16 @@ groups:
           summary: "{{ $labels.instance }}: {{ $labels.kind }}"
           description: "The node has raised an alarm. The observer's overview, or \"banyan alarms\", says what it is about."
       - alert: BanyanSlowNode
-        expr: histogram_quantile(0.99, sum by (instance, le) (rate(banyan_processor_wait_seconds_bucket[3m]))) > 0.1
+        expr: histogram_quantile(0.99, rate(banyan_processor_wait_seconds_bucket[3m])) > 0.1
         for: 30s
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has more to do than its processors can"
           description: "One goroutine in a hundred waits {{ $value | humanizeDuration }} or more for a processor. The observer's page Profile shows which processes keep them busy."
       - alert: BanyanCallsTimeOut
-        expr: sum by (instance) (rate(banyan_calls_total{result="timeout"}[3m])) > 0.01 * sum by (instance) (rate(banyan_calls_total[3m]))
+        expr: >
+          sum without (result) (rate(banyan_calls_total{result="timeout"}[3m]))
+          > 0.01 * sum without (result) (rate(banyan_calls_total[3m]))
         for: 3m
         labels: { severity: warning }
         annotations:
@@ -31,7 +33,7 @@ groups:
           summary: "{{ $labels.instance }} gives no metrics"
           description: "It is down, or so busy that it does not answer in time."
       - alert: BanyanNodeUnreachable
-        expr: max(banyan_cluster_unreachable) > 0
+        expr: max without (instance, pod) (banyan_cluster_unreachable) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
