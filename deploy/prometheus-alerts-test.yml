@@ -93,3 +93,11 @@ tests:
           - { value: 1, labels: '{alertname="BanyanNodeUnreachable",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanCallsTimeOut",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanSlowNode",cluster="east"}' }
+  - name: all nodes are gone from the service discovery
+    interval: 15s
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x8 stale' }
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: [ { value: 1, labels: '{alertname="BanyanNoNodes"}' } ]

@@ -32,6 +32,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} gives no metrics"
           description: "It is down, or so busy that it does not answer in time."
+      - alert: BanyanNoNodes
+        expr: absent(up{job="banyan"})
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus finds no node to scrape"
+          description: "All nodes are gone from its service discovery, or their job is not called banyan."
       - alert: BanyanNodeUnreachable
         expr: max without (instance, pod) (banyan_cluster_unreachable) > 0
         for: 30s
