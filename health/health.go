@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -22,7 +23,7 @@ type Options struct {
 	// Storage tells how the database is, see package introspect/storage.
 	Storage introspect.Storage
 	// Cluster makes a node wait that has not begun to join a cluster. One that has is not ready before it is
-	// a member.
+	// a member. Nor is one that a Handler has seen in a cluster, and that is out of it.
 	Cluster bool
 	// Checks are the program's own. The text of an error is the reason. They run at once, each on a goroutine of its
 	// own. One that panics, or has not returned when its context ends, has failed.
@@ -38,6 +39,7 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 	for i, check := range o.Checks {
 		o.Checks[i] = bounded(check)
 	}
+	joined := new(atomic.Bool)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(node.Context(r.Context()), patience)
 		defer cancel()
@@ -52,7 +54,7 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 				reasons = []string{err.Error()}
 			}
 		case strings.HasSuffix(r.URL.Path, "/ready"):
-			good, reasons = "ready", Ready(ctx, node, o)
+			good, reasons = "ready", ready(ctx, node, o, joined)
 		default:
 			http.NotFound(w, r)
 			return
@@ -88,6 +90,11 @@ func Live(ctx context.Context, node *banyan.Node) error {
 
 // Ready says why the node should get no work now. Empty: it should.
 func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string) {
+	return ready(ctx, node, o, new(atomic.Bool))
+}
+
+// ready notes in joined that the node is in a cluster. Once it is out again, it looks like one that never was.
+func ready(ctx context.Context, node *banyan.Node, o Options, joined *atomic.Bool) (reasons []string) {
 	add := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
 	checked := make(chan []string, 1)
 	go func() { checked <- runChecks(ctx, o.Checks) }() // beside the rest, which must not use up their time
@@ -95,9 +102,14 @@ func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string)
 		add("it is being taken out of service")
 	}
 	i, err := cluster.At(node.Name()).Info(ctx)
+	if err == nil {
+		joined.Store(true)
+	}
 	switch {
 	case errors.Is(err, cluster.ErrNoCluster):
-		if o.Cluster {
+		if joined.Load() {
+			add("it no longer takes part in its cluster")
+		} else if o.Cluster {
 			add("it has not joined its cluster")
 		}
 	case err != nil:
