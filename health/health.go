@@ -95,6 +95,11 @@ func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string)
 
 // ready notes in joined that the node is in a cluster. Once it is out again, it looks like one that never was.
 func ready(ctx context.Context, node *banyan.Node, o Options, joined *atomic.Bool) (reasons []string) {
+	select {
+	case <-node.Done(): // it would look like one without cluster and database
+		return []string{"it has stopped"}
+	default:
+	}
 	add := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
 	checked := make(chan []string, 1)
 	go func() { checked <- runChecks(ctx, o.Checks) }() // beside the rest, which must not use up their time
