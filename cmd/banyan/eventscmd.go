@@ -96,7 +96,8 @@ const forever = 365 * 24 * time.Hour
 func printEvents(ctx context.Context, c *cobra.Command, v introspect.View, on banyan.Atom, most int, follow bool, f format) error {
 	return feed[sysmon.Event]{
 		ask: func(ctx context.Context, most int) ([]sysmon.Event, []introspect.Failure, error) {
-			e, err := v.Events(ctx, on, most)
+			var e introspect.Events
+			err := about(ctx, v, on, func() (err error) { e, err = v.Events(ctx, on, most); return err })
 			slices.Reverse(e.Rows) // the newest last, as in a log
 			return e.Rows, unwatched(e), err
 		},

@@ -55,7 +55,8 @@ func logsCommand() *cobra.Command {
 func logFeed(c *cobra.Command, f format, v introspect.View, on banyan.Atom, from slog.Level) feed[introspect.LogRecord] {
 	return feed[introspect.LogRecord]{
 		ask: func(ctx context.Context, most int) ([]introspect.LogRecord, []introspect.Failure, error) {
-			l, err := v.Logs(ctx, on, from, most)
+			var l introspect.Logs
+			err := about(ctx, v, on, func() (err error) { l, err = v.Logs(ctx, on, from, most); return err })
 			return l.Rows, l.Silent, err
 		},
 		when: func(r introspect.LogRecord) (banyan.Atom, time.Time) { return r.Node, r.At },

@@ -6,11 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -26,7 +28,38 @@ func (k *connection) look(ctx context.Context, f *format, do func(context.Contex
 		return err
 	}
 	v := introspect.Through(nodes...)
-	return k.with(ctx, func(ctx context.Context) error { return explain(v.Via(), do(ctx, v)) })
+	return k.with(ctx, func(ctx context.Context) error {
+		err := do(ctx, v)
+		if len(nodes) > 1 && exitCode(err) == exitUnreachable { // the view has tried them all
+			return explain(banyan.Atom("each of "+k.node), err)
+		}
+		return explain(v.Via(), err)
+	})
+}
+
+// about does something that the asked node hands on to one node; "" is all nodes. If that one is not reached, the
+// error names it: the asked node is well.
+func about(ctx context.Context, v introspect.View, node banyan.Atom, do func() error) error {
+	if node == "" {
+		return do()
+	}
+	names, err := v.Names(ctx)
+	if err != nil {
+		return err
+	}
+	via := v.Via()
+	switch err = do(); {
+	case exitCode(err) != exitUnreachable || node == via:
+		return err
+	case !slices.Contains(names, node):
+		return noSuchNode(node)
+	}
+	const text = "%s does not answer %s, which was asked about it (banyan node ls shows who is reached)"
+	return coded{exitUnreachable, explained{fmt.Errorf(text, node, via)}}
+}
+
+func noSuchNode(node banyan.Atom) error {
+	return coded{exitNotFound, fmt.Errorf("no running node of the cluster is called %s (banyan node ls lists them)", node)}
 }
 
 // shown is an answer of package introspect, as programs read it.

@@ -229,11 +229,19 @@ func mayForget(ctx context.Context, r cluster.Remote, gone banyan.Atom) error {
 	return fmt.Errorf("forget %s: %w", gone, cluster.ErrUnknown)
 }
 
+// explained is an error that says already which node fails, and what to do about it.
+type explained struct{ error }
+
+// Unwrap is the error.
+func (e explained) Unwrap() error { return e.error }
+
 // explain adds to an error what to do about it.
 func explain(node banyan.Atom, err error) error {
 	code := exitCode(err)
-	say := func(format string) error { return coded{code, fmt.Errorf(format, node, cause(err))} }
+	say := func(format string) error { return coded{code, explained{fmt.Errorf(format, node, cause(err))}} }
 	switch {
+	case errors.As(err, new(explained)):
+		return err
 	case code == exitUnreachable && (errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)):
 		return say("%s gave no answer in time: %w (--timeout gives it more)")
 	case code == exitUnreachable:

@@ -42,10 +42,7 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 			}
 			k.timeout += q.Window
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
-				if err := takesPart(ctx, v, q.Node); err != nil {
-					return err
-				}
-				list, err := v.Processes(ctx, q)
+				list, err := processes(ctx, v, q)
 				if err != nil {
 					return err
 				}
@@ -70,14 +67,23 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 	return strict(c)
 }
 
-// takesPart checks the node of --on, if there is one: a wrong name must not look as if the cluster were not reached.
+// processes lists those of all nodes, or of the one that the query names.
+func processes(ctx context.Context, v introspect.View, q introspect.ProcessQuery) (list introspect.Processes, err error) {
+	if err := takesPart(ctx, v, q.Node); err != nil {
+		return list, err
+	}
+	err = about(ctx, v, q.Node, func() (err error) { list, err = v.Processes(ctx, q); return err })
+	return list, err
+}
+
+// takesPart checks the node of --on, if there is one, before anybody tries to reach it.
 func takesPart(ctx context.Context, v introspect.View, on banyan.Atom) error {
 	if on == "" {
 		return nil
 	}
 	names, err := v.Names(ctx)
 	if err == nil && !slices.Contains(names, on) {
-		return coded{exitNotFound, fmt.Errorf("--on %s: no node of the cluster is called so (banyan node ls lists them)", on)}
+		return noSuchNode(on)
 	}
 	return err
 }
@@ -124,10 +130,7 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 	} else if strings.HasPrefix(who, "<") {
 		return pid, coded{exitUsage, err}
 	}
-	if err := takesPart(ctx, v, banyan.Atom(on)); err != nil {
-		return banyan.PID{}, err
-	}
-	list, err := v.Processes(introspect.AtOnce(ctx), introspect.ProcessQuery{Filter: who, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
+	list, err := processes(introspect.AtOnce(ctx), v, introspect.ProcessQuery{Filter: who, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
 	if err != nil {
 		return banyan.PID{}, err
 	}
@@ -160,7 +163,7 @@ func withProcess(use, short string, f *format, do func(context.Context, *cobra.C
 				if err != nil {
 					return err
 				}
-				return do(ctx, c, v, pid)
+				return about(ctx, v, pid.Node, func() error { return do(ctx, c, v, pid) })
 			})
 		},
 	}

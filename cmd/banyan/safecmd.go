@@ -58,5 +58,8 @@ func unsafeReasons(ctx context.Context, v introspect.View, node banyan.Atom) (re
 		return nil, coded{exitNotFound, fmt.Errorf("no node of the cluster is called %s", node)}
 	}
 	more, err := storage.New(banyan.NodeOf(ctx)).Unsafe(ctx, node)
-	return append(introspect.Absent(nodes, node), more...), err
+	if err != nil { // the node itself is asked, not the one of the view
+		return nil, fmt.Errorf("only the node knows whether the database needs it, and %w", explain(node, err))
+	}
+	return append(introspect.Absent(nodes, node), more...), nil
 }

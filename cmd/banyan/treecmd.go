@@ -32,7 +32,8 @@ func treeCommand() *cobra.Command {
 				}
 			}
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
-				list, err := v.Trees(ctx, on)
+				var list []introspect.Tree
+				err := about(ctx, v, on, func() (err error) { list, err = v.Trees(ctx, on); return err })
 				if err != nil {
 					return err
 				}
