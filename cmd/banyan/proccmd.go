@@ -8,6 +8,7 @@ import (
 	"io"
 	"os/user"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -125,18 +126,27 @@ Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such process, 4 not reached or
 
 // process finds the one that is meant.
 func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID, error) {
-	if pid, err := introspect.ParsePID(who); err == nil {
-		return pid, nil
-	} else if strings.HasPrefix(who, "<") {
-		return pid, coded{exitUsage, err}
+	if who == "" { // as of a shell's variable that is not set: it would match a process without a name
+		return banyan.PID{}, usage("the name of the process is empty: want a name or a pid")
 	}
-	list, err := processes(introspect.AtOnce(ctx), v, introspect.ProcessQuery{Filter: who, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
+	pid, noPID := introspect.ParsePID(who)
+	if noPID == nil {
+		return pid, nil
+	}
+	name := who
+	if raw, err := strconv.Unquote(who); err == nil && printable(raw) == who { // as ps prints it
+		name = raw
+	}
+	list, err := processes(introspect.AtOnce(ctx), v, introspect.ProcessQuery{Filter: name, Node: banyan.Atom(on), System: true, Sort: introspect.ByName, Most: 1000})
 	if err != nil {
 		return banyan.PID{}, err
 	}
-	found := slices.DeleteFunc(list.Rows, func(p introspect.Process) bool { return p.Name != who })
+	found := slices.DeleteFunc(list.Rows, func(p introspect.Process) bool { return p.Name != name })
 	switch len(found) {
 	case 0:
+		if strings.HasPrefix(who, "<") {
+			return banyan.PID{}, coded{exitUsage, noPID}
+		}
 		if err := partly(list.Silent); err != nil {
 			return banyan.PID{}, coded{exitPartial, fmt.Errorf("%s was not found, but %v", who, err)}
 		}

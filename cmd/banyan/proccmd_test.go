@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -59,4 +60,28 @@ func TestLookCommands(t *testing.T) {
 	}
 	try(t, 0, "6\n", flags, "call", "shop:price", `"tea"`, "2")
 	try(t, exitUsage, "", flags, "call", "shop")
+}
+
+// Each name that ps prints finds its process. The empty name finds none.
+func TestOddNames(t *testing.T) {
+	n, flags := shop(t)
+	for _, name := range []string{"<till>", "two\nlines", `"quoted"`} {
+		pid := spawnTill(t, n, name)
+		try(t, 0, regexp.QuoteMeta(pid.String())+"\n", flags, "proc", "info", printable(name), "-o", "name")
+	}
+	if _, err := banyan.SpawnState(n, &till{}); err != nil {
+		t.Fatal(err)
+	}
+	if said := try(t, exitUsage, "", flags, "proc", "kill", ""); !strings.Contains(said, "is empty") {
+		t.Error(said)
+	}
+}
+
+func spawnTill(t *testing.T, n *banyan.Node, name string) banyan.PID {
+	t.Helper()
+	if _, err := banyan.SpawnState(n, &till{}, banyan.Name(banyan.Atom(name))); err != nil {
+		t.Fatal(err)
+	}
+	pid, _ := n.Whereis(banyan.Atom(name))
+	return pid
 }
