@@ -3,7 +3,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/user"
@@ -161,19 +163,32 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 	return banyan.PID{}, usage("%d processes are called %s: say which by --on NODE, or by its pid: %s", len(found), who, strings.Join(where, ", "))
 }
 
-// withProcess is a command about one.
-func withProcess(use, short string, f *format, do func(context.Context, *cobra.Command, introspect.View, banyan.PID) error) *cobra.Command {
+// lookTries is how often a name is looked up for a look at a process: one that crashes again and again may have ended
+// by the time it is asked. What changes a process is tried once.
+const lookTries = 4
+
+// withProcess is a command about one. If the process of a name has ended, the name is looked up again.
+func withProcess(use, short string, f *format, tries int, do func(context.Context, *cobra.Command, introspect.View, banyan.PID) error) *cobra.Command {
 	k := &connection{}
 	on := ""
 	c := &cobra.Command{
 		Use: use + " PROCESS", Short: short, Args: cobra.ExactArgs(1), ValidArgsFunction: k.completeProcesses,
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.look(c.Context(), f, func(ctx context.Context, v introspect.View) error {
-				pid, err := process(ctx, v, args[0], on)
-				if err != nil {
-					return err
+				var last banyan.PID
+				var ended error
+				for range tries {
+					pid, err := process(ctx, v, args[0], on)
+					if err != nil || pid == last {
+						return cmp.Or(ended, err)
+					}
+					err = about(ctx, v, pid.Node, func() error { return do(ctx, c, v, pid) })
+					if !errors.Is(err, introspect.ErrNoProcess) {
+						return err
+					}
+					last, ended = pid, err
 				}
-				return about(ctx, v, pid.Node, func() error { return do(ctx, c, v, pid) })
+				return ended
 			})
 		},
 	}
@@ -188,7 +203,7 @@ func withProcess(use, short string, f *format, do func(context.Context, *cobra.C
 
 func procInfoCommand() *cobra.Command {
 	var f format
-	return withProcess("info", "Show a process", &f, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+	return withProcess("info", "Show a process", &f, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
 		d, err := v.Process(ctx, pid, 0)
 		if err != nil {
 			return err
@@ -249,7 +264,7 @@ func detailLines(d introspect.Detail, now time.Time) [][2]string {
 }
 
 func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command {
-	return withProcess(use, short, nil, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+	return withProcess(use, short, nil, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
 		d, err := v.Process(ctx, pid, aspect)
 		if err != nil {
 			return err
@@ -271,7 +286,7 @@ func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command
 }
 
 func procActCommand(do introspect.Action, short, did string) *cobra.Command {
-	return withProcess(string(do), short, nil, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+	return withProcess(string(do), short, nil, 1, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
 		who := "banyan " + string(do)
 		if u, err := user.Current(); err == nil {
 			who = u.Username + ", by " + who

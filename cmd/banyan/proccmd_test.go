@@ -8,7 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/rpc"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
@@ -84,4 +87,23 @@ func spawnTill(t *testing.T, n *banyan.Node, name string) banyan.PID {
 	}
 	pid, _ := n.Whereis(banyan.Atom(name))
 	return pid
+}
+
+// A process that ends between the search for its name and the question is followed to its successor.
+func TestLookAtSuccessor(t *testing.T) {
+	n, flags := shop(t)
+	first := spawnTill(t, n, "printer")
+	var asked []banyan.PID
+	c := withProcess("info", "", nil, lookTries, func(_ context.Context, _ *cobra.Command, _ introspect.View, pid banyan.PID) error {
+		if asked = append(asked, pid); pid != first {
+			return nil
+		}
+		n.Unregister("printer")
+		spawnTill(t, n, "printer")
+		return introspect.ErrNoProcess
+	})
+	c.SetArgs(append(flags, "printer"))
+	if err := c.ExecuteContext(t.Context()); err != nil || len(asked) != 2 {
+		t.Errorf("%v after %v", err, asked)
+	}
 }
