@@ -139,11 +139,14 @@ const completeTime = 2 * introspect.Patience
 func (k *connection) completeProcesses(c *cobra.Command, args []string, typed string) (list []string, _ cobra.ShellCompDirective) {
 	if len(args) == 0 {
 		k.timeout = completeTime
+		on, _ := c.Flags().GetString("on") // without the flag: all nodes
+		q := introspect.ProcessQuery{Filter: typed, Node: banyan.Atom(on), Sort: introspect.ByName, Most: 200}
 		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // without an answer there is nothing to offer
-			p, err := v.Processes(introspect.AtOnce(ctx), introspect.ProcessQuery{Filter: typed, Sort: introspect.ByName, Most: 200})
+			p, err := v.Processes(introspect.AtOnce(ctx), q)
 			for _, r := range p.Rows {
-				if r.Name != "" && strings.HasPrefix(r.Name, typed) {
-					list = append(list, r.Name+"\t"+string(r.PID.Node)+" "+r.Kind)
+				// A key of an entity is part of its name, and anybody may have chosen it: it must not steer the shell.
+				if r.Name != "" && strings.HasPrefix(r.Name, typed) && printable(r.Name) == r.Name {
+					list = append(list, r.Name+"\t"+printable(string(r.PID.Node)+" "+r.Kind))
 				}
 			}
 			return err
@@ -159,7 +162,7 @@ func (k *connection) completeNodes(c *cobra.Command, args []string, _ string) (l
 		_ = k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error { // likewise
 			nodes, err := v.Names(ctx)
 			for _, n := range nodes {
-				list = append(list, string(n))
+				list = append(list, printable(string(n)))
 			}
 			return err
 		})
