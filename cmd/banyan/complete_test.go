@@ -40,3 +40,24 @@ func TestCompleteProcesses(t *testing.T) {
 		t.Errorf("of another node: %q", words)
 	}
 }
+
+// Each command that takes a node offers the nodes, and a flag with few values offers those.
+func TestCompleteNodesAndValues(t *testing.T) {
+	_, flags := shop(t)
+	for line, want := range map[string]string{
+		"node info": "shop@127.0.0.1", "node drain": "shop@127.0.0.1", "node undrain": "shop@127.0.0.1",
+		"node forget": "shop@127.0.0.1", "node safe": "shop@127.0.0.1", "db remove": "shop@127.0.0.1",
+		"ping": "shop@127.0.0.1", "tree": "shop@127.0.0.1", "events": "shop@127.0.0.1", "logs": "shop@127.0.0.1",
+		"ps --sort": "restarts", "alarms -o": "jsonl", "logs --level": "warn",
+	} {
+		command, flag, _ := strings.Cut(line, " -")
+		args := slices.Concat(strings.Fields(command), flags)
+		if flag != "" {
+			args = append(args, "-"+flag)
+		}
+		const noFiles = ":4"
+		if words, directive := offered(t, append(args, "")...); !slices.Contains(words, want) || directive != noFiles {
+			t.Errorf("%s: %q, %s", line, words, directive)
+		}
+	}
+}

@@ -36,11 +36,15 @@ type connection struct {
 // unread is the value of a number whose environment variable cannot be read: no flag takes it.
 const unread = -1
 
-// flags adds them. Each has an environment variable, which a flag goes before.
+// flags adds them. Each has an environment variable, which a flag goes before. A command whose first argument is
+// NODE gets it completed.
 func (k *connection) flags(c *cobra.Command, timeout time.Duration) {
 	f := c.PersistentFlags()
 	k.given = f.Changed
 	f.StringVar(&k.node, "node", os.Getenv("BANYAN_NODE"), "the running node to ask, name@host; of several, with commas, the first that is reached (BANYAN_NODE)")
+	if words := strings.Fields(c.Use); len(words) > 1 && strings.Trim(words[1], "[].") == "NODE" {
+		c.ValidArgsFunction = k.completeNodes
+	}
 	f.StringVar(&k.cookieFile, "cookie-file", os.Getenv("BANYAN_COOKIE_FILE"), "the file with the cluster's cookie (BANYAN_COOKIE_FILE; default ~/.erlang.cookie)")
 	f.BoolVar(&k.cookieGroup, "cookie-group", fromEnv(k, "cookie-group", "BANYAN_COOKIE_GROUP", false, false, strconv.ParseBool), "the group of the cookie's file may read it, as of a secret in Kubernetes (BANYAN_COOKIE_GROUP)")
 	f.StringVar(&k.tls, "tls", os.Getenv("BANYAN_TLS"), "where links are encrypted: the file of certificates, as for Erlang's -ssl_dist_optfile (BANYAN_TLS)")

@@ -82,7 +82,6 @@ func eventsCommand() *cobra.Command {
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error { return printEvents(ctx, c, v, on, most, follow, f) })
 		},
 	}
-	c.ValidArgsFunction = k.completeNodes
 	k.flags(c, answerTime)
 	f.flags(c)
 	c.Flags().IntVarP(&most, "most", "n", 50, "how many, 500 at most")

@@ -43,12 +43,12 @@ func logsCommand() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.completeNodes
 	k.flags(c, answerTime)
 	f.flags(c)
 	c.Flags().IntVarP(&most, "most", "n", 100, "how many, 1000 at most")
 	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until Ctrl-C")
 	c.Flags().StringVar(&level, "level", level, "from which level on: debug, info, warn or error")
+	offer(c, "level", "debug", "info", "warn", "error")
 	return strict(c)
 }
 

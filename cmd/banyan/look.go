@@ -174,3 +174,9 @@ func (k *connection) completeNodes(c *cobra.Command, args []string, _ string) (l
 func (k *connection) completeOn(c *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 	return k.completeNodes(c, nil, typed)
 }
+
+// offer has a flag completed with the values that it takes.
+func offer(c *cobra.Command, flag string, values ...string) {
+	complete := cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp)
+	_ = c.RegisterFlagCompletionFunc(flag, complete) // the flag is there
+}

@@ -20,6 +20,7 @@ type format struct {
 // flags adds the flags for it.
 func (f *format) flags(c *cobra.Command) {
 	c.Flags().StringVarP(&f.name, "output", "o", "table", "table, wide, json, jsonl or name")
+	offer(c, "output", "table", "wide", "json", "jsonl", "name")
 	c.Flags().BoolVar(&f.asJSON, "json", false, "the same as -o json")
 }
 

@@ -67,6 +67,7 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 	c.Flags().DurationVar(&q.Window, "window", 0, "watch for so long, a minute at most: rates, growth and restarts are those of that time")
 	c.Flags().BoolVar(&q.System, "system", false, "Banyan's own too")
 	_ = c.RegisterFlagCompletionFunc("on", k.completeOn)
+	offer(c, "sort", strings.Split(orderNames(), ", ")...)
 	return strict(c)
 }
 

@@ -18,7 +18,7 @@ import (
 func safeCommand() *cobra.Command {
 	var k connection
 	c := &cobra.Command{
-		Use: "safe NODE", Short: "Say whether a node may be restarted now, and if not why", Args: cobra.ExactArgs(1), ValidArgsFunction: k.completeNodes,
+		Use: "safe NODE", Short: "Say whether a node may be restarted now, and if not why", Args: cobra.ExactArgs(1),
 		Long: `Safe asks whether the others can do without a node for a while: the database keeps its majority in each group, and no other node is missing.
 
 Exit codes: 0 it may be restarted, 1 it may not, 2 wrong usage, 3 no such node, 4 not reached or no answer in time, 5 denied.`,

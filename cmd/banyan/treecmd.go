@@ -54,7 +54,6 @@ func treeCommand() *cobra.Command {
 			})
 		},
 	}
-	c.ValidArgsFunction = k.completeNodes
 	k.flags(c, answerTime)
 	f.flags(c)
 	c.Flags().BoolVar(&system, "system", false, "those of Banyan's own packages too")
