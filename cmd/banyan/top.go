@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -197,7 +198,7 @@ func (t *top) text() string {
 		return strings.Join(append(lines, fit(end, t.width)), "\n") + "\n"
 	}
 	if t.err != nil {
-		add("no answer: %v", t.err)
+		add("no answer: %v", cause(t.err))
 	}
 	t.nodeLines(add, max(t.height/2, 5)-len(lines))
 	add("")
@@ -211,6 +212,15 @@ func (t *top) text() string {
 	}
 	if t.paused {
 		head += ", paused"
+	}
+	if !t.taken.IsZero() { // a picture stands while the asked node hangs
+		head += ", at " + t.taken.Local().Format(time.TimeOnly)
+	}
+	for _, f := range t.list.Silent {
+		head += ", without " + string(f.Node)
+	}
+	if t.err != nil {
+		head = "the processes are not known"
 	}
 	add("%s", head)
 	wide := 12 // what matters stands within 80 columns; where there are more, nodes have their whole names
@@ -276,14 +286,17 @@ func (t *top) nodeLines(add func(string, ...any), room int) {
 	room -= 2 + len(nodes)
 	hidden := 0
 	for _, n := range nodes {
-		state, memory := n.State, ""
+		state, memory, alarms := n.State, "", ""
+		if n.Watched || len(n.Alarms) > 0 { // else nobody knows
+			alarms = strconv.Itoa(len(n.Alarms))
+		}
 		if n.Missing() {
 			state = "no answer"
 		}
 		if n.Memory >= 0 {
 			memory = size(uint64(n.Memory))
 		}
-		add("%-22s %-11s %8s %8s %9s %9s %6d", n.Name, state, perSecond(n.In), known(n.Queue), known(n.Processes), memory, len(n.Alarms))
+		add("%-22s %-11s %8s %8s %9s %9s %6s", n.Name, state, perSecond(n.In), known(n.Queue), known(n.Processes), memory, cmp.Or(alarms, "-"))
 		shown := min(len(n.Alarms), max(room, 0))
 		for _, a := range n.Alarms[:shown] {
 			add("  ! %s: %s", a.Kind, a.Text)

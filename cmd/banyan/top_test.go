@@ -4,6 +4,7 @@ package main
 
 import (
 	"errors"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -100,5 +101,23 @@ func TestTop(t *testing.T) {
 	has("no answer", "no answer: not reached")
 	if press("q") != doQuit {
 		t.Error("q does not end it")
+	}
+}
+
+// What is not known does not look as if all were well.
+func TestTopSaysWhatIsMissing(t *testing.T) {
+	m := newTop(time.Now)
+	p := seen()
+	p.list.Silent = []introspect.Failure{{Node: "b@host", Why: "it is not reached"}}
+	p.taken = time.Date(2020, 1, 1, 3, 4, 5, 0, time.Local)
+	m.see(p)
+	for _, want := range []string{`(?m)^b@host +no answer +-$`, "at 03:04:05, without b@host"} {
+		if !regexp.MustCompile(want).MatchString(m.text()) {
+			t.Errorf("there is no %s in\n%s", want, m.text())
+		}
+	}
+	m.see(picture{err: &banyan.OpError{Op: "call", To: "banyan_introspect@a@host", Err: banyan.ErrTimeout}})
+	if text := m.text(); strings.Contains(text, "0 processes") || strings.Contains(text, "banyan_introspect") {
+		t.Error(text)
 	}
 }

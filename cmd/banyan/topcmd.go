@@ -58,14 +58,16 @@ type picture struct {
 	nodes []introspect.Node
 	list  introspect.Processes
 	err   error
+	taken time.Time
 }
 
 func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery) (p picture) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	if p.nodes, p.err = v.Nodes(ctx); p.err == nil {
-		p.list, p.err = v.Processes(ctx, q)
+		p.list, p.err = processes(ctx, v, q)
 	}
+	p.taken = time.Now()
 	return p
 }
 
