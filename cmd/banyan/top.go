@@ -180,6 +180,9 @@ func (t *top) nextNode() {
 	t.query.Node = names[(slices.Index(names, t.query.Node)+1)%len(names)]
 }
 
+// besideNames is how many columns a row needs for its figures, its status and the beginning of its type.
+const besideNames = 58
+
 // text is the screen.
 func (t *top) text() string {
 	var lines []string
@@ -227,7 +230,11 @@ func (t *top) text() string {
 	for _, n := range t.nodes {
 		wide = max(wide, min(len(n.Name), t.width-80))
 	}
-	row := "%s %-22s %-" + strconv.Itoa(wide) + "s %7s %8s %5s %8s %-9s %s"
+	long := 22 // and then processes, whose names often differ at the end only
+	for _, p := range t.list.Rows {
+		long = max(long, min(utf8.RuneCountInString(printable(p.Name)), t.width-wide-besideNames))
+	}
+	row := "%s %-" + strconv.Itoa(long) + "s %-" + strconv.Itoa(wide) + "s %7s %8s %5s %8s %-9s %s"
 	figure, of := t.figure()
 	kind := func(text string) string {
 		if t.width < 100 {
@@ -243,7 +250,7 @@ func (t *top) text() string {
 		if first+i == t.at && t.height > 0 {
 			mark = ">"
 		}
-		add(row, mark, fit(called(p), 22), fit(string(p.PID.Node), wide), known(p.Queue), of(p), age(p.Started, t.now()), known(p.Restarts), p.Status, kind(p.Kind))
+		add(row, mark, fit(called(p), long), fit(string(p.PID.Node), wide), known(p.Queue), of(p), age(p.Started, t.now()), known(p.Restarts), p.Status, kind(p.Kind))
 	}
 	end := "q quit  enter details  s sort  / filter  n node  k kill  p pause"
 	if t.killing {

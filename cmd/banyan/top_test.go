@@ -121,3 +121,18 @@ func TestTopSaysWhatIsMissing(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// A wide screen has room for long names. A narrow one keeps its figures.
+func TestTopLongNames(t *testing.T) {
+	m := newTop(time.Now)
+	p := seen()
+	p.list.Rows[0].Name = "place/cart:0b1c2d3e-4f50-6172-8394-a5b6c7d8e9f0"
+	m.see(p)
+	if text := m.text(); !strings.Contains(text, "STATUS") {
+		t.Error(text)
+	}
+	m.width = 120
+	if text := m.text(); !strings.Contains(text, p.list.Rows[0].Name) || !strings.Contains(text, "*shop.Cart") {
+		t.Error(text)
+	}
+}
