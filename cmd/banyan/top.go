@@ -28,6 +28,7 @@ type top struct {
 	detail        []string
 	from          int // the first line of it that is shown
 	said          string
+	printed       bool // once, where nobody can press a key
 	now           func() time.Time
 }
 
@@ -247,10 +248,13 @@ func (t *top) text() string {
 	first := max(0, t.at-room+1)
 	for i, p := range t.list.Rows[first:min(first+room, len(t.list.Rows))] {
 		mark := " "
-		if first+i == t.at && t.height > 0 {
+		if first+i == t.at && !t.printed {
 			mark = ">"
 		}
 		add(row, mark, fit(called(p), long), fit(string(p.PID.Node), wide), known(p.Queue), of(p), age(p.Started, t.now()), known(p.Restarts), p.Status, kind(p.Kind))
+	}
+	if t.printed {
+		return strings.Join(lines, "\n") + "\n"
 	}
 	end := "q quit  enter details  s sort  / filter  n node  k kill  p pause"
 	if t.killing {

@@ -136,3 +136,17 @@ func TestTopLongNames(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+// Into a pipe top prints no keys and no cursor, and misses nodes as ps does.
+func TestTopWithoutTerminal(t *testing.T) {
+	n, flags := shop(t)
+	spawnTill(t, n, "till")
+	try(t, 0, `(?s)NODE .*\n  till [^\n]*\n`, flags, "top")
+	p := seen()
+	for range 2 {
+		if list := p.missing(); len(list) != 1 || list[0].Node != "b@host" {
+			t.Errorf("missing: %v", list)
+		}
+		p.list.Silent = p.missing()
+	}
+}

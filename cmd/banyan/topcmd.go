@@ -3,8 +3,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"os"
+	"slices"
 	"time"
 
 	tea "charm.land/bubbletea/v2"
@@ -20,7 +22,7 @@ func topCommand() *cobra.Command {
 		Use: "top", Short: "Watch the processes of all nodes", Args: cobra.NoArgs,
 		Long: `Top shows the nodes, their alarms, and the processes that come first, again and again. Keys: arrows and page keys choose a process, Enter shows it, s sorts by
 something else, / looks for a name, n takes the next node, k kills, p pauses, q ends. F3, F4, F6, F9 and F10 are as in htop.
-Where the output is no terminal it prints one picture.`,
+Where the output is no terminal it prints one picture, and ends with exit code 6 if some nodes did not answer.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			terminal := isTerminal(os.Stdout) && isTerminal(os.Stdin)
 			if terminal {
@@ -34,10 +36,10 @@ Where the output is no terminal it prints one picture.`,
 					if p.err != nil {
 						return p.err
 					}
-					m.width, m.height = 160, 60
+					m.width, m.height, m.printed = 160, 60, true
 					m.picture = p
 					_, err := c.OutOrStdout().Write([]byte(m.text()))
-					return err
+					return cmp.Or(err, partly(p.missing()))
 				}
 				_, err := tea.NewProgram(&screenTop{m, ask, func(p introspect.Process, do introspect.Action) error {
 					return v.Act(ctx, p.PID, do, "banyan top")
@@ -59,6 +61,17 @@ type picture struct {
 	list  introspect.Processes
 	err   error
 	taken time.Time
+}
+
+// missing are the nodes that one of its two answers lacks.
+func (p picture) missing() []introspect.Failure {
+	list := slices.Clone(p.list.Silent)
+	for _, n := range p.nodes {
+		if n.Missing() && !slices.ContainsFunc(list, func(f introspect.Failure) bool { return f.Node == n.Name }) {
+			list = append(list, introspect.Failure{Node: n.Name, Why: n.Silent})
+		}
+	}
+	return list
 }
 
 func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery) (p picture) {
