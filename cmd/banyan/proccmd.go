@@ -288,14 +288,18 @@ func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command
 
 func procActCommand(do introspect.Action, short, did string) *cobra.Command {
 	return withProcess(string(do), short, nil, 1, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
-		who := "banyan " + string(do)
-		if u, err := user.Current(); err == nil {
-			who = u.Username + ", by " + who
-		}
-		if err := v.Act(ctx, pid, do, who); err != nil {
+		if err := v.Act(ctx, pid, do, signed(c.CommandPath())); err != nil {
 			return err
 		}
 		_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s\n", pid, did)
 		return err
 	})
+}
+
+// signed says who does something by a command, for the node's log.
+func signed(command string) string {
+	if u, err := user.Current(); err == nil {
+		return u.Username + ", by " + command
+	}
+	return command
 }

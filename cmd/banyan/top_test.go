@@ -3,11 +3,16 @@
 package main
 
 import (
+	"context"
 	"errors"
+	"io"
+	"os/user"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	tea "charm.land/bubbletea/v2"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
@@ -148,5 +153,42 @@ func TestTopWithoutTerminal(t *testing.T) {
 			t.Errorf("missing: %v", list)
 		}
 		p.list.Silent = p.missing()
+	}
+}
+
+func TestTopWantsAPause(t *testing.T) {
+	_, flags := shop(t)
+	try(t, exitUsage, "", flags, "top", "--every", "0")
+}
+
+// A signal ends top as q does.
+func TestTopEndsWithItsContext(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	s := &screenTop{top: newTop(time.Now), every: time.Hour, ask: func(introspect.ProcessQuery) picture {
+		cancel()
+		return seen()
+	}}
+	if err := watch(ctx, s, tea.WithInput(nil), tea.WithOutput(io.Discard), tea.WithoutSignalHandler()); err != nil {
+		t.Error(err)
+	}
+}
+
+// The node's events say who has killed, and by which command.
+func TestActionsAreSigned(t *testing.T) {
+	u, err := user.Current()
+	if err != nil {
+		t.Skip(err)
+	}
+	n, flags := shop(t)
+	sysmon.Start(n)
+	kill := actor(n.Context(t.Context()), introspect.Through(), time.Minute)
+	if err := kill(introspect.Process{PID: spawnTill(t, n, "first")}, introspect.Kill); err != nil {
+		t.Fatal(err)
+	}
+	spawnTill(t, n, "second")
+	try(t, 0, `.* killed\n`, flags, "proc", "kill", "second")
+	for _, command := range []string{"top", "proc kill"} {
+		try(t, 0, `(?s).* by `+regexp.QuoteMeta(u.Username)+`, by banyan `+command+`\n.*`, flags, "events")
 	}
 }

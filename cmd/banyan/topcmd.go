@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"slices"
 	"time"
@@ -24,13 +25,19 @@ func topCommand() *cobra.Command {
 something else, / looks for a name, n takes the next node, k kills, p pauses, q ends. F3, F4, F6, F9 and F10 are as in htop.
 Where the output is no terminal it prints one picture, and ends with exit code 6 if some nodes did not answer.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			terminal := isTerminal(os.Stdout) && isTerminal(os.Stdin)
+			if every <= 0 { // it would ask the cluster without a pause
+				return usage("--every %v: want more than nothing", every)
+			}
+			if err := k.check(); err != nil {
+				return err
+			}
+			terminal, patience := isTerminal(os.Stdout) && isTerminal(os.Stdin), k.timeout
 			if terminal {
 				k.timeout = forever
 			}
 			return k.look(c.Context(), nil, func(ctx context.Context, v introspect.View) error {
 				m := newTop(time.Now)
-				ask := func(q introspect.ProcessQuery) picture { return take(ctx, v, q) }
+				ask := func(q introspect.ProcessQuery) picture { return take(ctx, v, q, patience) }
 				if !terminal {
 					p := ask(m.query)
 					if p.err != nil {
@@ -41,18 +48,36 @@ Where the output is no terminal it prints one picture, and ends with exit code 6
 					_, err := c.OutOrStdout().Write([]byte(m.text()))
 					return cmp.Or(err, partly(p.missing()))
 				}
-				_, err := tea.NewProgram(&screenTop{m, ask, func(p introspect.Process, do introspect.Action) error {
-					return v.Act(ctx, p.PID, do, "banyan top")
-				}, func(p introspect.Process) (introspect.Detail, error) {
-					return v.Process(ctx, p.PID, introspect.WithState)
-				}, every, 0, false}, tea.WithContext(ctx)).Run()
-				return err
+				return watch(ctx, &screenTop{top: m, ask: ask, act: actor(ctx, v, patience), every: every,
+					detail: func(p introspect.Process) (introspect.Detail, error) {
+						ctx, cancel := context.WithTimeout(ctx, patience)
+						defer cancel()
+						return v.Process(ctx, p.PID, introspect.WithState)
+					}})
 			})
 		},
 	}
 	k.flags(c, answerTime)
 	c.Flags().DurationVar(&every, "every", every, "how often")
 	return strict(c)
+}
+
+// watch has a screen take the terminal until a key or a signal ends it. Neither is a failure.
+func watch(ctx context.Context, s *screenTop, opts ...tea.ProgramOption) error {
+	_, err := tea.NewProgram(s, append(opts, tea.WithContext(ctx))...).Run()
+	if ctx.Err() != nil || errors.Is(err, tea.ErrInterrupted) {
+		return nil
+	}
+	return err
+}
+
+// actor does to processes what keys ask for, in the user's name.
+func actor(ctx context.Context, v introspect.View, patience time.Duration) func(introspect.Process, introspect.Action) error {
+	return func(p introspect.Process, do introspect.Action) error {
+		ctx, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
+		return v.Act(ctx, p.PID, do, signed("banyan top"))
+	}
 }
 
 // picture is what was seen at one moment.
@@ -74,8 +99,8 @@ func (p picture) missing() []introspect.Failure {
 	return list
 }
 
-func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery) (p picture) {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery, patience time.Duration) (p picture) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	if p.nodes, p.err = v.Nodes(ctx); p.err == nil {
 		p.list, p.err = processes(ctx, v, q)
