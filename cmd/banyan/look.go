@@ -124,11 +124,13 @@ func age(t, now time.Time) string {
 	}
 }
 
-// printJSON prints one answer.
-func printJSON(c *cobra.Command, v any) error {
+// printJSON prints one answer; as jsonl in one line.
+func printJSON(c *cobra.Command, f format, v any) error {
 	e := json.NewEncoder(c.OutOrStdout())
 	e.SetEscapeHTML(false) // pids have < and >
-	e.SetIndent("", "  ")
+	if f.name != "jsonl" {
+		e.SetIndent("", "  ")
+	}
 	return e.Encode(shown[any]{v})
 }
 

@@ -211,7 +211,7 @@ func procInfoCommand() *cobra.Command {
 		}
 		switch f.name {
 		case "json", "jsonl":
-			return printJSON(c, d)
+			return printJSON(c, f, d)
 		case "name":
 			_, err := fmt.Fprintln(c.OutOrStdout(), d.PID)
 			return err

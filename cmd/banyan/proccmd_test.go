@@ -107,3 +107,16 @@ func TestLookAtSuccessor(t *testing.T) {
 		t.Errorf("%v after %v", err, asked)
 	}
 }
+
+// Jsonl is one object in each line. A tree in JSON misses nodes as one in a table does.
+func TestJSONLines(t *testing.T) {
+	n, flags := shop(t)
+	spawnTill(t, n, "till")
+	try(t, 0, `\{"pid":.*\}\n`, flags, "proc", "info", "till", "-o", "jsonl")
+	try(t, 0, `\{"node":.*\}\n`, flags, "tree", "-o", "jsonl")
+	try(t, 0, `(?s)\[\n  \{\n    "node":.*\]\n`, flags, "tree", "-o", "json")
+	list := []introspect.Tree{{Node: "b@host", Silent: "it is not reached"}}
+	if err := printTreesJSON(&strings.Builder{}, format{name: "json"}, list); exitCode(err) != exitPartial {
+		t.Errorf("a silent node: %v", err)
+	}
+}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -38,7 +39,7 @@ func treeCommand() *cobra.Command {
 					return err
 				}
 				if f.name == "json" || f.name == "jsonl" {
-					return printJSON(c, list)
+					return printTreesJSON(c.OutOrStdout(), f, list)
 				}
 				if !system {
 					for i := range list {
@@ -103,12 +104,25 @@ func family(list []introspect.Branch) (size int, looks string) {
 	return size, b.String()
 }
 
-func printTrees(w io.Writer, list []introspect.Tree) error {
-	var b strings.Builder
-	var silent []introspect.Failure
+// silentTrees are the nodes that gave none.
+func silentTrees(list []introspect.Tree) (silent []introspect.Failure) {
 	for _, t := range list {
 		if t.Silent != "" {
 			silent = append(silent, introspect.Failure{Node: t.Node, Why: t.Silent})
+		}
+	}
+	return silent
+}
+
+// printTreesJSON prints them for programs; as jsonl each node in one line.
+func printTreesJSON(w io.Writer, f format, list []introspect.Tree) error {
+	return cmp.Or(show(list, 0, nil, nil, nil).print(w, f), partly(silentTrees(list)))
+}
+
+func printTrees(w io.Writer, list []introspect.Tree) error {
+	var b strings.Builder
+	for _, t := range list {
+		if t.Silent != "" {
 			continue
 		}
 		fmt.Fprintln(&b, printable(string(t.Node)))
@@ -137,7 +151,7 @@ func printTrees(w io.Writer, list []introspect.Tree) error {
 	if _, err := io.WriteString(w, b.String()); err != nil {
 		return err
 	}
-	return partly(silent)
+	return partly(silentTrees(list))
 }
 
 // remarks are what is worth a word about a branch.
