@@ -3,11 +3,10 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"math/big"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -23,6 +22,7 @@ func callCommand() *cobra.Command {
 		Use: "call MODULE:FUNCTION [ARGUMENT...]", Short: "Call a function of a node, as erl_call does", Args: cobra.MinimumNArgs(1),
 		Long: `Call calls a function that a Banyan node has registered (package rpc), or one of an Erlang or Elixir node. An argument is JSON: a number, "text", a list, an
 object, true, false, null. A word that is no JSON is an atom, and :word too.
+Write -- before the first negative number, and all flags before that.
 
 Exit codes: 0 done, 1 the function failed, 2 wrong usage, 4 not reached or no answer in time, 5 denied.`,
 		Example: "  banyan call --node a@127.0.0.1 shop:price '\"tea\"' 3",
@@ -55,14 +55,17 @@ Exit codes: 0 done, 1 the function failed, 2 wrong usage, 4 not reached or no an
 
 // argument reads one.
 func argument(text string) (any, error) {
-	d := json.NewDecoder(bytes.NewReader([]byte(text)))
-	d.UseNumber()
-	var v any
-	if err := d.Decode(&v); err != nil || d.More() {
+	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil { // the whole text, unlike a decoder
 		if strings.ContainsAny(text, "[]{}\"") {
-			return nil, usage("%s: %w: want JSON, or a word", text, errors.Join(err))
+			return nil, usage("%s: %w: want JSON, or a word", text, err)
 		}
 		return banyan.Atom(strings.TrimPrefix(text, ":")), nil
+	}
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	var v any
+	if err := d.Decode(&v); err != nil {
+		return nil, usage("%s: %w", text, err)
 	}
 	return term(v), nil
 }
@@ -74,6 +77,9 @@ func term(v any) any {
 		return banyan.Atom("nil")
 	case json.Number:
 		if n, err := v.Int64(); err == nil {
+			return n
+		}
+		if n, ok := new(big.Int).SetString(v.String(), 10); ok {
 			return n
 		}
 		f, _ := v.Float64() // JSON has no others

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -118,5 +119,18 @@ func TestJSONLines(t *testing.T) {
 	list := []introspect.Tree{{Node: "b@host", Silent: "it is not reached"}}
 	if err := printTreesJSON(&strings.Builder{}, format{name: "json"}, list); exitCode(err) != exitPartial {
 		t.Errorf("a silent node: %v", err)
+	}
+}
+
+// A function gets what was typed, or nothing: no rounded number, and no part of a text that is wrong.
+func TestArgumentsAreExact(t *testing.T) {
+	const huge = "18446744073709551615"
+	if v, err := argument(huge); fmt.Sprint(v) != huge || err != nil {
+		t.Errorf("%s is %v, %v", huge, v, err)
+	}
+	for _, text := range []string{"[1]]", `{"a":1}}`, "[1] [2]"} {
+		if v, err := argument(text); exitCode(err) != exitUsage || strings.Contains(err.Error(), "%!") {
+			t.Errorf("%s is %v, %v", text, v, err)
+		}
 	}
 }
