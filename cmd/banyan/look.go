@@ -97,6 +97,14 @@ func known[T int | int64](n T) string {
 	return fmt.Sprint(n)
 }
 
+// several prints a number with the words that fit it.
+func several[T int | int64](n T, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
 func perSecond(r float64) string {
 	switch {
 	case r < 0:

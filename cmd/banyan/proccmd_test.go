@@ -134,3 +134,10 @@ func TestArgumentsAreExact(t *testing.T) {
 		}
 	}
 }
+
+func TestOneIsSingular(t *testing.T) {
+	b := introspect.Branch{PID: banyan.PID{Node: "a@host", ID: 4}, Restarts: 1, Queue: 1, LeftOut: 1}
+	if have, want := remarks(b), "  (restarted 1 time, 1 message waits, 1 child more)"; have != want {
+		t.Errorf("%q, want %q", have, want)
+	}
+}

@@ -210,7 +210,7 @@ func (t *top) text() string {
 	if t.query.Node != "" {
 		where = string(t.query.Node)
 	}
-	head := fmt.Sprintf("%d processes of %s, by %s", t.list.Matching, where, t.query.Sort)
+	head := fmt.Sprintf("%s of %s, by %s", several(t.list.Matching, "process", "processes"), where, t.query.Sort)
 	if t.query.Filter != "" || t.typing {
 		head += ", with /" + t.query.Filter + map[bool]string{true: "_"}[t.typing]
 	}
@@ -316,9 +316,9 @@ func (t *top) nodeLines(add func(string, ...any), room int) {
 		hidden += len(n.Alarms) - shown
 	}
 	if left := len(t.nodes) - len(nodes); left > 0 {
-		add("  %d more nodes: see banyan node ls", left)
+		add("  %s: see banyan node ls", several(left, "more node", "more nodes"))
 	} else if hidden > 0 {
-		add("  %d more alarms: see banyan alarms", hidden)
+		add("  %s: see banyan alarms", several(hidden, "more alarm", "more alarms"))
 	}
 }
 

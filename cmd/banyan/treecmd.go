@@ -142,10 +142,10 @@ func printTrees(w io.Writer, list []introspect.Tree) error {
 			b.WriteString(map[bool]string{true: "└─ ", false: "├─ "}[last] + printable(x.Name) + remarks(x) + "\n")
 		}
 		if t.LeftOut > 0 {
-			fmt.Fprintf(&b, "   and the children of %d more supervisors\n", t.LeftOut)
+			fmt.Fprintf(&b, "   and the children of %s\n", several(t.LeftOut, "more supervisor", "more supervisors"))
 		}
 		if t.Others > 0 {
-			fmt.Fprintf(&b, "   and %d that belong to no supervisor here\n", t.Others)
+			fmt.Fprintf(&b, "   and %s to no supervisor here\n", several(t.Others, "that belongs", "that belong"))
 		}
 	}
 	if _, err := io.WriteString(w, b.String()); err != nil {
@@ -167,13 +167,13 @@ func remarks(b introspect.Branch) string {
 		s = append(s, b.Status)
 	}
 	if b.Restarts > 0 {
-		s = append(s, fmt.Sprintf("restarted %d times", b.Restarts))
+		s = append(s, "restarted "+several(b.Restarts, "time", "times"))
 	}
 	if b.Queue > 0 {
-		s = append(s, fmt.Sprintf("%d messages wait", b.Queue))
+		s = append(s, several(b.Queue, "message waits", "messages wait"))
 	}
 	if b.LeftOut > 0 {
-		s = append(s, fmt.Sprintf("%d children more", b.LeftOut))
+		s = append(s, several(b.LeftOut, "child more", "children more"))
 	}
 	if len(s) == 0 {
 		return ""
