@@ -9,6 +9,6 @@
 //
 // A node is ready when it has joined its cluster, if it is to be in one, is not being taken out of service,
 // and its part of the database can be read and written, if it has one. The reason is in the body, a line
-// each. Nobody needs to be let in: the answers tell nothing else. Everything may be called from any
-// goroutine, and takes two seconds at most.
+// each. Nobody needs to be let in, and a reason may have the text of an error, with the path of a file.
+// Everything may be called from any goroutine, and takes two seconds at most.
 package health

@@ -39,7 +39,7 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 	for i, check := range o.Checks {
 		o.Checks[i] = bounded(check)
 	}
-	joined := new(atomic.Bool)
+	seen := new(seen)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(node.Context(r.Context()), patience)
 		defer cancel()
@@ -54,10 +54,13 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 				reasons = []string{err.Error()}
 			}
 		case strings.HasSuffix(r.URL.Path, "/ready"):
-			good, reasons = "ready", ready(ctx, node, o, joined)
+			good, reasons = "ready", ready(ctx, node, o, seen)
 		default:
 			http.NotFound(w, r)
 			return
+		}
+		for i, reason := range reasons {
+			reasons[i] = strings.Join(strings.Fields(reason), " ") // a line each
 		}
 		if len(reasons) > 0 {
 			w.WriteHeader(http.StatusServiceUnavailable)
@@ -90,11 +93,13 @@ func Live(ctx context.Context, node *banyan.Node) error {
 
 // Ready says why the node should get no work now. Empty: it should.
 func Ready(ctx context.Context, node *banyan.Node, o Options) (reasons []string) {
-	return ready(ctx, node, o, new(atomic.Bool))
+	return ready(ctx, node, o, new(seen))
 }
 
-// ready notes in joined that the node is in a cluster. Once it is out again, it looks like one that never was.
-func ready(ctx context.Context, node *banyan.Node, o Options, joined *atomic.Bool) (reasons []string) {
+// seen is what a node has had. Once that is gone, the node looks like one that never had it.
+type seen struct{ cluster, database atomic.Bool }
+
+func ready(ctx context.Context, node *banyan.Node, o Options, seen *seen) (reasons []string) {
 	select {
 	case <-node.Done(): // it would look like one without cluster and database
 		return []string{"it has stopped"}
@@ -108,11 +113,11 @@ func ready(ctx context.Context, node *banyan.Node, o Options, joined *atomic.Boo
 	}
 	i, err := cluster.At(node.Name()).Info(ctx)
 	if err == nil {
-		joined.Store(true)
+		seen.cluster.Store(true)
 	}
 	switch {
 	case errors.Is(err, cluster.ErrNoCluster):
-		if joined.Load() {
+		if seen.cluster.Load() {
 			add("it no longer takes part in its cluster")
 		} else if o.Cluster {
 			add("it has not joined its cluster")
@@ -123,7 +128,7 @@ func ready(ctx context.Context, node *banyan.Node, o Options, joined *atomic.Boo
 		add("it is no member of its cluster yet: %v", i.Member.State)
 	}
 	if o.Storage != nil {
-		reasons = append(reasons, storage(ctx, node, o.Storage)...)
+		reasons = append(reasons, storage(ctx, node, o.Storage, seen)...)
 	}
 	return append(reasons, <-checked...)
 }
@@ -169,36 +174,17 @@ func bounded(check func(context.Context) error) func(context.Context) error {
 	}
 }
 
-// How long a group that has a majority may take to know its leader, and how often that is asked.
-const (
-	leaderTime = 600 * time.Millisecond // Kubernetes gives a probe a second
-	leaderPoll = 50 * time.Millisecond
-)
-
-// replicas waits a moment for leaders, as a transaction does. A replica forgets its leader when their link ends, and
-// knows it again with the first heartbeat over the next link, or after an election.
-func replicas(ctx context.Context, node *banyan.Node, s introspect.Storage) (introspect.Database, error) {
-	leaderless := func(g introspect.DatabaseGroup) bool {
-		return g.Leader == "" && g.Refused == "" && g.Alive*2 > len(g.Voters)
-	}
-	for began := time.Now(); ; {
-		d, err := introspect.Replicas(ctx, s, node.Name())
-		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(d.Groups, leaderless) {
-			return d, err
-		}
-		select {
-		case <-time.After(leaderPoll):
-		case <-ctx.Done():
-			return d, nil
-		}
-	}
-}
-
 // storage says what is wrong with the node's part of the database.
-func storage(ctx context.Context, node *banyan.Node, s introspect.Storage) []string {
-	d, err := replicas(ctx, node, s)
+func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen *seen) []string {
+	d, err := introspect.SettledReplicas(ctx, s, node.Name())
 	if errors.Is(err, banyan.ErrNoProcess) {
+		if seen.database.Load() {
+			return []string{"its part of the database has been closed"}
+		}
 		return nil // it has none
+	}
+	if err == nil {
+		seen.database.Store(true)
 	}
 	if err != nil {
 		return []string{"its part of the database does not answer: " + err.Error()}

@@ -91,15 +91,15 @@ func (t *traffic) recent(l *Link, now time.Time) {
 	}
 }
 
-// maxLinks bounds how many links a node tells of.
-const maxLinks = 100
+// MaxLinks bounds how many links a node tells of.
+const MaxLinks = 100
 
 // links reads the links and asks each peer for the round trip.
 func (t *traffic) links(ctx context.Context, n *banyan.Node) []Link {
 	var list []Link
 	now := time.Now()
 	for _, l := range linksOf(n) {
-		if len(list) < maxLinks && !sysmon.Guest(l.Node) {
+		if len(list) < MaxLinks && !sysmon.Guest(l.Node) {
 			x := Link{To: l.Node, Via: l.Via, RoundTrip: -1, Began: l.Began, Silent: l.Silent, BytesIn: int64(l.BytesIn), BytesOut: int64(l.BytesOut), Queued: l.Queued}
 			t.recent(&x, now)
 			list = append(list, x)

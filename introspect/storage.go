@@ -4,6 +4,7 @@ package introspect
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -39,6 +40,27 @@ func Replicas(ctx context.Context, s Storage, node banyan.Atom) (Database, error
 		return r.Replicas(ctx, node)
 	}
 	return s.Database(ctx, node)
+}
+
+// How long a group that has a majority may take to know its leader, and how often that is asked.
+const (
+	leaderTime = 600 * time.Millisecond // Kubernetes gives a probe a second
+	leaderPoll = 50 * time.Millisecond
+)
+
+// SettledReplicas is Replicas, but waits up to 0.6 s for leaders, as a transaction does. A replica forgets its leader
+// when their link ends, and knows it again with the first heartbeat over the next link, or after an election.
+func SettledReplicas(ctx context.Context, s Storage, node banyan.Atom) (Database, error) {
+	leaderless := func(g DatabaseGroup) bool { return g.Leader == "" && g.Refused == "" && g.Alive*2 > len(g.Voters) }
+	for began := time.Now(); ; {
+		d, err := Replicas(ctx, s, node)
+		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(d.Groups, leaderless) {
+			return d, err
+		}
+		if sleep(ctx, leaderPoll); ctx.Err() != nil {
+			return d, nil
+		}
+	}
 }
 
 // Database is a replicated database.

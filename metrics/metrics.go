@@ -293,7 +293,7 @@ func (c *collector) database(ctx context.Context, out sink) {
 	if c.opts.Storage == nil {
 		return
 	}
-	d, err := c.replicas(ctx)
+	d, err := introspect.SettledReplicas(ctx, c.opts.Storage, c.node.Name())
 	if errors.Is(err, banyan.ErrNoProcess) {
 		return // there is none
 	}
@@ -317,31 +317,6 @@ func (c *collector) database(ctx context.Context, out sink) {
 	out.gauge(leads, float64(led))
 	out.count(commits, c.commits(d.Groups))
 	out.gauge(behind, float64(most))
-}
-
-// How long a group that has a majority may take to know its leader, and how often that is asked.
-const (
-	leaderTime = 600 * time.Millisecond
-	leaderPoll = 50 * time.Millisecond
-)
-
-// replicas waits a moment for leaders, as a transaction and /health/ready do: a replica forgets its leader whenever
-// their link ends.
-func (c *collector) replicas(ctx context.Context) (introspect.Database, error) {
-	leaderless := func(g introspect.DatabaseGroup) bool {
-		return g.Leader == "" && g.Refused == "" && g.Alive*2 > len(g.Voters)
-	}
-	for began := time.Now(); ; {
-		d, err := introspect.Replicas(ctx, c.opts.Storage, c.node.Name())
-		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(d.Groups, leaderless) {
-			return d, err
-		}
-		select {
-		case <-time.After(leaderPoll):
-		case <-ctx.Done():
-			return d, nil
-		}
-	}
 }
 
 // knownGroups is how many groups there were at the last answer.
