@@ -185,7 +185,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		d.Stack = clip(s.node.Stack(q.PID), maxStack)
 	}
 	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
-		d.NoState = "it is busy, and has yet to answer earlier questions for its state: its stack says with what"
+		d.NoState = "it is busy, and has yet to answer earlier questions for its state"
 	} else if q.Aspects&WithState != 0 {
 		d.State, d.NoState = s.state(ctx, q.PID)
 	}
@@ -207,7 +207,7 @@ func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing st
 	case errors.Is(err, banyan.ErrNotUnderstood):
 		return "", "it is a plain process: its state is in its goroutine"
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		return "", "it is busy, and did not answer within 0.2 s: its stack says with what"
+		return "", "it is busy, and did not answer within 0.2 s"
 	case err != nil:
 		return "", clip(why(err), maxSentence)
 	}

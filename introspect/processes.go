@@ -5,6 +5,7 @@ package introspect
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -152,7 +153,7 @@ func newFilter(text string) func(*row) bool {
 			kinds[r.Kind] = kind
 		}
 		return kind || has(string(r.Name)) || has(r.Label) || statusOf(r) == text ||
-			text[0] == '<' && has(r.PID.String())
+			text[0] == '<' && (has(r.PID.String()) || has(fmt.Sprintf("<%d.%d>", r.PID.ID, r.PID.Serial))) // as lists print it
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -78,6 +79,12 @@ func (p *printer) value(v any, deep int) {
 		}
 	case banyan.Atom:
 		p.b.WriteString(strings.ToValidUTF8(string(v), "?"))
+	case etf.Map:
+		list := make([]entry, len(v))
+		for i, pair := range v {
+			list[i] = entry{pair.Key, pair.Value}
+		}
+		p.entries(list, deep)
 	case fmt.Stringer:
 		if e := guard.Call(func() { p.b.WriteString(v.String()) }); e != nil {
 			fmt.Fprintf(&p.b, "(String of %T panics: %s)", v, e.Value)
@@ -96,16 +103,20 @@ func (p *printer) other(v reflect.Value, deep int) {
 			list = append(list, entry{it.Key().Interface(), it.Value().Interface()})
 		}
 		slices.SortFunc(list, func(a, b entry) int { return strings.Compare(fmt.Sprint(a.key), fmt.Sprint(b.key)) })
-		p.items("{", "}", len(list), deep, func(p *printer, i int) {
-			p.value(list[i].key, deep+1)
-			p.b.WriteString(": ")
-			p.value(list[i].value, deep+1)
-		})
+		p.entries(list, deep)
 	case reflect.Slice, reflect.Array:
 		p.items("[", "]", v.Len(), deep, func(p *printer, i int) { p.value(v.Index(i).Interface(), deep+1) })
 	default:
 		fmt.Fprintf(&p.b, "%v", v.Interface())
 	}
+}
+
+func (p *printer) entries(list []entry, deep int) {
+	p.items("{", "}", len(list), deep, func(p *printer, i int) {
+		p.value(list[i].key, deep+1)
+		p.b.WriteString(": ")
+		p.value(list[i].value, deep+1)
+	})
 }
 
 // items prints parts in one line if they fit, else each in its own.
