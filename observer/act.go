@@ -6,10 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
@@ -145,7 +143,8 @@ func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do intro
 		return fmt.Sprintf("Its supervisor %s starts it again%s. That is restart %d of the %d that it allows within %s.", up.Name, others, up.Recent+1, up.Intensity, age(up.Period))
 	}
 	supervised := slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.PID == d.Parent })
-	if !d.Parent.IsZero() && (supervised || trees[0].LeftOut > 0 || d.Parent.Node != d.PID.Node) { // large trees are cut
+	cut := trees[0].LeftOut > 0 || slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.LeftOut > 0 })
+	if !d.Parent.IsZero() && (supervised || cut || d.Parent.Node != d.PID.Node) {
 		return unknownRule(cmp.Or(d.Called(d.Parent), d.Parent.String()))
 	}
 	return "It belongs to no supervisor: nobody starts it again."
@@ -206,71 +205,4 @@ func (o *Observer) confirmMove(ctx context.Context, want deed) (any, error) {
 		c.Consequence = append(c.Consequence, "No other node fits now.")
 	}
 	return c, nil
-}
-
-// act does what was confirmed.
-func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
-	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
-	d, err := deedOf(r.PostFormValue)
-	if err == nil && d.Do == move && d.Node == "" {
-		err = trouble{What: "Where to?", Why: "Choose a node for it."}
-	}
-	if t, ok := err.(trouble); ok {
-		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
-		return
-	}
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
-	defer cancel()
-	if err := o.carryOut(ctx, d, v); err != nil {
-		o.problem(w, v, http.StatusConflict, "It was not done", reason(err))
-		return
-	}
-	if d.Do == introspect.Exit || d.Do == introspect.Kill { // a moment, so that the page can say who came after it
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-		}
-	}
-	o.pages.forget()
-	back := confirmation{deed: d}.Back()
-	if d.PID.Node != "" {
-		back += "&as=" + url.QueryEscape(r.PostFormValue("as"))
-	}
-	http.Redirect(w, r, o.opts.Prefix+"/"+back, http.StatusSeeOther)
-}
-
-func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
-	switch {
-	case d.Do == move:
-		if o.opts.Storage == nil {
-			return errNoDeed
-		}
-		err := o.opts.Storage.Move(ctx, o.view.Via(), d.Placed, d.Node)
-		text := fmt.Sprintf("move of %s to %s by %s", d.Placed, d.Node, v.name)
-		if err != nil {
-			text += " failed: " + err.Error()
-		}
-		_ = o.view.Note(ctx, d.Node, d.Placed, text) // an older node has no such note; what was done is done
-		return err
-	case d.Node != "":
-		return o.view.ActOnNode(ctx, d.Node, d.Do, v.name)
-	}
-	return o.view.Act(ctx, d.PID, d.Do, v.name)
-}
-
-// sheetAct does what a form of a program's own page asks for.
-func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet) {
-	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
-	defer cancel()
-	said, err := s.Act(ctx, r.PostFormValue)
-	o.pages.forget()
-	switch {
-	case err != nil:
-		o.problem(w, visitor{}, http.StatusConflict, "It was not done", reason(err))
-	case r.Header.Get("Accept") == "text/plain":
-		_, _ = fmt.Fprintln(w, said) // who asked may have gone
-	default:
-		http.Redirect(w, r, o.opts.Prefix+"/"+s.Path, http.StatusSeeOther)
-	}
 }

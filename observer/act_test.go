@@ -76,8 +76,8 @@ func TestConfirmed(t *testing.T) {
 	get(olga, "/groups", 200, "do=move&amp;placed=till")
 	get(olga, "/act?do=move&placed=till", 200, `value="b@host" required>`, "it has no till", `value="c@host" required disabled>`)
 	get(olga, "/act?do=drain&node="+url.QueryEscape(string(here1)), 200, "No other node is in service", "257 placed processes run there", "Do not stop it afterwards: 1 of 1")
-	get(olga, "/act?do=undrain&node=x@y", 200, "Take back into service")
-	get(olga, "/act?do=burn&node=x@y", 404, "That cannot be done")
+	get(olga, "/act?do=undrain&node="+url.QueryEscape(string(here1)), 200, "Take back into service")
+	get(olga, "/act?do=burn", 404, "That cannot be done")
 	get(ines, "/rows?table=prices", 200, "tea0", "from=%22tea%20%26%20more%22", "The next rows")
 	get(ines, "/rows?table=none", 404, "These rows cannot be shown", "no such table")
 	if w := request(h, "GET", "/rows?table=prices", there, nil, as(ines)...); strings.Contains(w.Body.String(), "<script>alert") || w.Body.Len() > 2*maxRows*(rowBytes+200) {

@@ -17,19 +17,21 @@ type made struct {
 	body  template.HTML
 	title string
 	code  int
+	why   string // there is none, as its function hangs or panics
 }
 
 // cache keeps pages for a moment, so that all who look at the same one cost as much as one.
 type cache struct {
 	mu     sync.Mutex
 	list   map[string]*kept
-	making int
+	making map[string]int // by path: one page that hangs must not take the room of the others
 }
 
 // kept is a page that is made, or is being made.
 type kept struct {
-	done chan struct{} // closed when it is made
-	at   time.Time     // zero until then; guarded by the cache's mu
+	began time.Time
+	done  chan struct{} // closed when it is made
+	at    time.Time     // zero until then; guarded by the cache's mu
 	made
 }
 
@@ -37,7 +39,8 @@ const (
 	fresh      = every * 3 / 4
 	freshSheet = every / 8
 	maxKept    = 300
-	maxMaking  = 100
+	maxMaking  = 16          // of one path
+	givenUp    = time.Minute // then a page that is still being made is begun once more
 )
 
 // forget makes all pages anew, after somebody has changed something.
@@ -48,10 +51,10 @@ func (c *cache) forget() {
 }
 
 // get gives a page in time, also if render hangs or panics: a part of it may be the program's own.
-func (c *cache) get(ctx context.Context, key string, fresh time.Duration, render func() made) made {
-	k := c.begin(key, fresh, render)
+func (c *cache) get(ctx context.Context, path, key string, fresh time.Duration, render func() made) made {
+	k := c.begin(path, path+" "+key, fresh, render)
 	if k == nil {
-		return unmade(http.StatusServiceUnavailable, "Too many pages are being made at once.")
+		return unmade(http.StatusServiceUnavailable, "Too many of these pages are being made at once.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Second)
 	defer cancel()
@@ -64,28 +67,31 @@ func (c *cache) get(ctx context.Context, key string, fresh time.Duration, render
 }
 
 // begin has a page made unless there is one; nil if there is no room for that.
-func (c *cache) begin(key string, fresh time.Duration, render func() made) *kept {
+func (c *cache) begin(path, key string, fresh time.Duration, render func() made) *kept {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k := c.list[key]; k != nil && (k.at.IsZero() || time.Since(k.at) <= fresh) {
+	if k := c.list[key]; k != nil && (k.at.IsZero() && time.Since(k.began) < givenUp || time.Since(k.at) <= fresh) {
 		return k
 	}
-	if c.making >= maxMaking {
+	if c.making[path] >= maxMaking {
 		return nil
 	}
 	if c.list == nil || len(c.list) >= maxKept {
 		c.list = map[string]*kept{}
 	}
-	k := &kept{done: make(chan struct{})}
+	if c.making == nil {
+		c.making = map[string]int{}
+	}
+	k := &kept{began: time.Now(), done: make(chan struct{})}
 	c.list[key] = k
-	c.making++
+	c.making[path]++
 	go func() { // ends with render's context
 		if p := <-guard.Go(func() { k.made = render() }); p != nil {
 			k.made = unmade(http.StatusInternalServerError, "The function that makes this page panics: "+p.Value)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.making--
+		c.making[path]--
 		k.at = time.Now()
 		close(k.done)
 	}()
@@ -93,5 +99,7 @@ func (c *cache) begin(key string, fresh time.Duration, render func() made) *kept
 }
 
 func unmade(code int, why string) made {
-	return page{}.render(input{Data: trouble{What: "This cannot be shown", Why: why}}, "trouble", code)
+	m := page{}.render(input{Data: trouble{What: "This cannot be shown", Why: why}}, "trouble", code)
+	m.why = why
+	return m
 }

@@ -43,6 +43,7 @@ type cell struct {
 	Text      string // in a word
 	Bad       bool
 	RoundTrip time.Duration // negative: not known
+	linked    bool
 }
 
 // split is two nodes that do not see each other, or only one the other.
@@ -115,7 +116,7 @@ func sees(n introspect.Node, other banyan.Atom) cell {
 	}
 	for _, l := range n.Links {
 		if l.To == other {
-			c.Text, c.RoundTrip = "linked", l.RoundTrip
+			c.Text, c.RoundTrip, c.linked = "linked", l.RoundTrip, true
 			if l.Via != "" {
 				c.Text = "through " + short(l.Via)
 			}
@@ -131,6 +132,8 @@ func sees(n introspect.Node, other banyan.Atom) cell {
 		}
 		if b.Reach != "reachable" && b.Reach != "indirect" {
 			c.Text, c.Bad = b.Reach, true
+		} else if c.Text == "" && len(n.Links) >= introspect.MaxLinks { // its link may be among those left out
+			c.Text = b.Reach
 		}
 	}
 	if c.Text == "" {
@@ -177,10 +180,11 @@ func (m *clusterMap) draw() {
 		for j := i + 1; j < n; j++ {
 			b := m.Nodes[j]
 			l := line{X1: m.Dots[i].X, Y1: m.Dots[i].Y, X2: m.Dots[j].X, Y2: m.Dots[j].Y, Title: short(a.Name) + " and " + short(b.Name)}
-			if a.Silent != "" || b.Silent != "" {
+			x, y := sees(a, b.Name), sees(b, a.Name)
+			if (a.Silent != "" || b.Silent != "") && !x.linked && !y.linked { // else the one that answers tells of it
 				continue
 			}
-			l.Bad = sees(a, b.Name).Bad || sees(b, a.Name).Bad || slices.ContainsFunc(m.Alarms, func(x sysmon.Alarm) bool {
+			l.Bad = x.Bad || y.Bad || slices.ContainsFunc(m.Alarms, func(x sysmon.Alarm) bool {
 				return x.Node == a.Name && x.On == string(b.Name) || x.Node == b.Name && x.On == string(a.Name)
 			})
 			m.Lines = append(m.Lines, l)

@@ -12,10 +12,12 @@
 //
 // # Who may do what
 //
-// A [Viewer] sees everything but what processes and tables hold; an [Inspector] that too; an [Operator] may also end,
-// suspend and resume processes. Who comes from the same machine needs no password and is a Viewer, unless
+// A [Viewer] sees nodes, processes and alarms, with the reasons and stacks of crashes. An [Inspector] also sees what
+// processes and tables hold, logs and profiles. An [Operator] may also end, suspend and resume processes.
+// Who comes from the same machine needs no password and is a Viewer, unless
 // [Options.Local] says more. Others are refused, unless there are [Options.Users] or [Options.Authenticate]. What
-// somebody does is confirmed first, logged on the process's node, and an event there.
+// somebody does is confirmed first, logged on the process's node, and an event there. Moves and the actions of a
+// [Sheet] are logged on the node that is asked. No request makes the observer connect to a node outside the cluster.
 //
 // # Concurrency
 //

@@ -62,6 +62,7 @@ func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (an
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
 	}
+	o.alarms.complete(&events, time.Now())
 	v.Alarms, v.Events, v.Unwatched = events.Alarms, events.Rows, events.Unwatched
 	v.History = o.history.add(v.Nodes, time.Now())
 	for _, n := range v.Nodes {
@@ -248,6 +249,34 @@ func (o *Observer) successor(ctx context.Context, pid banyan.PID, name string) t
 	return t
 }
 
+// groupTrouble is what is wrong with one or more groups.
+type groupTrouble struct {
+	Text   string
+	Groups []uint64
+}
+
+// Troubles has each trouble once: a node that is away gives many groups the same one.
+func (v databasePage) Troubles() (list []groupTrouble) {
+	for _, g := range v.Troubled {
+		i := slices.IndexFunc(list, func(t groupTrouble) bool { return t.Text == g.Trouble() })
+		if i < 0 {
+			i, list = len(list), append(list, groupTrouble{Text: g.Trouble()})
+		}
+		list[i].Groups = append(list[i].Groups, g.Number)
+	}
+	return list
+}
+
+// Away are the nodes that have replicas and are not heard.
+func (v databasePage) Away() (list []banyan.Atom) {
+	for _, n := range v.Nodes {
+		if n.Stores > 0 && (n.State != "up" || n.Silent > every) {
+			list = append(list, n.Name)
+		}
+	}
+	return list
+}
+
 type databasePage struct {
 	introspect.Database
 	Troubled []introspect.DatabaseGroup
@@ -378,5 +407,10 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 }
 
 func loadEvents(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
-	return o.view.Events(ctx, banyan.Atom(q.Get("node")), 200)
+	node := banyan.Atom(q.Get("node"))
+	events, err := o.view.Events(ctx, node, 200)
+	if err == nil && node == "" {
+		o.alarms.complete(&events, time.Now())
+	}
+	return events, err
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -43,7 +44,7 @@ type Sheet struct {
 	Path, Title string
 	// Show makes its content. It is called again twice a second while somebody looks.
 	Show func(ctx context.Context) (template.HTML, error)
-	// Act does what its forms ask for, which are sent to the page itself. It needs an Operator.
+	// Act does what its forms ask for, which are sent to the page itself. It needs an Operator, and is logged.
 	Act func(ctx context.Context, form func(name string) string) (said string, err error)
 }
 
@@ -55,6 +56,8 @@ type Observer struct {
 	sessions sessions
 	pages    cache
 	history  history
+	alarms   lastAlarms
+	acting   atomic.Int32 // actions that have not returned
 	profiles profiles
 	rankings rankings
 	view     introspect.View
@@ -79,6 +82,10 @@ func (o *Observer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Frame-Options", "DENY")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
+	if o.opts.Prefix != "" && r.URL.Path == o.opts.Prefix { // without the prefix it would lead to the root of the server
+		http.Redirect(w, r, o.opts.Prefix+"/", http.StatusTemporaryRedirect)
+		return
+	}
 	http.StripPrefix(o.opts.Prefix, o.mux).ServeHTTP(w, r)
 }
 
@@ -113,8 +120,8 @@ func Start(node *banyan.Node, addr string, o Options) (*Server, error) {
 	h := New(node, o)
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{url: "http://" + l.Addr().String() + h.opts.Prefix + "/", cancel: cancel, done: make(chan struct{})}
-	s.http = &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Minute,
-		MaxHeaderBytes: 16 << 10, BaseContext: func(net.Listener) context.Context { return ctx }}
+	s.http = &http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 30 * time.Second, WriteTimeout: time.Minute,
+		IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10, BaseContext: func(net.Listener) context.Context { return ctx }}
 	go func() {
 		defer close(s.done)
 		s.err = s.http.Serve(l)

@@ -106,7 +106,7 @@ func (o *Observer) routes() {
 	o.mux.Handle("POST /login", cross.Handler(http.HandlerFunc(o.login)))
 	for _, s := range o.opts.Sheets {
 		if s.Act != nil {
-			o.mux.Handle("POST /"+s.Path, cross.Handler(o.guard(Operator, func(w http.ResponseWriter, r *http.Request, _ visitor) { o.sheetAct(w, r, s) })))
+			o.mux.Handle("POST /"+s.Path, cross.Handler(o.guard(Operator, func(w http.ResponseWriter, r *http.Request, v visitor) { o.sheetAct(w, r, s, v) })))
 		}
 	}
 	o.mux.Handle("GET /files/", compress(http.HandlerFunc(serveFile)))
@@ -209,16 +209,9 @@ func (o *Observer) write(w http.ResponseWriter, code int, f frame) {
 	_, _ = w.Write(b.Bytes()) // who looks may have gone
 }
 
-// body makes the part of a page that changes, or takes it from somebody who has just looked at the same.
+// body makes the part of a page that changes.
 func (o *Observer) body(ctx context.Context, p page, q url.Values, v visitor) (body template.HTML, title string, code int) {
-	age := fresh
-	if p.sheet != nil {
-		age = freshSheet
-	}
-	m := o.pages.get(ctx, fmt.Sprint(v.role, " ", p.path, "?", q.Encode()), age, func() made {
-		ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(ctx)), patience)
-		defer cancel()
-		data, err := p.load(ctx, o, q, v)
+	m := o.load(ctx, p, q, v, func(data any, err error) made {
 		code, name := http.StatusOK, "main"
 		if err != nil {
 			data, code = troubleOf(err)
@@ -227,6 +220,22 @@ func (o *Observer) body(ctx context.Context, p page, q url.Values, v visitor) (b
 		return p.render(input{Prefix: o.opts.Prefix, Data: data, Who: v, Query: q, Menu: p.menu}, name, code)
 	})
 	return m.body, m.title, m.code
+}
+
+// load asks for what a page shows and has it rendered, or takes that from somebody who has just looked at the same.
+func (o *Observer) load(ctx context.Context, p page, q url.Values, v visitor, render func(any, error) made) made {
+	age := fresh
+	if p.sheet != nil {
+		age, q = freshSheet, nil // it gets no parameters
+	}
+	return o.pages.get(ctx, p.path, fmt.Sprint(v.role, " ", q.Encode()), age, func() made {
+		ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(ctx)), patience)
+		defer cancel()
+		if err := o.checkNodes(ctx, q.Get); err != nil {
+			return render(nil, err)
+		}
+		return render(p.load(ctx, o, q, v))
+	})
 }
 
 // render makes a page of what was asked for. name is main, or trouble.
@@ -283,21 +292,28 @@ func reason(err error) string {
 }
 
 func (o *Observer) json(w http.ResponseWriter, r *http.Request, p page, v visitor) {
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
-	defer cancel()
-	data, err := p.load(ctx, o, r.URL.Query(), v)
+	m := o.load(r.Context(), p, r.URL.Query(), v, func(data any, err error) made {
+		if err != nil {
+			_, code := troubleOf(err)
+			return jsonError(code, reason(err))
+		}
+		b, err := introspect.JSON(data)
+		if err != nil {
+			return jsonError(http.StatusInternalServerError, err.Error())
+		}
+		return made{body: template.HTML(b), code: http.StatusOK}
+	})
+	if m.why != "" {
+		m = jsonError(m.code, m.why)
+	}
 	w.Header().Set("Content-Type", "application/json")
-	if err != nil {
-		_, code := troubleOf(err)
-		w.WriteHeader(code)
-		data = struct{ Error string }{reason(err)}
-	}
-	b, err := introspect.JSON(data)
-	if err != nil {
-		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return
-	}
-	_, _ = w.Write(append(b, '\n')) // who looks may have gone
+	w.WriteHeader(m.code)
+	_, _ = io.WriteString(w, string(m.body)+"\n") // who looks may have gone
+}
+
+func jsonError(code int, why string) made {
+	b, _ := introspect.JSON(struct{ Error string }{why}) // it is made of text
+	return made{body: template.HTML(b), code: code}
 }
 
 // refuse asks for a secret, where there are users.

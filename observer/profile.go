@@ -71,7 +71,11 @@ func (o *Observer) profile(w http.ResponseWriter, r *http.Request, _ visitor) {
 		go func() { // ends with its context
 			ctx, cancel := context.WithTimeout(o.node.Context(context.Background()), profileTime+patience)
 			defer cancel()
-			p, err := o.view.Profile(ctx, node, profileTime)
+			var p introspect.Profile
+			err := o.checkNodes(ctx, url.Values{"node": {string(node)}}.Get)
+			if err == nil {
+				p, err = o.view.Profile(ctx, node, profileTime)
+			}
 			o.profiles.end(node, p, err)
 			o.pages.forget()
 		}()

@@ -1,0 +1,139 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package observer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/introspect"
+)
+
+// act does what was confirmed.
+func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
+	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
+	d, err := deedOf(r.PostFormValue)
+	if err == nil && d.Do == move && d.Node == "" {
+		err = trouble{What: "Where to?", Why: "Choose a node for it."}
+	}
+	if t, ok := err.(trouble); ok {
+		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
+		return
+	}
+	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
+	defer cancel()
+	if err := o.checkNodes(ctx, r.PostFormValue); err != nil {
+		o.problem(w, v, http.StatusConflict, "It was not done", reason(err))
+		return
+	}
+	if err := o.carryOut(ctx, d, v); err != nil {
+		o.failed(w, v, err)
+		return
+	}
+	if d.Do == introspect.Exit || d.Do == introspect.Kill { // a moment, so that the page can say who came after it
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+	o.pages.forget()
+	back := confirmation{deed: d}.Back()
+	if d.PID.Node != "" {
+		back += "&as=" + url.QueryEscape(r.PostFormValue("as"))
+	}
+	http.Redirect(w, r, o.opts.Prefix+"/"+back, http.StatusSeeOther)
+}
+
+func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
+	switch {
+	case d.Do == move:
+		if o.opts.Storage == nil {
+			return errNoDeed
+		}
+		text := fmt.Sprintf("move of %s to %s by %s", d.Placed, d.Node, v.name)
+		return o.logged(ctx, d.Placed, text, func() error {
+			return o.opts.Storage.Move(ctx, o.view.Via(), d.Placed, d.Node)
+		})
+	case d.Node != "":
+		return o.view.ActOnNode(ctx, d.Node, d.Do, v.name)
+	}
+	return o.view.Act(ctx, d.PID, d.Do, v.name)
+}
+
+// maxActing bounds the actions of the program's own that run at once: they may hang.
+const maxActing = 16
+
+// logged runs an action that may be the program's own, and waits for it until ctx ends. The node that is looked
+// through logs it, however it went.
+func (o *Observer) logged(ctx context.Context, on, text string, do func() error) (err error) {
+	if o.acting.Add(1) > maxActing {
+		o.acting.Add(-1)
+		return errors.New("earlier actions have not returned")
+	}
+	var result error
+	select {
+	case p := <-guard.Go(func() { defer o.acting.Add(-1); result = do() }):
+		if err = result; p != nil {
+			err = (*banyan.PanicError)(p)
+		}
+	case <-ctx.Done():
+		err = ctx.Err()
+	}
+	switch {
+	case undecided(err):
+		text += " has no answer: " + guard.ErrorText(err)
+	case err != nil:
+		text += " failed: " + guard.ErrorText(err)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), introspect.Patience)
+	defer cancel()
+	if o.view.Note(ctx, "", on, text) != nil { // it is silent, or too old for notes
+		o.node.Logger().Info(text, "on", on)
+	}
+	return err
+}
+
+// undecided reports whether an action that came to an error may have been done, or may yet be.
+func undecided(err error) bool {
+	return !errors.Is(err, banyan.ErrNotDelivered) && (errors.Is(err, banyan.ErrTimeout) ||
+		errors.Is(err, banyan.ErrNoConnection) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled))
+}
+
+// failed answers an action that came to an error.
+func (o *Observer) failed(w http.ResponseWriter, v visitor, err error) {
+	if undecided(err) {
+		o.problem(w, v, http.StatusGatewayTimeout, "Whether it was done is not known",
+			"There is no answer in time. It may still happen: look before you try again.")
+		return
+	}
+	o.problem(w, v, http.StatusConflict, "It was not done", reason(err))
+}
+
+// sheetAct does what a form of a program's own page asks for.
+func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v visitor) {
+	r.Body = http.MaxBytesReader(w, r.Body, 64<<10)
+	r.PostFormValue("") // reads the form: Act may outlast the request
+	form := r.PostForm
+	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
+	defer cancel()
+	var said string
+	err := o.logged(ctx, s.Path, fmt.Sprintf("action on the page %q by %s", s.Title, v.name), func() (err error) {
+		said, err = s.Act(ctx, form.Get)
+		return err
+	})
+	o.pages.forget()
+	switch {
+	case err != nil:
+		o.failed(w, v, err)
+	case r.Header.Get("Accept") == "text/plain":
+		_, _ = fmt.Fprintln(w, said) // who asked may have gone
+	default:
+		http.Redirect(w, r, o.opts.Prefix+"/"+s.Path, http.StatusSeeOther)
+	}
+}
