@@ -3,9 +3,12 @@
 package service
 
 import (
+	"slices"
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -26,6 +29,29 @@ func TestReplicaReadings(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+// A database that hangs is an alarm, and does not clear those that it had.
+func TestSilentDatabaseKeepsItsAlarms(t *testing.T) {
+	var w replicaWatch
+	lost := introspect.Database{Groups: []introspect.DatabaseGroup{{Voters: []banyan.Atom{"a", "b", "c"}, Alive: 1}}}
+	for _, c := range []struct {
+		err  error
+		want []sysmon.Kind
+	}{
+		{nil, []sysmon.Kind{noMajority}},
+		{banyan.ErrTimeout, []sysmon.Kind{noMajority, databaseSilent}},
+		{banyan.ErrTimeout, []sysmon.Kind{noMajority, databaseSilent}},
+		{banyan.ErrNoProcess, nil},
+	} {
+		var got []sysmon.Kind
+		for _, r := range w.answered(time.Now(), lost, c.err) {
+			got = append(got, r.Kind)
+		}
+		if !slices.Equal(got, c.want) {
+			t.Errorf("after %v: %q, want %q", c.err, got, c.want)
 		}
 	}
 }
