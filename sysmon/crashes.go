@@ -61,8 +61,12 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 	for _, c := range g.crashed.unseen(g.node.Crashes()) {
 		who := cmp.Or(string(c.Name), c.Label, c.Kind)
 		if n := g.crashed.add(now, who, c); l.Crashes <= 0 || n <= l.Crashes { // after that the alarm says it all
+			text := who + " crashed: "
+			if n == l.Crashes && n > 0 {
+				text = who + " crashed (further crashes are left out while it goes on so): "
+			}
 			events = append(events, Event{At: c.At, Node: g.node.Name(), What: Crash, On: who, PID: c.PID,
-				Text: who + " crashed: " + c.Reason, Evidence: c.Stack})
+				Text: text + c.Reason, Evidence: c.Stack})
 		}
 	}
 	crashing := map[string]bool{}
