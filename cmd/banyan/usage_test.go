@@ -133,3 +133,11 @@ func TestWhoHasLeftIsNotUnreachable(t *testing.T) {
 		t.Error(b.String())
 	}
 }
+
+func TestNegativeCount(t *testing.T) {
+	for _, command := range []string{"ps", "events", "logs"} {
+		if code, text := execute(t, command, "-n", "-1"); code != exitUsage || !strings.Contains(text, "-n -1") {
+			t.Errorf("%s: %d, %s", command, code, text)
+		}
+	}
+}
