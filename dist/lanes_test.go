@@ -144,3 +144,55 @@ func TestSlowMessageBeforeLanesBegin(t *testing.T) {
 		}
 	})
 }
+
+// What goroutines have sent in their lanes may take long to decode. What comes when lanes have ended may be of any of
+// them, and waits for all that; so does what comes when lanes have begun again.
+func TestSlowMessagesWhenLanesEnd(t *testing.T) {
+	for slow := 1; slow <= 2; slow++ {
+		synctest.Test(t, func(t *testing.T) {
+			lastingGate = make(chan struct{})
+			_, _, a, b, _, ba := connected(t, newMemory(), noPoll)
+			inLane := func(serial int) banyan.PID {
+				pid := b.pid(outsider)
+				pid.Serial = uint32(serial)
+				return pid
+			}
+			var want []string
+			for i := range slow {
+				tag := a.ref(uint32(i))
+				a.expect(tag, reflect.TypeFor[lasting]())
+				ba.Send(&banyan.Signal{Op: banyan.OpSend, From: inLane(1 + i), To: a.pid(1),
+					Body: banyan.Body{Kind: banyan.BodyReply, Tag: tag, Value: i}})
+				want = append(want, "slow")
+			}
+			// A monitor never has a lane, so it does not say that lanes have ended.
+			ba.Send(&banyan.Signal{Op: banyan.OpMonitor, From: inLane(0), To: a.pid(1), Ref: b.ref(1)})
+			ba.Send(text(inLane(9), a.pid(1), "passes"))
+			a.next(t, "signal")
+			a.next(t, "signal")
+
+			ba.Send(text(inLane(0), a.pid(1), 1))
+			ba.Send(text(inLane(9), a.pid(1), 2))
+			want = append(want, "1", "2")
+			<-time.After(time.Second)
+			go func() {
+				for range slow {
+					lastingGate <- struct{}{}
+					<-time.After(time.Second)
+				}
+			}()
+			var got []string
+			for range want {
+				if e := <-a.events; e.what == "complete" {
+					got = append(got, "slow")
+				} else {
+					got = append(got, fmt.Sprint(e.signal.Body.Value))
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%v, want %v", got, want)
+			}
+			<-time.After(2 * time.Second)
+		})
+	}
+}

@@ -128,7 +128,7 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 		return err
 	}
 	s := &m.Signal
-	if len(r.behind) > 0 && r.holds(s.From, atoms, data) {
+	if len(r.behind) > 0 && r.holds(s, atoms, data) {
 		return nil
 	}
 	if len(data) >= slowFrom && r.mayLast != nil {

@@ -32,10 +32,11 @@ type slowMessage struct {
 	timer *time.Timer
 	over  chan struct{} // closed when all is delivered, if another goroutine reads on
 
-	mu    sync.Mutex
-	state slowState // guarded by mu
-	queue []held    // guarded by mu
-	bytes int       // guarded by mu; of queue
+	mu      sync.Mutex
+	state   slowState // guarded by mu
+	queue   []held    // guarded by mu
+	bytes   int       // guarded by mu; of queue
+	anyLane bool      // guarded by mu; something has joined queue that may be of any goroutine that is no process
 }
 
 type slowState uint8
@@ -182,14 +183,16 @@ func (r *receiver) deliverHeld(err error) error {
 
 // holds puts a message behind those that it must not overtake; false if there is none. Of whom it is may be
 // unknown: then it goes behind all.
-func (r *receiver) holds(from banyan.PID, atoms []etf.Atom, data []byte) bool {
+func (r *receiver) holds(s *banyan.Signal, atoms []etf.Atom, data []byte) bool {
 	r.handOver() // what came before does not wait with this one, nor is it overtaken by it
 	for i := 0; i < len(r.behind); {
 		m := r.behind[i]
-		if from.IsZero() && i < len(r.behind)-1 {
+		later := r.behind[i+1:]
+		if s.From.IsZero() && len(later) > 0 ||
+			lacksLane(s) && m.ofOutsider() && slices.ContainsFunc(later, (*slowMessage).ofOutsider) {
 			<-m.over
 		}
-		switch m.hold(from, atoms, data, r.l.t.cfg.MaxMessage) {
+		switch m.hold(s, atoms, data, r.l.t.cfg.MaxMessage) {
 		case delivered:
 			r.behind = slices.Delete(r.behind, i, i+1)
 		case leftBehind:
@@ -202,13 +205,13 @@ func (r *receiver) holds(from banyan.PID, atoms []etf.Atom, data []byte) bool {
 }
 
 // hold tells what has become of m, or leftBehind if the message is in its queue now.
-func (m *slowMessage) hold(from banyan.PID, atoms []etf.Atom, data []byte, most int) slowState {
+func (m *slowMessage) hold(s *banyan.Signal, atoms []etf.Atom, data []byte, most int) slowState {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch {
 	case m.state == delivered:
 		return delivered
-	case !m.mayBeOf(from):
+	case !m.mayBeOf(s):
 		return decoding
 	case len(m.queue) >= maxHeld || m.bytes >= most:
 		m.mu.Unlock()
@@ -218,14 +221,18 @@ func (m *slowMessage) hold(from banyan.PID, atoms []etf.Atom, data []byte, most 
 	}
 	m.queue = append(m.queue, held{slices.Clone(atoms), slices.Clone(data)})
 	m.bytes += len(data)
+	m.anyLane = m.anyLane || lacksLane(s)
 	return leftBehind
 }
 
-// mayBeOf reports whether m may have the same sender as what comes from there. A goroutine that is no process may have
-// sent it before it got a lane.
-func (m *slowMessage) mayBeOf(from banyan.PID) bool {
-	return from == m.from || from.IsZero() || from.ID == outsider && m.from.ID == outsider && m.from.Serial == 0
+// mayBeOf reports whether m, or what waits behind it, may have the same sender as s. A goroutine that is no process may
+// have sent the one with a lane and the other without. Call with mu held.
+func (m *slowMessage) mayBeOf(s *banyan.Signal) bool {
+	return s.From == m.from || s.From.IsZero() ||
+		s.From.ID == outsider && m.ofOutsider() && (m.from.Serial == 0 || m.anyLane || lacksLane(s))
 }
+
+func (m *slowMessage) ofOutsider() bool { return m.from.ID == outsider }
 
 // outsider is the ID in whose name goroutines send that are no process. To them order matters for each goroutine:
 // once one has sent something large, each has a lane of its own in the link.
@@ -236,12 +243,20 @@ const apart = time.Minute
 
 // ownLane gives the sender of s a lane of its own, if it is a goroutine that is no process.
 func ownLane(s *banyan.Signal) bool {
-	if s.From.ID != outsider || s.From.Serial != 0 || !goid.Supported {
+	if !goid.Supported || !lacksLane(s) {
+		return false
+	}
+	s.From.Serial = goroutineLane()
+	return true
+}
+
+// lacksLane reports whether s has no lane, though it would have one while there are lanes.
+func lacksLane(s *banyan.Signal) bool {
+	if s.From.ID != outsider || s.From.Serial != 0 {
 		return false
 	}
 	switch s.Op {
 	case banyan.OpSend, banyan.OpSendName, banyan.OpSendAlias, banyan.OpExit2, banyan.OpSpawn:
-		s.From.Serial = goroutineLane()
 		return true
 	}
 	return false
