@@ -60,3 +60,31 @@ func TestSpawnUnderAnEndedContext(t *testing.T) {
 		}
 	})
 }
+
+// A large request of a goroutine that is no process has a lane's serial in its sender. It is answered all the same, and
+// its monitor is taken back when the caller gives up: before the process is known to him, or after.
+func TestRunAtInALane(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newTrio(t, nil)
+		began, end := make(chan banyan.PID, 1), make(chan struct{})
+		w.b.Export("m", "wait", 1, func(self *banyan.Self, _ []any) error {
+			began <- self.PID()
+			<-end
+			return banyan.ErrShutdown
+		})
+		ctx, args := w.a.Context(t.Context()), []any{make([]byte, laneLarge)}
+		for _, within := range []time.Duration{0, time.Second} {
+			short, cancel := context.WithTimeout(ctx, within)
+			_, err := banyan.RunAt(short, "nb@h", "m", "wait", args)
+			cancel()
+			<-time.After(time.Second) // the function may hold up the link's reader for a moment
+			if d, _ := w.b.Detail(<-began); !errors.Is(err, banyan.ErrTimeout) || len(d.WatchedBy) > 0 {
+				t.Errorf("within %v: %v, and it is watched by %v", within, err, d.WatchedBy)
+			}
+		}
+		close(end)
+		if reason, err := banyan.RunAt(ctx, "nb@h", "m", "wait", args); err != nil || reason != banyan.ErrShutdown {
+			t.Error(reason, err)
+		}
+	})
+}
