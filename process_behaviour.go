@@ -108,8 +108,13 @@ func (m Message) Keep(self *Self) (Message, error) {
 	return Message{e, true}, nil
 }
 
-// Drop counts a message that will not be handled as a dead letter.
-func (m Message) Drop(self *Self) { self.node.deadLetters.Add(1) }
+// Drop counts a message that will not be handled as a dead letter. A kept call that is Abandoned is owed no more.
+func (m Message) Drop(self *Self) {
+	self.node.deadLetters.Add(1)
+	if m.kept && m.Abandoned() {
+		self.takeTicket((*call)(m.e.ptr), m.e.gen)
+	}
+}
 
 // What the word of a call's envelope may say.
 const (

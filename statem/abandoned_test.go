@@ -5,6 +5,7 @@ package statem_test
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -104,4 +105,24 @@ func TestAbandonedCallsLeaveRoomToPostpone(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A call that is dropped to make room is owed no more. A machine that owes replies is not idle, and holds up a drain.
+func TestDroppedCallsAreNotOwed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, s, _ := newIdleSession(t, statem.Postponed(banyan.Limits{Messages: 2}))
+		var callers sync.WaitGroup
+		for range 2 { // at once, so that each has a call of its own
+			callers.Go(func() { _, _ = banyan.Call(ctx, s, useSession{}) }) // it times out
+		}
+		callers.Wait()
+		_, _ = banyan.Call(ctx, s, useSession{}) // it takes their room, and times out
+		if err := banyan.Cast(ctx, s, openSession{}); err != nil {
+			t.Fatal(err)
+		}
+		<-time.After(time.Second)
+		if i, _ := banyan.NodeOf(ctx).Info(s.PID()); i.Owed != 0 {
+			t.Errorf("it owes %d replies", i.Owed)
+		}
+	})
 }
