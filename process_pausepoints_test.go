@@ -6,6 +6,7 @@ package banyan_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/pausepoint"
@@ -55,5 +56,37 @@ func TestInfoOfWhoEnds(t *testing.T) {
 			t.Errorf("%v, %+v", ok, i)
 		}
 		close(gate)
+	})
+}
+
+type breakingLate struct{}
+
+func (breakingLate) Cast(*saving, *banyan.Self) error {
+	<-time.After(time.Minute)
+	panic("after a minute")
+}
+
+// The monitor keeps the coarse clock. While it stands still, what Terminate calls has its whole time all the same.
+func TestTerminateWhileTheMonitorStandsStill(t *testing.T) {
+	bubble(t, func(t *testing.T, n *banyan.Node) {
+		_, to := spawnLab(t, n)
+		s := &saving{to, make(chan error, 1)}
+		ref, err := banyan.SpawnState(n, s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		gate := make(chan struct{})
+		defer close(gate)
+		defer pausepoint.Control(func(name string) {
+			if name == "sched: tick counted, token not flagged" {
+				<-gate
+			}
+		})()
+		if err := banyan.Cast(outside(n), ref, breakingLate{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-s.saved; err != nil {
+			t.Error(err)
+		}
 	})
 }

@@ -109,6 +109,9 @@ func (s *Scheduler) At(t time.Time) int64 { return int64(t.Sub(s.start)) }
 // Time is the other way round.
 func (s *Scheduler) Time(at int64) time.Time { return s.start.Add(time.Duration(at)) }
 
+// Refresh brings Now up to date. It is for work that must not lose time to a monitor that stands still.
+func (s *Scheduler) Refresh() { s.refresh() }
+
 // refresh reads the real clock, and sets the coarse one where that has fallen behind: not each time, for every worker
 // looks at it.
 func (s *Scheduler) refresh() int64 {
