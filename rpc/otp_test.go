@@ -102,7 +102,7 @@ func TestErlangCallsUs(t *testing.T) {
 		{"erpc:multicall([@G, 'nix@127.0.0.1', @G], t, add, [1, 2])", "[{ok,3},{error,{erpc,noconnection}},{ok,3}]"},
 		{"erpc:multicall([@G], t, exit, [x])", "[{exit,{exception,x}}]"},
 		{"rpc:multicall([@G, 'nix@127.0.0.1'], t, add, [1, 2])", "{[3],['nix@127.0.0.1']}"},
-		{"R = erpc:send_request(@G, t, sleep, [50]), no_response = erpc:wait_response(R, 0), erpc:receive_response(R)", "ok"},
+		{"R = erpc:send_request(@G, t, sleep, [1000]), no_response = erpc:wait_response(R, 0), erpc:receive_response(R)", "ok"},
 		{"R = erpc:send_request(@G, t, throw, [x]), erpc:receive_response(R)", "{throw,x}"},
 		{"K = rpc:async_call(@G, t, add, [2, 3]), rpc:yield(K)", "5"},
 		{"erpc:cast(@G, t, notify, [self(), one]), receive one -> got end", "got"},

@@ -174,7 +174,7 @@ for {target, i} <- Enum.with_index(Application.get_env(:interop, :targets)) do
 
     test "a time-out exits as Elixir's", %{t: t} do
       pid = counter(t)
-      assert {:exit, {:timeout, {GenServer, :call, [^pid, {:sleep, 300}, 30]}}} = exit_of(fn -> GenServer.call(pid, {:sleep, 300}, 30) end)
+      assert {:exit, {:timeout, {GenServer, :call, [^pid, {:sleep, 1500}, 30]}}} = exit_of(fn -> GenServer.call(pid, {:sleep, 1500}, 30) end)
       # The late reply does not come, and the server goes on.
       assert GenServer.call(pid, {:add, 1}, 20_000) == 1
       refute_received _
@@ -482,7 +482,7 @@ for {target, i} <- Enum.with_index(Application.get_env(:interop, :targets)) do
       assert {:badrpc, {:EXIT, {:undef, [{Interop, :none, [], []}]}}} = :rpc.call(t, Interop, :none, [])
       assert :rpc.call(t, :math, :crash, [:oops]) == {:badrpc, {:EXIT, :oops}}
       assert :rpc.call(t, :math, :raise, [:throw, "ball"]) == "ball"
-      assert :rpc.call(t, :math, :slow, [500], 20) == {:badrpc, :timeout}
+      assert :rpc.call(t, :math, :slow, [3000], 20) == {:badrpc, :timeout}
       assert :rpc.call(@nobody, :math, :add, [2, 3]) == {:badrpc, :nodedown}
     end
 
@@ -509,7 +509,7 @@ for {target, i} <- Enum.with_index(Application.get_env(:interop, :targets)) do
       assert %ErlangError{original: {:exception, %ArgumentError{message: "no"}, _}} = catch_error_of(fn -> :erpc.call(t, :math, :raise, [:error, %ArgumentError{message: "no"}]) end)
       assert catch_throw(:erpc.call(t, :math, :raise, [:throw, [ball: 1]])) == [ball: 1]
       assert catch_exit(:erpc.call(t, :math, :raise, [:exit, {:bye, 1}])) == {:exception, {:bye, 1}}
-      assert %ErlangError{original: {:erpc, :timeout}} = catch_error_of(fn -> :erpc.call(t, :math, :slow, [500], 20) end)
+      assert %ErlangError{original: {:erpc, :timeout}} = catch_error_of(fn -> :erpc.call(t, :math, :slow, [3000], 20) end)
       assert %ErlangError{original: {:erpc, :noconnection}} = catch_error_of(fn -> :erpc.call(@nobody, :math, :add, [1, 1]) end)
       refute_received _
     end
@@ -536,7 +536,7 @@ for {target, i} <- Enum.with_index(Application.get_env(:interop, :targets)) do
     end
 
     test ":erpc.send_request, wait and check", %{t: t} do
-      id = :erpc.send_request(t, :math, :slow, [50])
+      id = :erpc.send_request(t, :math, :slow, [1000])
       assert :erpc.wait_response(id, 0) == :no_response
       assert :erpc.receive_response(id, 20_000) == :ok
       id = :erpc.send_request(t, :math, :add, [1, 1])
