@@ -96,9 +96,10 @@ const (
 
 // What viewers cost a node with 100,000 processes and 200,000 messages a second: the processor time of its program with
 // a monitor and 0, 1 and 5 viewers, in turns with neither. Two programs that do the same differ by more than a viewer
-// costs, so it is one. Each viewer has another page open, and its HTTP client counts too. It takes four times -cost.
+// costs, so it is one. Each viewer has another page open, and its HTTP client counts too.
+// It takes up to six times -cost.
 //
-//	go test ./observer -run Cost -v -cost 5m -timeout 30m
+//	go test ./observer -run Cost -v -cost 5m -turn 2s -timeout 40m
 func TestCost(t *testing.T) {
 	if *costTime == 0 {
 		t.Skip("-cost says for how long")
