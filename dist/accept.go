@@ -254,8 +254,13 @@ func (c *call) yield(a *attempt, name banyan.Atom) handshake.Status {
 
 // proven makes the link. Only now may an older one be cut: before, anybody could have been the caller.
 func (c *call) proven(ctx context.Context) error {
-	t := c.t
+	t, name := c.t, nameOf(c.machine.Peer())
 	t.admission.settle(c.visitor)
+	t.countProven(name, 1)
+	defer t.countProven(name, -1)
+	if err := c.awaitAttempt(ctx, name); err != nil {
+		return err
+	}
 	if c.old != nil {
 		c.old.fail(errReplaced)
 	}
@@ -269,5 +274,38 @@ func (c *call) proven(ctx context.Context) error {
 		l.fail(err)
 	}
 	l.run()
+	return nil
+}
+
+// countProven changes node.proven.
+func (t *Transport) countProven(name banyan.Atom, by int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.get(name).proven += by
+	t.tidy(name)
+}
+
+// awaitAttempt waits for the handshake of an attempt that has begun since decide, if ours is the greater name. OTP gives
+// up its call when it reads that name: if we then gave up our attempt for the call, there would be no link.
+// errYielded: the attempt has made the link.
+func (c *call) awaitAttempt(ctx context.Context, name banyan.Atom) error {
+	t := c.t
+	var over chan struct{}
+	t.mu.Lock()
+	if a := t.nodes[name].attempt; a != nil && a.conn != nil && a.again == nil && t.name > name {
+		over = a.handshakeOver
+	}
+	t.mu.Unlock()
+	if over == nil {
+		return nil
+	}
+	select {
+	case <-over:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if l := t.linkTo(name); l != nil && l != c.old {
+		return errYielded
+	}
 	return nil
 }

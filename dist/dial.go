@@ -30,6 +30,8 @@ type attempt struct {
 	conn    net.Conn
 	again   chan struct{}
 	proving bool
+	// handshakeOver is made with conn, and closed when that handshake has ended. Guarded by Transport.mu.
+	handshakeOver chan struct{}
 }
 
 // prove notes that our digest goes out now; false if we had given way to the peer before.
@@ -55,6 +57,13 @@ func (a *attempt) retry() {
 		if a.again != nil {
 			close(a.again)
 		}
+	}
+}
+
+// yieldToProven makes an attempt wait for a call of the peer that is about to be a link. Call with mu held.
+func (t *Transport) yieldToProven(name banyan.Atom, a *attempt) {
+	if n := t.nodes[name]; n != nil && n.proven > 0 {
+		a.yield()
 	}
 }
 
@@ -221,17 +230,19 @@ func (t *Transport) converse(ctx context.Context, conn net.Conn, name banyan.Ato
 		return nil, err
 	}
 	t.mu.Lock()
+	t.yieldToProven(name, a)
 	yielded := a.again != nil
 	select {
 	case <-a.done: // a call of the peer got through
 		yielded = true
 	default:
 	}
-	a.conn = conn
+	a.conn, a.handshakeOver = conn, make(chan struct{})
 	t.mu.Unlock()
 	defer func() {
 		t.mu.Lock()
 		a.conn, a.proving = nil, false
+		close(a.handshakeOver)
 		t.mu.Unlock()
 	}()
 	if yielded {
@@ -249,6 +260,7 @@ func (t *Transport) converse(ctx context.Context, conn net.Conn, name banyan.Ato
 	if errors.Is(err, errYielded) {
 		a.yield()
 	}
+	t.yieldToProven(name, a)
 	yielded = a.again != nil
 	t.mu.Unlock()
 	if yielded {

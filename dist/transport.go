@@ -61,6 +61,7 @@ type Transport struct {
 type node struct {
 	link    *link    // up, or going down and not yet reported
 	attempt *attempt // our own attempt to connect
+	proven  int      // its calls that have shown the cookie, and are neither a link nor over yet
 }
 
 // counters are written by many.
@@ -256,7 +257,7 @@ func (t *Transport) get(name banyan.Atom) *node {
 
 // tidy forgets a node there is nothing to know of. Call with mu held.
 func (t *Transport) tidy(name banyan.Atom) {
-	if n := t.nodes[name]; n != nil && n.link == nil && n.attempt == nil {
+	if n := t.nodes[name]; n != nil && n.link == nil && n.attempt == nil && n.proven == 0 {
 		delete(t.nodes, name)
 	}
 }
