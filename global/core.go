@@ -141,6 +141,9 @@ func (c *core) linkUp(node atom) {
 			c.watch(pid, u)
 		}
 	}
+	if _, known := c.known[node]; known { // others have told of it; see join
+		c.cast(node, atom("in_sync"), c.node, true)
+	}
 	c.meet(node)
 }
 
@@ -193,19 +196,16 @@ func (c *core) buryAll(node atom) {
 	}
 }
 
-// connected: an attempt to reach a node, that others know or where a process has a name, has ended.
+// connected: an attempt to reach a node, that others know or where a process has a name, has ended. A link
+// may be told before or after this.
 func (c *core) connected(node atom, ok bool) {
-	_, known := c.known[node]
-	switch {
-	case !ok:
-		if known {
+	if !ok {
+		if _, known := c.known[node]; known {
 			c.log(node, "cannot connect to a node that others of the cluster know")
 			c.part(node, partLost)
 		}
 		c.buryAll(node)
 		return
-	case known && c.links[node]:
-		c.cast(node, atom("in_sync"), c.node, true)
 	}
 	for pid, u := range c.uses {
 		if pid.Node == node && !u.watched {

@@ -306,3 +306,19 @@ func TestTooManyGreetings(t *testing.T) {
 	c.greet("x@h", greeting{8, -1, pidOf("x@h", 9)})
 	c.want(t, "disconnect x@h")
 }
+
+// A node that others have told of hears once that we are in step, whether the link or the end of the attempt is told first.
+func TestInSyncInAnyOrder(t *testing.T) {
+	up := func(c *core) { c.linkUp("z@h") }
+	connected := func(c *core) { c.connected("z@h", true) }
+	for _, steps := range [][2]func(*core){{up, connected}, {connected, up}} {
+		c := testCore()
+		c.linkUp("y@h")
+		c.said()
+		c.newNodes("y@h", nil, []member{{"z@h", 8}}, nil)
+		c.want(t, "connect z@h")
+		steps[0](c)
+		steps[1](c)
+		c.want(t, "z@h in_sync")
+	}
+}
