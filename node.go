@@ -283,7 +283,7 @@ func (p *Self) info() ProcessInfo {
 			i.Status = "suspended"
 		}
 	}
-	if p.dead.Load() {
+	if p.killed || p.dead.Load() {
 		i.Status = "exiting"
 	}
 	return i

@@ -110,7 +110,11 @@ func (r watching) poll(node *banyan.Node, end time.Time) bool {
 // killed reports whether err says that the supervisor itself has been killed. That its parent was is an exit signal like others:
 // the supervisor is ending, and sees its children off.
 func killed(self *banyan.Self, err error) bool {
-	return errors.Is(err, banyan.ErrKilled) && !alive(self.Node(), self.PID())
+	if !errors.Is(err, banyan.ErrKilled) {
+		return false
+	}
+	info, found := self.Node().Info(self.PID())
+	return !found || info.Status == "exiting" // a kill wakes a process before it is gone
 }
 
 // alive reports whether a process of this node lives. What is elsewhere cannot be seen, and counts as gone.
