@@ -5,15 +5,11 @@
 package supervisor_test
 
 import (
-	"context"
-	"errors"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/pausepoint"
-	"github.com/banyan-go/banyan/supervisor"
 )
 
 // A kill ends a supervisor's wait for a child, also where the supervisor wakes before the kill is complete.
@@ -23,21 +19,13 @@ func TestWakesBeforeItsKillIsComplete(t *testing.T) {
 			inWorld(t, func(w *world) {
 				hold, gate := make(chan struct{}), make(chan struct{})
 				defer close(hold)
-				sup, err := supervisor.New("s", supervisor.OneForOne, supervisor.Worker("a", func(context.Context, *banyan.Self) (lingering, error) {
-					return lingering{hold}, nil
-				})).Start(w.node)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := supervisor.TerminateChild(w.ctx, sup, "a", banyan.Timeout(time.Millisecond)); !errors.Is(err, banyan.ErrTimeout) {
-					t.Error(err)
-				}
+				sup := w.stopping(hold)
 				defer pausepoint.Control(func(name string) {
 					if name == point {
 						<-gate
 					}
 				})()
-				go func() { _ = banyan.SendExit(w.ctx, sup.PID(), banyan.ErrKill) }()
+				go func() { _ = banyan.SendExit(w.ctx, sup, banyan.ErrKill) }()
 				synctest.Wait()
 				close(gate)
 				synctest.Wait()

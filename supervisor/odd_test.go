@@ -42,20 +42,27 @@ type lingering struct{ hold chan struct{} }
 
 func (l lingering) Terminate(*banyan.Self, error) { <-l.hold }
 
+// stopping starts a supervisor, and has it wait for a child whose Terminate lasts until hold is closed.
+func (w *world) stopping(hold chan struct{}) banyan.PID {
+	w.t.Helper()
+	sup, err := supervisor.New("s", supervisor.OneForOne, supervisor.Worker("a", func(context.Context, *banyan.Self) (lingering, error) {
+		return lingering{hold}, nil
+	})).Start(w.node)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	if err := supervisor.TerminateChild(w.ctx, sup, "a", banyan.Timeout(time.Millisecond)); !errors.Is(err, banyan.ErrTimeout) {
+		w.t.Error(err)
+	}
+	return sup.PID()
+}
+
 // Nothing is left of a supervisor that is killed while it waits for the end of a child.
 func TestKilledWhileItStopsAChild(t *testing.T) {
 	inWorld(t, func(w *world) {
 		hold := make(chan struct{})
-		sup, err := supervisor.New("s", supervisor.OneForOne, supervisor.Worker("a", func(context.Context, *banyan.Self) (lingering, error) {
-			return lingering{hold}, nil
-		})).Start(w.node)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := supervisor.TerminateChild(w.ctx, sup, "a", banyan.Timeout(time.Millisecond)); !errors.Is(err, banyan.ErrTimeout) {
-			t.Error(err)
-		}
-		_ = banyan.SendExit(w.ctx, sup.PID(), banyan.ErrKill)
+		sup := w.stopping(hold)
+		_ = banyan.SendExit(w.ctx, sup, banyan.ErrKill)
 		close(hold)
 		synctest.Wait()
 		if s := w.node.Stats(); s.Processes != 0 || s.Stuck != 0 {
