@@ -65,17 +65,21 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) {
 	if l.fast {
 		pieces = piecesPerFastWrite
 	}
-	err := l.conn.SetWriteDeadline(time.Now().Add(borrowTime))
+	deadline := time.Now().Add(borrowTime)
+	err := l.conn.SetWriteDeadline(deadline)
 	for l.writing = true; cut < len(it.data) && err == nil && l.reason == nil; {
-		b.fill(&l.q, pieces)
+		pace := l.nextPace(pieces)
+		b.fill(&l.q, pace.pieces)
 		l.beginWrite()
 		b.add(b.small)
+		ring := l.ringFor(b, pace.window, deadline)
 		for _, p := range b.pieces {
-			if b.add(p.head); p.of != mine || cut == len(it.data) {
-				b.add(p.data)
+			if p.of != mine || cut == len(it.data) {
+				b.addPiece(ring, p, p.data)
 				continue
 			}
-			b.add(e.gap.split(it.data, cut, cut+len(p.data)))
+			before, within, behind := e.gap.split(it.data, cut, cut+len(p.data))
+			b.addPiece(ring, p, before, within, behind)
 			cut += len(p.data)
 		}
 		var n int64
@@ -84,7 +88,7 @@ func (l *link) writeBorrowed(from banyan.PID, it item, e *encoder) {
 			rest = slices.Concat(b.unwritten...)
 			e.gap.fill(it.data, cut)
 		}
-		l.wrote(int(n))
+		l.wrote(int(n) + b.ringBytes)
 		b.done(l.t.encode)
 		l.mu.Lock()
 	}

@@ -106,15 +106,15 @@ func TestWriteNowMakesRoom(t *testing.T) {
 	}
 }
 
-// idleLink is a link over TCP whose writer sleeps, and the other end of the connection.
-func idleLink(t *testing.T, cfg Config) (l *link, there net.Conn) {
+// loopbackPair is the two ends of a TCP connection.
+func loopbackPair(t *testing.T) (here, there net.Conn) {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	here, err := net.Dial("tcp", listener.Addr().String())
+	here, err = net.Dial("tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -122,6 +122,13 @@ func idleLink(t *testing.T, cfg Config) (l *link, there net.Conn) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { here.Close(); there.Close() })
+	return here, there
+}
+
+// idleLink is a link over TCP whose writer sleeps, and the other end of the connection.
+func idleLink(t *testing.T, cfg Config) (l *link, there net.Conn) {
+	t.Helper()
+	here, there := loopbackPair(t)
 	p := newFakePort("a@127.0.0.1")
 	tr := New(cfg)
 	tr.cfg = tr.cfg.withDefaults()

@@ -37,6 +37,7 @@ type link struct {
 	direct   *direct       // nil: only the writer writes
 	spare    []byte        // for direct; owned by who has writing
 	borrower batch         // of writeBorrowed; likewise
+	rings    rings
 
 	lastRead, lastWrite atomic.Int64 // nanoseconds since born; written by reader and writer. See silence.go
 	atWork              atomic.Int64 // when somebody last found the reader at work
@@ -106,6 +107,7 @@ func (l *link) read(rd *reader) {
 // finish ends the link whose last reader was rd, and reports that.
 func (l *link) finish(rd *reader, err error) {
 	l.fail(err)
+	l.endRingIn()
 	l.others.Wait()
 	for _, m := range rd.behind { // what has come before the end is delivered
 		<-m.over
@@ -204,6 +206,7 @@ func (l *link) fail(reason error) {
 	l.mu.Unlock()
 	close(l.end)
 	l.conn.Close()
+	l.endRingOut()
 	if drained != nil {
 		close(drained)
 	}

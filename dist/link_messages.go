@@ -23,6 +23,10 @@ const (
 	relayData etf.Atom = "data" // {data, Id, Binary}
 	relayRoom etf.Atom = "room" // {room, Id, Bytes}: so many were read
 	relayEnd  etf.Atom = "end"  // {'end', Id, Why}: there is no more; an empty Why is a normal end
+
+	// Of shared memory. From and To are the ends of the connection, as who asks sees them.
+	ringWanted etf.Atom = "ring_wanted" // {ring_wanted, Version, Address, From, To}: send me a ring to write to
+	ringSent   etf.Atom = "ring_sent"   // {ring_sent, Version}: it is at the address; 0: there is none
 )
 
 // friendVersion is the version of the greeting from which on a peer understands them.
@@ -55,6 +59,10 @@ func (r *receiver) word() error {
 	case !ok:
 	case q[0] == friendBeats:
 		r.l.promised.Store(int64(min(max(n, 0), maxBeat.Milliseconds())) * int64(time.Millisecond))
+	case q[0] == ringWanted:
+		r.answerRingWanted(n, q[2:])
+	case q[0] == ringSent:
+		r.takeRingSent(n)
 	case len(q) == 3:
 		r.l.t.relays.word(leg{r.l, n}, q[0], q[2])
 	}

@@ -60,7 +60,7 @@ func (rd *reader) loop() error {
 	for {
 		var err error
 		if handles = true; left {
-			err, left = rd.handle(l.now()&^waitsForMore), false
+			err = rd.handle(l.now() &^ waitsForMore)
 		} else {
 			err = rd.more()
 		}
@@ -71,7 +71,7 @@ func (rd *reader) loop() error {
 			}
 			return err
 		}
-		if l.dead.Load() {
+		if left = rd.paused; !left && l.dead.Load() {
 			return net.ErrClosed
 		}
 		if rd.turns == nil {
@@ -119,16 +119,22 @@ func (rd *reader) more() error {
 // handle handles the whole frames that there are. They were read at that time.
 func (rd *reader) handle(at int64) error {
 	l := rd.l
+	if rd.paused {
+		rd.paused = false
+		l.lastRead.Store(at)
+	}
 	rd.single = rd.have >= 4 && int(binary.BigEndian.Uint32(rd.buf)) == rd.have-4
 	used, err := rd.frames(rd.buf[:rd.have])
 	if err != nil {
 		return err
 	}
 	rd.have = copy(rd.buf, rd.buf[used:rd.have])
-	if rd.buf, err = l.room(rd.buf, rd.have); err != nil {
-		return err
+	if !rd.paused {
+		if rd.buf, err = l.room(rd.buf, rd.have); err != nil {
+			return err
+		}
+		rd.beginInPlace()
 	}
-	rd.beginInPlace()
 	l.lastRead.Store(at | waitsForMore)
 	return nil
 }
@@ -159,9 +165,9 @@ func (l *link) room(buf []byte, have int) ([]byte, error) {
 // frameOverhead is what a frame may have beside a message: the header with 255 atoms of 1020 bytes.
 const frameOverhead = 256 << 10
 
-// frames handles all whole frames at the beginning of b and returns how many bytes they were.
+// frames handles the whole frames at the beginning of b, up to a pause, and returns how many bytes they were.
 func (rd *reader) frames(b []byte) (used int, err error) {
-	for len(b)-used >= 4 {
+	for len(b)-used >= 4 && !rd.paused {
 		n := int(binary.BigEndian.Uint32(b[used:]))
 		if n > len(b)-used-4 {
 			break

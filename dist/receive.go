@@ -41,6 +41,7 @@ type receiver struct {
 	complained int64 // when an unreadable message was logged, on the link's clock; 0: never
 
 	stream streamMeter // of messages in fragments
+	paused bool        // turns are to run before the next frame is handled; see assembled
 }
 
 // maxUnfinished is how many messages of one peer may be in pieces at a time.
@@ -62,6 +63,9 @@ func (r *receiver) frame(body []byte) error {
 	if r.castAlike(body) {
 		return nil
 	}
+	if len(body) > 0 && body[0] == frame.InRing {
+		return r.fromRing(body)
+	}
 	kind, seq, id, rest, err := frame.Parse(body)
 	if err != nil {
 		return err
@@ -72,28 +76,41 @@ func (r *receiver) frame(body []byte) error {
 	if (kind == frame.First || kind == frame.Next) && !r.fragments() {
 		return fmt.Errorf("%w: a fragment, which was not agreed", frame.ErrProtocol)
 	}
-	var whole *frame.Message
 	switch kind {
 	case frame.Tick:
 		r.l.sawTick()
 		return nil
 	case frame.Plain:
 		return r.message(nil, rest)
-	case frame.Next:
-		whole, err = r.pieces.Next(seq, id, rest)
 	case frame.Whole:
 		return r.whole(body, rest)
-	default:
-		var n int
-		if r.atoms, n, err = r.in.ParseHeader(rest, r.atoms); err != nil {
+	case frame.First:
+		if rest, err = r.header(rest); err != nil {
 			return err
 		}
-		whole, err = r.pieces.First(seq, id, r.atoms, rest[n:])
 	}
+	whole, err := r.assemble(kind, seq, id, rest)
 	if err != nil || whole == nil {
 		return err
 	}
 	return r.assembled(whole)
+}
+
+// header reads the header of a first fragment into atoms, and gives what is behind it.
+func (r *receiver) header(b []byte) (rest []byte, err error) {
+	var n int
+	if r.atoms, n, err = r.in.ParseHeader(b, r.atoms); err != nil {
+		return nil, err
+	}
+	return b[n:], nil
+}
+
+// assemble copies a fragment to its message, and gives that if it is whole.
+func (r *receiver) assemble(kind frame.Kind, seq, id uint64, data []byte) (*frame.Message, error) {
+	if kind == frame.First {
+		return r.pieces.First(seq, id, r.atoms, data)
+	}
+	return r.pieces.Next(seq, id, data)
 }
 
 // fragments reports whether they were agreed.
@@ -105,6 +122,9 @@ func (r *receiver) assembled(m *frame.Message) error {
 	if r.stream.add(r.l.now(), len(m.Data)) {
 		heapBallast.double()
 	}
+	// With a ring, one read brings several large messages. The reader runs the handler of each before it takes the next.
+	// A worker's thread may have to wait for a processor, and tens of megabytes would fill the mailbox meanwhile.
+	r.paused = r.l.rings.in.Load() != nil
 	r.dec.Owned, r.dec.Lent = cap(m.Data)-len(m.Data) <= len(m.Data)/4, false
 	err := r.message(m.Atoms, m.Data)
 	r.dec.Owned = false

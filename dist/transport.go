@@ -29,6 +29,7 @@ type Transport struct {
 	stats     counters
 	relays    relays
 	spares    spareBuffers
+	rings     ringCount
 
 	refusedAt  atomic.Int64 // when a refusal was logged last, Unix nanoseconds
 	unlinkedAt atomic.Int64 // likewise, a node that cannot be linked because of TLS

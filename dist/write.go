@@ -4,6 +4,7 @@ package dist
 
 import (
 	"net"
+	"time"
 )
 
 // piecesPerWrite is how many fragments go into one write. What is being written is before every small message that
@@ -21,6 +22,9 @@ const keepBuffer = 256 << 10
 type batch struct {
 	rest, small []byte
 	pieces      []piece
+
+	inRing    []byte // the frames of pieces that are in the ring
+	ringBytes int    // the size of these pieces
 
 	heads     [piecesPerFastWrite][]byte // buffers of the pieces' heads
 	buffers   net.Buffers                // all of that, for the connection
@@ -58,6 +62,7 @@ func (b *batch) done(pool *encoderPool) {
 	clear(b.pieces)
 	clear(b.buffers)
 	b.rest, b.pieces, b.buffers = nil, b.pieces[:0], b.buffers[:0]
+	b.inRing, b.ringBytes = b.inRing[:0], 0
 }
 
 // write is the writer. It takes all there is at once, so it batches by itself: what is sent while one write runs goes
@@ -99,12 +104,14 @@ func (l *link) write() {
 		}
 		b.rest, whole = l.q.rest, l.q.whole
 		l.q.rest, l.q.whole = nil, nil
-		b.fill(&l.q, piecesPerWrite)
+		pace := l.nextPace(piecesPerWrite)
+		b.fill(&l.q, pace.pieces)
 		mine = true
 		l.beginWrite()
 		b.add(b.rest, b.small)
+		ring := l.ringFor(&b, pace.window, time.Time{})
 		for _, p := range b.pieces {
-			b.add(p.head, p.data)
+			b.addPiece(ring, p, p.data)
 		}
 		if err := l.put(&b); err != nil {
 			l.fail(err)
@@ -140,7 +147,7 @@ func (l *link) put(b *batch) (err error) {
 		b.unwritten = b.buffers
 		_, err = b.unwritten.WriteTo(l.conn)
 	}
-	l.wrote(size)
+	l.wrote(size + b.ringBytes)
 	return err
 }
 
