@@ -21,7 +21,7 @@ type config struct {
 	node, nodes, meet, gossip, data, http, observer, cookieFile, otherCookieFile, tls, restore string
 	epmd                                                                                       int
 	drain                                                                                      time.Duration
-	print, cookieGroup                                                                         bool
+	print, cookieGroup, noSharedMemory                                                         bool
 
 	flags   *flag.FlagSet
 	sources map[string]string // of settings that are not the default
@@ -50,6 +50,8 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted, while the secret is changed")
 	f.BoolVar(&c.cookieGroup, "cookie-group", false, "the cookie's file may be readable by its group, as Kubernetes mounts secrets")
 	f.StringVar(&c.tls, "tls", "", "encrypt links: the `file` of certificates, as for Erlang's -ssl_dist_optfile")
+	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false,
+		"send large messages over TCP also to nodes of this machine")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to give away what it has; 0 if all nodes end at once")
 	f.BoolVar(&c.print, "print-config", false, "show the settings and where they come from, and end")

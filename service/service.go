@@ -91,7 +91,7 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 }
 
 // With adds options of the node, as banyan.WithWorkers. With a transport of its own the service takes no notice of
-// -cookie-file, -other-cookie-file, -cookie-group, -tls and -epmd.
+// -cookie-file, -other-cookie-file, -cookie-group, -tls, -no-shared-memory and -epmd.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }
@@ -167,7 +167,8 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		}
 	}
 	_, host, _ := strings.Cut(c.node, "@")
-	links := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup}
+	links := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
+		NoSharedMemory: c.noSharedMemory}
 	gossip := cluster.Config{Cluster: name, Listen: c.gossip, Version: build()}
 	listen := "0.0.0.0" // others come from other machines
 	if loopback(host) {
