@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"reflect"
 
 	"time"
 
@@ -23,9 +24,12 @@ func (b *bench) remote(role string, poll time.Duration) (*banyan.Node, context.C
 	banyan.RegisterCall[inc]("inc")
 	banyan.RegisterCall[weigh]("weigh")
 	banyan.RegisterCall[meetAdder]("meet_adder")
-	return b.node(role+"@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{
-		Cookie: cookie(), PollTime: poll,
-	})))
+	cfg := dist.Config{Cookie: cookie(), PollTime: poll}
+	// By name, as --against builds this with libraries that lack the field, and always use TCP.
+	if f := reflect.ValueOf(&cfg).Elem().FieldByName("NoSharedMemory"); f.IsValid() {
+		f.SetBool(b.tcpOnly)
+	}
+	return b.node(role+"@127.0.0.1", banyan.WithTransport(dist.New(cfg)))
 }
 
 // serverNode is the other end's name.

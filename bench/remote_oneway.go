@@ -32,6 +32,9 @@ func remoteOneWayTests() []*test {
 		mk("remote-8KiB", "remote 8 KiB", 200_000, 1, 8<<10, bytes(1000)),
 		mk("remote-1MiB", "remote 1 MiB", 2000, 1, 1<<20, bytes(2000)),
 	}
+	tcp := mk("remote-1MiB-tcp", "remote 1 MiB, without shared memory", 2000, 1, 1<<20, bytes(2000))
+	tcp.client[ours], tcp.server[ours] = overTCP(tcp.client[ours]), overTCP(tcp.server[ours])
+	tests = append(tests, tcp)
 	for _, how := range []writing{vectors, oneByOne} { // what else plain Go could do
 		word := [...]string{vectors: "writev of 512", oneByOne: "a write each"}[how]
 		n := [...]int{vectors: 2_000_000, oneByOne: 400_000}[how]
@@ -42,6 +45,14 @@ func remoteOneWayTests() []*test {
 		tests = append(tests, t)
 	}
 	return tests
+}
+
+// overTCP keeps large messages on the connection, as they are between two machines.
+func overTCP(w work) work {
+	return func(b *bench) {
+		b.tcpOnly = true
+		w(b)
+	}
 }
 
 // catcher counts what comes.
