@@ -114,6 +114,9 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 		}
 		c.sources[f.Name] = variable(f.Name)
 		if err := c.flags.Set(f.Name, v); err != nil {
+			if _, isBool := f.Value.(interface{ IsBoolFlag() bool }); isBool {
+				err = errors.New("want true or false")
+			}
 			errs = append(errs, fmt.Errorf("%s=%q: %w", variable(f.Name), v, err))
 		}
 	})
