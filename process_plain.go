@@ -50,8 +50,9 @@ func (pp *plainProcess) pauseNear(brief bool) {
 // What a call costs depends on who makes it, too. On one node a call takes about 0.4 us from a handler, from a plain process and from
 // any other goroutine: the latter two run the handler of an idle callee themselves, as they would only wait. It takes about 1 us if the callee is at
 // work or its handlers run long, and from a goroutine that runtime.LockOSThread has locked to its thread. To another node a call costs about the same from
-// everywhere, if it is the only one on its way there: the link's reader runs the caller on itself. Where many call at a time, a handler's call is
-// the cheapest, since other callers have to be woken.
+// everywhere, if it is the only one on its way there: the caller goes on in the thread that has read the reply.
+// That does not hold up the link. Where many call at a time, a handler's call is the cheapest, since other callers have
+// to be woken.
 func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error) {
 	n, parent := by.spawner()
 	p := n.newPlain(fn)
