@@ -35,8 +35,8 @@ type hello struct {
 }
 
 // protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
-// say that they have given up.
-const protocolVersion = 4
+// say that they have given up; 5 since links may use shared memory.
+const protocolVersion = 5
 
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }

@@ -28,8 +28,10 @@ type LinkInfo struct {
 	BytesIn, BytesOut uint64
 	// Queued is how many bytes wait to be written.
 	Queued int
-	// SharedMemory: large messages go to the peer through shared memory. See Config.NoSharedMemory.
+	// SharedMemory: large messages from this node to the peer go through shared memory. See Config.NoSharedMemory.
 	SharedMemory bool
+	// WhyNotShared tells why they do not. It is empty until 4 MiB of them have been sent.
+	WhyNotShared string
 }
 
 const (
@@ -184,8 +186,8 @@ func (t *Transport) Links() []LinkInfo {
 	list := make([]LinkInfo, len(links))
 	for i, l := range links {
 		list[i] = LinkInfo{Node: l.peer, Creation: l.creation, Silent: time.Duration(l.silence(l.now())), Beat: time.Duration(l.promised.Load()),
-			Banyan: l.friend.Load(), Via: l.via, Began: l.born, BytesIn: l.bytesIn.Load(), BytesOut: l.bytesOut.Load(), Queued: l.queued(),
-			SharedMemory: l.rings.out.Load() != nil}
+			Banyan: l.friend.Load(), Via: l.via, Began: l.born, BytesIn: l.bytesIn.Load(), BytesOut: l.bytesOut.Load(), Queued: l.queued()}
+		list[i].SharedMemory, list[i].WhyNotShared = l.rings.state()
 	}
 	slices.SortFunc(list, func(a, b LinkInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return list

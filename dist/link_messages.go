@@ -26,14 +26,18 @@ const (
 
 	// Of shared memory. From and To are the ends of the connection, as who asks sees them.
 	ringWanted etf.Atom = "ring_wanted" // {ring_wanted, Version, Address, From, To}: send me a ring to write to
-	ringSent   etf.Atom = "ring_sent"   // {ring_sent, Version}: it is at the address; 0: there is none
+	ringSent   etf.Atom = "ring_sent"   // {ring_sent, Version}: it is at the address. {ring_sent, 0, Why} refuses
 )
 
 // friendVersion is the version of the greeting from which on a peer understands them.
 const friendVersion = 2
 
+// ringFriendVersion is the version from which on it understands those of shared memory.
+const ringFriendVersion = 5
+
 // Agreed implements banyan.Friend: the peer has greeted us.
 func (l *link) Agreed(version int) {
+	l.rings.understood.Store(version >= ringFriendVersion)
 	if version >= friendVersion && !l.friend.Swap(true) {
 		l.t.wakeBeater() // he is to be told of our beats
 	}
@@ -60,9 +64,9 @@ func (r *receiver) word() error {
 	case q[0] == friendBeats:
 		r.l.promised.Store(int64(min(max(n, 0), maxBeat.Milliseconds())) * int64(time.Millisecond))
 	case q[0] == ringWanted:
-		r.answerRingWanted(n, q[2:])
+		r.l.answerRingWanted(n, q[2:])
 	case q[0] == ringSent:
-		r.takeRingSent(n)
+		r.l.takeRingSent(n, q[2:])
 	case len(q) == 3:
 		r.l.t.relays.word(leg{r.l, n}, q[0], q[2])
 	}

@@ -122,8 +122,8 @@ func (r *receiver) assembled(m *frame.Message) error {
 	if r.stream.add(r.l.now(), len(m.Data)) {
 		heapBallast.double()
 	}
-	// With a ring, one read brings several large messages. The reader runs the handler of each before it takes the next.
-	// A worker's thread may have to wait for a processor, and tens of megabytes would fill the mailbox meanwhile.
+	// With a ring, one read brings several large messages. The reader runs the handler of a quick cast before it takes
+	// the next. A worker's thread may have to wait for a processor, and tens of megabytes would fill the mailbox.
 	r.paused = r.l.rings.in.Load() != nil
 	r.dec.Owned, r.dec.Lent = cap(m.Data)-len(m.Data) <= len(m.Data)/4, false
 	err := r.message(m.Atoms, m.Data)

@@ -26,22 +26,42 @@ const (
 )
 
 var (
-	errRingsOff     = errors.New("Config.NoSharedMemory is set")
+	errNoRingsHere  = errors.New("this build has no shared memory: it needs Linux on a common processor")
+	errRingsOff     = errors.New("NoSharedMemory is set")
 	errTooManyRings = fmt.Errorf("the node has %d rings already", maxRings)
-	errNotDirect    = errors.New("the connection is not plain TCP between two programs of this machine")
+	errNotPlainTCP  = errors.New("the connection is not plain TCP: it has TLS, a tunnel or a wrapper")
+	errOtherMachine = errors.New("the peer is on another machine")
+	errProxied      = errors.New("a proxy or NAT is between the nodes")
+	errNoRingPeer   = errors.New("the peer is an Erlang node or an older Banyan node")
 )
 
 // rings are those of one link.
 type rings struct {
-	out atomic.Pointer[shm.Writer] // used by who has link.writing
-	in  atomic.Pointer[shm.Reader] // used by the reader
+	out        atomic.Pointer[shm.Writer] // used by who has link.writing
+	in         atomic.Pointer[shm.Reader] // used by the reader
+	understood atomic.Bool                // the peer knows the words of rings
 
 	unshared int  // bytes of fragments since the last attempt to ask; owned by who has link.writing
-	asked    bool // likewise; it is never asked again
+	settled  bool // the link has asked, or never can; owned likewise
 
 	mu      sync.Mutex
 	request *shm.Request // guarded by mu; nil: no answer is awaited
+	whyNot  string       // guarded by mu; why the last attempt to get out has failed
 	ended   bool         // guarded by mu; no ring is added any more
+}
+
+// state is what LinkInfo tells.
+func (r *rings) state() (shared bool, whyNot string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.out.Load() != nil, r.whyNot
+}
+
+// note keeps what came of an attempt. Call with mu held.
+func (r *rings) note(err error) {
+	if r.whyNot = ""; err != nil {
+		r.whyNot = err.Error()
+	}
 }
 
 // ringCount counts the rings of a node, and the requests for one.
@@ -60,19 +80,19 @@ func (c *ringCount) give() { c.n.Add(-1) }
 // ringEnds gives the two ends of the connection, or why the link gets no rings.
 func (l *link) ringEnds() (local, remote string, err error) {
 	if !shm.Supported() {
-		return "", "", errors.ErrUnsupported
+		return "", "", errNoRingsHere
 	}
 	if l.t.cfg.NoSharedMemory {
 		return "", "", errRingsOff
 	}
 	tcp, ok := l.conn.(*net.TCPConn)
 	if !ok {
-		return "", "", errNotDirect
+		return "", "", errNotPlainTCP
 	}
 	here, _ := tcp.LocalAddr().(*net.TCPAddr)
 	there, _ := tcp.RemoteAddr().(*net.TCPAddr)
 	if here == nil || there == nil || !there.IP.IsLoopback() && !there.IP.Equal(here.IP) {
-		return "", "", errNotDirect
+		return "", "", errOtherMachine
 	}
 	return here.String(), there.String(), nil
 }
@@ -81,50 +101,54 @@ func (l *link) ringEnds() (local, remote string, err error) {
 // writing, without mu.
 func (l *link) wantRing(bytes int) {
 	r := &l.rings
-	if r.asked {
+	if r.settled {
 		return
 	}
-	if r.unshared += bytes; r.unshared < ringAfter || !l.friend.Load() {
+	if r.unshared += bytes; r.unshared < ringAfter {
 		return
 	}
 	r.unshared = 0
 	local, remote, err := l.ringEnds()
-	if err != nil {
-		r.asked = true
-		return
+	r.settled = err != nil
+	var address string
+	r.mu.Lock()
+	if err == nil {
+		address, err = l.openRingRequest()
 	}
-	if address := l.openRingRequest(); address != "" {
-		r.asked = true
+	r.note(err)
+	r.mu.Unlock()
+	if err == nil {
+		r.settled = true
 		l.tell(ringWanted, ringVersion, []byte(address), []byte(local), []byte(remote))
 	}
 }
 
-// openRingRequest gives the address to which the peer can send a ring; empty if that is not possible now.
-func (l *link) openRingRequest() string {
+// openRingRequest gives the address to which the peer can send a ring. It may succeed later if it fails now. Call with
+// rings.mu held.
+func (l *link) openRingRequest() (address string, err error) {
 	r := &l.rings
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.ended || !l.t.rings.take() {
-		return ""
+	switch {
+	case r.ended:
+		return "", net.ErrClosed
+	case !r.understood.Load():
+		return "", errNoRingPeer
+	case !l.t.rings.take():
+		return "", errTooManyRings
 	}
-	request, err := shm.NewRequest()
-	if err != nil {
+	if r.request, err = shm.NewRequest(); err != nil {
 		l.t.rings.give()
-		return ""
+		return "", err
 	}
-	r.request = request
-	return request.Address()
+	return r.request.Address(), nil
 }
 
 // answerRingWanted serves {ring_wanted, Version, Address, From, To}.
-func (r *receiver) answerRingWanted(version int64, args etf.Tuple) {
-	err := r.l.grantRing(version, args)
-	if err == nil {
-		r.l.tell(ringSent, ringVersion)
-		return
+func (l *link) answerRingWanted(version int64, args etf.Tuple) {
+	if err := l.grantRing(version, args); err != nil {
+		l.tell(ringSent, 0, []byte(err.Error()))
+	} else {
+		l.tell(ringSent, ringVersion)
 	}
-	r.l.tell(ringSent, 0)
-	r.logNoRing(err)
 }
 
 func (l *link) grantRing(version int64, args etf.Tuple) error {
@@ -137,7 +161,7 @@ func (l *link) grantRing(version int64, args etf.Tuple) error {
 	}
 	address, _ := args[0].([]byte)
 	if !etf.Equal(args[1:], etf.Tuple{[]byte(remote), []byte(local)}) { // a proxy is to see all that passes
-		return errNotDirect
+		return errProxied
 	}
 	r := &l.rings
 	r.mu.Lock()
@@ -157,39 +181,33 @@ func (l *link) grantRing(version int64, args etf.Tuple) error {
 	return nil
 }
 
-// takeRingSent serves {ring_sent, Version}.
-func (r *receiver) takeRingSent(version int64) {
-	if err := r.l.acceptRing(version); err != nil {
-		r.logNoRing(err)
-	}
-}
-
-func (l *link) acceptRing(version int64) error {
+// takeRingSent serves {ring_sent, Version} and {ring_sent, 0, Why}.
+func (l *link) takeRingSent(version int64, args etf.Tuple) {
 	r := &l.rings
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	request := r.request
-	if request == nil {
-		return nil
+	if r.request == nil {
+		return
 	}
+	out, err := acceptRing(r.request, version, args)
+	r.request.Close()
 	r.request = nil
-	defer request.Close()
-	if version != ringVersion {
+	if r.note(err); err != nil {
 		l.t.rings.give()
-		return errors.New("the peer has refused; its log tells why")
-	}
-	out, err := request.Accept()
-	if err != nil {
-		l.t.rings.give()
-		return err
+		return
 	}
 	r.out.Store(out)
-	return nil
 }
 
-func (r *receiver) logNoRing(why error) {
-	r.handOver() // a log may take long
-	r.port.Logger().Debug("large messages do not go through shared memory", "peer", string(r.l.peer), "reason", why)
+func acceptRing(request *shm.Request, version int64, args etf.Tuple) (*shm.Writer, error) {
+	if version == ringVersion {
+		return request.Accept()
+	}
+	var why []byte
+	if len(args) > 0 {
+		why, _ = args[0].([]byte)
+	}
+	return nil, fmt.Errorf("the peer refuses: %.200q", why)
 }
 
 // endRingOut ends the way out, and a write that waits for it. No ring is added from now on.

@@ -5,14 +5,21 @@ package dist
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"net"
+	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
+	"unsafe"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
@@ -55,7 +62,7 @@ func neighbours(t *testing.T, changeA, changeB func(*Config)) (a, b *neighbour) 
 	a.peer, b.peer = b, a
 	for _, n := range []*neighbour{a, b} {
 		n.link = n.next(t, "up").peer.(*link)
-		n.link.Agreed(friendVersion)
+		n.link.Agreed(ringFriendVersion)
 	}
 	return a, b
 }
@@ -81,9 +88,35 @@ func (n *neighbour) askForRing(t *testing.T) bool {
 func (n *neighbour) mustHaveRing(t *testing.T) {
 	t.Helper()
 	if !n.askForRing(t) {
-		t.Fatalf("%s has no ring", n.name)
+		t.Fatalf("%s has no ring: %s", n.name, n.whyNot())
+	}
+	before := socketBytesIn(t, n.peer.link)
+	n.pass(t, bytes.Repeat([]byte("slot"), 1<<18))
+	if onSocket := socketBytesIn(t, n.peer.link) - before; onSocket > 2*minInRing {
+		t.Fatalf("%d bytes of a mebibyte went over the connection", onSocket)
 	}
 }
+
+// socketBytesIn is how many bytes the kernel has received on the link's connection.
+func socketBytesIn(t *testing.T, l *link) uint64 {
+	raw, err := l.conn.(*net.TCPConn).SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var info [136]byte // struct tcp_info, which ends here with tcpi_bytes_received
+	size := uint32(len(info))
+	_ = raw.Control(func(fd uintptr) {
+		_, _, _ = syscall.Syscall6(syscall.SYS_GETSOCKOPT, fd, syscall.IPPROTO_TCP, syscall.TCP_INFO,
+			uintptr(unsafe.Pointer(&info)), uintptr(unsafe.Pointer(&size)), 0)
+	})
+	n := binary.NativeEndian.Uint64(info[128:])
+	if n == 0 {
+		t.Skip("this kernel does not count the bytes of a socket")
+	}
+	return n
+}
+
+func (n *neighbour) whyNot() string { return n.link.t.Links()[0].WhyNotShared }
 
 func (n *neighbour) ringCount() int { return int(n.link.t.rings.n.Load()) }
 
@@ -161,16 +194,22 @@ func noSharedMemory(c *Config) { c.NoSharedMemory = true }
 func TestLinksWithoutARing(t *testing.T) {
 	secure := with(newAuthority(t).good(t, "n", "127.0.0.1"))
 	proxy := &proxied{t: t}
-	for name, c := range map[string]struct{ writer, reader func(*Config) }{
-		"the writer refuses": {noSharedMemory, nil},
-		"the reader refuses": {nil, noSharedMemory},
-		"TLS":                {secure, secure},
-		"a proxy":            {func(c *Config) { c.Network = proxy }, nil},
+	for name, c := range map[string]struct {
+		writer, reader func(*Config)
+		why            string
+	}{
+		"the writer refuses": {noSharedMemory, nil, "NoSharedMemory"},
+		"the reader refuses": {nil, noSharedMemory, `the peer refuses: "NoSharedMemory`},
+		"TLS":                {secure, secure, "TLS"},
+		"a proxy":            {func(c *Config) { c.Network = proxy }, nil, "proxy"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := neighbours(t, c.writer, c.reader)
 			if a.askForRing(t) || a.askForRing(t) || a.ringCount()+b.ringCount() != 0 {
 				t.Errorf("%d and %d rings", a.ringCount(), b.ringCount())
+			}
+			if !strings.Contains(a.whyNot(), c.why) {
+				t.Errorf("the reason is %q", a.whyNot())
 			}
 		})
 	}
@@ -210,14 +249,21 @@ func TestRingsAreBounded(t *testing.T) {
 	if a.askForRing(t) || b.askForRing(t) || a.ringCount() != maxRings || b.ringCount() != 0 {
 		t.Fatalf("%d and %d rings", a.ringCount(), b.ringCount())
 	}
+	for _, n := range []*neighbour{a, b} {
+		if !strings.Contains(n.whyNot(), errTooManyRings.Error()) {
+			t.Errorf("the reason of %s is %q", n.name, n.whyNot())
+		}
+	}
 	a.link.t.rings.give()
-	a.mustHaveRing(t)
+	if a.mustHaveRing(t); a.whyNot() != "" {
+		t.Errorf("a ring, and the reason %q", a.whyNot())
+	}
 }
 
-// A node that does not know rings gives no answer. The link works on, and the request ends with it.
+// A link asks once, and its request ends with it.
 func TestRingRequestWithoutAnswer(t *testing.T) {
 	l, _ := idleLink(t, Config{})
-	l.friend.Store(true)
+	l.Agreed(ringFriendVersion)
 	l.writing = true
 	l.wantRing(ringAfter)
 	asked := len(l.q.small)
@@ -231,11 +277,58 @@ func TestRingRequestWithoutAnswer(t *testing.T) {
 	}
 }
 
-func TestErlangIsNotAskedForARing(t *testing.T) {
-	l, _ := idleLink(t, Config{})
-	l.writing = true
-	if l.wantRing(ringAfter); len(l.q.small) > 0 || l.rings.request != nil {
-		t.Error("it was asked")
+// Erlang nodes and older Banyan nodes would never answer. Requests to them would use up the node's rings.
+func TestOthersAreNotAskedForARing(t *testing.T) {
+	for _, version := range []int{0, ringFriendVersion - 1} {
+		l, _ := idleLink(t, Config{})
+		l.Agreed(version)
+		l.writing = true
+		if l.wantRing(ringAfter); len(l.q.small) > 0 || l.t.rings.n.Load() != 0 || l.rings.whyNot == "" {
+			t.Errorf("version %d was asked, or no reason is given: %q", version, l.rings.whyNot)
+		}
+	}
+}
+
+// A batch waits until its pieces fit into the window. It must not if the peer has not been told of all in the ring.
+func TestBatchWaitsForTheRing(t *testing.T) {
+	rd, out, _ := ringReader(t)
+	l, never := rd.l, time.Now().Add(time.Hour)
+	l.rings.out.Store(out)
+	for range narrowPace.window {
+		out.Put(nil)
+	}
+	b := batch{rest: []byte{0}, pieces: []piece{{data: make([]byte, frame.PieceSize)}}}
+	l.ringFor(&b, narrowPace.window, never)
+
+	b.rest = nil
+	start := time.Now()
+	if l.ringFor(&b, narrowPace.window, start.Add(time.Millisecond)); time.Since(start) < time.Millisecond {
+		t.Error("it has not waited for its deadline")
+	}
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	reader.Go(func() {
+		for range narrowPace.window / 2 {
+			l.rings.in.Load().Release()
+		}
+	})
+	l.ringFor(&b, narrowPace.window, never)
+}
+
+// The link's own reader stands still. The writer alone finds out that the peer of its full ring has gone.
+func TestWriterOfAFullRingSeesThePeersEnd(t *testing.T) {
+	a, b := neighbours(t, nil, nil)
+	a.mustHaveRing(t)
+	a.gate.Lock()
+	defer a.gate.Unlock()
+	push(t, b.link, text(b.pid(1), a.pid(1), "the reader stops at this"))
+	a.stall(t, newUpload(1, 3<<20))
+	defer b.gate.Unlock()
+	b.link.Disconnect(nil)
+	select {
+	case <-a.link.end:
+	case <-time.After(20 * time.Second):
+		t.Error("the link lives")
 	}
 }
 
@@ -339,19 +432,109 @@ func firstInRing(size int, fragments uint64, behind ...byte) []byte {
 func TestReaderPausesBehindALargeMessage(t *testing.T) {
 	rd, out, port := ringReader(t)
 	message := terms(etf.Tuple{2, etf.Atom(""), port.pid(1)}, make([]byte, 10_000))
-	var frames []byte
-	for range 3 {
-		out.Put(message)
-		frames = append(frames, firstInRing(len(message), 1)...)
+	out.Put(message)
+	out.Put(message)
+	// More stays behind the first pause than a buffer has that has not grown.
+	frames := bytes.Repeat(firstInRing(len(message), 1), 2)
+	frames = append(frames, bytes.Repeat(framed(noAtoms, message), 20)...)
+	rd.buf, rd.src = make([]byte, 2*readBuffer), bytes.NewReader(frames).Read
+	got := 0
+	port.deliver = func(banyan.Peer, *banyan.Signal) {
+		if got++; rd.l.lastRead.Load()&waitsForMore != 0 {
+			t.Errorf("message %d is handled while the peer counts as silent", got)
+		}
 	}
-	rd.src = bytes.NewReader(frames).Read
-	if err := rd.more(); err != nil || len(port.events) != 1 {
-		t.Fatalf("%d messages at once: %v", len(port.events), err)
+	if err := rd.more(); err != nil || got != 1 {
+		t.Fatalf("%d messages at once: %v", got, err)
 	}
 	rd.l.conn, _ = net.Pipe()
 	rd.l.fail(errClosed)
-	if err := rd.loop(); len(port.events) != 3 {
-		t.Errorf("%d of 3 messages: %v", len(port.events), err)
+	rd.l.endedAt += int64(time.Hour) // lastWords does not pass, however slow the machine is
+	if err := rd.loop(); got != 22 {
+		t.Errorf("%d of 22 messages: %v", got, err)
+	}
+}
+
+// mishap is what happens to a message where it arrives.
+type mishap int
+
+const (
+	slowDecoder mishap = 1 + iota
+	decoderQuits
+	decoderPanics
+	slowHandler
+	mishaps
+)
+
+func (m *mishap) UnmarshalTerm(v, _ any) error {
+	n, _ := intOf(v)
+	switch *m = mishap(n); *m {
+	case slowDecoder:
+		time.Sleep(2 * slowAfter) //lint:sleep another goroutine is to read on
+	case decoderQuits:
+		runtime.Goexit()
+	case decoderPanics:
+		panic("a decoder's panic")
+	}
+	return nil
+}
+
+type shelf struct{ numbers []int }
+
+type parcel struct {
+	Number int
+	Mishap mishap
+	Body   []byte
+}
+
+func (m parcel) Cast(s *shelf, _ *banyan.Self) error {
+	if m.Mishap == slowHandler {
+		time.Sleep(2 * slowAfter) //lint:sleep another goroutine is to read on
+	}
+	if bytes.Count(m.Body, []byte{byte(m.Number)}) == len(m.Body) {
+		s.numbers = append(s.numbers, m.Number)
+	}
+	return nil
+}
+
+type inventory struct{}
+
+func (inventory) Call(s *shelf, _ *banyan.Self) ([]int, error) { return s.numbers, nil }
+
+// Readers hand the link over to each other, also in a pause. Only what could not be decoded is missing.
+func TestRingWithSlowAndFailingMethods(t *testing.T) {
+	banyan.RegisterCast[parcel]("ring_parcel")
+	banyan.RegisterCall[inventory]("ring_inventory")
+	names := localNames{newMemory()}
+	x, tx := startNode(t, "x@127.0.0.1", Config{Cookie: "monster", Names: names})
+	y, _ := startNode(t, "y@127.0.0.1", Config{Cookie: "monster", Names: names})
+	var wg sync.WaitGroup
+	for sender := range 4 {
+		name := banyan.Atom(fmt.Sprint("shelf", sender))
+		if _, err := banyan.SpawnState(y, &shelf{}, banyan.Name(name)); err != nil {
+			t.Fatal(err)
+		}
+		wg.Go(func() {
+			ctx, to := x.Context(t.Context()), banyan.At[*shelf](name, "y@127.0.0.1")
+			chance := rand.New(rand.NewPCG(1, uint64(sender)))
+			var want []int
+			for i := range 150 {
+				m := parcel{i, mishap(chance.IntN(6 * int(mishaps))), bytes.Repeat([]byte{byte(i)}, chance.IntN(300<<10))}
+				if err := banyan.Cast(ctx, to, m); err != nil {
+					t.Error(err)
+				}
+				if m.Mishap != decoderQuits && m.Mishap != decoderPanics {
+					want = append(want, i)
+				}
+			}
+			if got, err := banyan.Call(ctx, to, inventory{}, banyan.Timeout(time.Minute)); !slices.Equal(got, want) {
+				t.Errorf("%s has %v, want %v: %v", name, got, want, err)
+			}
+		})
+	}
+	wg.Wait()
+	if l := tx.Links()[0]; l.SharedMemory != shm.Supported() {
+		t.Errorf("no ring: %s", l.WhyNotShared)
 	}
 }
 

@@ -13,10 +13,14 @@ import (
 // minInRing is the least that is worth a slot.
 const minInRing = 4 << 10
 
+// ringPatience is how long the writer waits for room in a ring. Then it writes to the connection, which alone can tell
+// it that the peer has gone.
+const ringPatience = 250 * time.Millisecond
+
 // pace says how fast fragments go into a ring.
 type pace struct {
 	pieces int // in one write
-	window int // how many slots may be in use; they are before every small message
+	window int // how many slots may be in use; a small message waits behind all of them
 }
 
 var (
@@ -36,8 +40,9 @@ func (l *link) nextPace(pieces int) pace {
 	return widePace
 }
 
-// ringFor gives the ring for the pieces of b; nil if the link has none. It waits until they fit, or for the deadline.
-// What does not fit then goes over the connection. It is for who has writing, without mu.
+// ringFor gives the ring for the pieces of b; nil if the link has none. It waits until they fit, or for the deadline;
+// the zero time stands for ringPatience. What does not fit then goes over the connection. It is for who has writing,
+// without mu.
 //
 // The small messages of b wait too, and lose no time by it: the peer would first have to take what is in the ring.
 func (l *link) ringFor(b *batch, window int, deadline time.Time) *shm.Writer {
@@ -54,6 +59,9 @@ func (l *link) ringFor(b *batch, window int, deadline time.Time) *shm.Writer {
 	if out == nil {
 		l.wantRing(bytes)
 	} else if len(b.rest) == 0 { // else the peer may not know of all that is in the ring
+		if deadline.IsZero() {
+			deadline = time.Now().Add(ringPatience)
+		}
 		out.Wait(window-slots, min(window-slots, window/2), deadline)
 	}
 	return out

@@ -25,8 +25,8 @@ var sysMemfdCreate = map[string]uintptr{"amd64": 319, "arm64": 279, "riscv64": 2
 // Supported reports whether this build can make rings.
 func Supported() bool { return sysMemfdCreate != 0 }
 
-// newMemory makes the memory of a ring. All its pages are there, and nobody can take them away: to touch one that is
-// missing would end the program with SIGBUS.
+// newMemory makes the memory of a ring. Its pages are allocated now, and it cannot shrink: to touch a page beyond its
+// end would end the program with SIGBUS.
 func newMemory() (fd int, err error) {
 	if fd, err = memfdCreate(mfdCloexec | mfdAllowSealing | mfdNoexecSeal); errors.Is(err, syscall.EINVAL) {
 		fd, err = memfdCreate(mfdCloexec | mfdAllowSealing) // Linux before 6.3
