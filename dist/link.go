@@ -33,6 +33,8 @@ type link struct {
 	end  chan struct{} // closed by fail
 	gone chan struct{} // closed when the runtime has been told of the end
 
+	halfClosed atomic.Bool // set by shutdown, which keeps writing for good
+
 	wake     chan struct{} // one token, for a writer that sleeps
 	direct   *direct       // nil: only the writer writes
 	spare    []byte        // for direct; owned by who has writing
@@ -106,6 +108,9 @@ func (l *link) read(rd *reader) {
 
 // finish ends the link whose last reader was rd, and reports that.
 func (l *link) finish(rd *reader, err error) {
+	if l.halfClosed.Load() { // the peer has done as it was to
+		err = errStopped
+	}
 	l.fail(err)
 	l.endRingIn()
 	l.others.Wait()

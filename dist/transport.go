@@ -200,7 +200,7 @@ func (t *Transport) Nodes() []banyan.Atom {
 }
 
 // Close ends all links and listeners and waits for its goroutines, at most until ctx ends. What was sent before is
-// written first, as far as the peers read it at once.
+// written first, as far as the peers read it within half a second.
 func (t *Transport) Close(ctx context.Context) error {
 	t.mu.Lock()
 	t.closed = true
@@ -216,10 +216,7 @@ func (t *Transport) Close(ctx context.Context) error {
 	t.cancel()
 	var ends sync.WaitGroup // side by side: each may have to be waited for
 	for _, l := range links {
-		ends.Go(func() {
-			l.drain(ctx)
-			l.fail(errStopped)
-		})
+		ends.Go(func() { l.shutdown(ctx) })
 	}
 	ends.Wait()
 	t.mu.Lock()

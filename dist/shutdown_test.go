@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dist
+
+import (
+	"context"
+	"errors"
+	"io"
+	"testing"
+
+	"github.com/banyan-go/banyan"
+)
+
+// A peer that sends, and reads only later, gets all that a stopping node has written, and then a clean end.
+func TestShutdownDoesNotResetTheConnection(t *testing.T) {
+	l, there := idleLink(t, Config{})
+	from, to := banyan.PID{Node: "a@h", ID: 7}, banyan.PID{Node: "b@h", ID: 7}
+	if _, err := there.Write(make([]byte, tickSize)); err != nil { // this stays unread, so a close would reset
+		t.Fatal(err)
+	}
+	push(t, l, text(from, to, "last words"))
+	ctx, cancel := context.WithCancel(t.Context())
+	over := make(chan struct{})
+	go func() {
+		defer close(over)
+		l.shutdown(ctx)
+	}()
+	if got, err := io.ReadAll(there); err != nil || len(got) == 0 {
+		t.Errorf("%d bytes, and then: %v", len(got), err)
+	}
+	written := l.bytesOut.Load()
+	if _ = l.Send(text(from, to, "too late")); l.bytesOut.Load() != written {
+		t.Error("it has written behind its end")
+	}
+	cancel() // the peer never closes
+	if <-over; l.reason != errStopped {
+		t.Errorf("the link's reason is %v", l.reason)
+	}
+}
+
+// The peer sends all the time, and is behind with reading when the node stops.
+func TestLastMessagesArriveAtAPeerThatSends(t *testing.T) {
+	secure := with(newAuthority(t).good(t, "n", "127.0.0.1"))
+	for name, change := range map[string]func(*Config){"TCP": nil, "TLS": secure} {
+		t.Run(name, func(t *testing.T) {
+			for range 10 {
+				lastMessagesArrive(t, change)
+			}
+		})
+	}
+}
+
+func lastMessagesArrive(t *testing.T, change func(*Config)) {
+	const count = 3000
+	got := 0
+	a, b, ab, ba := tcpPair(t, change, func(banyan.Peer, *banyan.Signal) { got++ })
+	a.deliver = func(banyan.Peer, *banyan.Signal) {}
+	talked := make(chan struct{})
+	go func() {
+		defer close(talked)
+		for !errors.Is(ba.Send(text(b.pid(1), a.pid(1), 1)), banyan.ErrNoConnection) {
+		}
+	}()
+	for range count {
+		push(t, ab, text(a.pid(1), b.pid(1), make([]byte, 200)))
+	}
+	l := ab.(*link)
+	start := l.now()
+	if err := l.t.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	inTime := l.now()-start < int64(drainTime) // nothing is promised to a peer that is slower
+	if reason := a.next(t, "down").err; inTime && !errors.Is(reason, errStopped) {
+		t.Errorf("the stopping node has lost its link: %v", reason)
+	}
+	b.next(t, "down")
+	if <-talked; inTime && got != count {
+		t.Errorf("%d of %d messages have arrived", got, count)
+	}
+}
