@@ -48,7 +48,6 @@ func (b *ballast) double() {
 	defer b.mu.Unlock()
 	if b.bytes != nil && b.more == nil && roomy(debug.SetMemoryLimit(-1)/2) {
 		b.more = frame.Uncleared(ballastSize) // make would touch all of it, if a part has been in use
-		releasePages(b.more[:ballastSize])
 	}
 }
 
