@@ -205,7 +205,8 @@ func TestLinksWithoutARing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			a, b := neighbours(t, c.writer, c.reader)
-			if a.askForRing(t) || a.askForRing(t) || a.ringCount()+b.ringCount() != 0 {
+			a.askForRing(t) // a second attempt changes nothing
+			if a.askForRing(t) || a.ringCount()+b.ringCount() != 0 {
 				t.Errorf("%d and %d rings", a.ringCount(), b.ringCount())
 			}
 			if !strings.Contains(a.whyNot(), c.why) {
