@@ -223,7 +223,7 @@ func (l *link) fail(reason error) {
 // drainTime is how long Close waits for a peer to read what was sent.
 const drainTime = 500 * time.Millisecond
 
-// drain waits until all is written, for a moment.
+// drain waits until all is written, or ctx ends.
 func (l *link) drain(ctx context.Context) {
 	l.mu.Lock()
 	if l.reason != nil || (l.q.empty() && !l.writing) {
@@ -232,11 +232,8 @@ func (l *link) drain(ctx context.Context) {
 	}
 	c := l.whenDrained()
 	l.mu.Unlock()
-	timer := time.NewTimer(drainTime)
-	defer timer.Stop()
 	select {
 	case <-c:
-	case <-timer.C:
 	case <-ctx.Done():
 	}
 }

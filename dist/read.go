@@ -100,8 +100,7 @@ func (rd *reader) more() error {
 	}
 	at := l.now() &^ waitsForMore
 	l.lastRead.Store(at)
-	l.t.stats.bytesIn.Add(uint64(n))
-	l.bytesIn.Add(uint64(n))
+	l.countIn(n)
 	if n > tickSize {
 		l.sawData()
 	}
@@ -114,6 +113,12 @@ func (rd *reader) more() error {
 		return err
 	}
 	return err
+}
+
+// countIn counts bytes that have come in.
+func (l *link) countIn(n int) {
+	l.t.stats.bytesIn.Add(uint64(n))
+	l.bytesIn.Add(uint64(n))
 }
 
 // handle handles the whole frames that there are. They were read at that time.

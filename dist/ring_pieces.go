@@ -108,8 +108,7 @@ func (r *receiver) fromRing(body []byte) error {
 	}
 	whole, err := r.assemble(kind, seq, id, data)
 	in.Release()
-	r.l.t.stats.bytesIn.Add(uint64(size))
-	r.l.bytesIn.Add(uint64(size))
+	r.l.countIn(size)
 	if err != nil || whole == nil {
 		return err
 	}

@@ -5,7 +5,6 @@ package dist
 import (
 	"context"
 	"net"
-	"time"
 )
 
 // shutdown ends a link of a node that stops, so that the peer gets what was sent before. It takes drainTime at most.
@@ -60,8 +59,7 @@ func closeWriter(c net.Conn) func() error {
 		return half.CloseWrite
 	}
 	return func() error {
-		secure.raw.closing.Store(true)
-		_ = c.SetWriteDeadline(time.Now().Add(closeTime))
+		secure.beginClose()
 		_ = secure.CloseWrite() // the alert close_notify, if the socket has room for it
 		return half.CloseWrite()
 	}

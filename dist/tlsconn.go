@@ -153,9 +153,14 @@ const closeTime = 20 * time.Millisecond
 
 // Close tells the peer, if that is possible at once, and closes.
 func (c *tlsConn) Close() error {
+	c.beginClose()
+	return c.Conn.Close()
+}
+
+// beginClose gives the last alert closeTime to leave.
+func (c *tlsConn) beginClose() {
 	c.raw.closing.Store(true)
 	c.raw.Conn.SetWriteDeadline(time.Now().Add(closeTime))
-	return c.Conn.Close()
 }
 
 // gather is the connection below TLS. While it is held, what TLS writes is collected: it writes every record by itself,
