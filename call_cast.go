@@ -17,6 +17,12 @@ import (
 // handles is held back for moments. A note that finds the mailbox full on another node is dropped and counted there.
 // The note is copied if somebody could still change it.
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
+	if anyGate.Load() {
+		from := callerOf(ctx)
+		if g := from.holder(); g != nil {
+			return holdCast(ctx, from, g, to, m)
+		}
+	}
 	ref, ok := to.(Ref[S])
 	if !ok {
 		if via, ok := to.(Via[S]); ok {
@@ -206,6 +212,9 @@ func Send(ctx context.Context, to PID, m any) error {
 	if n == nil {
 		return undeliveredOp("send", to.String(), m, ErrNoNode)
 	}
+	if g := from.holder(); g != nil {
+		return holdSend(ctx, from, g, to.String(), m, func(ctx context.Context, m any) error { return Send(ctx, to, m) })
+	}
 	if to.Node != n.name {
 		return n.sendValue(ctx, from, OpSend, to, "", m)
 	}
@@ -222,7 +231,11 @@ func SendName(ctx context.Context, name, node Atom, m any) error {
 	if n == nil {
 		return undeliveredOp("send", string(name), m, ErrNoNode)
 	}
-	if node != "" && node != n.name {
+	remote := node != "" && node != n.name
+	if g := from.holder(); g != nil && (remote || n.names.get(name) != nil) {
+		return holdSend(ctx, from, g, string(name), m, func(ctx context.Context, m any) error { return SendName(ctx, name, node, m) })
+	}
+	if remote {
 		return n.sendValue(ctx, from, OpSendName, PID{Node: node}, name, m)
 	}
 	p := n.names.get(name)
@@ -241,6 +254,9 @@ func SendAlias(ctx context.Context, alias Reference, m any) error {
 	n := from.node
 	if n == nil {
 		return undeliveredOp("send", alias.String(), m, ErrNoNode)
+	}
+	if g := from.holder(); g != nil {
+		return holdSend(ctx, from, g, alias.String(), m, func(ctx context.Context, m any) error { return SendAlias(ctx, alias, m) })
 	}
 	if alias.Node != n.name {
 		return n.sendTerm(ctx, from, &Signal{Op: OpSendAlias, To: PID{Node: alias.Node}, Ref: alias, Body: Body{Value: m}})

@@ -152,6 +152,9 @@ func (p *Self) endTurnContext() {
 func (p *Self) dying() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.exit != nil {
+		p.noteInterrupted()
+	}
 	return p.exit != nil || p.dead.Load()
 }
 

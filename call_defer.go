@@ -15,6 +15,7 @@ type Later[R any] struct {
 	gen  uint32
 	pl   *payload // of the reply
 	fail error
+	turn uint64 // in which the reply was deferred, if the server has a gate
 }
 
 // Defer takes over the reply of the call being served. The handler's own reply value is then ignored; an error it returns
@@ -32,7 +33,11 @@ func Defer[R any](self *Self) Later[R] {
 	if err := self.addTicket(c, gen); err != nil {
 		return Later[R]{fail: err}
 	}
-	return Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply}
+	l := Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply}
+	if g := self.gate(); g != nil {
+		l.turn = g.Current()
+	}
+	return l
 }
 
 // takeCall takes the call being served away from its handler: whoever called owns the reply from here on.
@@ -94,6 +99,7 @@ func (l Later[R]) answer(v R, err error) error {
 			return err
 		}
 	}
+	g := l.p.gate() // before the ticket is taken: a process that has the ticket has its gate
 	if !l.p.takeTicket(l.c, l.gen) {
 		return ErrTimeout
 	}
@@ -103,6 +109,11 @@ func (l Later[R]) answer(v R, err error) error {
 	}
 	if l.c.asks {
 		l.c.load = l.p.toldLater()
+	}
+	if g != nil {
+		_, own := l.p.mine()
+		g.Reply(&heldReply{l.p, l.c, l.gen, reply, err}, l.turn, own)
+		return nil
 	}
 	l.c.answer(l.gen, reply, err, nil)
 	return nil

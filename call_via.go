@@ -3,11 +3,13 @@
 package banyan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Via is a Dest that chooses a target for each message and hears how that went: a router. Call and Cast ask it for another
@@ -55,7 +57,7 @@ type Trial[S any] interface {
 type Unmeasured interface{ Unmeasured() }
 
 // Idempotent is what a message may say of itself: handled twice it does no more than once. A Via may then send it again
-// when it is not known whether the first target handled it.
+// when it is not known whether the first target handled it. After three crashes of its handler the call fails.
 type Idempotent interface{ Idempotent() bool }
 
 // idempotent asks a message. One whose method panics is not.
@@ -115,6 +117,8 @@ func (callUntil) callOption() {}
 func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts []CallOption) (r R, last error) {
 	var tried []PID
 	var until int64 // on the clock of n
+	var died error  // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
+	crashes := 0
 	n := nodeOf(ctx)
 	if n != nil { // before the first try, which may have to wait for a target
 		until = n.deadlineOf(ctx, callerOf(ctx), opts)
@@ -122,10 +126,7 @@ func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts
 	for {
 		t, err := via.Try(ctx, Attempt{Tried: tried, node: n, until: until})
 		if err != nil {
-			if last == nil {
-				last = undeliveredOp("call", "", q, err)
-			}
-			return r, last
+			return r, viaFailed("call", q, cmp.Or(died, last), err)
 		}
 		ref := t.Target()
 		if h := ref.h; h != nil && h.node != n {
@@ -150,8 +151,22 @@ func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts
 			r, last = callRef[S, R](ctx, ref.h, q, opts, until, told)
 			t.End(last, load)
 		}
-		if last == nil || !another(ctx, ref, last, q) { // not asked if all is well: that would put q on the heap
+		if last == nil {
+			return r, nil
+		}
+		if !another(ctx, ref, last, q) { // not asked if all is well: that would put q on the heap
+			if died != nil && errors.Is(last, ErrNotDelivered) {
+				last = died
+			}
 			return r, last
+		}
+		if errors.Is(last, ErrDied) {
+			died = last
+		}
+		if crashedIn(last) {
+			if crashes++; crashes > maxCrashResends {
+				return r, last
+			}
 		}
 		tried = append(tried, ref.PID())
 	}
@@ -170,10 +185,7 @@ func castVia[S any, M Note[S]](ctx context.Context, via Via[S], m M) (last error
 	for {
 		t, err := via.Try(ctx, Attempt{Tried: tried, Cast: true})
 		if err != nil {
-			if last == nil {
-				last = undeliveredOp("cast", "", m, err)
-			}
-			return last
+			return viaFailed("cast", m, last, err)
 		}
 		ref := t.Target()
 		last = Cast(ctx, ref, m)
@@ -258,4 +270,24 @@ func callHedged[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], first 
 		}
 	}
 	return r, second, last
+}
+
+// maxCrashResends is how often a Via resends an idempotent call whose handler crashed. More would only repeat the
+// crash.
+const maxCrashResends = 2
+
+// crashedIn reports whether a call failed because its server crashed, as opposed to being stopped or disconnected.
+func crashedIn(err error) bool {
+	e, ok := errors.AsType[*ProcessError](err)
+	return ok && e.Delivered && Abnormal(e.Reason) && e.Reason != ErrNoConnection && e.Reason != ErrKilled
+}
+
+// viaFailed chooses the error of a message for which the Via has no further target. last is the error of the last
+// try, or nil.
+func viaFailed(op string, m any, last, err error) error { //lint:any the message
+	_, verdict := errors.AsType[turn.Verdict](err)
+	if last == nil || verdict && errors.Is(last, ErrNotDelivered) && !errors.Is(last, ErrMailboxFull) {
+		return undeliveredOp(op, "", m, err)
+	}
+	return last
 }

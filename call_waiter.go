@@ -134,6 +134,7 @@ func (p *Self) block(i interrupter) error {
 	case p.dead.Load():
 		err = ErrKilled
 	case p.exit != nil && !p.ending: // Terminate may wait, and call
+		p.noteInterrupted()
 		err = p.exit
 	default:
 		p.waiting = i

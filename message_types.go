@@ -26,6 +26,8 @@ type record struct {
 	name     string // the message type, for logs and errors
 	err      error  // the types cannot be messages
 	nilable  bool   // a message may be nil, which nobody can handle
+	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
+	mayBeReadOnly bool
 
 	wire      atomic.Pointer[wireName] // set by registration, nil before
 	replyFits atomic.Bool              // the reply's type can come from other nodes
@@ -224,6 +226,7 @@ func newRecord[S, M any](k unsafe.Pointer, kind recordKind) *record {
 	r.newMsg = func() any { return new(M) }
 	r.msgPtr = pointerTo[M]
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
+	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.asType.r = r
 	if r.server == foreignType { // Ask and Tell stand for the term in them
 		r.wire.Store(&wireName{})

@@ -37,7 +37,7 @@ type Self struct {
 	trap       bool         // exit signals become messages
 	labelled   bool         // the runner's own, here because it fills a gap: the profiler is to know the process itself, see ownLabels
 	unmeasured uint8        // the runner's own, here because it fills a gap: calls before the clock is read again, see measure
-	confirms   bool         // written before the process runs: replies wait for a function, see BeforeReply
+	hooks      uint8        // written before the process runs: hookConfirm and hookGate
 	batch      atomic.Int32 // messages of outer that the runner took and may not have handled yet
 	dead       endFlag      // written with mu held; here because it fills a gap
 	outer      *buffer      // newer than first; nil when empty
@@ -84,9 +84,10 @@ type counters struct {
 type endFlag struct{ v atomic.Uint32 }
 
 const (
-	endsLater = iota // nobody knows when
-	endsNow          // an exit signal has arrived: it acts after the running handler
-	hasEnded         // declared dead
+	endsLater     = iota // nobody knows when
+	endsAfterTurn        // it stops before its next message, and the running handler is not told
+	endsNow              // an exit signal has arrived: it acts after the running handler
+	hasEnded             // declared dead
 )
 
 // Load reports whether the process has been declared dead.
@@ -202,7 +203,7 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 			n = 0
 		}
 		switch {
-		case p.exit != nil || p.dead.Load():
+		case p.exit != nil || p.dead.leaving():
 			p.mu.Unlock()
 			b.free()
 			p.finish()
@@ -266,12 +267,14 @@ func (p *Self) letGo(b *buffer) {
 
 // handle1 runs one message. The call it serves is told apart by cur, also after a panic.
 func (p *Self) handle1(e *envelope) {
-	if p.behaved && e.rec != systemRecord() { // sys:get_state is no event of a state machine
+	if p.hooks&hookGate != 0 {
+		p.gatedTurn(e)
+	} else if p.behaved && e.rec != systemRecord() { // sys:get_state is no event of a state machine
 		p.behave(e)
 	} else {
 		e.rec.run(p, e)
 	}
-	if p.confirms && e.rec.kind != kindCall && !(p.stopped && Abnormal(p.stopWhy)) { // runCall has done it before the reply
+	if p.hooks&hookConfirm != 0 && e.rec.kind != kindCall && !(p.stopped && Abnormal(p.stopWhy)) { // runCall has done it before the reply
 		p.confirm()
 	}
 	if p.hasTurn {

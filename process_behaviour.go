@@ -2,6 +2,8 @@
 
 package banyan
 
+import "github.com/banyan-go/banyan/internal/turn"
+
 // Behaviour stands between a server's mailbox and its handlers: it gets each message in place of the message's own
 // handler, and has it handled now, later or again. Packages such as statem are made with it; a program rarely needs it.
 // Its methods are called on the process's own turn; an error ends the server with that reason.
@@ -61,7 +63,14 @@ func (m Message) Run(self *Self) {
 	if m.kept {
 		self.noteRunning(m.String())
 	}
+	g := self.gate()
+	if g != nil && m.kept && m.IsCall() {
+		self.endTurn(g, turn.Outcome{}) // the call's error must not roll back what came before it
+	}
 	m.e.rec.run(self, m.e)
+	if g != nil {
+		g.Begin(turn.Message{Continues: true})
+	}
 	if self.hasTurn {
 		self.endTurnContext()
 	}
@@ -79,7 +88,7 @@ func (m Message) Abandoned() bool {
 
 // Ending reports whether the process has been killed, or is to end after the present handler: because of its own error, Stop, or
 // an exit signal. For the process's own turn.
-func (p *Self) Ending() bool { return p.stopped || p.dead.leaving() }
+func (p *Self) Ending() bool { return p.stopped || p.dead.v.Load() >= endsNow }
 
 // Keep, called in the handler of m, gives a message that may be run again after it has returned. The reply of a call stays
 // open, as with Defer: what the handler returns is ignored, unless it is an error; when the process ends before the message
@@ -137,7 +146,14 @@ func (p *Self) setState(s any) {
 
 // begin starts the behaviour, on the process's turn. It reports whether the process goes on.
 func (p *Self) begin() (goOn bool) {
+	g := p.gate()
+	if g != nil {
+		g.Begin(turn.Message{})
+	}
 	p.fate(p.state.(Behaved).Behaviour().Begin(p, p.state))
+	if g != nil {
+		p.endTurn(g, turn.Outcome{})
+	}
 	if p.hasTurn {
 		p.endTurnContext()
 	}

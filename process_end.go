@@ -107,6 +107,9 @@ func (p *Self) finish() {
 	if p.stopped && (reason == nil || st != nil) {
 		reason = soundReason(reasonOrNormal(p.stopWhy))
 	}
+	if reason == nil { // see stopAfterTurn
+		reason = ErrShutdown
+	}
 	defer func() { // deferred, because Terminate may call runtime.Goexit
 		p.declareDead(reason)
 		p.drop()
@@ -123,7 +126,14 @@ func (p *Self) finish() {
 		if p.hasTurn {
 			p.endTurnContext()
 		}
+		g := p.gate()
+		if g != nil {
+			g.Terminating(reason)
+		}
 		p.terminate(&reason)
+		if g != nil {
+			g.Terminated(reason)
+		}
 	}
 }
 
@@ -131,7 +141,7 @@ func (p *Self) finish() {
 // cannot be told from others it is assumed.
 func (p *Self) outlives() bool {
 	_, cleans := p.state.(Terminator)
-	return cleans || p.confirms || !goid.Supported
+	return cleans || p.hooks != 0 || !goid.Supported
 }
 
 // terminate calls the server's Terminate; a panic in it replaces the reason.
@@ -181,7 +191,8 @@ func (p *Self) declareDead(reason error) {
 	if p.killed && p.plain == nil && p.inner != nil { // its runner may never come back to them
 		behind = p.inner.calls()
 	}
-	leaves := rel != nil && rel.leave != nil && mine && !p.killed && !Abnormal(reason)
+	leaves := rel != nil && rel.leave != nil && mine && !p.killed &&
+		(!Abnormal(reason) || rel.gate != nil && p.starting.Load() == nil) // a gate keeps the casts behind a crash
 	var notes []envelope
 	if leaves {
 		notes = p.takeNotes(&first, outer)
@@ -196,7 +207,7 @@ func (p *Self) declareDead(reason error) {
 		did.out += uint64(p.sent) // of the batch that it did not finish
 	}
 	if leaves {
-		p.guarded("what it has left", func() { rel.leaveNotes(p, notes) })
+		p.guarded("what it has left", func() { rel.leaveNotes(p, notes, !Abnormal(reason)) })
 	}
 	n.procs.remove(p, did, why)
 	pausepoint.Here("end: not found by its number, names taken")
@@ -207,6 +218,9 @@ func (p *Self) declareDead(reason error) {
 	}
 	if mine && (p.stopped || own) && Abnormal(reason) && !isAnswer(reason) { // not for one that a link's end or a kill took along
 		p.reportCrash(rel, reason)
+	}
+	if rel != nil && rel.gate != nil {
+		p.guarded("exit of a placed process", func() { rel.gate.Exit(reasonOrNormal(reason)) })
 	}
 	if c := p.cur.Load(); c == nil {
 		// it served no call

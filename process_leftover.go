@@ -58,23 +58,50 @@ func NewLeftover[S any](name string, fields int) (l Leftover, ok bool) {
 // all other messages. What is due later is sent then, unless the process has a timer for such a note already. The
 // bounds of the mailbox do not hold for them.
 func (p *Self) Inherit(list []Leftover) {
+	_, mine := p.mine()
+	first := mine && p.plain == nil && p.starting.Load() != nil
 	for _, l := range list {
-		if l.rec == nil || l.rec.server != p.kind.server {
-			p.node.deadLetters.Add(1)
-			continue
-		}
-		e := envelope{rec: l.rec, ptr: l.rec.msgPtr(l.Note)}
-		if e.ptr == nil {
-			p.node.deadLetters.Add(1)
-			continue
-		}
-		e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
-		if l.Due.IsZero() {
+		switch e, ok := p.envelopeOf(l); {
+		case !ok:
+		case !l.Due.IsZero():
+			p.inheritTimer(l, e)
+		case first:
+			p.enqueueFirst(&e)
+		default:
 			_, _ = p.enqueue(&e, nil, true) // it has ended, then nobody wants it
-		} else if !p.awaits(l.rec) {
-			(&Timer{p: p, rec: l.rec, inherited: true, typed: func(*Self) (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
 		}
 	}
+}
+
+// envelopeOf wraps a leftover. One that the process cannot handle is counted as a dead letter.
+func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
+	if l.rec != nil && (l.rec.server == p.kind.server || p.kind.server != nil && p.kind.server.AssignableTo(l.rec.server)) {
+		e = envelope{rec: l.rec, ptr: l.rec.msgPtr(l.Note)}
+	}
+	if e.ptr == nil {
+		p.node.deadLetters.Add(1)
+		return e, false
+	}
+	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
+	return e, true
+}
+
+func (p *Self) inheritTimer(l Leftover, e envelope) {
+	if !p.awaits(l.rec) {
+		(&Timer{p: p, rec: l.rec, inherited: true, typed: func(*Self) (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
+	}
+}
+
+// enqueueFirst adds a message to the batch that a server handles right after its constructor.
+func (p *Self) enqueueFirst(e *envelope) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.inner == nil {
+		p.inner = newBuffer()
+	}
+	p.inner.add(e)
+	p.batch.Add(1)
+	p.stats.in++
 }
 
 // awaits reports whether a timer is to send such a note.
@@ -115,14 +142,14 @@ func (p *Self) takeNotes(first *envelope, outer *buffer) (notes []envelope) {
 }
 
 // leaveNotes hands on what a process leaves. The relations belong to the caller.
-func (r *relations) leaveNotes(p *Self, notes []envelope) {
+func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 	var list []Leftover
 	for i := range notes {
 		list = append(list, notes[i].leftover())
 	}
 	waiting := len(list)
 	for t := range r.timers {
-		if t.typed == nil || t.every != 0 || !t.stop() {
+		if !timers || t.typed == nil || t.every != 0 || !t.stop() {
 			continue
 		}
 		if e, err := t.typed(p); err == nil {
@@ -138,11 +165,14 @@ func (r *relations) leaveNotes(p *Self, notes []envelope) {
 }
 
 // leftover is the note in an envelope.
-func (e *envelope) leftover() Leftover {
+func (e *envelope) leftover() Leftover { return Leftover{Note: e.pointer(e.rec), rec: e.rec} }
+
+// pointer returns a pointer to the message in e, whose type is that of rec.
+func (e *envelope) pointer(rec *record) any {
 	ptr := e.ptr
 	if ptr == nil {
 		word := e.word
 		ptr = unsafe.Pointer(&word)
 	}
-	return Leftover{Note: reflect.NewAt(e.rec.msg.typ, ptr).Interface(), rec: e.rec}
+	return reflect.NewAt(rec.msg.typ, ptr).Interface()
 }

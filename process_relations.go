@@ -27,6 +27,8 @@ type relations struct {
 	leader       PID
 	onCrash      func(CrashReport)
 	confirm      func(*Self) error // see BeforeReply
+	gate         gate              // see package turn
+	interrupted  bool              // user code has seen an exit signal
 	leave        func([]Leftover)  // see Leftovers
 	last         string            // type of the message in which the process asked to stop
 	labels       *ownLabels        // nil: not made yet, or the name has changed
@@ -468,6 +470,7 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 	p.exit, p.ownExit = reason, how == exitStop
 	p.dead.v.Store(endsNow)
 	if p.waiting != nil {
+		p.noteInterrupted()
 		p.waiting.interrupt(p.exit)
 	} else if p.plain != nil {
 		p.node.sched.Recall() // it may have lent its goroutine to whom it calls

@@ -36,6 +36,7 @@ type spawnConfig struct {
 	ready     func(*Self) // called once, when it may be sent to and has handled nothing yet
 	early     bool        // ready is called before the constructor
 	confirm   func(*Self) error
+	gate      gate
 	leave     func([]Leftover)
 	child     *Child
 }
@@ -156,7 +157,10 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 	}
 	p.trap, p.labelled = c.trap, c.name != ""
 	if c.confirm != nil {
-		p.confirms, p.related().confirm = true, c.confirm
+		p.hooks, p.related().confirm = hookConfirm, c.confirm
+	}
+	if c.gate != nil && p.plain == nil {
+		p.hooks |= hookGate
 	}
 	if c.leave != nil {
 		p.related().leave = c.leave
@@ -193,6 +197,12 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 	}
 	if c.monitored != nil {
 		*c.monitored = parent.Monitor(p.pid)
+	}
+	if c.gate != nil && p.plain == nil {
+		c.gate.Attach(p)
+		if !p.setGate(c.gate) {
+			c.gate.Exit(p.exitReason())
+		}
 	}
 	if c.ready != nil && (p.plain != nil || c.early) {
 		c.ready(p)
@@ -289,7 +299,7 @@ func (p *Self) runStart() bool {
 		p.finish()
 		return false
 	}
-	err := st.run(p)
+	err := p.construct(st)
 	if p.hasTurn { // the first message's handler has a context of its own
 		p.endTurnContext()
 	}

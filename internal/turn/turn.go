@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package turn is the seam between the runtime and package place. A turn is the handling of one message. The runtime
+// reports each step in the life of a server to its [Gate], and routes the server's replies and casts through it.
+//
+// The package cannot import the runtime, so the runtime's types appear as type parameters: P is *banyan.Self, O is
+// banyan.SpawnOption and L is banyan.Leftover.
+package turn
+
+// Gate observes the turns of one server and holds its output. Methods run on the server's own turn unless their
+// comment says otherwise.
+type Gate[P any] interface {
+	// Attach runs on the spawner's goroutine when the server has a PID and has not run yet.
+	Attach(self P)
+	// Enter runs before the constructor and Ready after it. An error fails the start.
+	Enter() error
+	Ready(state any) error //lint:any the user's state
+
+	// Begin opens a turn, unless one is open. It may refuse a new call, which then fails as not delivered.
+	Begin(m Message) (accepted bool)
+	// End closes the open turn, if there is one. An error stops the server. End is not called after a panic.
+	End(o Outcome) error
+	// Current identifies the open turn.
+	Current() uint64
+
+	// HoldsReplies reports whether the reply of the open turn must go through Reply.
+	HoldsReplies() bool
+	// Reply takes over the reply to a call that was handled in the given turn. It may run on any goroutine; own says
+	// that it runs on the server's turn.
+	Reply(r Reply, turn uint64, own bool)
+	// HoldsCasts reports whether casts must go through Cast.
+	HoldsCasts() bool
+	// Cast takes over a message of about size bytes.
+	Cast(c Cast, size int) error
+	// Flush runs before a blocking call, and returns when all earlier output has left.
+	Flush() error
+
+	// Terminating and Terminated bracket Terminate, also for a state that does not have the method.
+	Terminating(reason error)
+	Terminated(reason error)
+	// Exit runs once, on any goroutine, when the server is dead and its names are free. After a kill, a handler may
+	// still be running.
+	Exit(reason error)
+}
+
+// Message describes the message of a turn.
+type Message struct {
+	// NewCall is a call that no handler has seen yet.
+	NewCall  bool
+	ReadOnly bool
+	// Continues is what a banyan.Behaviour does after a handler. It is read-only if that handler was.
+	Continues bool
+}
+
+// Outcome is how a turn ended.
+type Outcome struct {
+	// Err is the error that the handler of a call returned.
+	Err error
+	// Crash is why the turn did not complete: the handler of a cast failed, or an exit signal interrupted it.
+	Crash error
+}
+
+// Reply is a reply that has not been sent. Exactly one method must be called, once. None of them blocks.
+type Reply interface {
+	Send()
+	// Replace answers with err, as if the handler had returned it.
+	Replace(err error)
+	// Fail tells the caller that the server exited during the call.
+	Fail(reason error)
+}
+
+// Cast sends a held message on behalf of the sender, whose gate it finds under [SenderKey] in its context. It may
+// block as banyan.Cast does.
+type Cast func() error
+
+// SenderKey is the context key of the gate that releases a held message.
+type SenderKey struct{}
+
+// Runtime is what the runtime does for the owner of a gate. The functions may be called from any goroutine.
+type Runtime[P, O, L any] struct {
+	// WithGate is the spawn option that installs a gate. Plain processes ignore it.
+	WithGate func(Gate[P]) O
+	// GateOf returns the gate of a live server, or nil.
+	GateOf func(P) Gate[P]
+	// StopAfterTurn stops a server with reason shutdown before its next message. It interrupts nothing.
+	StopAfterTurn func(P)
+	// Interrupt sends an exit signal that the server cannot trap. Terminate still runs.
+	Interrupt func(self P, reason error)
+	// Owed returns the number of deferred replies that a caller still waits for.
+	Owed func(P) int
+	// Do queues f as a turn of the server, regardless of the bounds of its mailbox.
+	Do func(self P, f func())
+	// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
+	Deliver func(P, L) error
+}
+
+// Hooks is the [Runtime], set when package banyan is initialized.
+var Hooks any //lint:any a Runtime of the runtime's types
+
+// Verdict is an error of a banyan.Via that explains a failed message better than the failure of the last try.
+type Verdict struct{ Err error }
+
+func (v Verdict) Error() string { return v.Err.Error() }
+func (v Verdict) Unwrap() error { return v.Err }

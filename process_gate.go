@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"context"
+	"reflect"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// This file is the runtime's side of package turn. A server without a gate pays one test of Self.hooks per message.
+
+type gate = turn.Gate[*Self]
+
+// Bits of Self.hooks.
+const (
+	hookConfirm = 1 << iota // see BeforeReply
+	hookGate
+)
+
+// anyGate is set when the first server with a gate starts. Until then Cast need not find out who sends.
+var anyGate atomic.Bool
+
+func init() {
+	turn.Hooks = turn.Runtime[*Self, SpawnOption, Leftover]{
+		WithGate:      func(g gate) SpawnOption { return spawnOption(func(c *spawnConfig) { c.gate = g }) },
+		GateOf:        (*Self).gate,
+		StopAfterTurn: (*Self).stopAfterTurn,
+		Interrupt:     func(p *Self, reason error) { p.receiveExit(p.pid, reason, exitStop) },
+		Owed:          (*Self).owed,
+		Do:            (*Self).do,
+		Deliver:       (*Self).deliverLeftover,
+	}
+}
+
+// setGate installs the gate of a process whose name is registered, so that a failed spawn reports no exit. It fails
+// if the process has been killed meanwhile.
+func (p *Self) setGate(g gate) bool {
+	anyGate.Store(true)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.dead.Load() {
+		p.related().gate = g
+	}
+	return !p.dead.Load()
+}
+
+// construct runs the constructor of a server, between Enter and Ready of its gate.
+func (p *Self) construct(st *starting) error {
+	g := p.gate()
+	if g == nil {
+		return st.run(p)
+	}
+	err := g.Enter()
+	if err == nil {
+		err = st.run(p)
+	}
+	if err == nil && !p.stopped {
+		err = g.Ready(p.state)
+	}
+	return err
+}
+
+// gate returns nil if the process has none, or is dead.
+func (p *Self) gate() gate {
+	if p.hooks&hookGate == 0 {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ext == nil {
+		return nil
+	}
+	return p.ext.gate
+}
+
+// gatedTurn is the part of handle1 that runs the message of a server with a gate. A call opens its turn in runCall,
+// because its query may be read only after it has been claimed.
+func (p *Self) gatedTurn(e *envelope) {
+	g := p.gate()
+	if g != nil && e.rec.kind != kindCall {
+		g.Begin(turn.Message{ReadOnly: !p.behaved && e.readOnly()})
+	}
+	if p.behaved && e.rec != systemRecord() && e.rec != doRecord {
+		p.behave(e)
+	} else {
+		e.rec.run(p, e)
+	}
+	if g != nil {
+		p.endTurn(g, turn.Outcome{})
+	}
+}
+
+// endTurn closes the open turn of a server with a gate.
+func (p *Self) endTurn(g gate, o turn.Outcome) {
+	if p.stopped && Abnormal(p.stopWhy) {
+		o.Crash = p.stopWhy
+	}
+	p.closeTurn(g, o)
+}
+
+func (p *Self) closeTurn(g gate, o turn.Outcome) {
+	if p.dead.leaving() && o.Crash == nil {
+		o.Crash = p.interruption()
+	}
+	if err := g.End(o); err != nil {
+		p.fate(err)
+	}
+}
+
+// interruption returns the reason of an exit signal that the running handler may have noticed, or nil.
+func (p *Self) interruption() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ext == nil || p.ext.interrupted || p.hasTurn || p.ext.life != nil {
+		return p.exit
+	}
+	return nil
+}
+
+// noteInterrupted records that user code has seen an exit signal. With mu held.
+func (p *Self) noteInterrupted() {
+	if p.ext != nil {
+		p.ext.interrupted = true
+	}
+}
+
+// readOnly calls the method ReadOnly of the cast or query in e, if it has one.
+func (e *envelope) readOnly() bool { return e.rec.mayBeReadOnly && isReadOnly(e.rec, e) }
+
+type readOnlyMessage interface{ ReadOnly() bool }
+
+func isReadOnly(rec *record, holder *envelope) (is bool) {
+	if m, ok := reflect.ValueOf(holder.pointer(rec)).Elem().Interface().(readOnlyMessage); ok {
+		_ = guard.Call(func() { is = m.ReadOnly() }) // a message whose method panics may write
+	}
+	return is
+}
+
+// admit opens the turn of a claimed call. If the gate refuses, the caller is told that the call was not delivered.
+func (p *Self) admit(g gate, c *call, gen uint32, kept bool) bool {
+	if g.Begin(turn.Message{NewCall: !kept, ReadOnly: c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)}) {
+		return true
+	}
+	c.fail(gen, &ProcessError{p.pid, ErrShutdown, false}, true, p.co.Load())
+	return false
+}
+
+// heldReply is a reply that a gate owns. It outlives the process: a commit that is under way may still release it.
+type heldReply struct {
+	p     *Self
+	c     *call
+	gen   uint32
+	reply envelope
+	err   error
+}
+
+func (r *heldReply) Send() {
+	if r.c.remote == nil {
+		r.c.answer(r.gen, r.reply, r.err, nil)
+		return
+	}
+	r.p.guarded("answer to a caller", func() { r.c.answer(r.gen, r.reply, r.err, nil) })
+}
+
+func (r *heldReply) Replace(err error) {
+	r.reply, r.err = envelope{}, Nested(err)
+	r.Send()
+}
+
+func (r *heldReply) Fail(reason error) { r.p.failCall(r.c, r.gen, reason, nil) }
+
+// holder returns the gate that holds the casts of the sender, or nil.
+func (c caller) holder() gate {
+	if c.self == nil {
+		return nil
+	}
+	if g := c.self.gate(); g != nil && g.HoldsCasts() {
+		return g
+	}
+	return nil
+}
+
+// flush makes a caller with a gate wait until its earlier output has left.
+func (c caller) flush() error {
+	if c.self == nil || c.self.hooks&hookGate == 0 {
+		return nil
+	}
+	if g := c.self.gate(); g != nil {
+		return g.Flush()
+	}
+	return ErrKilled
+}
+
+// releaseContext is the context under which a held message is sent after the turn of ctx is over.
+func releaseContext(ctx context.Context, from caller, g gate) context.Context {
+	later := from.node.Context(context.WithValue(context.Background(), turn.SenderKey{}, g))
+	switch {
+	case noWait(ctx):
+		return NoWait(later)
+	case noConnect(ctx):
+		return NoConnect(later)
+	}
+	return later
+}
+
+// holdCast gives a copy of m to the sender's gate. It reports the errors that are certain already.
+func holdCast[S any, M Note[S]](ctx context.Context, from caller, g gate, to Dest[S], m M) error {
+	rec := castRecord[S, M]()
+	err := rec.err
+	if err == nil && rec.nilable && isNil(m) {
+		err = errNilMessage
+	}
+	if ref, ok := to.(Ref[S]); ok && err == nil {
+		switch h := ref.h; {
+		case h == nil, h.proc != nil && h.proc.dead.Load(), h.proc == nil && h.pid.Node == h.node.name:
+			err = ErrNoProcess
+		case h.proc == nil && rec.wire.Load() == nil:
+			err = notRegistered("RegisterCast", rec)
+		}
+	}
+	var e envelope
+	if err == nil {
+		err = putMessage(&e, &rec.msg, m)
+	}
+	if err == nil {
+		ctx, copied := releaseContext(ctx, from, g), m
+		if e.ptr != nil {
+			copied = *(*M)(e.ptr)
+		}
+		err = g.Cast(func() error { return Cast(ctx, to, copied) }, int(e.size))
+	}
+	if err != nil {
+		return undeliveredOp("cast", "", m, err)
+	}
+	return nil
+}
+
+// holdSend is holdCast for Send, SendName and SendAlias.
+func holdSend(ctx context.Context, from caller, g gate, to string, m any, send func(context.Context, any) error) error { //lint:any as for Send
+	var e envelope
+	err := e.copyInfo(m)
+	if err == nil {
+		ctx, copied := releaseContext(ctx, from, g), e.info()
+		err = g.Cast(func() error { return send(ctx, copied) }, int(e.size))
+	}
+	if err != nil {
+		return undeliveredOp("send", to, m, err)
+	}
+	return nil
+}
+
+// stopAfterTurn is an exit signal that the running handler does not notice.
+func (p *Self) stopAfterTurn() {
+	p.mu.Lock()
+	if p.dead.leaving() {
+		p.mu.Unlock()
+		return
+	}
+	p.dead.v.Store(endsAfterTurn)
+	wake := !p.scheduled
+	p.scheduled = true
+	p.mu.Unlock()
+	if wake {
+		p.wake(nil, false)
+	}
+}
+
+func (p *Self) owed() (n int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ext != nil {
+		for c, gen := range p.ext.tickets {
+			if !c.ended(gen) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// doRecord is the record of a function that runs as a turn.
+var doRecord = &record{kind: kindInfo, name: "func", run: func(_ *Self, e *envelope) { e.info().(func())() }}
+
+func (p *Self) do(f func()) {
+	e := infoEnvelope(f)
+	e.rec = doRecord
+	_, _ = p.enqueue(&e, nil, true) // a dead process has nothing to do
+}
+
+func (p *Self) deliverLeftover(l Leftover) error {
+	e, ok := p.envelopeOf(l)
+	if !ok {
+		return nil
+	}
+	if !l.Due.IsZero() {
+		p.inheritTimer(l, e)
+		return nil
+	}
+	_, err := p.enqueue(&e, nil, false)
+	return err
+}
