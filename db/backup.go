@@ -20,13 +20,15 @@ import (
 // A backup is a head and frames. A frame is kind(1), the length(4) of its data, the data, and the CRC-32C(4) of all
 // that. Numbers are big-endian; docs/formats.md has the data of each kind.
 const (
-	backupHead  = "banyan db backup 1\n"
-	frameTable  = 'T' // name(string) definition: the rows behind it are of that table
-	frameRows   = 'R' // of each row: slot(2), and key and value with their lengths(4)
-	frameEnd    = 'E' // tables(8) rows(8)
-	backupBytes = 256 << 10
-	backupMost  = 64 << 20
-	backupWords = "banyan db backup"
+	backupHead = "banyan db backup 1\n"
+	// backupHeadShards has the same frames. It marks a backup of version 2, whose entities older builds would not find.
+	backupHeadShards = "banyan db backup 2\n"
+	frameTable       = 'T' // name(string) definition: the rows behind it are of that table
+	frameRows        = 'R' // of each row: slot(2), and key and value with their lengths(4)
+	frameEnd         = 'E' // tables(8) rows(8)
+	backupBytes      = 256 << 10
+	backupMost       = 64 << 20
+	backupWords      = "banyan db backup"
 )
 
 // ErrBackup: what was given is not a whole backup, or not one that this build reads. Nothing was restored.
@@ -98,8 +100,15 @@ func (d *DB) Backup(ctx context.Context, w io.Writer) error {
 	})
 	buffered := bufio.NewWriterSize(w, backupBytes)
 	b := &backupWriter{w: buffered, tables: uint64(len(tables))}
+	var version versionRow
 	if err == nil {
-		_, err = io.WriteString(buffered, backupHead)
+		version, err = versionTable.Get(tx, versionKey)
+	}
+	if head := backupHead; err == nil {
+		if version.Now >= txn.VersionShards {
+			head = backupHeadShards
+		}
+		_, err = io.WriteString(buffered, head)
 	}
 	touched := time.Now()
 	for _, t := range tables {
@@ -207,7 +216,7 @@ func (d *DB) Restore(ctx context.Context, r io.Reader) error {
 
 func (d *DB) restore(ctx context.Context, r io.Reader) error {
 	head := make([]byte, len(backupHead))
-	if _, err := io.ReadFull(r, head); err != nil || string(head) != backupHead {
+	if _, err := io.ReadFull(r, head); err != nil || string(head) != backupHead && string(head) != backupHeadShards {
 		if strings.HasPrefix(string(head), backupWords) {
 			return fmt.Errorf("%w: it was written by a newer build", ErrBackup)
 		}
@@ -240,6 +249,11 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 		case frameEnd:
 			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(staged)) || binary.BigEndian.Uint64(data[8:]) != rows {
 				return fmt.Errorf("%w: it has %d tables and %d rows, and its end says otherwise", ErrBackup, len(staged), rows)
+			}
+			if string(head) == backupHeadShards {
+				if err := d.Upgrade(ctx); err != nil {
+					return err
+				}
 			}
 			return d.nameRestored(ctx, staged)
 		default:

@@ -32,7 +32,7 @@ var (
 )
 
 // newestVersion is what this build can read.
-const newestVersion = txn.VersionHolds
+const newestVersion = txn.VersionShards
 
 // upgradeAfter is how long all nodes must have been able to read a version until it is written without anybody's
 // word.
@@ -147,17 +147,23 @@ func (m *member) upgrade(rows []nodeRow) {
 		return
 	}
 	m.once(upgradeWork, func(ctx context.Context) {
-		err := m.db.Update(ctx, func(tx *Tx) error {
-			have, reads, _, err := versions(tx, 0)
-			if want := have.after(reads, time.Now()); err == nil && want != have {
-				err = versionTable.Put(tx, versionKey, want)
-			}
-			return err
-		})
+		_, err := m.db.advanceVersion(ctx)
 		if v := m.db.version(); err == nil && v > now.Now {
 			m.node.Logger().Info("db: a format is in use that all nodes can read; a build that cannot does not open their folders", "version", v)
 		}
 	})
+}
+
+// advanceVersion updates the version row from what the nodes can read, and returns it.
+func (d *DB) advanceVersion(ctx context.Context) (want versionRow, err error) {
+	err = d.Update(ctx, func(tx *Tx) error {
+		have, reads, _, err := versions(tx, 0)
+		if want = have.after(reads, time.Now()); err == nil && want != have {
+			err = versionTable.Put(tx, versionKey, want)
+		}
+		return err
+	})
+	return want, err
 }
 
 // versions reads the version, and what the nodes can read.

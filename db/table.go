@@ -233,6 +233,9 @@ func (t *Table[K, V]) rows(tx *Tx, r Range[K], backward bool) iter.Seq2[Row[K, V
 
 func (t *Table[K, V]) each(tx *Tx, r Range[K], backward bool, yield func(key, value []byte) bool) error {
 	ranges := t.ranges()
+	if tx.narrow {
+		ranges = []txn.Scan{{From: t.at(*r.From)}}
+	}
 	for i := range ranges {
 		s := &ranges[i]
 		if r.From != nil {

@@ -30,8 +30,9 @@ const (
 
 // Versions of what entries may be. A group's log has those that all nodes can read: who proposes one looks first.
 const (
-	VersionFirst = 0 // up to KindResolve
-	VersionHolds = 1 // KindSeal and KindHold, too
+	VersionFirst  = 0 // up to KindResolve
+	VersionHolds  = 1 // KindSeal and KindHold, too
+	VersionShards = 2 // no new entries, but package place keeps its rows by shard, where older builds do not look
 )
 
 // Read is a row that was looked at, and its version; 0: it was not there.

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"encoding/binary"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/dbhook"
+)
+
+func init() {
+	dbhook.Hooks = dbhook.API[*DB, *Tx]{
+		Upgraded:        func(d *DB) bool { return d.version() >= txn.VersionShards },
+		ConfirmUpgraded: confirmUpgraded,
+		SeedTokens:      seedTokens,
+		Narrow:          func(tx *Tx, since uint64) { tx.narrow, tx.since = true, since },
+		Partition:       func(slot int) []byte { return partitions()[slot] },
+	}
+}
+
+// foundingTime bounds the wait for the other founders of a new database to report their builds.
+const foundingTime = 2 * time.Second
+
+func confirmUpgraded(ctx context.Context, d *DB) (bool, error) {
+	if d.version() >= txn.VersionShards {
+		return true, nil
+	}
+	for began, attempt := time.Now(), 0; ; attempt++ {
+		var row versionRow
+		err := d.View(ctx, func(tx *Tx) (err error) {
+			row, err = versionTable.Get(tx, versionKey)
+			return err
+		})
+		if err == nil && row.Founders > 0 {
+			row, err = d.advanceVersion(ctx)
+		}
+		if err != nil || row.Founders == 0 || time.Since(began) > foundingTime {
+			return row.Now >= txn.VersionShards, err
+		}
+		if err := d.pause(ctx, attempt); err != nil {
+			return false, err
+		}
+	}
+}
+
+func seedTokens(ctx context.Context, d *DB) error {
+	return d.Update(ctx, func(tx *Tx) error {
+		_, seeded, err := tokensTable.Lookup(tx, tokensKey)
+		if err != nil || seeded {
+			return err
+		}
+		_, _, old, err := versions(tx, txn.VersionHolds)
+		if err != nil || len(old) > 0 { // builds of version 0 do not add the offset
+			return err
+		}
+		return raiseTokens(tx, time.Now())
+	})
+}
+
+// openSince opens a view of the local replica, if that has applied tx.since.
+func (tx *Tx) openSince(p *part) bool {
+	if _, here := tx.db.replica(p.group); !here {
+		return false
+	}
+	v, err := p.shard.view(tx.ctx, true)
+	if err != nil {
+		return false
+	}
+	if v.at() < tx.since {
+		v.close()
+		return false
+	}
+	p.view = v
+	return true
+}
+
+// partitions holds, for each slot, the smallest 32-bit number that hashes to it. Stored rows depend on it.
+var partitions = sync.OnceValue(func() *[dbhook.Slots][]byte {
+	var keys [txn.Slots][]byte
+	var key [4]byte
+	for n, missing := uint32(0), len(keys); missing > 0; n++ {
+		binary.BigEndian.PutUint32(key[:], n)
+		if slot := txn.PartSlot(txn.Disk, key[:]); keys[slot] == nil {
+			keys[slot] = binary.BigEndian.AppendUint32(nil, n)
+			missing--
+		}
+	}
+	return &keys
+})

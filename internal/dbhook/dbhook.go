@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package dbhook gives package place access to parts of package db that users do not need. It cannot import db, so
+// the types of db appear as type parameters.
+package dbhook
+
+import "context"
+
+// API is implemented by package db. DB is *db.DB and Tx is *db.Tx.
+type API[DB, Tx any] struct {
+	// Upgraded reports whether the database's version allows rows by shard, as far as the local replica knows.
+	Upgraded func(DB) bool
+	// ConfirmUpgraded is Upgraded as of a moment during the call. In a database that is being created it first waits
+	// briefly for the founders to agree on a version.
+	ConfirmUpgraded func(context.Context, DB) (bool, error)
+	// SeedTokens makes the fencing tokens of a new database higher than those of any database created before it.
+	SeedTokens func(context.Context, DB) error
+	// Narrow declares, before its first read, that a view reads one slot only: a range is then searched in the slot
+	// of its first key. If since is not 0 and the local replica has applied the transaction of that version, the view
+	// reads the replica without asking the leader.
+	Narrow func(tx Tx, since uint64)
+	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
+	Partition func(slot int) []byte
+}
+
+// A partitioned table has Slots slots, in equal ranges over Groups Raft groups.
+const (
+	Slots = 4096
+	Groups = 8
+)
+
+// Hooks is the [API], set when package db is initialized.
+var Hooks any //lint:any an API of the types of db
