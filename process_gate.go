@@ -28,11 +28,15 @@ func init() {
 	turn.Hooks = turn.Runtime[*Self, SpawnOption, Leftover]{
 		WithGate:      func(g gate) SpawnOption { return spawnOption(func(c *spawnConfig) { c.gate = g }) },
 		GateOf:        (*Self).gate,
+		Sender:        senderOf,
 		StopAfterTurn: (*Self).stopAfterTurn,
 		Interrupt:     func(p *Self, reason error) { p.receiveExit(p.pid, reason, exitStop) },
 		Owed:          (*Self).owed,
 		Do:            (*Self).do,
-		Deliver:       (*Self).deliverLeftover,
+		NewLeftover: func(p *Self, name string, fields int) (Leftover, bool) {
+			return newLeftover(p.kind.server, name, fields)
+		},
+		Deliver: (*Self).deliverLeftover,
 	}
 }
 
@@ -195,9 +199,20 @@ func (c caller) flush() error {
 	return ErrKilled
 }
 
+// senderKey is the context key of the gate that releases a held message.
+type senderKey struct{}
+
+func senderOf(ctx context.Context) gate {
+	if from := callerOf(ctx); from.self != nil {
+		return from.self.gate()
+	}
+	g, _ := ctx.Value(senderKey{}).(gate)
+	return g
+}
+
 // releaseContext is the context under which a held message is sent after the turn of ctx is over.
 func releaseContext(ctx context.Context, from caller, g gate) context.Context {
-	later := from.node.Context(context.WithValue(context.Background(), turn.SenderKey{}, g))
+	later := from.node.Context(context.WithValue(context.Background(), senderKey{}, g))
 	switch {
 	case noWait(ctx):
 		return NoWait(later)

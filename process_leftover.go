@@ -41,7 +41,10 @@ func (l Leftover) Name() (name string, fields int) {
 // NewLeftover is one to read a note into that was left on another node. False: this program has no such note for
 // servers whose state is S.
 func NewLeftover[S any](name string, fields int) (l Leftover, ok bool) {
-	server := reflect.TypeFor[S]()
+	return newLeftover(reflect.TypeFor[S](), name, fields)
+}
+
+func newLeftover(server reflect.Type, name string, fields int) (l Leftover, ok bool) {
 	if strct, is := strings.CutPrefix(name, "%"); is {
 		l.rec, _ = wire.structs.Load(structKey{server, kindCast, strct})
 	} else {

@@ -59,13 +59,13 @@ type agent struct {
 	keepers map[*localChild]*keeper // of the present run
 	turns   *turns                  // likewise: those that its keepers have end with it
 	closed  bool                    // no child starts here any more
-	here    map[*tenancy]bool
+	here    map[*tenure]bool
 	none    *banyan.Latch // opens when nobody is here; nil: nobody waits
 
 	parents sync.Map // banyan.PID to *keeper: all that there were
 }
 
-func newAgent(p *Placer) *agent { return &agent{p: p, here: map[*tenancy]bool{}} }
+func newAgent(p *Placer) *agent { return &agent{p: p, here: map[*tenure]bool{}} }
 
 // token is that of the agent's name; one that was never valid if it has none.
 func (a *agent) token() db.Token {
@@ -117,27 +117,17 @@ func (a *agent) hold(ctx context.Context, pid banyan.PID) error {
 	return nil
 }
 
-// kill ends all children here without a word: their places are lost.
+// kill kills all children here: their places are lost.
 func (a *agent) kill() {
-	a.mu.Lock()
-	list := make([]*tenancy, 0, len(a.here))
-	for t := range a.here {
-		list = append(list, t)
-	}
-	a.mu.Unlock()
-	for _, t := range list {
-		t.killEarly()
+	for _, t := range a.tenures() {
+		t.kill()
 	}
 }
 
-// killEarly is kill, also before the process is known.
-func (t *tenancy) killEarly() {
-	t.kill()
-	if t.pid.Load() == nil {
-		if pid, ok := t.p.node.Whereis(banyan.Atom(t.d.key())); ok {
-			_ = banyan.SendExit(t.p.node.Context(context.Background()), pid, banyan.ErrKill) // it may have ended
-		}
-	}
+func (a *agent) tenures() []*tenure {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Collect(maps.Keys(a.here))
 }
 
 // keeper gives that of a child. It is begun with the child's first order on this node.
@@ -148,7 +138,7 @@ func (a *agentServer) keeper(self *banyan.Self, c *localChild) (*keeper, error) 
 	if k != nil {
 		return k, nil
 	}
-	k = &keeper{a: a.agent, turns: turns, c: &childProcess{localChild: c, seen: &banyan.Child{ID: c.slot.d.name}}}
+	k = &keeper{a: a.agent, turns: turns, c: &childProcess{localChild: c, seen: &banyan.Child{ID: c.d.name}}}
 	ref, err := banyan.SpawnState(self, k, banyan.Linked(), banyan.TrapExits())
 	if err != nil {
 		return nil, err
@@ -165,13 +155,13 @@ func (a *agentServer) keeper(self *banyan.Self, c *localChild) (*keeper, error) 
 func (p *Placer) tokenOf(self *banyan.Self) db.Token {
 	pid, parent := self.PID(), self.Parent()
 	for range 100 { // nobody has trees as deep as that
-		if t, ok := p.tokens.Load(pid); ok {
-			return t.(db.Token)
+		if t, ok := p.placed.Load(pid); ok {
+			return t.(*activation).tenure.token
 		}
 		if p.agent != nil {
 			if k, ok := p.agent.parents.Load(parent); ok {
 				if t := k.(*keeper).starting.Load(); t != nil {
-					return t.token
+					return t.tenure.token
 				}
 			}
 		}
@@ -184,13 +174,13 @@ func (p *Placer) tokenOf(self *banyan.Self) db.Token {
 	return db.Token{}
 }
 
-func (a *agent) enter(t *tenancy) {
+func (a *agent) enter(t *tenure) {
 	a.mu.Lock()
 	a.here[t] = true
 	a.mu.Unlock()
 }
 
-func (a *agent) leave(t *tenancy) {
+func (a *agent) leave(t *tenure) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if delete(a.here, t); len(a.here) == 0 && a.none != nil {
@@ -214,14 +204,11 @@ func (a *agent) empty(ctx context.Context) error {
 	return l.Wait(ctx)
 }
 
+// closeTime is how long a node that closes waits for its children to stop.
+const closeTime = replyGrace + 2*stopTime + time.Second
+
 // close stops all children in order, and kills those that take too long. Then other nodes may start them.
 func (a *agent) close() {
-	longest := time.Duration(0)
-	for _, t := range a.p.trees {
-		for _, c := range t.t.children {
-			longest = max(longest, min(c.spec.Patience(), stopTime))
-		}
-	}
 	a.mu.Lock()
 	a.closed = true
 	list := slices.Collect(maps.Values(a.keepers))
@@ -229,7 +216,7 @@ func (a *agent) close() {
 	for _, k := range list {
 		k.close()
 	}
-	ctx, cancel := context.WithTimeout(a.p.node.Context(context.Background()), longest+time.Second)
+	ctx, cancel := context.WithTimeout(a.p.node.Context(context.Background()), closeTime)
 	defer cancel()
 	if a.empty(ctx) != nil {
 		a.kill()
@@ -272,9 +259,6 @@ func (m orders) Call(a *agentServer, self *banyan.Self) (banyan.Atom, error) {
 		k, err := a.keeper(self, c)
 		if err != nil {
 			return "", err
-		}
-		if t := k.starting.Load(); t != nil && !o.Run && tree.t.wave == 0 {
-			t.killEarly() // who knows when the constructor returns; that of shards does at once, and they may have notes already
 		}
 		k.order(o)
 	}

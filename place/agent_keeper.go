@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -20,7 +21,7 @@ type keeper struct {
 	a        *agent
 	turns    *turns
 	pid      banyan.PID
-	starting atomic.Pointer[tenancy] // whose constructor it waits for
+	starting atomic.Pointer[activation] // whose constructor it waits for
 
 	mu     sync.Mutex
 	next   *order // the last one, if it was not seen yet
@@ -34,26 +35,25 @@ type keeper struct {
 type childProcess struct {
 	*localChild
 	order    order
-	tenancy  *tenancy // nil: nothing runs, and nothing is about to
-	end      func()   // of its token
-	pid      banyan.PID
+	tenure   *tenure           // nil: nothing runs, and nothing is about to
+	end      func()            // of its token
+	run      *activation       // nil: no process runs, or is being saved
+	left     []banyan.Leftover // casts for the next process
 	stopping bool
+	lost     string // see tenure.takeLoss; of the last tenure
 	last     status
 	waiting  time.Time // since when its name is taken
 	seen     *banyan.Child
 }
 
-// overdue says that a process has had its time to stop.
-type overdue struct{ pid banyan.PID }
-
-// retry is one more try to start a child. With turn it has its turn for that.
-type retry struct {
-	tenancy *tenancy
-	turn    bool
+// startAgain is one more try to start a child. With turn it has its turn for that.
+type startAgain struct {
+	tenure *tenure
+	turn   bool
 }
 
 // Immutable lets it pass as it is.
-func (retry) Immutable() {}
+func (startAgain) Immutable() {}
 
 // order has the child be as an order says. One before it that was not seen yet does not matter any more.
 func (k *keeper) order(o order) {
@@ -61,6 +61,9 @@ func (k *keeper) order(o order) {
 	k.next = &o
 	k.mu.Unlock()
 	k.wake()
+	if !o.Run {
+		k.abortStart()
+	}
 }
 
 // close has the child stop for good.
@@ -69,6 +72,15 @@ func (k *keeper) close() {
 	k.closed = true
 	k.mu.Unlock()
 	k.wake()
+	k.abortStart()
+}
+
+// abortStart stops a child whose constructor the keeper waits for. That of a shard returns soon, and the shard may
+// have fetched casts already.
+func (k *keeper) abortStart() {
+	if a := k.starting.Load(); a != nil && !a.d.isShard {
+		a.stop(time.Now().Add(saveTime))
+	}
 }
 
 func (k *keeper) wake() {
@@ -87,27 +99,25 @@ func (k *keeper) Info(self *banyan.Self, m any) error { //lint:any any message
 			k.c.order = *o
 		}
 		switch {
-		case k.closing && !k.c.pid.IsZero():
-			k.stop(self)
-		case k.closing && k.c.tenancy != nil: // it waits for its turn
+		case k.closing && k.c.run != nil:
+			k.stop()
+		case k.closing && k.c.tenure != nil: // it waits for its turn
 			k.release()
 		case o != nil:
 			k.follow(self)
 		}
 	case banyan.Exit:
-		if k.c.pid == m.From {
-			k.ended(self, m.Reason)
-		} else if m.From == self.Parent() {
+		if m.From == self.Parent() {
 			return errors.Join(m.Reason, banyan.ErrShutdown)
 		}
-	case overdue:
-		if k.c.pid == m.pid {
-			k.a.p.node.Logger().Error("place: it does not end, and is killed", "name", k.c.slot.d.name, "pid", m.pid.String())
-			_ = banyan.SendExit(self, m.pid, banyan.ErrKill) // it may have ended
+		if a := k.c.run; a != nil {
+			if _, pid := a.status(); pid == m.From {
+				a.Exit(m.Reason) // of a process without a gate
+			}
 		}
-	case retry:
+	case startAgain:
 		switch c := k.c; {
-		case c.tenancy != m.tenancy || !c.pid.IsZero():
+		case c.tenure != m.tenure || c.run != nil:
 			if m.turn {
 				k.turns.leave()
 			}
@@ -124,9 +134,9 @@ func (k *keeper) Info(self *banyan.Self, m any) error { //lint:any any message
 func (k *keeper) follow(self *banyan.Self) {
 	c := k.c
 	o := c.order
-	if t := c.tenancy; t != nil && (t.lost.Load() || !o.Run || o.Token != t.token.Value()) {
-		if !c.pid.IsZero() {
-			k.stop(self)
+	if t := c.tenure; t != nil && (t.lost.Load() || !o.Run || o.Token != t.token.Value()) {
+		if c.run != nil {
+			k.stop()
 			return // and goes on when it has ended
 		}
 		k.release()
@@ -135,8 +145,8 @@ func (k *keeper) follow(self *banyan.Self) {
 	case c.stopping:
 	case !o.Run || k.closing:
 		k.say(childStopped, nil)
-	case c.tenancy != nil: // it is started already, or about to be
-		if !c.pid.IsZero() {
+	case c.tenure != nil: // it is started already, or about to be
+		if c.run != nil {
 			k.say(childStarted, nil)
 		}
 	case c.last.Token == o.Token && c.last.State > childStopped: // the planner has not heard of it, or another one plans
@@ -153,88 +163,87 @@ func (k *keeper) occupy(self *banyan.Self) {
 	if token.Value() != c.order.Agent || !token.Valid() {
 		return // the planner hears that by another way
 	}
-	part, end := token.Part(c.slot.d.key(), c.order.Token)
-	c.tenancy, c.end = &tenancy{slot: c.slot, token: part, storing: make(chan struct{}, 1)}, end
-	k.a.enter(c.tenancy)
+	part, end := token.Part(c.d.key(), c.order.Token)
+	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.space, c.shard()), end
+	c.tenure.tree, c.lost = c.tree.t, ""
+	k.a.enter(c.tenure)
 	k.start(self)
 }
 
 // release ends a child's token.
 func (k *keeper) release() {
 	c := k.c
+	if c.tenure.valid() {
+		k.a.p.leaveCasts(c.tenure, map[string][]banyan.Leftover{"": c.left})
+	}
+	c.left, c.lost = nil, c.tenure.takeLoss()
 	c.end()
-	c.tenancy.forget()
-	k.a.leave(c.tenancy)
-	c.tenancy, c.end = nil, nil
+	k.a.leave(c.tenure)
+	c.tenure, c.end = nil, nil
 }
 
 // start starts the process when it is its turn.
 func (k *keeper) start(self *banyan.Self) {
-	m := retry{k.c.tenancy, true}
+	m := startAgain{k.c.tenure, true}
 	if k.turns.enter(func() bool { return banyan.Send(k.a.p.node.Context(context.Background()), k.pid, m) == nil }) {
 		k.begin(self)
 	}
 }
 
-// begin starts the process.
+// begin activates the child.
 func (k *keeper) begin(self *banyan.Self) {
 	c := k.c
-	t := c.tenancy
-	k.starting.Store(t)
+	t := c.tenure
+	var a *activation
+	a = t.activate(c.d, c.d.name, c.left, func() { hooks.Do(self, func() { k.stopped(self, a) }) })
+	a.signal = func(pid banyan.PID) { _ = banyan.SendExit(self, pid, banyan.ErrShutdown) } // it may have exited
+	if !c.d.isShard {
+		a.sources = c.sources()
+	}
+	k.starting.Store(a)
 	var once sync.Once
 	leave := func() { once.Do(k.turns.leave) }
 	slow := time.AfterFunc(longStart, leave)
-	pid, err := k.launch(self)
+	pid, err := k.launch(self, a)
 	slow.Stop()
 	leave()
 	k.starting.Store(nil)
-	switch {
-	case t.lost.Load() || !t.token.Valid():
-		t.killEarly()
-		if err == nil && !pid.IsZero() {
-			_ = banyan.SendExit(self, pid, banyan.ErrKill) // it may have ended
+	if err == nil && !pid.IsZero() {
+		c.run, c.left, c.waiting = a, nil, time.Time{}
+		c.failure.set(nil)
+		if a.launched(pid); t.valid() {
+			k.say(childStarted, nil)
+		} else {
+			t.kill()
 		}
+		return
+	}
+	a.Exit(cmp.Or(err, banyan.ErrNormal))
+	c.left = a.leftovers()
+	switch {
+	case !t.valid() || a.reason == errStartAborted:
 		k.release()
-	case errors.Is(err, supervisor.ErrIgnore) || err == nil && pid.IsZero():
+	case err == nil || errors.Is(err, supervisor.ErrIgnore):
 		k.release()
 		k.say(childEnded, nil)
 	case errors.Is(err, banyan.ErrNameTaken) && (c.waiting.IsZero() || time.Since(c.waiting) < patience):
 		if c.waiting.IsZero() {
 			c.waiting = time.Now()
 		}
-		self.SendAfter(lastPause, retry{tenancy: t})
-	case err != nil:
-		c.waiting = time.Time{}
-		k.a.p.node.Logger().Error("place: it does not start", "name", c.slot.d.name, "error", err)
-		k.again(self, err)
+		self.SendAfter(lastPause, startAgain{tenure: t})
 	default:
 		c.waiting = time.Time{}
-		c.pid = pid
-		t.pid.Store(&pid)
-		k.a.p.tokens.Store(pid, t.token)
-		k.say(childStarted, nil)
+		c.failure.set(a.reason)
+		k.a.p.node.Logger().Error("place: it does not start", "name", c.d.name, "error", a.reason)
+		k.again(self, a.reason)
 	}
 }
 
 // launch calls the child's start function. A panic in it is the child's failure.
-func (k *keeper) launch(self *banyan.Self) (pid banyan.PID, err error) {
+func (k *keeper) launch(self *banyan.Self, a *activation) (pid banyan.PID, err error) {
 	c := k.c
-	t, spec := c.tenancy, c.spec
-	opts := []banyan.SpawnOption{banyan.Name(banyan.Atom(t.d.key())), banyan.Linked(), banyan.Supervised(c.seen)}
-	before, after := t.enter, func(any) error { return nil } //lint:any see Spec.Around
-	if t.store != nil {
-		s, more := newSaver[any](t) //lint:any the type is needed by onTime only
-		t.saver, opts = s, append(opts, more...)
-		before = func(self *banyan.Self) error {
-			if err := t.enter(self); err != nil {
-				return err
-			}
-			return s.load(self)
-		}
-		after = s.restore
-	}
-	spec, _ = spec.Around(before, after)
-	if p := guard.Call(func() { pid, err = spec.Start(self, opts...) }); p != nil {
+	opts := append(a.spawnOptions(c.d.name), banyan.Linked(), banyan.Supervised(c.seen))
+	if p := guard.Call(func() { pid, err = c.spec.Start(self, opts...) }); p != nil {
 		return banyan.PID{}, &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}
 	if err == nil && !pid.IsZero() {
@@ -243,37 +252,37 @@ func (k *keeper) launch(self *banyan.Self) (pid banyan.PID, err error) {
 	return pid, guard.Sound(err)
 }
 
-// stop has a process end in order, in its time.
-func (k *keeper) stop(self *banyan.Self) {
+// stop stops the child gracefully. A shard stops its entities first, and then itself.
+func (k *keeper) stop() {
 	c := k.c
 	if c.stopping {
 		return
 	}
 	c.stopping = true
-	reason, wait := banyan.ErrShutdown, c.spec.Patience()
-	if wait == supervisor.Kill {
-		reason = banyan.ErrKill
-	} else if wait != supervisor.Infinity {
-		self.SendAfter(wait, overdue{c.pid})
+	if s, ok := c.run.state.value.(*shard); ok {
+		s.do(s.leave)
+	} else {
+		c.run.stop(time.Now().Add(saveTime))
 	}
-	_ = banyan.SendExit(self, c.pid, reason) // it may have ended: its link tells
 }
 
-// ended is told of the end of a child's process.
-func (k *keeper) ended(self *banyan.Self, reason error) {
+// stopped is called when an activation has exited and its state has been saved.
+func (k *keeper) stopped(self *banyan.Self, a *activation) {
 	c := k.c
-	c.pid = banyan.PID{}
+	if c.run != a { // it did not start
+		return
+	}
+	c.run, c.left = nil, a.leftovers()
 	c.ref.Store(nil)
-	c.tenancy.ended(self, reason)
-	c.tenancy.forget()
 	switch {
-	case c.stopping || c.tenancy.lost.Load() || k.closing:
+	case c.stopping || c.tenure.lost.Load() || k.closing:
 		c.stopping = false
 		k.release()
 		k.follow(self) // there may be a later order
-	case c.spec.Restart == supervisor.Permanent || c.spec.Restart == supervisor.Transient && banyan.Abnormal(reason):
-		k.again(self, reason)
+	case c.spec.Restart == supervisor.Permanent || c.spec.Restart == supervisor.Transient && banyan.Abnormal(a.reason):
+		k.again(self, a.reason)
 	default:
+		c.left = nil
 		k.release()
 		k.say(childEnded, nil)
 	}
@@ -288,7 +297,7 @@ func (k *keeper) again(self *banyan.Self, reason error) {
 		state = childFailed
 	case c.tree.t.restartsAlone(c.number):
 		c.seen.Restarts.Add(1)
-		self.SendAfter(0, retry{tenancy: c.tenancy})
+		self.SendAfter(0, startAgain{tenure: c.tenure})
 		return
 	}
 	k.release()
@@ -299,6 +308,9 @@ func (k *keeper) again(self *banyan.Self, reason error) {
 func (k *keeper) say(state int, why error) {
 	c := k.c
 	c.last = status{Child: c.id, Token: c.order.Token, State: state}
+	if state == childStopped {
+		c.last.Lost = c.lost
+	}
 	if why != nil {
 		c.last.Why = guard.ErrorText(why)
 	}

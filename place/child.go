@@ -79,19 +79,19 @@ func (d *Destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Tria
 			}
 		}
 	} else if self, ok := ctx.(*banyan.Self); ok && a.Tried[tries-1] == self.PID() {
-		return nil, fmt.Errorf("place: %q: %w", c.slot.d.name, banyan.ErrCallingSelf) // it will not get better
+		return nil, fmt.Errorf("place: %q: %w", c.d.name, banyan.ErrCallingSelf) // it will not get better
 	}
 	if o := c.at.Load(); o != nil && o.Rest != restNone {
-		return nil, fmt.Errorf("place: %q: %w: %s", c.slot.d.name, ErrNowhere, restText(o.Rest))
+		return nil, c.failure.explain(fmt.Errorf("place: %q: %w: %s", c.d.name, ErrNowhere, restText(o.Rest)))
 	}
 	w := search{at: c, tries: tries, before: pauses(tries), try: a}
 	defer w.end()
 	for {
 		node, err := w.next(ctx)
 		if err != nil {
-			return nil, err
+			return nil, c.failure.explain(err)
 		}
-		ref, err := banyan.At[S](banyan.Atom(c.slot.d.key()), node).Resolve(ctx)
+		ref, err := banyan.At[S](banyan.Atom(c.d.key()), node).Resolve(ctx)
 		switch {
 		case errors.Is(err, banyan.ErrNoProcess): // it is being started again on this node
 			continue
@@ -104,7 +104,7 @@ func (d *Destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Tria
 	}
 }
 
-func (c *localChild) title() string { return c.slot.d.name }
+func (c *localChild) title() string { return c.d.name }
 
 func (c *localChild) placer() *Placer { return c.tree.p }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +24,12 @@ const voteTime = 5 * time.Second
 // drain gives all places to other nodes, and waits until these have them. What no other node may have is not waited
 // for: the last node of a service, and nodes that are all stopped at once, would wait in vain. The node is Draining by
 // then, so none comes back.
-func (p *Placer) drain(ctx context.Context) error {
+func (p *Placer) drain(ctx context.Context) (err error) {
+	defer func() {
+		if lost := p.losses.take(); lost != nil {
+			err = errors.Join(err, fmt.Errorf("place: %w", lost))
+		}
+	}()
 	held := map[*slot]bool{}
 	for _, s := range p.slots {
 		if s.holds.Load() {
@@ -37,7 +43,7 @@ func (p *Placer) drain(ctx context.Context) error {
 		maps.DeleteFunc(held, func(s *slot, _ bool) bool { return s.handedOver() })
 		if time.Since(asked) > askTime {
 			takers := p.takers(ctx)
-			maps.DeleteFunc(held, func(s *slot, _ bool) bool { return !s.holds.Load() && !takers(s.d) })
+			maps.DeleteFunc(held, func(s *slot, _ bool) bool { return !s.holds.Load() && !takers.take(s.d, s.d.name) })
 			asked = time.Now()
 		}
 		if len(held) == 0 {
@@ -54,8 +60,8 @@ func (p *Placer) drain(ctx context.Context) error {
 		if err := p.agent.handOver(ctx); err != nil {
 			return fmt.Errorf("place: children of trees have not moved to other nodes: %w", err)
 		}
-		p.handedOver(ctx)
 	}
+	p.handedOver(ctx)
 	votes, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
 	if err := p.db.HandOverVotes(votes); err != nil {
@@ -73,9 +79,33 @@ func (s *slot) handedOver() bool {
 	return ok && h.PID.Node != s.p.node.Name() || len(s.p.candidates(s.d)) == 0
 }
 
-// takers asks all other nodes what they take part in. The result reports whether one of them may take a process; a node
-// that does not answer may.
-func (p *Placer) takers(ctx context.Context) func(*declaration) bool {
+// takers is what the other nodes have declared. A node that did not answer is missing, and may take anything.
+type takers struct {
+	p        *Placer
+	declared map[banyan.Atom]map[string]bool
+}
+
+func (t takers) declares(node banyan.Atom, name string) bool {
+	names, answered := t.declared[node]
+	return !answered || names[name]
+}
+
+// take reports whether another node may run the named process.
+func (t takers) take(d *declaration, name string) bool {
+	return slices.ContainsFunc(t.p.candidates(d), func(n banyan.Atom) bool { return n != t.p.node.Name() && t.declares(n, name) })
+}
+
+// move reports whether a child may leave this node: its tree's planner knows it, and another node may run it.
+func (t takers) move(child *tenure) bool {
+	tree := child.tree.planner.d
+	if h, ok := t.p.names.WhereIs(tree.key()); ok && !t.declares(h.PID.Node, child.name) {
+		return false
+	}
+	return t.take(tree, child.name)
+}
+
+// takers asks all other nodes what they have declared.
+func (p *Placer) takers(ctx context.Context) takers {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	var mu sync.Mutex
@@ -100,14 +130,7 @@ func (p *Placer) takers(ctx context.Context) func(*declaration) bool {
 		})
 	}
 	work.Wait()
-	return func(d *declaration) bool {
-		for _, n := range p.candidates(d) {
-			if takes, answered := all[n]; n != p.node.Name() && (!answered || takes[d.name]) {
-				return true
-			}
-		}
-		return false
-	}
+	return takers{p, all}
 }
 
 // handOver waits until each child that another node could have is there. The others stay until the node stops.
@@ -122,26 +145,13 @@ func (a *agent) handOver(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		takes := func(d *declaration) bool { return len(a.p.candidates(d)) > 0 }
+		others := takers{p: a.p}
 		if time.Since(asked) > askTime {
-			takes, asked = a.p.takers(ctx), time.Now()
+			others, asked = a.p.takers(ctx), time.Now()
 		}
-		if n := a.rooted(takes); n > 0 {
-			a.p.node.Logger().Info("place: children of trees end with this node: no other one can have them", "children", n)
+		if here := a.tenures(); !slices.ContainsFunc(here, others.move) {
+			a.p.node.Logger().Info("place: children of trees end with this node: no other one can have them", "children", len(here))
 			return nil
 		}
 	}
-}
-
-// rooted is how many children are here, if no other node takes part in any of their trees; else it is 0.
-func (a *agent) rooted(takes func(*declaration) bool) int {
-	a.mu.Lock()
-	n := len(a.here)
-	a.mu.Unlock()
-	for t := range a.p.trees {
-		if takes(t.planner.d) {
-			return 0
-		}
-	}
-	return n
 }

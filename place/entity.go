@@ -6,12 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -22,38 +23,32 @@ type Kind[S any] struct{ *entityKind }
 // entityKind is a Kind without the type of its state. The keys are shared out over shards, which are the children of a
 // tree over nodes: an entity runs where its shard is.
 type entityKind struct {
-	d      *declaration
-	shards *Supervisor
-	list   []*Destination[*shard]
-	spawn  func(by banyan.Spawner, t *tenancy, opts ...banyan.SpawnOption) (banyan.PID, error)
-	note   func(name string, fields int) (banyan.Leftover, bool)
-	hand   func(self *banyan.Self, to banyan.PID, list []banyan.Leftover) error
-	last   atomic.Pointer[localKind] // of the last caller's node
+	d        *declaration
+	shards   *Supervisor
+	list     []*Destination[*shard]
+	leftover leftoverFunc
+	last     atomic.Pointer[localKind] // of the last caller's node
 }
 
 // Entities declares a process for every key: it starts at its first message, on the node that has its shard, and
-// the cluster never has two of one key. start is its constructor; Key says for whom it is. The other options of a
-// Singleton hold for it, too, but for Prefer.
+// a key has at most one valid holder. start is its constructor; Key says for whom it is. It has 30 seconds unless
+// [StartTimeout] says otherwise. The other options of a Singleton apply, too, except Prefer and Takeover.
 //
 // Messages come from other nodes, too: give each type to banyan.RegisterCall, and structs in answers to
 // banyan.RegisterType, when the program starts.
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
-	d := &declaration{name: name, shards: defaultShards}
-	for _, o := range opts {
-		o.apply(d)
-	}
-	k := &entityKind{d: d, spawn: spawnPlaced(start), note: banyan.NewLeftover[S], hand: handOn[S]}
-	placed := *d // the shards': states are the entities'
-	placed.name, placed.store, placed.prefer, placed.copies = "shard", nil, nil, max(d.shards, 1)
+	d := declare(name, append([]Option{option{"", func(d *declaration) { d.shards, d.startTimeout = defaultShards, defaultStartTimeout }}}, opts...))
+	k := &entityKind{d: d.withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}
+	placed := declaration{name: "shard", want: d.want, copies: max(d.shards, 1), isShard: true}
 	if placed.want.Spread == 0 {
 		Spread(route.Node).apply(&placed)
 	}
 	spec := supervisor.Worker("shard", func(_ context.Context, self *banyan.Self) (*shard, error) { return newShard(self, k) },
-		supervisor.Shutdown(stopTime), supervisor.With(banyan.TrapExits()))
+		supervisor.Shutdown(stopTime))
 	k.shards = Tree(name, supervisor.OneForOne, supervisor.Intensity(1000, time.Minute), placedSpec{spec, &placed})
 	k.shards.wave = shardWave
-	if d.shards < 1 || d.shards > buckets {
-		k.shards.err = errors.Join(k.shards.err, fmt.Errorf("entities %q: Shards(%d): use 1 to %d", name, d.shards, buckets))
+	if d.shards < 1 || d.shards > store.Buckets {
+		k.shards.err = errors.Join(k.shards.err, fmt.Errorf("entities %q: Shards(%d): use 1 to %d", name, d.shards, store.Buckets))
 	}
 	for i := range placed.copies {
 		k.list = append(k.list, To[*shard](k.shards, "shard", i))
@@ -63,15 +58,15 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 
 // Idle lets an entity sleep that has had no message for such a time: its process ends, Terminate included, and the
 // next message starts it again. Without it an entity stays. What it does by timers counts as messages.
-func Idle(after time.Duration) Option { return option(func(d *declaration) { d.idle = after }) }
+func Idle(after time.Duration) Option { return option{"Idle", func(d *declaration) { d.idle = after }} }
 
 // Shards is in how many parts the keys of Entities are shared out; 256 if it is not given. A shard moves as a
-// whole, so take some twenty for each node that there will be. It cannot be changed while states are saved.
-func Shards(n int) Option { return option(func(d *declaration) { d.shards = n }) }
+// whole, so take some twenty for each node that there will be. For a saved kind the number is stored, and a node
+// that declares another is refused at start.
+func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.shards = n }} }
 
 const (
 	defaultShards = 256
-	buckets       = 4096
 	maxKey        = 200 // bytes: it is part of a registered name
 )
 
@@ -103,10 +98,7 @@ func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error)
 }
 
 // ShardOf is the number of a key's shard.
-func (k *entityKind) ShardOf(key string) int { return bucketOf(key) * len(k.list) / buckets }
-
-// bucketOf shares keys out evenly. Reminders are stored by it, so it must never change.
-func bucketOf(key string) int { return int(hash(key) >> 52) }
+func (k *entityKind) ShardOf(key string) int { return store.ShardOf(key, len(k.list)) }
 
 // on is the part of a node in the kind.
 func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
@@ -182,6 +174,14 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	if err := checkKey(e.kind.d.name, e.key); err != nil {
 		return nil, err
 	}
+	sender, _ := hooks.Sender(ctx).(*activation)
+	wake := wakeForProcess{Key: e.key, Cast: a.Cast && sender != nil}
+	if sender != nil {
+		if sender.kind == l && sender.key == e.key { // its shard would wait for the turn that asks
+			return trialOf[S](n, sender.self.PID())
+		}
+		wake.Urgent = sender.urgent()
+	}
 	shard := e.kind.list[e.kind.ShardOf(e.key)]
 	at, err := shard.find(ctx)
 	if err != nil {
@@ -190,14 +190,14 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	w := search{at: at, tries: tries, before: pauses(tries), try: a}
 	defer w.end()
 	if _, err := w.next(ctx); err != nil {
-		return nil, err
+		return nil, turn.Verdict{Err: err}
 	}
-	pid, err := banyan.Call(w.bound(ctx), shard, wakeEntity{e.key})
+	pid, err := wake.send(w.bound(ctx), shard)
 	if err != nil {
-		if errors.Is(err, banyan.ErrTimeout) {
-			err = w.failed(err)
-		}
-		return nil, fmt.Errorf("place: %s does not start: %w: %w", e.name(), banyan.ErrNotDelivered, err)
+		return nil, turn.Verdict{Err: fmt.Errorf("place: %s does not start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
+	}
+	if wake.Urgent && !a.Cast { // the process may have been started for this call alone
+		return trialOf[S](n, pid)
 	}
 	ref, err := banyan.RefOf[S](n, pid)
 	if err != nil {
@@ -218,48 +218,37 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	return now.trial.(*trial[S]), nil
 }
 
+func trialOf[S any](n *banyan.Node, pid banyan.PID) (banyan.Trial[S], error) {
+	ref, err := banyan.RefOf[S](n, pid)
+	if err != nil {
+		return nil, err
+	}
+	return &trial[S]{ref}, nil
+}
+
+// send asks the shard for the entity's process.
+func (m wakeForProcess) send(ctx context.Context, to *Destination[*shard]) (pid banyan.PID, err error) {
+	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast {
+		pid, err = banyan.Call(ctx, to, m)
+	}
+	if errors.Is(err, banyan.ErrNotUnderstood) { // as from a node with an older build
+		pid, err = banyan.Call(ctx, to, wakeEntity{m.Key})
+	}
+	if late, ok := err.(*banyan.OpError); ok && errors.Is(err, banyan.ErrTimeout) && !errors.Is(late, ErrNowhere) {
+		err = fmt.Errorf("its constructor has not returned, its state is being loaded or saved, or its node does not answer: %w", banyan.ErrTimeout)
+	}
+	return pid, err
+}
+
 func (e *Entity[S]) name() string { return e.kind.entityName(e.key) }
 
-// entityName is the name of an entity's state, and part of its registered name. No child of a tree has a colon there.
+// entityName names an entity in logs and errors.
 func (k *entityKind) entityName(key string) string { return k.d.name + ":" + key }
 
 // Key is the key of the entity that a process is; "" if it is none.
 func Key(self *banyan.Self) string {
-	if t := tenancyOf(self); t != nil {
-		return t.key
+	if a := activationOf(self); a != nil {
+		return a.key
 	}
 	return ""
-}
-
-// tenancyOf is that of an entity's process; nil if it is none.
-func tenancyOf(self *banyan.Self) *tenancy {
-	if v, ok := placers.Load(self.Node()); ok {
-		if t, ok := v.(*Placer).entities.Load(self.PID()); ok {
-			return t.(*tenancy)
-		}
-	}
-	return nil
-}
-
-// localKind is this node's part in a kind of entities.
-type localKind struct {
-	p       *Placer
-	store   Store // nil: nothing is saved
-	known   knownEntities
-	figures kindFigures
-	taken   []atomic.Uint64 // by shard: the last token with which it has asked the node that had it before
-	last    []atomic.Pointer[shard]
-	storing sync.Map // by key, see tenancy: of entities whose shard has crashed
-}
-
-// addKind makes this node take part in a kind of entities. Its tree is added apart.
-func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
-	l := &localKind{p: p, taken: make([]atomic.Uint64, len(k.list)), last: make([]atomic.Pointer[shard], len(k.list))}
-	if k.d.store != nil {
-		if l.store, err = k.d.store(ctx, p); err == nil && p.reminders == nil {
-			p.reminders, err = reminderTable(ctx, p.db)
-		}
-	}
-	p.kinds[k] = l
-	return err
 }

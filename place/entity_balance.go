@@ -3,51 +3,67 @@
 package place
 
 import (
-	"context"
-	"fmt"
+	"cmp"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 const (
 	balanceAfter = 3 * time.Second // without a change among the nodes: in a rolling update nothing moves back and forth
-	balanceLook  = time.Second
+	balanceEvery = time.Second
 	balanceMoves = 4 // shards at one time
 )
 
-// balance gives a node that has joined its part of the shards. The node that plans the kind's tree does it. When a
-// node leaves the planner of the tree spreads its shards by itself.
-func (k *entityKind) balance(ctx context.Context, p *Placer) {
-	ctx = p.node.Context(ctx)
-	last, since := "", time.Now()
-	var b burdens
-	for sleep(ctx, balanceLook) {
-		self := p.trees[k.shards].planner.Load()
-		if self == nil {
-			continue
-		}
-		if _, here := p.node.Info(self.PID()); !here {
-			continue
-		}
-		nodes := p.candidates(k.d)
-		if now := fmt.Sprint(nodes); now != last {
-			last, since, b = now, time.Now(), burdens{}
-		}
-		b.look(slices.Collect(p.cluster.Members()), nodes, len(k.list), time.Now())
-		if time.Since(since) < balanceAfter || updated(slices.Collect(p.cluster.Members()), time.Now()) != nil {
-			continue
-		}
-		moves := k.unbalanced(p.trees[k.shards], nodes, b.less)
-		for _, m := range moves {
-			if err := k.Move(ctx, m.shard, m.to); err != nil {
-				p.node.Logger().Debug("place: a shard stays where it is", "name", k.d.name, "shard", m.shard, "to", m.to, "error", err)
-				since = time.Now() // and look again later
-				break
-			}
+// balancer is the part of a kind's planner that gives a node its share of the shards after it has joined.
+type balancer struct {
+	nodes       []banyan.Atom
+	since, last time.Time // since when nodes is the same; when next last looked
+	burdens     burdens
+}
+
+// next returns the shards to move now. While any shard is on its way there are none.
+func (b *balancer) next(s *treeState, see *sight, now time.Time) (changes []change) {
+	if now.Sub(b.last) < balanceEvery*9/10 { // the planner's ticks are not exact
+		return nil
+	}
+	b.last = now
+	want := s.t.children[0].want
+	var members []planner.Member
+	var nodes []banyan.Atom
+	for _, m := range see.members {
+		if member := memberOf(m); see.agents[m.Name] != 0 && m.Usable() && want.Suits(member) == nil {
+			members, nodes = append(members, member), append(nodes, m.Name)
 		}
 	}
+	if !slices.Equal(nodes, b.nodes) {
+		b.nodes, b.since, b.burdens = nodes, now, burdens{}
+	}
+	b.burdens.look(see.members, nodes, len(s.children), now)
+	if now.Sub(b.since) < balanceAfter || see.updated != nil || s.head.Rest != restNone {
+		return nil
+	}
+	held := map[banyan.Atom][]int{}
+	for i, c := range s.children {
+		switch {
+		case !c.wanted() || c.nowhere:
+		case !s.running(c) || c.sentTo(see):
+			return nil
+		default:
+			held[c.row.Node] = append(held[c.row.Node], i)
+		}
+	}
+	for _, m := range evenOut(held, members, b.burdens.less, max(want.Size, 1), len(s.children)) {
+		c := s.children[m.shard]
+		row := c.row
+		row.To = m.to
+		changes = append(changes, change{c, row})
+	}
+	return changes
 }
 
 type shardMove struct {
@@ -55,46 +71,79 @@ type shardMove struct {
 	to    banyan.Atom
 }
 
-// unbalanced finds the next shards to be moved. As long as any is on its way there are none.
-func (k *entityKind) unbalanced(t *localTree, nodes []banyan.Atom, less map[banyan.Atom]int) []shardMove {
-	on := map[banyan.Atom][]int{}
-	for _, n := range nodes {
-		on[n] = nil
+// evenOut moves shards from the members that have the most for their weight to those that have the fewest and the
+// capacity for one more of the given size. less is how many fewer than its share a member is to have.
+func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, size, shards int) (moves []shardMove) {
+	load := func(m planner.Member, more int) float64 {
+		return float64(len(held[m.Name])+less[m.Name]+more) / cmp.Or(max(m.Weight, 0), 1)
 	}
-	for i, d := range k.list {
-		o := t.children[d.id].at.Load()
-		if o == nil || !o.Run {
-			return nil
-		}
-		if _, usable := on[o.Node]; !usable {
-			return nil
-		}
-		on[o.Node] = append(on[o.Node], i)
-	}
-	return evenOut(on, nodes, less)
-}
-
-// evenOut moves shards from the nodes that have the most to those that have the fewest. less is how many fewer than its
-// part a node is to have.
-func evenOut(on map[banyan.Atom][]int, nodes []banyan.Atom, less map[banyan.Atom]int) (moves []shardMove) {
-	count := func(n banyan.Atom) int { return len(on[n]) + less[n] }
-	for len(moves) < balanceMoves && len(nodes) > 1 {
-		most, fewest := nodes[0], nodes[0]
-		for _, n := range nodes {
-			if count(n) > count(most) {
-				most = n
+	for len(moves) < balanceMoves {
+		var from, to *planner.Member
+		for i, m := range members {
+			if len(held[m.Name]) > 0 && (from == nil || load(m, 0) > load(*from, 0)) {
+				from = &members[i]
 			}
-			if count(n) < count(fewest) {
-				fewest = n
+			fits := m.Capacity == 0 || (len(held[m.Name])+1)*size <= m.Capacity
+			if fits && (to == nil || load(m, 1) < load(*to, 1)) {
+				to = &members[i]
 			}
 		}
-		if count(most)-count(fewest) < 2 || len(on[most]) == 0 {
+		if from == nil || to == nil || load(*to, 1) >= load(*from, 0) {
 			break
 		}
-		last := len(on[most]) - 1
-		moves = append(moves, shardMove{on[most][last], fewest})
-		on[fewest] = append(on[fewest], on[most][last])
-		on[most] = on[most][:last]
+		giver, taker := countGroups(held[from.Name], shards), countGroups(held[to.Name], shards)
+		shard := slices.MaxFunc(held[from.Name], func(a, b int) int {
+			ga, gb := store.GroupOf(a, shards), store.GroupOf(b, shards)
+			return cmp.Or(cmp.Compare(taker[ga], taker[gb]), cmp.Compare(giver[gb], giver[ga]), cmp.Compare(a, b))
+		})
+		if slices.ContainsFunc(moves, func(m shardMove) bool { return m.shard == shard }) {
+			break
+		}
+		moves = append(moves, shardMove{shard, to.Name})
+		held[from.Name] = slices.DeleteFunc(held[from.Name], func(n int) bool { return n == shard })
+		held[to.Name] = append(held[to.Name], shard)
 	}
 	return moves
+}
+
+// countGroups counts shards by their Raft group.
+func countGroups(list []int, shards int) map[int]int {
+	count := map[int]int{}
+	for _, shard := range list {
+		count[store.GroupOf(shard, shards)]++
+	}
+	return count
+}
+
+// gather permutes the nodes that were planned for shards, so that each node has shards of few Raft groups. Its commits
+// then share more transactions, and the group's leader moves to it. How many shards a node gets does not change.
+func (s *treeState) gather(lost map[*childState]bool, list []*childState, nodes []banyan.Atom) {
+	type cell struct {
+		group int
+		node  banyan.Atom
+	}
+	group, held := map[*childState]int{}, map[cell]int{}
+	for i, c := range s.children {
+		if group[c] = store.GroupOf(i, len(s.children)); s.placed(c) && !lost[c] {
+			held[cell{group[c], c.row.Node}]++
+		}
+	}
+	var free []int
+	quota := map[banyan.Atom]int{}
+	for i, c := range list {
+		if nodes[i] != "" && nodes[i] != c.row.Node && c.row.To == "" && len(c.failed)+len(c.unknown) == 0 {
+			free = append(free, i)
+			quota[nodes[i]]++
+		}
+	}
+	names := slices.Sorted(maps.Keys(quota))
+	for _, i := range free {
+		g := group[list[i]]
+		node := slices.MaxFunc(names, func(a, b banyan.Atom) int { return cmp.Compare(held[cell{g, a}], held[cell{g, b}]) })
+		nodes[i] = node
+		held[cell{g, node}]++
+		if quota[node]--; quota[node] == 0 {
+			names = slices.DeleteFunc(names, func(n banyan.Atom) bool { return n == node })
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 // TestBurdenedNodeGivesShardsAway: a node that has far more to do than another one for half a minute gives some of its
@@ -27,7 +28,7 @@ func TestBurdenedNodeGivesShardsAway(t *testing.T) {
 		}
 		for end := now.Add(d); now.Before(end); now = now.Add(time.Second) {
 			b.look(members, nodes, 96, now)
-			moves += len(evenOut(on, nodes, b.less))
+			moves += len(evenOut(on, []planner.Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}, b.less, 1, 96))
 		}
 		return moves
 	}

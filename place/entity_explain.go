@@ -35,10 +35,8 @@ type EntityInfo struct {
 
 // Entity says where the entity of a key is, and why there.
 func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
-	for k := range p.kinds {
-		if k.d.name == kind {
-			return k.describe(p.node.Context(ctx), key)
-		}
+	if k := p.kindNamed(kind); k != nil {
+		return k.describe(p.node.Context(ctx), key)
 	}
 	return EntityInfo{}, fmt.Errorf("place: entities %q: %w", kind, ErrNotStarted)
 }
@@ -115,6 +113,16 @@ func (p *Placer) kindOf(t *Supervisor, child string) *entityKind {
 	return p.kindWith(t)
 }
 
+// kindNamed returns nil if this node has not declared the kind.
+func (p *Placer) kindNamed(name string) *entityKind {
+	for k := range p.kinds {
+		if k.d.name == name {
+			return k
+		}
+	}
+	return nil
+}
+
 // kindWith gives the kind of entities whose shards a tree has; nil: it has others.
 func (p *Placer) kindWith(t *Supervisor) *entityKind {
 	for k := range p.kinds {
@@ -140,25 +148,30 @@ type entityState struct {
 }
 
 // Call looks.
-func (m lookEntity) Call(s *shard, _ *banyan.Self) (r entityState, _ error) {
-	r.Remind = microOf(s.due[m.Key])
-	e := s.here[m.Key]
-	switch {
+func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
+	r.State = "it sleeps"
+	switch e := s.entities[m.Key]; {
 	case e == nil:
-		r.State = "it sleeps"
-	case e.tenancy == nil && e.err != nil:
+	case e.a == nil && e.err != nil:
 		r.State = "it does not start: " + e.err.Error()
-	case e.tenancy == nil:
-		r.State = "it sleeps"
-	case e.leaving:
-		r.State = "it is falling asleep"
-	case e.pid.IsZero():
+	case e.a == nil:
+	case !e.ready:
 		r.State = "it is being started"
 	default:
-		r.State, r.PID = "it is awake", e.pid
-		if i, ok := s.p.node.Info(e.pid); ok {
-			r.Started, r.Messages, r.Queue = microOf(i.Started), i.In, i.Queue
+		r.State = "it is falling asleep"
+		if phase, pid := e.a.status(); phase == running {
+			r.State, r.PID = "it is awake", pid
+			if i, ok := s.p.node.Info(pid); ok {
+				r.Started, r.Messages, r.Queue = microOf(i.Started), i.In, i.Queue
+			}
 		}
+	}
+	if s.tenure.store != nil {
+		answerAside(self, func(ctx context.Context) (entityState, error) {
+			r := r
+			r.Remind, _ = s.tenure.store.FirstReminder(ctx, m.Key) // 0 also means that it is not known
+			return r, nil
+		})
 	}
 	return r, nil
 }

@@ -77,11 +77,11 @@ func (p *Placer) Entities(ctx context.Context, hottest int) []EntityFigures {
 
 // hottest finds the entities that got the most messages between two looks.
 func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEntity {
-	look := func(f func(t *tenancy, s *banyan.Sample)) {
+	look := func(f func(t *activation, s *banyan.Sample)) {
 		p.node.Samples(func(s *banyan.Sample) bool {
 			if strings.HasPrefix(string(s.Name), "place/") {
-				if t, ok := p.entities.Load(s.PID); ok {
-					f(t.(*tenancy), s)
+				if t, ok := p.placed.Load(s.PID); ok && t.(*activation).kind != nil {
+					f(t.(*activation), s)
 				}
 			}
 			return true
@@ -89,17 +89,17 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	}
 	before := map[banyan.PID]uint64{}
 	began := time.Now()
-	look(func(_ *tenancy, s *banyan.Sample) { before[s.PID] = s.In })
+	look(func(_ *activation, s *banyan.Sample) { before[s.PID] = s.In })
 	sleep(ctx, hotTime)
 	hot := map[*entityKind][]HotEntity{}
 	took := time.Since(began).Seconds()
-	look(func(t *tenancy, s *banyan.Sample) {
+	look(func(t *activation, s *banyan.Sample) {
 		h := HotEntity{t.key, float64(s.In-before[s.PID]) / took, s.Queue}
-		if list := hot[t.shard.kind]; h.Rate > 0 || h.Queue > 0 {
+		if list := hot[t.kind.kind]; h.Rate > 0 || h.Queue > 0 {
 			at, _ := slices.BinarySearchFunc(list, h, colder)
 			if at < most {
 				list = slices.Insert(list, at, h)
-				hot[t.shard.kind] = list[:min(len(list), most)]
+				hot[t.kind.kind] = list[:min(len(list), most)]
 			}
 		}
 	})

@@ -3,13 +3,11 @@
 package place
 
 import (
-	"hash/fnv"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 // knownEntities remembers where entities were lately. That may be wrong: who finds nobody there asks the shard.
@@ -89,11 +87,4 @@ func (k *knownEntities) forget(key string, pid banyan.PID) {
 	if e, there := k.get(key); there && e.pid == pid {
 		e.gone.Store(true)
 	}
-}
-
-// hash spreads keys over all its bits.
-func hash(key string) uint64 {
-	h := fnv.New64a()
-	_, _ = h.Write([]byte(key)) // never fails
-	return planner.Mix(h.Sum64())
 }

@@ -32,7 +32,7 @@ func (m lateOne) Cast(c *cart, _ *banyan.Self) error {
 func init() { banyan.RegisterCast[lateOne]("late one") }
 
 // TestLateNotesOfOneThatEnds: notes that are sent after their entity count as one each. When one of them ends the
-// entity, those behind it are for its next process; when one crashes it, what those before it have changed is saved.
+// entity, those behind it are for its next process; so they are when one crashes it.
 func TestLateNotesOfOneThatEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
@@ -41,7 +41,7 @@ func TestLateNotesOfOneThatEnds(t *testing.T) {
 		}
 		carts := place.Entities("cart", slow, place.Saved(newCabinet()), place.Shards(1))
 		s := open(t, carts)
-		for how, want := range map[string]string{"order": "[1 2 4 5]", "crash": "[1 2]"} {
+		for how, want := range map[string]string{"order": "[1 2 4 5]", "crash": "[1 2 4 5]"} {
 			where := s.add("n1@sim", carts, how, 1).Where
 			ctx := s.sim.Node(string(other(where))).Context(t.Context())
 			ref, err := carts.Of(how).Resolve(ctx)

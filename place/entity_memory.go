@@ -66,7 +66,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 			continue
 		}
 		cycle = m.cycle
-		n, of := p.longestIdle(ctx, min(max(2*excess, leastAsleep), mostAsleep))
+		n, of := p.longestIdle(min(max(2*excess, leastAsleep), mostAsleep))
 		if !told {
 			p.node.Logger().Warn("place: memory is short: entities that have nothing to do fall asleep", "now", n, "of", of, "used", m.used, "limit", m.limit)
 			told = true
@@ -76,61 +76,31 @@ func (p *Placer) watchMemory(ctx context.Context) {
 
 // longestIdle has a part of the entities fall asleep that lose nothing by it: those with a saved state, and those
 // that may sleep anyhow.
-func (p *Placer) longestIdle(ctx context.Context, part float64) (n, of int) {
+func (p *Placer) longestIdle(part float64) (n, of int) {
 	type idler struct {
-		t     *tenancy
+		a     *activation
 		since time.Time
 	}
 	var list []idler
-	p.entities.Range(func(pid, v any) bool {
-		t := v.(*tenancy)
-		if t.store == nil && t.shard.kind.d.idle <= 0 {
+	p.placed.Range(func(pid, v any) bool { //lint:any of sync.Map
+		a := v.(*activation)
+		if a.kind == nil || a.d.saving == unsaved && a.d.idle <= 0 {
 			return true
 		}
-		if i, ok := p.node.Info(pid.(banyan.PID)); ok && atRest(i) {
-			list = append(list, idler{t, i.Active})
+		if i, ok := p.node.Info(pid.(banyan.PID)); ok && atRest(i) && time.Since(later(i.Started, i.Active)) >= minAwake {
+			list = append(list, idler{a, i.Active})
 		}
 		return true
 	})
 	slices.SortFunc(list, func(a, b idler) int { return a.since.Compare(b.since) })
-	of = len(list)
-	list = list[:int(math.Ceil(part*float64(of)))]
-	shards := map[*shard][]*tenancy{}
-	for _, i := range list {
-		shards[i.t.shard] = append(shards[i.t.shard], i.t)
+	n = int(math.Ceil(part * float64(len(list))))
+	for _, i := range list[:n] {
+		i.a.stop(time.Time{})
 	}
-	for s, list := range shards {
-		s.tell(p.node.Context(ctx), fallAsleep{list})
-	}
-	return len(list), of
+	return n, len(list)
 }
 
 // atRest reports whether a process has nothing to do.
 func atRest(i banyan.ProcessInfo) bool {
 	return i.Queue == 0 && i.Owed == 0 && i.Status == "idle" && !i.Waiting
-}
-
-// fallAsleep has a shard put entities to sleep.
-type fallAsleep struct{ list []*tenancy }
-
-// Immutable lets it pass as it is.
-func (fallAsleep) Immutable() {}
-
-func (s *shard) fallAsleep(self *banyan.Self, list []*tenancy) {
-	now := time.Now()
-	for _, t := range list {
-		e := s.here[t.key]
-		if e == nil || e.tenancy != t || e.leaving || e.pid.IsZero() || now.Sub(e.used) < leastIdling {
-			continue
-		}
-		if i, ok := s.p.node.Info(e.pid); ok && atRest(i) {
-			s.end(self, e, now)
-		}
-	}
-}
-
-// end has an entity end in order.
-func (s *shard) end(self *banyan.Self, e *entityProcess, now time.Time) {
-	e.leaving, e.told = true, now
-	_ = banyan.SendExit(self, e.pid, banyan.ErrShutdown) // it may have ended: the monitor tells
 }

@@ -2,7 +2,11 @@
 
 package place
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
 
 var (
 	// ErrNowhere: no node runs the process, or none can be reached that does. It comes with banyan.ErrNotDelivered:
@@ -13,5 +17,8 @@ var (
 	// ErrNoChild: the tree is declared without it.
 	ErrNoChild = errors.New("there is no such child")
 	// ErrStale: another node has the place by now, or may have it. Whoever gets this must not go on.
-	ErrStale = errors.New("the place is lost")
+	ErrStale = store.ErrStale
+	// ErrNotSaved is returned by a move, a stop or a drain that took place, but lost changes to a state with
+	// [SavedEvery] or [SavedOnMove]: the last save kept failing, or the last turn had to be interrupted.
+	ErrNotSaved = errors.New("its latest changes were not saved")
 )

@@ -3,8 +3,6 @@
 package place
 
 import (
-	"context"
-
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 )
@@ -47,10 +45,9 @@ func (p *Placer) shutOut(downs []db.Down) {
 
 // fence kills the placed processes of this node whose tokens are not valid any more.
 func (p *Placer) fence() {
-	p.tokens.Range(func(pid, token any) bool {
-		if !token.(db.Token).Valid() {
-			ctx := p.node.Context(context.Background())
-			_ = banyan.SendExit(ctx, pid.(banyan.PID), banyan.ErrKill) // it may have ended
+	p.placed.Range(func(_, v any) bool { //lint:any of sync.Map
+		if a := v.(*activation); !a.tenure.token.Valid() {
+			a.kill()
 		}
 		return true
 	})

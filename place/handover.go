@@ -15,22 +15,16 @@ import (
 
 func init() { banyan.RegisterCall[passOn]("") } // it may get fields
 
-const (
-	passTime = time.Second // how long a holder waits for the one that it gives its place to; then anybody may have it
-	passMost = 64 << 10    // bytes of a state that travels along; the next holder loads a larger one itself
-)
+// passTime is how long a holder waits for the node that it gives its place to. Then any node may have it.
+const passTime = time.Second
 
-// passOn gives a place to the node that is to have it next, with the state as it is stored: the process is back there
-// after one transaction. A node that does not take it, or does not know the message, costs a moment: the name is free
-// then, and the nodes compete for it.
+// passOn gives a place to the node that is to have it next, in one transaction. If that node does not take it, the
+// name is freed and the nodes compete for it.
 type passOn struct {
 	Name    string
-	Voucher uint64 // see db.Names.Take
-	// Row is the version of the row that has the state, and Token the token in it. 0: the next holder asks the store.
-	Row, Token uint64
-	Stored     bool // there is a state
-	Version    int
-	Data       []byte
+	Voucher uint64      // see db.Names.Take
+	Casts   banyan.Atom // the node that keeps casts for the process; "": there are none
+	Lost    string      // why changes were lost on the way out; "": none were
 }
 
 // offer is a place that somebody gives to this node, until the slot's process has taken it.
@@ -104,7 +98,7 @@ func (s *slot) heir() banyan.Atom {
 }
 
 // letGo gives the place to the next node, or back if there is none.
-func (s *slot) letGo(self *banyan.Self, t *tenancy) {
+func (s *slot) letGo(self *banyan.Self, t *tenure) {
 	log, to := s.p.node.Logger(), s.heir()
 	if to == "" || s.barred.After(time.Now()) { // whoever is next may have the same trouble: they are to compete
 		if err := s.p.names.Unregister(self, s.d.key()); err != nil && !errors.Is(err, db.ErrNoName) {
@@ -112,12 +106,15 @@ func (s *slot) letGo(self *banyan.Self, t *tenancy) {
 		}
 		return
 	}
-	m := t.passed()
+	m := passOn{Name: s.d.name, Lost: t.takeLoss()}
+	if s.p.left.has(s.d.name) {
+		m.Casts = s.p.node.Name()
+	}
 	err := s.p.names.Pass(s.d.key(), func(voucher uint64) error {
 		m.Voucher = voucher
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(self), passTime) // the slot may have been told to end
 		defer cancel()
-		_, err := banyan.Call(ctx, At(to).at, *m)
+		_, err := banyan.Call(ctx, At(to).at, m)
 		return err
 	})
 	if err != nil && !errors.Is(err, db.ErrNoName) {
@@ -125,36 +122,17 @@ func (s *slot) letGo(self *banyan.Self, t *tenancy) {
 	}
 }
 
-// passed is what the next holder is told of the state. A process that did not end in order may have left a save behind
-// that is still on its way: then the store is asked.
-func (t *tenancy) passed() *passOn {
-	m := &passOn{Name: t.d.name}
-	if t.saver == nil || !t.inOrder || len(t.storing) > 0 {
-		return m
+// arrival returns the nodes that keep casts for the tenure that begins, and what the last one lost.
+func (s *slot) arrival() (sources []banyan.Atom, lost error) {
+	if s.p.left.has(s.d.name) {
+		sources = append(sources, s.p.node.Name())
 	}
-	if s, ok := t.store.(*dbStore); ok && len(t.saver.last.Data) <= passMost {
-		if w, known := s.written(t.d.name, t.token.Value()); known {
-			m.Row, m.Token, m.Stored = w.version, w.row, t.saver.stored
-			m.Version, m.Data = t.saver.last.Version, t.saver.last.Data
-		}
+	m := s.came
+	if s.came = nil; m == nil {
+		return sources, nil
 	}
-	return m
-}
-
-// cameWith gives the state that came with the place, for the first process that this node starts there. A restart asks
-// the store.
-func (t *tenancy) cameWith() (found *State, ok bool) {
-	m := t.came.Swap(nil)
-	if m == nil || m.Row == 0 {
-		return nil, false
+	if m.Casts != "" {
+		sources = append(sources, m.Casts)
 	}
-	s, ok := t.store.(*dbStore)
-	if !ok {
-		return nil, false
-	}
-	s.note(t.d.name, written{token: t.token.Value(), version: m.Row, row: m.Token})
-	if m.Stored {
-		found = &State{Version: m.Version, Data: m.Data}
-	}
-	return found, true
+	return sources, lossOf(m.Lost)
 }

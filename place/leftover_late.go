@@ -77,13 +77,11 @@ type lateNotes struct{ List []leftNote }
 
 // takeLate is told of all casts that found nobody.
 func (p *Placer) takeLate(to banyan.PID, note any) { //lint:any see banyan.Node.OnLateCast
-	id, ok := p.former.get(to)
-	if !ok {
-		t, is := p.entities.Load(to) // it has ended just now
-		if !is {
-			return
-		}
-		id = entityID{t.(*tenancy).shard.kind, t.(*tenancy).key}
+	var id entityID
+	if v, ok := p.placed.Load(to); ok && v.(*activation).kind != nil { // it has exited just now
+		id = entityID{v.(*activation).kind.kind, v.(*activation).key}
+	} else if id, ok = p.former.get(to); !ok {
+		return
 	}
 	select {
 	case p.late <- lateNote{to: id, note: note}:
@@ -106,6 +104,9 @@ func (p *Placer) sendAfter(life context.Context) {
 			return
 		case <-tick.C:
 			p.former.age()
+			if _, dropped := p.left.sweep(); dropped > 0 {
+				p.node.Logger().Error("casts lost: the next holder did not fetch them", "messages", dropped)
+			}
 		case first := <-p.late:
 			shards := map[*Destination[*shard]][]lateNote{}
 			var asks []func()
@@ -236,75 +237,14 @@ func lateNoteOf(l lateNote) (n leftNote, err error) {
 	return n, errors.New("it is no message of an entity")
 }
 
-// Call gives the notes to their entities, and starts those that sleep.
-func (m lateNotes) Call(s *shard, self *banyan.Self) (bool, error) {
+// Call gives the casts to their entities, and starts those that sleep.
+func (m lateNotes) Call(s *shard, _ *banyan.Self) (bool, error) {
 	for _, n := range m.List {
-		l, err := s.read(n)
-		if err != nil {
-			s.p.node.Logger().Error("place: a message that came after its entity had left is lost", "name", s.kind.entityName(n.Key), "message", n.Name, "error", err)
-			continue
-		}
-		e := s.entity(n.Key)
-		switch {
-		case e.tenancy == nil:
+		if l, ok := s.p.readNote(s.kind.d.name, n, s.kind.leftover); ok {
+			e := s.entity(n.Key)
 			e.left = append(e.left, l)
-			s.later[e.key] = e
-		case e.pid.IsZero() || e.leaving || len(e.late) > 0:
-			e.late = append(e.late, l)
-		default:
-			s.handOn(self, e, []banyan.Leftover{l})
+			s.advance(e)
 		}
 	}
-	s.remind(self)
 	return true, nil
-}
-
-// handOn gives an entity that runs what came for the process before.
-func (s *shard) handOn(self *banyan.Self, e *entityProcess, list []banyan.Leftover) {
-	if s.kind.hand(self, e.pid, list) != nil { // it ends, or has more to do than it can
-		e.late = append(e.late, list...)
-	}
-}
-
-// handedOn is what came for the process before.
-type handedOn[S any] struct{ list []banyan.Leftover }
-
-// Cast handles them itself: other messages that wait came after them. If the entity ends meanwhile its next process has
-// the rest, before those.
-func (m handedOn[S]) Cast(s S, self *banyan.Self) error {
-	t := tenancyOf(self)
-	for i, l := range m.list {
-		n, ok := l.Note.(banyan.Note[S])
-		if !ok || !l.Due.IsZero() {
-			self.Inherit(m.list[i : i+1])
-			continue
-		}
-		err := n.Cast(s, self)
-		rest := m.list[i+1:]
-		if len(rest) == 0 || t == nil {
-			return err
-		}
-		if err == nil && t.saver != nil && t.d.saving == onChange {
-			err = t.saver.save(self) // as after each message
-		}
-		if err != nil || self.Err() != nil {
-			t.inherit.Store(&rest)
-			return err
-		}
-	}
-	return nil
-}
-
-// Immutable lets it pass as it is.
-func (handedOn[S]) Immutable() {}
-
-// notes are what is left if nobody comes to handle it.
-func (m handedOn[S]) notes() []banyan.Leftover { return m.list }
-
-func handOn[S any](self *banyan.Self, to banyan.PID, list []banyan.Leftover) error {
-	ref, err := banyan.RefOf[S](self.Node(), to)
-	if err != nil {
-		return err
-	}
-	return banyan.Cast(self, ref, handedOn[S]{list})
 }

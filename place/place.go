@@ -15,49 +15,58 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 // Placer is a node's part in the placement of processes.
 type Placer struct {
-	node      *banyan.Node
-	cluster   *cluster.Cluster
-	db        *db.DB
-	names     *db.Names
-	store     Store // of Saved without a store of its own; nil if nobody needs it
-	workers   workers
-	slots     map[*declaration]*slot
-	trees     map[*Supervisor]*localTree
-	kinds     map[*entityKind]*localKind
-	entities  sync.Map                       // banyan.PID to *tenancy
-	agent     *agent                         // nil if there are no trees
-	treeRows  *db.Table[treeKey, treeRow]    // nil if there are no trees
-	reminders *db.Table[string, reminderRow] // nil if there are no entities with saved states
-	left      estates                        // what entities that have left this node have not handled
-	former    formerEntities                 // that have ended here lately
-	late      chan lateNote                  // those that came for them
-	silent    sync.Map                       // banyan.Atom to time.Time: nodes that did not tell what became of late notes
-	reminding chan struct{}                  // has room for entities that are started since they are due
-	tree      supervisor.Ref
-	tokens    sync.Map // banyan.PID to db.Token, of the placed processes of this node
-	links     atomic.Pointer[links]
-	dials     sync.Map        // banyan.Atom: nodes to which a link is being made
-	holders   sync.Map        // banyan.Atom to banyan.PID: of each other node, one that held a place
-	fences    []func()        // each ends one thing that the node or the database tells: most are of package doc's "At most one"
-	life      context.Context // until Close
-	cancel    context.CancelFunc
-	work      sync.WaitGroup
-	closing   atomic.Bool
-	closed    chan struct{}
+	node     *banyan.Node
+	cluster  *cluster.Cluster
+	db       *db.DB
+	names    *db.Names
+	store    *store.DB
+	slots    map[*declaration]*slot
+	trees    map[*Supervisor]*localTree
+	kinds    map[*entityKind]*localKind
+	placed   sync.Map // banyan.PID to *activation
+	losses   losses
+	strict   func(error)                 // see turn.Strict; nil outside tests
+	agent    *agent                      // nil if there are no trees
+	treeRows *db.Table[treeKey, treeRow] // nil if there are no trees
+	left     bundles                     // casts that processes which have left this node did not handle
+	former   formerEntities              // that have ended here lately
+	late     chan lateNote               // those that came for them
+	silent   sync.Map                    // banyan.Atom to time.Time: nodes that did not tell what became of late notes
+	tree     supervisor.Ref
+	links    atomic.Pointer[links]
+	dials    sync.Map        // banyan.Atom: nodes to which a link is being made
+	holders  sync.Map        // banyan.Atom to banyan.PID: of each other node, one that held a place
+	fences   []func()        // each ends one thing that the node or the database tells: most are of package doc's "At most one"
+	life     context.Context // until Close
+	cancel   context.CancelFunc
+	work     sync.WaitGroup
+	closing  atomic.Bool
+	closed   chan struct{}
 }
 
 // Start makes this node take part in the placement of processes: it runs those that fall to it, and finds the others.
 // It begins the names of the database on this node: see Names. Close the Placer before the database; the node's stop
 // closes it, too.
+//
+// Start fails if a kind of entities has another number of [Shards] than the cluster. It logs a warning for each option
+// that has no effect or conflicts with another.
 func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) (*Placer, error) {
 	p := &Placer{node: c.Node(), cluster: c, db: d, slots: map[*declaration]*slot{}, trees: map[*Supervisor]*localTree{}, kinds: map[*entityKind]*localKind{},
-		closed: make(chan struct{}), reminding: make(chan struct{}, dueStarts), late: make(chan lateNote, maxLate), workers: workers{make(chan func())}}
-	fail := func(err error) (*Placer, error) { return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err) }
+		closed: make(chan struct{}), late: make(chan lateNote, maxLate), store: store.Open(ctx, d)}
+	fail := func(err error) (*Placer, error) {
+		p.store.Close()
+		return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err)
+	}
+	if report, ok := turn.Strict.Load(p.node); ok {
+		p.strict = report.(func(error))
+	}
 	seen := map[string]bool{}
 	for _, x := range placed {
 		decl := x.placed()
@@ -65,14 +74,11 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 			return fail(fmt.Errorf("%q is declared twice, or has no name", decl.name))
 		}
 		seen[decl.name] = true
-		s := &slot{p: p, d: decl}
-		if decl.store != nil {
-			var err error
-			if s.store, err = decl.store(ctx, p); err != nil {
-				return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
-			}
+		space, err := p.processSpace(ctx, decl, decl.name)
+		if err != nil {
+			return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
 		}
-		p.slots[decl] = s
+		p.slots[decl] = &slot{p: p, d: decl, space: space}
 		if t, ok := x.(interface{ tree() *Supervisor }); ok {
 			if err := p.addTree(ctx, t.tree()); err != nil {
 				return fail(fmt.Errorf("tree %q: %w", decl.name, err))
@@ -87,6 +93,12 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	for name := range seen {
 		if t, child, ok := p.treeOf(name); ok && child != "" {
 			return fail(fmt.Errorf("%q has the name of a child of tree %q", name, t.Name()))
+		}
+	}
+	p.findSharedNames()
+	for _, x := range placed {
+		for _, w := range warnings(x) {
+			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
 		}
 	}
 	var err error
@@ -105,7 +117,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		items = append(items, p.agent.worker())
 	}
 	for _, s := range p.slots {
-		items = append(items, supervisor.Process(s.d.key(), s.run, supervisor.Shutdown(stopTime+time.Second)))
+		items = append(items, supervisor.Process(s.d.key(), s.run, supervisor.Shutdown(leaveTime)))
 	}
 	if p.tree, err = supervisor.New("place", supervisor.OneForOne, items...).Start(p.node); err != nil {
 		p.Close()
@@ -115,12 +127,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	for _, t := range p.trees {
 		p.work.Go(func() { t.report(p.life) })
 	}
-	for k := range p.kinds {
-		p.work.Go(func() { k.balance(p.life, p) })
-	}
+	p.work.Go(func() { p.sendAfter(p.life) })
 	if len(p.kinds) > 0 {
 		p.work.Go(func() { p.watchMemory(p.life) })
-		p.work.Go(func() { p.sendAfter(p.life) })
 		p.fences = append(p.fences, p.node.OnLateCast(p.takeLate))
 	}
 	p.fences = append(p.fences, p.node.BeforeLink(p.fence), d.OnDown(p.shutOut))
@@ -146,12 +155,13 @@ func (p *Placer) Close() {
 		if p.agent != nil {
 			p.agent.close()
 		}
-		ctx, cancel := context.WithTimeout(p.node.Context(context.Background()), stopTime+2*time.Second)
+		ctx, cancel := context.WithTimeout(p.node.Context(context.Background()), leaveTime+time.Second)
 		defer cancel()
 		_ = supervisor.Stop(ctx, p.tree, banyan.ErrShutdown) // it may have ended with the node
 	}
 	p.work.Wait()
-	if n, dropped := p.left.count(); n+dropped > 0 {
+	p.store.Close()
+	if n, dropped := p.left.sweep(); n+dropped > 0 {
 		p.node.Logger().Error("place: messages that waited for entities are lost with this node: drain it before it ends", "messages", n+dropped)
 	}
 	for _, end := range p.fences {

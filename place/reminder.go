@@ -4,336 +4,237 @@ package place
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	cron "github.com/netresearch/go-cron"
+
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Reminder is a message that an entity has asked for, as it is saved with its state.
+// Reminder is a scheduled message as it is saved with the state of its entity.
 type Reminder struct {
-	Name    string
-	At      int64 // microseconds of Unix time
+	Name    string // followed by its schedule, if it repeats
+	At      int64  // microseconds of Unix time
 	Message string
 	Data    []byte
 }
 
-func (r Reminder) time() time.Time { return time.UnixMicro(r.At) }
+func init() { banyan.RegisterType[Reminder]("#{}") }
 
-// maxReminders is how many an entity may have.
-const maxReminders = 1000
+// ErrNoReminders is returned when a process that cannot store reminders sets one.
+var ErrNoReminders = errors.New("only an entity that is Transactional or Saved can be reminded")
 
-// reminderType is what RegisterReminder knows of a message.
+const (
+	maxReminders = 1000 // of one entity
+	minInterval  = time.Millisecond
+
+	// scheduleMark separates the name of a repeating reminder from its schedule. The schedule is part of the name so
+	// that stores and builds that know only the four fields of Reminder keep it.
+	scheduleMark = "\x1frepeat "
+	everyPrefix  = "every "
+	cronPrefix   = "cron "
+)
+
+// reminderType is a message type that RegisterReminder has named.
 type reminderType struct {
-	name string
-	typ  reflect.Type
-	// send has the message of a reminder arrive when it is due.
-	send func(self *banyan.Self, k *saver, r Reminder) (*banyan.Timer, error)
+	name    string
+	message reflect.Type
+	state   reflect.Type
+	// decode returns the handler of a stored message.
+	decode func(data []byte) (func(state any, self *banyan.Self) error, error) //lint:any the entity's state
 }
 
 var reminderTypes struct {
-	byName, byType sync.Map // string and reflect.Type, to *reminderType
+	byName, byType sync.Map // string and reflect.Type to *reminderType
 }
 
-// RegisterReminder is banyan.RegisterCast for a message that Remind may store, too. What is stored has the name, so
-// it must stay.
+// RegisterReminder is banyan.RegisterCast for a message that reminders may store. The name is stored, so it must not
+// change.
 func RegisterReminder[M banyan.Note[S], S any](name string) {
 	banyan.RegisterCast[M](name)
-	t := &reminderType{name: name, typ: reflect.TypeFor[M]()}
-	t.send = func(self *banyan.Self, k *saver, r Reminder) (*banyan.Timer, error) {
+	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S]()}
+	t.decode = func(data []byte) (func(any, *banyan.Self) error, error) { //lint:any see reminderType
 		var m M
-		if err := etf.Unmarshal(r.Data, &m); err != nil {
-			return nil, fmt.Errorf("place: %s: reminder %q cannot be read, and stays as it is: %w", k.d.name, r.Name, err)
-		}
-		return banyan.CastAfter[S](self, max(time.Until(r.time()), 0), reminded[S, M]{k, r, m}), nil
+		err := etf.Unmarshal(data, &m)
+		return func(state any, self *banyan.Self) error { return m.Cast(state.(S), self) }, err //lint:any likewise
 	}
 	old, had := reminderTypes.byName.LoadOrStore(name, t)
-	if had && old.(*reminderType).typ != t.typ {
-		panic(fmt.Sprintf("place: RegisterReminder: %q is the name of %v already", name, old.(*reminderType).typ))
+	if had && old.(*reminderType).message != t.message {
+		panic(fmt.Sprintf("place: RegisterReminder: %q is the name of %v already", name, old.(*reminderType).message))
 	}
-	reminderTypes.byType.Store(t.typ, t)
+	reminderTypes.byType.Store(t.message, t)
 }
 
-// reminded is a reminder that is due.
-type reminded[S any, M banyan.Note[S]] struct {
-	k *saver
-	r Reminder
-	m M
-}
-
-// Immutable lets it pass as it is.
-func (reminded[S, M]) Immutable() {}
-
-func (reminded[S, M]) ofProcess() {}
-
-// Cast handles the message, unless it was called off. That it is done is saved with what it changes.
-func (m reminded[S, M]) Cast(s S, self *banyan.Self) error {
-	i := slices.IndexFunc(m.k.reminders, func(r Reminder) bool {
-		return r.Name == m.r.Name && r.At == m.r.At && r.Message == m.r.Message && bytes.Equal(r.Data, m.r.Data)
-	})
-	if i < 0 {
-		return nil
-	}
-	// First, since the handler may ask for another one of that name. If it fails, what is saved has it.
-	m.k.reminders = slices.Delete(slices.Clone(m.k.reminders), i, i+1)
-	delete(m.k.timers, m.r.Name)
-	return m.m.Cast(s, self)
-}
-
-// ErrNoReminders: only entities with Saved have reminders, since these are kept with their states.
-var ErrNoReminders = errors.New("only an entity whose state is Saved can be reminded")
-
-// Remind has an entity get a message at a time, though it sleeps or all nodes were restarted in between. It is
-// handled once: that it was is saved together with what it has changed. If handling it fails, it comes again. Another
-// one of the same name takes its place; nil calls it off. It is stored with the state, before the reply to the
-// message in whose handler Remind is called. The message's type must be named by RegisterReminder.
+// Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
+// between. The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so
+// it takes effect once. An entity's reminders fire in the order of their times; a time in the past is due at once. If
+// the handler fails, the reminder is retried with exponential backoff, up to a minute, and others go ahead.
+//
+// A reminder replaces any other of the same name, and a nil message cancels it. A constructor runs at every wake-up,
+// so there Remind does not postpone a stored reminder. The message's type must be registered by [RegisterReminder].
 func Remind(self *banyan.Self, name string, when time.Time, message any) error { //lint:any a message of any type
-	var k *saver
-	if v, ok := placers.Load(self.Node()); ok {
-		if t, ok := v.(*Placer).entities.Load(self.PID()); ok {
-			k = t.(*tenancy).saver
+	return remind(self, name, "", when, message)
+}
+
+// RemindEvery is [Remind] for a message that repeats at a fixed interval, first after one interval. Occurrences that
+// were missed during an outage are handled as one. In a constructor it keeps a stored reminder with the same interval.
+// Cancel it with Remind and a nil message.
+func RemindEvery(self *banyan.Self, name string, interval time.Duration, message any) error { //lint:any as for Remind
+	if interval < minInterval {
+		return fmt.Errorf("place: remind %q: invalid interval %v: use %v or more", name, interval, minInterval)
+	}
+	return remind(self, name, everyPrefix+interval.String(), time.Now().Add(interval), message)
+}
+
+// RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
+// "@daily". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 * * *".
+func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
+	spec := cronPrefix + strings.TrimSpace(schedule)
+	first, err := nextOccurrence(spec, time.Now(), time.Now())
+	if err == nil && first.IsZero() {
+		err = errors.New("it never matches")
+	}
+	if err != nil {
+		return fmt.Errorf("place: remind %q: invalid cron schedule %q (want five fields, such as \"0 9 * * *\"): %w", name, schedule, err)
+	}
+	return remind(self, name, spec, first, message)
+}
+
+// nextOccurrence returns the first time of a schedule after now, given its last one. It is zero if there is none.
+func nextOccurrence(spec string, last, now time.Time) (time.Time, error) {
+	if text, ok := strings.CutPrefix(spec, everyPrefix); ok {
+		interval, err := time.ParseDuration(text)
+		if err != nil || interval <= 0 {
+			return time.Time{}, fmt.Errorf("invalid interval %q", text)
 		}
+		return now.Add(interval - now.Sub(last)%interval), nil
 	}
-	if k == nil || k.d.saving != onChange {
-		return fmt.Errorf("place: remind %q: %w", name, ErrNoReminders)
+	text := strings.TrimPrefix(spec, cronPrefix)
+	if !strings.HasPrefix(text, "CRON_TZ=") && !strings.HasPrefix(text, "TZ=") {
+		text = "CRON_TZ=UTC " + text // nodes may differ in their local zone
 	}
-	list := slices.DeleteFunc(slices.Clone(k.reminders), func(r Reminder) bool { return r.Name == name })
+	schedule, err := cron.ParseStandard(text)
+	if err != nil {
+		return time.Time{}, err
+	}
+	return schedule.Next(now), nil
+}
+
+func remind(self *banyan.Self, name, spec string, when time.Time, message any) error { //lint:any as for Remind
+	fail := func(err error) error { return fmt.Errorf("place: remind %q: %w", name, err) }
+	if a := activationOf(self); a == nil || a.key == "" || !a.d.saving.gated() {
+		return fail(ErrNoReminders)
+	}
+	a, err := writingTurn(self)
+	if err != nil {
+		return fail(err)
+	}
+	if strings.Contains(name, scheduleMark) {
+		return fail(fmt.Errorf("a name must not contain %q", scheduleMark))
+	}
+	list := withoutReminder(a.reminders, name)
 	if message == nil {
-		k.reminders = list
-		k.setTimer(name, nil)
+		if a.turn == 1 {
+			a.canceled = append(a.canceled, name)
+		}
+		a.reminders = list
 		return nil
 	}
 	v, ok := reminderTypes.byType.Load(reflect.TypeOf(message))
 	if !ok {
-		return fmt.Errorf("place: remind %q: %T has no name to be stored by: call place.RegisterReminder for it", name, message)
-	}
-	if len(list) >= maxReminders {
-		return fmt.Errorf("place: remind %q: it has %d reminders, and no more are kept", name, maxReminders)
+		return fail(fmt.Errorf("%T has no name to be stored by: call place.RegisterReminder for it", message))
 	}
 	t := v.(*reminderType)
+	if !a.d.state.AssignableTo(t.state) {
+		return fail(fmt.Errorf("%T is a message for %v, not for %v", message, t.state, a.d.state))
+	}
+	if len(list) >= maxReminders {
+		return fail(fmt.Errorf("the entity has %d reminders, which is the limit", maxReminders))
+	}
 	data, err := etf.Marshal(message)
-	if err != nil {
-		return fmt.Errorf("place: remind %q: %w", name, err)
+	if err == nil {
+		_, err = t.decode(data)
 	}
-	r := Reminder{name, max(when.UnixMicro(), 1), t.name, data} // 0 is none
-	timer, err := t.send(self, k, r)
 	if err != nil {
-		return err
+		return fail(err)
 	}
-	k.reminders = append(list, r)
-	k.setTimer(name, timer)
+	if spec != "" {
+		name += scheduleMark + spec
+	}
+	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: storedTime(when), Message: t.name, Data: data})
 	return nil
 }
 
-// setTimer stops the timer of a reminder that another one takes the place of.
-func (k *saver) setTimer(name string, t *banyan.Timer) {
-	if old := k.timers[name]; old != nil {
-		old.Stop()
+// storedTime converts any time to microseconds. It rounds up, clamps to about 146,000 years around 1970, and never
+// returns 0, which means none.
+func storedTime(t time.Time) int64 {
+	const limit = 1 << 62
+	switch {
+	case t.After(time.UnixMicro(limit)):
+		return limit
+	case t.Before(time.UnixMicro(-limit)):
+		return -limit
 	}
-	if t == nil {
-		delete(k.timers, name)
-		return
-	}
-	if k.timers == nil {
-		k.timers = map[string]*banyan.Timer{}
-	}
-	k.timers[name] = t
-}
-
-// remindAll has all reminders of a state that was read arrive.
-func (k *saver) remindAll(self *banyan.Self) error {
-	for _, r := range k.reminders {
-		v, ok := reminderTypes.byName.Load(r.Message)
-		if !ok {
-			return fmt.Errorf("place: %s: reminder %q is a %q, which this program has not registered", k.d.name, r.Name, r.Message)
-		}
-		timer, err := v.(*reminderType).send(self, k, r)
-		if err != nil {
-			return err
-		}
-		k.setTimer(r.Name, timer)
-	}
-	k.hinted = first(k.reminders)
-	if !k.tenancy.due && k.hinted == 0 {
-		return nil
-	}
-	return k.wait(self, func(ctx context.Context) error {
-		if k.hinted == 0 { // what its shard has found is over
-			k.deleteHint(ctx)
-		}
-		k.tellShard(ctx, k.hinted, false)
-		return nil
-	})
-}
-
-// sameReminders compares lists that are never changed in place.
-func sameReminders(a, b []Reminder) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
-}
-
-// first is when the first one is due; zero if there is none.
-func first(list []Reminder) (at int64) {
-	for i, r := range list {
-		if i == 0 || r.At < at {
-			at = r.At
-		}
+	at := t.Add(time.Microsecond - 1).UnixMicro()
+	if at == 0 {
+		return 1
 	}
 	return at
 }
 
-// reminderRow says when an entity is to be started, if it sleeps. What it is reminded of stands with its state; so a
-// row too many does no harm.
-type reminderRow struct {
-	At    int64
-	Token uint64 // of who has written it
+// splitReminder returns the name that the user gave, and the schedule if there is one.
+func splitReminder(r store.Reminder) (name, spec string) {
+	name, spec, _ = strings.Cut(r.Name, scheduleMark)
+	return name, spec
 }
 
-func init() { banyan.RegisterType[reminderRow]("#{}"); banyan.RegisterType[Reminder]("#{}") }
-
-func reminderTable(ctx context.Context, d *db.DB) (*db.Table[string, reminderRow], error) {
-	return db.NewTable[string, reminderRow](ctx, d, "banyan_place_reminders")
-}
-
-// reminderKey has the entities of a shard stand together.
-func reminderKey(kind, key string) string {
-	return fmt.Sprintf("%s/%03x/%s", reminderKind(kind), bucketOf(key), key)
-}
-
-// bucketLike finds what looks like the number of a bucket, behind the name of a kind.
-var bucketLike = regexp.MustCompile(`/[0-9a-f]{3}(/|$)`)
-
-// reminderKind is how rows begin. The rows of a kind "a/001" must not be among those of a kind "a".
-func reminderKind(kind string) string {
-	if bucketLike.MatchString(kind) {
-		return strings.ReplaceAll(kind, "/", "\x00")
-	}
-	return kind
-}
-
-// hintEarlier is called before a state is saved, hintDone after that: there is a row at any time for whoever has
-// reminders.
-func (k *saver) hintEarlier(ctx context.Context, at int64) error {
-	if at == 0 || k.hinted != 0 && at >= k.hinted {
-		return nil
-	}
-	err := db.ErrUnknown
-	for errors.Is(err, db.ErrUnknown) && ctx.Err() == nil { // done or not: the same again is the same
-		err = k.hint(ctx, at)
-	}
-	if err == nil {
-		k.hinted = at
-	}
-	return err
-}
-
-func (k *saver) hintDone(ctx context.Context, at int64) {
-	if k.hinted == at {
-		return
-	}
-	if at == 0 {
-		k.deleteHint(ctx)
-	} else if k.hinted = at; k.hint(ctx, at) != nil {
-		k.hinted = 0 // nobody knows what the row says: the next reminder writes it anew
-	}
-}
-
-// hint writes when the entity is to be started. ErrStale: another one has the place.
-func (k *saver) hint(ctx context.Context, at int64) error {
-	key := reminderKey(k.shard.kind.d.name, k.key)
-	return k.p.db.Update(ctx, func(tx *db.Tx) error {
-		row, there, err := k.p.reminders.Lookup(tx, key)
-		if err == nil && there && row.Token > k.token.Value() {
-			err = ErrStale
-		}
-		if err != nil {
-			return err
-		}
-		return k.p.reminders.Put(tx, key, reminderRow{at, k.token.Value()})
+func indexOfReminder(list []store.Reminder, name string) int {
+	return slices.IndexFunc(list, func(r store.Reminder) bool {
+		n, _ := splitReminder(r)
+		return n == name
 	})
 }
 
-// deleteHint is for an entity without reminders. If that fails it is started once for nothing. Nobody knows then
-// whether there is a row, so the next reminder writes one.
-func (k *saver) deleteHint(ctx context.Context) {
-	key := reminderKey(k.shard.kind.d.name, k.key)
-	err := k.p.db.Update(ctx, func(tx *db.Tx) error {
-		row, there, err := k.p.reminders.Lookup(tx, key)
-		if err != nil || !there || row.Token > k.token.Value() {
-			return err
+// withoutReminder returns list itself if it has no such reminder.
+func withoutReminder(list []store.Reminder, name string) []store.Reminder {
+	if i := indexOfReminder(list, name); i >= 0 {
+		return slices.Delete(slices.Clone(list), i, i+1)
+	}
+	return list
+}
+
+// mergeReminders applies what a constructor has set and canceled to the stored reminders. It returns stored itself if
+// that changes nothing, so that a wake-up does not write.
+func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Reminder {
+	list := stored
+	for _, name := range canceled {
+		if indexOfReminder(set, name) < 0 {
+			list = withoutReminder(list, name)
 		}
-		return k.p.reminders.Delete(tx, key)
-	})
-	k.hinted = 0
-	if err != nil {
-		k.p.node.Logger().Debug("place: an entity will be started once for nothing", "name", k.d.name, "error", err)
 	}
-}
-
-// tellShard has the shard start the entity at a time, should it sleep then.
-func (k *saver) tellShard(ctx context.Context, at int64, saved bool) {
-	m := reminderSet{key: k.key, saved: saved}
-	if at != 0 {
-		m.at = time.UnixMicro(at)
-	}
-	k.shard.tell(ctx, m)
-}
-
-// findReminders reads which entities of the shard have reminders, as long as that takes.
-func (s *shard) findReminders(ctx context.Context) error {
-	kinds := []string{reminderKind(s.kind.d.name)}
-	if kinds[0] != s.kind.d.name {
-		kinds = append(kinds, s.kind.d.name) // as older builds have stored it
-	}
-	for tries := 1; ; tries++ {
-		due := map[string]time.Time{}
-		err := s.p.db.View(ctx, func(tx *db.Tx) error {
-			clear(due)
-			for _, kind := range kinds {
-				from, to := reminderFrom(kind, s.number, len(s.kind.list)), reminderFrom(kind, s.number+1, len(s.kind.list))
-				for row, err := range s.p.reminders.All(tx, db.Within(from, to)) {
-					if err != nil {
-						return err
-					}
-					if key, ok := remindedKey(kind, row.Key); ok {
-						due[key] = time.UnixMicro(row.Value.At)
-					}
-				}
+	for _, r := range set {
+		name, spec := splitReminder(r)
+		if i := indexOfReminder(list, name); i >= 0 && list[i].Name == r.Name && list[i].At <= r.At {
+			old := list[i]
+			if spec == "" || old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
+				continue
 			}
-			return nil
-		})
-		if err == nil {
-			s.tell(ctx, remindersFound{due})
-			return nil
+			r.At = old.At
 		}
-		if !sleep(ctx, pause(tries)*8) {
-			return nil
-		}
+		list = append(slices.Clip(withoutReminder(list, name)), r)
 	}
+	return list
 }
 
-// remindedKey is the key of a row, if that is one of the kind: others may stand between them, as those of "a/1" do.
-func remindedKey(kind, row string) (key string, ok bool) {
-	if len(row) < len(kind)+len("/000/") {
-		return "", false
-	}
-	key = row[len(kind)+len("/000/"):]
-	return key, row == fmt.Sprintf("%s/%03x/%s", kind, bucketOf(key), key)
-}
-
-// reminderFrom is where the rows of one of n shards begin.
-func reminderFrom(kind string, shard, n int) string {
-	bucket := (shard*buckets + n - 1) / n
-	if bucket >= buckets {
-		return kind + "/g" // behind all digits
-	}
-	return fmt.Sprintf("%s/%03x/", kind, bucket)
+// sameReminders compares lists that are never modified in place.
+func sameReminders(a, b []store.Reminder) bool {
+	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0])
 }

@@ -10,52 +10,21 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 // Placed is what Start places: what Singleton gives.
 type Placed interface{ placed() *declaration }
 
-// declaration is what all nodes say alike of one placed process.
-type declaration struct {
-	name   string
-	store  func(ctx context.Context, p *Placer) (Store, error) // nil: the state is not saved
-	prefer []banyan.Atom
-	copies int             // of a Child; 0: Count was not given
-	want   planner.Process // what else it asks of its nodes
-	// saving and saveTime say when the state is stored.
-	saving   saving
-	saveTime time.Duration
-	// Of Entities only.
-	idle   time.Duration
-	shards int
-	// spawn starts the process in a place that this node holds.
-	spawn func(by *banyan.Self, pl *tenancy, opts ...banyan.SpawnOption) (banyan.PID, error)
-}
-
-// key is the name in the database, and the registered name on the node that runs it.
-func (d *declaration) key() string { return "place/" + d.name }
-
-// claim is the name in the database of who is to have it next.
-func (d *declaration) claim() string { return "placing/" + d.name }
-
-// Option changes how a process is placed.
-type Option interface{ apply(*declaration) }
-
-type option func(*declaration)
-
-func (o option) apply(d *declaration) { o(d) }
-
 // Prefer names nodes that get it before others, in this order, when it has to be started. One that comes back does
 // not take it from the node that has it.
 func Prefer(nodes ...banyan.Atom) Option {
 	nodes = append([]banyan.Atom(nil), nodes...)
-	return option(func(d *declaration) { d.prefer = nodes })
+	return option{"Prefer", func(d *declaration) { d.prefer = nodes }}
 }
 
 // Takeover lets a node that Prefer names take the process from one that it names later, or not at all, when it comes
 // back: after its start, and after a drain that was undone. The process stops there first; a saved state travels.
-func Takeover() Option { return option(func(d *declaration) { d.want.Takeover = true }) }
+func Takeover() Option { return option{"Takeover", func(d *declaration) { d.want.Takeover = true }} }
 
 // Single is a server of which the cluster has one. It is a destination for Call and Cast on every node for which
 // Start was called with it.
@@ -66,56 +35,10 @@ type Single[S any] struct {
 
 var _ banyan.Via[int] = (*Single[int])(nil)
 
-// Singleton declares a server of which the cluster has exactly one, by a name that no other has. start is called
+// Singleton declares a server of which the cluster has at most one valid holder, by a name that no other has. start is called
 // wherever it is started; the context that it gets ends when the place is lost.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
-	d := &declaration{name: name}
-	for _, o := range opts {
-		o.apply(d)
-	}
-	spawn := spawnPlaced(start)
-	d.spawn = func(by *banyan.Self, t *tenancy, opts ...banyan.SpawnOption) (banyan.PID, error) {
-		return spawn(by, t, opts...)
-	}
-	return &Single[S]{d: d}
-}
-
-// spawnPlaced gives the function that starts a server in a place that this node holds, with its saved state.
-func spawnPlaced[S any](start func(context.Context, *banyan.Self) (S, error)) func(banyan.Spawner, *tenancy, ...banyan.SpawnOption) (banyan.PID, error) {
-	return func(by banyan.Spawner, t *tenancy, opts ...banyan.SpawnOption) (banyan.PID, error) {
-		var k *saver
-		if t.store != nil {
-			var more []banyan.SpawnOption
-			k, more = newSaver[S](t)
-			t.saver, opts = k, append(opts, more...)
-		}
-		ref, err := banyan.Spawn(by, func(ctx context.Context, self *banyan.Self) (s S, err error) {
-			if err := t.enter(self); err != nil {
-				return s, err
-			}
-			if k != nil {
-				if err := k.load(self); err != nil {
-					return s, err
-				}
-			}
-			if s, err = start(ctx, self); err == nil && k != nil {
-				err = k.restore(s)
-			}
-			if err == nil && k != nil {
-				err = k.remindAll(self)
-			}
-			if err == nil && t.shard != nil {
-				if !t.stage.CompareAndSwap(entityBegins, entityBuilt) {
-					return s, ErrStale
-				}
-				if l := t.inherit.Swap(nil); l != nil {
-					self.Inherit(*l)
-				}
-			}
-			return s, err
-		}, opts...)
-		return ref.PID(), err
-	}
+	return &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 }
 
 func (s *Single[S]) placed() *declaration { return s.d }
@@ -155,7 +78,7 @@ func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	for {
 		node, err := w.next(ctx)
 		if err != nil {
-			return nil, err
+			return nil, slot.failure.explain(err)
 		}
 		ref, err := banyan.At[S](banyan.Atom(s.d.key()), node).Resolve(ctx)
 		switch {

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 const (
@@ -19,7 +21,6 @@ const (
 	joinTime = 500 * time.Millisecond // after the start, so that nodes which start together know each other, and share what there is
 	shyTime  = 3 * time.Second        // after the start, for what others come first for: they may not have their leases yet
 	idleTime = time.Second            // a look without a reason, should one have been missed; between tries without a majority
-	stopTime = 5 * time.Second        // for Terminate; then the process is killed
 
 	runs         = 4               // that end within crashTime, or do not get beyond the constructor: another node gets its turn
 	crashTime    = 5 * time.Second //
@@ -32,12 +33,14 @@ const (
 type slot struct {
 	p     *Placer
 	d     *declaration
-	store Store
+	space *store.Space                // nil if the state is not saved
 	self  atomic.Pointer[banyan.Self] // of the present run
 	woken atomic.Bool                 // a wakeUp is in the mailbox
 	holds atomic.Bool                 // this node has the place
-	start atomic.Pointer[tenancy]     // whose process is in its constructor, while the slot's process waits for that
+	start atomic.Pointer[activation]  // whose constructor the slot's process waits for
 	ref   atomic.Pointer[nodeRef]     // how it is reached on another node
+
+	failure startFailure
 
 	wish    atomic.Pointer[wish]  // that this node takes it from the one that has it
 	offered atomic.Pointer[offer] // by the one that has had it
@@ -61,8 +64,10 @@ type slot struct {
 type wakeUp struct{}
 
 func (s *slot) wake() {
-	if t := s.start.Load(); t != nil && !s.wanted() {
-		t.kill() // who knows when the constructor returns
+	if a := s.start.Load(); a != nil && !s.able() {
+		a.abort(errStartAborted)
+	} else if a != nil && !s.wanted() { // the Move that brought it here is to finish before the next one, if it can
+		time.AfterFunc(idleTime, func() { a.abort(errStartAborted) })
 	}
 	if self := s.self.Load(); self != nil && !s.woken.Swap(true) {
 		_ = banyan.Send(s.p.node.Context(context.Background()), self.PID(), wakeUp{}) // to a dead one: the next looks by itself
@@ -102,7 +107,7 @@ func (s *slot) run(self *banyan.Self) error {
 		if err == nil && wait == 0 {
 			err = s.hold(self, token)
 		} else if err == nil {
-			_, err = s.next(self, wait)
+			err = s.next(self, wait)
 		}
 		if err != nil {
 			return ended(err)
@@ -169,24 +174,21 @@ func (s *slot) compete(self *banyan.Self) (token db.Token, wait time.Duration, e
 	return token, idleTime, nil
 }
 
-// next waits for a message. An exit signal is an error.
-func (s *slot) next(self *banyan.Self, wait time.Duration) (any, error) { //lint:any a Down, or nil
+// next waits for a wakeUp. An exit signal is an error.
+func (s *slot) next(self *banyan.Self, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(self, max(wait, 0))
 	defer cancel()
 	m, err := self.Receive(ctx)
 	switch m := m.(type) {
 	case wakeUp:
 		s.woken.Store(false)
-		return nil, nil
 	case banyan.Exit:
-		return nil, m.Reason
-	case banyan.Down:
-		return m, nil
+		return m.Reason
 	}
 	if errors.Is(err, banyan.ErrTimeout) {
-		return nil, nil
+		return nil
 	}
-	return nil, err
+	return err
 }
 
 func ended(err error) error {
@@ -199,9 +201,7 @@ func ended(err error) error {
 // hold runs the process as long as this node has the place and wants it, and then gives the place back. The error is
 // why the slot is to end.
 func (s *slot) hold(self *banyan.Self, token db.Token) error {
-	t := &tenancy{slot: s, token: token, storing: make(chan struct{}, 1)}
-	t.came.Store(s.came)
-	s.came = nil
+	t := s.p.newTenure(s.d.name, token, s.space, 0)
 	s.holds.Store(true)
 	over := make(chan struct{})
 	s.p.work.Go(func() { // not the slot's process: that may wait for the child
@@ -218,62 +218,72 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 		s.holds.Store(false)
 	}()
 	s.p.node.Logger().Info("place: it is here", "name", s.d.name, "token", token.Value())
-	err := s.keep(self, t)
+	left, err := s.keep(self, t)
 	s.holds.Store(false)
-	s.moved(errors.New("it does not start there"))
+	s.moved(s.failure.explain(errors.New("it does not start there")))
 	if s.back = !token.Valid(); !s.back { // who has lost it may take it back
+		s.p.leaveCasts(t, map[string][]banyan.Leftover{"": left})
 		s.letGo(self, t)
 	}
 	return err
 }
 
-// keep starts the process again each time that it ends, until it ends too often, the place is lost, or the node
-// drains.
-func (s *slot) keep(self *banyan.Self, t *tenancy) error {
+// keep activates the process again each time that it exits, until it does so too often, the place is lost, or the node
+// no longer wants it. It returns the casts that were not handled.
+func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err error) {
 	var starts []time.Time // the last ones
 	failed := 0            // starts, one after the other
-	for {
-		s.start.Store(t) // before wanted is asked: wake sees it, or we see why it was called
-		if !t.token.Valid() || t.lost.Load() || !s.wanted() {
+	sources, moveErr := s.arrival()
+	for err == nil {
+		a := t.activate(s.d, s.d.name, left, s.wake)
+		a.sources, sources = sources, nil
+		s.start.Store(a) // before wanted is asked: wake sees it, or we see why it was called
+		if !t.valid() || !s.able() || !s.wanted() && !s.moving.waits() {
 			s.start.Store(nil)
-			return nil
+			a.Exit(errStartAborted)
+			break
 		}
-		starts, t.inOrder = append(starts, time.Now()), false
-		var m banyan.Reference
-		pid, err := s.d.spawn(self, t, banyan.Name(banyan.Atom(s.d.key())), banyan.Monitored(&m))
+		starts = append(starts, time.Now())
+		_, startErr := s.d.spawn(self, a.spawnOptions(s.d.name)...)
 		s.start.Store(nil)
-		failed++
-		if err == nil {
+		if failed++; startErr == nil {
 			failed = 0
-			s.settled(nil)
-		} else if !t.lost.Load() {
-			s.p.node.Logger().Error("place: it does not start", "name", s.d.name, "error", err)
+			s.failure.set(nil)
+			s.settled(moveErr)
+			moveErr = nil
+		} else if a.Exit(startErr); t.valid() && a.reason != errStartAborted {
+			s.failure.set(a.reason)
+			s.p.node.Logger().Error("place: it does not start", "name", s.d.name, "error", a.reason)
 		}
-		for err == nil {
-			var got any
-			if got, err = s.next(self, idleTime); err != nil {
-				t.stop(self, pid, m)
-				return err
-			}
-			if d, ok := got.(banyan.Down); ok && d.Monitor == m {
-				t.ended(self, d.Reason)
-				break
-			}
-			if !s.wanted() {
-				t.stop(self, pid, m)
-				return nil
-			}
-			s.settled(nil) // it was asked for while it came
-		}
-		t.forget()
-		if len(starts) < runs {
+		err = s.watch(self, a)
+		if left = a.leftovers(); len(starts) < runs {
 			continue
 		}
 		if took := time.Since(starts[0]); took < crashTime || failed >= runs {
 			s.bar(took)
-			return nil
+			break
 		}
 		starts = starts[1:]
+	}
+	return left, err
+}
+
+// watch returns when an activation has stopped. It stops it if the node no longer wants it, or if the slot is to end,
+// for the reason that is returned.
+func (s *slot) watch(self *banyan.Self, a *activation) error {
+	for {
+		if phase, _ := a.status(); phase == stopped {
+			return a.tenure.await(context.Background(), 0)
+		}
+		if s.wanted() {
+			s.settled(nil) // it was asked for while it came
+		} else {
+			a.stop(time.Now().Add(saveTime))
+		}
+		if err := s.next(self, idleTime); err != nil {
+			a.stop(time.Now().Add(saveTime))
+			return cmp.Or(a.tenure.await(context.WithoutCancel(self), 0), err)
+		}
 	}
 }
 
@@ -299,81 +309,4 @@ func (s *slot) able() bool {
 func (s *slot) wanted() bool {
 	next, claimed := s.p.names.WhereIs(s.d.claim())
 	return s.able() && (!claimed || next.PID.Node == s.p.node.Name())
-}
-
-// tenancy is the time in which this node has the place, by one token.
-type tenancy struct {
-	*slot
-	token db.Token
-	pid   atomic.Pointer[banyan.PID] // the process, from its first moment on
-	lost  atomic.Bool
-	saver *saver // of the process; nil if its state is not saved
-	// storing has room for one who speaks to the store: what a killed process was saving has come to its end before the
-	// next one loads.
-	storing chan struct{}
-	came    atomic.Pointer[passOn] // what the holder before has told; nil: nothing, or it was used
-	inOrder bool                   // the last process has ended so
-	// Of entities only.
-	key     string
-	shard   *shard
-	due     bool                              // a reminder was stored
-	inherit atomic.Pointer[[]banyan.Leftover] // what the process before has not handled, until this one has it
-	left    atomic.Pointer[[]banyan.Leftover] // what this one has not, when it has ended
-	counted atomic.Bool                       // as one that is awake
-	stage   entityStage                       // how far its start is
-}
-
-// enter is the first thing that the process does.
-func (t *tenancy) enter(self *banyan.Self) error {
-	pid := self.PID()
-	t.pid.Store(&pid)
-	t.p.tokens.Store(pid, t.token)
-	if t.shard != nil {
-		t.p.entities.Store(pid, t)
-		if err := self.Link(t.shard.self); err != nil {
-			return err
-		}
-	}
-	if t.lost.Load() || !t.token.Valid() {
-		return ErrStale
-	}
-	return nil
-}
-
-// kill ends the process without a word: its place is lost.
-func (t *tenancy) kill() {
-	t.lost.Store(true)
-	if pid := t.pid.Load(); pid != nil {
-		_ = banyan.SendExit(t.p.node.Context(context.Background()), *pid, banyan.ErrKill) // it may have ended
-	}
-	t.forget()
-}
-
-// forget lets go of the token of a process that has ended.
-func (t *tenancy) forget() {
-	if pid := t.pid.Load(); pid != nil {
-		t.p.tokens.Delete(*pid)
-	}
-}
-
-// stop ends the process in order.
-func (t *tenancy) stop(self *banyan.Self, pid banyan.PID, m banyan.Reference) {
-	ctx, cancel := context.WithTimeout(t.p.node.Context(context.Background()), stopTime)
-	defer cancel()
-	_ = banyan.SendExit(ctx, pid, banyan.ErrShutdown) // it may have ended: the monitor tells
-	got, err := self.Receive(ctx, banyan.When(func(d banyan.Down) bool { return d.Monitor == m }))
-	if err != nil {
-		t.p.node.Logger().Error("place: it does not end, and is killed", "name", t.d.name, "pid", pid.String())
-		t.kill() // before the place is given back
-		return
-	}
-	t.ended(self, got.(banyan.Down).Reason)
-}
-
-// ended is called when the process has ended.
-func (t *tenancy) ended(self *banyan.Self, reason error) {
-	t.inOrder = !banyan.Abnormal(reason)
-	if t.saver != nil && t.inOrder && t.token.Valid() {
-		t.saver.leave(self)
-	}
 }

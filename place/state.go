@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
-	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Store keeps the states of placed processes. The database is one; a test may have its own.
+// Store keeps the states of placed processes outside the database. It supports everything but [ExpireAfter] and
+// [Kind.Prune]. A deleted state is saved as a State without data whose Version is math.MinInt32.
 type Store interface {
 	// Load gives what was saved last under a name, nil if nothing was, and remembers the token: from then on lower
 	// ones are refused. Errors: ErrStale if it has seen a higher one.
@@ -42,46 +44,110 @@ type Restorer interface {
 type saving uint8
 
 const (
-	onChange saving = iota // before the reply to the message that has changed it
-	onMove                 // when the process is stopped in order, on a drain or move
-	onTime                 // then, and a while after a change
+	unsaved       saving = iota
+	onChange             // Saved
+	transactional        // Transactional
+	onTime               // SavedEvery
+	onMove               // SavedOnMove
 )
 
-// Saved has the state of a process stored whenever a message has changed it, before the reply to that message goes
-// out: in the database, or in a store of your own. What a handler sends to others does not wait for that, nor does a
-// reply by banyan.Defer; what Terminate changes is not stored. All nodes must say it, or none.
-func Saved(store ...Store) Option { return saved(onChange, 0, store) }
+// gated reports whether replies wait for the commit.
+func (s saving) gated() bool { return s == onChange || s == transactional }
 
-// SavedEvery has the state stored within such a time after a message has changed it, and when the process leaves its
-// node in order, Terminate included. A reply does not wait for that: when the process, or its node, crashes, what was
-// answered in that time may be lost.
-func SavedEvery(most time.Duration, store ...Store) Option { return saved(onTime, most, store) }
+// lazy reports whether changes are acknowledged before they are saved.
+func (s saving) lazy() bool { return s == onTime || s == onMove }
 
-// SavedOnMove has the state stored only when the process leaves its node in order, Terminate included: it travels with
-// a drain and with Placer.Move. After a crash the process begins with what it last came with. A message costs nothing.
-func SavedOnMove(store ...Store) Option { return saved(onMove, 0, store) }
+// Transactional makes each turn, the handling of one message, a transaction. The state is kept in the database, or in
+// the given store.
+//
+// If the handler of a call returns an error, the saved fields, the reminders and the casts of the turn are rolled back.
+// Otherwise replies, deferred ones included, and casts leave when the turn has been committed. The process handles its
+// next message meanwhile, and one commit covers many turns. A failed commit restarts the process from the stored state.
+// The constructor's state is not stored until a turn changes it. After a graceful stop, Terminate is a last turn.
+//
+// A blocking call from a handler first waits for earlier turns to commit and releases the casts of this turn, so that
+// order is kept. Neither these casts nor the call are rolled back. The same is true of timers, of fields that are not
+// saved, and of I/O that the handler does itself.
+//
+// A message with the method ReadOnly() bool promises, if that returns true, not to change the state. Its turn does not
+// encode the state. This holds for Saved, too. Package servicetest fails a test in which the promise is broken.
+func Transactional(store ...Store) Option { return saved("Transactional", transactional, 0, store) }
 
-func saved(when saving, most time.Duration, store []Store) Option {
-	return option(func(d *declaration) {
-		d.saving, d.saveTime = when, most
-		d.store = func(ctx context.Context, p *Placer) (Store, error) {
-			if when == onTime && most <= 0 {
-				return nil, fmt.Errorf("SavedEvery(%v): give it a time, or use Saved", most)
-			}
-			if len(store) > 0 {
-				if store[0] == nil {
-					return nil, errors.New("the store given is nil")
-				}
-				return store[0], nil
-			}
-			if p.store == nil {
-				t, err := db.NewTable[string, stateRow](ctx, p.db, "banyan_place", db.Partitioned())
-				if err != nil {
-					return nil, err
-				}
-				p.store = &dbStore{p: p, table: t}
-			}
-			return p.store, nil
-		}
-	})
+// Saved stores the state after each message that changed it, also if the handler returned an error: in the database, or
+// in the given store. The reply, deferred or not, and the next message wait for the commit. Casts do not. The
+// constructor's state is stored with the first message unless it is empty; what Terminate changes is not stored. All
+// nodes must use the same store. New programs should prefer [Transactional].
+func Saved(store ...Store) Option { return saved("Saved", onChange, 0, store) }
+
+// SavedEvery stores the state within the given time after a message changed it, and when the process stops gracefully,
+// after Terminate. Replies do not wait: a crash of the process or its node loses the changes of that time. A failed
+// save is retried.
+func SavedEvery(most time.Duration, store ...Store) Option {
+	return saved("SavedEvery", onTime, most, store)
+}
+
+// SavedOnMove stores the state only when the process stops gracefully, after Terminate: for a drain, a move or sleep.
+// A crash loses all changes since then. A failed save is retried; see [ErrNotSaved].
+func SavedOnMove(store ...Store) Option { return saved("SavedOnMove", onMove, 0, store) }
+
+func saved(name string, when saving, every time.Duration, stores []Store) Option {
+	return option{name, func(d *declaration) { d.saving, d.saveEvery, d.stores = when, every, stores }}
+}
+
+// checkSaving refuses what cannot work.
+func (d *declaration) checkSaving() error {
+	switch {
+	case d.saving == onTime && d.saveEvery <= 0:
+		return fmt.Errorf("SavedEvery(%v): give it a time, or use Saved", d.saveEvery)
+	case len(d.stores) > 0 && d.stores[0] == nil:
+		return errors.New("the store given is nil")
+	}
+	return nil
+}
+
+// processSpace opens the storage of a singleton or of a child of a tree. It is nil if the state is not saved.
+func (p *Placer) processSpace(ctx context.Context, d *declaration, name string) (*store.Space, error) {
+	if err := d.checkSaving(); err != nil || d.saving == unsaved {
+		return nil, err
+	}
+	return p.store.Process(ctx, name, d.simpleStore(func(string) string { return name }))
+}
+
+// simpleStore adapts the user's Store. It returns nil for the database.
+func (d *declaration) simpleStore(name func(key string) string) store.Simple {
+	if len(d.stores) == 0 {
+		return nil
+	}
+	return userStore{d.stores[0], name}
+}
+
+type userStore struct {
+	store Store
+	name  func(key string) string
+}
+
+// deletedVersion marks a deleted state in a Store, which has no method to remove a row.
+const deletedVersion = math.MinInt32
+
+func (s userStore) Load(ctx context.Context, key string, token uint64) (store.Record, error) {
+	state, err := s.store.Load(ctx, s.name(key), token)
+	if err != nil || state == nil || state.Version == deletedVersion && len(state.Data) == 0 {
+		return store.Record{}, err
+	}
+	r := store.Record{Exists: true, Version: state.Version, Data: state.Data}
+	for _, m := range state.Reminders {
+		r.Reminders = append(r.Reminders, store.Reminder(m))
+	}
+	return r, nil
+}
+
+func (s userStore) Save(ctx context.Context, key string, token uint64, r store.Record) error {
+	state := State{Version: r.Version, Data: r.Data}
+	if !r.Exists {
+		state = State{Version: deletedVersion}
+	}
+	for _, m := range r.Reminders {
+		state.Reminders = append(state.Reminders, Reminder(m))
+	}
+	return s.store.Save(ctx, s.name(key), token, state)
 }

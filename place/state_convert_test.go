@@ -43,7 +43,7 @@ func TestStateIsConverted(t *testing.T) {
 		t.Fatal(err)
 	}
 	restored := func(state any, from State) error { //lint:any of the user's type
-		return (&saver{tenancy: &tenancy{slot: &slot{d: &declaration{name: "shelf"}}}, found: &from}).restore(state)
+		return savedState{state}.restore(snapshot{from.Version, from.Data})
 	}
 	var now, later pricedShelf
 	if err := restored(&now, State{Data: saved}); err != nil || now != (pricedShelf{700, "ann"}) {

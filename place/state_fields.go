@@ -14,6 +14,8 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
+func init() { banyan.RegisterType[field]("{}") }
+
 // field is an exported field of a state, as it is saved. By its name it is found again in a later program, whose
 // state may have others, too.
 type field struct {

@@ -50,11 +50,7 @@ type placedSpec struct {
 // Child is a child of a Tree, with how it is placed. Copies of one child are equals: they start and stop together, and
 // none depends on another.
 func Child(spec supervisor.Spec, opts ...Option) supervisor.Item {
-	d := &declaration{name: spec.ID}
-	for _, o := range opts {
-		o.apply(d)
-	}
-	return placedSpec{spec, d}
+	return placedSpec{spec, declare(spec.ID, opts)}
 }
 
 // maxChildren is how many children a tree has at most: all of them fit into one transaction.
@@ -74,7 +70,7 @@ func Tree(name string, s supervisor.Strategy, items ...supervisor.Item) *Supervi
 	for _, spec := range tree.Children() {
 		d := placed[spec.ID]
 		if d == nil {
-			d = &declaration{name: spec.ID}
+			d = declare(spec.ID, nil)
 		}
 		if strings.Contains(spec.ID, "/") {
 			t.err = errors.Join(t.err, fmt.Errorf("child %q: a name in a tree over nodes has no slash", spec.ID))

@@ -33,6 +33,7 @@ func (t *Supervisor) Restart(ctx context.Context, child string) error {
 }
 
 // Move has children run on another node, and returns when they do. They stay there until that node drains or ends.
+// The error is [ErrNotSaved] if they have moved, but changes to a state were lost on the way.
 func (t *Supervisor) Move(ctx context.Context, child string, to banyan.Atom) error {
 	return t.ask(ctx, treeRequest{Do: doMove, Child: child, To: to})
 }
@@ -79,6 +80,9 @@ func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, erro
 	if len(list) == 0 {
 		return "", fmt.Errorf("place: tree %q has no child %q: %w", pl.store.tree, r.Child, ErrNoChild)
 	}
+	for _, c := range list {
+		c.lost = ""
+	}
 	changes, done, err := r.plan(pl, self, list)
 	if err != nil {
 		return "", fmt.Errorf("place: tree %q: %w", pl.store.tree, err)
@@ -91,6 +95,11 @@ func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, erro
 		for _, c := range list {
 			if ok, err := done(c); !ok || err != nil {
 				return false, err
+			}
+		}
+		for _, c := range list {
+			if c.lost != "" {
+				return false, fmt.Errorf("place: tree %q: %w", pl.store.tree, lossOf(c.lost))
 			}
 		}
 		return true, nil

@@ -4,13 +4,14 @@ package place
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -39,35 +40,54 @@ type localChild struct {
 	id     string
 	number int
 	spec   supervisor.Spec
-	slot   *slot                 // for its state and its name
+	copy   int                   // its number among the copies
+	d      *declaration          // with its full name
+	space  *store.Space          // nil if nothing is saved; of a shard, that of its kind
 	at     atomic.Pointer[order] // the last one; nil: none has come yet
 	mine   atomic.Pointer[order] // the last one that was for this node
 	ref    atomic.Pointer[nodeRef]
+
+	collected atomic.Uint64 // the last token under which this node has fetched leftover casts
+	failure   startFailure
+}
+
+// shard is the child's number within its store.Space.
+func (c *localChild) shard() int {
+	if c.d.isShard {
+		return c.copy
+	}
+	return 0
+}
+
+// sources returns, once per token, the nodes that may keep casts for the child, earliest holder first.
+func (c *localChild) sources() (list []banyan.Atom) {
+	o := c.mine.Load()
+	if o == nil || c.collected.Swap(o.Token) == o.Token {
+		return nil
+	}
+	for _, n := range append(strings.Fields(o.Before), string(o.From)) {
+		if _, member := c.tree.p.cluster.Member(banyan.Atom(n)); member {
+			list = append(list, banyan.Atom(n))
+		}
+	}
+	return list
 }
 
 func newLocalTree(ctx context.Context, p *Placer, t *Supervisor) (*localTree, error) {
 	l := &localTree{p: p, t: t, children: map[string]*localChild{}, began: time.Now()}
 	l.box = newOutbox[status](&l.reports)
 	for i, d := range t.children {
-		saving := d.saving
-		if saving == onTime {
-			saving = onChange // and so within any time
+		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
+			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
 		}
-		var store Store
-		if d.store != nil {
-			var err error
-			if store, err = d.store(ctx, p); err == nil {
-				if _, ok := d.spec.Around(nil, nil); !ok {
-					err = errors.New("only the state of a supervisor.Worker can be saved")
-				}
-			}
+		for n, id := range d.ids() {
+			own := *d.declaration
+			own.name, own.shutdown = t.Name()+"/"+id, d.spec.Patience()
+			space, err := p.processSpace(ctx, &own, own.name)
 			if err != nil {
 				return nil, fmt.Errorf("child %q: its state: %w", d.spec.ID, err)
 			}
-		}
-		for _, id := range d.ids() {
-			l.children[id] = &localChild{tree: l, id: id, number: i, spec: d.spec,
-				slot: &slot{p: p, d: &declaration{name: t.Name() + "/" + id, saving: saving}, store: store}}
+			l.children[id] = &localChild{tree: l, id: id, number: i, copy: n, spec: d.spec, d: &own, space: space}
 		}
 	}
 	return l, nil

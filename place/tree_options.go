@@ -9,21 +9,21 @@ import (
 
 // Count has a child of a tree run so many times. The copies are numbered from 0.
 func Count(n int) Option {
-	return option(func(d *declaration) {
+	return option{"Count", func(d *declaration) {
 		if d.copies = n; n == 0 {
 			d.copies = -1 // Tree says that it is wrong
 		}
-	})
+	}}
 }
 
 // Spread puts the copies of a child where the fewest of them are: on nodes, or in zones first.
 func Spread(over route.Domain) Option {
-	return option(func(d *declaration) { d.want.Spread = domain(over) })
+	return option{"Spread", func(d *declaration) { d.want.Spread = domain(over) }}
 }
 
 // Apart lets no node, or no zone, have two copies of a child. Those for which there is none left run nowhere.
 func Apart(in route.Domain) Option {
-	return option(func(d *declaration) { d.want.Apart = domain(in) })
+	return option{"Apart", func(d *declaration) { d.want.Apart = domain(in) }}
 }
 
 func domain(d route.Domain) planner.Domain {
@@ -35,25 +35,25 @@ func domain(d route.Domain) planner.Domain {
 
 // Near puts a child on a node that has one of these children of its tree, or into its zone, if that can be.
 func Near(children ...string) Option {
-	return option(func(d *declaration) { d.want.Near = children })
+	return option{"Near", func(d *declaration) { d.want.Near = children }}
 }
 
 // Role puts a child on nodes that have all of these roles, and on no others: see cluster.Config.
 func Role(roles ...string) Option {
-	return option(func(d *declaration) { d.want.Roles = roles })
+	return option{"Role", func(d *declaration) { d.want.Roles = roles }}
 }
 
 // Zone puts a child on nodes of one of these zones, and on no others: see cluster.Config.
 func Zone(zones ...string) Option {
-	return option(func(d *declaration) { d.want.Zones = zones })
+	return option{"Zone", func(d *declaration) { d.want.Zones = zones }}
 }
 
 // Capacity is how much of a node's capacity each copy takes, 1 if it is not given.
 func Capacity(n int) Option {
-	return option(func(d *declaration) { d.want.Size = n })
+	return option{"Capacity", func(d *declaration) { d.want.Size = n }}
 }
 
 // Priority has the children with the higher ones placed and started first when many are to be.
 func Priority(n int) Option {
-	return option(func(d *declaration) { d.want.First = n })
+	return option{"Priority", func(d *declaration) { d.want.First = n }}
 }

@@ -23,17 +23,18 @@ func init() {
 // treePlanner decides for all nodes who of a tree's children runs where. It is a singleton of the tree's name: when its
 // node dies the next one goes on with what is stored, and with what the nodes tell it.
 type treePlanner struct {
-	p      *Placer
-	local  *localTree
-	store  treeStore
-	state  *treeState
-	began  time.Time
-	lines  map[banyan.Atom]*line
-	orders atomic.Uint64 // messages with orders
-	heard  map[banyan.Atom]reported
-	pause  time.Duration // the last one after too many restarts
-	failed time.Time     // when that was
-	asked  []asked
+	p        *Placer
+	local    *localTree
+	store    treeStore
+	state    *treeState
+	began    time.Time
+	lines    map[banyan.Atom]*line
+	orders   atomic.Uint64 // messages with orders
+	heard    map[banyan.Atom]reported
+	pause    time.Duration // the last one after too many restarts
+	failed   time.Time     // when that was
+	asked    []asked
+	balancer balancer
 	// homeless is how many children had no node when that was logged last.
 	homeless int
 }
@@ -75,6 +76,12 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 		pl.resumeLater(self)
 	}
 	self.Every(idleTime, wakeUp{})
+	if k := p.kindWith(t); k != nil && p.kinds[k].space != nil {
+		self.Go(func(ctx context.Context) error {
+			p.kinds[k].space.Migrate(ctx, p.node.Logger())
+			return nil
+		})
+	}
 	pl.local.woken.Store(false)
 	pl.local.planner.Store(self)
 	pl.local.wake()
@@ -124,6 +131,9 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 	for all := 0; ; {
 		changes, orders := pl.state.next(see)
 		pl.tell(orders)
+		if len(changes) == 0 && pl.local.t.wave > 0 {
+			changes = pl.balancer.next(pl.state, see, time.Now())
+		}
 		if all += len(changes); len(changes) == 0 {
 			if all > 0 {
 				pl.p.node.Logger().Info("place: tree has a new plan", "tree", pl.store.tree, "changes", all)
@@ -281,6 +291,7 @@ type status struct {
 	Token uint64
 	State int
 	Why   string
+	Lost  string // with childStopped: why changes to its state were lost
 }
 
 func (s status) about() string { return s.Child }

@@ -32,20 +32,21 @@ type childState struct {
 	id      string
 	number  int // of its declaration
 	row     treeRow
-	process running
+	process processState
 	began   bool                   // it has been started by the token of its row, as far as the nodes have said
 	order   order                  // the last one that was given; zero: none
 	nowhere bool                   // no node may have it at the moment
+	lost    string                 // why changes were lost when it was last stopped on request
 	failed  []banyan.Atom          // where it did not work
 	unknown map[banyan.Atom]uint64 // nodes whose program has no such child, by their agents' tokens
 }
 
-// running is what is known of a child where its row says.
-type running uint8
+// processState is what is known of a child where its row says.
+type processState uint8
 
 const (
-	unknown running = iota // its node has not said yet: it may run
-	stopped
+	unknown processState = iota // its node has not said yet: it may run
+	halted
 	started
 )
 
@@ -99,7 +100,7 @@ func (s *treeState) placed(c *childState) bool {
 	return c.row.Node != "" && c.row.Round == s.head.Round && !c.row.Again
 }
 
-func (c *childState) mayRun() bool { return c.row.Node != "" && c.process != stopped }
+func (c *childState) mayRun() bool { return c.row.Node != "" && c.process != halted }
 
 // next gives what to store, or, if that is nothing, what to tell the nodes. Call it again when that is done, and when
 // anything has changed.
@@ -114,7 +115,7 @@ func (s *treeState) next(see *sight) (changes []change, orders []order) {
 	had, has := false, false // any that run in this round
 	for _, c := range s.children {
 		if c.row.Node != "" && see.gone(c.row.Node, c.row.Agent) {
-			lost[c], c.process = true, stopped
+			lost[c], c.process = true, halted
 		}
 		if c.wanted() && s.placed(c) {
 			had, has = true, has || !lost[c]
@@ -227,7 +228,8 @@ func (s *treeState) place(see *sight, lost map[*childState]bool, stopping bool) 
 	nodes := s.plan(see, lost, list)
 	for i, c := range list {
 		if c.nowhere = nodes[i] == ""; !c.nowhere {
-			row := treeRow{Node: nodes[i], Agent: see.agents[nodes[i]], Token: c.row.Token + 1, Round: s.head.Round}
+			// The planner's token rises across a restore and a new database, where the rows go back.
+			row := treeRow{Node: nodes[i], Agent: see.agents[nodes[i]], Token: max(c.row.Token+1, s.head.Token), Round: s.head.Round}
 			if !lost[c] {
 				row.From = c.row.Node
 			}
@@ -268,6 +270,9 @@ func (s *treeState) plan(see *sight, lost map[*childState]bool, list []*childSta
 		if n := places[numbers[c]]; n != "" && c.unknown[n] != see.agents[n] {
 			nodes[i] = n
 		}
+	}
+	if s.t.wave > 0 {
+		s.gather(lost, list, nodes)
 	}
 	return nodes
 }
@@ -378,10 +383,13 @@ func (s *treeState) tooMany(now time.Duration) bool {
 // heard takes in what a node says of a child. failed: the tree has to start anew; over: it ends with the child.
 func (s *treeState) heard(st status) (changes []change, failed, over bool) {
 	c := s.byID[st.Child]
-	if c == nil || st.Token != c.row.Token || c.process == stopped && st.State != childStarted {
+	if c == nil || st.Token != c.row.Token || c.process == halted && st.State != childStarted {
 		return nil, false, false
 	}
-	c.process = stopped
+	c.process = halted
+	if st.Lost != "" {
+		c.lost = st.Lost
+	}
 	switch st.State {
 	case childStarted:
 		c.process, c.began = started, true

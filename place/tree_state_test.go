@@ -149,7 +149,7 @@ func (m *model) plan(p *modelPlanner, whole bool) {
 		if m.bug == stopsAreAssumed {
 			for _, o := range orders {
 				if !o.Run {
-					p.byID[o.Child].process = stopped
+					p.byID[o.Child].process = halted
 				}
 			}
 		}

@@ -7,6 +7,11 @@
 // banyan.SpawnOption and L is banyan.Leftover.
 package turn
 
+import (
+"context"
+"sync"
+)
+
 // Gate observes the turns of one server and holds its output. Methods run on the server's own turn unless their
 // comment says otherwise.
 type Gate[P any] interface {
@@ -69,12 +74,8 @@ type Reply interface {
 	Fail(reason error)
 }
 
-// Cast sends a held message on behalf of the sender, whose gate it finds under [SenderKey] in its context. It may
-// block as banyan.Cast does.
+// Cast sends a held message. It may block as banyan.Cast does.
 type Cast func() error
-
-// SenderKey is the context key of the gate that releases a held message.
-type SenderKey struct{}
 
 // Runtime is what the runtime does for the owner of a gate. The functions may be called from any goroutine.
 type Runtime[P, O, L any] struct {
@@ -82,6 +83,8 @@ type Runtime[P, O, L any] struct {
 	WithGate func(Gate[P]) O
 	// GateOf returns the gate of a live server, or nil.
 	GateOf func(P) Gate[P]
+	// Sender returns the gate of the server that sends or calls with ctx, or nil.
+	Sender func(ctx context.Context) Gate[P]
 	// StopAfterTurn stops a server with reason shutdown before its next message. It interrupts nothing.
 	StopAfterTurn func(P)
 	// Interrupt sends an exit signal that the server cannot trap. Terminate still runs.
@@ -90,12 +93,18 @@ type Runtime[P, O, L any] struct {
 	Owed func(P) int
 	// Do queues f as a turn of the server, regardless of the bounds of its mailbox.
 	Do func(self P, f func())
+	// NewLeftover is banyan.NewLeftover for the type of the server's state.
+	NewLeftover func(self P, name string, fields int) (L, bool)
 	// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
 	Deliver func(P, L) error
 }
 
 // Hooks is the [Runtime], set when package banyan is initialized.
 var Hooks any //lint:any a Runtime of the runtime's types
+
+// Strict holds, by *banyan.Node, a func(error) for nodes in tests. Such a node checks that read-only messages leave
+// the state as it is, and calls the function if one does not.
+var Strict sync.Map
 
 // Verdict is an error of a banyan.Via that explains a failed message better than the failure of the last try.
 type Verdict struct{ Err error }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package store
 
 import (
 	"fmt"
@@ -15,15 +15,15 @@ func TestReminderRows(t *testing.T) {
 		for i := range 500 {
 			key := fmt.Sprint(i)
 			if i%2 == 0 {
-				key = fmt.Sprintf("%03x/%d", i*7%buckets, i)
+				key = fmt.Sprintf("%03x/%d", i*7%Buckets, i)
 			}
-			row := reminderKey(kind, key)
+			row := hintKey(hintPrefixes(kind)[0], key)
 			for _, k := range kinds {
 				for s := range shards {
-					got, within := remindedKey(reminderKind(k), row)
+					got, within := hintedKey(hintPrefixes(k)[0], row)
 					within = within && got == key &&
-						row >= reminderFrom(reminderKind(k), s, shards) && row < reminderFrom(reminderKind(k), s+1, shards)
-					if want := k == kind && s == bucketOf(key)*shards/buckets; within != want {
+						row >= hintBound(hintPrefixes(k)[0], s, shards) && row < hintBound(hintPrefixes(k)[0], s+1, shards)
+					if want := k == kind && s == BucketOf(key)*shards/Buckets; within != want {
 						t.Fatalf("%s of kind %s in shard %d of kind %s: %v", key, kind, s, k, within)
 					}
 				}

@@ -1,0 +1,416 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+// An activation is one run of a placed process, from loading its state to its last save. Singletons, children of
+// trees and entities all go through this state machine; their owners (slot, keeper, shard) decide only when.
+//
+//	          Ready            stop            between turns           Exit           all saved
+//	starting ───────▶ running ──────▶ stopping ─────────────▶ terminating ───▶ flushing ────────▶ stopped
+//	   │                 │                                        ▲              ▲
+//	   │                 └──── crash, failed commit, self.Stop ───┘              │
+//	   └────────── start error; stop or kill. Kill also leads here from every state ──┘
+//
+// Invariants:
+//
+//   - The owner starts the next activation of a name only when this one is stopped, so its saves are ordered.
+//   - Only the state between two completed turns is saved. After a turn that was cut short, nothing more is.
+//   - A stop interrupts nothing until its deadline: see stop.
+//
+// The activation is the process's turn.Gate. activation_turn.go has the turns, activation_commit.go the output gate.
+type activation struct {
+	tenure *tenure
+	d      *declaration
+	kind   *localKind // nil unless it is an entity
+	key    string     // "" likewise
+	name   string     // for logs and errors
+	// onStopped is called once, on any goroutine, and must not block.
+	onStopped func()
+	// signal asks a process that has no gate to stop. Only children of trees can be without one.
+	signal func(banyan.PID)
+	// sources are the nodes to ask for casts that an earlier holder left, if it is no entity.
+	sources []banyan.Atom
+	purpose purpose
+	// admitted says that a leaving shard has started it for the calls that wait.
+	admitted bool
+
+	entry *store.Entry // set by load; nil if the state is not saved
+	turnState
+
+	mu      sync.Mutex
+	phase   phase
+	self    *banyan.Self      // from Attach on; nil for a process without a gate
+	pid     banyan.PID        // zero until there is a process
+	started bool              // it has reached running
+	reason  error             // why it exits; set early by abort, and always from flushing on
+	lost    error             // why changes that should have been saved on the way out were not
+	left    []banyan.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
+	timer   *time.Timer       // the next deadline of starting, stopping or terminating
+	asked   bool              // stop was called
+	saveBy  time.Time         // until when a failed save is retried; zero: no limit
+	calls   int               // running: if positive, it stops after so many more calls
+	commitState
+}
+
+type phase uint8
+
+const (
+	starting    phase = iota // the state is being loaded, or the constructor runs
+	running                  //
+	stopping                 // new calls are refused; the current turn and deferred replies may finish
+	terminating              // Terminate runs, or its output is being committed
+	flushing                 // the process is gone; a save is under way
+	stopped
+)
+
+// purpose is why an entity is activated.
+type purpose uint8
+
+const (
+	forMessage  purpose = iota
+	forReminder         // starts a process only if a reminder is due
+	forDelete           // starts no process
+	forPrune            // runs the constructor to compare its state with the stored one
+)
+
+const (
+	replyGrace = time.Second      // how long a stop waits for deferred replies
+	stopTime   = 5 * time.Second  // how long it then waits for the current turn, and again for Terminate
+	saveTime   = 10 * time.Second // how long a process that leaves its node retries a failed save
+	// leaveTime bounds a whole stop.
+	leaveTime = replyGrace + 2*stopTime + saveTime + store.Timeout
+
+	defaultStartTimeout = 30 * time.Second // of entities
+)
+
+var hooks = turn.Hooks.(turn.Runtime[*banyan.Self, banyan.SpawnOption, banyan.Leftover])
+
+// errStartAborted is the reason of an activation that was stopped before its constructor returned.
+var errStartAborted = errors.New("stopped while starting")
+
+// activationOf returns nil for a process that is not placed.
+func activationOf(self *banyan.Self) *activation {
+	a, _ := hooks.GateOf(self).(*activation)
+	return a
+}
+
+// spawnOptions makes the process that is spawned with them the activation's.
+func (a *activation) spawnOptions(name string) []banyan.SpawnOption {
+	return []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), banyan.Leftovers(a.keep)}
+}
+
+// Attach implements turn.Gate.
+func (a *activation) Attach(self *banyan.Self) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.self, a.pid = self, self.PID()
+	a.tenure.p.placed.Store(a.pid, a)
+	if limit := a.d.startTimeout; limit > 0 {
+		a.after(limit, func() {
+			a.abort(fmt.Errorf("the constructor did not return within %v (see place.StartTimeout): %w", limit, banyan.ErrTimeout))
+		})
+	}
+}
+
+// Enter implements turn.Gate. The constructor is the first turn.
+func (a *activation) Enter() error {
+	a.mu.Lock()
+	err := a.reason
+	a.open, a.turn = true, 1
+	a.mu.Unlock()
+	switch {
+	case err != nil:
+		return err
+	case !a.tenure.valid():
+		return ErrStale
+	case a.key != "" || a.d.saving == unsaved && len(a.sources) == 0: // an entity is loaded before it has a process
+		return nil
+	}
+	return aside(a.self, func(ctx context.Context) error {
+		newLeftover := func(name string, fields int) (banyan.Leftover, bool) { return hooks.NewLeftover(a.self, name, fields) }
+		left := a.tenure.p.collect(a.tenure, a.sources, newLeftover, nil)[""]
+		a.mu.Lock()
+		a.left = append(left, a.left...)
+		a.mu.Unlock()
+		return a.load(ctx)
+	})
+}
+
+// Ready implements turn.Gate.
+func (a *activation) Ready(state any) error { //lint:any the user's state
+	if err := a.restore(state); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	err, left := a.reason, a.left
+	if err == nil {
+		a.phase, a.started, a.left = running, true, nil
+		a.after(0, nil)
+		if a.kind != nil {
+			a.kind.figures.starts.Add(1)
+			a.kind.figures.awake.Add(1)
+		}
+	}
+	a.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	a.self.Inherit(left)
+	if err := a.End(turn.Outcome{}); err != nil {
+		hooks.Interrupt(a.self, err)
+	}
+	if a.purpose == forPrune {
+		a.stop(time.Time{})
+	}
+	return nil
+}
+
+// launched is called when a start function has returned a process. One that has no constructor, or no gate, is running
+// from now on.
+func (a *activation) launched(pid banyan.PID) {
+	a.mu.Lock()
+	aborted := a.phase == starting && a.reason != nil
+	if a.phase == starting {
+		a.pid, a.open = pid, false
+		a.tenure.p.placed.Store(pid, a)
+		a.after(0, nil)
+		if !aborted {
+			a.phase, a.started = running, true
+		}
+	}
+	a.mu.Unlock()
+	if aborted {
+		a.kill()
+	}
+}
+
+// after replaces the deadline. With mu held.
+func (a *activation) after(d time.Duration, f func()) {
+	if a.timer != nil {
+		a.timer.Stop()
+		a.timer = nil
+	}
+	if f != nil && d != supervisor.Infinity {
+		a.timer = time.AfterFunc(d, f)
+	}
+}
+
+// stop stops the activation between two turns. It does not block. A failed save is retried until saveBy, or without
+// limit if that is zero.
+//
+// Deferred replies get replyGrace. The turn that is running then gets the process's shutdown time before an exit
+// signal interrupts it, and Terminate gets that time again before the process is killed.
+func (a *activation) stop(saveBy time.Time) {
+	a.mu.Lock()
+	if a.saveBy.IsZero() {
+		a.saveBy = saveBy
+	}
+	first, was, gated, pid := !a.asked, a.phase, a.self != nil, a.pid
+	a.asked = true
+	switch {
+	case !first:
+	case was == running && gated:
+		a.phase = stopping
+		a.after(replyGrace, func() { a.stopAfterTurn(true) })
+	case was == running:
+		a.phase = terminating
+		fallthrough
+	case was == terminating:
+		a.after(a.d.shutdown, a.overdue)
+	case was == starting && a.reason == nil:
+		a.reason = errStartAborted // with the phase, so that Ready cannot come in between
+	}
+	a.mu.Unlock()
+	switch {
+	case !first || was > running:
+	case was == starting || a.d.shutdown == supervisor.Kill:
+		a.kill()
+	case gated:
+		a.stopAfterTurn(false)
+	default:
+		a.signal(pid)
+	}
+}
+
+// stopAfterTurn tells the runtime to stop the process, once no turn is open and no reply is owed, or if force is set.
+func (a *activation) stopAfterTurn(force bool) {
+	a.mu.Lock()
+	ready := a.phase == stopping && (force || !a.open)
+	a.mu.Unlock()
+	if !ready || !force && hooks.Owed(a.self) > 0 {
+		return
+	}
+	a.mu.Lock()
+	if a.phase == stopping {
+		limit := a.d.shutdown
+		if limit == supervisor.Infinity { // a handler that waits for its context must not wait for ever
+			limit = stopTime
+		}
+		a.after(limit, func() { a.interrupt(banyan.ErrShutdown) })
+	}
+	a.mu.Unlock()
+	hooks.StopAfterTurn(a.self)
+}
+
+// interrupt sends an exit signal, and kills the process if that has no effect.
+func (a *activation) interrupt(reason error) {
+	a.mu.Lock()
+	live := a.phase == running || a.phase == stopping
+	if live {
+		a.phase, a.asked = stopping, true
+		a.after(a.d.shutdown, a.overdue)
+	}
+	a.mu.Unlock()
+	if live {
+		hooks.Interrupt(a.self, reason)
+	}
+}
+
+// overdue kills a process that does not stop.
+func (a *activation) overdue() {
+	a.mu.Lock()
+	live, pid := a.phase < flushing, a.pid
+	a.mu.Unlock()
+	if live {
+		a.tenure.p.node.Logger().Error("placed process did not stop in time and is killed", "name", a.name, "pid", pid.String())
+		a.kill()
+	}
+}
+
+// abort fails a start that is under way.
+func (a *activation) abort(reason error) {
+	a.mu.Lock()
+	doit := a.phase == starting && a.reason == nil
+	if doit {
+		a.reason = reason
+	}
+	a.mu.Unlock()
+	if doit {
+		a.kill()
+	}
+}
+
+// kill kills the process, now or as soon as there is one. Exit has been called when kill returns, unless there is no
+// process yet or it has no gate.
+func (a *activation) kill() {
+	node := a.tenure.p.node
+	a.mu.Lock()
+	if a.phase == starting && a.reason == nil {
+		a.reason = banyan.ErrKilled
+	}
+	pid, early := a.pid, a.phase == starting
+	a.mu.Unlock()
+	if pid.IsZero() && early && a.signal != nil { // a start function may be waiting for a process without a gate
+		pid, _ = node.Whereis(banyan.Atom(registeredName(a.name)))
+	}
+	if !pid.IsZero() {
+		_ = banyan.SendExit(node.Context(context.Background()), pid, banyan.ErrKill) // it may have exited
+	}
+}
+
+// keep takes the casts that the process leaves.
+func (a *activation) keep(list []banyan.Leftover) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, l := range list {
+		_, own := l.Note.(ofProcess)
+		if timer := !l.Due.IsZero(); !own && (!timer || a.key != "" && !a.erased) {
+			a.left = append(a.left, l)
+		}
+	}
+}
+
+// Exit implements turn.Gate. The owner calls it if no process was spawned, or if the process has no gate.
+func (a *activation) Exit(reason error) {
+	a.mu.Lock()
+	if a.phase >= flushing {
+		a.mu.Unlock()
+		return
+	}
+	if a.reason == nil {
+		a.reason = reason
+	}
+	a.phase = flushing
+	a.after(0, nil)
+	if a.saveBy.IsZero() && banyan.Abnormal(reason) {
+		a.saveBy = time.Now().Add(saveTime)
+	}
+	if errors.Is(reason, banyan.ErrKilled) && a.asked && a.started && a.d.shutdown != supervisor.Kill {
+		a.fallBack(errors.New("it did not stop in time and was killed"))
+	}
+	dropped := append(a.queue, a.pending...)
+	a.queue, a.pending = nil, nil
+	pid := a.pid
+	if a.started && a.kind != nil {
+		a.kind.figures.awake.Add(-1)
+	}
+	a.mu.Unlock()
+	for _, o := range dropped {
+		o.fail(reason)
+	}
+	if !pid.IsZero() && a.kind != nil {
+		a.tenure.p.former.put(pid, entityID{a.kind.kind, a.key}) // first: a late cast must find it in one of the two
+	}
+	a.tenure.p.placed.Delete(pid)
+	if a.d.isShard {
+		a.tenure.killActivations()
+	}
+	a.advance()
+}
+
+// finish reports the activation as stopped.
+func (a *activation) finish() {
+	if a.lost != nil {
+		a.tenure.reportLoss(a.name, a.lost)
+	}
+	a.tenure.remove(a)
+	a.onStopped()
+}
+
+// leftovers returns the casts that the next activation of a singleton or child inherits. After a crash that is only
+// so if the state survives, too.
+func (a *activation) leftovers() []banyan.Leftover {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.started && banyan.Abnormal(a.reason) && a.d.saving == unsaved {
+		return nil
+	}
+	return a.left
+}
+
+// status returns the phase, and the process if there is one.
+func (a *activation) status() (phase, banyan.PID) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.phase, a.pid
+}
+
+// urgent reports whether a stop is waiting for what this activation does.
+func (a *activation) urgent() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.phase > running || a.admitted
+}
+
+// admit lets a running activation take n more calls and then stop. It reports false if it is not running.
+func (a *activation) admit(n int) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.phase == running {
+		a.calls += n
+	}
+	return a.phase == running
+}

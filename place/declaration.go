@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/planner"
+)
+
+// declaration is what all nodes say alike of a singleton, a child of a tree or a kind of entities.
+type declaration struct {
+	name  string
+	given []string // the names of the options, in order
+
+	prefer []banyan.Atom
+	copies int             // of a Child; 0: Count was not given
+	want   planner.Process // what else it asks of its nodes
+
+	saving    saving
+	saveEvery time.Duration
+	stores    []Store // empty: the database
+
+	startTimeout time.Duration // 0: none
+	shutdown     time.Duration // as supervisor.Spec.Patience
+
+	// Of Entities only.
+	idle, expire time.Duration
+	shards       int
+
+	isShard bool // of the children of the tree behind Entities
+
+	constructor // zero for a child of a tree, which has its spec
+}
+
+// constructor is what depends on the type of the state.
+type constructor struct {
+	state     reflect.Type
+	spawn     func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
+	tickAfter func(*banyan.Self, time.Duration) *banyan.Timer
+}
+
+func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) constructor {
+	spawn := func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error) {
+		ref, err := banyan.Spawn(by, start, opts...)
+		return ref.PID(), err
+	}
+	return constructor{reflect.TypeFor[S](), spawn, tickAfter[S]}
+}
+
+func declare(name string, opts []Option) *declaration {
+	d := &declaration{name: name, shutdown: stopTime}
+	for _, o := range opts {
+		o.apply(d)
+	}
+	return d
+}
+
+func (d *declaration) withConstructor(c constructor) *declaration {
+	d.constructor = c
+	return d
+}
+
+// registeredName is the name of a placed process on its node.
+func registeredName(name string) string { return "place/" + name }
+
+// key is the name in the database, and the registered name on the node that runs it.
+func (d *declaration) key() string { return registeredName(d.name) }
+
+// claim is the name in the database of who is to have it next.
+func (d *declaration) claim() string { return "placing/" + d.name }
+
+// Option changes how a process is placed.
+type Option interface{ apply(*declaration) }
+
+type option struct {
+	name string // "" for defaults
+	set  func(*declaration)
+}
+
+func (o option) apply(d *declaration) {
+	if o.set(d); o.name != "" {
+		d.given = append(d.given, o.name)
+	}
+}
+
+// StartTimeout limits how long the constructor may take. Then its context is canceled and the start fails; it is
+// retried like any failed start. The default is 30 seconds for entities, and no limit otherwise. 0 means no limit.
+func StartTimeout(d time.Duration) Option {
+	return option{"StartTimeout", func(decl *declaration) { decl.startTimeout = d }}
+}

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[deleteEntity]("")
+	banyan.RegisterCall[listPrunable]("")
+	banyan.RegisterCall[deleteQuery]("")
+	banyan.RegisterType[keyPage]("#{}")
+}
+
+// Delete deletes the state and the reminders of the calling process when the current turn completes, and then stops
+// the process. The turn's reply waits for the deletion; a [Transactional] turn that returns an error deletes nothing.
+// Terminate runs, but nothing that it or the turn changes is saved. The next message starts from the constructor.
+//
+// Delete fails if the process is not placed, outside its turn, and in the turn of a read-only message.
+func Delete(self *banyan.Self) error {
+	a, err := writingTurn(self)
+	if err != nil {
+		return fmt.Errorf("place: delete: %w", err)
+	}
+	a.deleting = true
+	return nil
+}
+
+// writingTurn returns the activation of self, if the caller runs in one of its turns that may change what is stored.
+func writingTurn(self *banyan.Self) (*activation, error) {
+	a, _ := hooks.Sender(self).(*activation)
+	switch {
+	case a == nil:
+		return nil, errors.New("call it from a handler or the constructor of a placed process")
+	case a.readOnly:
+		return nil, errors.New("the message is read-only: remove its ReadOnly method")
+	case a.frozen:
+		return nil, errors.New("the process is stopping, and nothing more is saved")
+	}
+	return a, nil
+}
+
+// ExpireAfter deletes an entity, with its reminders, when its state has not changed for the given time. Reads do not
+// extend it. The constructor is not called for that. The option also applies to states that are stored already. It
+// needs the database as the store, and takes effect once the database has been upgraded.
+func ExpireAfter(d time.Duration) Option {
+	return option{"ExpireAfter", func(decl *declaration) { decl.expire = d }}
+}
+
+// Delete deletes the state and the reminders of an entity, and returns when that is durable. An awake entity is first
+// stopped between two turns; casts that it has not handled are dropped. The constructor is not called, so Delete also
+// removes a state that cannot be read. Deleting a key that does not exist is not an error.
+func (k *Kind[S]) Delete(ctx context.Context, key string) error {
+	_, err := k.delete(ctx, deleteEntity{Key: key})
+	return err
+}
+
+func (k *entityKind) delete(ctx context.Context, m deleteEntity) (deleted bool, err error) {
+	if err := checkKey(k.d.name, m.Key); err != nil {
+		return false, err
+	}
+	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d == k.d && a.key == m.Key {
+		return false, fmt.Errorf("place: delete %s: %w: use place.Delete(self)", k.entityName(m.Key), banyan.ErrCallingSelf)
+	}
+	deleted, err = banyan.Call(ctx, k.list[k.ShardOf(m.Key)], m)
+	if errors.Is(err, banyan.ErrNotUnderstood) {
+		err = fmt.Errorf("its node runs an older build; finish the update first: %w", err)
+	}
+	if err != nil {
+		return false, fmt.Errorf("place: delete %s: %w", k.entityName(m.Key), err)
+	}
+	return deleted, nil
+}
+
+// pruneWorkers is the number of shards that Prune works on at a time.
+const pruneWorkers = 16
+
+// Prune deletes the stored entities that have no reminders and whose state equals what their constructor returns, and
+// returns their number. Such rows carry no information; earlier releases left one for each key that was only read.
+//
+// Prune runs the constructor and Terminate for each stored key, and restarts the entities that are awake. It can be
+// interrupted and repeated. It needs the database as the store, upgraded and migrated.
+func (k *Kind[S]) Prune(ctx context.Context) (int, error) { return k.prune(ctx) }
+
+func (k *entityKind) prune(ctx context.Context) (int, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var next, deleted atomic.Int64
+	var work sync.WaitGroup
+	for range pruneWorkers {
+		work.Go(func() {
+			for i := int(next.Add(1)) - 1; i < len(k.list) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := k.pruneShard(ctx, i, &deleted); err != nil {
+					cancel(err)
+				}
+			}
+		})
+	}
+	work.Wait()
+	if err := context.Cause(ctx); err != nil {
+		return int(deleted.Load()), fmt.Errorf("place: prune %q: %w", k.d.name, err)
+	}
+	return int(deleted.Load()), nil
+}
+
+func (k *entityKind) pruneShard(ctx context.Context, shard int, count *atomic.Int64) error {
+	ctx = banyan.Within(ctx, k.d.startTimeout+leaveTime)
+	for after := ""; ; {
+		page, err := banyan.Call(ctx, k.list[shard], listPrunable{after})
+		if err != nil {
+			return err
+		}
+		for _, key := range page.Keys {
+			deleted, err := k.delete(ctx, deleteEntity{Key: key, IfPristine: true})
+			if err != nil {
+				return err
+			}
+			if deleted {
+				count.Add(1)
+			}
+		}
+		if after = page.Last; after == "" {
+			return nil
+		}
+	}
+}
+
+// deleteEntity asks a shard to delete a key. With IfPristine the reply says whether it did.
+type deleteEntity struct {
+	Key        string
+	IfPristine bool
+}
+
+func (deleteEntity) Idempotent() bool { return true }
+
+type deletion struct {
+	purpose purpose
+	reply   banyan.Later[bool]
+}
+
+func (m deleteEntity) Call(s *shard, self *banyan.Self) (bool, error) {
+	e, err := s.requested(m.Key)
+	if err != nil {
+		return false, err
+	}
+	d := deletion{forDelete, banyan.Defer[bool](self)}
+	if m.IfPristine {
+		d.purpose = forPrune
+	}
+	e.deletions = append(e.deletions, d)
+	s.advance(e)
+	return false, nil
+}
+
+// listPrunable asks a shard for a page of its stored keys that have no reminders.
+type listPrunable struct{ After string }
+
+type keyPage struct {
+	Keys []string
+	Last string // "" at the end
+}
+
+func (listPrunable) Idempotent() bool { return true }
+
+func (m listPrunable) Call(s *shard, self *banyan.Self) (keyPage, error) {
+	switch space := s.local.space; {
+	case space == nil || len(s.kind.d.stores) > 0:
+		return keyPage{}, errors.New("the kind is not saved in the database")
+	case !space.Indexed():
+		return keyPage{}, errors.New(`the kind has not been migrated yet: run "banyan db upgrade", and wait for "entity migration finished" in the log`)
+	}
+	answerAside(self, func(ctx context.Context) (page keyPage, err error) {
+		page.Keys, page.Last, err = s.tenure.store.Keys(ctx, m.After, func(r store.Record, _ int64) bool { return len(r.Reminders) == 0 })
+		return page, err
+	})
+	return keyPage{}, nil
+}
+
+// answerAside answers the call being served with the result of f, which runs in a goroutine of the process.
+func answerAside[R any](self *banyan.Self, f func(context.Context) (R, error)) {
+	later := banyan.Defer[R](self)
+	self.Go(func(ctx context.Context) error {
+		switch r, err := f(ctx); {
+		case ctx.Err() != nil: // the caller is told of the exit
+		case err != nil:
+			_ = later.Fail(err) // the caller may have given up
+		default:
+			_ = later.Reply(r)
+		}
+		return nil
+	})
+}
+
+// Delete is [Kind.Delete] for a kind that the node has declared.
+func (r Remote) Delete(ctx context.Context, kind, key string) error {
+	_, err := banyan.Call(ctx, r.at, deleteQuery{Kind: kind, Key: key})
+	return notStarted(err)
+}
+
+// Prune is [Kind.Prune] for a kind that the node has declared. Give ctx a deadline that fits the number of keys.
+func (r Remote) Prune(ctx context.Context, kind string) (int, error) {
+	m := deleteQuery{Kind: kind, Prune: true}
+	if deadline, ok := ctx.Deadline(); ok {
+		m.Within = time.Until(deadline)
+	}
+	n, err := banyan.Call(ctx, r.at, m)
+	return n, notStarted(err)
+}
+
+type deleteQuery struct {
+	Kind, Key string
+	Prune     bool
+	Within    time.Duration // after which nobody waits for a prune
+}
+
+func (m deleteQuery) Call(s *remoteServer, self *banyan.Self) (int, error) {
+	k := s.p.kindNamed(m.Kind)
+	if k == nil {
+		return 0, fmt.Errorf("place: entities %q: %w", m.Kind, ErrNotStarted)
+	}
+	answerAside(self, func(ctx context.Context) (int, error) {
+		ctx, cancel := context.WithTimeout(ctx, max(m.Within, leaveTime))
+		defer cancel()
+		if m.Prune {
+			return k.prune(ctx)
+		}
+		_, err := k.delete(ctx, deleteEntity{Key: m.Key})
+		return 0, err
+	})
+	return 0, nil
+}

@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// localKind is this node's part in a kind of entities.
+type localKind struct {
+	p        *Placer
+	kind     *entityKind
+	space    *store.Space // nil: nothing is saved
+	known    knownEntities
+	figures  kindFigures
+	dueSlots chan struct{} // see dueStarts
+
+	// Keys for which kind:key is also the name of another declared process: whole keys, and prefixes of keys.
+	sharedKeys, sharedPrefixes []string
+}
+
+// addKind makes this node take part in a kind of entities. Its tree has been added.
+func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
+	d := k.d
+	if err := d.checkSaving(); err != nil {
+		return err
+	}
+	if d.expire > 0 && len(d.stores) > 0 {
+		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")
+	}
+	l := &localKind{p: p, kind: k, dueSlots: make(chan struct{}, dueStarts)}
+	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
+	kind.Check = func(recorded int) error { return p.checkShards(ctx, d, recorded) }
+	if l.space, err = p.store.Entities(ctx, kind); err != nil {
+		return err
+	}
+	for _, c := range p.trees[k.shards].children {
+		c.space = l.space
+	}
+	p.kinds[k] = l
+	return nil
+}
+
+// checkShards refuses a number of shards that differs from that of a running node, or from the recorded one if states
+// are saved. A kind that saves nothing may change its number when all its nodes restart.
+func (p *Placer) checkShards(ctx context.Context, d *declaration, recorded int) error {
+	const remedy = "declare place.Shards(%d), or use a new name for the kind"
+	if recorded != 0 && d.saving != unsaved {
+		return fmt.Errorf("Shards is %d here, but its states are stored in %d shards: "+remedy, d.shards, recorded, recorded)
+	}
+	for node, names := range p.takers(p.node.Context(ctx)).declared {
+		n := 0
+		for names[d.name+"/shard/"+strconv.Itoa(n)] {
+			n++
+		}
+		if n != 0 && n != d.shards {
+			return fmt.Errorf("Shards is %d here, but %d on node %s: "+remedy, d.shards, n, node, n)
+		}
+	}
+	return nil
+}
+
+// findSharedNames finds the keys that uniqueName must tell apart.
+func (p *Placer) findSharedNames() {
+	for k, l := range p.kinds {
+		note := func(name string, list *[]string) {
+			if rest, ok := strings.CutPrefix(name, k.d.name+":"); ok {
+				*list = append(*list, rest)
+			}
+		}
+		for d := range p.slots {
+			note(d.name, &l.sharedKeys)
+		}
+		for _, t := range p.trees {
+			for _, c := range t.children {
+				note(c.d.name, &l.sharedKeys)
+			}
+		}
+		for other := range p.kinds {
+			if other != k {
+				note(other.d.name+":", &l.sharedPrefixes)
+			}
+		}
+	}
+}
+
+// uniqueName names an entity in a user's Store and in its node's registry. It is kind:key, unless that is also the
+// name of another process, as key "draft:7" of kind "order" is beside a kind "order:draft". Then the kind is quoted.
+func (l *localKind) uniqueName(key string) string {
+	if slices.Contains(l.sharedKeys, key) || slices.ContainsFunc(l.sharedPrefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
+		return strconv.Quote(l.kind.d.name) + ":" + key
+	}
+	return l.kind.entityName(key)
+}

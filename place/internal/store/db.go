@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/dbhook"
+)
+
+var hooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
+
+// DB is a node's access to the tables of package place.
+type DB struct {
+	db *db.DB
+	// The tables are opened by the first Space that needs them, before any shard is used.
+	kinds  *db.Table[string, kindRow]
+	shards *db.Table[rowKey, []byte]
+	legacy *db.Table[string, legacyRow]
+	hints  *db.Table[string, hintRow]
+
+	processes map[string]bool // names of the singletons and children with a state in the database
+	upgraded  event           // the database's version allows the table of shards
+
+	life   context.Context
+	cancel context.CancelFunc
+	work   sync.WaitGroup
+
+	mu    sync.Mutex
+	lanes map[uint64]*lane // by Raft group
+}
+
+// rowKey is a key of the table of shards.
+type rowKey struct {
+	Space     string
+	Slot      int
+	Family    string
+	At        int64
+	Name, Sub string
+}
+
+func (id shardID) key(k Key) rowKey { return rowKey{id.space, id.slot, k.Family, k.At, k.Name, k.Sub} }
+
+// event is closed when something has happened for good.
+type event struct {
+	c    chan struct{}
+	fire func()
+}
+
+func newEvent() event {
+	c := make(chan struct{})
+	return event{c, sync.OnceFunc(func() { close(c) })}
+}
+
+func (e event) happened() bool {
+	select {
+	case <-e.c:
+		return true
+	default:
+		return false
+	}
+}
+
+const seedTime = 2 * time.Second
+
+// Open prepares d for package place. Close the result before d.
+func Open(ctx context.Context, d *db.DB) *DB {
+	seed, cancel := context.WithTimeout(ctx, seedTime)
+	defer cancel()
+	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
+	s := &DB{db: d, processes: map[string]bool{}, upgraded: newEvent(), lanes: map[uint64]*lane{}}
+	s.life, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Close fails the commits that are under way and stops all goroutines.
+func (d *DB) Close() {
+	d.mu.Lock()
+	d.cancel()
+	d.mu.Unlock()
+	d.work.Wait()
+}
+
+func (d *DB) openHints(ctx context.Context) (err error) {
+	if d.hints == nil {
+		d.hints, err = db.NewTable[string, hintRow](ctx, d.db, "banyan_place_reminders", db.ValueType("place.reminderRow"))
+	}
+	return err
+}
+
+func (d *DB) openStates(ctx context.Context) (err error) {
+	if d.shards != nil {
+		return nil
+	}
+	if err := d.openHints(ctx); err != nil {
+		return err
+	}
+	d.legacy, err = db.NewTable[string, legacyRow](ctx, d.db, "banyan_place", db.Partitioned(), db.ValueType("place.stateRow"))
+	if err != nil {
+		return err
+	}
+	if _, err := d.confirmUpgraded(ctx); err != nil {
+		return err
+	}
+	d.shards, err = db.NewTable[rowKey, []byte](ctx, d.db, "banyan_place_shards",
+		db.PartitionBy("slot", func(k rowKey) []byte { return hooks.Partition(k.Slot & (Buckets - 1)) }))
+	if err == nil {
+		d.poll(d.upgraded, func() bool { return hooks.Upgraded(d.db) })
+	}
+	return err
+}
+
+// confirmUpgraded returns false only if the database was not upgraded when the call began.
+func (d *DB) confirmUpgraded(ctx context.Context) (bool, error) {
+	if d.upgraded.happened() {
+		return true, nil
+	}
+	yes, err := hooks.ConfirmUpgraded(ctx, d.db)
+	if yes {
+		d.upgraded.fire()
+	}
+	return yes, err
+}
+
+// pollInterval is how often a node checks for the steps of a migration. Nothing polls after the last one.
+const pollInterval = time.Second
+
+// poll fires e when check returns true.
+func (d *DB) poll(e event, check func() bool) {
+	d.work.Go(func() {
+		for !e.happened() && sleep(d.life, pollInterval) {
+			if check() {
+				e.fire()
+			}
+		}
+	})
+}

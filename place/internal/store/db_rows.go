@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan/db"
+)
+
+// dbRows implements Rows in the database.
+//
+// Only the holder writes to a shard. Reads therefore need no round trip: the local replica will do once it has
+// applied the holder's last commit.
+type dbRows struct {
+	d     *DB
+	id    shardID
+	token uint64
+	lane  *lane
+
+	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
+	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
+	fence atomic.Uint64
+	// last is the version of the last commit.
+	last atomic.Uint64
+	// exclusive reports whether the holder is the only writer: a migration also writes.
+	exclusive func() bool
+	// settled is set once a commit that began after exclusive turned true has been applied.
+	settled atomic.Bool
+}
+
+func (d *DB) rows(id shardID, token uint64, exclusive func() bool) *dbRows {
+	return &dbRows{d: d, id: id, token: token, exclusive: exclusive, lane: d.laneOf(id)}
+}
+
+func (r *dbRows) Commit(writes []Row, done func(error)) {
+	r.lane.add(&commit{rows: r, writes: writes, deadline: time.Now().Add(Timeout), done: done})
+}
+
+func (r *dbRows) view(ctx context.Context, f func(*db.Tx) error) error {
+	exclusive := r.exclusive()
+	if r.fence.Load() == 0 || exclusive && !r.settled.Load() {
+		err := await(ctx, func(done func(error)) {
+			r.lane.add(&commit{rows: r, refence: true, deadline: time.Now().Add(Timeout), done: done})
+		})
+		if err != nil {
+			return err
+		}
+		if exclusive {
+			r.settled.Store(true)
+		}
+	}
+	since := uint64(0)
+	if exclusive {
+		since = r.last.Load()
+	}
+	return r.d.db.View(ctx, func(tx *db.Tx) error {
+		hooks.Narrow(tx, since)
+		return f(tx)
+	})
+}
+
+func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err error) {
+	err = r.view(ctx, func(tx *db.Tx) (err error) {
+		value, ok, err = r.d.shards.Lookup(tx, r.id.key(k))
+		return err
+	})
+	return value, ok, err
+}
+
+// scanBytes ends a scan early, so that a page of large records stays small.
+const scanBytes = 1 << 20
+
+func (r *dbRows) Scan(ctx context.Context, from Key, limit int) (list []Row, err error) {
+	end := Key{Family: from.Family + "\x00", At: math.MinInt64}
+	err = r.view(ctx, func(tx *db.Tx) error {
+		list = nil
+		size := 0
+		for row, err := range r.d.shards.All(tx, db.Within(r.id.key(from), r.id.key(end))) {
+			if err != nil {
+				return err
+			}
+			k := row.Key
+			list = append(list, Row{Key: Key{k.Family, k.At, k.Name, k.Sub}, Value: row.Value})
+			if size += len(row.Value); len(list) == limit || size > scanBytes {
+				break
+			}
+		}
+		return nil
+	})
+	return list, err
+}

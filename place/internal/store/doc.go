@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package store keeps the states and reminders of placed processes.
+//
+// It has two layers. [Rows] is the storage interface: one fenced shard of ordered rows, with Get, Scan and an atomic
+// Commit. [Shard] and [Entry] keep a [Record] per key on top of it.
+//
+// # Layout
+//
+// All rows of a shard lie in one slot of the table banyan_place_shards, so one single-group transaction commits any
+// of them together. A [Key] begins with its family:
+//
+//	fence                    the token of the shard's holder; every commit checks it
+//	state   Name=key         the record: state, reminders, time of the last change, time of the due row
+//	due     At, Name=key     when the entity must be woken, for a reminder or to expire
+//	expiry                   the ExpireAfter for which all records have a due row
+//
+// Key.Sub is for families with several rows per entity. A singleton or a child of a tree is a shard with one key.
+//
+// # Stores with two methods
+//
+// A [Simple] store has one row per name and a token in each row. Its wake-up times are hints in a separate table.
+// Users' stores are simple, and so is the table banyan_place, which holds all states until the database is upgraded.
+//
+// # Migration
+//
+// After the upgrade, the holder of each shard finishes its operations on banyan_place and then writes its fence.
+// From then on it moves a row to the new table before it uses the key. When all shards of a kind have a fence,
+// [Space.Migrate] moves the remaining rows and marks the kind as migrated. Each move is one transaction that also
+// deletes the old row, so anybody may repeat it at any time.
+package store

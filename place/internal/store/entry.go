@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"slices"
+)
+
+// Entry is the right to save one key, from a Load on. It has one operation under way at a time.
+type Entry struct {
+	shard *Shard
+	key   string
+	rows  Rows // nil while the key is in a Simple store
+
+	// indexed lists the times at which the key may have a due row, or with a Simple store a hint; 0 stands for none.
+	// It has several elements only after a save whose outcome is unknown.
+	indexed []int64
+}
+
+// Load reads the record of a key. In the table of shards it writes nothing.
+func (s *Shard) Load(ctx context.Context, key string) (*Entry, Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	e := &Entry{shard: s, key: key}
+	for {
+		rows, err := s.enter(ctx)
+		if err != nil {
+			return nil, Record{}, err
+		}
+		if rows != nil {
+			r, err := e.loadRows(ctx, rows)
+			return e, r, err
+		}
+		r, err := e.loadSimple(ctx)
+		if err != nil || r.Exists || s.space.simple != nil {
+			return e, r, err
+		}
+		// If two kinds shared the row, the holder of the other one may have moved it.
+		if upgraded, err := s.space.d.confirmUpgraded(ctx); err != nil || !upgraded {
+			return e, r, err
+		}
+	}
+}
+
+func (e *Entry) loadRows(ctx context.Context, rows Rows) (r Record, err error) {
+	space := e.shard.space
+	migrated := space.Indexed() // before the read: the last row may be moved in between
+	value, ok, err := rows.Get(ctx, stateKey(e.key))
+	if err == nil && !ok && !migrated {
+		if err = space.adopt(ctx, []string{space.simpleName(e.key)}); err == nil {
+			value, ok, err = rows.Get(ctx, stateKey(e.key))
+		}
+	}
+	wake := int64(0)
+	if err == nil && ok {
+		r, wake, err = decodeRecord(value)
+	}
+	if err == nil {
+		e.rows, e.indexed = rows, []int64{wake}
+	}
+	return r, err
+}
+
+// FirstReminder returns when the first reminder of a key is due. It writes nothing and does not need an Entry.
+func (s *Shard) FirstReminder(ctx context.Context, key string) (int64, error) {
+	if !s.space.Indexed() {
+		hint, ok, err := s.space.d.hints.Dirty(ctx, hintKey(hintPrefixes(s.space.name)[0], key))
+		if err != nil || ok {
+			return hint.At, err
+		}
+	}
+	rows, err := s.scan(ctx, stateKey(key), 1)
+	if err != nil || len(rows) == 0 || rows[0].Key.Name != key {
+		return 0, err
+	}
+	r, _, err := decodeRecord(rows[0].Value)
+	return r.FirstReminder(), err
+}
+
+// Wake returns the earliest time at which the store may ask for the key to be woken.
+func (e *Entry) Wake() (at int64) {
+	for _, t := range e.indexed {
+		at = Earlier(at, t)
+	}
+	return at
+}
+
+// Save replaces the record and then calls done, which must not block. Save does not block. After an error the record
+// is the old one or the new one.
+func (e *Entry) Save(r Record, done func(error)) {
+	if e.rows != nil {
+		e.saveRows(r, done)
+		return
+	}
+	go func() { // ends within Timeout and its grace period
+		ctx, cancel := context.WithTimeout(context.Background(), Timeout)
+		defer cancel()
+		rows, err := e.shard.enter(ctx)
+		if err == nil && rows == nil {
+			done(e.saveSimple(ctx, r))
+			return
+		}
+		if err == nil {
+			_, err = e.loadRows(ctx, rows) // the database has been upgraded since the load
+		}
+		if err != nil {
+			done(err)
+			return
+		}
+		e.saveRows(r, done)
+	}()
+}
+
+func (e *Entry) saveRows(r Record, done func(error)) {
+	if r.Exists && r.Changed == 0 {
+		r.Changed = now()
+	}
+	wake := r.wakeTime(e.shard.space.expire, e.Wake())
+	writes, err := r.writes(e.key, wake, e.indexed)
+	if err != nil {
+		done(err)
+		return
+	}
+	if !slices.Contains(e.indexed, wake) {
+		e.indexed = append(e.indexed, wake)
+	}
+	e.rows.Commit(writes, func(err error) {
+		if err == nil {
+			e.indexed = append(e.indexed[:0], wake)
+		}
+		done(err)
+	})
+}
+
+// Reindex corrects the wake-up time of the record that Load returned. It writes only if the time is wrong or, with a
+// Simple store, if woken says that a hint has woken the key in vain.
+func (e *Entry) Reindex(ctx context.Context, r Record, woken bool) error {
+	if e.rows != nil {
+		if r.wakeTime(e.shard.space.expire, e.Wake()) == e.Wake() {
+			return nil
+		}
+		return await(context.WithoutCancel(ctx), func(done func(error)) { e.saveRows(r, done) })
+	}
+	if !woken {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	return e.shard.setHint(ctx, e.key, r.FirstReminder())
+}

@@ -1,0 +1,113 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"errors"
+	"hash/fnv"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/place/internal/planner"
+)
+
+// ErrStale is place.ErrStale.
+var ErrStale = errors.New("the place is lost")
+
+// Timeout bounds one load or save.
+const Timeout = 5 * time.Second
+
+// Rows is a shard as its holder sees it. The first operation acquires it: from then on commits with lower tokens fail
+// with ErrStale. Reads see all commits whose done has been called. After a commit has failed, it either has taken
+// effect before the next operation or never will.
+type Rows interface {
+	Get(ctx context.Context, k Key) (value []byte, ok bool, err error)
+	// Scan returns up to limit rows of one family, beginning at from. Only an empty result marks the end.
+	Scan(ctx context.Context, from Key, limit int) ([]Row, error)
+	// Commit applies all writes or none, within Timeout, and then calls done. It does not block. done must not block.
+	Commit(writes []Row, done func(error))
+}
+
+// Key is the key of a row within its shard. Rows are ordered by its fields.
+type Key struct {
+	Family    string
+	At        int64
+	Name, Sub string
+}
+
+// The families of rows.
+const (
+	familyFence  = "fence"
+	familyState  = "state"
+	familyDue    = "due"
+	familyExpiry = "expiry"
+)
+
+// Row is a row, or in a commit with Delete set, its removal.
+type Row struct {
+	Key    Key
+	Value  []byte
+	Delete bool
+}
+
+// Buckets is the number of buckets that keys are hashed to, and so the highest number of shards.
+const Buckets = dbhook.Slots
+
+// BucketOf returns the bucket of a key. Stored rows depend on it.
+func BucketOf(key string) int { return int(hash(key) >> 52) }
+
+// ShardOf returns which of n shards a key belongs to.
+func ShardOf(key string, n int) int { return BucketOf(key) * n / Buckets }
+
+// firstBucket returns the lowest bucket of one of n shards.
+func firstBucket(shard, n int) int { return (shard*Buckets + n - 1) / n }
+
+// GroupOf returns a number that the shards in one Raft group share. It is a hint for placement only.
+func GroupOf(shard, n int) int { return firstBucket(shard, n) * dbhook.Groups / Buckets }
+
+func hash(key string) uint64 {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(key)) // never fails
+	return planner.Mix(h.Sum64())
+}
+
+// shardID names a shard in the database.
+type shardID struct {
+	space string
+	slot  int
+}
+
+// entityShard places a shard in the slot of one of its own buckets. Neighboring shards therefore share a Raft group,
+// and a node that holds a range of shards commits to few groups.
+func entityShard(kind string, shard, n int) shardID {
+	first := firstBucket(shard, n)
+	span := firstBucket(shard+1, n) - first
+	return shardID{"entities/" + kind, first + int(hash(kind)%uint64(span))}
+}
+
+func processShard(name string) shardID { return shardID{"process/" + name, BucketOf(name)} }
+
+// await runs an asynchronous operation and waits for its result or for ctx.
+func await(ctx context.Context, start func(done func(error))) error {
+	result := make(chan error, 1)
+	start(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// sleep reports false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-t.C:
+		return true
+	}
+}

@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"slices"
+	"sync"
+)
+
+// Shard is a part of a Space in the hands of the holder of one token.
+type Shard struct {
+	space  *Space
+	number int
+	token  uint64
+
+	mu sync.Mutex
+	// rows is set once the shard uses the table of shards. It must not be used before simpleOps has dropped to 0.
+	rows      Rows
+	confirmed bool          // the database was not upgraded when this holder began
+	simpleOps int           // operations under way on a Simple store
+	drained   chan struct{} // closed when simpleOps drops to 0; nil if nobody waits
+	// busy has the keys on which a Simple store is working, perhaps beyond its timeout. The channel closes afterwards.
+	busy  map[string]chan struct{}
+	slots chan struct{} // limits concurrent saves to a Simple store
+}
+
+// Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.
+func (s *Space) Shard(number int, token uint64) *Shard {
+	return &Shard{space: s, number: number, token: token, slots: make(chan struct{}, simpleSaves)}
+}
+
+// enter returns the shard's rows. If it has none yet, the caller uses the Simple store and then calls leave.
+func (s *Shard) enter(ctx context.Context) (Rows, error) {
+	space := s.space
+	s.mu.Lock()
+	if space.simple == nil && s.rows == nil && !s.confirmed && !space.Indexed() {
+		s.mu.Unlock()
+		// An earlier holder may have heard of the upgrade before this node.
+		if _, err := space.d.confirmUpgraded(ctx); err != nil {
+			return nil, err
+		}
+		s.mu.Lock()
+		s.confirmed = true
+	}
+	if s.rows == nil && (space.simple != nil || !space.d.upgraded.happened() && !space.Indexed()) {
+		s.simpleOps++
+		s.mu.Unlock()
+		return nil, nil
+	}
+	if s.rows == nil {
+		s.rows = space.d.rows(space.shardID(s.number), s.token, space.Indexed)
+	}
+	if s.simpleOps > 0 && s.drained == nil {
+		s.drained = make(chan struct{})
+	}
+	rows, drained := s.rows, s.drained
+	s.mu.Unlock()
+	if drained != nil {
+		select {
+		case <-drained:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return rows, nil
+}
+
+func (s *Shard) leave() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.simpleOps--; s.simpleOps == 0 && s.drained != nil {
+		close(s.drained)
+		s.drained = nil
+	}
+}
+
+// scan is Rows.Scan. A shard that has no rows yet is empty.
+func (s *Shard) scan(ctx context.Context, from Key, limit int) ([]Row, error) {
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	rows, err := s.enter(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if rows == nil {
+		s.leave()
+		return nil, nil
+	}
+	return rows.Scan(ctx, from, limit)
+}
+
+// Wake says that the entity of a key must be woken at a time.
+type Wake struct {
+	At  int64
+	Key string
+}
+
+// FirstWake is before all others.
+var FirstWake = Wake{At: math.MinInt64}
+
+// Next returns the lowest Wake after w.
+func (w Wake) Next() Wake { return Wake{w.At, w.Key + "\x00"} }
+
+// Due returns up to limit wake-ups in order of time, beginning at from.
+func (s *Shard) Due(ctx context.Context, from Wake, limit int) ([]Wake, error) {
+	rows, err := s.scan(ctx, dueKey(from.Key, from.At), limit)
+	list := make([]Wake, len(rows))
+	for i, r := range rows {
+		list[i] = Wake{r.Key.At, r.Key.Name}
+	}
+	return list, err
+}
+
+// pageSize is the number of records in a page of Keys.
+const pageSize = 256
+
+// Keys returns the keys of one page of records after the given key, as far as keep accepts them. last is where to
+// continue, or "" at the end.
+func (s *Shard) Keys(ctx context.Context, after string, keep func(r Record, wake int64) bool) (keys []string, last string, err error) {
+	rows, err := s.scan(ctx, stateKey(after+"\x00"), pageSize)
+	for _, row := range rows {
+		last = row.Key.Name
+		if r, wake, err := decodeRecord(row.Value); err == nil && keep(r, wake) { // a damaged record fails its own load
+			keys = append(keys, last)
+		}
+	}
+	return keys, last, err
+}
+
+// IndexExpiry calls load with the keys of all records whose due row is missing or too late for the kind's ExpireAfter,
+// as after that option was added or shortened. Loading such a key corrects its row. It reports whether there were
+// none; later calls are then cheap.
+func (s *Shard) IndexExpiry(ctx context.Context, load func(keys []string)) (done bool, err error) {
+	expire, mark := s.space.expire, Key{Family: familyExpiry}
+	var want []byte
+	if expire > 0 {
+		want = binary.BigEndian.AppendUint64(nil, uint64(expire))
+	}
+	marks, err := s.scan(ctx, mark, 1)
+	if err != nil || len(marks) == 0 && want == nil || len(marks) > 0 && slices.Equal(marks[0].Value, want) {
+		return err == nil, err
+	}
+	done = true
+	for after, more := "", expire > 0; more; more = after != "" {
+		var keys []string
+		keys, after, err = s.Keys(ctx, after, func(r Record, wake int64) bool { return wake == 0 || wake > r.Expires(expire) })
+		if err != nil {
+			return false, err
+		}
+		if len(keys) > 0 {
+			done = false
+			load(keys)
+		}
+	}
+	if !done {
+		return false, nil
+	}
+	err = await(ctx, func(done func(error)) { s.rows.Commit([]Row{{Key: mark, Value: want, Delete: want == nil}}, done) })
+	return err == nil, err
+}

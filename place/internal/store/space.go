@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+)
+
+func init() { banyan.RegisterType[kindRow]("#{}") }
+
+// kindRow is what the cluster remembers of a kind of entities.
+type kindRow struct {
+	Shards   int
+	Migrated bool // the table banyan_place has no rows of the kind, and never will
+}
+
+// Space is the storage of one kind of entities, or of one singleton or child of a tree.
+type Space struct {
+	d      *DB
+	name   string
+	shards int           // 0: a single process
+	expire time.Duration // 0: never
+	simple Simple        // the user's store; nil: the database
+
+	migrated event // never fires for a single process or a user's store
+}
+
+// Process returns the storage of a singleton or of a child of a tree. simple is nil for the database.
+func (d *DB) Process(ctx context.Context, name string, simple Simple) (*Space, error) {
+	s := &Space{d: d, name: name, simple: simple, migrated: newEvent()}
+	if simple != nil {
+		return s, nil
+	}
+	d.processes[name] = true
+	return s, d.openStates(ctx)
+}
+
+// Kind is the declaration of a kind of entities.
+type Kind struct {
+	Name   string
+	Shards int
+	Saved  bool
+	Simple Simple // nil: the database
+	Expire time.Duration
+	// Check decides whether Shards may be recorded. It is called unless the number is recorded already; recorded is
+	// 0 if the kind is new.
+	Check func(recorded int) error
+}
+
+// Entities records the kind's number of shards and returns its storage, which is nil unless k.Saved.
+func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
+	if d.kinds == nil {
+		if d.kinds, err = db.NewTable[string, kindRow](ctx, d.db, "banyan_place_kinds"); err != nil {
+			return nil, err
+		}
+	}
+	s := &Space{d: d, name: k.Name, shards: k.Shards, expire: k.Expire, simple: k.Simple, migrated: newEvent()}
+	inDB := k.Saved && k.Simple == nil
+	if inDB {
+		err = d.openStates(ctx)
+	} else if k.Saved {
+		err = d.openHints(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	row, err := s.record(ctx, k, inDB)
+	switch {
+	case err != nil || !k.Saved:
+		return nil, err
+	case inDB && row.Migrated:
+		s.migrated.fire()
+	case inDB:
+		d.poll(s.migrated, func() bool {
+			if !d.upgraded.happened() {
+				return false
+			}
+			row, _, err := d.kinds.Dirty(d.life, s.name)
+			return err == nil && row.Migrated
+		})
+	}
+	return s, nil
+}
+
+// record checks and writes the kind's row.
+func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err error) {
+	d := s.d
+	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
+		if row, err = d.kinds.Get(tx, k.Name); err != nil || row.Shards == k.Shards {
+			return err
+		}
+		if err := k.Check(row.Shards); err != nil {
+			return err
+		}
+		if row.Shards == 0 && inDB && d.upgraded.happened() {
+			// No node can have used the old table for this kind without creating this row first.
+			left, err := s.legacyNames(ctx, "", 1)
+			if err != nil {
+				return err
+			}
+			row.Migrated = len(left) == 0
+		}
+		row.Shards = k.Shards
+		return d.kinds.Put(tx, k.Name, row)
+	})
+	return row, err
+}
+
+// Upgraded is closed once the database may hold rows by shard. It is nil for a user's store.
+func (s *Space) Upgraded() <-chan struct{} {
+	if s.simple != nil {
+		return nil
+	}
+	return s.d.upgraded.c
+}
+
+// Migrated is closed once all records of the kind are in the table of shards.
+func (s *Space) Migrated() <-chan struct{} { return s.migrated.c }
+
+// Indexed reports whether Migrated is closed: then Shard.Due knows every wake-up.
+func (s *Space) Indexed() bool { return s.migrated.happened() }
+
+func (s *Space) shardID(shard int) shardID {
+	if s.shards == 0 {
+		return processShard(s.name)
+	}
+	return entityShard(s.name, shard, s.shards)
+}
+
+// simpleName is the name of a key in a Simple store.
+func (s *Space) simpleName(key string) string {
+	if s.shards == 0 {
+		return s.name
+	}
+	return s.name + ":" + key
+}

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// An awake entity has one timer, for its next reminder. Each reminder is a turn of its own.
+
+const (
+	firstReminderRetry = 200 * time.Millisecond
+	lastReminderRetry  = time.Minute
+)
+
+// firing is a reminder whose handler has been called, and the sequence number that its turn stages.
+type firing struct {
+	reminder store.Reminder
+	seq      uint64
+}
+
+// retry is the backoff of a failing reminder. The shard passes it from one activation to the next.
+type retry struct {
+	at       int64 // of the reminder: one that is set again starts afresh
+	failures int
+	until    int64
+}
+
+// ofProcess marks casts that mean nothing to the next activation.
+type ofProcess interface{ ofProcess() }
+
+// reminderTick is the cast of the timer.
+type reminderTick[S any] struct{}
+
+func (reminderTick[S]) ofProcess() {}
+
+func (reminderTick[S]) Cast(_ S, self *banyan.Self) error {
+	if a := activationOf(self); a != nil {
+		return a.fireReminder()
+	}
+	return nil
+}
+
+func tickAfter[S any](self *banyan.Self, d time.Duration) *banyan.Timer {
+	return banyan.CastAfter[S](self, d, reminderTick[S]{})
+}
+
+// nextReminder returns the index of the reminder that fires next, and its time. It is -1 if there is none. Of those
+// that are due, it is the one with the earliest time of its own.
+func nextReminder(list []store.Reminder, retries map[string]retry, now int64) (index int, at int64) {
+	index = -1
+	for i, r := range list {
+		when := r.At
+		if backoff := retries[r.Name]; backoff.at == r.At {
+			when = max(when, backoff.until)
+		}
+		if index < 0 || max(when, now) < max(at, now) || max(when, now) == max(at, now) && r.At < list[index].At {
+			index, at = i, when
+		}
+	}
+	return index, at
+}
+
+func (a *activation) nextReminder(list []store.Reminder) (r store.Reminder, wait time.Duration, ok bool) {
+	now := time.Now()
+	a.mu.Lock()
+	i, at := nextReminder(list, a.retries, now.UnixMicro())
+	a.mu.Unlock()
+	if i < 0 {
+		return r, 0, false
+	}
+	return list[i], max(time.UnixMicro(at).Sub(now), 0), true
+}
+
+// reminderDue reports whether the loaded record has a reminder to fire.
+func (a *activation) reminderDue() bool {
+	_, wait, ok := a.nextReminder(a.record.Reminders)
+	return ok && wait == 0
+}
+
+func (a *activation) armReminder() {
+	if a.reminderTimer != nil {
+		a.reminderTimer.Stop()
+		a.reminderTimer = nil
+	}
+	if _, wait, ok := a.nextReminder(a.reminders); ok {
+		a.reminderTimer = a.d.tickAfter(a.self, wait)
+	}
+}
+
+// fireReminder handles the next reminder, if it is due.
+func (a *activation) fireReminder() error {
+	r, wait, ok := a.nextReminder(a.reminders)
+	if !ok || wait > 0 || a.frozen {
+		a.armReminder()
+		return nil
+	}
+	name, spec := splitReminder(r)
+	handle, err := a.handlerOf(r)
+	var next time.Time
+	if err == nil && spec != "" {
+		next, err = nextOccurrence(spec, time.UnixMicro(r.At), time.Now())
+	}
+	a.mu.Lock()
+	if err != nil {
+		a.backOff(r)
+	} else {
+		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
+	}
+	a.mu.Unlock()
+	if err != nil {
+		a.tenure.p.node.Logger().Error("reminder cannot be read, retrying", "name", a.name, "reminder", name, "error", err)
+		a.armReminder()
+		return nil
+	}
+	a.reminders = withoutReminder(a.reminders, name) // first: the handler may set or cancel it
+	if !next.IsZero() {
+		r.At = storedTime(next)
+		a.reminders = append(slices.Clip(a.reminders), r)
+	}
+	return handle(a.state.value, a.self)
+}
+
+func (a *activation) handlerOf(r store.Reminder) (func(any, *banyan.Self) error, error) { //lint:any see reminderType
+	v, ok := reminderTypes.byName.Load(r.Message)
+	if !ok || !a.d.state.AssignableTo(v.(*reminderType).state) {
+		return nil, fmt.Errorf("this program has not registered message %q for %v: call place.RegisterReminder", r.Message, a.d.state)
+	}
+	return v.(*reminderType).decode(r.Data)
+}
+
+// backOff delays the next attempt at a reminder. With mu held.
+func (a *activation) backOff(r store.Reminder) {
+	b := a.retries[r.Name]
+	if b.at != r.At {
+		b = retry{at: r.At}
+	}
+	b.until = time.Now().Add(min(firstReminderRetry<<min(b.failures, 10), lastReminderRetry)).UnixMicro()
+	b.failures++
+	if a.retries == nil {
+		a.retries = map[string]retry{}
+	}
+	a.retries[r.Name] = b
+}
+
+// wakeTime returns when a stopped entity must be woken, or 0, and the backoffs to pass on. indexed says that the
+// store has exactly that time.
+func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retry) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, f := range a.fired {
+		a.backOff(f.reminder)
+	}
+	stored := a.durable.Reminders
+	retries = maps.Clone(a.retries)
+	maps.DeleteFunc(retries, func(name string, b retry) bool {
+		return !slices.ContainsFunc(stored, func(r store.Reminder) bool { return r.Name == name && r.At == b.at })
+	})
+	if len(retries) == 0 {
+		return a.entry.Wake(), a.failed == nil, nil
+	}
+	for _, r := range []store.Record{a.durable.Record, a.staged.Record} { // after a failed save either may be stored
+		_, next := nextReminder(r.Reminders, retries, 0)
+		at = store.Earlier(at, store.Earlier(next, r.Expires(a.d.expire)))
+	}
+	return at, false, retries
+}

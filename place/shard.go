@@ -1,0 +1,457 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() {
+	banyan.RegisterCall[wakeEntity]("banyan_place_wake")
+	banyan.RegisterCall[wakeForProcess]("") // it may get fields
+}
+
+// shard is the process that activates the entities of a part of the keys. It never waits for one of them, and it has
+// no periodic work. Every event updates one entity's record and then calls advance.
+type shard struct {
+	p      *Placer
+	kind   *entityKind
+	local  *localKind
+	tenure *tenure
+	self   *banyan.Self
+	number int
+
+	entities   map[string]*entity
+	live       int  // entities that have an activation
+	collecting bool // casts that an earlier holder left are being fetched; nothing starts before them
+	leaving    *departure
+	wakeups    *wakeups
+}
+
+// entity is what a shard remembers of a key. A sleeping key has none, unless casts or a backoff wait for it.
+type entity struct {
+	key string
+	// a is nil while the key sleeps. ready says that its constructor has returned.
+	a     *activation
+	ready bool
+
+	waiting   []waiter
+	deletions []deletion
+	left      []banyan.Leftover // casts that follow those of a
+	woken     bool              // a wake-up is due, and no activation has read the record since
+	unblock   func()            // frees the slot of the wake-up that started a
+	retries   map[string]retry
+
+	used  time.Time   // when a caller last asked for it
+	timer *time.Timer // the next check: for idleness if it is awake, else for forgetting it
+
+	err      error // of the last start
+	failures int   // of starts, in a row
+	failedAt time.Time
+	crashes  int // since left was last empty
+}
+
+// waiter is a caller that needs the entity's process.
+type waiter struct {
+	reply banyan.Later[banyan.PID]
+	wakeForProcess
+}
+
+const (
+	maxWaiting = 10_000 // callers of one key
+
+	// After a failed start, callers get its error for a time that doubles.
+	firstStartRetry = 200 * time.Millisecond
+	lastStartRetry  = 5 * time.Second
+	// Reminders and leftover casts retry a start with the same backoff, up to this.
+	lastUnattendedRetry = time.Minute
+
+	// Leftover casts are dropped after so many failed starts, or crashes, in a row.
+	maxFailedStarts = 10
+	maxCrashes      = 100
+
+	minAwake    = time.Second           // after a caller was given the PID
+	redeliverIn = 50 * time.Millisecond // a cast that found the mailbox full
+)
+
+// wakeEntity asks for the process of a key.
+type wakeEntity struct{ Key string }
+
+// wakeForProcess is wakeEntity from a placed process, which a leaving shard may have to serve: see shard_leave.go.
+type wakeForProcess struct {
+	Key string
+	// Urgent says that the caller is stopping, and cannot before it has been served.
+	Urgent bool
+	// Cast says that the mailbox of a stopping process will do.
+	Cast bool
+}
+
+func (wakeEntity) Idempotent() bool     { return true }
+func (wakeForProcess) Idempotent() bool { return true }
+
+func (m wakeEntity) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
+	return wakeForProcess{Key: m.Key}.Call(s, self)
+}
+
+func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
+	e, err := s.requested(m.Key)
+	if err != nil {
+		return banyan.PID{}, err
+	}
+	e.used = time.Now()
+	if e.a == nil && e.used.Before(e.retryAt(lastStartRetry)) {
+		return banyan.PID{}, e.err
+	}
+	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
+		return pid, nil
+	}
+	e.waiting = append(e.waiting, waiter{banyan.Defer[banyan.PID](self), m})
+	s.advance(e)
+	return banyan.PID{}, nil
+}
+
+func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
+	t := activationOf(self).tenure
+	p := t.p
+	// The entities of a shard that was killed may still be saving.
+	if err := t.await(self, 1); err != nil {
+		return nil, err
+	}
+	child := p.trees[k.shards].children[t.name[len(k.d.name)+1:]]
+	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, number: child.copy, entities: map[string]*entity{}}
+	s.wakeups = newWakeups(s)
+	s.local.figures.shards.Add(1)
+	self.Go(func(ctx context.Context) error {
+		s.wakeups.run(ctx)
+		s.local.figures.shards.Add(-1)
+		return nil
+	})
+	if s.local.space != nil && len(k.d.stores) == 0 {
+		self.Go(s.wakeups.indexExpiry)
+	}
+	if sources := child.sources(); len(sources) > 0 {
+		if sources[len(sources)-1] != p.node.Name() {
+			s.local.figures.moves.Add(1)
+		}
+		s.collecting = true
+		self.Go(func(context.Context) error {
+			left := p.collect(t, sources, k.leftover, func(ctx context.Context, casts []leftNote) { p.sendNotes(ctx, k, casts) })
+			s.do(func() { s.collected(left) })
+			return nil
+		})
+	}
+	return s, nil
+}
+
+// do runs f as a turn of the shard. It may be called from any goroutine.
+func (s *shard) do(f func()) { hooks.Do(s.self, f) }
+
+func (s *shard) collected(left map[string][]banyan.Leftover) {
+	s.collecting = false
+	for key, list := range left {
+		e := s.entity(key)
+		e.left = append(list, e.left...)
+	}
+	for _, e := range s.entities {
+		s.advance(e)
+	}
+	s.leaveIfEmpty()
+}
+
+func (s *shard) entity(key string) *entity {
+	e := s.entities[key]
+	if e == nil {
+		e = &entity{key: key}
+		s.entities[key] = e
+	}
+	return e
+}
+
+// requested returns the entity that a caller asks for.
+func (s *shard) requested(key string) (*entity, error) {
+	if n := s.kind.ShardOf(key); n != s.number {
+		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: all nodes must give Shards the same number", s.kind.entityName(key), n, s.number)
+	}
+	e := s.entity(key)
+	if len(e.waiting)+len(e.deletions) >= maxWaiting {
+		return nil, banyan.ErrMailboxFull
+	}
+	return e, nil
+}
+
+// retryAt returns when a start may be tried again.
+func (e *entity) retryAt(limit time.Duration) time.Time {
+	if e.failures == 0 {
+		return time.Time{}
+	}
+	return e.failedAt.Add(min(firstStartRetry<<min(e.failures-1, 10), limit))
+}
+
+// serves returns the process that a caller may send to now.
+func (s *shard) serves(e *entity, m wakeForProcess) (banyan.PID, bool) {
+	if !e.ready {
+		return banyan.PID{}, false
+	}
+	phase, pid := e.a.status()
+	switch {
+	case m.Cast:
+		return pid, phase < flushing
+	case s.leaving != nil:
+		return pid, m.Urgent && e.a.admit(1)
+	}
+	return pid, phase == running
+}
+
+// advance does what is next for an entity.
+func (s *shard) advance(e *entity) {
+	switch {
+	case s.collecting:
+	case e.a != nil:
+		s.serve(e)
+	case s.leaving != nil:
+		s.admit(e)
+	case len(e.deletions) > 0:
+		s.start(e, e.deletions[0].purpose)
+	case len(e.waiting) > 0:
+		s.start(e, forMessage)
+	default:
+		s.rest(e)
+	}
+}
+
+// serve passes on what waits for an entity that has an activation.
+func (s *shard) serve(e *entity) {
+	if !e.ready {
+		return
+	}
+	for len(e.left) > 0 {
+		if err := hooks.Deliver(e.a.self, e.left[0]); err != nil {
+			if !errors.Is(err, banyan.ErrNoProcess) {
+				s.checkIn(e, redeliverIn)
+			}
+			break
+		}
+		e.left = e.left[1:]
+	}
+	if len(e.deletions) > 0 && s.leaving == nil {
+		e.a.stop(time.Time{})
+	}
+	e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {
+		pid, ok := s.serves(e, w.wakeForProcess)
+		if ok {
+			_ = w.reply.Reply(pid) // the caller may have given up
+		}
+		return ok
+	})
+}
+
+// rest handles a sleeping entity that no caller waits for: it starts it for casts or a wake-up that are due, schedules
+// those that are not, and forgets the entity when nothing is left.
+func (s *shard) rest(e *entity) {
+	now, retryAt := time.Now(), e.retryAt(lastUnattendedRetry)
+	castAt, casts := firstLeftover(e.left)
+	switch {
+	case now.Before(retryAt) && (casts || e.woken):
+		s.wakeups.add(e.key, retryAt.UnixMicro())
+	case casts && !castAt.After(now):
+		s.start(e, forMessage)
+	case e.woken && s.tenure.store != nil:
+		s.start(e, forReminder)
+	case casts:
+		s.wakeups.add(e.key, storedTime(castAt))
+	case e.failures > 0 && now.Before(e.failedAt.Add(2*lastStartRetry)):
+		s.checkIn(e, 2*lastStartRetry)
+	case len(e.retries) == 0:
+		s.checkIn(e, 0)
+		delete(s.entities, e.key)
+	}
+}
+
+// start activates an entity on a goroutine: the store and the constructor may take their time.
+func (s *shard) start(e *entity, why purpose) {
+	if why == forDelete {
+		e.left = nil
+	}
+	var left []banyan.Leftover
+	if why == forMessage || why == forReminder {
+		left, e.left = e.left, nil
+	}
+	a := s.tenure.activate(s.kind.d, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
+	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
+	a.admitted = s.leaving != nil
+	e.a, e.ready, e.retries = a, false, nil
+	s.live++
+	s.checkIn(e, 0)
+	s.self.Go(func(ctx context.Context) error {
+		err := a.load(ctx)
+		if err == nil && (why == forDelete || why == forReminder && !a.reminderDue()) {
+			err = banyan.ErrNormal
+		}
+		if err == nil {
+			_, err = s.kind.d.spawn(s.p.node, a.spawnOptions(s.local.uniqueName(e.key))...)
+		}
+		if err != nil {
+			a.Exit(err)
+		} else if why != forPrune {
+			s.do(func() { s.started(e, a) })
+		}
+		return nil
+	})
+}
+
+func (s *shard) started(e *entity, a *activation) {
+	if e.a != a { // it has stopped already
+		return
+	}
+	e.ready, e.err, e.failures = true, nil, 0
+	e.freeSlot()
+	if a.admitted {
+		s.serveAdmitted(e)
+		return
+	}
+	e.used = time.Now()
+	s.checkAwake(e)
+	s.advance(e)
+}
+
+func (e *entity) freeSlot() {
+	if e.unblock != nil {
+		e.unblock()
+		e.unblock = nil
+	}
+}
+
+// stopped takes over what an activation leaves.
+func (s *shard) stopped(e *entity) {
+	a := e.a
+	e.a, e.ready, e.left = nil, false, append(a.left, e.left...)
+	s.live--
+	e.freeSlot()
+	s.checkIn(e, 0)
+	e.retries = a.retries
+	if a.entry != nil {
+		var at int64
+		var indexed bool
+		at, indexed, e.retries = a.wakeTime()
+		e.woken = false
+		s.wakeups.set(e.key, at, indexed)
+	}
+	switch {
+	case a.reason == errStartAborted || !s.tenure.valid():
+	case a.purpose == forDelete || a.purpose == forPrune:
+		s.deleted(e, a)
+	case !a.started && (a.reason != banyan.ErrNormal || !a.pid.IsZero()):
+		s.failedToStart(e, a.reason)
+	case !a.started:
+		e.err, e.failures = nil, 0
+	case banyan.Abnormal(a.reason) && len(e.left) > 0:
+		if e.crashes++; e.crashes > maxCrashes {
+			s.dropCasts(e, a.reason)
+		}
+	default:
+		e.crashes = 0
+	}
+	if s.tenure.valid() { // else the shard is about to be killed
+		s.advance(e)
+		s.leaveIfEmpty()
+	}
+}
+
+// deleted answers the request that an activation has carried out.
+func (s *shard) deleted(e *entity, a *activation) {
+	reply := e.deletions[0].reply
+	e.deletions = e.deletions[1:]
+	switch {
+	case a.failed != nil:
+		_ = reply.Fail(a.failed) // the caller may have given up
+	case a.purpose == forDelete && a.reason != banyan.ErrNormal, a.purpose == forPrune && a.entry == nil:
+		_ = reply.Fail(a.reason)
+	default: // a key whose constructor fails is not pruned
+		e.err, e.failures = nil, 0
+		_ = reply.Reply(a.erased)
+	}
+}
+
+func (s *shard) failedToStart(e *entity, err error) {
+	s.local.figures.failed.Add(1)
+	s.p.node.Logger().Error("entity failed to start", "name", s.kind.entityName(e.key), "error", err)
+	e.err, e.failedAt = err, time.Now()
+	if e.failures++; e.failures >= maxFailedStarts && len(e.left) > 0 {
+		s.dropCasts(e, err)
+	}
+	for _, w := range e.waiting {
+		_ = w.reply.Fail(err) // the caller may have given up
+	}
+	e.waiting = nil
+}
+
+func (s *shard) dropCasts(e *entity, cause error) {
+	s.p.node.Logger().Error("casts dropped: their entity keeps failing", "name", s.kind.entityName(e.key), "messages", len(e.left), "error", cause)
+	e.left, e.crashes = nil, 0
+}
+
+// checkIn replaces the entity's timer. 0 stops it.
+func (s *shard) checkIn(e *entity, d time.Duration) {
+	if e.timer != nil {
+		e.timer.Stop()
+		e.timer = nil
+	}
+	if d > 0 {
+		e.timer = time.AfterFunc(d, func() { s.do(func() { s.check(e) }) })
+	}
+}
+
+func (s *shard) check(e *entity) {
+	if s.entities[e.key] != e {
+		return
+	}
+	if e.ready {
+		s.checkAwake(e)
+	}
+	s.advance(e)
+}
+
+// checkAwake stops an entity that is idle or has expired, or else sets its timer for when that may be.
+func (s *shard) checkAwake(e *entity) {
+	d, now := s.kind.d, time.Now()
+	var at int64
+	if d.expire > 0 {
+		at = now.Add(d.expire).UnixMicro()
+		at = store.Earlier(at, e.a.expires())
+	}
+	if d.idle > 0 {
+		since := now
+		if i, ok := s.p.node.Info(e.a.pid); ok && atRest(i) {
+			since = later(i.Active, e.used)
+		}
+		at = store.Earlier(at, storedTime(later(since.Add(d.idle), e.used.Add(minAwake))))
+	}
+	switch wait := time.UnixMicro(at).Sub(now); {
+	case at == 0:
+	case wait > 0:
+		s.checkIn(e, wait)
+	default:
+		e.a.stop(time.Time{})
+	}
+}
+
+// expires returns when the record expires unless it changes, or 0.
+func (a *activation) expires() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.staged.Expires(a.d.expire)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}

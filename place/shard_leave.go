@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// A leaving shard stops all its entities between turns, and lets new callers wait for the next holder. But a running
+// turn may need another entity of this shard, directly or through other processes, and that shard cannot move before
+// the turn is over. So the shard starts a stopped entity again, for the waiting calls only:
+//
+//   - at once for a caller that is itself stopping. These calls descend from turns that were running when a stop
+//     began, so there are finitely many.
+//   - for all waiting callers if turns are still running after a stall time, since the dependency may lead through a
+//     process or goroutine that is not stopping. The time doubles, so that the shard drains in between.
+
+// departure is the state of a shard that is leaving.
+type departure struct {
+	began time.Time
+	stall time.Duration
+}
+
+const (
+	firstStall = 50 * time.Millisecond
+	// admitTime is how long after the beginning entities are still started.
+	admitTime = replyGrace + 2*stopTime
+	// admittedTime is how long such an entity waits for its calls.
+	admittedTime = 500 * time.Millisecond
+)
+
+// leave stops the shard gracefully.
+func (s *shard) leave() {
+	if s.leaving != nil {
+		return
+	}
+	s.leaving = &departure{began: time.Now(), stall: firstStall}
+	for _, e := range s.entities {
+		if e.a != nil && e.a.purpose != forDelete {
+			e.a.stop(time.Now().Add(saveTime))
+		}
+	}
+	s.watchStall()
+	s.leaveIfEmpty()
+}
+
+func (s *shard) watchStall() {
+	time.AfterFunc(s.leaving.stall, func() { s.do(s.stalled) })
+	s.leaving.stall *= 2
+}
+
+func (s *shard) stalled() {
+	if time.Since(s.leaving.began) > admitTime {
+		return
+	}
+	if s.inTurn() {
+		for _, e := range s.entities {
+			for i := range e.waiting {
+				e.waiting[i].Urgent = true
+			}
+			if e.a == nil && len(e.deletions) > 0 && !s.collecting {
+				s.start(e, e.deletions[0].purpose)
+			} else {
+				s.advance(e)
+			}
+		}
+	}
+	s.watchStall()
+}
+
+// inTurn reports whether an entity still has a process, as opposed to waiting for its last save.
+func (s *shard) inTurn() bool {
+	for _, e := range s.entities {
+		if e.a != nil {
+			if phase, _ := e.a.status(); phase < flushing {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// admit starts a sleeping entity of a leaving shard, if an urgent caller waits for it.
+func (s *shard) admit(e *entity) {
+	if slices.ContainsFunc(e.waiting, func(w waiter) bool { return w.Urgent }) && time.Since(s.leaving.began) < admitTime {
+		s.start(e, forMessage)
+		a := e.a
+		time.AfterFunc(stopTime, func() { a.stop(time.Now().Add(saveTime)) }) // in case its constructor hangs
+	}
+}
+
+// serveAdmitted gives an admitted entity its callers, and has it stop after their calls.
+func (s *shard) serveAdmitted(e *entity) {
+	a, wait := e.a, time.Duration(0)
+	if slices.ContainsFunc(e.waiting, func(w waiter) bool { return w.Urgent && !w.Cast }) {
+		wait = admittedTime
+	}
+	s.serve(e)
+	time.AfterFunc(wait, func() { a.stop(time.Now().Add(saveTime)) })
+}
+
+// leaveIfEmpty exits once the last entity has stopped. Callers that still wait are told so, and ask the next holder.
+func (s *shard) leaveIfEmpty() {
+	if s.leaving == nil || s.live > 0 || s.collecting {
+		return
+	}
+	left := map[string][]banyan.Leftover{}
+	for key, e := range s.entities {
+		s.checkIn(e, 0)
+		if len(e.left) > 0 {
+			left[key] = e.left
+		}
+	}
+	s.p.leaveCasts(s.tenure, left)
+	clear(s.entities)
+	s.self.Stop(banyan.ErrShutdown)
+}

@@ -1,0 +1,259 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"container/heap"
+	"context"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// wakeups wakes the sleeping entities of a shard when they are due. It reads the store's index in order of time and
+// stops at the first row in the future, so its cost follows what is due and not what is stored. Times that the index
+// does not have (hints of a two-method store, backoffs, timers) are kept in memory.
+type wakeups struct {
+	s    *shard
+	kick chan struct{}
+
+	mu sync.Mutex
+	// Every row of the index before cursor has been reported. next is when to read on from there; 0: never.
+	cursor store.Wake
+	next   int64
+	rewind int64 // a row may have appeared at this time since the last read began; 0: none
+	times  map[string]int64
+	queue  wakeQueue // times by time, and entries that times no longer has
+}
+
+const (
+	// dueStarts is the number of entities of a kind that a node starts at a time because they are due. A start counts
+	// for dueStartTime at most, so that constructors that hang delay nobody else for long.
+	dueStarts    = 64
+	dueStartTime = 100 * time.Millisecond
+
+	duePage      = 16 // rows of the first read; doubled while all are due
+	maxDuePage   = 512
+	minScanPause = 10 * time.Millisecond
+	scanRetry    = 250 * time.Millisecond
+	// maxSleep bounds the effect of a step of the wall clock.
+	maxSleep = time.Minute
+	// expiryRecheck is the pause between two passes of indexExpiry.
+	expiryRecheck = time.Minute
+)
+
+func newWakeups(s *shard) *wakeups {
+	return &wakeups{s: s, kick: make(chan struct{}, 1), cursor: store.FirstWake, times: map[string]int64{}}
+}
+
+// set replaces the wake-up time of a key; 0 is none. indexed says that the store has this time.
+func (w *wakeups) set(key string, at int64, indexed bool) {
+	w.mu.Lock()
+	delete(w.times, key)
+	inIndex := indexed && at > time.Now().UnixMicro() && w.s.local.space.Indexed()
+	sooner := inIndex && store.Earlier(w.next, at) != w.next
+	if inIndex {
+		w.next, w.rewind = store.Earlier(w.next, at), store.Earlier(w.rewind, at)
+	}
+	w.mu.Unlock()
+	if sooner {
+		w.poke()
+	} else if !inIndex && at != 0 {
+		w.add(key, at)
+	}
+}
+
+// add wakes a key no later than at.
+func (w *wakeups) add(key string, at int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if old := w.times[key]; store.Earlier(old, at) == old {
+		return
+	}
+	w.times[key] = at
+	if len(w.queue) > 2*len(w.times)+duePage {
+		w.queue = w.queue[:0]
+		for key, at := range w.times {
+			w.queue = append(w.queue, store.Wake{At: at, Key: key})
+		}
+		heap.Init(&w.queue)
+	} else {
+		heap.Push(&w.queue, store.Wake{At: at, Key: key})
+	}
+	if w.queue[0].Key == key {
+		w.poke()
+	}
+}
+
+func (w *wakeups) poke() {
+	select {
+	case w.kick <- struct{}{}:
+	default:
+	}
+}
+
+// run returns when ctx is done.
+func (w *wakeups) run(ctx context.Context) {
+	var upgraded, migrated <-chan struct{}
+	if space := w.s.local.space; space != nil {
+		upgraded, migrated = space.Upgraded(), space.Migrated()
+		w.loadHints(ctx)
+	}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		restart := false
+		select {
+		case <-ctx.Done():
+			return
+		case <-upgraded: // the first read also writes the shard's fence
+			upgraded, restart = nil, true
+		case <-migrated:
+			migrated, restart = nil, true
+		case <-w.kick:
+		case <-timer.C:
+		}
+		if restart {
+			w.mu.Lock()
+			w.cursor, w.next = store.FirstWake, 1
+			w.mu.Unlock()
+		}
+		next := w.wakeFromMemory(ctx)
+		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {
+			timer.Stop()
+		} else {
+			timer.Reset(min(time.Until(time.UnixMicro(next)), maxSleep))
+		}
+	}
+}
+
+func (w *wakeups) loadHints(ctx context.Context) {
+	for {
+		hints, err := w.s.tenure.store.Hints(ctx)
+		if err == nil {
+			for _, h := range hints {
+				w.add(h.Key, h.At)
+			}
+			return
+		}
+		if !sleep(ctx, scanRetry) {
+			return
+		}
+	}
+}
+
+// wakeFromMemory wakes a page of keys, and returns when to call it again.
+func (w *wakeups) wakeFromMemory(ctx context.Context) (next int64) {
+	var keys []string
+	now := time.Now().UnixMicro()
+	w.mu.Lock()
+	for len(w.queue) > 0 && next == 0 {
+		first := w.queue[0]
+		current := w.times[first.Key] == first.At
+		if current && (first.At > now || len(keys) == maxDuePage) {
+			next = first.At
+			continue
+		}
+		if heap.Pop(&w.queue); current {
+			delete(w.times, first.Key)
+			keys = append(keys, first.Key)
+		}
+	}
+	w.mu.Unlock()
+	w.wake(ctx, keys)
+	return next
+}
+
+// wakeFromIndex wakes the keys whose rows are due, and returns when to call it again.
+func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
+	w.mu.Lock()
+	if next = w.next; next == 0 || next > time.Now().UnixMicro() {
+		w.mu.Unlock()
+		return next
+	}
+	if w.rewind != 0 && w.rewind <= w.cursor.At {
+		w.cursor = store.Wake{At: w.rewind}
+	}
+	cursor := w.cursor
+	w.rewind, next = 0, 0
+	w.mu.Unlock()
+	for limit, more := duePage, true; more; limit = min(2*limit, maxDuePage) {
+		page, err := w.s.tenure.store.Due(ctx, cursor, limit)
+		now := time.Now()
+		if err != nil {
+			next = now.Add(scanRetry).UnixMicro()
+		}
+		var keys []string
+		for _, row := range page {
+			if row.At > now.UnixMicro() {
+				next = max(row.At, now.Add(minScanPause).UnixMicro())
+				break
+			}
+			keys, cursor = append(keys, row.Key), row.Next()
+		}
+		w.wake(ctx, keys)
+		more = next == 0 && len(page) > 0 && ctx.Err() == nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.cursor, w.next = cursor, store.Earlier(next, w.rewind)
+	return w.next
+}
+
+// wake hands keys to the shard, each when a start slot is free.
+func (w *wakeups) wake(ctx context.Context, keys []string) {
+	s := w.s
+	for _, key := range keys {
+		select {
+		case s.local.dueSlots <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		timer := time.AfterFunc(dueStartTime, func() { <-s.local.dueSlots })
+		unblock := func() {
+			if timer.Stop() {
+				<-s.local.dueSlots
+			}
+		}
+		s.do(func() {
+			e := s.entity(key)
+			asleep := e.a == nil
+			e.woken = s.tenure.store != nil
+			if s.advance(e); asleep && e.a != nil {
+				e.unblock = unblock
+			} else {
+				unblock()
+			}
+		})
+	}
+}
+
+// indexExpiry gives the records that were stored without the current ExpireAfter their wake-up time.
+func (w *wakeups) indexExpiry(ctx context.Context) error {
+	select {
+	case <-w.s.local.space.Migrated():
+	case <-ctx.Done():
+		return nil
+	}
+	for {
+		done, _ := w.s.tenure.store.IndexExpiry(ctx, func(keys []string) { w.wake(ctx, keys) })
+		if done || !sleep(ctx, expiryRecheck) {
+			return nil
+		}
+	}
+}
+
+// wakeQueue implements heap.Interface.
+type wakeQueue []store.Wake
+
+func (q wakeQueue) Len() int           { return len(q) }
+func (q wakeQueue) Less(i, j int) bool { return q[i].At < q[j].At }
+func (q wakeQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *wakeQueue) Push(x any)        { *q = append(*q, x.(store.Wake)) } //lint:any of heap.Interface
+
+func (q *wakeQueue) Pop() any { //lint:any of heap.Interface
+	last := (*q)[len(*q)-1]
+	*q = (*q)[:len(*q)-1]
+	return last
+}

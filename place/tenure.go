@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// tenure is the time in which this node holds a singleton, a child of a tree or a shard under one token. It outlives
+// restarts of the process. The entities of a shard are activations of the shard's tenure.
+type tenure struct {
+	p     *Placer
+	name  string
+	tree  *Supervisor // nil for a singleton
+	token db.Token
+	store *store.Shard // nil if nothing is saved
+	lost  atomic.Bool
+
+	mu      sync.Mutex
+	live    map[*activation]struct{} // not stopped yet
+	unsaved error                    // the first state that was lost on the way out
+	changed news                     // that live has shrunk
+}
+
+func (p *Placer) newTenure(name string, token db.Token, space *store.Space, shard int) *tenure {
+	t := &tenure{p: p, name: name, token: token, live: map[*activation]struct{}{}}
+	if space != nil {
+		t.store = space.Shard(shard, token.Value())
+	}
+	return t
+}
+
+func (t *tenure) valid() bool { return !t.lost.Load() && t.token.Valid() }
+
+// activate returns an activation in state starting. The caller spawns its process, or calls Exit.
+func (t *tenure) activate(d *declaration, name string, left []banyan.Leftover, onStopped func()) *activation {
+	a := &activation{tenure: t, d: d, name: name, left: left, onStopped: onStopped}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.live[a] = struct{}{}
+	return a
+}
+
+func (t *tenure) remove(a *activation) {
+	t.mu.Lock()
+	delete(t.live, a)
+	t.mu.Unlock()
+	t.changed.tell()
+}
+
+func (t *tenure) activations() []*activation {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Collect(maps.Keys(t.live))
+}
+
+// kill kills all processes: the place is lost.
+func (t *tenure) kill() {
+	t.lost.Store(true)
+	t.killActivations()
+}
+
+func (t *tenure) killActivations() {
+	for _, a := range t.activations() {
+		a.kill()
+	}
+}
+
+// await waits until at most n activations are left.
+func (t *tenure) await(ctx context.Context, n int) error {
+	for {
+		changed := t.changed.wait()
+		t.mu.Lock()
+		left := len(t.live)
+		t.mu.Unlock()
+		if left <= n {
+			return nil
+		}
+		if err := changed.Wait(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+// reportLoss logs changes that were acknowledged and could not be saved, and keeps the error for Move and Drain.
+func (t *tenure) reportLoss(name string, cause error) {
+	t.p.node.Logger().Error("state changes lost: the last save failed", "name", name, "error", cause)
+	err := fmt.Errorf("%q: %w: %w", name, ErrNotSaved, cause)
+	if t.p.cluster.Self().State == cluster.Draining {
+		t.p.losses.add(err)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.unsaved == nil {
+		t.unsaved = err
+	}
+}
+
+// takeLoss returns the text of the first loss since the last call, for another node. It is "" if there was none.
+func (t *tenure) takeLoss() string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	err := t.unsaved
+	if t.unsaved = nil; err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// reportedLoss is the error for a text of takeLoss.
+type reportedLoss string
+
+func (e reportedLoss) Error() string { return string(e) }
+func (e reportedLoss) Unwrap() error { return ErrNotSaved }
+
+func lossOf(text string) error {
+	if text == "" {
+		return nil
+	}
+	return reportedLoss(text)
+}
+
+// losses counts the states that were lost on this node while it was draining.
+type losses struct {
+	mu    sync.Mutex
+	first error
+	count int
+}
+
+func (l *losses) add(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.count++; l.first == nil {
+		l.first = err
+	}
+}
+
+// take returns the losses since the last call.
+func (l *losses) take() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	err, count := l.first, l.count
+	if l.first, l.count = nil, 0; count > 1 {
+		return errors.Join(err, fmt.Errorf("and %d more, which the log lists", count-1))
+	}
+	return err
+}
+
+// startFailure remembers why a singleton or child last failed to start on this node, for its callers.
+type startFailure struct{ last atomic.Pointer[error] }
+
+func (f *startFailure) set(err error) {
+	if err == nil {
+		f.last.Store(nil)
+	} else {
+		f.last.Store(&err)
+	}
+}
+
+// explain adds the start error to the error of a caller that did not find the process.
+func (f *startFailure) explain(err error) error {
+	if last := f.last.Load(); last != nil {
+		return turn.Verdict{Err: fmt.Errorf("%w; its last start on this node failed: %w", err, banyan.Nested(*last))}
+	}
+	return err
+}
