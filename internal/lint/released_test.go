@@ -4,10 +4,14 @@ package lint
 
 import (
 	"bytes"
+	"cmp"
+	"flag"
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,40 +20,104 @@ import (
 	"testing"
 )
 
-const mendReleased = "\n\tMend: programs that were written when this was released use it. Leave it as it was, let it do its work by what is new, and say" +
-	"\n\t\"Deprecated: use ...\" in its comment. What may come is in api/released/README.md."
+const mendReleased = "\n\tFix: released programs depend on it. Keep it, implement it with its replacement, and add" +
+	"\n\t\"Deprecated: use ...\" to its comment. api/released/README.md lists the compatible changes."
 
-// TestReleasedAPI compares the API with that of the commit whose programs go on compiling (api/released).
+// releases maps each released commit to the number of listings in its directory under api/released. The count
+// detects a deleted listing.
+var releases = map[string]int{
+	"5d72ca1": 22,
+	"6fe7244": 36,
+}
+
+var freeze = flag.String("freeze", "", "write the current API to api/released/`commit`, which must not exist")
+
+// TestReleasedAPI checks that the current API is a superset of the API of every release.
 func TestReleasedAPI(t *testing.T) {
-	files, err := filepath.Glob(filepath.Join(root, "api", "released", "*.txt"))
-	if err != nil || len(files) < 22 {
-		t.Fatalf("api/released has %d files, and had 22 (%v)", len(files), err)
+	dir := filepath.Join(root, "api", "released")
+	if *freeze != "" {
+		freezeAPI(t, filepath.Join(dir, *freeze))
 	}
-	pkgs := list(t, "linux")
-	for _, name := range files {
-		b, err := os.ReadFile(name)
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		if _, ok := releases[e.Name()]; e.IsDir() && !ok {
+			t.Errorf("api/released/%s is not checked: add it to releases in internal/lint/released_test.go", e.Name())
+		}
+	}
+	for _, commit := range slices.Sorted(maps.Keys(releases)) {
+		t.Run(commit, func(t *testing.T) {
+			files, err := filepath.Glob(filepath.Join(dir, commit, "*.txt"))
+			if err != nil || len(files) != releases[commit] {
+				t.Fatalf("api/released/%s has %d listings, want %d (%v)", commit, len(files), releases[commit], err)
+			}
+			for _, name := range files {
+				checkListing(t, name)
+			}
+		})
+	}
+}
+
+// checkListing reports every incompatible change to the package that a frozen listing describes.
+func checkListing(t *testing.T, name string) {
+	t.Helper()
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, _, _ := strings.Cut(string(b), "\n")
+	_, path, _ := strings.Cut(first, " // ")
+	p, err := sourcePackage(path)
+	if err != nil {
+		t.Errorf("load package %s: %v%s", path, err, mendReleased)
+		return
+	}
+	broken, err := breaks(string(b), listing(parse(t, p)))
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	for _, what := range broken {
+		t.Errorf("%s: %s%s", path, what, mendReleased)
+	}
+}
+
+// sourcePackage returns the files that a package of this repository has on Linux. Unlike go list, it also finds the
+// contrib modules, and does not need their dependencies.
+func sourcePackage(importPath string) (pkg, error) {
+	linux := build.Default
+	linux.GOOS, linux.GOARCH, linux.CgoEnabled = "linux", "amd64", false
+	p, err := linux.ImportDir(filepath.Join(root, filepath.FromSlash(rel(importPath))), 0)
+	return pkg{ImportPath: importPath, Dir: p.Dir, Name: p.Name, GoFiles: p.GoFiles}, err
+}
+
+// freezeAPI creates dir and writes a listing for each public package and each contrib module to it.
+func freezeAPI(t *testing.T, dir string) {
+	t.Helper()
+	pkgs := public(t)
+	mods, _ := filepath.Glob(filepath.Join(root, "contrib", "*", "go.mod")) // the pattern is valid
+	for _, mod := range mods {
+		p, err := sourcePackage(module + "/contrib/" + filepath.Base(filepath.Dir(mod)))
 		if err != nil {
 			t.Fatal(err)
 		}
-		first, _, _ := strings.Cut(string(b), "\n")
-		_, path, _ := strings.Cut(first, " // ")
-		p, ok := pkgs[path]
-		if !ok {
-			t.Errorf("package %s is gone.%s", path, mendReleased)
-			continue
+		if !slices.Equal(p.GoFiles, []string{"doc.go"}) { // contrib/browser has only tests
+			pkgs = append(pkgs, p)
 		}
-		fset, d := parse(t, p)
-		broken, err := breaks(string(b), listing(fset, d))
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		for _, what := range broken {
-			t.Errorf("%s: %s%s", path, what, mendReleased)
+	}
+	if err := os.Mkdir(dir, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	for _, p := range pkgs {
+		name := cmp.Or(strings.ReplaceAll(p.rel(), "/", "_"), "banyan") + ".txt"
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(listing(parse(t, p))), 0o666); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
 
-// TestReleasedProgramsCompile compiles the programs of that commit, with their tests. .ci/run also runs them.
+// TestReleasedProgramsCompile compiles the programs of every release, with their tests. .ci/run also runs them.
 func TestReleasedProgramsCompile(t *testing.T) {
 	cmd := exec.Command("go", "vet", "./internal/test/released/testdata/programs/...")
 	cmd.Dir = root
@@ -127,6 +195,7 @@ func declarations(text string) (map[string]declared, error) {
 		case *ast.FuncDecl:
 			name := "func " + d.Name.Name
 			if d.Recv != nil {
+				d.Recv.List[0].Type = withoutTypeParams(d.Recv.List[0].Type)
 				name = "func (" + source(fset, d.Recv.List[0].Type) + ") " + d.Name.Name
 				d.Recv.List[0].Names = nil
 			}
@@ -138,6 +207,20 @@ func declarations(text string) (map[string]declared, error) {
 		}
 	}
 	return list, nil
+}
+
+// withoutTypeParams removes the type parameters from a receiver. go/doc omits them for promoted methods, so a method
+// that moves between a generic type and a type that it embeds would otherwise count as removed.
+func withoutTypeParams(recv ast.Expr) ast.Expr {
+	switch r := recv.(type) {
+	case *ast.StarExpr:
+		return &ast.StarExpr{X: withoutTypeParams(r.X)}
+	case *ast.IndexExpr:
+		return r.X
+	case *ast.IndexListExpr:
+		return r.X
+	}
+	return recv
 }
 
 func declaredType(fset *token.FileSet, f *ast.File, spec *ast.TypeSpec) (d declared) {
@@ -209,6 +292,7 @@ type S struct {
 	// contains filtered or unexported fields
 }
 
+func (g G) Name() string
 func (s *S) Get(key string) (v string, err error)
 func New[K comparable](k K, opts ...Many) *S
 `
@@ -231,6 +315,8 @@ func New[K comparable](k K, opts ...Many) *S
 		{"(s *S) Get(key string) (v string, err error)", "(x *S) Get(k string) (string, error)", ""},
 		{"(s *S) Get(key string)", "(s S) Get(key string)", "func (*S) Get is gone"},
 		{"(s *S) Get(key string)", "(s *S) Get(key string, opts ...Many)", "func (*S) Get was"},
+		{"(g G) Name", "(g G[T]) Name", ""},
+		{"(g G) Name", "(g *G[T]) Name", "func (G) Name is gone"},
 		{"[K comparable]", "[K any]", "func New was"},
 		{"func New[K comparable](k K, opts ...Many) *S\n", "", "func New is gone"},
 	} {
