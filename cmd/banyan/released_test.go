@@ -3,11 +3,13 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,11 +27,17 @@ import (
 
 var listed = flag.String("listing", "", "write what the command understands to this file")
 
-// TestReleasedCommandLine compares the command with what scripts rely on since commit 5d72ca1: testdata/released.txt
-// has its commands, how many arguments they take, their flags and defaults, and the exit codes of errors. All that
-// stands there must still be so; more may come.
+// releases maps each released commit to the number of lines in its listing, testdata/released/COMMIT.txt. To freeze a
+// release, write its listing with -listing and add it here.
+var releases = map[string]int{
+	"5d72ca1": 311,
+	"6fe7244": 1047,
+}
+
+// TestReleasedCommandLine checks the commands, argument counts, flags, defaults and exit codes of every release. Each
+// line of a listing must still hold; additions are allowed.
 func TestReleasedCommandLine(t *testing.T) {
-	for _, env := range []string{"BANYAN_NODE", "BANYAN_COOKIE_FILE", "BANYAN_EPMD_PORT", "BANYAN_TIMEOUT", "BANYAN_TLS"} {
+	for _, env := range []string{"BANYAN_NODE", "BANYAN_COOKIE_FILE", "BANYAN_COOKIE_GROUP", "BANYAN_EPMD_PORT", "BANYAN_TIMEOUT", "BANYAN_TLS"} {
 		t.Setenv(env, "")
 	}
 	now := append(understood(root()), exits()...)
@@ -38,19 +46,24 @@ func TestReleasedCommandLine(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b, err := os.ReadFile("testdata/released.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	lines := strings.Split(strings.TrimSpace(string(b)), "\n")
-	if len(lines) < 150 {
-		t.Errorf("testdata/released.txt has %d lines only", len(lines))
-	}
-	for _, line := range lines {
-		if !slices.Contains(now, line) {
-			t.Errorf("no longer so: %s\n\tMend: scripts that were written when this was released rely on it. Leave it as it was, and add what is new beside it;"+
-				"\n\ta flag or command that has a better successor goes on working (cobra's Hidden and Deprecated).", line)
-		}
+	for commit, count := range releases {
+		t.Run(commit, func(t *testing.T) {
+			name := "testdata/released/" + commit + ".txt"
+			b, err := os.ReadFile(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			lines := strings.Split(strings.TrimSpace(string(b)), "\n")
+			if len(lines) != count {
+				t.Errorf("%s has %d lines, want %d", name, len(lines), count)
+			}
+			for _, line := range lines {
+				if !slices.Contains(now, line) {
+					t.Errorf("no longer true: %s\n\tFix: released scripts depend on it. Keep it, and add the new behavior alongside it."+
+						"\n\tTo retire a flag or command, mark it Deprecated in cobra and keep it working.", line)
+				}
+			}
+		})
 	}
 }
 
@@ -114,9 +127,14 @@ func exits() (lines []string) {
 		{"banyan.ErrTimeout", banyan.ErrTimeout},
 		{"cluster.ErrNoCluster", cluster.ErrNoCluster},
 		{"cluster.ErrUnknown", cluster.ErrUnknown},
+		{"context.DeadlineExceeded", context.DeadlineExceeded},
+		{"db.ErrBackup", db.ErrBackup},
+		{"db.ErrExists", db.ErrExists},
 		{"db.ErrKeyText", db.ErrKeyText},
+		{"db.ErrNoNode", db.ErrNoNode},
 		{"db.ErrNoQuorum", db.ErrNoQuorum},
 		{"db.ErrNoTable", db.ErrNoTable},
+		{"db.ErrNotLost", db.ErrNotLost},
 		{"dist.ErrCookie", dist.ErrCookie},
 		{"dist.ErrNotAllowed", dist.ErrNotAllowed},
 		{"dist.ErrRefused", dist.ErrRefused},
@@ -157,5 +175,20 @@ func TestReleasedEnvironment(t *testing.T) {
 			t.Setenv(c.env, c.value)
 		}
 		t.Run(c.env, func(t *testing.T) { try(t, c.code, `(?s).*`, nil, "ping") })
+	}
+}
+
+// TestReleasedCookieGroup checks BANYAN_COOKIE_GROUP, which commit 6fe7244 added.
+func TestReleasedCookieGroup(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no group permissions")
+	}
+	_, flags := shop(t)
+	if err := os.Chmod(flags[slices.Index(flags, "--cookie-file")+1], 0o640); err != nil {
+		t.Fatal(err)
+	}
+	for value, code := range map[string]int{"true": 0, "false": exitFailed, "maybe": exitUsage} {
+		t.Setenv("BANYAN_COOKIE_GROUP", value)
+		t.Run(value, func(t *testing.T) { try(t, code, `(?s).*`, flags, "ping") })
 	}
 }
