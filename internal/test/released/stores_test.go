@@ -1,13 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// The programs and stores of commit 5d72ca1, which every later version runs and opens. testdata holds
+// These tests check that the programs and data of every release work with the current library. testdata contains:
 //
-//	programs     the examples of that commit, with their tests: .ci/run runs them, internal/lint compiles them
-//	stores.tgz   a database of one process, one of three nodes, and two files of package ets
+//	programs             the examples of 5d72ca1, with their tests
+//	programs/6fe7244     the examples that 6fe7244 added or changed, and "banyan new shop" without its go.mod
+//	stores.tgz           from 5d72ca1: a single-process database, a three-node database, and two ets files
 //
-// None of it is changed to make a test pass: users have the same programs and the same files.
+// The copy of 13-observer is in 13-observer_test. Without that suffix, the runtime treats process types below
+// internal/ as its own and hides them from the process list that the example's test reads.
 //
-//	go test ./internal/test/released                          # the stores
+// The directory main tests the service data and the backup of 6fe7244.
+//
+// internal/lint compiles the programs, and .ci/run runs their tests. Never change these files to make a test pass:
+// users have the same programs and the same data.
+//
+//	BANYAN_TESTS=all go test ./internal/test/released/...     # the stores
 //	go test ./internal/test/released/testdata/programs/...    # the programs
 //
 // The tests are of package main, because a table knows the types it was made with by name, and a program's are
@@ -15,18 +22,12 @@
 package main
 
 import (
-	"archive/tar"
-	"bytes"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 
@@ -38,6 +39,7 @@ import (
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/released/archive"
 )
 
 // Order and Place are the types that the stores were written with.
@@ -65,7 +67,7 @@ func order(i int) Order {
 
 func TestStoreOfOneProcess(t *testing.T) {
 	t.Parallel()
-	d, err := db.Open(filepath.Join(unpack(t, "single"), "single"))
+	d, err := db.Open(filepath.Join(archive.Unpack(t, "testdata/stores.tgz", "single"), "single"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,7 +80,7 @@ func TestStoreOfOneProcess(t *testing.T) {
 func TestStoreOfThreeNodes(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
-	dir, port := unpack(t, "a", "b", "c"), erltest.FreePort(t)
+	dir, port := archive.Unpack(t, "testdata/stores.tgz", "a", "b", "c"), erltest.FreePort(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	names := []banyan.Atom{"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"}
@@ -132,7 +134,7 @@ func TestStoreOfThreeNodes(t *testing.T) {
 
 func TestFilesOfTables(t *testing.T) {
 	t.Parallel()
-	dir := unpack(t, "numbers.ets", "words.ets")
+	dir := archive.Unpack(t, "testdata/stores.tgz", "numbers.ets", "words.ets")
 	n, err := banyan.Start("x@127.0.0.1", banyan.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
@@ -221,73 +223,5 @@ func checkRows(t *testing.T, d *db.DB) {
 		return errors.Join(orders.Put(tx, 1000, order(1)), db.Add(tx, counts, "all", 1))
 	}); err != nil {
 		t.Error(err)
-	}
-}
-
-// unpack copies some of the stores into a folder of the test's own.
-func unpack(t *testing.T, names ...string) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	f, err := os.Open("testdata/stores.tgz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	z, err := gzip.NewReader(f)
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := map[string]bool{}
-	for r := tar.NewReader(z); ; {
-		h, err := r.Next()
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		path := strings.TrimPrefix(h.Name, "data/")
-		for _, name := range names {
-			if path != name && !strings.HasPrefix(path, name+"/") {
-				continue
-			}
-			found[name] = true
-			if err := extract(filepath.Join(dir, filepath.FromSlash(path)), h, r); err != nil {
-				t.Fatal(err)
-			}
-		}
-	}
-	if len(found) != len(names) {
-		t.Fatalf("of %v the archive has only %v", names, found)
-	}
-	return dir
-}
-
-// extract writes one entry. Blocks of zeros become holes: a log is 37 MB long, and nearly empty.
-func extract(path string, h *tar.Header, r io.Reader) error {
-	if h.FileInfo().IsDir() {
-		return os.MkdirAll(path, h.FileInfo().Mode().Perm())
-	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, h.FileInfo().Mode().Perm())
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	block, empty := make([]byte, 64<<10), make([]byte, 64<<10)
-	for at := int64(0); ; {
-		n, err := io.ReadFull(r, block)
-		if !bytes.Equal(block[:n], empty[:n]) {
-			if _, err := f.WriteAt(block[:n], at); err != nil {
-				return err
-			}
-		}
-		at += int64(n)
-		switch err {
-		case nil:
-		case io.EOF, io.ErrUnexpectedEOF:
-			return errors.Join(f.Truncate(h.Size), f.Close())
-		default:
-			return err
-		}
 	}
 }
