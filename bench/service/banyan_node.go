@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+)
+
+// counter is the state of an entity.
+type counter struct{ Value int64 }
+
+func newCounter(context.Context, *banyan.Self) (*counter, error) { return &counter{}, nil }
+
+type increment struct{ By int64 }
+
+func (m increment) Call(c *counter, _ *banyan.Self) (int64, error) {
+	c.Value += m.By
+	return c.Value, nil
+}
+
+type read struct{}
+
+func (read) Call(c *counter, _ *banyan.Self) (int64, error) { return c.Value, nil }
+
+// ReadOnly declares that the message does not change the state.
+func (read) ReadOnly() bool { return true }
+
+// runBanyanNode is the main function of a node process. args are the flags of package service.
+func runBanyanNode(args []string) error {
+	banyan.RegisterCall[increment]("increment")
+	banyan.RegisterCall[read]("read")
+	counters := place.Entities("counter", newCounter, place.Saved(), place.Idle(time.Minute))
+
+	routes := func(s *service.Service) http.Handler {
+		mux := counterRoutes(
+			func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), increment{By: 1})
+			},
+			func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), read{})
+			})
+		mux.HandleFunc("GET /shards", func(w http.ResponseWriter, r *http.Request) {
+			service.Answer(w, s.Placer.Entities(r.Context(), 0)[0].Shards, nil)
+		})
+		addProfileRoutes(mux)
+		return mux
+	}
+	return service.Run(context.Background(), "bench", args, counters, service.HTTP(routes))
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Service compares an HTTP service on three Banyan nodes with the same service written in plain Go on PostgreSQL with
+// a synchronous quorum of three.
+//
+//	go run -C bench ./service                       # all rows, about 5 minutes
+//	go run -C bench ./service -only hot -rounds 1   # one row
+//	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
+//
+// It starts and stops all servers itself. Progress goes to standard error and the table to standard output. The exit
+// status is 1 if a request fails, a reply is wrong or a final count is wrong. bench/README.md describes the method.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"syscall"
+	"time"
+)
+
+// The benchmark runs its own executable as the servers, with one of these as the first argument.
+const (
+	banyanNodeCommand  = "banyan-node"
+	postgresAppCommand = "postgres-app"
+)
+
+// config is the parsed command line.
+type config struct {
+	rounds     int
+	duration   time.Duration // measured time per row, side and round
+	workloads  []workload
+	sides      []side
+	profileDir string // empty if profiling is off
+}
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "service:", err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	if len(args) > 0 {
+		switch args[0] {
+		case banyanNodeCommand:
+			return runBanyanNode(args[1:])
+		case postgresAppCommand:
+			return runPostgresApp(args[1:])
+		}
+	}
+	// SIGPIPE is caught so that "service | head" also removes the temporary directories.
+	ctx, stop := signal.NotifyContext(context.Background(),
+		os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
+	defer stop()
+	cfg, err := parseFlags(args)
+	if err != nil {
+		return err
+	}
+	if cfg.profileDir != "" {
+		if err := os.MkdirAll(cfg.profileDir, 0o755); err != nil {
+			return fmt.Errorf("-cpuprofile: %w", err)
+		}
+		fmt.Fprintln(os.Stderr, "writing CPU profiles to", cfg.profileDir)
+	}
+	results, err := runRounds(ctx, cfg)
+	if ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
+	printTable(os.Stdout, cfg, results)
+	return errors.Join(err, results.err(cfg))
+}
+
+func parseFlags(args []string) (cfg config, err error) {
+	flags := flag.NewFlagSet("service", flag.ExitOnError)
+	flags.IntVar(&cfg.rounds, "rounds", 3, "number of rounds")
+	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round")
+	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
+	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
+	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")
+	_ = flags.Parse(args) // exits on error
+	switch {
+	case flags.NArg() > 0:
+		return cfg, fmt.Errorf("unexpected argument %q", flags.Arg(0))
+	case cfg.rounds < 1 || cfg.duration <= 0:
+		return cfg, errors.New("-rounds and -for must be positive")
+	case *sides != "banyan" && *sides != "postgres" && *sides != "both":
+		return cfg, fmt.Errorf("invalid -sides %q: want banyan, postgres or both", *sides)
+	case *sides == "postgres" && cfg.profileDir != "":
+		return cfg, errors.New("-cpuprofile profiles Banyan nodes: use -sides banyan or both")
+	}
+
+	pattern, err := regexp.Compile(*only)
+	if err != nil {
+		return cfg, fmt.Errorf("invalid -only: %w", err)
+	}
+	var names []string
+	for _, w := range workloads {
+		names = append(names, w.name)
+		if pattern.MatchString(w.name) {
+			cfg.workloads = append(cfg.workloads, w)
+		}
+	}
+	if len(cfg.workloads) == 0 {
+		return cfg, fmt.Errorf("-only %q matches none of the rows %v", *only, names)
+	}
+
+	if *sides != "postgres" {
+		cfg.sides = append(cfg.sides, side{name: "banyan", start: startBanyan, profiled: true})
+	}
+	if *sides != "banyan" {
+		pg, err := findPostgres()
+		if err != nil {
+			return cfg, err
+		}
+		cfg.sides = append(cfg.sides, side{name: "postgres", version: pg.version, start: pg.start})
+	}
+	if cfg.profileDir != "" {
+		cfg.profileDir, err = filepath.Abs(cfg.profileDir)
+	}
+	return cfg, err
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+)
+
+// databaseURLVariable passes the connection string, which contains a password, to the application process.
+const databaseURLVariable = "BENCH_DATABASE_URL"
+
+// poolSize is the number of connections to the primary. Fewer limit group commit, and more contend for a hot row.
+const poolSize = 32
+
+// Each request is one statement in autocommit mode. pgx prepares a statement once per connection, so a request takes
+// one round trip. The "C" collation makes key comparisons cheap, and the fill factor leaves space for HOT updates.
+const (
+	schemaSQL = `CREATE TABLE counters (key text COLLATE "C" PRIMARY KEY, value bigint NOT NULL)
+		WITH (fillfactor = 70)`
+	incrementSQL = `INSERT INTO counters VALUES ($1, 1)
+		ON CONFLICT (key) DO UPDATE SET value = counters.value + 1 RETURNING value`
+	readSQL = `SELECT value FROM counters WHERE key = $1`
+)
+
+// runPostgresApp is the main function of the stateless application process.
+func runPostgresApp(args []string) error {
+	flags := flag.NewFlagSet(postgresAppCommand, flag.ExitOnError)
+	addr := flags.String("http", "", "listen `address`")
+	_ = flags.Parse(args) // exits on error
+
+	cfg, err := pgxpool.ParseConfig(os.Getenv(databaseURLVariable))
+	if err != nil {
+		return err
+	}
+	cfg.MinConns, cfg.MaxConns = poolSize, poolSize
+	pool, err := pgxpool.NewWithConfig(context.Background(), cfg)
+	if err != nil {
+		return err
+	}
+	defer pool.Close()
+	query := func(sql string) counterFunc {
+		return func(ctx context.Context, key string) (value int64, err error) {
+			err = pool.QueryRow(ctx, sql, key).Scan(&value)
+			if errors.Is(err, pgx.ErrNoRows) {
+				return 0, nil
+			}
+			return value, err
+		}
+	}
+
+	mux := counterRoutes(query(incrementSQL), query(readSQL))
+	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
+		if open := pool.Stat().IdleConns(); open < cfg.MinConns {
+			http.Error(w, fmt.Sprintf("%d of %d connections open", open, cfg.MinConns), http.StatusServiceUnavailable)
+		}
+	})
+	server := &http.Server{Addr: *addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second} // as in package service
+	return server.ListenAndServe()
+}

@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+)
+
+// postgres is an installation of PostgreSQL.
+type postgres struct {
+	binDir  string
+	version string
+	account *account // nil to run as the current user
+}
+
+// An account is the user and group that a process runs as.
+type account struct{ uid, gid int }
+
+// findPostgres locates the server programs: in PATH, or else in the newest of Debian's versioned directories.
+func findPostgres() (*postgres, error) {
+	initdb, err := exec.LookPath("initdb")
+	if err != nil {
+		initdb = newestDebianInitdb()
+	}
+	if initdb == "" {
+		return nil, errors.New("PostgreSQL not found: no initdb in PATH or /usr/lib/postgresql/*/bin; " +
+			`install it ("apt-get install postgresql") or use -sides banyan`)
+	}
+	if initdb, err = filepath.EvalSymlinks(initdb); err != nil {
+		return nil, err
+	}
+	pg := &postgres{binDir: filepath.Dir(initdb)}
+	version, err := exec.Command(filepath.Join(pg.binDir, "postgres"), "--version").Output()
+	if err != nil {
+		return nil, fmt.Errorf("check the PostgreSQL installation in %s: %w", pg.binDir, err)
+	}
+	pg.version = strings.TrimSpace(strings.Replace(string(version), "postgres (PostgreSQL)", "PostgreSQL", 1))
+	if os.Geteuid() == 0 {
+		if pg.account, err = lookupAccount("postgres"); err != nil {
+			return nil, fmt.Errorf("PostgreSQL cannot run as root: %w; create that user or run as another", err)
+		}
+	}
+	return pg, nil
+}
+
+func newestDebianInitdb() (path string) {
+	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // the pattern is valid
+	var newest int
+	for _, candidate := range found {
+		var major int
+		if _, err := fmt.Sscanf(candidate, "/usr/lib/postgresql/%d", &major); err == nil && major > newest {
+			path, newest = candidate, major
+		}
+	}
+	return path
+}
+
+func lookupAccount(name string) (*account, error) {
+	u, err := user.Lookup(name)
+	if err != nil {
+		return nil, err
+	}
+	uid, uidErr := strconv.Atoi(u.Uid)
+	gid, gidErr := strconv.Atoi(u.Gid)
+	return &account{uid, gid}, errors.Join(uidErr, gidErr)
+}

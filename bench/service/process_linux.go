@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// processAttributes puts a child in its own process group, so that Ctrl-C reaches only the benchmark, which then stops
+// the child. If the benchmark is killed, the kernel sends the child its stop signal.
+func processAttributes(c command) *syscall.SysProcAttr {
+	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: c.stopSignal}
+	if c.account != nil {
+		attr.Credential = &syscall.Credential{Uid: uint32(c.account.uid), Gid: uint32(c.account.gid)}
+	}
+	return attr
+}
+
+// clockTick is the unit of the times in /proc/PID/stat (USER_HZ).
+const clockTick = 10 * time.Millisecond
+
+// treeCPUTime returns the user and system time of the given processes and all their descendants, including those
+// that have exited.
+func treeCPUTime(roots []int) (total time.Duration) {
+	cpu, children := map[int]time.Duration{}, map[int][]int{}
+	entries, _ := os.ReadDir("/proc") // without it the total is 0
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		if parent, used, ok := readStat(pid); ok {
+			cpu[pid], children[parent] = used, append(children[parent], pid)
+		}
+	}
+	for pending := roots; len(pending) > 0; pending = append(pending[1:], children[pending[0]]...) {
+		total += cpu[pending[0]]
+	}
+	return total
+}
+
+// readStat returns a process's parent, and the CPU time of the process and of the children that it has waited for.
+func readStat(pid int) (parent int, cpu time.Duration, ok bool) {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	if err != nil {
+		return 0, 0, false // it has exited
+	}
+	// Field 2 is the command name in parentheses, and may contain spaces. These are the indexes after it.
+	const ppid, utime, cstime = 1, 11, 14
+	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
+	if len(fields) <= cstime {
+		return 0, 0, false
+	}
+	for _, field := range fields[utime : cstime+1] {
+		ticks, err := strconv.ParseInt(field, 10, 64)
+		if err != nil {
+			return 0, 0, false
+		}
+		cpu += time.Duration(ticks) * clockTick
+	}
+	parent, err = strconv.Atoi(fields[ppid])
+	return parent, cpu, err == nil
+}

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build !linux
+
+package main
+
+import (
+	"syscall"
+	"time"
+)
+
+// processAttributes returns the defaults: switching to another user is supported only on Linux.
+func processAttributes(command) *syscall.SysProcAttr { return nil }
+
+// treeCPUTime returns 0: CPU time is measured only on Linux.
+func treeCPUTime([]int) time.Duration { return 0 }

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+)
+
+// A measurement is the result of one row on one side in one round. A value that could not be measured is NaN.
+type measurement struct {
+	rate      float64 // successful requests per second
+	p50, p99  float64 // latency in milliseconds
+	cpuMicros float64 // CPU time of all server processes per successful request
+
+	failures              *failures
+	acknowledged, counted int64 // increments that succeeded, and the final sum of the counters
+}
+
+// summarize fills in the statistics. cpu is 0 on systems that do not report it.
+func (m *measurement) summarize(latencies []time.Duration, elapsed, cpu time.Duration) {
+	m.rate = float64(len(latencies)) / elapsed.Seconds()
+	m.p50, m.p99, m.cpuMicros = math.NaN(), math.NaN(), math.NaN()
+	if len(latencies) == 0 {
+		return
+	}
+	slices.Sort(latencies)
+	percentile := func(p int) float64 { return latencies[(len(latencies)*p+99)/100-1].Seconds() * 1e3 } // nearest rank
+	m.p50, m.p99 = percentile(50), percentile(99)
+	if cpu > 0 {
+		m.cpuMicros = cpu.Seconds() * 1e6 / float64(len(latencies))
+	}
+}
+
+func (m measurement) String() string {
+	return fmt.Sprintf("%6.0f req/s  p50 %6.2f ms  p99 %7.2f ms  CPU %5.0f µs/req  %d errors",
+		m.rate, m.p50, m.p99, m.cpuMicros, m.failures.count)
+}
+
+// A cell identifies one row on one side.
+type cell struct{ row, side string }
+
+// results holds the measurements of each cell, one per round.
+type results map[cell]series
+
+// A series is the measurements of one cell.
+type series []measurement
+
+// sorted returns one value of every round, in ascending order. It omits NaN.
+func (s series) sorted(value func(measurement) float64) []float64 {
+	var values []float64
+	for _, m := range s {
+		if v := value(m); !math.IsNaN(v) {
+			values = append(values, v)
+		}
+	}
+	slices.Sort(values)
+	return values
+}
+
+func (s series) median(value func(measurement) float64) float64 {
+	values := s.sorted(value)
+	if len(values) == 0 {
+		return math.NaN()
+	}
+	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+}
+
+// errors returns the number of errors in all rounds, and the first of them.
+func (s series) errors() (count int, first error) {
+	for _, m := range s {
+		if count += m.failures.count; first == nil {
+			first = m.failures.first
+		}
+	}
+	return count, first
+}
+
+// err describes every cell that had errors.
+func (r results) err(cfg config) error {
+	var errs []error
+	for _, w := range cfg.workloads {
+		for _, s := range cfg.sides {
+			if count, first := r[cell{w.name, s.name}].errors(); count > 0 {
+				errs = append(errs, fmt.Errorf("%s, %s: %d errors, the first: %w", s.name, w.name, count, first))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// maxWarmUp is how long a row runs before it is measured, unless the measured time is shorter.
+const maxWarmUp = 500 * time.Millisecond
+
+// A side is one implementation of the service.
+type side struct {
+	name     string
+	version  string // of third-party servers, for the report
+	profiled bool   // -cpuprofile applies to it
+	// start launches the servers in an empty deployment and returns when they are ready for load.
+	start func(context.Context, *deployment) error
+}
+
+// runRounds runs all rounds. On error it also returns the results collected so far.
+//
+// Only one side is running at a time, so that its background work (heartbeats, compaction, vacuum) cannot slow down
+// the other. The order of the sides alternates between rounds.
+func runRounds(ctx context.Context, cfg config) (results, error) {
+	all := results{}
+	order := slices.Clone(cfg.sides)
+	for round := 1; round <= cfg.rounds; round++ {
+		for _, s := range order {
+			if err := runSide(ctx, cfg, s, round, all); err != nil {
+				return all, fmt.Errorf("%s, round %d: %w", s.name, round, err)
+			}
+		}
+		slices.Reverse(order)
+	}
+	return all, nil
+}
+
+// runSide starts a side with empty storage, runs every row on it once, and stops it.
+func runSide(ctx context.Context, cfg config, s side, round int, all results) (err error) {
+	d, err := newDeployment(s.name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, d.close()) }()
+	if err := s.start(ctx, d); err != nil {
+		return fmt.Errorf("start: %w%s", err, d.logTails())
+	}
+	for _, w := range cfg.workloads {
+		var profilePrefix string
+		if s.profiled && cfg.profileDir != "" {
+			profilePrefix = filepath.Join(cfg.profileDir, fmt.Sprintf("%s.round%d", w.name, round))
+		}
+		m, err := measure(ctx, d, w, cfg.duration, profilePrefix)
+		if err := errors.Join(err, d.checkRunning(), ctx.Err()); err != nil {
+			return fmt.Errorf("%s: %w%s", w.name, err, d.logTails())
+		}
+		fmt.Fprintf(os.Stderr, "round %d/%d  %-8s  %-13s  %v\n", round, cfg.rounds, s.name, w.name, m)
+		at := cell{w.name, s.name}
+		all[at] = append(all[at], m)
+	}
+	return nil
+}
+
+// measure runs one row: it creates the keys, warms up, measures, and checks the final counts. Errors of all four
+// phases count against the row.
+func measure(
+	ctx context.Context, d *deployment, w workload, duration time.Duration, profilePrefix string,
+) (measurement, error) {
+	m := measurement{failures: new(failures)}
+	keys := newLedger(w)
+	load := newLoad(d.addrs, w.clients, m.failures)
+	defer load.close()
+	bulk := newLoad(d.addrs, bulkClients, m.failures)
+	defer bulk.close()
+	next := func(c *client) error { return keys.request(c, w.op, keys.pick()) }
+
+	bulk.each(ctx, w.keys, func(c *client, key int) error { return keys.request(c, opIncrement, key) })
+	load.runFor(ctx, min(duration, maxWarmUp), next)
+
+	if profilePrefix != "" {
+		if err := startProfiles(ctx, d.addrs); err != nil {
+			return m, err
+		}
+	}
+	cpuBefore, start := d.cpuTime(), time.Now()
+	latencies := load.runFor(ctx, duration, next)
+	elapsed, cpu := time.Since(start), d.cpuTime()-cpuBefore
+	if profilePrefix != "" {
+		if err := saveProfiles(ctx, d.addrs, profilePrefix); err != nil {
+			return m, err
+		}
+	}
+	m.summarize(latencies, elapsed, cpu)
+
+	m.acknowledged, m.counted = keys.audit(ctx, bulk)
+	return m, nil
+}

@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/banyan-go/banyan/service"
+)
+
+// A counterFunc performs one operation on a counter and returns its value. An absent counter reads as 0.
+type counterFunc func(ctx context.Context, key string) (int64, error)
+
+// counterRoutes is the HTTP API. Both sides use it, so they route requests and encode replies with the same code.
+func counterRoutes(increment, read counterFunc) *http.ServeMux {
+	mux := http.NewServeMux()
+	for op, f := range map[operation]counterFunc{opIncrement: increment, opRead: read} {
+		mux.HandleFunc(string(op)+"{key}", func(w http.ResponseWriter, r *http.Request) {
+			value, err := f(r.Context(), r.PathValue("key"))
+			service.Answer(w, value, err)
+		})
+	}
+	return mux
+}

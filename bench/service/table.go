@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"math"
+	"runtime"
+	"strconv"
+	"text/tabwriter"
+)
+
+// A metric is a column of the table.
+type metric struct {
+	value    func(measurement) float64
+	decimals int
+}
+
+var (
+	rateMetric = metric{func(m measurement) float64 { return m.rate }, 0}
+	p50Metric  = metric{func(m measurement) float64 { return m.p50 }, 2}
+	p99Metric  = metric{func(m measurement) float64 { return m.p99 }, 2}
+	cpuMetric  = metric{func(m measurement) float64 { return m.cpuMicros }, 0}
+)
+
+func (m metric) median(s series) string { return formatNumber(s.median(m.value), m.decimals) }
+
+func (m metric) ratio(a, b series) string {
+	return formatNumber(a.median(m.value)/b.median(m.value), 2)
+}
+
+func formatNumber(v float64, decimals int) string {
+	if math.IsNaN(v) || math.IsInf(v, 0) {
+		return "-"
+	}
+	return strconv.FormatFloat(v, 'f', decimals, 64)
+}
+
+// printTable prints the medians of every cell that has measurements, and the ratios if both sides ran.
+func printTable(out io.Writer, cfg config, r results) {
+	if len(r) == 0 {
+		return
+	}
+	fmt.Fprintf(out, "\n%s, %s/%s, %d CPUs", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	for _, s := range cfg.sides {
+		if s.version != "" {
+			fmt.Fprintf(out, ", %s", s.version)
+		}
+	}
+	fmt.Fprintf(out, "\nMedians over rounds of %v. Ratios are banyan / postgres.\n\n", cfg.duration)
+
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "row\tclients\tside\trounds\treq/s\tmin-max\tp50 ms\tp99 ms\tCPU µs/req\terrors")
+	for _, w := range cfg.workloads {
+		label := fmt.Sprintf("%s\t%d", w.name, w.clients)
+		var measured []series
+		for _, s := range cfg.sides {
+			rounds := r[cell{w.name, s.name}]
+			if len(rounds) == 0 {
+				continue
+			}
+			rates := rounds.sorted(rateMetric.value)
+			failed, _ := rounds.errors()
+			fmt.Fprintf(table, "%s\t%s\t%d\t%s\t%.0f-%.0f\t%s\t%s\t%s\t%d\n", label, s.name, len(rounds),
+				rateMetric.median(rounds), rates[0], rates[len(rates)-1],
+				p50Metric.median(rounds), p99Metric.median(rounds), cpuMetric.median(rounds), failed)
+			label, measured = "\t", append(measured, rounds)
+		}
+		if len(measured) == 2 {
+			a, b := measured[0], measured[1]
+			fmt.Fprintf(table, "\t\tratio\t\t%s\t\t%s\t%s\t%s\t\n",
+				rateMetric.ratio(a, b), p50Metric.ratio(a, b), p99Metric.ratio(a, b), cpuMetric.ratio(a, b))
+		}
+	}
+	table.Flush()
+
+	fmt.Fprintln(out)
+	for _, s := range cfg.sides {
+		var acknowledged, counted int64
+		for _, w := range cfg.workloads {
+			for _, m := range r[cell{w.name, s.name}] {
+				acknowledged += m.acknowledged
+				counted += m.counted
+			}
+		}
+		fmt.Fprintf(out, "%s: %d increments acknowledged, counters sum to %d\n", s.name, acknowledged, counted)
+	}
+}
