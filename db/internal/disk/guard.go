@@ -27,10 +27,18 @@ type Guard struct {
 	dead    chan struct{}
 	lock    io.Closer    // pebble's, of the folder
 	running atomic.Int64 // what is under way that changes files
+
+	// For Life.Purge. Open sets dir and hasWAL.
+	dir         string
+	hasWAL      bool
+	purging     chan struct{} // holds a token while a purge runs
+	noRecycling atomic.Bool   // ReuseForWrite replaces the old file with an empty one
 }
 
 // NewGuard guards a file system.
-func NewGuard(fs vfs.FS) *Guard { return &Guard{FS: fs, dead: make(chan struct{})} }
+func NewGuard(fs vfs.FS) *Guard {
+	return &Guard{FS: fs, dead: make(chan struct{}), purging: make(chan struct{}, 1)}
+}
 
 // Cause is what the first store died of that did, for people.
 func Cause(errs ...error) string {
@@ -187,7 +195,15 @@ func (g *Guard) OpenDir(name string) (vfs.File, error) {
 
 // ReuseForWrite implements vfs.FS.
 func (g *Guard) ReuseForWrite(old, name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return g.create("reuse "+old, c, func() (vfs.File, error) { return g.FS.ReuseForWrite(old, name, c) })
+	return g.create("reuse "+old, c, func() (vfs.File, error) {
+		if !g.noRecycling.Load() {
+			return g.FS.ReuseForWrite(old, name, c)
+		}
+		if err := g.FS.Remove(old); err != nil {
+			return nil, err
+		}
+		return g.FS.Create(name, c)
+	})
 }
 
 // Rename implements vfs.FS.

@@ -50,6 +50,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 		Cache:                       cache,
 		MemTableSize:                o.MemTableBytes,
 		FormatMajorVersion:          pebble.FormatWALSyncChunks,
+		MaxManifestFileSize:         maxManifestBytes,
 		MaxOpenFiles:                500,
 		L0CompactionThreshold:       4,
 		L0StopWritesThreshold:       64,
@@ -70,6 +71,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 		tune(opts)
 	}
 	opts.EnsureDefaults()
+	g.dir, g.hasWAL = o.Dir, !opts.DisableWAL
 	db, err := open(o.Dir, opts, stuck)
 	if err == errStuck {
 		err = g.Err()
@@ -121,6 +123,16 @@ func Recover(err *error) {
 		*err = v.Err
 	default:
 		panic(v)
+	}
+}
+
+// Recover is like the function Recover, but accepts any panic once the store has failed. Pebble panics with a plain
+// error when it cannot rotate its WAL, and again in each commit that follows.
+func (g *Guard) Recover(err *error) {
+	if v := recover(); v != nil {
+		if *err = g.Err(); *err == nil {
+			panic(v)
+		}
 	}
 }
 

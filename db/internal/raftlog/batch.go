@@ -41,7 +41,7 @@ type Batch []*Write
 // Commit writes the batch and returns when it is durable. After an error the store is dead, and what of the batch is on the disk is unknown.
 // A batch that is not synced (sync false) is for tests only, and for what may be forgotten.
 func (s *Store) Commit(batch Batch, sync bool) (err error) {
-	defer disk.Recover(&err)
+	defer s.guard.Recover(&err)
 	if err := s.guard.Err(); err != nil {
 		return err
 	}
