@@ -24,10 +24,10 @@ func dbCommand() *cobra.Command {
 		Short: "The database of a running node (package db)",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("db wants status, tables, get, scan, backup, restore, remove, recover or upgrade")
+			return usage("db wants status, tables, get, scan, backup, restore, compact, remove, recover or upgrade")
 		},
 	}
-	c.AddCommand(dbStatusCommand(), dbTablesCommand(), dbGetCommand(), dbScanCommand(), dbBackupCommand(), dbRestoreCommand(), dbRemoveCommand(), dbRecoverCommand(), dbUpgradeCommand())
+	c.AddCommand(dbStatusCommand(), dbTablesCommand(), dbGetCommand(), dbScanCommand(), dbBackupCommand(), dbRestoreCommand(), dbCompactCommand(), dbRemoveCommand(), dbRecoverCommand(), dbUpgradeCommand())
 	return strict(c)
 }
 

@@ -12,3 +12,11 @@ func (c *Core) RaftVoters(group uint64) (list []uint64) {
 	slices.Sort(list)
 	return list
 }
+
+// Truncation is the progress of a truncation, FollowerTicks how long it waits for followers.
+type Truncation = truncation
+
+const FollowerTicks = followerTicks
+
+// TryTruncate makes one attempt of Host.Truncate.
+func (c *Core) TryTruncate(t *Truncation, done func(again bool, err error)) { c.truncate(t, done) }

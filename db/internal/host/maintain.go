@@ -45,7 +45,11 @@ func (c *Core) cut(r *replica) {
 	if large := r.size.before(c.cfg.KeepBytes); large > to {
 		to = max(to, min(large, c.taken(r)))
 	}
-	to = min(to, limit)
+	c.cutTo(r, min(to, limit))
+}
+
+// cutTo drops the entries up to and including an index, which must be durable in the state.
+func (c *Core) cutTo(r *replica, to uint64) {
 	if to <= r.log.Start().Index {
 		return
 	}
