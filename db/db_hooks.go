@@ -17,7 +17,9 @@ func init() {
 		Upgraded:        func(d *DB) bool { return d.version() >= txn.VersionShards },
 		ConfirmUpgraded: confirmUpgraded,
 		SeedTokens:      seedTokens,
-		Narrow:          func(tx *Tx, since uint64) { tx.narrow, tx.since = true, since },
+		Narrow:          func(tx *Tx) { tx.narrow = true },
+		Reached:         reached,
+		ResolvePrepared: resolvePrepared,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
 	}
 }
@@ -61,21 +63,22 @@ func seedTokens(ctx context.Context, d *DB) error {
 	})
 }
 
-// openSince opens a view of the local replica, if that has applied tx.since.
-func (tx *Tx) openSince(p *part) bool {
-	if _, here := tx.db.replica(p.group); !here {
-		return false
+func reached(d *DB, group uint64) uint64 {
+	if store, here := d.replica(group); here {
+		return store.Reached(group)
 	}
-	v, err := p.shard.view(tx.ctx, true)
-	if err != nil {
-		return false
+	return 0
+}
+
+func resolvePrepared(ctx context.Context, d *DB) error {
+	ctx, cancel := d.limit(ctx)
+	defer cancel()
+	for _, group := range txn.Disk.Groups() {
+		if err := d.txns().Drain(ctx, group); err != nil {
+			return err
+		}
 	}
-	if v.at() < tx.since {
-		v.close()
-		return false
-	}
-	p.view = v
-	return true
+	return nil
 }
 
 // partitions holds, for each slot, the smallest 32-bit number that hashes to it. Stored rows depend on it.

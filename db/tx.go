@@ -20,7 +20,6 @@ type Tx struct {
 	stale  bool             // it reads what is here, whether anybody vouches for it or not
 	fresh  bool             // it reads the newest state, though it is checked when it commits
 	still  []uint64         // groups that writers are held up in while their views are opened
-	since  uint64           // a view of the local replica will do if that has applied this index; 0: it must be confirmed
 	narrow bool             // its ranges lie in one slot each
 	after  []func()
 

@@ -42,9 +42,6 @@ func (tx *Tx) open(p *part) error {
 	if p.view != nil {
 		return nil
 	}
-	if tx.since != 0 && tx.openSince(p) {
-		return nil
-	}
 	here := true // a transaction that writes is checked when it commits
 	if tx.readOnly && !tx.stale || tx.fresh {
 		var err error

@@ -39,7 +39,7 @@ func declareAccounts(idleTimeout time.Duration) accounts {
 	banyan.RegisterCall[pending]("pending")
 	place.RegisterReminder[expire]("expire")
 	newAccount := func(context.Context, *banyan.Self) (*account, error) { return &account{}, nil }
-	return place.Entities("account", newAccount, place.Saved(), place.Idle(idleTimeout))
+	return place.Entities("account", newAccount, place.Transactional(), place.Idle(idleTimeout))
 }
 
 // open initializes an account and sets its reminders, which are due at random times between one and two days from now.

@@ -35,7 +35,7 @@ func (read) ReadOnly() bool { return true }
 func runBanyanNode(args []string) error {
 	banyan.RegisterCall[increment]("increment")
 	banyan.RegisterCall[read]("read")
-	counters := place.Entities("counter", newCounter, place.Saved(), place.Idle(time.Minute))
+	counters := place.Entities("counter", newCounter, place.Transactional(), place.Idle(time.Minute))
 
 	routes := func(s *service.Service) http.Handler {
 		mux := counterRoutes(

@@ -15,17 +15,19 @@ type API[DB, Tx any] struct {
 	ConfirmUpgraded func(context.Context, DB) (bool, error)
 	// SeedTokens makes the fencing tokens of a new database higher than those of any database created before it.
 	SeedTokens func(context.Context, DB) error
-	// Narrow declares, before its first read, that a view reads one slot only: a range is then searched in the slot
-	// of its first key. If since is not 0 and the local replica has applied the transaction of that version, the view
-	// reads the replica without asking the leader.
-	Narrow func(tx Tx, since uint64)
+	// Narrow declares that each range of a transaction lies in the slot of its first key.
+	Narrow func(Tx)
+	// Reached returns the version of a transaction that the local replica of a group has applied, or 0.
+	Reached func(d DB, group uint64) uint64
+	// ResolvePrepared waits until the rows of all committed transactions over several groups have been written.
+	ResolvePrepared func(context.Context, DB) error
 	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
 	Partition func(slot int) []byte
 }
 
 // A partitioned table has Slots slots, in equal ranges over Groups Raft groups.
 const (
-	Slots = 4096
+	Slots  = 4096
 	Groups = 8
 )
 

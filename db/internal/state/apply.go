@@ -70,6 +70,7 @@ func (e *Entries) Commit() error {
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}
+	e.s.reachedOf(e.group).Store(e.at.Index)
 	if e.s.watcher != nil && e.some {
 		e.s.watcher.Applied(e.group, e.b)
 	}

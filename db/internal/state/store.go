@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 
 	"github.com/banyan-go/banyan/db/internal/disk"
@@ -48,6 +50,8 @@ type Store struct {
 	imports int
 	watcher Watcher // or nil
 
+	reached sync.Map // group to *atomic.Uint64; see Reached
+
 	hotMu sync.Mutex
 	hots  map[uint64]*hot // by group; see Warmer
 }
@@ -63,6 +67,7 @@ func Open(o disk.Options, owner uint64, m Machine) (_ *Store, err error) {
 	db, guard, err := disk.Open(o, func(p *pebble.Options) {
 		opts = p
 		p.DisableWAL = true
+		p.Levels[0].FilterPolicy = bloom.FilterPolicy(10) // for keys that do not exist; lower levels inherit it
 		p.DisableTableStats = o.Manual
 		p.Experimental.DisableIngestAsFlushable = func() bool { return true }
 	})
@@ -142,6 +147,18 @@ func (s *Store) At(view *pebble.Snapshot, group uint64) (uint64, error) {
 	return binary.BigEndian.Uint64(b), nil
 }
 
+// Reached returns an index that Reader has of a group, without a read. It is 0 until the group applies an entry, and
+// from before its state is removed.
+func (s *Store) Reached(group uint64) uint64 { return s.reachedOf(group).Load() }
+
+func (s *Store) reachedOf(group uint64) *atomic.Uint64 {
+	v, ok := s.reached.Load(group)
+	if !ok {
+		v, _ = s.reached.LoadOrStore(group, new(atomic.Uint64))
+	}
+	return v.(*atomic.Uint64)
+}
+
 // Groups lists the groups that have state here.
 func (s *Store) Groups() ([]uint64, error) { return disk.Groups(s.db) }
 
@@ -188,6 +205,7 @@ func (s *Store) settle() error {
 
 // Remove deletes a group's state, durably: or a crash would bring it back under the feet of the group's next replica here.
 func (s *Store) Remove(group uint64) error {
+	s.reachedOf(group).Store(0)
 	b := s.db.NewBatch()
 	defer b.Close()
 	for _, sp := range s.spans(group) {

@@ -17,8 +17,9 @@ import (
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits
 // that arrive meanwhile share the next one.
 type lane struct {
-	d    *DB
-	kick chan struct{}
+	d     *DB
+	group uint64
+	kick  chan struct{}
 
 	mu      sync.Mutex
 	waiting []*commit
@@ -55,7 +56,7 @@ func (d *DB) laneOf(id shardID) *lane {
 	defer d.mu.Unlock()
 	l := d.lanes[group]
 	if l == nil {
-		l = &lane{d: d, kick: make(chan struct{}, 1), closed: d.life.Err() != nil}
+		l = &lane{d: d, group: group, kick: make(chan struct{}, 1), closed: d.life.Err() != nil}
 		d.lanes[group] = l
 		if !l.closed {
 			d.work.Go(l.run)
@@ -179,10 +180,14 @@ func (l *lane) try(ctx context.Context, batch []*commit) (stale map[*dbRows]bool
 		case err != nil || stale[r]:
 			r.fence.Store(0)
 		case rewritten:
-			r.last.Store(version)
 			r.fence.Store(version)
-		default:
-			r.last.Store(max(version, r.last.Load()))
+		}
+	}
+	for _, c := range batch {
+		for _, w := range c.writes {
+			if err == nil && !stale[c.rows] {
+				c.rows.versionOf(w.Key).Store(version)
+			}
 		}
 	}
 	return stale, err

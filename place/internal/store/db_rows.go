@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"hash/maphash"
 	"math"
 	"sync/atomic"
 	"time"
@@ -13,8 +14,8 @@ import (
 
 // dbRows implements Rows in the database.
 //
-// Only the holder writes to a shard. Reads therefore need no round trip: the local replica will do once it has
-// applied the holder's last commit.
+// Only the holder writes to a shard. Get therefore needs no round trip: the local replica will do once it has applied
+// the holder's last commit of that name.
 type dbRows struct {
 	d     *DB
 	id    shardID
@@ -24,8 +25,8 @@ type dbRows struct {
 	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
 	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
 	fence atomic.Uint64
-	// last is the version of the last commit.
-	last atomic.Uint64
+	// written has the version of the last commit, by a hash of Key.Name.
+	written [32]atomic.Uint64
 	// exclusive reports whether the holder is the only writer: a migration also writes.
 	exclusive func() bool
 	// settled is set once a commit that began after exclusive turned true has been applied.
@@ -40,31 +41,43 @@ func (r *dbRows) Commit(writes []Row, done func(error)) {
 	r.lane.add(&commit{rows: r, writes: writes, deadline: time.Now().Add(Timeout), done: done})
 }
 
-func (r *dbRows) view(ctx context.Context, f func(*db.Tx) error) error {
+// acquire makes sure that this holder has the fence, and that no earlier commit is undecided.
+func (r *dbRows) acquire(ctx context.Context) error {
 	exclusive := r.exclusive()
-	if r.fence.Load() == 0 || exclusive && !r.settled.Load() {
-		err := await(ctx, func(done func(error)) {
-			r.lane.add(&commit{rows: r, refence: true, deadline: time.Now().Add(Timeout), done: done})
-		})
-		if err != nil {
-			return err
-		}
-		if exclusive {
-			r.settled.Store(true)
-		}
+	if r.fence.Load() != 0 && (!exclusive || r.settled.Load()) {
+		return nil
 	}
-	since := uint64(0)
-	if exclusive {
-		since = r.last.Load()
-	}
-	return r.d.db.View(ctx, func(tx *db.Tx) error {
-		hooks.Narrow(tx, since)
-		return f(tx)
+	err := await(ctx, func(done func(error)) {
+		r.lane.add(&commit{rows: r, refence: true, deadline: time.Now().Add(Timeout), done: done})
 	})
+	if err == nil && exclusive {
+		r.settled.Store(true)
+	}
+	return err
+}
+
+var nameSeed = maphash.MakeSeed()
+
+func (r *dbRows) versionOf(k Key) *atomic.Uint64 {
+	return &r.written[maphash.String(nameSeed, k.Name)%uint64(len(r.written))]
+}
+
+// local reports whether the local replica has everything that was committed for k.
+func (r *dbRows) local(k Key) bool {
+	fence := r.fence.Load()
+	return fence != 0 && r.settled.Load() && hooks.Reached(r.d.db, r.lane.group) >= max(fence, r.versionOf(k).Load())
 }
 
 func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err error) {
-	err = r.view(ctx, func(tx *db.Tx) (err error) {
+	if err := r.acquire(ctx); err != nil {
+		return nil, false, err
+	}
+	if r.local(k) {
+		if value, ok, err = r.d.shards.Dirty(ctx, r.id.key(k)); err == nil && r.local(k) { // the replica is still there
+			return value, ok, nil
+		}
+	}
+	err = r.d.db.View(ctx, func(tx *db.Tx) (err error) {
 		value, ok, err = r.d.shards.Lookup(tx, r.id.key(k))
 		return err
 	})
@@ -76,7 +89,11 @@ const scanBytes = 1 << 20
 
 func (r *dbRows) Scan(ctx context.Context, from Key, limit int) (list []Row, err error) {
 	end := Key{Family: from.Family + "\x00", At: math.MinInt64}
-	err = r.view(ctx, func(tx *db.Tx) error {
+	if err := r.acquire(ctx); err != nil {
+		return nil, err
+	}
+	err = r.d.db.View(ctx, func(tx *db.Tx) error {
+		hooks.Narrow(tx)
 		list = nil
 		size := 0
 		for row, err := range r.d.shards.All(tx, db.Within(r.id.key(from), r.id.key(end))) {

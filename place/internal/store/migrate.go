@@ -37,6 +37,9 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 				moved, after = moved+len(names), names[len(names)-1]
 			}
 		}
+		if err == nil { // from now on holders read their replicas without looking for prepared transactions
+			err = hooks.ResolvePrepared(ctx, s.d.db)
+		}
 		if err == nil {
 			err = s.d.db.Update(ctx, func(tx *db.Tx) error { return s.d.kinds.Put(tx, s.name, kindRow{s.shards, true}) })
 		}
