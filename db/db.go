@@ -200,7 +200,8 @@ func (d *DB) openDisk(r *running) (err error) {
 	if r.log, err = raftlog.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "log"), MemTableBytes: 20 << 20}, newID); err != nil {
 		return err
 	}
-	r.state, err = state.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "state"), CacheBytes: 64 << 20, MemTableBytes: 32 << 20}, r.log.ID(),
+	// Pebble charges its memtables, of which there are mostly two, to the cache.
+	r.state, err = state.Open(disk.Options{FS: d.fs, Dir: filepath.Join(d.dir, "state"), CacheBytes: 128 << 20, MemTableBytes: 32 << 20}, r.log.ID(),
 		txn.Machine{Watch: d.applied, Replace: d.replaced})
 	return err
 }
