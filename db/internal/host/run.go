@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -174,6 +175,7 @@ func (h *Host) wait(t *time.Ticker) {
 	h.turn.Unlock()
 	select {
 	case <-h.wake:
+		runtime.Gosched() // goroutines that are about to propose get into the same turn
 	case <-t.C:
 		ticked = true
 	case <-h.hold.C:

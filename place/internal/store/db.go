@@ -29,6 +29,8 @@ type DB struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
+	kick chan struct{} // commits are waiting
+
 	mu    sync.Mutex
 	lanes map[uint64]*lane // by Raft group
 }
@@ -71,7 +73,7 @@ func Open(ctx context.Context, d *db.DB) *DB {
 	seed, cancel := context.WithTimeout(ctx, seedTime)
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
-	s := &DB{db: d, processes: map[string]bool{}, upgraded: newEvent(), lanes: map[uint64]*lane{}}
+	s := &DB{db: d, processes: map[string]bool{}, upgraded: newEvent(), lanes: map[uint64]*lane{}, kick: make(chan struct{}, 1)}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -108,6 +110,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 	d.shards, err = db.NewTable[rowKey, []byte](ctx, d.db, "banyan_place_shards",
 		db.PartitionBy("slot", func(k rowKey) []byte { return hooks.Partition(k.Slot & (Buckets - 1)) }))
 	if err == nil {
+		d.work.Go(d.runRounds)
 		d.poll(d.upgraded, func() bool { return hooks.Upgraded(d.db) })
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -16,13 +17,17 @@ import (
 
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits
 // that arrive meanwhile share the next one.
+//
+// The lanes of a node start their transactions together, in rounds, so that these also share network frames and disk
+// syncs. A round does not wait for a slow group for longer than maxRound.
 type lane struct {
 	d     *DB
 	group uint64
-	kick  chan struct{}
+	start chan round // has room for one
 
 	mu      sync.Mutex
 	waiting []*commit
+	busy    bool // a round has been started and is not over
 	closed  bool
 }
 
@@ -31,6 +36,14 @@ const (
 	batchCommits = 512
 	batchBytes   = 256 << 10
 )
+
+// round is a lane's part in one round. The lane sends on done when it has finished.
+type round struct {
+	batch []*commit
+	done  chan<- struct{}
+}
+
+const maxRound = 20 * time.Millisecond
 
 // retryPause is the wait before a transaction is repeated for want of a quorum.
 const retryPause = 20 * time.Millisecond
@@ -56,7 +69,7 @@ func (d *DB) laneOf(id shardID) *lane {
 	defer d.mu.Unlock()
 	l := d.lanes[group]
 	if l == nil {
-		l = &lane{d: d, group: group, kick: make(chan struct{}, 1), closed: d.life.Err() != nil}
+		l = &lane{d: d, group: group, start: make(chan round, 1), closed: d.life.Err() != nil}
 		d.lanes[group] = l
 		if !l.closed {
 			d.work.Go(l.run)
@@ -76,30 +89,96 @@ func (l *lane) add(c *commit) {
 		c.done(db.ErrClosed)
 		return
 	}
+	l.d.wake()
+}
+
+func (d *DB) wake() {
 	select {
-	case l.kick <- struct{}{}:
+	case d.kick <- struct{}{}:
 	default:
 	}
 }
 
-func (l *lane) run() {
-	for open := true; open; {
+// runRounds starts a round whenever commits are waiting and the last round is over.
+func (d *DB) runRounds() {
+	overdue := time.NewTimer(maxRound)
+	overdue.Stop()
+	var lanes []*lane
+	for {
 		select {
-		case <-l.kick:
-		case <-l.d.life.Done():
-			l.mu.Lock()
-			l.closed, open = true, false
-			l.mu.Unlock()
+		case <-d.kick:
+		case <-d.life.Done():
+			return
 		}
-		for batch := l.next(); len(batch) > 0; batch = l.next() {
-			l.commit(batch)
+		d.mu.Lock()
+		lanes = slices.AppendSeq(lanes[:0], maps.Values(d.lanes))
+		d.mu.Unlock()
+		done, started := make(chan struct{}, len(lanes)), 0
+		for _, l := range lanes {
+			if l.begin(done) {
+				started++
+			}
+		}
+		for overdue.Reset(maxRound); started > 0; started-- {
+			select {
+			case <-done:
+			case <-overdue.C:
+				started = 0
+			}
+		}
+		overdue.Stop()
+	}
+}
+
+// begin starts the lane's part in a round, if it has one.
+func (l *lane) begin(done chan<- struct{}) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.busy || l.closed || len(l.waiting) == 0 {
+		return false
+	}
+	l.busy = true
+	l.start <- round{l.next(), done}
+	return true
+}
+
+func (l *lane) run() {
+	for {
+		select {
+		case r := <-l.start:
+			l.commit(r.batch)
+			l.mu.Lock()
+			l.busy = false
+			more := len(l.waiting) > 0
+			l.mu.Unlock()
+			if r.done <- struct{}{}; more {
+				l.d.wake()
+			}
+		case <-l.d.life.Done():
+			l.close()
+			return
 		}
 	}
 }
 
-func (l *lane) next() []*commit {
+// close fails all commits.
+func (l *lane) close() {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	rest := l.waiting
+	l.waiting, l.closed = nil, true
+	l.mu.Unlock()
+	select {
+	case r := <-l.start:
+		rest = append(rest, r.batch...)
+	default:
+	}
+	for _, c := range rest {
+		c.done(db.ErrClosed)
+	}
+}
+
+// next takes the commits of one transaction. With mu held.
+func (l *lane) next() []*commit {
 	n, size := 0, 0
 	for n < len(l.waiting) && n < batchCommits {
 		if size += l.waiting[n].size(); n > 0 && size > batchBytes {
