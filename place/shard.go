@@ -250,6 +250,9 @@ func (s *shard) serve(e *entity) {
 		}
 		return ok
 	})
+	if len(e.waiting) == 0 {
+		e.waiting = nil
+	}
 }
 
 // rest handles a sleeping entity that no caller waits for: it starts it for casts or a wake-up that are due, schedules

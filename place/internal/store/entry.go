@@ -20,8 +20,11 @@ type Entry struct {
 
 // Load reads the record of a key. In the table of shards it writes nothing.
 func (s *Shard) Load(ctx context.Context, key string) (*Entry, Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
+	if !s.space.Indexed() { // else each step has its own limit, and most loads need no timer
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, Timeout)
+		defer cancel()
+	}
 	e := &Entry{shard: s, key: key}
 	for {
 		rows, err := s.enter(ctx)
