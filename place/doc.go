@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package place runs processes that belong to the cluster and not to a node: a singleton, of which there is exactly
-// one, or a child of a tree is back on another node when its own dies, with its state.
+// Package place runs processes that belong to the cluster and not to a node: singletons, children of trees, and
+// entities. Each has at most one valid holder, and fails over to another node with its state.
 //
-//	var scheduler = place.Singleton("scheduler", NewScheduler, place.Saved())
+//	var scheduler = place.Singleton("scheduler", NewScheduler, place.Transactional())
 //
 //	p, err := place.Start(ctx, c, d, scheduler)          // on every node: its cluster and its database
 //	n, err := banyan.Call(ctx, scheduler, Next{})        // from any of them; ctx is of node.Context, or a process
@@ -18,7 +18,7 @@
 //	the process ends          it is started again there; after four times in five seconds another node may
 //	it cannot be started      after four times in a row another node may
 //	its node dies             within the time of a lease another node starts it; at once where the end is proved
-//	its node drains           it is stopped in order, Terminate included, and started on another node
+//	its node drains           it stops between two turns, Terminate runs, and it starts on another node
 //	Placer.Move is called     so it is, and started on the node that was named; it stays there
 //	a preferred node is back  nothing; with Takeover it moves there
 //	its node is cut off       it is killed when the node's lease ends, before anybody else may start it
@@ -49,25 +49,27 @@
 //
 // # A process for every key
 //
-// [Entities] has a process for each key that somebody sends to. It starts at its first message, may sleep when it is
-// [Idle], and moves with all others of its shard. [Remind] sends it a message later, whatever is restarted in between.
+// [Entities] has a process for each key. It starts at its first message, may sleep when it is [Idle], and moves with
+// its shard. [Remind], [RemindEvery] and [RemindCron] store messages for later. [Delete], [Kind.Delete] and
+// [ExpireAfter] remove an entity. docs/entities.md is the guide.
 //
 // # State
 //
-// With [Saved], what a message changed is in the database before the reply goes out: what was answered survives the
-// end of any node. It is what the state's method Snapshot gives, if it has one, else its exported fields; it is a
-// pointer to a struct then. The constructor runs first, then Restore is called, or the fields are set. A state that
-// cannot be read is an error, and stays as it is in the database.
+// With [Transactional], each message is a transaction: its replies and casts leave when its changes are durable, and
+// an error rolls them back. [Saved] waits for the commit, too, but does not roll back. With [SavedEvery] and
+// [SavedOnMove] replies do not wait, and a crash loses recent changes. Without any of them each start is from the
+// constructor. Each of these options takes a [Store] in place of the database.
 //
-// Cheaper ones: with [SavedEvery] a reply does not wait, and a crash may cost the changes of that time; with
-// [SavedOnMove] the state travels when the process leaves its node in order, and a crash costs what has changed since.
-// Without any of them each start is a new beginning. A test gives these options a [Store] of its own.
+// The state is what its Snapshot method returns, or else the exported fields of a pointer to a struct. The constructor
+// runs first; then Restore is called, or the fields are set. A stored state that cannot be read fails the start, and is
+// not changed. A turn that panics or is interrupted is never saved.
 //
 // # At most one
 //
 // A holder has a [Token]. It is not valid any more before another one is given out, and later ones are higher: who
 // acts outside of the cluster in the singleton's name sends Token.Value along, and who receives that refuses lower
-// ones. A save compares the token where the state is: one who has lost his place writes nothing.
+// ones. The entities of a shard share its token. Every commit checks it, so a former holder writes nothing. Tokens
+// also rise across a restore from a backup.
 //
 // A node that was paused for longer than its lease, as with its whole machine, goes on for a moment as if it had its
 // places still. What its processes send then, replies too, reaches nobody who has heard that the node's life is over:

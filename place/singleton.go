@@ -35,8 +35,8 @@ type Single[S any] struct {
 
 var _ banyan.Via[int] = (*Single[int])(nil)
 
-// Singleton declares a server of which the cluster has at most one valid holder, by a name that no other has. start is called
-// wherever it is started; the context that it gets ends when the place is lost.
+// Singleton declares a server of which the cluster has at most one valid holder, under a unique name. start is
+// called wherever it is started; its context is canceled when the place is lost.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	return &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 }

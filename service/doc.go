@@ -2,7 +2,7 @@
 
 // Package service is a clustered service in a few lines:
 //
-//	var carts = place.Entities("cart", NewCart, place.Saved())
+//	var carts = place.Entities("cart", NewCart, place.Transactional())
 //
 //	func main() { service.Main("shop", carts, service.HTTP(routes)) }
 //

@@ -31,9 +31,9 @@ It asks a running node, over a link of its own for which it needs the cluster's 
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or has no such kind, 4 not reached or no answer in time, 5 denied, 6 some nodes are missing.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return usage("entity wants ls or get") },
+		RunE: func(*cobra.Command, []string) error { return usage("entity wants ls, get, delete or prune") },
 	}
-	c.AddCommand(entityListCommand(), entityGetCommand())
+	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand())
 	return strict(c)
 }
 
@@ -178,12 +178,9 @@ func entityGetCommand() *cobra.Command {
 slash; where it has a slash itself, give kind and key as two arguments.`,
 		Example: "  banyan entity get cart/user-42 --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
-			kind, key, ok := strings.Cut(args[0], "/")
-			if len(args) == 2 {
-				kind, key, ok = args[0], args[1], true
-			}
-			if !ok || kind == "" || key == "" {
-				return usage("%q is no entity: want KIND/KEY, like cart/user-42", args[0])
+			kind, key, err := entityArgs(args)
+			if err != nil {
+				return err
 			}
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
 				i, err := place.At(node).Entity(ctx, kind, key)
@@ -197,6 +194,18 @@ slash; where it has a slash itself, give kind and key as two arguments.`,
 	k.flags(c, answerTime)
 	f.flags(c)
 	return strict(c)
+}
+
+// entityArgs parses KIND/KEY, or KIND KEY.
+func entityArgs(args []string) (kind, key string, err error) {
+	kind, key, _ = strings.Cut(args[0], "/")
+	if len(args) == 2 {
+		kind, key = args[0], args[1]
+	}
+	if kind == "" || key == "" {
+		return "", "", usage("invalid entity %q: want KIND/KEY, like cart/user-42", args[0])
+	}
+	return kind, key, nil
 }
 
 // entityJSON is what is printed of one entity. Its fields are a contract.

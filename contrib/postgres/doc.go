@@ -4,7 +4,7 @@
 //
 //	pool, err := pgxpool.New(ctx, url)
 //	store, err := postgres.New(ctx, pool, "carts")
-//	var carts = place.Entities("cart", NewCart, place.Saved(store))
+//	var carts = place.Entities("cart", NewCart, place.Transactional(store))
 //
 // There is one row for each process. Its column state is JSON, to be queried; what is read again is in the column
 // data. The holder's token stands beside it, and is compared in the statement that writes, so who has lost the

@@ -12,7 +12,7 @@ import (
 )
 
 // devices has a process for each device that somebody asks for. One that nobody asks for sleeps.
-var devices = place.Entities("device", newDevice, place.Saved(), place.Idle(2*time.Minute))
+var devices = place.Entities("device", newDevice, place.Transactional(), place.Idle(2*time.Minute))
 
 // Device is what is known of one device. Its exported fields are saved whenever a message has changed them.
 type Device struct {
@@ -55,6 +55,9 @@ type Read struct{}
 // Idempotent: it may be asked twice.
 func (Read) Idempotent() bool { return true }
 
+// ReadOnly promises that Call does not change the state.
+func (Read) ReadOnly() bool { return true }
+
 // Call looks.
 func (Read) Call(d *Device, _ *banyan.Self) (Reading, error) { return d.reading() }
 
@@ -89,7 +92,7 @@ func init() {
 }
 
 // leader counts seconds for the whole fleet. The cluster has one.
-var leader = place.Singleton("leader", newLeader, place.Saved())
+var leader = place.Singleton("leader", newLeader, place.Transactional())
 
 // Leader is its state.
 type Leader struct{ Ticks int }
@@ -121,6 +124,9 @@ type Ticks struct {
 
 // Idempotent: it may be asked twice.
 func (ReadTicks) Idempotent() bool { return true }
+
+// ReadOnly promises that Call does not change the state.
+func (ReadTicks) ReadOnly() bool { return true }
 
 // Call looks.
 func (ReadTicks) Call(l *Leader, self *banyan.Self) (Ticks, error) {

@@ -14,7 +14,7 @@ import (
 )
 
 // auctions has a process for each item. What was answered is saved; one that nobody asks for sleeps.
-var auctions = place.Entities("auction", newAuction, place.Saved(), place.Idle(time.Minute))
+var auctions = place.Entities("auction", newAuction, place.Transactional(), place.Idle(time.Minute))
 
 // Auction is one item for sale. Its exported fields are saved whenever a message has changed them.
 type Auction struct {
@@ -76,6 +76,9 @@ type Look struct{}
 // Idempotent: it may be asked twice, so it is sent again when a node is lost.
 func (Look) Idempotent() bool { return true }
 
+// ReadOnly promises that Call does not change the state.
+func (Look) ReadOnly() bool { return true }
+
 // Call looks.
 func (Look) Call(a *Auction, _ *banyan.Self) (State, error) {
 	if a.Ends.IsZero() {
@@ -105,19 +108,11 @@ type State struct {
 
 func (a *Auction) state() State { return State{a.item, a.Ends, a.Closed, a.Price, a.Bidder, a.Bids} }
 
-// tell lets those who watch know, once what has changed is saved: a message to itself is handled after that.
+// tell sends the state to all watchers, on all nodes. The casts leave when the turn has been committed.
 func (a *Auction) tell(self *banyan.Self) error {
-	return banyan.Cast(self, banyan.Me[*Auction](self), Tell{})
-}
-
-// Tell has an auction tell how it stands.
-type Tell struct{}
-
-// Cast sends it to all who watch, on all nodes. A node that is not reached now is not waited for.
-func (Tell) Cast(a *Auction, self *banyan.Self) error {
 	watchers, err := watching(a.item).ResolveAll(self)
 	for _, w := range watchers {
-		_ = banyan.Cast(banyan.NoWait(self), w, News{a.state()}) // who misses it looks again soon
+		_ = banyan.Cast(banyan.NoWait(self), w, News{a.state()}) // a watcher that misses it polls again soon
 	}
 	return err
 }
@@ -129,7 +124,6 @@ func init() {
 	banyan.RegisterCall[Open]("auction_open")
 	banyan.RegisterCall[Bid]("auction_bid")
 	banyan.RegisterCall[Look]("auction_look")
-	banyan.RegisterCast[Tell]("auction_tell")
 	banyan.RegisterCast[News]("auction_news")
 	place.RegisterReminder[Close]("auction_close")
 	banyan.RegisterType[State]()

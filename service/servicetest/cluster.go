@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -86,6 +87,8 @@ func (c *Cluster) start(i int, placed []place.Placed) {
 		fail(err)
 		return
 	}
+	turn.Strict.Store(node, func(err error) { c.t.Errorf("servicetest: %v", err) })
+	c.t.Cleanup(func() { turn.Strict.Delete(node) })
 	p, err := place.Start(ctx, m, d, placed...)
 	if err != nil {
 		fail(err)

@@ -8,4 +8,7 @@
 //		c.Kill(0)
 //		...
 //	}, carts)
+//
+// The test fails if a message whose ReadOnly method returns true changes a saved state. In production nothing checks
+// that, because the check would encode the state.
 package servicetest

@@ -28,7 +28,7 @@ func (b Bid) Call(a *Auction, _ *banyan.Self) (Auction, error) {
 
 func NewAuction(context.Context, *banyan.Self) (*Auction, error) { return &Auction{}, nil }
 
-var auctions = place.Entities("auction", NewAuction, place.Saved())
+var auctions = place.Entities("auction", NewAuction, place.Transactional())
 
 func init() { // what travels between nodes: each message, and each struct in a message or an answer
 	banyan.RegisterCall[Bid]("bid")
