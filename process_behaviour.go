@@ -66,6 +66,8 @@ func (m Message) Run(self *Self) {
 	g := self.gate()
 	if g != nil && m.kept && m.IsCall() {
 		self.endTurn(g, turn.Outcome{}) // the call's error must not roll back what came before it
+	} else if g != nil && m.kept {
+		g.Begin(turn.Message{})
 	}
 	m.e.rec.run(self, m.e)
 	if g != nil {

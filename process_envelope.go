@@ -14,7 +14,7 @@ type envelope struct {
 	rec  *record        // nil: taken back (a flushed Down), skip it
 	ptr  unsafe.Pointer // the *call of a call, the value of an info (see infoEnvelope), the boxed message of a cast; nil if it rides in word
 	word [2]uint64      // a message without pointers of up to 16 bytes
-	gen  uint32         // of the call
+	gen  uint32         // of the call; of a cast, see timerCast
 	size uint32         // bytes charged to the mailbox
 }
 

@@ -12,9 +12,10 @@ import (
 
 // Leftover is a note that a server did not come to handle before it ended.
 type Leftover struct {
-	Note any       // points to it
-	Due  time.Time // when a timer of CastAfter was to send it; zero: it waited in the mailbox
-	rec  *record
+	Note  any       // points to it
+	Due   time.Time // when a timer of CastAfter was to send it; zero: it waited in the mailbox
+	rec   *record
+	fired bool // a timer put it into the mailbox
 }
 
 // Leftovers has f get the notes that a server leaves when it ends in order: those of its mailbox as they came, then
@@ -168,7 +169,9 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 }
 
 // leftover is the note in an envelope.
-func (e *envelope) leftover() Leftover { return Leftover{Note: e.pointer(e.rec), rec: e.rec} }
+func (e *envelope) leftover() Leftover {
+	return Leftover{Note: e.pointer(e.rec), rec: e.rec, fired: e.gen == timerCast}
+}
 
 // pointer returns a pointer to the message in e, whose type is that of rec.
 func (e *envelope) pointer(rec *record) any {

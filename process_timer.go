@@ -84,8 +84,12 @@ func (t *Timer) cast() {
 			"error", guard.ErrorText(err))
 		return
 	}
+	e.gen = timerCast
 	_, _ = p.enqueue(&e, nil, true) // the process is dead, then nobody wants it
 }
+
+// timerCast is the gen of the envelope of a cast that a timer has sent.
+const timerCast = 1
 
 func (t *Timer) begin(d time.Duration) *Timer {
 	p := t.p

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -60,6 +61,7 @@ type activation struct {
 	left    []banyan.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
 	timer   *time.Timer       // the next deadline of starting, stopping or terminating
 	asked   bool              // stop was called
+	exited  time.Time         // from flushing on
 	saveBy  time.Time         // until when a failed save is retried; zero: no limit
 	calls   int               // running: if positive, it stops after so many more calls
 	commitState
@@ -100,6 +102,9 @@ var hooks = turn.Hooks.(turn.Runtime[*banyan.Self, banyan.SpawnOption, banyan.Le
 
 // errStartAborted is the reason of an activation that was stopped before its constructor returned.
 var errStartAborted = errors.New("stopped while starting")
+
+// errRestart is the reason of an activation that rolls back a turn by restarting. It does not count as a crash.
+var errRestart = errors.New("restarting from the stored state to roll back a turn")
 
 // activationOf returns nil for a process that is not placed.
 func activationOf(self *banyan.Self) *activation {
@@ -327,7 +332,8 @@ func (a *activation) keep(list []banyan.Leftover) {
 	defer a.mu.Unlock()
 	for _, l := range list {
 		_, own := l.Note.(ofProcess)
-		if timer := !l.Due.IsZero(); !own && (!timer || a.key != "" && !a.erased) {
+		ends := !l.Due.IsZero() && a.key == "" || hooks.FromTimer(l) && (a.erased || a.purpose == forPrune)
+		if !own && !ends {
 			a.left = append(a.left, l)
 		}
 	}
@@ -351,8 +357,14 @@ func (a *activation) Exit(reason error) {
 	if errors.Is(reason, banyan.ErrKilled) && a.asked && a.started && a.d.shutdown != supervisor.Kill {
 		a.fallBack(errors.New("it did not stop in time and was killed"))
 	}
-	dropped := append(a.queue, a.pending...)
-	a.queue, a.pending = nil, nil
+	dropped := a.pending
+	a.queue = slices.DeleteFunc(a.queue, func(o output) bool { // the casts of completed turns still leave
+		if o.reply != nil {
+			dropped = append(dropped, o)
+		}
+		return o.reply != nil
+	})
+	a.pending, a.exited = nil, time.Now()
 	pid := a.pid
 	if a.started && a.kind != nil {
 		a.kind.figures.awake.Add(-1)

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,6 +34,10 @@ type commitState struct {
 	checkpoint      *store.Record // terminating: the state before Terminate, if that is not saved yet
 	final           bool          // no further record will be staged
 	erased          bool          // the key was deleted
+	lastTurn        bool          // Terminate has begun, and what it changes is to be saved
+
+	abandoned     error // why a turn was cut short
+	abandonedTurn uint64
 
 	pending     []output // of the open turn
 	pendingSize int
@@ -41,8 +46,9 @@ type commitState struct {
 	releasing   bool // a goroutine sends outputs that it took from queue
 	progress    news // that drain should look again
 
-	fired   []firing // reminders whose turn is not durable yet
-	retries map[string]retry
+	fired    []firing // reminders whose turn is not durable yet
+	retries  map[string]retry
+	reminded bool // a reminder has had its turn
 }
 
 type sequenced struct {
@@ -95,8 +101,9 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 		return
 	}
 	a.mu.Lock()
-	if a.phase >= flushing {
-		reason := a.reason
+	// A turn that was cut short may have prompted any reply from another goroutine.
+	if a.phase >= flushing || a.abandoned != nil && (!own || handled == a.abandonedTurn) {
+		reason := cmp.Or(a.reason, a.abandoned)
 		a.mu.Unlock()
 		r.Fail(reason)
 		return
@@ -132,9 +139,24 @@ func (a *activation) Flush() error {
 		return nil
 	}
 	a.mu.Lock()
+	// With Saved the callee may be waiting for a deferred reply of this turn, which needs the state so far committed.
+	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting &&
+		slices.ContainsFunc(a.pending, func(o output) bool { return !o.outside })
+	a.mu.Unlock()
+	changed := false
+	if early {
+		var err error
+		if changed, err = a.updateRecord(); err != nil {
+			return fmt.Errorf("place: %q: %w", a.name, err)
+		}
+	}
+	a.mu.Lock()
+	if changed && a.phase < flushing {
+		a.staged = sequenced{a.record, a.staged.seq + 1}
+	}
 	a.called, a.pendingSize = true, 0
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
-		release := o.cast != nil || o.outside && o.turn != a.turn
+		release := early || o.cast != nil || o.outside && o.turn != a.turn
 		if release {
 			a.enqueue(o)
 		}
@@ -290,9 +312,15 @@ func (a *activation) release(list []output) {
 	a.advance()
 }
 
+// sendCast may block. After the exit that is bounded, since the next activation waits.
 func (a *activation) sendCast(c turn.Cast) {
+	a.mu.Lock()
+	late := a.phase >= flushing && time.Since(a.exited) > saveTime+stopTime
+	a.mu.Unlock()
 	var err error
-	if p := guard.Call(func() { err = c() }); p != nil {
+	if late {
+		err = fmt.Errorf("earlier casts blocked after the sender had stopped: %w", banyan.ErrTimeout)
+	} else if p := guard.Call(func() { err = c() }); p != nil {
 		err = &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}
 	if err != nil {
@@ -301,10 +329,11 @@ func (a *activation) sendCast(c turn.Cast) {
 }
 
 // saved receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of acknowledged
-// changes, so the save is retried. In the other modes nothing has been acknowledged: the process restarts.
+// changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been acknowledged: the
+// process restarts.
 func (a *activation) saved(r sequenced, err error) {
 	a.mu.Lock()
-	lazy, self := a.d.saving.lazy() && !a.erased, a.self
+	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self
 	switch {
 	case err == nil:
 		a.durable, a.saving, a.failures = r, false, 0

@@ -22,8 +22,11 @@ type turnState struct {
 	dirty bool
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
 	frozen bool
+	// outlived says that record had expired when Terminate began, whose changes must not renew it.
+	outlived bool
 
 	// Of the open turn.
+	message   string // its type
 	readOnly  bool
 	deleting  bool
 	saveNow   bool             // save although the mode is onTime or onMove
@@ -45,8 +48,7 @@ func (a *activation) load(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}
-	expires := r.Expires(a.d.expire)
-	gone := a.purpose == forDelete || expires != 0 && expires <= time.Now().UnixMicro()
+	gone := a.purpose == forDelete || a.expired(r)
 	a.mu.Lock()
 	a.entry, a.durable.Record, a.staged.Record = entry, r, r
 	if a.erased = gone; gone {
@@ -58,6 +60,11 @@ func (a *activation) load(ctx context.Context) error {
 	}
 	a.record = r
 	return entry.Reindex(ctx, r, a.purpose == forReminder && !a.reminderDue())
+}
+
+func (a *activation) expired(r store.Record) bool {
+	at := r.Expires(a.d.expire)
+	return a.kind != nil && at != 0 && at <= time.Now().UnixMicro()
 }
 
 // erase deletes the record while there is no process.
@@ -85,10 +92,11 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	}
 	stored := a.record
 	if a.purpose == forPrune {
-		a.frozen, a.reminders = true, nil
-		pristine, err := a.state.matches(snapshot{stored.Version, stored.Data})
-		a.deleting = err == nil && pristine && stored.Exists && len(stored.Reminders) == 0
-		return nil
+		pristine, _ := a.state.matches(snapshot{stored.Version, stored.Data})
+		if !stored.Exists || pristine && len(stored.Reminders) == 0 {
+			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
+			return nil
+		}
 	}
 	if stored.Exists {
 		if err := a.state.restore(snapshot{stored.Version, stored.Data}); err != nil {
@@ -132,11 +140,13 @@ func (a *activation) Begin(m turn.Message) bool {
 	if last {
 		a.stop(time.Now().Add(saveTime))
 	}
-	if wasOpen || refused || a.d.saving == unsaved {
+	writes := !m.ReadOnly && !m.Continues
+	if refused || a.d.saving == unsaved || wasOpen && !(a.readOnly && writes) {
 		return !refused
 	}
+	a.checkReadOnly()
 	if !m.Continues {
-		a.readOnly = m.ReadOnly
+		a.readOnly, a.message = m.ReadOnly, m.Type
 	}
 	switch {
 	case !a.readOnly && a.d.saving == transactional:
@@ -176,8 +186,8 @@ func (a *activation) checkReadOnly() {
 	if before := a.before; before != nil {
 		a.before = nil
 		if same, err := a.state.matches(*before); err == nil && !same {
-			a.tenure.p.strict(fmt.Errorf("place: %s: a message whose ReadOnly method returns true changed the state; "+
-				"remove the method, or do not write to %T in its handler", a.name, a.state.value))
+			a.tenure.p.strict(fmt.Errorf("place: %s: message %s changed the state although its ReadOnly method returns true; "+
+				"remove the method, or do not write to %T in its handler", a.name, a.message, a.state.value))
 		}
 	}
 }
@@ -188,6 +198,11 @@ func (a *activation) complete() error {
 	switch lazy := a.d.saving.lazy(); {
 	case a.deleting:
 		a.frozen, next = true, &store.Record{}
+	case a.frozen && a.d.saving == transactional && !a.readOnly && !a.erased:
+		// The casts of a Terminate must not leave without the changes that go with them.
+		if same, _ := a.state.matches(snapshot{a.record.Version, a.record.Data}); !same {
+			a.rejectTurn(errors.New("the changes of Terminate are not saved after a crash"))
+		}
 	case a.d.saving == unsaved || a.frozen:
 	case lazy && !a.saveNow:
 		if a.d.saving == onTime && a.saveTimer == nil && (!a.readOnly || a.dirty) {
@@ -232,7 +247,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		}
 	}
 	reminded := !sameReminders(a.reminders, r.Reminders)
-	if changed || reminded && r.Changed == 0 {
+	if changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = time.Now().UnixMicro()
 	}
 	if reminded {
@@ -255,7 +270,7 @@ func (a *activation) rollBack(cause error) error {
 	}
 	if !undone {
 		a.frozen = true
-		return banyan.Shutdown(errors.New("restarting from the stored state to roll back a turn"))
+		return banyan.Shutdown(errRestart)
 	}
 	return nil
 }
@@ -272,6 +287,9 @@ func (a *activation) abandon(reason error) {
 	}
 	dropped := a.pending
 	a.pending, a.open = nil, false
+	if a.abandoned == nil {
+		a.abandoned, a.abandonedTurn = reason, a.turn
+	}
 	a.mu.Unlock()
 	a.frozen = true
 	for _, o := range dropped {
@@ -293,7 +311,9 @@ func (a *activation) Terminating(reason error) {
 			checkpoint, a.dirty = new(a.record), true
 		}
 	}
+	a.outlived = hasTerminate && a.expired(a.record)
 	a.mu.Lock()
+	a.lastTurn = hasTerminate && !a.frozen
 	if a.phase < terminating {
 		a.phase, a.checkpoint = terminating, checkpoint
 		if a.after(0, nil); a.asked || a.key != "" {

@@ -279,6 +279,8 @@ func (k *keeper) stopped(self *banyan.Self, a *activation) {
 		c.stopping = false
 		k.release()
 		k.follow(self) // there may be a later order
+	case errors.Is(a.reason, errRestart):
+		self.SendAfter(0, startAgain{tenure: c.tenure})
 	case c.spec.Restart == supervisor.Permanent || c.spec.Restart == supervisor.Transient && banyan.Abnormal(a.reason):
 		k.again(self, a.reason)
 	default:

@@ -25,9 +25,12 @@ func init() { // they may get fields
 // the process. The turn's reply waits for the deletion; a [Transactional] turn that returns an error deletes nothing.
 // Terminate runs, but nothing that it or the turn changes is saved. The next message starts from the constructor.
 //
-// Delete fails if the process is not placed, outside its turn, and in the turn of a read-only message.
+// Delete fails if the process is not placed, in its constructor, outside its turn, and for a read-only message.
 func Delete(self *banyan.Self) error {
 	a, err := writingTurn(self)
+	if err == nil && a.turn == 1 {
+		err = errors.New("a constructor cannot delete; call it from a handler")
+	}
 	if err != nil {
 		return fmt.Errorf("place: delete: %w", err)
 	}
@@ -225,7 +228,7 @@ type deleteQuery struct {
 func (m deleteQuery) Call(s *remoteServer, self *banyan.Self) (int, error) {
 	k := s.p.kindNamed(m.Kind)
 	if k == nil {
-		return 0, fmt.Errorf("place: entities %q: %w", m.Kind, ErrNotStarted)
+		return 0, s.p.unknownKind(m.Kind)
 	}
 	answerAside(self, func(ctx context.Context) (int, error) {
 		ctx, cancel := context.WithTimeout(ctx, max(m.Within, leaveTime))

@@ -79,7 +79,8 @@ func (k *entityKind) kind() *entityKind { return k }
 // Name is the name that the kind was declared with.
 func (k *entityKind) Name() string { return k.d.name }
 
-// Move has a shard run on another node: see Supervisor.Move. ShardOf tells which one an entity belongs to.
+// Move moves a shard to another node; ShardOf returns the shard of a key. If that leaves the nodes unbalanced, a shard
+// is moved back within seconds, possibly this one.
 func (k *entityKind) Move(ctx context.Context, shard int, to banyan.Atom) error {
 	return k.shards.Move(ctx, childname.Of("shard", shard), to)
 }
@@ -178,6 +179,12 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	wake := wakeForProcess{Key: e.key, Cast: a.Cast && sender != nil}
 	if sender != nil {
 		if sender.kind == l && sender.key == e.key { // its shard would wait for the turn that asks
+			switch {
+			case !a.Cast:
+				return nil, fmt.Errorf("place: %s: %w", e.name(), banyan.ErrCallingSelf)
+			case tries > 0:
+				return nil, fmt.Errorf("place: %s: cast to itself: %w: its mailbox is full, or it has exited", e.name(), banyan.ErrNotDelivered)
+			}
 			return trialOf[S](n, sender.self.PID())
 		}
 		wake.Urgent = sender.urgent()

@@ -5,6 +5,7 @@ package place
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -38,7 +39,7 @@ func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, erro
 	if k := p.kindNamed(kind); k != nil {
 		return k.describe(p.node.Context(ctx), key)
 	}
-	return EntityInfo{}, fmt.Errorf("place: entities %q: %w", kind, ErrNotStarted)
+	return EntityInfo{}, p.unknownKind(kind)
 }
 
 func checkKey(kind, key string) error {
@@ -121,6 +122,15 @@ func (p *Placer) kindNamed(name string) *entityKind {
 		}
 	}
 	return nil
+}
+
+func (p *Placer) unknownKind(name string) error {
+	var known []string
+	for k := range p.kinds {
+		known = append(known, k.d.name)
+	}
+	slices.Sort(known)
+	return fmt.Errorf("place: unknown kind %q (%s declares %q): %w", name, p.node.Name(), known, ErrNotStarted)
 }
 
 // kindWith gives the kind of entities whose shards a tree has; nil: it has others.

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	cron "github.com/netresearch/go-cron"
-
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -96,6 +94,10 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 
 // RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
 // "@daily". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 * * *".
+//
+// If both day fields are restricted, a day that matches either is due. "L" is the last day of the month, "15W" the
+// weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a time that is skipped
+// is due as much later as the clock has jumped, and one that repeats is due once, unless the schedule is for every hour.
 func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
 	spec := cronPrefix + strings.TrimSpace(schedule)
 	first, err := nextOccurrence(spec, time.Now(), time.Now())
@@ -103,29 +105,9 @@ func RemindCron(self *banyan.Self, name, schedule string, message any) error { /
 		err = errors.New("it never matches")
 	}
 	if err != nil {
-		return fmt.Errorf("place: remind %q: invalid cron schedule %q (want five fields, such as \"0 9 * * *\"): %w", name, schedule, err)
+		return fmt.Errorf("place: remind %q: invalid cron schedule %q: %w (an example is \"0 9 * * MON-FRI\")", name, schedule, err)
 	}
 	return remind(self, name, spec, first, message)
-}
-
-// nextOccurrence returns the first time of a schedule after now, given its last one. It is zero if there is none.
-func nextOccurrence(spec string, last, now time.Time) (time.Time, error) {
-	if text, ok := strings.CutPrefix(spec, everyPrefix); ok {
-		interval, err := time.ParseDuration(text)
-		if err != nil || interval <= 0 {
-			return time.Time{}, fmt.Errorf("invalid interval %q", text)
-		}
-		return now.Add(interval - now.Sub(last)%interval), nil
-	}
-	text := strings.TrimPrefix(spec, cronPrefix)
-	if !strings.HasPrefix(text, "CRON_TZ=") && !strings.HasPrefix(text, "TZ=") {
-		text = "CRON_TZ=UTC " + text // nodes may differ in their local zone
-	}
-	schedule, err := cron.ParseStandard(text)
-	if err != nil {
-		return time.Time{}, err
-	}
-	return schedule.Next(now), nil
 }
 
 func remind(self *banyan.Self, name, spec string, when time.Time, message any) error { //lint:any as for Remind
@@ -222,12 +204,12 @@ func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Rem
 	}
 	for _, r := range set {
 		name, spec := splitReminder(r)
-		if i := indexOfReminder(list, name); i >= 0 && list[i].Name == r.Name && list[i].At <= r.At {
+		if i := indexOfReminder(list, name); i >= 0 && list[i].At <= r.At {
 			old := list[i]
-			if spec == "" || old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
+			if spec == "" || old.Name == r.Name && old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
 				continue
 			}
-			r.At = old.At
+			r.At = old.At // the new schedule begins with the stored time
 		}
 		list = append(slices.Clip(withoutReminder(list, name)), r)
 	}

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -108,7 +109,7 @@ func (a *activation) fireReminder() error {
 		next, err = nextOccurrence(spec, time.UnixMicro(r.At), time.Now())
 	}
 	a.mu.Lock()
-	if err != nil {
+	if a.reminded = true; err != nil {
 		a.backOff(r)
 	} else {
 		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
@@ -154,10 +155,17 @@ func (a *activation) backOff(r store.Reminder) {
 func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retry) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	stored := a.durable.Reminders
+	if i, due := nextReminder(stored, a.retries, 0); i >= 0 && due <= time.Now().UnixMicro() &&
+		a.purpose == forReminder && a.started && !a.asked && !a.reminded { // it exited before the reminder's turn
+		a.fired = append(a.fired, firing{reminder: stored[i]})
+	}
 	for _, f := range a.fired {
 		a.backOff(f.reminder)
+		name, _ := splitReminder(f.reminder)
+		a.tenure.p.node.Logger().Warn("reminder failed, retrying", "name", a.name, "reminder", name,
+			"message", f.reminder.Message, "attempts", a.retries[f.reminder.Name].failures, "error", cmp.Or(a.failed, a.reason))
 	}
-	stored := a.durable.Reminders
 	retries = maps.Clone(a.retries)
 	maps.DeleteFunc(retries, func(name string, b retry) bool {
 		return !slices.ContainsFunc(stored, func(r store.Reminder) bool { return r.Name == name && r.At == b.at })

@@ -41,6 +41,7 @@ type entity struct {
 	// a is nil while the key sleeps. ready says that its constructor has returned.
 	a     *activation
 	ready bool
+	began time.Time // of a
 
 	waiting   []waiter
 	deletions []deletion
@@ -77,6 +78,7 @@ const (
 	maxFailedStarts = 10
 	maxCrashes      = 100
 
+	slowStart   = 4 * time.Second       // after which casts of placed processes do not wait for the start
 	minAwake    = time.Second           // after a caller was given the PID
 	redeliverIn = 50 * time.Millisecond // a cast that found the mailbox full
 )
@@ -108,6 +110,9 @@ func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 	e.used = time.Now()
 	if e.a == nil && e.used.Before(e.retryAt(lastStartRetry)) {
 		return banyan.PID{}, e.err
+	}
+	if m.Cast && e.a != nil && !e.ready && e.used.Sub(e.began) > slowStart { // the sender's later output waits behind it
+		return banyan.PID{}, fmt.Errorf("it has been starting for %v", e.used.Sub(e.began).Round(time.Second))
 	}
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
 		return pid, nil
@@ -262,7 +267,7 @@ func (s *shard) rest(e *entity) {
 	castAt, casts := firstLeftover(e.left)
 	switch {
 	case now.Before(retryAt) && (casts || e.woken):
-		s.wakeups.add(e.key, retryAt.UnixMicro())
+		s.wakeups.add(e.key, storedTime(retryAt))
 	case casts && !castAt.After(now):
 		s.start(e, forMessage)
 	case e.woken && s.tenure.store != nil:
@@ -289,7 +294,7 @@ func (s *shard) start(e *entity, why purpose) {
 	a := s.tenure.activate(s.kind.d, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
 	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
 	a.admitted = s.leaving != nil
-	e.a, e.ready, e.retries = a, false, nil
+	e.a, e.ready, e.began, e.retries = a, false, time.Now(), nil
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
@@ -427,6 +432,9 @@ func (s *shard) checkAwake(e *entity) {
 	var at int64
 	if d.expire > 0 {
 		at = now.Add(d.expire).UnixMicro()
+		if d.saving == onMove { // only a stop shows whether it has changed
+			at = storedTime(e.began.Add(d.expire))
+		}
 		at = store.Earlier(at, e.a.expires())
 	}
 	if d.idle > 0 {

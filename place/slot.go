@@ -256,6 +256,9 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 			s.p.node.Logger().Error("place: it does not start", "name", s.d.name, "error", a.reason)
 		}
 		err = s.watch(self, a)
+		if errors.Is(a.reason, errRestart) {
+			starts = starts[:len(starts)-1]
+		}
 		if left = a.leftovers(); len(starts) < runs {
 			continue
 		}

@@ -79,11 +79,12 @@ func readFields(state any, data []byte) (found []savedField, whole bool, err err
 	return found, whole && len(found) == len(list), nil
 }
 
-// hasFields reports whether a state has the exported fields that were saved, and no others.
-func hasFields(state any, data []byte) bool { //lint:any of the user's type
-	found, whole, err := readFields(state, data)
-	return err == nil && whole && !slices.ContainsFunc(found, func(f savedField) bool {
-		return !reflect.DeepEqual(f.was.Interface(), f.now.Interface())
+// sameFields reports whether two encodings of a state's fields decode to the same values, and have no other fields.
+func sameFields(state any, a, b []byte) bool { //lint:any of the user's type
+	first, wholeA, errA := readFields(state, a)
+	second, wholeB, errB := readFields(state, b)
+	return errA == nil && errB == nil && wholeA && wholeB && slices.EqualFunc(first, second, func(x, y savedField) bool {
+		return reflect.DeepEqual(x.was.Interface(), y.was.Interface())
 	})
 }
 
@@ -134,6 +135,9 @@ func plain(t reflect.Type, depth int) bool {
 func setFields(state any, data []byte) error { //lint:any of the user's type
 	found, _, err := readFields(state, data)
 	for _, f := range found {
+		if f.was.Kind() == reflect.Map && f.was.IsNil() && !f.now.IsNil() { // an empty map is decoded as nil
+			f.was = reflect.MakeMap(f.was.Type())
+		}
 		f.now.Set(f.was)
 	}
 	return err

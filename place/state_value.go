@@ -62,7 +62,7 @@ func (s savedState) same(now, old snapshot) bool {
 	case bytes.Equal(now.data, old.data):
 		return true
 	}
-	return !writtenAlike(reflect.TypeOf(s.value)) && hasFields(s.value, old.data) // maps are encoded in any order
+	return !writtenAlike(reflect.TypeOf(s.value)) && sameFields(s.value, now.data, old.data) // maps are encoded in any order
 }
 
 // matches reports whether the current state is that of a snapshot.

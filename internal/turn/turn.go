@@ -3,8 +3,8 @@
 package turn
 
 import (
-"context"
-"sync"
+	"context"
+	"sync"
 )
 
 // Gate observes the turns of one server and holds its output. Methods run on the server's own turn unless their
@@ -16,7 +16,8 @@ type Gate[P any] interface {
 	Enter() error
 	Ready(state any) error //lint:any the user's state
 
-	// Begin opens a turn, unless one is open. It may refuse a new call, which then fails as not delivered.
+	// Begin opens a turn, or adds a message to the open one. It may refuse a new call, which then fails as not
+	// delivered.
 	Begin(m Message) (accepted bool)
 	// End closes the open turn, if there is one. An error stops the server. End is not called after a panic.
 	End(o Outcome) error
@@ -45,6 +46,7 @@ type Gate[P any] interface {
 
 // Message describes the message of a turn.
 type Message struct {
+	Type string // for errors
 	// NewCall is a call that no handler has seen yet.
 	NewCall  bool
 	ReadOnly bool
@@ -92,6 +94,8 @@ type Runtime[P, O, L any] struct {
 	NewLeftover func(self P, name string, fields int) (L, bool)
 	// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
 	Deliver func(P, L) error
+	// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.
+	FromTimer func(L) bool
 }
 
 // Hooks is the [Runtime], set when package banyan is initialized.

@@ -1,0 +1,305 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/statem"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+// withPurses runs f with a Transactional kind on three nodes.
+func withPurses(t *testing.T, f func(*shop, *place.Kind[*purse]), opts ...place.Option) {
+	synctest.Test(t, func(t *testing.T) {
+		purses := place.Entities("purse", newPurse, append([]place.Option{place.Transactional(), place.Shards(1)}, opts...)...)
+		f(open(t, purses), purses)
+	})
+}
+
+var panics = do(func(*purse, *banyan.Self) error { panic("injected") })
+
+func TestTerminateAfterCrashCreatesNoMoney(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error {
+			p.Cents = 100
+			p.onTerminate = func(p *purse, self *banyan.Self) error {
+				p.Cents = 0
+				return banyan.Cast(self, purses.Of("bob"), addCents(100))
+			}
+			return nil
+		}))
+		if _, err := s.try(purses.Of("ann"), panics); !errors.Is(err, banyan.ErrDied) {
+			s.t.Fatal(err)
+		}
+		pass(time.Second)
+		if ann, bob := s.must(purses.Of("ann"), peek).Cents, s.must(purses.Of("bob"), peek).Cents; ann+bob != 100 {
+			s.t.Errorf("%d and %d cents, want 100 in all", ann, bob)
+		}
+	})
+}
+
+func TestDiscardedTurnIsNotAcknowledged(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		got, err := s.try(purses.Of("ann"), do(func(p *purse, self *banyan.Self) error {
+			p.Cents = 5
+			later := banyan.Defer[purseView](self)
+			p.onTerminate = func(*purse, *banyan.Self) error { return later.Reply(purseView{Cents: 5}) }
+			panic("injected")
+		}))
+		if !errors.Is(err, banyan.ErrDied) {
+			s.t.Errorf("the call returned %+v, %v", got, err)
+		}
+	})
+}
+
+func TestSaveOfTerminateIsRetried(t *testing.T) {
+	store := newCabinet()
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		from := s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error {
+			p.onTerminate = func(p *purse, _ *banyan.Self) error { p.Cents++; return nil }
+			return nil
+		})).Node
+		store.onSave(func(string, place.State) error {
+			store.onSave(nil)
+			return errors.New("disk full")
+		})
+		if err := purses.Move(s.ctx("n1@sim"), 0, other(from)); err != nil || s.must(purses.Of("ann"), peek).Cents != 1 {
+			s.t.Errorf("the change of Terminate is lost; Move returned %v", err)
+		}
+	}, place.Transactional(store))
+}
+
+func TestCallingItselfFailsAtOnce(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
+			ctx, cancel := context.WithTimeout(self, time.Second)
+			defer cancel()
+			if _, err := banyan.Call(ctx, purses.Of("ann"), peek); !errors.Is(err, banyan.ErrCallingSelf) {
+				s.t.Errorf("err = %v, want ErrCallingSelf", err)
+			}
+			return nil
+		}))
+	})
+}
+
+func TestCastsToItselfBeyondMailbox(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
+		s := openNodes(t, "", three, []banyan.Option{banyan.WithMailbox(banyan.Limits{Messages: 500})}, purses)
+		add := addCents(1)
+		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) (err error) {
+			for range 501 {
+				err = errors.Join(err, banyan.Cast(self, purses.Of("ann"), add))
+			}
+			_, callErr := banyan.Call(self, purses.Of("bob"), peek, banyan.Timeout(time.Minute))
+			return errors.Join(err, callErr)
+		}))
+		if got := s.must(purses.Of("ann"), peek).Cents; got < 499 {
+			t.Errorf("%d casts were handled, want all that the mailbox holds", got)
+		}
+	})
+}
+
+func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+			if place.Key(self) == "hangs" {
+				<-ctx.Done()
+			}
+			return newPurse(ctx, self)
+		}, place.Transactional(), place.Shards(1))
+		s := open(t, purses)
+		began := time.Now()
+		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) (err error) {
+			for range 20 {
+				err = errors.Join(err, banyan.Cast(self, purses.Of("hangs"), addCents(1)))
+			}
+			return errors.Join(err, banyan.Cast(self, purses.Of("bob"), addCents(1)))
+		}))
+		if got := s.must(purses.Of("bob"), peek).Cents; got != 1 || time.Since(began) > 6*time.Second {
+			t.Errorf("%d cents after %v of virtual time", got, time.Since(began))
+		}
+	})
+}
+
+// With Saved, a handler may answer a waiting entity and then call it.
+func TestSavedRepliesBeforeCall(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		var later banyan.Later[purseView]
+		waiting := s.begin(purses.Of("bob"), do(func(_ *purse, self *banyan.Self) error {
+			_, err := banyan.Call(self, purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
+				later = banyan.Defer[purseView](self)
+				return nil
+			}))
+			return err
+		}))
+		pass(time.Second)
+		s.must(purses.Of("ann"), do(func(p *purse, self *banyan.Self) error {
+			p.Cents++
+			err := later.Reply(purseView{})
+			_, callErr := banyan.Call(self, purses.Of("bob"), do(func(*purse, *banyan.Self) error {
+				if s.rowsOf("ann") != 1 {
+					s.t.Error("the reply left before the commit")
+				}
+				return nil
+			}))
+			return errors.Join(err, callErr)
+		}))
+		if r := <-waiting; r.err != nil {
+			s.t.Error(r.err)
+		}
+	}, place.Saved())
+}
+
+func TestRestartForRollbackIsNoCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		start := func(context.Context, *banyan.Self) (*sealedPurse, error) {
+			return &sealedPurse{snapshots: new(atomic.Int64)}, nil
+		}
+		single := place.Singleton("single", start, place.Transactional())
+		tree := place.Tree("tree", supervisor.OneForOne,
+			place.Child(supervisor.Worker("child", start, supervisor.Transient), place.Transactional()))
+		s := open(t, single, tree)
+		for _, to := range []banyan.Dest[*sealedPurse]{single, place.To[*sealedPurse](tree, "child")} {
+			for i := range 20 {
+				m := appendSealed{"x", i%2 == 1}
+				got, err := banyan.Call(s.ctx("n1@sim"), to, m, banyan.Timeout(time.Second))
+				if m.Fail && !errors.Is(err, errDeclined) || !m.Fail && got != strings.Repeat("x", i/2+1) {
+					t.Fatalf("call %d returned %q, %v", i, got, err)
+				}
+			}
+		}
+	})
+}
+
+func TestExpireAfterIgnoresSingleton(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
+		s := open(t, single)
+		s.must(single, addCents(1))
+		if s.redeclare(single); s.must(single, peek).Cents != 1 {
+			t.Error("the state has expired")
+		}
+	})
+}
+
+func TestCrashBeforeReminderBacksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var starts atomic.Int64
+		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
+			if n := starts.Add(1); n > 1 && n < 100 {
+				return &purse{}, banyan.Cast(self, banyan.Me[*purse](self), panics)
+			}
+			return newPurse(ctx, self)
+		}, place.Saved(), place.Shards(1), place.Idle(time.Second))
+		s := open(t, purses)
+		s.must(purses.Of("ann"), withReminder(1, 5*time.Second, addCents(1)))
+		if pass(10 * time.Second); starts.Load() < 3 || starts.Load() > 8 {
+			t.Errorf("%d starts within 5 s of the reminder", starts.Load())
+		}
+	})
+}
+
+func TestEmptyMapStaysWritable(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		s.must(purses.Of("ann"), addCents(1))
+		pass(5 * time.Second)
+		got := s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error { p.Tags["a"] = 1; return nil }))
+		if got.Cents != 1 || got.Tags["a"] != 1 {
+			s.t.Errorf("after sleep: %+v", got)
+		}
+	}, place.Idle(time.Second))
+}
+
+// door is a state machine whose state is saved. While it is closed, it postpones all messages but openDoor.
+type door struct {
+	statem.Machine[bool]
+	entered byte
+}
+
+func newDoor(context.Context, *banyan.Self) (*door, error) {
+	return &door{Machine: statem.In(false)}, nil
+}
+
+func (d *door) Snapshot() (int, []byte, error) {
+	return 1, fmt.Append(nil, d.State(), " ", d.entered), nil
+}
+
+func (d *door) Restore(_ int, data []byte) error {
+	var open bool
+	_, err := fmt.Sscan(string(data), &open, &d.entered)
+	d.Machine = statem.In(open)
+	return err
+}
+
+type (
+	openDoor  struct{}
+	enterDoor struct{}
+	countDoor struct{}
+)
+
+func (openDoor) Call(d *door, _ *banyan.Self) (bool, error) {
+	d.Next(true)
+	return true, nil
+}
+
+func (enterDoor) Cast(d *door, _ *banyan.Self) error {
+	if !d.State() {
+		return d.Postpone()
+	}
+	d.entered++
+	return nil
+}
+
+func (countDoor) ReadOnly() bool { return true }
+
+func (countDoor) Call(d *door, _ *banyan.Self) (byte, error) {
+	if !d.State() {
+		return 0, d.Postpone()
+	}
+	return d.entered, nil
+}
+
+func init() {
+	banyan.RegisterCall[openDoor]("open door")
+	banyan.RegisterCast[enterDoor]("enter door")
+	banyan.RegisterCall[countDoor]("count door")
+}
+
+func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := newCabinet()
+		doors := place.Entities("door", newDoor, place.Transactional(store), place.Shards(1), place.Idle(2*time.Second))
+		ctx := open(t, doors).ctx("n1@sim")
+		store.onSave(func(string, place.State) error { return errors.New("disk full") })
+		if _, err := banyan.Call(ctx, doors.Of("front"), openDoor{}); !errors.Is(err, banyan.ErrDied) {
+			t.Errorf("a transition that was not saved returned %v", err)
+		}
+		store.onSave(nil)
+		postponed := make(chan error)
+		go func() {
+			_, err := banyan.Call(ctx, doors.Of("front"), countDoor{})
+			postponed <- err
+		}()
+		pass(time.Second)
+		err := banyan.Cast(ctx, doors.Of("front"), enterDoor{})
+		_, openErr := banyan.Call(ctx, doors.Of("front"), openDoor{})
+		if err := errors.Join(err, openErr, <-postponed); err != nil {
+			t.Fatal(err)
+		}
+		pass(10 * time.Second)
+		if n, err := banyan.Call(ctx, doors.Of("front"), countDoor{}); n != 1 || err != nil {
+			t.Errorf("the cast that was postponed behind a read counted %d, %v", n, err)
+		}
+	})
+}
