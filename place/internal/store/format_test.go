@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The values in this file, and the file that it reads, describe databases that exist. Never change them to make a test
+// pass: rows would no longer be found.
+
+func TestStoredSlots(t *testing.T) {
+	var got strings.Builder
+	for _, key := range []string{"", "a", "user-17", "draft:7", "\x00\xff"} {
+		fmt.Fprintf(&got, "key %q: bucket %d, shard %d of 7, hint %q\n", key, BucketOf(key), ShardOf(key, 7), hintKey("cart", key))
+	}
+	for _, kind := range []string{"cart", "order:draft"} {
+		for _, s := range [][2]int{{0, 1}, {0, 7}, {6, 7}, {17, 64}, {4095, 4096}} {
+			fmt.Fprintf(&got, "shard %d of %d: %v\n", s[0], s[1], entityShard(kind, s[0], s[1]))
+		}
+	}
+	fmt.Fprintf(&got, "process: %v\n", processShard("tree/till/0"))
+	all := sha256.New()
+	for slot := range Buckets {
+		all.Write(hooks.Partition(slot))
+	}
+	fmt.Fprintf(&got, "partition keys: %x, %x, ..., %x; SHA-256 %x\n",
+		hooks.Partition(0), hooks.Partition(1), hooks.Partition(Buckets-1), all.Sum(nil))
+	compareStored(t, got.String(), "slots.txt")
+}
+
+// TestStoredRows compares the slots, keys and values of all tables, as a backup has them, before and after the upgrade.
+func TestStoredRows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		at := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC).UnixMicro() // when the clock of a bubble begins
+		d, upgrade := oldStore(t)
+		space := declare(t, d, Kind{Name: "cart", Shards: 2, Expire: time.Hour})
+		h, single := hold(space, 0x0102), declareProcess(t, d, "till").Shard(0, 3)
+		write := func() {
+			put(t, h.of("ann"), "ann", changedAt(at, record("state", at+60e6)))
+			put(t, h.of("bob"), "bob", changedAt(at, record("")))
+			load(t, h.of("only read"), "only read")
+			put(t, single, "", changedAt(at, record("money")))
+		}
+		write()
+		got := "before the upgrade\n" + storedRows(t, d)
+		upgrade()
+		h.fence(t)
+		migrate(t, space)
+		write() // replaces the times that the migration took from the clock
+		for _, s := range h {
+			_, err := s.IndexExpiry(t.Context(), func(keys []string) { t.Errorf("keys without a due row: %q", keys) })
+			must(t, err)
+		}
+		compareStored(t, got+"after the migration\n"+storedRows(t, d), "rows.txt")
+	})
+}
+
+func compareStored(t *testing.T, got, name string) {
+	t.Helper()
+	want, err := os.ReadFile("../../testdata/stored/" + name)
+	if err != nil || got != strings.ReplaceAll(string(want), "\r\n", "\n") {
+		t.Errorf("the stored form differs from %s (%v). It is now:\n%s", name, err, got)
+	}
+}
+
+// storedRows prints the frames of a backup. docs/formats.md describes them.
+func storedRows(t *testing.T, d *DB) string {
+	var backup bytes.Buffer
+	must(t, d.db.Backup(t.Context(), &backup))
+	_, err := backup.ReadString('\n')
+	must(t, err)
+	field := func(b *bytes.Buffer) []byte { return b.Next(int(binary.BigEndian.Uint32(b.Next(4)))) }
+	var out strings.Builder
+	partitioned := false
+	for backup.Len() > 0 {
+		kind, data := backup.Next(1)[0], bytes.NewBuffer(field(&backup))
+		backup.Next(4) // checksum
+		if kind == 'T' {
+			name, _, _ := strings.Cut(data.String(), "\x00")
+			partitioned = name == "banyan_place" || name == "banyan_place_shards"
+			fmt.Fprintf(&out, "table %s\n", name)
+		}
+		for kind == 'R' && data.Len() > 0 {
+			if slot := binary.BigEndian.Uint16(data.Next(2)); partitioned { // else it follows the table's number
+				fmt.Fprintf(&out, "  slot  %d\n", slot)
+			}
+			fmt.Fprintf(&out, "  key   %+q\n  value %s\n", field(data), hex.EncodeToString(field(data)))
+		}
+	}
+	return out.String()
+}
