@@ -188,7 +188,7 @@ func versions(tx *Tx, want int) (row versionRow, reads []int, old []string, err 
 // after the last node was updated. From then on no node can go back to an older build. ErrOldBuild, with their
 // names, if some nodes cannot read it yet: nothing has changed then.
 func (d *DB) Upgrade(ctx context.Context) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	err := d.Update(ctx, func(tx *Tx) error {
 		have, _, old, err := versions(tx, newestVersion)
 		switch {
 		case err != nil || have.Now >= newestVersion:
@@ -198,6 +198,10 @@ func (d *DB) Upgrade(ctx context.Context) error {
 		}
 		return versionTable.Put(tx, versionKey, versionRow{Now: newestVersion})
 	})
+	if err != nil || d.member != nil { // a member marks its directory when it sees the version
+		return err
+	}
+	return d.markFormat(newestVersion)
 }
 
 // settleVersion is for a database of one process: a new one has the newest version, an older one gets it when it

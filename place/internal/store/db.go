@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -22,8 +23,7 @@ type DB struct {
 	legacy *db.Table[string, legacyRow]
 	hints  *db.Table[string, hintRow]
 
-	processes map[string]bool // names of the singletons and children with a state in the database
-	upgraded  event           // the database's version allows the table of shards
+	upgraded event // the database's version allows the table of shards
 
 	life   context.Context
 	cancel context.CancelFunc
@@ -73,7 +73,7 @@ func Open(ctx context.Context, d *db.DB) *DB {
 	seed, cancel := context.WithTimeout(ctx, seedTime)
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
-	s := &DB{db: d, processes: map[string]bool{}, upgraded: newEvent(), lanes: map[uint64]*lane{}, kick: make(chan struct{}, 1)}
+	s := &DB{db: d, upgraded: newEvent(), lanes: map[uint64]*lane{}, kick: make(chan struct{}, 1)}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -84,6 +84,13 @@ func (d *DB) Close() {
 	d.cancel()
 	d.mu.Unlock()
 	d.work.Wait()
+}
+
+func (d *DB) openKinds(ctx context.Context) (err error) {
+	if d.kinds == nil {
+		d.kinds, err = db.NewTable[string, kindRow](ctx, d.db, "banyan_place_kinds")
+	}
+	return err
 }
 
 func (d *DB) openHints(ctx context.Context) (err error) {
@@ -97,7 +104,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 	if d.shards != nil {
 		return nil
 	}
-	if err := d.openHints(ctx); err != nil {
+	if err := errors.Join(d.openKinds(ctx), d.openHints(ctx)); err != nil {
 		return err
 	}
 	d.legacy, err = db.NewTable[string, legacyRow](ctx, d.db, "banyan_place", db.Partitioned(), db.ValueType("place.stateRow"))

@@ -58,7 +58,7 @@ type commit struct {
 
 func (c *commit) size() (n int) {
 	for _, w := range c.writes {
-		n += len(w.Key.Name) + len(w.Value)
+		n += len(w.Key.Name) + len(w.Key.Sub) + len(w.Value)
 	}
 	return n
 }
@@ -197,7 +197,7 @@ func (l *lane) next() []*commit {
 func (l *lane) commit(batch []*commit) {
 	for len(batch) > 0 {
 		ctx, cancel := context.WithDeadline(l.d.life, batch[0].deadline)
-		stale, err := l.try(ctx, batch)
+		refused, err := l.try(ctx, batch)
 		again := err != nil && l.d.life.Err() == nil && (ctx.Err() != nil || transient(err))
 		if again {
 			sleep(ctx, retryPause)
@@ -206,8 +206,8 @@ func (l *lane) commit(batch []*commit) {
 		now := time.Now()
 		batch = slices.DeleteFunc(batch, func(c *commit) bool {
 			switch {
-			case err == nil && stale[c.rows]:
-				c.done(ErrStale)
+			case err == nil && refused[c.rows] != nil:
+				c.done(refused[c.rows])
 			case again && now.Before(c.deadline):
 				return false
 			default:
@@ -222,31 +222,37 @@ func transient(err error) bool {
 	return errors.Is(err, db.ErrUnknown) || errors.Is(err, db.ErrNoQuorum) || errors.Is(err, db.ErrConflict)
 }
 
-// try runs one transaction. It leaves out the commits of shards that have a later holder, and returns those shards.
-func (l *lane) try(ctx context.Context, batch []*commit) (stale map[*dbRows]bool, err error) {
+// try runs one transaction. It leaves out the commits of shards whose fence refuses them, and returns those shards.
+func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]error, err error) {
 	var version uint64
-	var fenced map[*dbRows]bool // the shards of the batch, and whether the transaction rewrites their fence
+	var fenced map[*dbRows]bool   // the shards of the batch, and whether the transaction rewrites their fence
+	refence := map[*dbRows]bool{} // decided before any write of the shard enters the transaction
+	for _, c := range batch {
+		if c.refence {
+			refence[c.rows] = true
+		}
+	}
 	first := true
 	err = l.d.db.Update(ctx, func(tx *db.Tx) error {
 		tx.OnCommit(func() { version = tx.Version() })
-		fenced, stale = map[*dbRows]bool{}, nil
+		fenced, refused = map[*dbRows]bool{}, nil
 		trusted := first // a second run means that something was not as this node remembers it
 		first = false
 		for _, c := range batch {
 			r := c.rows
-			if rewritten, seen := fenced[r]; !seen || c.refence && !rewritten {
-				rewritten, err := r.checkFence(tx, trusted && !c.refence)
-				if errors.Is(err, ErrStale) {
-					if stale == nil {
-						stale = map[*dbRows]bool{}
+			if _, seen := fenced[r]; !seen {
+				rewritten, err := r.checkFence(tx, trusted && !refence[r])
+				if errors.Is(err, ErrStale) || errors.Is(err, errDamagedFence) {
+					if refused == nil {
+						refused = map[*dbRows]error{}
 					}
-					stale[r] = true
+					refused[r] = err
 				} else if err != nil {
 					return err
 				}
 				fenced[r] = rewritten
 			}
-			if !stale[r] {
+			if refused[r] == nil {
 				if err := l.d.write(tx, r.id, c.writes); err != nil {
 					return err
 				}
@@ -256,7 +262,7 @@ func (l *lane) try(ctx context.Context, batch []*commit) (stale map[*dbRows]bool
 	})
 	for r, rewritten := range fenced {
 		switch {
-		case err != nil || stale[r]:
+		case err != nil || refused[r] != nil:
 			r.fence.Store(0)
 		case rewritten:
 			r.fence.Store(version)
@@ -264,13 +270,15 @@ func (l *lane) try(ctx context.Context, batch []*commit) (stale map[*dbRows]bool
 	}
 	for _, c := range batch {
 		for _, w := range c.writes {
-			if err == nil && !stale[c.rows] {
+			if err == nil && refused[c.rows] == nil {
 				c.rows.versionOf(w.Key).Store(version)
 			}
 		}
 	}
-	return stale, err
+	return refused, err
 }
+
+var errDamagedFence = errors.New("the fence of a shard is damaged: restore a backup")
 
 // checkFence makes tx depend on this holder's fence. Unless the remembered version is trusted, it reads the row and
 // rewrites it.
@@ -283,7 +291,7 @@ func (r *dbRows) checkFence(tx *db.Tx, trusted bool) (rewritten bool, err error)
 	case err != nil:
 		return false, err
 	case ok && len(value) < 8:
-		return false, fmt.Errorf("the fence of %s is damaged: restore a backup", r.id.space)
+		return false, fmt.Errorf("%s: %w", r.id.space, errDamagedFence)
 	case ok && binary.BigEndian.Uint64(value) > r.token:
 		return false, ErrStale
 	}

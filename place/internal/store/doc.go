@@ -27,5 +27,5 @@
 // After the upgrade, the holder of each shard finishes its operations on banyan_place and then writes its fence.
 // From then on it moves a row to the new table before it uses the key. When all shards of a kind have a fence,
 // [Space.Migrate] moves the remaining rows and marks the kind as migrated. Each move is one transaction that also
-// deletes the old row, so anybody may repeat it at any time.
+// deletes the old row, or marks it if another kind shares it, so it can be repeated at any time.
 package store

@@ -39,7 +39,7 @@ func (s *Shard) Load(ctx context.Context, key string) (*Entry, Record, error) {
 		if err != nil || r.Exists || s.space.simple != nil {
 			return e, r, err
 		}
-		// If two kinds shared the row, the holder of the other one may have moved it.
+		// A later holder, or the migration, may have moved the row.
 		if upgraded, err := s.space.d.confirmUpgraded(ctx); err != nil || !upgraded {
 			return e, r, err
 		}

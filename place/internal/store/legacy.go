@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"slices"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
@@ -18,6 +19,8 @@ type legacyRow struct {
 	Version int
 	Data    []byte
 	Remind  []Reminder
+	// Copied lists the spaces that have migrated a shared row. It is empty before the upgrade.
+	Copied []string `etf:",omitempty"`
 }
 
 func (r legacyRow) record() Record {
@@ -35,7 +38,7 @@ func (s legacyStore) Load(ctx context.Context, key string, token uint64) (r Reco
 	name := s.simpleName(key)
 	err = s.d.db.Update(ctx, func(tx *db.Tx) error {
 		row, err := s.d.legacy.Get(tx, name)
-		if err != nil {
+		if r = (Record{}); err != nil || slices.Contains(row.Copied, s.id()) {
 			return err
 		}
 		if row.Token > token {
@@ -54,9 +57,9 @@ func (s legacyStore) Save(ctx context.Context, key string, token uint64, r Recor
 		if err != nil {
 			return err
 		}
-		if row.Token != token {
+		if row.Token != token || slices.Contains(row.Copied, s.id()) {
 			return ErrStale
 		}
-		return s.d.legacy.Put(tx, name, legacyRow{token, r.Exists, r.Version, r.Data, r.Reminders})
+		return s.d.legacy.Put(tx, name, legacyRow{token, r.Exists, r.Version, r.Data, r.Reminders, row.Copied})
 	})
 }

@@ -3,9 +3,13 @@
 package store
 
 import (
+	"cmp"
 	"context"
+	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
@@ -28,20 +32,27 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 	moved, after := 0, ""
 	for !s.Indexed() {
 		err := s.checkFences(ctx)
+		var tooLarge error // such a row must not keep the others from moving
 		for err == nil {
 			var names []string
 			if names, err = s.legacyNames(ctx, after, migrationBatch); len(names) == 0 {
 				break
 			}
-			if err = s.adopt(ctx, names); err == nil {
+			if err = s.adopt(ctx, names); errors.Is(err, db.ErrTooLarge) {
+				tooLarge, err = err, nil
+			}
+			if err == nil {
 				moved, after = moved+len(names), names[len(names)-1]
 			}
+		}
+		if err == nil && tooLarge != nil {
+			err, after = tooLarge, ""
 		}
 		if err == nil { // from now on holders read their replicas without looking for prepared transactions
 			err = hooks.ResolvePrepared(ctx, s.d.db)
 		}
 		if err == nil {
-			err = s.d.db.Update(ctx, func(tx *db.Tx) error { return s.d.kinds.Put(tx, s.name, kindRow{s.shards, true}) })
+			err = s.d.db.Update(ctx, func(tx *db.Tx) error { return s.d.kinds.Put(tx, s.name, kindRow{s.shards, true, true}) })
 		}
 		if err == nil {
 			log.Info("entity migration finished", "kind", s.name, "rows", moved)
@@ -90,93 +101,129 @@ func (s *Space) legacyNames(ctx context.Context, after string, limit int) (names
 	return names, err
 }
 
-// owner is a process that a row of the old table belongs to.
-type owner struct {
-	shard shardID
-	kind  string // "" for a single process
-	key   string
+// processPrefix marks a single process in the table of kinds. Only one with a colon in its name is recorded there.
+const processPrefix = "\x00"
+
+// id is the key of the space in the table of kinds.
+func (s *Space) id() string {
+	if s.shards == 0 {
+		return processPrefix + s.name
+	}
+	return s.name
 }
 
-// owners returns all processes whose name in the old table is name. Key "draft:7" of kind "order" and key "7" of kind
-// "order:draft" shared a row there; each gets a copy.
-func (d *DB) owners(name string, kinds map[string]int) (list []owner) {
-	if d.processes[name] {
-		list = append(list, owner{shard: processShard(name)})
-	}
-	for kind, shards := range kinds {
-		if key, ok := strings.CutPrefix(name, kind+":"); ok {
-			list = append(list, owner{entityShard(kind, ShardOf(key, shards), shards), kind, key})
-		}
-	}
-	return list
+// sharers returns the other spaces in the database for which name is a row of the old table. Key "draft:7" of kind
+// "order" and key "7" of kind "order:draft" shared a row there; each takes a copy.
+func (s *Space) sharers(name string, inDB []string) []string {
+	return slices.DeleteFunc(slices.Clone(inDB), func(id string) bool {
+		return id == s.id() || id != processPrefix+name && !strings.HasPrefix(name, id+":")
+	})
 }
 
-// adopt moves rows of the old table, if they exist.
+// adopt moves rows of the old table to this space, if they exist.
 func (s *Space) adopt(ctx context.Context, names []string) error {
-	d, kinds := s.d, map[string]int{}
-	if d.kinds != nil {
-		err := d.db.View(ctx, func(tx *db.Tx) error {
-			for row, err := range d.kinds.All(tx, db.Range[string]{}) {
-				if err != nil {
-					return err
-				}
-				kinds[row.Key] = row.Value.Shards
+	d := s.d
+	var inDB []string
+	err := d.db.View(ctx, func(tx *db.Tx) error {
+		inDB = nil
+		for row, err := range d.kinds.All(tx, db.Range[string]{}) {
+			if err != nil {
+				return err
 			}
-			return nil
-		})
-		if err != nil {
-			return err
+			if row.Value.InDB {
+				inDB = append(inDB, row.Key)
+			}
 		}
+		return nil
+	})
+	if err != nil {
+		return err
 	}
-	err := d.db.Update(ctx, func(tx *db.Tx) error {
+	err = d.db.Update(ctx, func(tx *db.Tx) error {
 		for _, name := range names {
-			if err := s.adoptRow(tx, name, d.owners(name, kinds)); err != nil {
+			if err := s.adoptRow(tx, name, s.sharers(name, inDB)); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if half := len(names) / 2; errors.Is(err, db.ErrTooLarge) && half > 0 {
-		return errors.Join(s.adopt(ctx, names[:half]), s.adopt(ctx, names[half:]))
+	switch half := len(names) / 2; {
+	case !errors.Is(err, db.ErrTooLarge):
+		return err
+	case half == 0:
+		return fmt.Errorf("move the state of %q to the table of shards: %w", names[0], err)
+	default:
+		if err = s.adopt(ctx, names[:half]); err != nil && !errors.Is(err, db.ErrTooLarge) {
+			return err
+		}
+		return cmp.Or(s.adopt(ctx, names[half:]), err)
 	}
-	return err
 }
 
-func (s *Space) adoptRow(tx *db.Tx, name string, owners []owner) error {
+// adoptRow copies a row, and deletes it unless another space has yet to do the same.
+func (s *Space) adoptRow(tx *db.Tx, name string, sharers []string) error {
 	d := s.d
 	old, ok, err := d.legacy.Lookup(tx, name)
-	if err != nil || !ok {
+	if err != nil || !ok || slices.Contains(old.Copied, s.id()) {
 		return err
+	}
+	key, shard := "", s.shardID(0)
+	if s.shards > 0 {
+		key = name[len(s.name)+1:]
+		shard = s.shardID(ShardOf(key, s.shards))
 	}
 	r := old.record()
 	r.Changed = now()
-	for _, o := range owners {
-		_, moved, err := d.shards.Lookup(tx, o.shard.key(stateKey(o.key)))
-		if err == nil && r.Exists && !moved {
-			var writes []Row
-			if writes, err = r.writes(o.key, r.wakeTime(s.expire, 0), nil); err == nil {
-				err = d.write(tx, o.shard, writes)
-			}
+	hinted, err := s.deleteHints(tx, key)
+	if len(sharers) > 0 && !hinted { // the reminders are those of another kind
+		r.Reminders = nil
+	}
+	if err == nil && len(sharers) == 0 { // the tokens of different spaces cannot be compared
+		err = d.raiseFence(tx, shard, old.Token)
+	}
+	if err != nil {
+		return err
+	}
+	_, stored, err := d.shards.Lookup(tx, shard.key(stateKey(key)))
+	if err == nil && r.Exists && !stored {
+		var writes []Row
+		if writes, err = r.writes(key, r.wakeTime(s.expire, 0), nil); err == nil {
+			err = d.write(tx, shard, writes)
 		}
-		if err == nil && o.kind != "" {
-			err = d.deleteHints(tx, o)
-		}
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(sharers, func(id string) bool { return !slices.Contains(old.Copied, id) }) {
+		old.Copied = append(old.Copied, s.id())
+		return d.legacy.Put(tx, name, old)
 	}
 	return d.legacy.Delete(tx, name)
 }
 
-func (d *DB) deleteHints(tx *db.Tx, o owner) error {
-	for _, prefix := range hintPrefixes(o.kind) {
-		_, ok, err := d.hints.Lookup(tx, hintKey(prefix, o.key))
+// raiseFence keeps refusing the holders that the old table refused.
+func (d *DB) raiseFence(tx *db.Tx, shard shardID, token uint64) error {
+	key := shard.key(Key{Family: familyFence})
+	fence, _, err := d.shards.Lookup(tx, key)
+	if err != nil || len(fence) < 8 || binary.BigEndian.Uint64(fence) >= token {
+		return err
+	}
+	return d.shards.Put(tx, key, binary.BigEndian.AppendUint64(nil, token))
+}
+
+// deleteHints reports whether the key had a hint.
+func (s *Space) deleteHints(tx *db.Tx, key string) (had bool, err error) {
+	if s.shards == 0 {
+		return false, nil
+	}
+	for _, prefix := range hintPrefixes(s.name) {
+		_, ok, err := s.d.hints.Lookup(tx, hintKey(prefix, key))
 		if err == nil && ok {
-			err = d.hints.Delete(tx, hintKey(prefix, o.key))
+			had, err = true, s.d.hints.Delete(tx, hintKey(prefix, key))
 		}
 		if err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return had, nil
 }

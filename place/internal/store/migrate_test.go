@@ -45,7 +45,7 @@ func fill(t *testing.T, s *Space, n int) map[string]Record {
 				err = errors.Join(err, s.d.hints.Put(tx, hintKey(s.name, key), hintRow{r.FirstReminder(), 1}))
 			}
 			records[key] = r
-			err = errors.Join(err, s.d.legacy.Put(tx, s.simpleName(key), legacyRow{1, r.Exists, r.Version, r.Data, r.Reminders}))
+			err = errors.Join(err, s.d.legacy.Put(tx, s.simpleName(key), legacyRow{1, r.Exists, r.Version, r.Data, r.Reminders, nil}))
 		}
 		return err
 	}))
@@ -329,7 +329,7 @@ func TestOldTableIsFencedByMove(t *testing.T) {
 	})
 }
 
-// Processes that shared a row each get a copy, whichever of them moves it, and are independent from then on.
+// Processes that shared a row each get a copy, whichever of them comes first, and are independent from then on.
 func TestMigrationOfSharedNames(t *testing.T) {
 	for mover := range 4 {
 		synctest.Test(t, func(t *testing.T) {
@@ -346,14 +346,14 @@ func TestMigrationOfSharedNames(t *testing.T) {
 				expect(t, shards[mover], keys[mover], record("shared"))
 			}
 			migrate(t, orders.fence(t)[0].space)
-			if rows := dump(t, d, d.legacy); len(rows) != 1 || !rows["orders:7"].Saved {
-				t.Errorf("old table: got %v, want only the row of another kind", rows)
-			}
 			for i, s := range shards {
 				expect(t, s, keys[i], record("shared"))
 				put(t, s, keys[i], Record{})
 			}
 			migrate(t, drafts.fence(t)[0].space)
+			if rows := dump(t, d, d.legacy); len(rows) != 1 || !rows["orders:7"].Saved {
+				t.Errorf("old table: got %v, want only the row of another kind", rows)
+			}
 			for i, s := range shards {
 				expect(t, s, keys[i], Record{})
 			}

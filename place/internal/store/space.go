@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -15,7 +16,8 @@ func init() { banyan.RegisterType[kindRow]("#{}") }
 // kindRow is what the cluster remembers of a kind of entities.
 type kindRow struct {
 	Shards   int
-	Migrated bool // the table banyan_place has no rows of the kind, and never will
+	InDB     bool // its states are, or were, in the database
+	Migrated bool // the table banyan_place has no rows that the kind needs, and never will
 }
 
 // Space is the storage of one kind of entities, or of one singleton or child of a tree.
@@ -35,8 +37,10 @@ func (d *DB) Process(ctx context.Context, name string, simple Simple) (*Space, e
 	if simple != nil {
 		return s, nil
 	}
-	d.processes[name] = true
-	return s, d.openStates(ctx)
+	if err := d.openStates(ctx); err != nil || !strings.Contains(name, ":") {
+		return s, err
+	}
+	return s, d.db.Update(ctx, func(tx *db.Tx) error { return d.kinds.Put(tx, s.id(), kindRow{InDB: true}) })
 }
 
 // Kind is the declaration of a kind of entities.
@@ -53,10 +57,8 @@ type Kind struct {
 
 // Entities records the kind's number of shards and returns its storage, which is nil unless k.Saved.
 func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
-	if d.kinds == nil {
-		if d.kinds, err = db.NewTable[string, kindRow](ctx, d.db, "banyan_place_kinds"); err != nil {
-			return nil, err
-		}
+	if err := d.openKinds(ctx); err != nil {
+		return nil, err
 	}
 	s := &Space{d: d, name: k.Name, shards: k.Shards, expire: k.Expire, simple: k.Simple, migrated: newEvent()}
 	inDB := k.Saved && k.Simple == nil
@@ -90,21 +92,25 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
 func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err error) {
 	d := s.d
 	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
-		if row, err = d.kinds.Get(tx, k.Name); err != nil || row.Shards == k.Shards {
+		if row, err = d.kinds.Get(tx, k.Name); err != nil {
 			return err
 		}
-		if err := k.Check(row.Shards); err != nil {
-			return err
+		if row.Shards != k.Shards {
+			if err := k.Check(row.Shards); err != nil || row.InDB { // stored rows depend on the number
+				return err
+			}
+		} else if row.InDB || !inDB {
+			return nil
 		}
-		if row.Shards == 0 && inDB && d.upgraded.happened() {
-			// No node can have used the old table for this kind without creating this row first.
+		if inDB && d.upgraded.happened() {
+			// No node can have used the old table for this kind without recording InDB first.
 			left, err := s.legacyNames(ctx, "", 1)
 			if err != nil {
 				return err
 			}
 			row.Migrated = len(left) == 0
 		}
-		row.Shards = k.Shards
+		row.Shards, row.InDB = k.Shards, inDB
 		return d.kinds.Put(tx, k.Name, row)
 	})
 	return row, err
