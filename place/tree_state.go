@@ -320,10 +320,11 @@ func (s *treeState) question(see *sight, lost map[*childState]bool, also *childS
 	return members, processes, numbers
 }
 
-// memberOf is a member of the cluster as the planner wants it.
+// memberOf is a member of the cluster as the planner wants it. A draining node leaves as soon as its children have
+// stopped, which may be before they are placed again.
 func memberOf(m cluster.Member) planner.Member {
 	p := planner.Member{Name: m.Name, Zone: m.Zone, Roles: m.Roles, Weight: m.Weight, Capacity: m.Capacity,
-		Usable: m.Usable(), Draining: m.State == cluster.Draining}
+		Usable: m.Usable(), Draining: m.State == cluster.Draining || m.State == cluster.Left}
 	if m.Load.Processors > 0 {
 		p.Load = float64(m.Load.Runnable) / float64(m.Load.Processors)
 	}
