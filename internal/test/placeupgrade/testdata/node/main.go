@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Node is the service of package placeupgrade. It uses only the API of commit 6fe7244.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+var (
+	accounts = place.Entities("account", newLedger, place.Saved(), place.Shards(24), place.Idle(time.Second))
+	treasury = place.Singleton("treasury", newLedger, place.Saved())
+	branches = place.Tree("branches", supervisor.OneForOne,
+		place.Child(supervisor.Worker("branch", newLedger), place.Count(2), place.Saved()))
+)
+
+func main() {
+	banyan.RegisterType[Entry]("#{}")
+	banyan.RegisterType[Summary]("#{}")
+	banyan.RegisterCall[Write]("write")
+	banyan.RegisterCall[Schedule]("schedule")
+	banyan.RegisterCall[Has]("has")
+	banyan.RegisterCall[Read]("read")
+	banyan.RegisterCast[Append]("append")
+	place.RegisterReminder[Fire]("fire")
+	service.Main("ledger", accounts, treasury, branches, service.HTTP(routes))
+}
+
+// Ledger is the state of all three kinds of process. It does not deduplicate, so a second delivery shows.
+type Ledger struct {
+	Entries []Entry
+	Counts  map[string]int // by the first letter of an ID
+	Summary Summary
+}
+
+type Entry struct {
+	ID string
+	At time.Time
+}
+
+type Summary struct {
+	Total int
+	Last  *Entry
+}
+
+func newLedger(context.Context, *banyan.Self) (*Ledger, error) {
+	return &Ledger{Counts: map[string]int{}}, nil
+}
+
+func (l *Ledger) add(id string) {
+	e := Entry{id, time.Now()}
+	l.Entries = append(l.Entries, e)
+	if l.Counts == nil { // a map that was empty when it was saved
+		l.Counts = map[string]int{}
+	}
+	l.Counts[id[:1]]++
+	l.Summary = Summary{l.Summary.Total + 1, &e}
+}
+
+type Write struct{ ID string }
+
+func (m Write) Call(l *Ledger, _ *banyan.Self) (bool, error) {
+	l.add(m.ID)
+	return true, nil
+}
+
+type Append struct{ ID string }
+
+func (m Append) Cast(l *Ledger, _ *banyan.Self) error {
+	l.add(m.ID)
+	return nil
+}
+
+type Schedule struct {
+	ID    string
+	After time.Duration
+}
+
+func (m Schedule) Call(_ *Ledger, self *banyan.Self) (bool, error) {
+	return true, place.Remind(self, m.ID, time.Now().Add(m.After), Fire{m.ID})
+}
+
+// Fire prints its ID, so that the test sees it without waking the entity.
+type Fire struct{ ID string }
+
+func (m Fire) Cast(l *Ledger, _ *banyan.Self) error {
+	l.add(m.ID)
+	fmt.Println("fired", m.ID)
+	return nil
+}
+
+type Has struct{ ID string }
+
+func (m Has) Call(l *Ledger, _ *banyan.Self) (bool, error) {
+	return slices.ContainsFunc(l.Entries, func(e Entry) bool { return e.ID == m.ID }), nil
+}
+
+// Read returns the IDs, or an error if the fields of the state disagree.
+type Read struct{}
+
+func (Read) Call(l *Ledger, _ *banyan.Self) ([]string, error) {
+	ids, counted := []string{}, 0
+	for _, e := range l.Entries {
+		if e.At.IsZero() {
+			return nil, fmt.Errorf("entry %s has lost its time", e.ID)
+		}
+		ids = append(ids, e.ID)
+	}
+	for _, n := range l.Counts {
+		counted += n
+	}
+	s, n := l.Summary, len(ids)
+	if counted != n || s.Total != n || n > 0 && (s.Last == nil || s.Last.ID != ids[n-1]) {
+		return nil, fmt.Errorf("%d entries, but the counts are %v and the summary is %+v", n, l.Counts, s)
+	}
+	return ids, nil
+}
+
+func ledgerOf(r *http.Request) banyan.Via[*Ledger] {
+	switch key := r.PathValue("key"); key {
+	case "treasury":
+		return treasury
+	case "branch0":
+		return place.To[*Ledger](branches, "branch", 0)
+	case "branch1":
+		return place.To[*Ledger](branches, "branch", 1)
+	default:
+		return accounts.Of(key)
+	}
+}
+
+func routes(s *service.Service) http.Handler {
+	mux := http.NewServeMux()
+	handle := func(pattern string, f func(context.Context, *http.Request) (any, error)) {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			// Shorter than the time that a stopping service waits for its requests.
+			ctx, cancel := context.WithTimeout(r.Context(), 4*time.Second)
+			defer cancel()
+			value, err := f(ctx, r)
+			service.Answer(w, value, err)
+		})
+	}
+	handle("POST /write/{key}/{id}", func(ctx context.Context, r *http.Request) (any, error) {
+		return banyan.Call(ctx, ledgerOf(r), Write{r.PathValue("id")})
+	})
+	// A cast is not acknowledged. The answer is true if a later call has seen its effect, which makes it durable.
+	handle("POST /cast/{key}/{id}", func(ctx context.Context, r *http.Request) (any, error) {
+		if err := banyan.Cast(ctx, ledgerOf(r), Append{r.PathValue("id")}); err != nil {
+			return nil, err
+		}
+		seen, err := banyan.Call(ctx, ledgerOf(r), Has{r.PathValue("id")})
+		return err == nil && seen, nil
+	})
+	handle("POST /remind/{key}/{id}", func(ctx context.Context, r *http.Request) (any, error) {
+		after, err := time.ParseDuration(r.FormValue("after"))
+		if err != nil {
+			return nil, err
+		}
+		return banyan.Call(ctx, ledgerOf(r), Schedule{r.PathValue("id"), after})
+	})
+	handle("POST /read/{key}", func(ctx context.Context, r *http.Request) (any, error) {
+		return banyan.Call(ctx, ledgerOf(r), Read{})
+	})
+	handle("POST /upgrade", func(ctx context.Context, _ *http.Request) (any, error) {
+		return true, s.DB.Upgrade(ctx)
+	})
+	// The node that plans the shards of a kind also migrates its rows.
+	handle("POST /planner", func(context.Context, *http.Request) (any, error) {
+		for _, p := range s.Placer.List() {
+			if p.Name == accounts.Name() && p.Node != "" {
+				return p.Node, nil
+			}
+		}
+		return nil, errors.Join(place.ErrNowhere, banyan.ErrNotDelivered)
+	})
+	// The number of rows in the table of commit 6fe7244 whose name has a prefix.
+	handle("POST /oldrows/{prefix}", func(ctx context.Context, r *http.Request) (any, error) {
+		n, prefix := 0, r.PathValue("prefix")
+		from, before := fmt.Sprintf("%q", prefix), fmt.Sprintf("%q", prefix+"~")
+		err := db.At(s.Node.Name()).Rows(ctx, "banyan_place", from, before, func(row db.RowText) bool {
+			if strings.HasPrefix(row.Key, `"`+prefix) {
+				n++
+			}
+			return true
+		})
+		return n, err
+	})
+	return mux
+}
