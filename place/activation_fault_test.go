@@ -303,3 +303,17 @@ func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
 		}
 	})
 }
+
+func TestCastWithinTimesOut(t *testing.T) {
+	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
+		from := string(other(s.must(purses.Of("ann"), peek).Node))
+		s.sim.Isolate(from)
+		defer s.sim.HealAll()
+		pass(90 * time.Second) // its connections close
+		ctx, cancel := context.WithCancel(s.ctx(from))
+		defer time.AfterFunc(20*time.Second, cancel).Stop()
+		if err := banyan.Cast(banyan.Within(ctx, time.Second), purses.Of("ann"), addCents(1)); err == nil || ctx.Err() != nil {
+			s.t.Errorf("the cast returned %v, and its parent context has %v", err, ctx.Err())
+		}
+	})
+}

@@ -19,6 +19,6 @@ var (
 	// ErrStale: another node has the place by now, or may have it. Whoever gets this must not go on.
 	ErrStale = store.ErrStale
 	// ErrNotSaved is returned by a move, a stop or a drain that took place, but lost changes to a state with
-	// [SavedEvery] or [SavedOnMove], or those of Terminate: the last save kept failing, or the last turn was interrupted.
+	// [SavedEvery] or [SavedOnMove], or those of Terminate: the last save kept failing, or the last turn was cut short.
 	ErrNotSaved = errors.New("its latest changes were not saved")
 )

@@ -96,8 +96,8 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 // "@daily". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 * * *".
 //
 // If both day fields are restricted, a day that matches either is due. "L" is the last day of the month, "15W" the
-// weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a time that is skipped
-// is due as much later as the clock has jumped, and one that repeats is due once, unless the schedule is for every hour.
+// weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a skipped time
+// is due as much later as the clock has jumped. A repeated time is due once, unless the schedule is for every hour.
 func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
 	spec := cronPrefix + strings.TrimSpace(schedule)
 	first, err := nextOccurrence(spec, time.Now(), time.Now())

@@ -185,10 +185,11 @@ func pauses(tries int) (sum time.Duration) {
 // bound is ctx, which has an end.
 func (w *search) bound(ctx context.Context) context.Context {
 	if w.ctx == nil {
-		w.ctx = ctx
 		if t, ok := w.try.Deadline(); ok {
 			w.ctx, w.cancel = context.WithDeadline(ctx, t)
-		} else if _, ok := ctx.Deadline(); !ok {
+		} else if t, ok := ctx.Deadline(); ok { // that of banyan.Within moves with the clock
+			w.ctx, w.cancel = context.WithDeadline(ctx, t)
+		} else {
 			w.ctx, w.cancel = context.WithTimeout(ctx, patience-w.before)
 		}
 	}

@@ -135,12 +135,30 @@ func plain(t reflect.Type, depth int) bool {
 func setFields(state any, data []byte) error { //lint:any of the user's type
 	found, _, err := readFields(state, data)
 	for _, f := range found {
-		if f.was.Kind() == reflect.Map && f.was.IsNil() && !f.now.IsNil() { // an empty map is decoded as nil
-			f.was = reflect.MakeMap(f.was.Type())
-		}
+		remakeMaps(f.was, f.now)
 		f.now.Set(f.was)
 	}
 	return err
+}
+
+// remakeMaps makes the maps of a decoded value that the constructor has made in its own. An empty map decodes as nil.
+func remakeMaps(decoded, constructed reflect.Value) {
+	switch decoded.Kind() {
+	case reflect.Map:
+		if decoded.IsNil() && !constructed.IsNil() && decoded.CanSet() {
+			decoded.Set(reflect.MakeMap(decoded.Type()))
+		}
+	case reflect.Pointer:
+		if !decoded.IsNil() && !constructed.IsNil() {
+			remakeMaps(decoded.Elem(), constructed.Elem())
+		}
+	case reflect.Struct:
+		for i := range decoded.NumField() {
+			if decoded.Type().Field(i).IsExported() {
+				remakeMaps(decoded.Field(i), constructed.Field(i))
+			}
+		}
+	}
 }
 
 // exported goes through the fields that are saved: those that would travel in a message.

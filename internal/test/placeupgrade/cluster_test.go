@@ -39,7 +39,7 @@ func buildBoth(t *testing.T) (old, current string) {
 	if exec.Command(git, "-C", root, "cat-file", "-e", released+"^{commit}").Run() != nil {
 		why := "commit " + released + " is not in this repository: fetch the full history"
 		required := strings.Fields(strings.ReplaceAll(os.Getenv("BANYAN_REQUIRE"), ",", " "))
-		if slices.Contains(required, "all") || slices.Contains(required, "git") {
+		if slices.Contains(required, "git") { // not for "all": a shallow clone cannot install the history
 			t.Fatalf("MISSING git: %s, and BANYAN_REQUIRE asks for it", why)
 		}
 		fmt.Fprintf(os.Stderr, "SKIPPED %s: %s (BANYAN_REQUIRE=git makes this a failure)\n", t.Name(), why)
