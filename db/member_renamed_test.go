@@ -64,7 +64,7 @@ func TestAllComeBackUnderOtherNames(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v := d.version(); v != txn.VersionHolds {
+		if v := d.version(); v != txn.VersionShards {
 			t.Errorf("a new database of three nodes has version %d", v)
 		}
 	})
