@@ -20,7 +20,6 @@ import (
 // A move waits for the running turn and its nested call, also if the process traps exits. Then Terminate runs, and may
 // call, too. Queued casts are handled on the new node, in order.
 func TestMoveStopsBetweenTurns(t *testing.T) {
-	t.Parallel()
 	modes := map[string]place.Option{"Transactional": place.Transactional(), "Saved": place.Saved(),
 		"SavedEvery": place.SavedEvery(time.Hour), "SavedOnMove": place.SavedOnMove()}
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
@@ -69,7 +68,6 @@ func TestMoveStopsBetweenTurns(t *testing.T) {
 }
 
 func TestTurnCutShortIsNotSaved(t *testing.T) {
-	t.Parallel()
 	cuts := map[string]script{
 		"panic":  func(*purse, *banyan.Self) error { panic("injected") },
 		"waits":  func(_ *purse, self *banyan.Self) error { <-self.Done(); return nil },
@@ -108,7 +106,6 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 }
 
 func TestLastSaveIsRetriedAndLossIsReported(t *testing.T) {
-	t.Parallel()
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for _, drain := range []bool{false, true} {
 			for outage, wantCents := range map[time.Duration]int{3 * time.Second: 5, time.Hour: 0} {
@@ -151,7 +148,6 @@ func (s *shop) drain(node banyan.Atom) error {
 
 // A turn of a leaving shard calls a sleeping entity of the same shard, which calls a third.
 func TestLeavingShardServesNestedCalls(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -179,7 +175,6 @@ func TestLeavingShardServesNestedCalls(t *testing.T) {
 }
 
 func TestCrashingMessageIsNotResentForever(t *testing.T) {
-	t.Parallel()
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			p := declare(place.Transactional())
@@ -196,7 +191,6 @@ func TestCrashingMessageIsNotResentForever(t *testing.T) {
 }
 
 func TestCallerGetsStartError(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
 			switch place.Key(self) {
@@ -222,7 +216,6 @@ func TestCallerGetsStartError(t *testing.T) {
 }
 
 func TestWakingWritesNothing(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
 			return &purse{Cents: 100}, nil
@@ -242,7 +235,6 @@ func TestWakingWritesNothing(t *testing.T) {
 }
 
 func TestKindsNeverShareState(t *testing.T) {
-	t.Parallel()
 	for _, stores := range [][]place.Store{nil, {newCabinet()}} {
 		synctest.Test(t, func(t *testing.T) {
 			opts := []place.Option{place.Transactional(stores...), place.Shards(1), place.Idle(time.Second)}
@@ -264,7 +256,6 @@ func TestKindsNeverShareState(t *testing.T) {
 }
 
 func TestEntityTokensRiseAcrossDatabases(t *testing.T) {
-	t.Parallel()
 	var backup strings.Builder
 	var last uint64
 	for round := range 4 {

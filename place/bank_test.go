@@ -39,7 +39,6 @@ func TestBankSaved(t *testing.T) { runBanks(t, place.Saved(), false) }
 
 func runBanks(t *testing.T, saving place.Option, transactional bool) {
 	needs.Time(t)
-	t.Parallel()
 	seeds := uint64(1) // a run takes several seconds, so the default of -schedules is too high
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name == "schedules" {

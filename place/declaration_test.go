@@ -16,7 +16,6 @@ import (
 )
 
 func TestDifferentShardsAreRefused(t *testing.T) {
-	t.Parallel()
 	for _, saving := range [][]place.Option{nil, {place.Transactional()}, {place.Saved(newCabinet())}} {
 		synctest.Test(t, func(t *testing.T) {
 			declare := func(shards int) place.Placed {
@@ -34,7 +33,6 @@ func TestDifferentShardsAreRefused(t *testing.T) {
 }
 
 func TestUselessOptionsAreLogged(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, log := openLogged(t,
 			place.Entities("fine", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Minute), place.ExpireAfter(time.Hour)),
@@ -61,7 +59,6 @@ func TestUselessOptionsAreLogged(t *testing.T) {
 
 // The last node of a rolling update drains although no other node declares all that it runs.
 func TestDrainAfterDeclarationsShrink(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		tree := func(count int) *place.Supervisor {
 			return place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("child", newPurse), place.Count(count)))
@@ -86,7 +83,6 @@ func TestDrainAfterDeclarationsShrink(t *testing.T) {
 }
 
 func TestMemberWithoutKindDoesNotStopBalancing(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Shards(12))
 		s := open(t)

@@ -45,7 +45,6 @@ func withReminder(cents int, after time.Duration, m scripted) scripted {
 }
 
 func TestDeleteRemovesStateAndReminders(t *testing.T) {
-	t.Parallel()
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, stores := range [][]place.Store{nil, {newCabinet()}} {
 			synctest.Test(t, func(t *testing.T) {
@@ -91,7 +90,6 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 
 // A holder that is cut off in the middle of a turn cannot write the key back after another node has deleted it.
 func TestStaleHolderCannotUndoDelete(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -114,7 +112,6 @@ func TestStaleHolderCannotUndoDelete(t *testing.T) {
 }
 
 func TestExpireAfter(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var starts atomic.Int64
 		declare := func(opts ...place.Option) *place.Kind[*purse] {
@@ -149,7 +146,6 @@ func TestExpireAfter(t *testing.T) {
 }
 
 func TestPrune(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
 			return &purse{Cents: 100}, nil

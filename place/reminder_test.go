@@ -19,7 +19,6 @@ import (
 )
 
 func TestRemindersFireInDueOrder(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -44,7 +43,6 @@ func TestRemindersFireInDueOrder(t *testing.T) {
 }
 
 func TestRemindersFromConstructor(t *testing.T) {
-	t.Parallel()
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
 		synctest.Test(t, func(t *testing.T) {
 			once, every := logLine("once"), addCents(1)
@@ -63,7 +61,6 @@ func TestRemindersFromConstructor(t *testing.T) {
 }
 
 func TestRepeatingReminders(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Second))
 		s := open(t, purses)
@@ -101,7 +98,6 @@ func TestRepeatingReminders(t *testing.T) {
 }
 
 func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -132,7 +128,6 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 }
 
 func TestHangingConstructorsDelayOnlyTheirKeys(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Bool
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {

@@ -53,7 +53,6 @@ func castTo(self *banyan.Self, to banyan.Ref[*purse], m scripted) error {
 }
 
 func TestErrorRollsBackTurn(t *testing.T) {
-	t.Parallel()
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			p := declare(place.Transactional())
@@ -127,7 +126,6 @@ func sealedPurses(snapshots *atomic.Int64, opts ...place.Option) *place.Kind[*se
 }
 
 func TestRollbackOfSnapshotter(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		kind := sealedPurses(new(atomic.Int64), place.Transactional())
 		s := open(t, kind)
@@ -144,7 +142,6 @@ func TestRollbackOfSnapshotter(t *testing.T) {
 }
 
 func TestReadOnlyDoesNotEncode(t *testing.T) {
-	t.Parallel()
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
 		synctest.Test(t, func(t *testing.T) {
 			var snapshots atomic.Int64
@@ -167,7 +164,6 @@ func TestReadOnlyDoesNotEncode(t *testing.T) {
 }
 
 func TestStrictNodeReportsWritingRead(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t)
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
@@ -211,7 +207,6 @@ func (s *shop) redeclareOn(name string, placed ...place.Placed) {
 
 // While a commit is pending, turns run but nothing leaves: no reply, read, error or cast. Two commits cover them all.
 func TestOutputWaitsForCommit(t *testing.T) {
-	t.Parallel()
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			store := newCabinet()
@@ -255,7 +250,6 @@ func TestOutputWaitsForCommit(t *testing.T) {
 }
 
 func TestDeferredReplyWaitsForCommit(t *testing.T) {
-	t.Parallel()
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, fromGoroutine := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -291,7 +285,6 @@ func TestDeferredReplyWaitsForCommit(t *testing.T) {
 }
 
 func TestCallFromHandlerKeepsOrder(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		payers := place.Entities("payer", newPurse, place.Transactional(store), place.Shards(1))
@@ -323,7 +316,6 @@ func TestCallFromHandlerKeepsOrder(t *testing.T) {
 }
 
 func TestFailedCommitRestartsFromStoredState(t *testing.T) {
-	t.Parallel()
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			store := newCabinet()
@@ -353,7 +345,6 @@ func TestFailedCommitRestartsFromStoredState(t *testing.T) {
 
 // A node that is cut off while it holds a reply must not send it after its lease has expired.
 func TestNoAnswerWithoutThePlace(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -373,7 +364,6 @@ func TestNoAnswerWithoutThePlace(t *testing.T) {
 }
 
 func TestHeldOutputIsBounded(t *testing.T) {
-	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		purses := place.Entities("purse", newPurse, place.Transactional(store), place.Shards(1))
