@@ -340,7 +340,7 @@ func (a *activation) saved(r sequenced, err error) {
 		a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.seq <= r.seq })
 	case lazy && a.mayRetry(err):
 		a.failures++
-		time.AfterFunc(min(firstSaveRetry<<min(a.failures-1, 10), lastSaveRetry), a.retrySave)
+		time.AfterFunc(backoff(a.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
 	default:
 		a.saving, a.failed = false, fmt.Errorf("place: %q: its state is not saved: %w", a.name, err)
 		if lazy && a.lost == nil {

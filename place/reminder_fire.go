@@ -58,8 +58,8 @@ func nextReminder(list []store.Reminder, retries map[string]retry, now int64) (i
 	index = -1
 	for i, r := range list {
 		when := r.At
-		if backoff := retries[r.Name]; backoff.at == r.At {
-			when = max(when, backoff.until)
+		if b := retries[r.Name]; b.at == r.At {
+			when = max(when, b.until)
 		}
 		if index < 0 || max(when, now) < max(at, now) || max(when, now) == max(at, now) && r.At < list[index].At {
 			index, at = i, when
@@ -142,8 +142,8 @@ func (a *activation) backOff(r store.Reminder) {
 	if b.at != r.At {
 		b = retry{at: r.At}
 	}
-	b.until = time.Now().Add(min(firstReminderRetry<<min(b.failures, 10), lastReminderRetry)).UnixMicro()
 	b.failures++
+	b.until = time.Now().Add(backoff(b.failures, firstReminderRetry, lastReminderRetry)).UnixMicro()
 	if a.retries == nil {
 		a.retries = map[string]retry{}
 	}

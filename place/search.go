@@ -172,7 +172,12 @@ func (p *Placer) reaches(node banyan.Atom) bool {
 }
 
 // pause is how long a message waits after so many tries.
-func pause(tries int) time.Duration { return min(firstPause<<min(tries-1, 10), lastPause) }
+func pause(tries int) time.Duration { return backoff(tries, firstPause, lastPause) }
+
+// backoff returns the wait after one or more failures in a row. It doubles from first up to limit.
+func backoff(failures int, first, limit time.Duration) time.Duration {
+	return min(first<<min(failures-1, 10), limit)
+}
 
 // pauses are those of all tries of a message so far.
 func pauses(tries int) (sum time.Duration) {

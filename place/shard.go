@@ -196,7 +196,7 @@ func (e *entity) retryAt(limit time.Duration) time.Time {
 	if e.failures == 0 {
 		return time.Time{}
 	}
-	return e.failedAt.Add(min(firstStartRetry<<min(e.failures-1, 10), limit))
+	return e.failedAt.Add(backoff(e.failures, firstStartRetry, limit))
 }
 
 // serves returns the process that a caller may send to now.
