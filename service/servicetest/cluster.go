@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -31,79 +32,128 @@ type Cluster struct {
 
 	t     *testing.T
 	names []string
-	mu    sync.Mutex
-	ends  []func() // each stops what runs on one node
-	parts []*service.Service
+	dir   string // has a database directory for each node
+
+	stopping sync.Map // has each *banyan.Node that has begun to stop, also if the test killed it through Sim
+
+	mu     sync.Mutex
+	ends   []func() // each stops what runs on one node; nil while the node is down
+	parts  []*service.Service
+	builds [][]place.Placed // the distinct sets of declarations so far; the index is the version of a node
 }
 
-// Run calls f when so many nodes have begun, each with a database in memory and its part of placed.
+const (
+	startTimeout = time.Minute
+	// settleTime is enough for all nodes to see a node that has started, and for its replicas to catch up.
+	settleTime = 5 * time.Second
+	// propagationTime is enough for all nodes to learn of a change, such as a move.
+	propagationTime = 10 * time.Millisecond
+)
+
+// Run starts a cluster of the given number of nodes that all declare placed, and calls f. Each node keeps its database
+// in a temporary directory. If a node does not start, the test fails with the error and f is not called.
 func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &Cluster{t: t, ends: make([]func(), nodes), parts: make([]*service.Service, nodes)}
+		c := &Cluster{t: t, dir: t.TempDir(), ends: make([]func(), nodes), parts: make([]*service.Service, nodes)}
 		for i := range nodes {
 			c.names = append(c.names, fmt.Sprintf("n%d@sim", i))
 		}
 		c.Sim = banyantest.Cluster(t, banyantest.Nodes(c.names...))
-		var work sync.WaitGroup
-		for i := range nodes {
-			work.Go(func() { c.start(i, placed) })
-		}
-		work.Wait()
 		defer func() {
 			for i := range nodes {
 				c.end(i)
 			}
 		}()
+		errs := make([]error, nodes)
+		var work sync.WaitGroup
+		for i := range nodes {
+			work.Go(func() { errs[i] = c.start(i, placed) })
+		}
+		work.Wait()
+		for i, err := range errs {
+			if err != nil {
+				t.Errorf("servicetest: start node %d: %v", i, err)
+			}
+		}
 		if !t.Failed() {
-			c.Pass(5 * time.Second) // all have heard of each other, and have their copies
+			c.Pass(settleTime)
 			f(c)
 		}
 	})
 }
 
-func (c *Cluster) start(i int, placed []place.Placed) {
-	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+// start starts the parts of a service on a running node. The caller must call end, also after an error: a node that
+// was refused keeps its database open, because nodes that start at the same time may need it for a quorum.
+func (c *Cluster) start(i int, placed []place.Placed) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), startTimeout)
 	defer cancel()
-	fail := func(err error) { c.t.Errorf("servicetest: node %d: %v", i, err) }
-	addr := func(name string) string { return net.JoinHostPort(c.Sim.Host(name).IP().String(), "7946") }
 	node := c.Sim.Node(c.names[i])
 	if _, err := pg.Start(node, pg.Default); err != nil {
-		fail(err)
-		return
+		return err
 	}
-	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: addr(c.names[i]), Network: c.Sim.Host(c.names[i]),
-		Discovery: []cluster.Discovery{discover.Static(addr(c.names[0]), addr(c.names[len(c.names)-1]))}})
-	if err != nil {
-		fail(err)
-		return
-	}
+	var seeds []string
 	var expect []banyan.Atom
-	for _, n := range c.names {
-		expect = append(expect, banyan.Atom(n))
+	for _, name := range c.names {
+		seeds = append(seeds, net.JoinHostPort(c.Sim.Host(name).IP().String(), "7946"))
+		expect = append(expect, banyan.Atom(name))
 	}
-	d, err := db.Start(ctx, node, db.Options{Expect: expect})
+	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: seeds[i], Version: c.version(placed),
+		Network: c.Sim.Host(c.names[i]), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
-		fail(err)
-		return
+		return err
+	}
+	if err := c.awaitMajority(ctx, m); err != nil {
+		return err
+	}
+	d, err := db.Start(ctx, node, db.Options{Dir: filepath.Join(c.dir, c.names[i]), Expect: expect})
+	if err != nil {
+		return err
 	}
 	turn.Strict.Store(node, func(err error) { c.t.Errorf("servicetest: %v", err) })
 	c.t.Cleanup(func() { turn.Strict.Delete(node) })
 	p, err := place.Start(ctx, m, d, placed...)
-	if err != nil {
-		fail(err)
-	}
+	node.AtStop(func(context.Context) { c.stopping.Store(node, true) }) // registered last, so it runs first
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.parts[i] = &service.Service{Node: node, Cluster: m, DB: d, Placer: p}
+	if err == nil {
+		c.parts[i] = &service.Service{Node: node, Cluster: m, DB: d, Placer: p}
+	}
 	c.ends[i] = func() {
 		if p != nil {
 			p.Close()
 		}
 		if err := d.Close(); err != nil {
-			fail(err)
+			c.t.Errorf("servicetest: stop node %d: %v", i, err)
 		}
 	}
+	return err
+}
+
+// awaitMajority waits until a node sees a majority of the cluster. Without one, db.Start retries without a delay,
+// which would stop virtual time.
+func (c *Cluster) awaitMajority(ctx context.Context, m *cluster.Cluster) error {
+	for {
+		up := 1 + peers(m)
+		if up > len(c.names)/2 {
+			return nil
+		}
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("%d of %d nodes are up: %w", up, len(c.names), db.ErrNoQuorum)
+		case <-time.After(propagationTime):
+		}
+	}
+}
+
+// peers counts the other nodes that a node can use.
+func peers(m *cluster.Cluster) (n int) {
+	for member := range m.Members() {
+		if member.Name != m.Node().Name() && member.Usable() {
+			n++
+		}
+	}
+	return n
 }
 
 func (c *Cluster) end(i int) {

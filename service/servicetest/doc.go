@@ -11,4 +11,34 @@
 //
 // The test fails if a message whose ReadOnly method returns true changes a saved state. In production nothing checks
 // that, because the check would encode the state.
+//
+// # Test an update
+//
+// A build is a set of declarations. Two builds of a kind are two state types that are declared with the same name:
+//
+//	oldCarts := place.Entities("cart", v1.NewCart, place.Transactional())
+//	newCarts := place.Entities("cart", NewCart, place.Transactional())
+//
+// [Cluster.Update] restarts one node with another build and keeps its data. It returns the error if the build is
+// refused. [Cluster.Move] chooses the node, and so the build, that runs a key; [Cluster.Where] reports it.
+//
+//	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+//		_, err := banyan.Call(c.On(0), oldCarts.Of("user-42"), v1.AddItem{"tea"})
+//		err = c.Update(0, newCarts) // a canary
+//		c.Move(newCarts, "user-42", 0)
+//		_, err = banyan.Call(c.On(0), newCarts.Of("user-42"), AddItem{"milk"})
+//		err = c.Update(0, oldCarts) // a rollback
+//		...
+//	}, oldCarts)
+//
+// # Call across builds
+//
+// Call through a node with the declaration and the message types of the build on that node. The call reaches an entity
+// of the other build if both builds register the message under the same tuple name with the same number of fields:
+//
+//	banyan.RegisterCall[v1.AddItem]("add_item")
+//	banyan.RegisterCall[AddItem]("add_item")
+//
+// Otherwise the call returns banyan.ErrNotUnderstood. Two types in one test binary cannot share a __struct__ name. For
+// such messages, move the key to a node of the caller's build first.
 package servicetest

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package servicetest
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+)
+
+const (
+	drainTimeout = 25 * time.Second // the default of a service's -drain
+	restartDelay = time.Second      // between the exit of a node and its next start
+)
+
+// Update restarts a node with another build, as a rolling update does. A running node is drained and stopped
+// gracefully first. The node then starts with its database and with placed as all of its declarations: pass earlier
+// declarations to roll back, or the same ones to restart. Contexts from [Cluster.On] and values from [Cluster.Service]
+// belong to one incarnation of the node, so get them again afterwards.
+//
+// If the node does not start, Update returns the error without failing the test, and the node stays down until the
+// next Update. That happens when place.Start refuses the build, or when a majority of the nodes is not up within a
+// minute (db.ErrNoQuorum). To recover from the loss of a majority, call Update for each node in its own goroutine.
+func (c *Cluster) Update(node int, placed ...place.Placed) error {
+	c.t.Helper()
+	c.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
+	if s := c.running(node); s != nil {
+		drain(c.t.Context(), s)
+	}
+	c.stop(node)
+	c.Pass(restartDelay)
+	c.Sim.Restart(c.names[node])
+	err := c.start(node, placed)
+	if err != nil {
+		c.stop(node)
+		err = fmt.Errorf("servicetest: update node %d: %w", node, err)
+	}
+	c.Pass(settleTime)
+	return err
+}
+
+// running returns the service of a node, or nil if the node is down.
+func (c *Cluster) running(node int) *service.Service {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.parts[node]; c.ends[node] != nil && !c.stopped(s.Node) {
+		return s
+	}
+	return nil
+}
+
+// stopped reports whether a node has stopped or is stopping.
+func (c *Cluster) stopped(n *banyan.Node) bool {
+	select {
+	case <-n.Done():
+		return true
+	default:
+		_, ok := c.stopping.Load(n)
+		return ok
+	}
+}
+
+// drain moves a node's processes to the other nodes, if there are any. Like a service, it only logs a failure.
+func drain(ctx context.Context, s *service.Service) {
+	if peers(s.Cluster) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	if err := s.Cluster.Drain(ctx); err != nil {
+		s.Node.Logger().Error("drain incomplete", "error", err)
+	}
+}
+
+// stop stops a node gracefully, unless it is down already, and leaves it ready for Sim.Restart.
+func (c *Cluster) stop(node int) {
+	c.t.Helper()
+	c.end(node)
+	n := c.Sim.Node(c.names[node])
+	if c.stopped(n) {
+		<-n.Done()
+		return
+	}
+	if err := n.Stop(c.t.Context()); err != nil {
+		c.t.Errorf("servicetest: stop node %d: %v", node, err)
+	}
+	c.Sim.Kill(c.names[node])
+}
+
+// version returns the cluster.Config.Version of a build. Nodes with the same declarations have the same version, so
+// shards move between builds as they do in a real rolling update.
+func (c *Cluster) version(placed []place.Placed) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.builds, func(build []place.Placed) bool {
+		missing := func(p place.Placed) bool { return !slices.Contains(placed, p) }
+		return len(build) == len(placed) && !slices.ContainsFunc(build, missing)
+	})
+	if i < 0 {
+		i, c.builds = len(c.builds), append(c.builds, slices.Clone(placed))
+	}
+	return "build-" + strconv.Itoa(i+1)
+}
