@@ -132,6 +132,35 @@ func forSizes(t *testing.T, sizes []int, f func(s *shop, nodes int)) {
 	}
 }
 
+func startOldCart(context.Context, *banyan.Self) (*oldCart, error) { return &oldCart{}, nil }
+
+func startNewCart(context.Context, *banyan.Self) (*newCart, error) { return &newCart{}, nil }
+
+// TestCanary is the example in docs/testing.md.
+func TestCanary(t *testing.T) {
+	oldCarts := place.Entities("cart", startOldCart, place.Transactional())
+	newCarts := place.Entities("cart", startNewCart, place.Transactional())
+
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		if _, err := banyan.Call(c.On(0), oldCarts.Of("user-42"), oldAdd{1}); err != nil {
+			t.Error(err)
+		}
+		if err := c.Update(0, newCarts); err != nil { // node 0 is a canary
+			t.Error(err)
+		}
+		c.Move(newCarts, "user-42", 0) // the new build now runs this key
+		if _, err := banyan.Call(c.On(0), newCarts.Of("user-42"), newAdd{1}); err != nil {
+			t.Error(err)
+		}
+		if err := c.Update(0, oldCarts); err != nil { // roll back
+			t.Error(err)
+		}
+		if r, err := banyan.Call(c.On(0), oldCarts.Of("user-42"), oldAdd{1}); err != nil || r.Items != 3 {
+			t.Errorf("after the rollback: %+v, %v", r, err)
+		}
+	}, oldCarts)
+}
+
 func TestRollingUpdateAndRollback(t *testing.T) {
 	forSizes(t, []int{1, 2, 3, 5}, func(s *shop, nodes int) {
 		s.addOld(0, "old")
