@@ -23,6 +23,8 @@ type config struct {
 	drain                                                                                      time.Duration
 	print, cookieGroup, noSharedMemory                                                         bool
 
+	checkState string // the backup to check instead of running the service
+
 	flags   *flag.FlagSet
 	sources map[string]string // of settings that are not the default
 }
@@ -55,8 +57,10 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to give away what it has; 0 if all nodes end at once")
 	f.BoolVar(&c.print, "print-config", false, "show the settings and where they come from, and end")
+	f.StringVar(&c.checkState, "check-state", "",
+		"list the states in a `file` of \"banyan db backup\" that this build could not start, and exit")
 	f.VisitAll(func(f *flag.Flag) {
-		if f.Name != "print-config" {
+		if isSetting(f) {
 			f.Usage += " [" + variable(f.Name) + "]"
 		}
 		switch f.Value.(flag.Getter).Get().(type) {
@@ -68,6 +72,9 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	})
 	return c
 }
+
+// isSetting reports whether a flag configures the service. The others run a command instead, and have no variable.
+func isSetting(f *flag.Flag) bool { return f.Name != "print-config" && f.Name != "check-state" }
 
 // explained is a setting that says what it wants when it gets something else: package flag says "parse error".
 type explained struct {
@@ -106,10 +113,19 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 		return fmt.Errorf("%q is no flag: settings look like -http 127.0.0.1:8080", c.flags.Arg(0))
 	}
 	c.flags.Visit(func(f *flag.Flag) { c.sources[f.Name] = "-" + f.Name })
+	if c.sources["check-state"] != "" {
+		switch {
+		case c.checkState == "": // an unset shell variable must not start the service
+			return errors.New("-check-state needs the name of a backup file")
+		case c.print:
+			return errors.New("-check-state and -print-config cannot be combined")
+		}
+		return nil // the check uses no settings
+	}
 	var errs []error
 	c.flags.VisitAll(func(f *flag.Flag) {
 		v, ok := lookup(variable(f.Name))
-		if !ok || c.sources[f.Name] != "" || f.Name == "print-config" {
+		if !ok || c.sources[f.Name] != "" || !isSetting(f) {
 			return
 		}
 		c.sources[f.Name] = variable(f.Name)
@@ -189,7 +205,7 @@ func (c *config) show(out io.Writer) {
 		if source == "" {
 			source = "default"
 		}
-		if f.Name != "print-config" {
+		if isSetting(f) {
 			fmt.Fprintf(out, "%-12s %-40q %s\n", f.Name, f.Value.String(), source)
 		}
 	})

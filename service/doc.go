@@ -25,6 +25,14 @@
 // Register what travels between nodes, as by banyan.RegisterCall: one node works without that, three do not.
 // docs/service.md has a whole program, docs/configuration.md all settings.
 //
+// # Check a build before you deploy it
+//
+//	shop -check-state shop.backup
+//
+// lists the stored states in a backup that this build could not start, and exits with 1 if there are any. It restores
+// the backup into a temporary directory. It starts no node, and runs no constructor and no [Before] or [Start]
+// function.
+//
 // # In a handler
 //
 // r.Context() is the context for calls. [Answer] writes what a call has given, or what has gone wrong. [Events] sends

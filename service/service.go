@@ -149,6 +149,12 @@ func Run(ctx context.Context, name string, args []string, list ...any) error { /
 		c.show(os.Stdout)
 		return nil
 	}
+	if c.checkState != "" {
+		if err := p.checkState(ctx, c.checkState, os.Stdout); err != nil {
+			return fmt.Errorf("%s: -check-state %s: %w", name, c.checkState, err)
+		}
+		return nil
+	}
 	if err := p.run(ctx, name, c); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
