@@ -87,6 +87,9 @@ func RegisterCast[M Note[S], S any](name string) {
 // RegisterType makes a plain struct known to the wire: it may then stand in messages. Its name as for RegisterCall;
 // without one it is a map with __struct__. Besides, "{}" makes it a tuple without a name, "#{}" a map, "[]" a keyword list.
 // The fields take tags, see package etf and docs/wire.md.
+//
+// An interface in a saved state stores its content under this name. For that, T may also be a declared type that is
+// not a struct; it travels as it does without the call.
 func RegisterType[T any](name ...string) {
 	if len(name) > 1 {
 		panic(fmt.Sprintf("banyan: RegisterType[%v]: one name at most, got %q", reflect.TypeFor[T](), name))
@@ -94,6 +97,9 @@ func RegisterType[T any](name ...string) {
 	n := ""
 	if len(name) == 1 {
 		n = name[0]
+	}
+	if typereg.RegisterStored(reflect.TypeFor[T](), n) {
+		return
 	}
 	if err := typereg.Register(reflect.TypeFor[T](), n); err != nil {
 		panic("banyan: " + err.Error())

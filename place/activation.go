@@ -35,6 +35,7 @@ import (
 type activation struct {
 	tenure *tenure
 	d      *declaration
+	format *format    // nil if the state is not saved
 	kind   *localKind // nil unless it is an entity
 	key    string     // "" likewise
 	name   string     // for logs and errors

@@ -27,14 +27,15 @@ type commitState struct {
 	turn   uint64 // counts turns, the constructor first; likewise
 	called bool   // the open turn has made a blocking call
 
-	staged, durable sequenced     // durable.seq <= staged.seq
-	saving          bool          // a save is under way, or waits to be retried
-	failures        int           // of saves, in a row
-	failed          error         // a save has failed for good: nothing more is saved or released
-	checkpoint      *store.Record // terminating: the state before Terminate, if that is not saved yet
-	final           bool          // no further record will be staged
-	erased          bool          // the key was deleted
-	lastTurn        bool          // Terminate has begun, and what it changes is to be saved
+	staged, durable sequenced       // durable.seq <= staged.seq
+	unsaved         []store.Element // the changes to tables between durable and staged; only appended to and cut
+	saving          bool            // a save is under way, or waits to be retried
+	failures        int             // of saves, in a row
+	failed          error           // a save has failed for good: nothing more is saved or released
+	checkpoint      *store.Record   // terminating: the state before Terminate, if that is not saved yet
+	final           bool            // no further record will be staged
+	erased          bool            // the key was deleted
+	lastTurn        bool            // Terminate has begun, and what it changes is to be saved
 
 	abandoned     error // why a turn was cut short
 	abandonedTurn uint64
@@ -152,7 +153,7 @@ func (a *activation) Flush() error {
 	}
 	a.mu.Lock()
 	if changed && a.phase < flushing {
-		a.staged = sequenced{a.record, a.staged.seq + 1}
+		a.stage(a.record)
 	}
 	a.called, a.pendingSize = true, 0
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
@@ -171,6 +172,40 @@ func (a *activation) Flush() error {
 		return ErrStale
 	}
 	return nil
+}
+
+// stage makes r, with the changes to its tables, the next record to be saved. With mu held.
+func (a *activation) stage(r store.Record) {
+	a.staged = sequenced{r, a.staged.seq + 1}
+	a.unsaved, a.elements = append(a.unsaved, a.elements...), nil
+}
+
+// makeRoom waits for earlier turns to commit if their elements would not fit into one save with the open turn's.
+func (a *activation) makeRoom() error {
+	a.mu.Lock()
+	earlier := a.unsaved
+	a.mu.Unlock()
+	if len(earlier) == 0 {
+		return nil
+	}
+	to := a.format.target(a.key, a.reminders)
+	size := len(a.record.Data)
+	for _, list := range [][]store.Element{earlier, a.elements} {
+		for _, e := range list {
+			size += to.RowOverhead + len(e.Key) + len(e.Value)
+		}
+	}
+	if size <= to.Limit && len(earlier)+len(a.elements) <= maxHeld {
+		return nil
+	}
+	return a.drain()
+}
+
+// hasReplied reports whether the open turn has answered its own call.
+func (a *activation) hasReplied() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.ContainsFunc(a.pending, func(o output) bool { return o.reply != nil && o.turn == a.turn })
 }
 
 // enqueue puts an output behind everything that is staged. With mu held.
@@ -208,7 +243,7 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 	a.open = false
 	live := a.phase < flushing // a killed process may still be running
 	if next != nil && live {
-		a.staged = sequenced{*next, a.staged.seq + 1}
+		a.stage(*next)
 	}
 	if erases && live {
 		a.erased = true
@@ -248,7 +283,7 @@ func (a *activation) fallBack(why error) {
 // advance does whatever is next: start a save, release output, or finish. Any goroutine may call it.
 func (a *activation) advance() {
 	a.mu.Lock()
-	next := a.staged
+	next, elements := a.staged, a.unsaved
 	save := !a.saving && a.failed == nil && next.seq > a.durable.seq
 	a.saving = a.saving || save
 	var ready []output
@@ -261,7 +296,7 @@ func (a *activation) advance() {
 	}
 	a.mu.Unlock()
 	if save {
-		a.entry.Save(next.Record, func(err error) { a.saved(next, err) })
+		a.entry.Save(next.Record, func(err error) { a.committed(next, len(elements), err) }, elements...)
 	}
 	switch {
 	case slices.ContainsFunc(ready, func(o output) bool { return o.cast != nil }):
@@ -328,15 +363,18 @@ func (a *activation) sendCast(c turn.Cast) {
 	}
 }
 
-// saved receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of acknowledged
+// committed receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of acknowledged
 // changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been acknowledged: the
 // process restarts.
-func (a *activation) saved(r sequenced, err error) {
+func (a *activation) committed(r sequenced, elements int, err error) {
 	a.mu.Lock()
 	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self
 	switch {
 	case err == nil:
 		a.durable, a.saving, a.failures = r, false, 0
+		if a.unsaved = a.unsaved[elements:]; len(a.unsaved) == 0 {
+			a.unsaved = nil
+		}
 		a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.seq <= r.seq })
 	case lazy && a.mayRetry(err):
 		a.failures++

@@ -3,21 +3,27 @@
 package place
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // turnState belongs to the goroutine that loads, and then to the process's turns.
 type turnState struct {
-	state savedState
-	// record is the result of the last completed turn. Its Data is valid also if it does not exist in the store.
+	state any        //lint:any of the user's type
+	saved savedState // nil unless the state is saved and has been restored
+	// record is the result of the last completed turn.
 	record store.Record
+	// elements has the rows of the record's tables until they are restored. Afterwards it has the changes to them that
+	// are in record and have not been staged.
+	elements []store.Element
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
@@ -30,8 +36,7 @@ type turnState struct {
 	readOnly  bool
 	deleting  bool
 	saveNow   bool             // save although the mode is onTime or onMove
-	undo      *undo            // nil unless the turn can be rolled back
-	before    *snapshot        // of a read-only turn on a strict node
+	before    []byte           // the fingerprint before a read-only turn on a strict node
 	reminders []store.Reminder // never modified in place
 	canceled  []string         // names of the reminders that the constructor canceled
 
@@ -59,6 +64,12 @@ func (a *activation) load(ctx context.Context) error {
 		return a.erase()
 	}
 	a.record = r
+	if a.elements, err = entry.Elements(ctx, r); err != nil {
+		return fmt.Errorf("place: %s: load state: %w", a.name, err)
+	}
+	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
+		a.tenure.store.Sweep()
+	}
 	return entry.Reindex(ctx, r, a.purpose == forReminder && !a.reminderDue())
 }
 
@@ -82,44 +93,50 @@ func (a *activation) erase() error {
 
 // restore applies the loaded record to the constructor's state.
 func (a *activation) restore(state any) error { //lint:any the user's state
-	a.state.value = state
+	a.state = state
 	if a.d.saving == unsaved {
 		return nil
 	}
 	fail := func(err error) error { return fmt.Errorf("place: %q: %w", a.name, err) }
-	if err := a.state.check(); err != nil {
+	saved, err := a.format.open(state, func(f func(context.Context) error) error { return aside(a.self, f) })
+	if err != nil {
 		return fail(err)
 	}
-	stored := a.record
+	stored, elements := a.record, a.elements
+	a.elements = nil
+	var pristine []byte
 	if a.purpose == forPrune {
-		pristine, _ := a.state.matches(snapshot{stored.Version, stored.Data})
-		if !stored.Exists || pristine && len(stored.Reminders) == 0 {
+		pristine, _ = saved.fingerprint() // begin reports the error
+	}
+	differs := false
+	if stored.Exists {
+		if differs, err = loadState(saved, stored, elements); err != nil {
+			return fail(fmt.Errorf("the state that was saved cannot be read, and stays as it is: %w", err))
+		}
+	}
+	if err := saved.begin(); err != nil { // a state that cannot be saved must fail before a message changes it
+		return fail(fmt.Errorf("its state cannot be saved: %w", err))
+	}
+	a.saved = saved
+	if a.purpose == forPrune {
+		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders) == 0 {
 			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
 			return nil
 		}
 	}
-	if stored.Exists {
-		if err := a.state.restore(snapshot{stored.Version, stored.Data}); err != nil {
-			return fail(fmt.Errorf("the state that was saved cannot be read, and stays as it is "+
-				"(if its type has changed, a Restore with place.ReadFields converts it): %w", err))
-		}
-	}
-	now, err := a.state.snapshot() // a state that cannot be saved must fail before a message changes it
-	if err != nil {
-		return fail(err)
-	}
-	switch {
-	case a.d.saving == transactional:
-	case stored.Exists:
-		a.dirty = !a.state.same(now, snapshot{stored.Version, stored.Data})
-	default:
-		a.dirty = !a.state.empty(now)
-	}
-	a.record.Version, a.record.Data = now.version, now.data
+	a.dirty = a.d.saving != transactional && (differs || !stored.Exists && !saved.empty())
 	a.reminders = mergeReminders(stored.Reminders, a.reminders, a.canceled)
 	a.readOnly = true // the constructor's turn ends without a second snapshot
 	a.armReminder()
 	return nil
+}
+
+func loadState(state savedState, r store.Record, elements []store.Element) (differs bool, err error) {
+	data, err := codec.Expand(r.Data, elements)
+	if err != nil {
+		return false, err
+	}
+	return state.load(r.Version, data)
 }
 
 // Begin implements turn.Gate.
@@ -148,13 +165,8 @@ func (a *activation) Begin(m turn.Message) bool {
 	if !m.Continues {
 		a.readOnly, a.message = m.ReadOnly, m.Type
 	}
-	switch {
-	case !a.readOnly && a.d.saving == transactional:
-		a.undo = a.state.prepareUndo()
-	case a.readOnly && a.tenure.p.strict != nil:
-		if before, err := a.state.snapshot(); err == nil {
-			a.before = &before
-		}
+	if a.readOnly && a.tenure.p.strict != nil && a.saved != nil {
+		a.before, _ = a.saved.fingerprint() // a state that cannot be encoded is not checked
 	}
 	return true
 }
@@ -174,20 +186,23 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	case o.Err != nil && a.d.saving == transactional:
 		err = a.rollBack(o.Err)
 	default:
-		if err = a.complete(); err != nil {
+		err = a.complete()
+		if _, refused := errors.AsType[refusedChange](err); refused && a.d.saving.gated() && a.hasReplied() {
+			err = a.rollBack(err)
+		} else if err != nil {
 			a.abandon(err)
 		}
 	}
-	a.undo, a.deleting, a.saveNow = nil, false, false
+	a.deleting, a.saveNow = false, false
 	return err
 }
 
 func (a *activation) checkReadOnly() {
 	if before := a.before; before != nil {
 		a.before = nil
-		if same, err := a.state.matches(*before); err == nil && !same {
+		if now, err := a.saved.fingerprint(); err == nil && !bytes.Equal(now, before) {
 			a.tenure.p.strict(fmt.Errorf("place: %s: message %s changed the state although its ReadOnly method returns true; "+
-				"remove the method, or do not write to %T in its handler", a.name, a.message, a.state.value))
+				"remove the method, or do not write to %T in its handler", a.name, a.message, a.state))
 		}
 	}
 }
@@ -200,10 +215,10 @@ func (a *activation) complete() error {
 		a.frozen, next = true, &store.Record{}
 	case a.frozen && a.d.saving == transactional && !a.readOnly && !a.erased:
 		// The casts of a Terminate must not leave without the changes that go with them.
-		if same, _ := a.state.matches(snapshot{a.record.Version, a.record.Data}); !same {
+		if a.saved != nil && a.saved.changed() {
 			a.rejectTurn(errors.New("the changes of Terminate are not saved after a crash"))
 		}
-	case a.d.saving == unsaved || a.frozen:
+	case a.saved == nil || a.frozen:
 	case lazy && !a.saveNow:
 		if a.d.saving == onTime && a.saveTimer == nil && (!a.readOnly || a.dirty) {
 			a.saveTimer = time.AfterFunc(a.d.saveEvery, func() {
@@ -233,20 +248,33 @@ func (a *activation) complete() error {
 	return nil
 }
 
-// updateRecord brings a.record up to date with the state and the reminders.
+// refusedChange is the error of a turn whose result cannot be stored. Unlike the failure of a Snapshot method, it
+// leaves a state that can be rolled back.
+type refusedChange struct{ error }
+
+func (e refusedChange) Unwrap() error { return e.error }
+
+// updateRecord brings a.record and a.elements up to date with the state and the reminders.
 func (a *activation) updateRecord() (changed bool, err error) {
 	r := &a.record
 	changed = a.dirty && a.turn > 1
-	if !a.readOnly {
-		now, err := a.state.snapshot()
-		if err != nil {
-			return false, err
+	reminded := !sameReminders(a.reminders, r.Reminders)
+	if force := changed || reminded; force || !a.readOnly {
+		c, differs, err := a.saved.capture(a.format.target(a.key, a.reminders), force)
+		if _, fields := a.saved.(*fieldState); err != nil && fields || errors.Is(err, ErrStateTooLarge) {
+			err = refusedChange{err}
 		}
-		if !a.state.same(now, snapshot{r.Version, r.Data}) {
-			r.Version, r.Data, changed = now.version, now.data, true
+		if err != nil {
+			return false, fmt.Errorf("its state cannot be saved: %w", err)
+		}
+		if changed = changed || differs; differs || force {
+			r.Version, r.Data, r.Tables, a.elements = c.version, c.Data, c.Tables, c.Rows
+			a.format.noteSize(a.name, a.saved, len(c.Data))
+			if err := a.makeRoom(); err != nil {
+				return false, err
+			}
 		}
 	}
-	reminded := !sameReminders(a.reminders, r.Reminders)
 	if changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = time.Now().UnixMicro()
 	}
@@ -263,7 +291,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 // rollBack undoes a turn whose handler returned cause. If the state cannot be set back, the process restarts.
 func (a *activation) rollBack(cause error) error {
 	a.reminders = a.record.Reminders
-	undone := a.readOnly || a.state.rollBack(a.undo, snapshot{a.record.Version, a.record.Data})
+	undone := a.readOnly || a.saved.rollBack()
 	a.rejectTurn(cause)
 	if a.closeTurn(nil, false) {
 		_ = a.drain() // as in complete
@@ -277,8 +305,8 @@ func (a *activation) rollBack(cause error) error {
 
 // abandon discards a turn that did not complete. The process is about to exit.
 func (a *activation) abandon(reason error) {
-	if a.undo != nil { // Terminate must not see, or pass on, half of a turn
-		a.state.rollBack(a.undo, snapshot{a.record.Version, a.record.Data})
+	if a.d.saving == transactional && a.saved != nil && !a.readOnly { // Terminate must not see half of a turn
+		a.saved.rollBack()
 	}
 	a.mu.Lock()
 	if _, panicked := errors.AsType[*banyan.PanicError](reason); a.asked && !a.frozen && a.phase < flushing &&
@@ -303,9 +331,9 @@ func (a *activation) Terminating(reason error) {
 		_ = a.End(turn.Outcome{Crash: reason})
 	}
 	a.frozen = a.frozen || banyan.Abnormal(reason) || a.d.saving == onChange
-	_, hasTerminate := a.state.value.(banyan.Terminator)
+	_, hasTerminate := a.state.(banyan.Terminator)
 	var checkpoint *store.Record
-	if hasTerminate && !a.frozen && a.d.saving.lazy() {
+	if hasTerminate && !a.frozen && a.d.saving.lazy() && a.saved != nil {
 		a.readOnly = false
 		if changed, err := a.updateRecord(); changed && err == nil {
 			checkpoint, a.dirty = new(a.record), true

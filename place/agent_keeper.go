@@ -195,7 +195,7 @@ func (k *keeper) begin(self *banyan.Self) {
 	c := k.c
 	t := c.tenure
 	var a *activation
-	a = t.activate(c.d, c.d.name, c.left, func() { hooks.Do(self, func() { k.stopped(self, a) }) })
+	a = t.activate(c.d, c.format, c.d.name, c.left, func() { hooks.Do(self, func() { k.stopped(self, a) }) })
 	a.signal = func(pid banyan.PID) { _ = banyan.SendExit(self, pid, banyan.ErrShutdown) } // it may have exited
 	if !c.d.isShard {
 		a.sources = c.sources()
@@ -259,7 +259,7 @@ func (k *keeper) stop() {
 		return
 	}
 	c.stopping = true
-	if s, ok := c.run.state.value.(*shard); ok {
+	if s, ok := c.run.state.(*shard); ok {
 		s.do(s.leave)
 	} else {
 		c.run.stop(time.Now().Add(saveTime))

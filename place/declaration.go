@@ -23,6 +23,7 @@ type declaration struct {
 	saving    saving
 	saveEvery time.Duration
 	stores    []Store // empty: the database
+	dropped   []string
 
 	startTimeout time.Duration // 0: none
 	shutdown     time.Duration // as supervisor.Spec.Patience
@@ -33,7 +34,7 @@ type declaration struct {
 
 	isShard bool // of the children of the tree behind Entities
 
-	constructor // zero for a child of a tree, which has its spec
+	constructor // at most the state for a child of a tree, which has its spec
 }
 
 // constructor is what depends on the type of the state.

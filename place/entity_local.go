@@ -18,6 +18,7 @@ type localKind struct {
 	p        *Placer
 	kind     *entityKind
 	space    *store.Space // nil: nothing is saved
+	format   *format      // likewise
 	known    knownEntities
 	figures  kindFigures
 	dueSlots chan struct{} // see dueStarts
@@ -29,13 +30,14 @@ type localKind struct {
 // addKind makes this node take part in a kind of entities. Its tree has been added.
 func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	d := k.d
-	if err := d.checkSaving(); err != nil {
+	f, err := p.addFormat(ctx, d, d.name, true)
+	if err != nil {
 		return err
 	}
 	if d.expire > 0 && len(d.stores) > 0 {
 		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")
 	}
-	l := &localKind{p: p, kind: k, dueSlots: make(chan struct{}, dueStarts)}
+	l := &localKind{p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
 	kind.Check = func(recorded int) error { return p.checkShards(ctx, d, recorded) }
 	if l.space, err = p.store.Entities(ctx, kind); err != nil {
@@ -51,9 +53,8 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 // checkShards refuses a number of shards that differs from that of a running node, or from the recorded one if states
 // are saved. A kind that saves nothing may change its number when all its nodes restart.
 func (p *Placer) checkShards(ctx context.Context, d *declaration, recorded int) error {
-	const remedy = "declare place.Shards(%d), or use a new name for the kind"
 	if recorded != 0 && d.saving != unsaved {
-		return fmt.Errorf("Shards is %d here, but its states are stored in %d shards: "+remedy, d.shards, recorded, recorded)
+		return wrongShards(d, recorded)
 	}
 	for node, names := range p.takers(p.node.Context(ctx)).declared {
 		n := 0
@@ -61,10 +62,16 @@ func (p *Placer) checkShards(ctx context.Context, d *declaration, recorded int) 
 			n++
 		}
 		if n != 0 && n != d.shards {
-			return fmt.Errorf("Shards is %d here, but %d on node %s: "+remedy, d.shards, n, node, n)
+			return fmt.Errorf("Shards is %d here, but %d on node %s: "+shardsRemedy, d.shards, n, node, n)
 		}
 	}
 	return nil
+}
+
+const shardsRemedy = "declare place.Shards(%d), or use a new name for the kind"
+
+func wrongShards(d *declaration, recorded int) error {
+	return fmt.Errorf("Shards is %d here, but its states are stored in %d shards: "+shardsRemedy, d.shards, recorded, recorded)
 }
 
 // findSharedNames finds the keys that uniqueName must tell apart.

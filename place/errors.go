@@ -5,6 +5,7 @@ package place
 import (
 	"errors"
 
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -21,4 +22,7 @@ var (
 	// ErrNotSaved is returned by a move, a stop or a drain that took place, but lost changes to a state with
 	// [SavedEvery] or [SavedOnMove], or those of Terminate: the last save kept failing, or the last turn was cut short.
 	ErrNotSaved = errors.New("its latest changes were not saved")
+	// ErrStateTooLarge is the error of a turn whose state, reminders and changed elements of a [Map] do not fit into
+	// one commit of about 4 MiB. Nothing of the turn is saved, and repeating it does not help.
+	ErrStateTooLarge = codec.ErrTooLarge
 )

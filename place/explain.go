@@ -19,6 +19,7 @@ func init() {
 	banyan.RegisterError("place.no_child", ErrNoChild)
 	banyan.RegisterError("place.not_saved", ErrNotSaved)
 	banyan.RegisterError("place.nowhere", ErrNowhere)
+	banyan.RegisterError("place.state_too_large", ErrStateTooLarge)
 }
 
 // Explanation says where a placed process is, and why.

@@ -30,6 +30,7 @@ type Placer struct {
 	slots    map[*declaration]*slot
 	trees    map[*Supervisor]*localTree
 	kinds    map[*entityKind]*localKind
+	formats  []*format
 	placed   sync.Map // banyan.PID to *activation
 	losses   losses
 	strict   func(error)                 // see turn.Strict; nil outside tests
@@ -55,8 +56,9 @@ type Placer struct {
 // It begins the names of the database on this node: see Names. Close the Placer before the database; the node's stop
 // closes it, too.
 //
-// Start fails if a kind of entities has another number of [Shards] than the cluster. It logs a warning for each option
-// that has no effect or conflicts with another.
+// Start fails if the type of a state or reminder cannot be saved or does not fit what earlier builds have stored, and
+// if a kind of entities has another number of [Shards] than the cluster. It logs a warning for each option that has no
+// effect or conflicts with another.
 func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) (*Placer, error) {
 	p := &Placer{node: c.Node(), cluster: c, db: d, slots: map[*declaration]*slot{}, trees: map[*Supervisor]*localTree{}, kinds: map[*entityKind]*localKind{},
 		closed: make(chan struct{}), late: make(chan lateNote, maxLate), store: store.Open(ctx, d)}
@@ -74,11 +76,15 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 			return fail(fmt.Errorf("%q is declared twice, or has no name", decl.name))
 		}
 		seen[decl.name] = true
+		f, err := p.addFormat(ctx, decl, decl.name, false)
+		if err != nil {
+			return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
+		}
 		space, err := p.processSpace(ctx, decl, decl.name)
 		if err != nil {
 			return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
 		}
-		p.slots[decl] = &slot{p: p, d: decl, space: space}
+		p.slots[decl] = &slot{p: p, d: decl, space: space, format: f}
 		if t, ok := x.(interface{ tree() *Supervisor }); ok {
 			if err := p.addTree(ctx, t.tree()); err != nil {
 				return fail(fmt.Errorf("tree %q: %w", decl.name, err))
@@ -94,6 +100,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		if t, child, ok := p.treeOf(name); ok && child != "" {
 			return fail(fmt.Errorf("%q has the name of a child of tree %q", name, t.Name()))
 		}
+	}
+	if err := p.recordSchemas(ctx); err != nil {
+		return fail(err)
 	}
 	p.findSharedNames()
 	for _, x := range placed {

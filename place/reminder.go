@@ -9,11 +9,9 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -40,36 +38,6 @@ const (
 	everyPrefix  = "every "
 	cronPrefix   = "cron "
 )
-
-// reminderType is a message type that RegisterReminder has named.
-type reminderType struct {
-	name    string
-	message reflect.Type
-	state   reflect.Type
-	// decode returns the handler of a stored message.
-	decode func(data []byte) (func(state any, self *banyan.Self) error, error) //lint:any the entity's state
-}
-
-var reminderTypes struct {
-	byName, byType sync.Map // string and reflect.Type to *reminderType
-}
-
-// RegisterReminder is banyan.RegisterCast for a message that reminders may store. The name is stored, so it must not
-// change.
-func RegisterReminder[M banyan.Note[S], S any](name string) {
-	banyan.RegisterCast[M](name)
-	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S]()}
-	t.decode = func(data []byte) (func(any, *banyan.Self) error, error) { //lint:any see reminderType
-		var m M
-		err := etf.Unmarshal(data, &m)
-		return func(state any, self *banyan.Self) error { return m.Cast(state.(S), self) }, err //lint:any likewise
-	}
-	old, had := reminderTypes.byName.LoadOrStore(name, t)
-	if had && old.(*reminderType).message != t.message {
-		panic(fmt.Sprintf("place: RegisterReminder: %q is the name of %v already", name, old.(*reminderType).message))
-	}
-	reminderTypes.byType.Store(t.message, t)
-}
 
 // Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
 // between. The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so
@@ -130,28 +98,17 @@ func remind(self *banyan.Self, name, spec string, when time.Time, message any) e
 		a.reminders = list
 		return nil
 	}
-	v, ok := reminderTypes.byType.Load(reflect.TypeOf(message))
-	if !ok {
-		return fail(fmt.Errorf("%T has no name to be stored by: call place.RegisterReminder for it", message))
-	}
-	t := v.(*reminderType)
-	if !a.d.state.AssignableTo(t.state) {
-		return fail(fmt.Errorf("%T is a message for %v, not for %v", message, t.state, a.d.state))
-	}
 	if len(list) >= maxReminders {
 		return fail(fmt.Errorf("the entity has %d reminders, which is the limit", maxReminders))
 	}
-	data, err := etf.Marshal(message)
-	if err == nil {
-		_, err = t.decode(data)
-	}
+	stored, data, err := a.format.encodeReminder(reflect.ValueOf(message))
 	if err != nil {
 		return fail(err)
 	}
 	if spec != "" {
 		name += scheduleMark + spec
 	}
-	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: storedTime(when), Message: t.name, Data: data})
+	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: storedTime(when), Message: stored, Data: data})
 	return nil
 }
 

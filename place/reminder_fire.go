@@ -4,7 +4,6 @@ package place
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -103,7 +102,7 @@ func (a *activation) fireReminder() error {
 		return nil
 	}
 	name, spec := splitReminder(r)
-	handle, err := a.handlerOf(r)
+	handle, err := a.format.decodeReminder(r)
 	var next time.Time
 	if err == nil && spec != "" {
 		next, err = nextOccurrence(spec, time.UnixMicro(r.At), time.Now())
@@ -125,15 +124,7 @@ func (a *activation) fireReminder() error {
 		r.At = storedTime(next)
 		a.reminders = append(slices.Clip(a.reminders), r)
 	}
-	return handle(a.state.value, a.self)
-}
-
-func (a *activation) handlerOf(r store.Reminder) (func(any, *banyan.Self) error, error) { //lint:any see reminderType
-	v, ok := reminderTypes.byName.Load(r.Message)
-	if !ok || !a.d.state.AssignableTo(v.(*reminderType).state) {
-		return nil, fmt.Errorf("this program has not registered message %q for %v: call place.RegisterReminder", r.Message, a.d.state)
-	}
-	return v.(*reminderType).decode(r.Data)
+	return handle(a.state, a.self)
 }
 
 // backOff delays the next attempt at a reminder. With mu held.

@@ -291,7 +291,7 @@ func (s *shard) start(e *entity, why purpose) {
 	if why == forMessage || why == forReminder {
 		left, e.left = e.left, nil
 	}
-	a := s.tenure.activate(s.kind.d, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
+	a := s.tenure.activate(s.kind.d, s.local.format, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
 	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
 	a.admitted = s.leaving != nil
 	e.a, e.ready, e.began, e.retries = a, false, time.Now(), nil

@@ -108,7 +108,9 @@ func (w *wakeups) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-upgraded: // the first read also writes the shard's fence
-			upgraded, restart = nil, true
+			if upgraded, restart = nil, true; w.s.local.format.mayHaveTables() {
+				w.s.tenure.store.Sweep()
+			}
 		case <-migrated:
 			migrated, restart = nil, true
 		case <-w.kick:

@@ -31,14 +31,15 @@ const (
 // slot is one declaration on one node: a process that waits for its turn, holds the name in the database, and has the
 // placed process as its child.
 type slot struct {
-	p     *Placer
-	d     *declaration
-	space *store.Space                // nil if the state is not saved
-	self  atomic.Pointer[banyan.Self] // of the present run
-	woken atomic.Bool                 // a wakeUp is in the mailbox
-	holds atomic.Bool                 // this node has the place
-	start atomic.Pointer[activation]  // whose constructor the slot's process waits for
-	ref   atomic.Pointer[nodeRef]     // how it is reached on another node
+	p      *Placer
+	d      *declaration
+	space  *store.Space                // nil if the state is not saved
+	format *format                     // likewise
+	self   atomic.Pointer[banyan.Self] // of the present run
+	woken  atomic.Bool                 // a wakeUp is in the mailbox
+	holds  atomic.Bool                 // this node has the place
+	start  atomic.Pointer[activation]  // whose constructor the slot's process waits for
+	ref    atomic.Pointer[nodeRef]     // how it is reached on another node
 
 	failure startFailure
 
@@ -235,7 +236,7 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 	failed := 0            // starts, one after the other
 	sources, moveErr := s.arrival()
 	for err == nil {
-		a := t.activate(s.d, s.d.name, left, s.wake)
+		a := t.activate(s.d, s.format, s.d.name, left, s.wake)
 		a.sources, sources = sources, nil
 		s.start.Store(a) // before wanted is asked: wake sees it, or we see why it was called
 		if !t.valid() || !s.able() || !s.wanted() && !s.moving.waits() {

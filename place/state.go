@@ -35,7 +35,8 @@ type Snapshotter interface {
 	Snapshot() (version int, data []byte, err error)
 }
 
-// Restorer takes what Snapshot gave. It is called after the constructor, and not if nothing was saved.
+// Restorer reads what is stored. It is called after the constructor, and not if nothing was saved. A state that has
+// Restore but no Snapshot is saved by its fields, with version 0: see [ReadFields].
 type Restorer interface {
 	Restore(version int, data []byte) error
 }
@@ -107,8 +108,8 @@ func (d *declaration) checkSaving() error {
 
 // processSpace opens the storage of a singleton or of a child of a tree. It is nil if the state is not saved.
 func (p *Placer) processSpace(ctx context.Context, d *declaration, name string) (*store.Space, error) {
-	if err := d.checkSaving(); err != nil || d.saving == unsaved {
-		return nil, err
+	if d.saving == unsaved {
+		return nil, nil
 	}
 	return p.store.Process(ctx, name, d.simpleStore(func(string) string { return name }))
 }

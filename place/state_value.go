@@ -4,16 +4,43 @@ package place
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"reflect"
 
-	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
-// savedState encodes, restores and rolls back the state that a constructor returned.
-type savedState struct {
-	value any //lint:any of the user's type
+// savedState encodes, restores and rolls back the state that a constructor returned: a fieldState or a snapshotState.
+type savedState interface {
+	// load applies what is stored. differs says that saving the result would store more than that.
+	load(version int, data []byte) (differs bool, err error)
+	// begin takes the current state as the one that changes are compared with, until the next capture.
+	begin() error
+	// capture encodes the state if it has changed, or if force is set.
+	capture(to codec.Target, force bool) (c captured, changed bool, err error)
+	// rollBack returns to the last capture. It reports false if that failed.
+	rollBack() bool
+
+	changed() bool
+	empty() bool
+	// fingerprint returns bytes that are equal only for equal states.
+	fingerprint() ([]byte, error)
+}
+
+type captured struct {
+	codec.Capture
+	version int
+}
+
+// snapshotState is a state that encodes itself. Neither side keeps bytes that the other may write to.
+type snapshotState struct {
+	state interface {
+		Snapshotter
+		Restorer
+	}
+	last snapshot
 }
 
 type snapshot struct {
@@ -21,68 +48,68 @@ type snapshot struct {
 	data    []byte
 }
 
-func (s savedState) check() error {
-	_, writes := s.value.(Snapshotter)
-	if _, reads := s.value.(Restorer); writes != reads {
-		return fmt.Errorf("%T must have both Snapshot and Restore, or neither", s.value)
-	}
-	return nil
+func (s snapshot) equal(o snapshot) bool {
+	return s.version == o.version && bytes.Equal(s.data, o.data)
 }
 
-func (s savedState) snapshot() (now snapshot, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("its state cannot be saved: %w", err)
-		}
-	}()
+func (s *snapshotState) snapshot() (now snapshot, err error) {
 	defer guard.Catch(&err, "Snapshot")
-	own, ok := s.value.(Snapshotter)
-	if !ok {
-		now.data, err = fields(s.value)
-		return now, err
-	}
-	now.version, now.data, err = own.Snapshot()
-	now.data = bytes.Clone(now.data) // the state may reuse its buffer
+	now.version, now.data, err = s.state.Snapshot()
+	now.data = bytes.Clone(now.data)
 	return now, err
 }
 
-func (s savedState) restore(from snapshot) (err error) {
+func restore(state Restorer, version int, data []byte) (err error) {
 	defer guard.Catch(&err, "Restore")
-	if own, ok := s.value.(Restorer); ok {
-		return own.Restore(from.version, bytes.Clone(from.data))
-	}
-	return setFields(s.value, from.data)
+	return state.Restore(version, bytes.Clone(data))
 }
 
-// same reports whether now, a snapshot of the current state, stands for the same state as old.
-func (s savedState) same(now, old snapshot) bool {
-	switch {
-	case now.version != old.version || len(now.data) != len(old.data):
-		return false
-	case bytes.Equal(now.data, old.data):
-		return true
+func (s *snapshotState) load(version int, data []byte) (differs bool, err error) {
+	if err := restore(s.state, version, data); err != nil {
+		return false, err
 	}
-	return !writtenAlike(reflect.TypeOf(s.value)) && sameFields(s.value, now.data, old.data) // maps are encoded in any order
-}
-
-// matches reports whether the current state is that of a snapshot.
-func (s savedState) matches(old snapshot) (bool, error) {
 	now, err := s.snapshot()
-	return err == nil && s.same(now, old), err
+	return err == nil && !now.equal(snapshot{version, data}), nil // begin reports the error
 }
 
-// empty reports whether the state, of which now is a snapshot, has nothing in it.
-func (s savedState) empty(now snapshot) bool {
-	v := reflect.Indirect(reflect.ValueOf(s.value))
-	if _, own := s.value.(Snapshotter); own {
-		return now.version == 0 && len(now.data) == 0 || v.IsValid() && isEmpty(v)
+func (s *snapshotState) begin() (err error) {
+	s.last, err = s.snapshot()
+	return err
+}
+
+func (s *snapshotState) capture(to codec.Target, _ bool) (c captured, changed bool, err error) {
+	now, err := s.snapshot()
+	if err != nil {
+		return c, false, err
 	}
-	for _, f := range exported(v) {
-		if !isEmpty(f) {
-			return false
-		}
+	if changed = !now.equal(s.last); changed && len(now.data) > to.Limit {
+		return c, false, fmt.Errorf("%w: Snapshot returned %d bytes, and the limit is %d: save its fields instead, "+
+			"and keep the largest collection in a place.Map", ErrStateTooLarge, len(now.data), to.Limit)
 	}
-	return true
+	if changed {
+		s.last = now
+	}
+	return captured{codec.Capture{Data: s.last.data}, s.last.version}, changed, nil
+}
+
+// rollBack fails with a Restore that adds to the state instead of replacing it.
+func (s *snapshotState) rollBack() bool {
+	return !s.changed() || restore(s.state, s.last.version, s.last.data) == nil && !s.changed()
+}
+
+func (s *snapshotState) changed() bool {
+	now, err := s.snapshot()
+	return err != nil || !now.equal(s.last)
+}
+
+func (s *snapshotState) empty() bool {
+	v := reflect.Indirect(reflect.ValueOf(s.state))
+	return s.last.equal(snapshot{}) || v.IsValid() && isEmpty(v)
+}
+
+func (s *snapshotState) fingerprint() ([]byte, error) {
+	now, err := s.snapshot()
+	return binary.AppendVarint(now.data, int64(now.version)), err
 }
 
 // isEmpty is IsZero, but counts a map or slice without elements as zero.
@@ -99,49 +126,4 @@ func isEmpty(v reflect.Value) bool {
 		return true
 	}
 	return v.IsZero()
-}
-
-// undo is a deep copy of the saved fields. It is exact where decoding is not: an empty map stays empty, and not nil.
-type undo struct{ fields []reflect.Value } // nil fields: roll back by decoding
-
-func (s savedState) prepareUndo() *undo {
-	u := &undo{}
-	if _, own := s.value.(Snapshotter); own {
-		return u
-	}
-	for _, f := range exported(reflect.ValueOf(s.value).Elem()) {
-		copied := reflect.New(f.Type()).Elem()
-		v, err := clone.Any(f.Interface())
-		if err != nil {
-			return &undo{}
-		}
-		if v != nil {
-			copied.Set(reflect.ValueOf(v))
-		}
-		u.fields = append(u.fields, copied)
-	}
-	return u
-}
-
-// rollBack sets the state back to what it was when u was prepared and last was its snapshot. It leaves unchanged
-// fields alone. It reports false if that failed, as with a Restore that adds to the state instead of replacing it.
-func (s savedState) rollBack(u *undo, last snapshot) bool {
-	if u != nil && u.fields != nil {
-		i := 0
-		for _, f := range exported(reflect.ValueOf(s.value).Elem()) {
-			if !reflect.DeepEqual(f.Interface(), u.fields[i].Interface()) {
-				f.Set(u.fields[i])
-			}
-			i++
-		}
-		return true
-	}
-	if same, _ := s.matches(last); same {
-		return true
-	}
-	if s.restore(last) != nil {
-		return false
-	}
-	same, _ := s.matches(last)
-	return same
 }

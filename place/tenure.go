@@ -45,8 +45,8 @@ func (p *Placer) newTenure(name string, token db.Token, space *store.Space, shar
 func (t *tenure) valid() bool { return !t.lost.Load() && t.token.Valid() }
 
 // activate returns an activation in state starting. The caller spawns its process, or calls Exit.
-func (t *tenure) activate(d *declaration, name string, left []banyan.Leftover, onStopped func()) *activation {
-	a := &activation{tenure: t, d: d, name: name, left: left, onStopped: onStopped}
+func (t *tenure) activate(d *declaration, f *format, name string, left []banyan.Leftover, onStopped func()) *activation {
+	a := &activation{tenure: t, d: d, format: f, name: name, left: left, onStopped: onStopped}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.live[a] = struct{}{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -27,6 +28,13 @@ type Supervisor struct {
 type declaredChild struct {
 	spec supervisor.Spec
 	*declaration
+}
+
+// typed returns the declaration with the type of the child's state, if it is a worker.
+func (c declaredChild) typed() *declaration {
+	d := *c.declaration
+	d.state = turn.StateOf(c.spec)
+	return &d
 }
 
 // ids are the names of its copies within the tree.

@@ -43,6 +43,7 @@ type localChild struct {
 	copy   int                   // its number among the copies
 	d      *declaration          // with its full name
 	space  *store.Space          // nil if nothing is saved; of a shard, that of its kind
+	format *format               // nil if its own state is not saved
 	at     atomic.Pointer[order] // the last one; nil: none has come yet
 	mine   atomic.Pointer[order] // the last one that was for this node
 	ref    atomic.Pointer[nodeRef]
@@ -80,6 +81,10 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor) (*localTree, er
 		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
 			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
 		}
+		f, err := p.addFormat(ctx, d.typed(), t.Name()+"/"+d.spec.ID, false)
+		if err != nil {
+			return nil, fmt.Errorf("child %q: its state: %w", d.spec.ID, err)
+		}
 		for n, id := range d.ids() {
 			own := *d.declaration
 			own.name, own.shutdown = t.Name()+"/"+id, d.spec.Patience()
@@ -87,7 +92,7 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor) (*localTree, er
 			if err != nil {
 				return nil, fmt.Errorf("child %q: its state: %w", d.spec.ID, err)
 			}
-			l.children[id] = &localChild{tree: l, id: id, number: i, copy: n, spec: d.spec, d: &own, space: space}
+			l.children[id] = &localChild{tree: l, id: id, number: i, copy: n, spec: d.spec, d: &own, space: space, format: f}
 		}
 	}
 	return l, nil

@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Restart says when a child is restarted. It is a ChildOption.
@@ -107,7 +109,10 @@ type Spec struct {
 	NodeLoss NodeLoss
 
 	around func(before func(*banyan.Self) error, after func(any) error) StartFunc //lint:any the server's state
+	state  reflect.Type                                                           // of a Worker
 }
+
+func init() { turn.StateOf = func(s any) reflect.Type { return s.(Spec).state } } //lint:any a Spec
 
 // Immutable marks a Spec as safe to send: what its function holds on to belongs to the children that it starts.
 func (Spec) Immutable() {}
@@ -210,6 +215,7 @@ func Worker[S any](id string, start func(context.Context, *banyan.Self) (S, erro
 		ref, err := banyan.Spawn(parent, start, merge(c.spawn, base)...)
 		return ref.PID(), err
 	}
+	c.spec.state = reflect.TypeFor[S]()
 	c.spec.around = func(before func(*banyan.Self) error, after func(any) error) StartFunc { //lint:any see Around
 		return func(parent *banyan.Self, base ...banyan.SpawnOption) (banyan.PID, error) {
 			ref, err := banyan.Spawn(parent, func(ctx context.Context, self *banyan.Self) (state S, err error) {

@@ -53,6 +53,7 @@ func Register(t reflect.Type, name string) error {
 	if e.form == Struct {
 		structs.Store(e.name, t)
 	}
+	addStored(t, e.name)
 	return nil
 }
 

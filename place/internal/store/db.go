@@ -18,12 +18,14 @@ var hooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
 type DB struct {
 	db *db.DB
 	// The tables are opened by the first Space that needs them, before any shard is used.
-	kinds  *db.Table[string, kindRow]
-	shards *db.Table[rowKey, []byte]
-	legacy *db.Table[string, legacyRow]
-	hints  *db.Table[string, hintRow]
+	kinds   *db.Table[string, kindRow]
+	shards  *db.Table[rowKey, []byte]
+	legacy  *db.Table[string, legacyRow]
+	hints   *db.Table[string, hintRow]
+	schemas *db.Table[schemaKey, Schema]
 
-	upgraded event // the database's version allows the table of shards
+	upgraded event     // the database's version allows the table of shards
+	watching sync.Once // for upgraded
 
 	life   context.Context
 	cancel context.CancelFunc
@@ -118,9 +120,22 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 		db.PartitionBy("slot", func(k rowKey) []byte { return hooks.Partition(k.Slot & (Buckets - 1)) }))
 	if err == nil {
 		d.work.Go(d.runRounds)
-		d.poll(d.upgraded, func() bool { return hooks.Upgraded(d.db) })
+		d.watchUpgrade()
 	}
 	return err
+}
+
+func (d *DB) watchUpgrade() {
+	d.watching.Do(func() { d.poll(d.upgraded, func() bool { return hooks.Upgraded(d.db) }) })
+}
+
+// spawn runs f in a goroutine that Close waits for, unless Close has been called.
+func (d *DB) spawn(f func()) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.life.Err() == nil {
+		d.work.Go(f)
+	}
 }
 
 // confirmUpgraded returns false only if the database was not upgraded when the call began.

@@ -87,26 +87,40 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 // scanBytes ends a scan early, so that a page of large records stays small.
 const scanBytes = 1 << 20
 
-func (r *dbRows) Scan(ctx context.Context, from Key, limit int) (list []Row, err error) {
-	end := Key{Family: from.Family + "\x00", At: math.MinInt64}
+func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
 	if err := r.acquire(ctx); err != nil {
 		return nil, err
 	}
-	err = r.d.db.View(ctx, func(tx *db.Tx) error {
+	return r.read(ctx, from, limit)
+}
+
+// read is Scan without acquiring the shard.
+func (r *dbRows) read(ctx context.Context, from Key, limit int) ([]Row, error) {
+	end := Key{Family: from.Family + "\x00", At: math.MinInt64}
+	var page []db.Row[rowKey, []byte]
+	err := r.d.db.View(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
-		list = nil
-		size := 0
-		for row, err := range r.d.shards.All(tx, db.Within(r.id.key(from), r.id.key(end))) {
-			if err != nil {
-				return err
-			}
-			k := row.Key
-			list = append(list, Row{Key: Key{k.Family, k.At, k.Name, k.Sub}, Value: row.Value})
-			if size += len(row.Value); len(list) == limit || size > scanBytes {
-				break
-			}
-		}
-		return nil
+		page, err = readPage(tx, r.d.shards, r.id.key(from), r.id.key(end), limit)
+		return err
 	})
+	var list []Row
+	for _, row := range page {
+		k := row.Key
+		list = append(list, Row{Key: Key{k.Family, k.At, k.Name, k.Sub}, Value: row.Value})
+	}
 	return list, err
+}
+
+func readPage(tx *db.Tx, t *db.Table[rowKey, []byte], from, end rowKey, limit int) (page []db.Row[rowKey, []byte], err error) {
+	size := 0
+	for row, err := range t.All(tx, db.Within(from, end)) {
+		if err != nil {
+			return nil, err
+		}
+		page = append(page, row)
+		if size += len(row.Value); len(page) == limit || size > scanBytes {
+			break
+		}
+	}
+	return page, nil
 }

@@ -14,8 +14,11 @@
 //	state   Name=key         the record: state, reminders, time of the last change, time of the due row
 //	due     At, Name=key     when the entity must be woken, for a reminder or to expire
 //	expiry                   the ExpireAfter for which all records have a due row
+//	map/ID  Name=key, Sub    an element of a place.Map: see elements.go
+//	garbage Name=key, Sub    the family of a place.Map whose rows are to be deleted
 //
-// Key.Sub is for families with several rows per entity. A singleton or a child of a tree is a shard with one key.
+// A singleton or a child of a tree is a shard with one key. The table banyan_place_schemas has the history of each
+// stored type.
 //
 // # Stores with two methods
 //

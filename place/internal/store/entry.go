@@ -16,6 +16,8 @@ type Entry struct {
 	// indexed lists the times at which the key may have a due row, or with a Simple store a hint; 0 stands for none.
 	// It has several elements only after a save whose outcome is unknown.
 	indexed []int64
+	// tables lists the tables that the stored record may refer to.
+	tables []uint64
 }
 
 // Load reads the record of a key. In the table of shards it writes nothing.
@@ -60,7 +62,7 @@ func (e *Entry) loadRows(ctx context.Context, rows Rows) (r Record, err error) {
 		r, wake, err = decodeRecord(value)
 	}
 	if err == nil {
-		e.rows, e.indexed = rows, []int64{wake}
+		e.rows, e.indexed, e.tables = rows, []int64{wake}, r.Tables
 	}
 	return r, err
 }
@@ -89,11 +91,11 @@ func (e *Entry) Wake() (at int64) {
 	return at
 }
 
-// Save replaces the record and then calls done, which must not block. Save does not block. After an error the record
-// is the old one or the new one.
-func (e *Entry) Save(r Record, done func(error)) {
+// Save replaces the record, applies changes to its tables, and then calls done, which must not block. Save does not
+// block. After an error either all of that has happened or nothing.
+func (e *Entry) Save(r Record, done func(error), changes ...Element) {
 	if e.rows != nil {
-		e.saveRows(r, done)
+		e.saveRows(r, changes, done)
 		return
 	}
 	go func() { // ends within Timeout and its grace period
@@ -111,11 +113,11 @@ func (e *Entry) Save(r Record, done func(error)) {
 			done(err)
 			return
 		}
-		e.saveRows(r, done)
+		e.saveRows(r, changes, done)
 	}()
 }
 
-func (e *Entry) saveRows(r Record, done func(error)) {
+func (e *Entry) saveRows(r Record, changes []Element, done func(error)) {
 	if r.Exists && r.Changed == 0 {
 		r.Changed = now()
 	}
@@ -128,9 +130,18 @@ func (e *Entry) saveRows(r Record, done func(error)) {
 	if !slices.Contains(e.indexed, wake) {
 		e.indexed = append(e.indexed, wake)
 	}
-	e.rows.Commit(writes, func(err error) {
+	elements, garbage := e.elementWrites(r, changes)
+	for _, id := range r.Tables {
+		if !slices.Contains(e.tables, id) {
+			e.tables = append(slices.Clip(e.tables), id)
+		}
+	}
+	e.rows.Commit(append(writes, elements...), func(err error) {
 		if err == nil {
-			e.indexed = append(e.indexed[:0], wake)
+			e.indexed, e.tables = append(e.indexed[:0], wake), r.Tables
+		}
+		if garbage {
+			e.shard.Sweep()
 		}
 		done(err)
 	})
@@ -143,7 +154,7 @@ func (e *Entry) Reindex(ctx context.Context, r Record, woken bool) error {
 		if r.wakeTime(e.shard.space.expire, e.Wake()) == e.Wake() {
 			return nil
 		}
-		return await(context.WithoutCancel(ctx), func(done func(error)) { e.saveRows(r, done) })
+		return await(context.WithoutCancel(ctx), func(done func(error)) { e.saveRows(r, nil, done) })
 	}
 	if !woken {
 		return nil

@@ -22,7 +22,8 @@ type Record struct {
 	Version   int
 	Data      []byte
 	Reminders []Reminder
-	Changed   int64 // when Data last changed; 0 in a Simple store
+	Changed   int64    // when Data last changed; 0 in a Simple store
+	Tables    []uint64 // the ids of the tables that Data refers to; none in a Simple store
 }
 
 // Reminder has the fields of place.Reminder.
@@ -63,7 +64,8 @@ type recordRow struct {
 	Data      []byte
 	Reminders []Reminder
 	Changed   int64
-	Wake      int64 // the time of the key's due row
+	Wake      int64    // the time of the key's due row
+	Tables    []uint64 `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
@@ -71,7 +73,7 @@ func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	if err := etf.Unmarshal(value, &row); err != nil {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
-	return Record{true, row.Version, row.Data, row.Reminders, row.Changed}, row.Wake, nil
+	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -84,7 +86,7 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	state := Row{Key: stateKey(key), Delete: !r.Exists}
 	if r.Exists {
 		var err error
-		if state.Value, err = etf.Marshal(recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake}); err != nil {
+		if state.Value, err = etf.Marshal(recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables}); err != nil {
 			return nil, err
 		}
 	}

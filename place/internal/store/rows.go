@@ -42,6 +42,9 @@ const (
 	familyState  = "state"
 	familyDue    = "due"
 	familyExpiry = "expiry"
+
+	familyTable   = "map/" // and the id of the table
+	familyGarbage = "garbage"
 )
 
 // Row is a row, or in a commit with Delete set, its removal.

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Shard is a part of a Space in the hands of the holder of one token.
@@ -25,6 +26,8 @@ type Shard struct {
 	// busy has the keys on which a Simple store is working, perhaps beyond its timeout. The channel closes afterwards.
 	busy  map[string]chan struct{}
 	slots chan struct{} // limits concurrent saves to a Simple store
+
+	sweeps atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
 }
 
 // Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.

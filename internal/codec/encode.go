@@ -1,0 +1,206 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package codec
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"reflect"
+	"slices"
+	"time"
+	"unsafe"
+)
+
+const (
+	maxDepth = 1 << 17
+	// cycleDepth is where the encoder begins to look for cycles.
+	cycleDepth = 1000
+	// maxEncoded stops a value whose shared parts multiply when it is written as a tree.
+	maxEncoded = 256 << 20
+)
+
+// ErrTooLarge is place.ErrStateTooLarge.
+var ErrTooLarge = errors.New("the state is too large")
+
+// encoder writes the fields that this build knows. Values must be addressable.
+type encoder struct {
+	buf   []byte
+	depth int
+	path  map[visit]bool // references being encoded, below cycleDepth
+	// lossy, if set, is told of a value in an any that is stored as its Erlang term. Otherwise that is an error.
+	lossy  func(error)
+	tables int // placeholders written
+}
+
+type visit struct {
+	at     unsafe.Pointer
+	length int
+	plan   *plan
+}
+
+func (e *encoder) value(p *plan, v reflect.Value) error {
+	switch p.class {
+	case classBool:
+		if v.Bool() {
+			e.buf = append(e.buf, itemTrue)
+		} else {
+			e.buf = append(e.buf, itemFalse)
+		}
+	case classInt:
+		e.buf = appendInt(e.buf, v.Int())
+	case classUint:
+		e.buf = appendHead(e.buf, majorUint, v.Uint())
+	case classFloat:
+		e.float(v.Float())
+	case classComplex:
+		e.buf = appendLen(e.buf, majorArray, 2)
+		e.float(real(v.Complex()))
+		e.float(imag(v.Complex()))
+	case classString:
+		e.buf = appendString(e.buf, v.String())
+	case classTime:
+		e.buf = appendTime(e.buf, *v.Addr().Interface().(*time.Time))
+	case classOpaque:
+		return e.opaque(p, v)
+	case classTable:
+		e.buf = appendLen(appendTag(e.buf, tagTable), majorUint, e.tables)
+		e.tables++
+	case classStruct:
+		e.buf = appendLen(e.buf, majorMap, len(p.fields))
+		for _, f := range p.fields {
+			e.buf = append(e.buf, f.key...)
+			if err := e.value(f.plan, f.in(v)); err != nil {
+				return at("."+f.goPath, err)
+			}
+		}
+	default:
+		return e.reference(p, v)
+	}
+	return nil
+}
+
+// float writes the shorter form if that is exact.
+func (e *encoder) float(f float64) {
+	switch {
+	case f != f:
+		e.buf = append(e.buf, headFloat32, 0x7f, 0xc0, 0, 0)
+	case float64(float32(f)) == f:
+		e.buf = binary.BigEndian.AppendUint32(append(e.buf, headFloat32), math.Float32bits(float32(f)))
+	default:
+		e.buf = binary.BigEndian.AppendUint64(append(e.buf, headFloat64), math.Float64bits(f))
+	}
+}
+
+// reference writes what may be nil, or lead back to itself.
+func (e *encoder) reference(p *plan, v reflect.Value) (err error) {
+	kind := v.Kind()
+	switch {
+	case kind != reflect.Array && v.IsNil():
+		e.buf = append(e.buf, itemNull)
+		return nil
+	case len(e.buf) > maxEncoded:
+		return fmt.Errorf("%w: it has more than %d MiB", ErrTooLarge, maxEncoded>>20)
+	case e.depth == maxDepth:
+		return fmt.Errorf("it is nested more than %d levels deep: use a slice", maxDepth)
+	case e.depth >= cycleDepth && kind != reflect.Array && kind != reflect.Interface:
+		here := visit{at: v.UnsafePointer(), plan: p}
+		if kind == reflect.Slice {
+			here.length = v.Len()
+		}
+		if e.path[here] {
+			return errors.New("it contains itself: store an id in place of the reference, or tag that field `place:\"-\"`")
+		}
+		if e.path == nil {
+			e.path = map[visit]bool{}
+		}
+		e.path[here] = true
+		defer delete(e.path, here)
+	}
+	e.depth++
+	switch p.class {
+	case classBytes:
+		e.buf = appendBytes(e.buf, v.Bytes())
+	case classList:
+		err = e.list(p, v)
+	case classMap:
+		err = e.mapping(p, v)
+	case classPointer:
+		err = e.pointer(p, v)
+	default:
+		err = e.dynamic(p, v)
+	}
+	e.depth--
+	return err
+}
+
+func (e *encoder) pointer(p *plan, v reflect.Value) error {
+	start := len(e.buf)
+	if err := e.value(p.elem, v.Elem()); err != nil {
+		return err
+	}
+	if r := (reader{rest: e.buf[start:]}); r.peek() == itemNull || r.acceptTag(tagPointer) || r.acceptTag(tagTerm) {
+		e.buf = slices.Insert(e.buf, start, appendTag(nil, tagPointer)...)
+	}
+	return nil
+}
+
+func (e *encoder) list(p *plan, v reflect.Value) error {
+	e.buf = appendLen(e.buf, majorArray, v.Len())
+	for i := range v.Len() {
+		if err := e.value(p.elem, v.Index(i)); err != nil {
+			return at(fmt.Sprintf("[%d]", i), err)
+		}
+	}
+	return nil
+}
+
+func (e *encoder) mapping(p *plan, v reflect.Value) error {
+	type span struct{ key, value, end int } // offsets from start
+	e.buf = appendLen(e.buf, majorMap, v.Len())
+	if v.Len() == 0 {
+		return nil
+	}
+	start, spans := len(e.buf), make([]span, 0, v.Len())
+	key, elem := reflect.New(p.key.typ).Elem(), reflect.New(p.elem.typ).Elem()
+	for it := v.MapRange(); it.Next(); {
+		key.SetIterKey(it)
+		elem.SetIterValue(it)
+		s := span{key: len(e.buf) - start}
+		if err := e.value(p.key, key); err != nil {
+			return at("[key]", err)
+		}
+		s.value = len(e.buf) - start
+		if err := e.value(p.elem, elem); err != nil {
+			return at(keyStep(key), err)
+		}
+		s.end = len(e.buf) - start
+		spans = append(spans, s)
+	}
+	if len(spans) == 1 {
+		return nil
+	}
+	unsorted := bytes.Clone(e.buf[start:])
+	keyOf := func(s span) []byte { return unsorted[s.key:s.value] }
+	slices.SortFunc(spans, func(a, b span) int { return bytes.Compare(keyOf(a), keyOf(b)) })
+	e.buf = e.buf[:start]
+	for i, s := range spans {
+		if i > 0 && e.lossy == nil && bytes.Equal(keyOf(s), keyOf(spans[i-1])) {
+			return fmt.Errorf("two of its keys would be equal when they are read back: use strings or numbers in place of %v", p.key.typ)
+		}
+		e.buf = append(e.buf, unsorted[s.key:s.end]...)
+	}
+	return nil
+}
+
+func keyStep(key reflect.Value) string {
+	switch {
+	case key.Kind() == reflect.String:
+		return fmt.Sprintf("[%.40q]", key.String())
+	case key.CanInt(), key.CanUint():
+		return fmt.Sprintf("[%v]", key)
+	}
+	return "[]"
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package codec
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/typereg"
+)
+
+// Earlier releases stored a state as an Erlang term: a list of {Name, Term} with one element for each exported field,
+// where Term is a binary. They ignore names that they do not know. While such a build may run, a state is written in
+// that form, with the current encoding in one more element. A build that ignores the element also removes it when it
+// saves, so the element is never out of date.
+const currentElement = "$cbor"
+
+const termVersion = 131
+
+// IsLegacy reports whether data, a stored state or message, was written by an earlier release.
+func IsLegacy(data []byte) bool {
+	return len(data) > 0 && data[0] == termVersion && !bytes.Contains(data, []byte(currentElement))
+}
+
+func termReader(term []byte) *etf.Decoder {
+	d := new(etf.Decoder)
+	d.Reset(term, nil, etf.Limits{})
+	return d
+}
+
+// legacyField is an element of a state's list. term has its version byte.
+type legacyField struct {
+	name string
+	term []byte
+}
+
+var errForeign = errors.New("the stored data does not consist of fields: if a Snapshot method wrote it, the state needs Restore")
+
+func legacyFields(data []byte) (list []legacyField, err error) {
+	var terms etf.List
+	if etf.Unmarshal(data, &terms) != nil {
+		return nil, errForeign
+	}
+	for _, t := range terms {
+		pair, _ := t.(etf.Tuple)
+		if len(pair) != 2 {
+			return nil, errForeign
+		}
+		name, isName := pair[0].([]byte)
+		term, isTerm := pair[1].([]byte)
+		if !isName || !isTerm || len(term) == 0 {
+			return nil, errForeign
+		}
+		list = append(list, legacyField{string(name), term})
+	}
+	return list, nil
+}
+
+// unwrap returns the CBOR item of a stored state, or else its legacy fields.
+func unwrap(data []byte) (item []byte, legacy []legacyField, err error) {
+	if item, ok := bytes.CutPrefix(data, []byte(magic)); ok {
+		return item, nil, nil
+	}
+	if legacy, err = legacyFields(data); err != nil {
+		return nil, nil, err
+	}
+	for _, f := range legacy {
+		if item, ok := bytes.CutPrefix(f.term, []byte(magic)); ok && f.name == currentElement {
+			return item, nil, nil
+		}
+	}
+	return nil, legacy, nil
+}
+
+// itemOf returns a stored state as a CBOR item for the plan of a root.
+func itemOf(p *plan, data []byte, rules *Rules) ([]byte, error) {
+	item, legacy, err := unwrap(data)
+	if item != nil || err != nil {
+		return item, err
+	}
+	t := transcoder{rules: rules}
+	head, n := t.beginStruct(), 0
+	for _, f := range legacy {
+		t.d = termReader(f.term[1:])
+		added, err := t.member(findMember(p.layout, f.name), f.name, true)
+		if err != nil {
+			return nil, err
+		}
+		n += added
+	}
+	t.endStruct(head, n)
+	return t.buf, nil
+}
+
+// unreadable stands for a field that has no Erlang term. An earlier build that knows the field fails on it, and so does
+// not start with a wrong value.
+var unreadable = []byte("this field has no Erlang term")
+
+// appendLegacy writes the state v as earlier releases read it, and with it current, unless that is nil. exact reports
+// whether every field has a term.
+func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byte, exact bool) {
+	var list etf.List
+	exact = p.root
+	for _, m := range p.layout {
+		if !p.root || !m.decl.IsExported() || !typereg.Travels(m.decl) {
+			continue
+		}
+		term, err := etf.Marshal(v.Field(m.decl.Index[0]).Interface())
+		if err != nil {
+			term, exact = unreadable, false
+		}
+		list = append(list, etf.Tuple{storedName(m.decl), term})
+	}
+	if k != nil {
+		for _, e := range k.fields {
+			term := unreadable
+			if r := (reader{rest: e.value}); r.acceptTag(tagTerm) {
+				term = append([]byte{termVersion}, r.bytes()...)
+			} else {
+				exact = false
+			}
+			list = append(list, etf.Tuple{stringOf(e.key), term})
+		}
+		exact = exact && len(k.below) == 0
+	}
+	if current != nil {
+		list = append(list, etf.Tuple{currentElement, current})
+	}
+	data, _ = etf.Marshal(list) // strings and bytes cannot fail
+	return data, exact
+}
+
+// term consumes what follows tagTerm. decl is the field whose tag says how the term represents the value, or nil.
+func (d *decoder) term(p *plan, v reflect.Value, decl *reflect.StructField) (*kept, error) {
+	term := d.bytes()
+	t := transcoder{d: termReader(term), rules: d.rules, depth: d.depth}
+	if !t.isLeaf(p, decl) {
+		if err := t.value(p, decl); err != nil {
+			return nil, err
+		}
+		return d.decode(p, v, t.buf)
+	}
+	if p.class == classTable {
+		return nil, fmt.Errorf("the stored value is not a map, so it does not fit %v", p.typ)
+	}
+	v.SetZero()
+	if decl != nil && options(decl) != "" {
+		return nil, typereg.ReadField(*decl, term, v.Addr().UnsafePointer())
+	}
+	return nil, unmarshalTerm(v.Addr(), term)
+}

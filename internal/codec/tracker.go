@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package codec
+
+import (
+	"bytes"
+	"encoding/binary"
+	"reflect"
+	"slices"
+)
+
+// Tracker follows one state from capture to capture. After New, call Load or Adopt if something is stored, and then
+// Begin. After an error of Capture, call RollBack or discard the state.
+type Tracker struct {
+	typ   *Type
+	state reflect.Value
+	rules *Rules
+	lossy func(error) // see encoder
+
+	// As of Begin or the last capture.
+	known  []byte   // the encoding of the known fields, with placeholders for tables
+	kept   *kept    // parallel to known
+	tables []*Table // parallel to typ.tables; an element may be nil
+}
+
+// New returns a tracker of what ptr points to. If lossy is not nil, a value in an any that is not registered is stored
+// as its Erlang term and reported to lossy.
+func (t *Type) New(ptr reflect.Value, rules *Rules, lossy func(error)) *Tracker {
+	return &Tracker{typ: t, state: ptr.Elem(), rules: rules, lossy: lossy}
+}
+
+// Loaded describes stored data.
+type Loaded struct {
+	Incomplete bool // it lacks a field of this build
+	Renames    []Rename
+}
+
+// Load decodes a stored state, as Expand returns it.
+func (t *Tracker) Load(data []byte) (Loaded, error) {
+	d := decoder{rules: t.rules}
+	var err error
+	t.kept, err = t.typ.read(&d, data, t.state)
+	return Loaded{d.missing, d.renames}, err
+}
+
+// Adopt is Load for a state that decodes data itself, in restore. The unknown fields are kept all the same. restore gets
+// the data with names in place of the positions of tuples. It reports whether the result differs from the data.
+func (t *Tracker) Adopt(data []byte, restore func([]byte) error) (differs bool, err error) {
+	plain := t.typ.New(reflect.New(t.typ.plan.typ), t.rules, t.lossy)
+	loaded, err := plain.Load(data)
+	if err != nil || plain.Begin() != nil { // restore may know a form that this build's fields do not have
+		return true, restore(bytes.Clone(data))
+	}
+	item, _ := itemOf(t.typ.plan, data, t.rules) // as in Load
+	if err := restore(append([]byte(magic), item...)); err != nil {
+		return false, err
+	}
+	now, err := t.encode()
+	if err != nil {
+		return false, err
+	}
+	var c carrier
+	root := c.root()
+	c.pair(node{t.typ.plan, plain.known, plain.kept}, node{t.typ.plan, now, nil}, root, stateKey)
+	c.finish()
+	t.kept = root.child(stateKey)
+	return loaded.Incomplete || !bytes.Equal(now, plain.known), nil
+}
+
+// stateKey is the key of the state among the results of a carrier.
+const stateKey = ""
+
+// Begin takes the current state as the one that later changes are compared with.
+func (t *Tracker) Begin() (err error) {
+	t.tables = make([]*Table, len(t.typ.tables))
+	for i := range t.tables {
+		slot := t.slot(i)
+		if slices.Contains(t.tables, *slot) || *slot != nil && ((*slot).id == 0 || t.hasID((*slot).id)) {
+			*slot = (*slot).detached() // a constructor may give all its states the same one
+		}
+		if t.tables[i] = *slot; *slot == nil {
+			continue
+		}
+		if err := (*slot).err; err != nil {
+			return at("."+pathName(t.typ.tables[i]), err)
+		}
+		for key := range (*slot).undo {
+			(*slot).markInline(key)
+		}
+		(*slot).undo = nil
+	}
+	t.known, err = t.encode()
+	return err
+}
+
+func (t *Tracker) hasID(id uint64) bool {
+	return slices.ContainsFunc(t.tables, func(table *Table) bool { return table != nil && table.id == id })
+}
+
+func (t *Tracker) slot(i int) **Table {
+	v := t.state
+	for _, f := range t.typ.tables[i] {
+		v = f.in(v)
+	}
+	return tableIn(v)
+}
+
+func (t *Tracker) encode() ([]byte, error) {
+	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+32), lossy: t.lossy}
+	err := e.value(t.typ.plan, t.state)
+	return e.buf, err
+}
+
+// Fingerprint returns bytes that differ after the state has changed. They are equal for equal states whose tables are
+// empty and that have no unknown fields.
+func (t *Tracker) Fingerprint() ([]byte, error) {
+	b, err := t.encode()
+	for i := range t.typ.tables {
+		if table := *t.slot(i); table.Len() > 0 {
+			b = binary.AppendUvarint(binary.AppendUvarint(append(b, byte(i)), uint64(table.Len())), uint64(table.edits))
+		}
+	}
+	if t.kept != nil {
+		b = append(b, itemUndefined)
+	}
+	return b, err
+}
+
+// Empty reports whether all saved fields are zero, or have no elements.
+func (t *Tracker) Empty() bool { return isEmpty(t.typ.plan, t.state) }
+
+func isEmpty(p *plan, v reflect.Value) bool {
+	switch {
+	case p.class == classTable:
+		return (*tableIn(v)).Len() == 0
+	case p.class == classStruct:
+		return !slices.ContainsFunc(p.fields, func(f *field) bool { return !isEmpty(f.plan, f.in(v)) })
+	case v.Kind() == reflect.Map || v.Kind() == reflect.Slice:
+		return v.Len() == 0
+	}
+	return v.IsZero()
+}
+
+// RollBack restores the state of the last capture. Fields that have not changed keep their identity.
+func (t *Tracker) RollBack() error {
+	for i, table := range t.tables {
+		table.rollBack()
+		*t.slot(i) = table
+	}
+	var e encoder
+	return t.rollBack(&e, t.typ.plan, t.state, t.known)
+}
+
+func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) error {
+	if p.class == classStruct {
+		r := reader{rest: known}
+		for i, was := range r.entries() {
+			if err := t.rollBack(e, p.fields[i].plan, p.fields[i].in(v), was.value); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	*e = encoder{buf: e.buf[:0], lossy: t.lossy}
+	if p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
+		return nil
+	}
+	_, err := new(decoder).decode(p, v, known)
+	return err
+}
+
+// Largest returns the name and the encoded size of the largest field that is not a place.Map.
+func (t *Tracker) Largest() (name string, size int) {
+	if p := t.typ.plan; p.class == classStruct {
+		r := reader{rest: t.known}
+		for i, e := range r.entries() {
+			if len(e.value) > size {
+				name, size = p.fields[i].goPath, len(e.value)
+			}
+		}
+	}
+	return name, size
+}
+
+// Size returns how many bytes each turn that may write encodes.
+func (t *Tracker) Size() int { return len(t.known) }

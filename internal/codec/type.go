@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package codec
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/internal/readmostly"
+)
+
+// Type is a type whose values can be stored.
+type Type struct {
+	plan *plan
+	// Lossy lists what does not read back equal, but worked in earlier releases and so is not an error by itself.
+	Lossy []error
+	// tables has the path to each place.Map, in the order of encoding.
+	tables [][]*field
+}
+
+var stateTypes, valueTypes readmostly.Map[reflect.Type, *Type]
+
+// StateType checks the type of a state, which is a pointer. Its unexported fields are not saved.
+func StateType(ptr reflect.Type) (*Type, error) {
+	if t, ok := stateTypes.Load(ptr); ok {
+		return t, nil
+	}
+	if ptr == nil || ptr.Kind() != reflect.Pointer {
+		return nil, errors.New("it is not a pointer: return a pointer to a struct, or give it the methods Snapshot and Restore")
+	}
+	p, err := compile(func(c *compiler) (*plan, error) { return c.root(ptr.Elem()) })
+	if err != nil {
+		return nil, err
+	}
+	t, err := newType(p)
+	if err == nil {
+		stateTypes.Store(ptr, t)
+	}
+	return t, err
+}
+
+func (c *compiler) root(t reflect.Type) (*plan, error) {
+	if t.Kind() != reflect.Struct || isTable(t) {
+		return c.plan(t)
+	}
+	p := &plan{typ: t, root: true}
+	switch err := c.fields(p); {
+	case err != nil || len(p.fields) > 0:
+		return p, err
+	case len(marshalersOf(t)) > 0:
+		return c.plan(t)
+	}
+	return nil, errors.New("it has no exported field, so nothing would be saved: export them, or give it the methods Snapshot and Restore")
+}
+
+// ValueType checks the type of a message, or of the content of an interface.
+func ValueType(typ reflect.Type) (*Type, error) {
+	if t, ok := valueTypes.Load(typ); ok {
+		return t, nil
+	}
+	p, err := planOf(typ)
+	if err != nil {
+		return nil, err
+	}
+	t, err := newType(p)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(t.Lossy) > 0:
+		return nil, t.Lossy[0]
+	}
+	valueTypes.Store(typ, t)
+	return t, nil
+}
+
+// position is where in a value a part lies.
+type position uint8
+
+const (
+	fixed    position = iota // reached from a state through struct fields only
+	variable                 // behind a pointer, or in a container
+	inKey
+	inTableKey
+)
+
+func newType(root *plan) (*Type, error) {
+	t := &Type{plan: root, Lossy: slices.Clone(root.skipped)}
+	type place struct {
+		*plan
+		position
+	}
+	var refused error
+	seen := map[place]bool{}
+	var walk func(p *plan, where position, path string)
+	walk = func(p *plan, where position, path string) {
+		if seen[place{p, where}] {
+			return
+		}
+		seen[place{p, where}] = true
+		if p.class == classTable && where != fixed {
+			refused = at(path, errors.New("a place.Map must be a field of the state, or of a struct that the state "+
+				"holds by value: use a plain map here, or one place.Map with a struct as its key"))
+		}
+		if where >= inKey && p.class == classPointer || where == inTableKey && p.class == classTime {
+			err := at(path, fmt.Errorf("a key with a %v is not found again after a restart: use an id or a number", p.typ))
+			if t.Lossy = append(t.Lossy, err); where == inTableKey {
+				refused = err
+			}
+		}
+		p.parts(func(step string, part *plan) {
+			switch {
+			case step == "[key]" && p.class == classTable:
+				walk(part, inTableKey, path+step)
+			case step == "[key]":
+				walk(part, inKey, path+step)
+			case p.class == classStruct:
+				walk(part, where, path+step)
+			default:
+				walk(part, max(where, variable), path+step)
+			}
+		})
+	}
+	if root.root {
+		walk(root, fixed, "")
+		t.findTables(root, nil)
+	} else {
+		walk(root, variable, "")
+	}
+	return t, refused
+}
+
+func (t *Type) findTables(p *plan, path []*field) {
+	if p.class == classTable {
+		t.tables = append(t.tables, path)
+	}
+	for _, f := range p.fields {
+		t.findTables(f.plan, append(slices.Clip(path), f))
+	}
+}
+
+func pathName(path []*field) string {
+	var names []string
+	for _, f := range path {
+		names = append(names, f.goPath)
+	}
+	return strings.Join(names, ".")
+}
+
+// Table returns the path of a field that is a place.Map, or "".
+func (t *Type) Table() string {
+	if len(t.tables) == 0 {
+		return ""
+	}
+	return pathName(t.tables[0])
+}
+
+// Unregistered returns an error for each interface with methods that no registered type implements, and for each
+// implementation that cannot be saved.
+func (t *Type) Unregistered() (list []error) {
+	t.walk(func(p *plan, path string) {
+		if p.class != classInterface || p.typ.NumMethod() == 0 {
+			return
+		}
+		found := implementations(p)
+		if len(found) == 0 {
+			list = append(list, at(path, fmt.Errorf("no registered type implements %v: call banyan.RegisterType for each "+
+				"type that it holds, or %s", p.typ, remedyExclude)))
+		}
+		for _, name := range sortedKeys(found) {
+			if _, err := dynamicPlan(found[name]); err != nil {
+				list = append(list, at(path, err))
+			}
+		}
+	})
+	return list
+}
+
+// walk calls f once for each plan in the type, and in the implementations of its interfaces.
+func (t *Type) walk(f func(p *plan, path string)) {
+	seen := map[*plan]bool{}
+	var visit func(p *plan, path string)
+	visit = func(p *plan, path string) {
+		if seen[p] {
+			return
+		}
+		seen[p] = true
+		f(p, path)
+		p.parts(func(step string, part *plan) { visit(part, path+step) })
+		for _, m := range p.members() {
+			visit(m.plan, fmt.Sprintf("%s.(%v)", path, m.plan.typ))
+		}
+	}
+	visit(t.plan, "")
+}
+
+// members returns the implementations of an interface as if they were fields.
+func (p *plan) members() (list []*field) {
+	found := implementations(p)
+	for _, name := range sortedKeys(found) {
+		if content, err := dynamicPlan(found[name]); err == nil {
+			list = append(list, &field{name: name, plan: content})
+		}
+	}
+	return list
+}
+
+// Marshal encodes a value of a type that ValueType returned.
+func (t *Type) Marshal(v reflect.Value) ([]byte, error) {
+	addressable := reflect.New(t.plan.typ).Elem()
+	addressable.Set(v)
+	e := encoder{buf: []byte(magic)}
+	err := e.value(t.plan, addressable)
+	return e.buf, err
+}
+
+// Unmarshal decodes the result of Marshal, or an Erlang term, into the addressable v. It ignores unknown fields.
+func (t *Type) Unmarshal(data []byte, v reflect.Value, rules *Rules) error {
+	item, ok := bytes.CutPrefix(data, []byte(magic))
+	if !ok && len(data) > 0 && data[0] == termVersion {
+		item = appendBytes(appendTag(nil, tagTerm), data[1:])
+	} else if !ok {
+		return errDamaged
+	}
+	d := decoder{rules: rules}
+	_, err := d.decode(t.plan, v, item)
+	return err
+}
+
+// Read sets the saved fields of the addressable state v that data has, or none after an error. It ignores unknown fields.
+func (t *Type) Read(data []byte, v reflect.Value) error {
+	_, err := t.read(&decoder{}, data, v)
+	return err
+}
+
+func (t *Type) read(d *decoder, data []byte, v reflect.Value) (*kept, error) {
+	item, err := itemOf(t.plan, data, d.rules)
+	if err != nil {
+		return nil, err
+	}
+	scratch := reflect.New(t.plan.typ).Elem()
+	t.copySaved(scratch, v)
+	k, err := d.decode(t.plan, scratch, item)
+	if err == nil {
+		t.copySaved(v, scratch)
+	}
+	return k, err
+}
+
+// copySaved does not touch unexported fields, which another goroutine of the process may be using.
+func (t *Type) copySaved(to, from reflect.Value) {
+	if !t.plan.root {
+		to.Set(from)
+		return
+	}
+	for _, f := range t.plan.fields {
+		f.in(to).Set(f.in(from))
+	}
+}

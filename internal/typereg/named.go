@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package typereg
+
+import (
+	"iter"
+	"reflect"
+	"slices"
+	"sync"
+	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/readmostly"
+)
+
+// The names under which an interface in a saved state stores its content. Every explicitly registered type has one.
+var (
+	storedMu    sync.Mutex
+	storedOrder []reflect.Type // append only
+	storedNames readmostly.Map[reflect.Type, string]
+	storedTypes readmostly.Map[string, []reflect.Type]
+)
+
+func addStored(t reflect.Type, name string) {
+	storedMu.Lock()
+	defer storedMu.Unlock()
+	if _, ok := storedNames.Load(t); ok {
+		return
+	}
+	if name == "" {
+		name = StructName(t)
+	}
+	others, _ := storedTypes.Load(name)
+	storedTypes.Store(name, append(slices.Clip(others), t))
+	storedNames.Store(t, name)
+	storedOrder = append(storedOrder, t)
+}
+
+// RegisterStored gives a stored name to a declared type that is neither a struct nor an interface. It reports false
+// for other types.
+func RegisterStored(t reflect.Type, name string) bool {
+	if t.PkgPath() == "" || t.Kind() == reflect.Struct || t.Kind() == reflect.Interface {
+		return false
+	}
+	name, _ = Parse(t, name)
+	addStored(t, name)
+	return true
+}
+
+// StoredName returns the stored name of a registered type.
+func StoredName(t reflect.Type) (string, bool) { return storedNames.Load(t) }
+
+// StoredTypes returns the types that have a stored name. The caller must not modify the result.
+func StoredTypes(name string) []reflect.Type {
+	list, _ := storedTypes.Load(name)
+	return list
+}
+
+// Stored yields all stored names and their types, in the order of registration.
+func Stored() iter.Seq2[string, reflect.Type] {
+	return func(yield func(string, reflect.Type) bool) {
+		storedMu.Lock()
+		list := storedOrder
+		storedMu.Unlock()
+		for _, t := range list {
+			if name, _ := storedNames.Load(t); !yield(name, t) {
+				return
+			}
+		}
+	}
+}
+
+// Fields as package etf treats them. It sets both functions when it is initialized.
+var (
+	// FieldKey returns the key that a field with this name has in a map, unless its tag gives one.
+	FieldKey func(name string) string
+	// ReadField decodes a term, which has no version byte, into the field at p as the field's tag says.
+	ReadField func(f reflect.StructField, term []byte, p unsafe.Pointer) error
+)

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// format is how one node stores the states and reminders of one declaration.
+type format struct {
+	d     *declaration
+	name  string
+	owner string // of its schemas
+	db    *store.DB
+	log   *slog.Logger
+
+	// state is nil if the constructor returns an interface. Each type in it is then checked when it first occurs.
+	state     *storedType
+	reminders map[*reminderType]*storedType // lacks those that are stored as Erlang terms
+	dynamic   sync.Map                      // reflect.Type to *storedType
+
+	warnedLossy atomic.Bool
+	warnedSize  atomic.Int64 // the largest size that was reported
+	renames     sync.Map     // codec.Rename: those that have been judged harmless, or reported
+}
+
+// newFormat checks the types of a declaration that is saved. name is its full name.
+func newFormat(d *declaration, name string, entities bool, db *store.DB, log *slog.Logger, warn func(error)) (*format, error) {
+	f := &format{d: d, name: name, owner: store.SchemaOwner(name, entities), db: db, log: log}
+	var err error
+	if d.state != nil && d.state.Kind() != reflect.Interface {
+		f.state, err = d.checkState(d.state, store.SchemaKey{Owner: f.owner, Part: "state"}, warn)
+	}
+	if err == nil && entities && d.saving.gated() {
+		f.reminders, err = d.checkReminders(f.owner, warn)
+	}
+	return f, err
+}
+
+// addFormat is newFormat during Start. It returns nil if the declaration is not saved.
+func (p *Placer) addFormat(ctx context.Context, d *declaration, name string, entities bool) (*format, error) {
+	if err := d.checkSaving(); err != nil || d.saving == unsaved {
+		return nil, err
+	}
+	f, err := newFormat(d, name, entities, p.store, p.node.Logger(), warnLossy(p.node.Logger(), name))
+	if err != nil {
+		return nil, err
+	}
+	p.formats = append(p.formats, f)
+	return f, p.store.OpenSchemas(ctx)
+}
+
+func (f *format) builds() (list []store.Build) {
+	if f.state != nil {
+		list = append(list, f.state.build(f.name))
+	}
+	for _, s := range slices.SortedFunc(maps.Values(f.reminders), func(a, b *storedType) int { return strings.Compare(a.prefix, b.prefix) }) {
+		list = append(list, s.build(f.name))
+	}
+	return list
+}
+
+func (f *format) checkUpgraded(s *storedType) error {
+	if s.typ == nil || s.typ.Table() == "" || f.db.Upgraded() {
+		return nil
+	}
+	return fmt.Errorf("%s: field %s: a place.Map needs database version 2: update all nodes without it, and run "+
+		"\"banyan db upgrade\"", s.title, s.typ.Table())
+}
+
+// mayHaveTables reports whether this or an earlier build stores rows of a place.Map.
+func (f *format) mayHaveTables() bool {
+	s := f.state
+	return len(f.d.stores) == 0 &&
+		(s == nil || s.typ == nil || s.typ.Table() != "" || slices.ContainsFunc(s.earlier, codec.Schema.HasTable))
+}
+
+// blocking runs an operation on the database for the process that is starting.
+type blocking func(func(context.Context) error) error
+
+// open returns the savedState for what a constructor has returned.
+func (f *format) open(state any, wait blocking) (savedState, error) { //lint:any the user's state
+	v := reflect.ValueOf(state)
+	if !v.IsValid() {
+		return nil, fmt.Errorf("its state cannot be saved: %w", errNilState)
+	}
+	s, err := f.typeOf(v.Type(), wait)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.typ == nil:
+		own := &snapshotState{}
+		reflect.ValueOf(&own.state).Elem().Set(v)
+		return own, nil
+	case v.IsNil():
+		return nil, fmt.Errorf("its state cannot be saved: %w", errNilState)
+	}
+	var lossy func(error)
+	if f.d.saving != transactional {
+		lossy = f.reportLossy
+	}
+	restorer, _ := state.(Restorer)
+	renamed := func(list []codec.Rename, legacy bool) error { return f.judgeRenames(s, list, legacy, wait) }
+	return &fieldState{s.typ.New(v, s.rules, lossy), restorer, renamed}, nil
+}
+
+func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
+	if f.state != nil {
+		return f.state, nil
+	}
+	if s, ok := f.dynamic.Load(t); ok {
+		return s.(*storedType), nil
+	}
+	s, err := f.d.checkState(t, store.SchemaKey{Owner: f.owner, Part: "state " + t.String()}, f.reportLossy)
+	if err == nil {
+		err = f.checkUpgraded(s)
+	}
+	if err == nil {
+		err = wait(func(ctx context.Context) error { return f.db.RecordSchemas(ctx, []store.Build{s.build(f.name)}) })
+	}
+	if err != nil {
+		return nil, err
+	}
+	f.dynamic.Store(t, s)
+	return s, nil
+}
+
+func (f *format) reportLossy(err error) {
+	if !f.warnedLossy.Swap(true) {
+		warnLossy(f.log, f.name)(err)
+	}
+}
+
+// judgeRenames handles data that is older than the cluster's history of schemas: that of an earlier release, or in a
+// Store that has outlived its cluster. A field that any recorded build knew has passed the check at start.
+func (f *format) judgeRenames(s *storedType, list []codec.Rename, legacy bool, wait blocking) error {
+	for _, r := range list {
+		knows := func(schema codec.Schema) bool { return schema.HasField(r.Stored) }
+		if _, judged := f.renames.Load(r); judged || slices.ContainsFunc(s.earlier, knows) || !legacy && len(f.d.stores) == 0 {
+			continue
+		}
+		var recorded []store.Schema // a newer build may have started since this one
+		if err := wait(func(ctx context.Context) (err error) { recorded, err = f.db.Schemas(ctx, s.key); return err }); err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(recorded, func(e store.Schema) bool {
+			schema, err := codec.ParseSchema(e.Data)
+			return err == nil && knows(schema)
+		}) {
+			err := fmt.Errorf("it has the field %s and lacks %s of %v, which looks like a rename: tag that `place:%q`, or if the "+
+				"old value is not needed, declare place.Drop with the path of %[1]s", r.Stored, r.Field, r.Struct, r.Stored)
+			if !legacy || f.d.saving == transactional { // earlier releases allowed removing one field and adding another
+				return err
+			}
+			f.log.Warn("stored field is unknown", "name", f.name, "error", err)
+		}
+		f.renames.Store(r, true)
+	}
+	return nil
+}
+
+// target describes the store for a state that has the given reminders.
+func (f *format) target(key string, reminders []store.Reminder) codec.Target {
+	to := codec.Target{Limit: math.MaxInt, Legacy: !f.db.Upgraded(), MaxRows: store.MaxElements,
+		RowOverhead: store.RowOverhead + len(f.name) + len(key)}
+	if len(f.d.stores) == 0 {
+		to.Limit = store.MaxCommit - store.RemindersSize(reminders)
+	}
+	return to
+}
+
+// largeState is the size from which encoding a state takes longer than the rest of a turn.
+const largeState = 128 << 10
+
+// noteSize logs a warning when a state is large, and again whenever one is twice as large as that.
+func (f *format) noteSize(name string, state savedState, size int) {
+	fields, _ := state.(*fieldState)
+	if fields != nil {
+		size = fields.Size()
+	}
+	warned := f.warnedSize.Load()
+	if size < largeState || int64(size) < 2*warned || !f.warnedSize.CompareAndSwap(warned, int64(size)) {
+		return
+	}
+	log := f.log
+	if fields != nil {
+		largest, _ := fields.Largest()
+		log = log.With("field", largest)
+	}
+	log.Warn("saved state is large", "name", name, "bytes", size,
+		"remedy", "each turn encodes all of it; keep its largest collection in a place.Map")
+}

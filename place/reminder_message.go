@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// reminderType is a message type that RegisterReminder has named.
+type reminderType struct {
+	name    string
+	message reflect.Type
+	state   reflect.Type
+	cast    func(message reflect.Value, state any, self *banyan.Self) error //lint:any the entity's state
+}
+
+var reminderTypes struct {
+	sync.RWMutex
+	list []*reminderType // append only
+}
+
+// RegisterReminder is banyan.RegisterCast for a message that reminders may store. The name is stored, so it must not
+// change. The message is stored as the fields of a state are, and can change in the same ways.
+func RegisterReminder[M banyan.Note[S], S any](name string) {
+	banyan.RegisterCast[M](name)
+	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S]()}
+	t.cast = func(m reflect.Value, state any, self *banyan.Self) error { //lint:any see reminderType
+		return m.Interface().(M).Cast(state.(S), self)
+	}
+	reminderTypes.Lock()
+	defer reminderTypes.Unlock()
+	for _, old := range reminderTypes.list {
+		switch {
+		case old.message == t.message && old.name == name:
+			return
+		case old.name == name && (old.state.AssignableTo(t.state) || t.state.AssignableTo(old.state)):
+			panic(fmt.Sprintf("place: RegisterReminder: %q is the name of %v already", name, old.message))
+		}
+	}
+	reminderTypes.list = append(reminderTypes.list, t)
+}
+
+func findReminder(match func(*reminderType) bool) *reminderType {
+	reminderTypes.RLock()
+	defer reminderTypes.RUnlock()
+	for _, t := range reminderTypes.list {
+		if match(t) {
+			return t
+		}
+	}
+	return nil
+}
+
+// remindersFor returns the messages that a state can be reminded with.
+func remindersFor(state reflect.Type) (list []*reminderType) {
+	findReminder(func(t *reminderType) bool {
+		if state.AssignableTo(t.state) {
+			list = append(list, t)
+		}
+		return false
+	})
+	return list
+}
+
+// codecOf returns nil for a message that only has an Erlang term.
+func (f *format) codecOf(t *reminderType) (*codec.Type, *codec.Rules) {
+	if s := f.reminders[t]; s != nil {
+		return s.typ, s.rules
+	}
+	typ, _ := codec.ValueType(t.message) // it may have been registered after the start
+	return typ, nil
+}
+
+// encodeReminder returns the stored name and form of a message.
+func (f *format) encodeReminder(message reflect.Value) (name string, data []byte, err error) {
+	t := findReminder(func(t *reminderType) bool { return t.message == message.Type() })
+	switch {
+	case t == nil:
+		return "", nil, fmt.Errorf("%v has no name to be stored by: call place.RegisterReminder for it", message.Type())
+	case !f.d.state.AssignableTo(t.state):
+		return "", nil, fmt.Errorf("%v is a message for %v, not for %v", t.message, t.state, f.d.state)
+	}
+	typ, _ := f.codecOf(t)
+	if typ != nil {
+		if data, err = typ.Marshal(message); f.db.Upgraded() && (err == nil || f.d.saving == transactional) {
+			return t.name, data, err
+		}
+	}
+	term, termErr := etf.Marshal(message.Interface()) // as earlier releases store it
+	if termErr == nil {
+		termErr = etf.Unmarshal(term, reflect.New(t.message).Interface())
+	}
+	if termErr == nil || typ == nil {
+		return t.name, term, termErr
+	}
+	return t.name, data, err
+}
+
+// decodeReminder returns the handler of a stored reminder.
+func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.Self) error, error) { //lint:any see reminderType
+	t := findReminder(func(t *reminderType) bool { return t.name == r.Message && f.d.state.AssignableTo(t.state) })
+	if t == nil {
+		return nil, fmt.Errorf("this program has not registered message %q for %v: call place.RegisterReminder", r.Message, f.d.state)
+	}
+	message := reflect.New(t.message)
+	var err error
+	if typ, rules := f.codecOf(t); typ != nil {
+		err = typ.Unmarshal(r.Data, message.Elem(), rules)
+	} else {
+		err = etf.Unmarshal(r.Data, message.Interface())
+	}
+	return func(state any, self *banyan.Self) error { return t.cast(message.Elem(), state, self) }, err //lint:any likewise
+}

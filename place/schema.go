@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Drop declares that fields were removed from the saved state on purpose. Their stored values are discarded when an
+// entity is next written. Without Drop, the value of a removed field is kept, and [Start] refuses a build that removes
+// one field and adds a similar one, because that looks like a rename.
+//
+// A path has the stored names with dots between them, through any pointers and containers: "Balance", "Lines.Tax". For
+// the message of a reminder it begins with the registered name and a colon: "cart_expire:Reason". A field is dropped
+// wherever its struct type occurs.
+func Drop(paths ...string) Option {
+	paths = slices.Clone(paths)
+	return option{"", func(d *declaration) { d.dropped = append(d.dropped, paths...) }}
+}
+
+// storedType is the type of a state or of a reminder's message, and what is known of its past.
+type storedType struct {
+	key      store.SchemaKey
+	title    string      // for errors
+	typ      *codec.Type // nil for a state with Snapshot
+	restores bool
+	prefix   string // of its paths in Drop
+	dropped  []string
+
+	// Set by admit.
+	rules   *codec.Rules
+	earlier []codec.Schema
+}
+
+// checkState returns what a declaration stores of a state of type t, or why it cannot be saved. Whatever an earlier
+// release accepted but does not read back equal is refused for Transactional, and otherwise passed to warn.
+func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(error)) (s *storedType, err error) {
+	s = &storedType{key: key, title: fmt.Sprintf("state %v", t), restores: t.Implements(reflect.TypeFor[Restorer]())}
+	defer func(title string) {
+		if err != nil {
+			err = fmt.Errorf("%s cannot be saved: %w", title, err)
+		}
+	}(s.title)
+	s.dropped = slices.DeleteFunc(slices.Clone(d.dropped), func(path string) bool { return strings.Contains(path, ":") })
+	if t.Implements(reflect.TypeFor[Snapshotter]()) {
+		switch {
+		case !s.restores:
+			return nil, errors.New("it has Snapshot but no Restore: add that method")
+		case t.Kind() == reflect.Pointer && codec.HoldsTable(t.Elem()):
+			return nil, errors.New("it has a place.Map, which Snapshot cannot save: remove that method")
+		}
+		return s, nil
+	}
+	if s.typ, err = codec.StateType(t); err != nil {
+		return nil, err
+	}
+	if err := d.tolerate(slices.Concat(s.typ.Lossy, s.typ.Unregistered()), warn); err != nil {
+		return nil, err
+	}
+	switch field := s.typ.Table(); {
+	case field != "" && !d.saving.gated():
+		return nil, fmt.Errorf("field %s: a place.Map needs place.Transactional or place.Saved", field)
+	case field != "" && len(d.stores) > 0:
+		return nil, fmt.Errorf("field %s: a place.Map needs the database, because a place.Store has one row for each state: "+
+			"use a plain map", field)
+	}
+	return s, nil
+}
+
+func (d *declaration) tolerate(problems []error, warn func(error)) error {
+	if d.saving == transactional {
+		return errors.Join(problems...)
+	}
+	for _, err := range problems {
+		warn(err)
+	}
+	return nil
+}
+
+// checkReminders is checkState for the messages that the declaration's entities can be reminded with.
+func (d *declaration) checkReminders(owner string, warn func(error)) (map[*reminderType]*storedType, error) {
+	found := map[*reminderType]*storedType{}
+	for _, r := range remindersFor(d.state) {
+		s := &storedType{key: store.SchemaKey{Owner: owner, Part: "reminder " + r.name}, prefix: r.name + ":",
+			title: fmt.Sprintf("reminder %q (%v)", r.name, r.message)}
+		for _, path := range d.dropped {
+			if path, ok := strings.CutPrefix(path, s.prefix); ok {
+				s.dropped = append(s.dropped, path)
+			}
+		}
+		var err error
+		if s.typ, err = codec.ValueType(r.message); err == nil {
+			found[r] = s
+		} else if err := d.tolerate([]error{fmt.Errorf("%s cannot be saved: %w", s.title, err)}, warn); err != nil {
+			return nil, err
+		}
+	}
+	return found, nil
+}
+
+func (s *storedType) schema() codec.Schema {
+	if s.typ == nil {
+		return codec.SnapshotSchema()
+	}
+	return s.typ.Schema()
+}
+
+// build returns s for store.DB.RecordSchemas.
+func (s *storedType) build(name string) store.Build {
+	data := s.schema().Marshal()
+	return store.Build{Key: s.key, Schema: data, Admit: func(earlier []store.Schema) error {
+		if err := s.admit(data, earlier); err != nil {
+			return fmt.Errorf("%q: %w", name, err)
+		}
+		return nil
+	}}
+}
+
+// admit decides whether s, whose schema is own, can take over what the earlier builds have stored.
+func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
+	if s.typ == nil { // Restore gets whatever is stored
+		return nil
+	}
+	h, lastRun := codec.History{Prefix: s.prefix}, 0
+	for i, e := range earlier {
+		schema, err := codec.ParseSchema(e.Data)
+		if err != nil {
+			return fmt.Errorf("%s: its schema number %d: %w", s.title, i, err)
+		}
+		if h.All = append(h.All, schema); e.Run > earlier[lastRun].Run {
+			lastRun = i
+		}
+	}
+	s.earlier = h.All
+	if s.rules, err = s.typ.Rules(s.dropped, h.All); err != nil {
+		return fmt.Errorf("%s: place.Drop: %w", s.title, err)
+	}
+	if len(earlier) == 0 || slices.ContainsFunc(earlier, func(e store.Schema) bool { return bytes.Equal(e.Data, own) }) {
+		return nil
+	}
+	h.Recent = []codec.Schema{h.All[len(h.All)-1], h.All[lastRun]}
+	if err = s.typ.Check(h, s.rules); !s.restores && slices.ContainsFunc(h.All, codec.Schema.IsSnapshot) {
+		err = errors.Join(err, errors.New("an earlier build saved it with Snapshot: keep a Restore method that reads that"))
+	}
+	if err != nil {
+		return fmt.Errorf("%s does not fit what earlier builds have stored: %w", s.title, err)
+	}
+	return nil
+}
+
+// recordSchemas checks the types of all declarations against the cluster's history, and adds them to it. A build that
+// is refused leaves no trace.
+func (p *Placer) recordSchemas(ctx context.Context) error {
+	var builds []store.Build
+	for _, f := range p.formats {
+		if f.state != nil {
+			if err := f.checkUpgraded(f.state); err != nil {
+				return fmt.Errorf("%q: %w", f.name, err)
+			}
+		}
+		builds = append(builds, f.builds()...)
+	}
+	return p.store.RecordSchemas(ctx, builds)
+}
+
+func warnLossy(log *slog.Logger, name string) func(error) {
+	return func(err error) { log.Warn("saved state does not read back equal", "name", name, "error", err) }
+}
