@@ -127,7 +127,7 @@ func byteArray(size int) keyCodec {
 		if len(b) < size {
 			return nil, errKey
 		}
-		reflect.Copy(v, reflect.ValueOf(b[:size]))
+		copy(v.Bytes(), b) // unlike reflect.Copy, this accepts a named element type
 		return b[size:], nil
 	}}
 }
