@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/clone"
 )
 
 // Table is a table of rows: one value for each key, in the order of the keys. It may be used by any number of goroutines, and
@@ -23,6 +24,9 @@ type Table[K, V any] struct {
 	key    keyCodec
 	slot   uint16         // of all rows, if part is empty
 	partOf func(K) []byte // nil: the whole key
+
+	readBack readBack // what Put verifies
+	flat     bool     // a value refers to nothing mutable, so callers of Dirty may share it
 }
 
 // NewTable opens a table, and creates it if it is not there. The types and options of a table that is there must be those that it was created with, as far
@@ -41,6 +45,9 @@ func NewTable[K, V any](ctx context.Context, d *DB, name string, options ...Tabl
 	}
 	t := newTable[K, V](ref, key, partOf)
 	t.db = d
+	if plan, err := clone.Of(reflect.TypeFor[V]()); err == nil {
+		t.flat = plan.Flat()
+	}
 	if t.copy, err = d.copyOf(&ref); err != nil {
 		return fail(err)
 	}
@@ -70,7 +77,7 @@ func describe[K, V any](options []TableOption) (def definition, key keyCodec, pa
 }
 
 func newTable[K, V any](ref tableRef, key keyCodec, partOf func(K) []byte) *Table[K, V] {
-	t := &Table[K, V]{tableRef: ref, key: key, partOf: partOf}
+	t := &Table[K, V]{tableRef: ref, key: key, partOf: partOf, readBack: readBackOf(reflect.TypeFor[V]())}
 	if ref.part == "" {
 		t.slot = txn.TableSlot(ref.class, ref.id)
 	}
@@ -163,13 +170,17 @@ func (t *Table[K, V]) Get(tx *Tx, k K) (V, error) {
 	return v, err
 }
 
-// Put writes a row, over what is there.
+// Put writes a row, over what is there. It keeps no reference to v. It refuses a value that could not be read back,
+// with the path of the field.
 func (t *Table[K, V]) Put(tx *Tx, k K, v V) error {
 	key, err := t.row(tx, k)
 	if err != nil {
 		return err
 	}
 	b, err := etf.Marshal(v)
+	if err == nil && t.readBack.remedies != nil {
+		err = t.checkReadBack(v, b)
+	}
 	if err != nil {
 		return fmt.Errorf("db: table %q: %w", t.name, err)
 	}

@@ -2,7 +2,11 @@
 
 package db
 
-import "github.com/banyan-go/banyan/db/internal/txn"
+import (
+	"fmt"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
 
 // Add adds to a row that is a number; one that is not there counts as 0. Nothing is read: transactions that only add to a row do not conflict with each other, however many
 // they are, and the row is what they come to. Who reads the row in the same transaction conflicts with them as ever. Sums that an int64 cannot hold wrap
@@ -11,6 +15,11 @@ func Add[K any, V ~int | ~int64](tx *Tx, t *Table[K, V], k K, by V) error {
 	key, err := t.row(tx, k)
 	if err != nil {
 		return err
+	}
+	if t.readBack.remedies != nil {
+		if err := checkCounter(by); err != nil {
+			return fmt.Errorf("db: table %q: %w", t.name, err)
+		}
 	}
 	return tx.add(key, int64(by))
 }

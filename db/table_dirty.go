@@ -3,6 +3,7 @@
 package db
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,8 @@ func MaxLag(d time.Duration) DirtyOption { return DirtyOption{d} }
 // less than what has been committed, and of a transaction over several groups perhaps only a part. In a process without a replica of the
 // row's group, and beyond MaxLag, it reads in a View.
 //
-// From a table that is stored as RAM or DiskRAM the value comes from memory, and readers of a row share it: what it refers to must not be changed.
+// From a table that is stored as RAM or DiskRAM the value comes from memory. The caller owns the result and may
+// change it: a value that contains slices, maps or pointers is copied or decoded on each call.
 func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v V, ok bool, err error) {
 	select {
 	case <-t.db.closed:
@@ -57,13 +59,14 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 	}
 	defer closer.Close()
 	_, value, err := txn.CutRow(stored)
+	var decoded V // it escapes, so decoding into v would cost reads from memory an allocation too
 	if err == nil {
-		err = etf.Unmarshal(value, &v)
+		err = etf.Unmarshal(value, &decoded)
 	}
-	return v, err == nil, err
+	return decoded, err == nil, err
 }
 
-// fromCopy reads in memory. What was decoded once is kept beside the row.
+// fromCopy reads in memory.
 func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err error) {
 	var room [64]byte
 	key, ok := plainKey(room[:0], &k)
@@ -85,17 +88,29 @@ func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err erro
 	if r == nil {
 		return t.missing(ctx, k, group)
 	}
-	if d := r.decoded.Load(); d != nil {
+	buf, isBytes := any(&v).(*[]byte)
+	if v, err = t.decodeCopy(r, t.flat || isBytes); isBytes {
+		*buf = bytes.Clone(*buf) // cheaper than decoding again
+	}
+	return v, err == nil, err
+}
+
+// decodeCopy returns the value of a row in memory. If cache is set, all callers share one decoded value.
+func (t *Table[K, V]) decodeCopy(r *rowCopy, cache bool) (V, error) {
+	if d := r.decoded.Load(); d != nil && cache {
 		if v, ok := (*d).(V); ok {
-			return v, true, nil
+			return v, nil
 		}
 	}
+	var v V
 	if err := etf.Unmarshal(r.value, &v); err != nil {
-		return v, false, fmt.Errorf("db: table %q: %w", t.name, err)
+		return v, fmt.Errorf("db: table %q: %w", t.name, err)
 	}
-	d := any(v)
-	r.decoded.Store(&d)
-	return v, true, nil
+	if cache {
+		d := any(v)
+		r.decoded.Store(&d)
+	}
+	return v, nil
 }
 
 // missing says that a row is not there, if the replica that did not have it is still one: what it had goes when it is removed.
