@@ -32,13 +32,12 @@ type zeroStep struct {
 var (
 	gobEncoderType      = reflect.TypeFor[gob.GobEncoder]()
 	binaryMarshalerType = reflect.TypeFor[encoding.BinaryMarshaler]()
-	textMarshalerType   = reflect.TypeFor[encoding.TextMarshaler]()
 )
 
-// ownGob reports whether t says itself what gob is to write.
+// ownGob reports whether t says itself what gob is to write. Package gob does not use MarshalText.
 func ownGob(t reflect.Type) bool {
 	p := reflect.PointerTo(t)
-	return p.Implements(gobEncoderType) || p.Implements(binaryMarshalerType) || p.Implements(textMarshalerType)
+	return p.Implements(gobEncoderType) || p.Implements(binaryMarshalerType)
 }
 
 // losesZeros reports whether values of t can hold what gob takes for nothing.
