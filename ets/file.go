@@ -41,6 +41,9 @@ type pair[K, V any] struct {
 // Save writes the table, as it is at one moment, to a file, in place of one that is there: at any time, also after a
 // crash, the file is the old one or the new one. Rows are encoded by encoding/gob, which knows exported fields only;
 // a type may bring its own GobEncode. What is left of a row's time is not saved.
+//
+// Save fails and keeps the old file if a row could not be loaded again, or would lose an exported field or a part of a
+// key. The error has the key of the row and the path of the field.
 func (r Reader[K, V]) Save(path string) error {
 	s, err := r.Snapshot()
 	if err == nil {
@@ -106,6 +109,7 @@ func write[K, V any](w io.Writer, i *info, rows iter.Seq2[K, V]) error {
 	enc := gob.NewEncoder(&buf)
 	list := make([]pair[K, V], 0, frameRows)
 	f := zeroFinder{known: make(map[reflect.Type]bool)}
+	checker := newRowChecker()
 	flush := func() error {
 		if len(list) == 0 {
 			return nil
@@ -125,6 +129,9 @@ func write[K, V any](w io.Writer, i *info, rows iter.Seq2[K, V]) error {
 				return err
 			}
 		} else if err := encode(enc, list); err != nil {
+			return err
+		}
+		if err := checkRows(checker, list, buf.Bytes(), zeros); err != nil {
 			return err
 		}
 		for buf.Len() > 0 { // a frame may end anywhere in the stream
