@@ -92,7 +92,8 @@
 // # Keys and values
 //
 // A key is a string, a number, a bool, an array of bytes, or a struct of these; rows are ordered by it, field by field. A value is whatever
-// package etf writes: structs need banyan.RegisterType, as messages do.
+// package etf writes: structs need banyan.RegisterType, as messages do. Put refuses a value that could not be read back.
+// Some values read back in another form: an empty map is nil, and a time is in UTC. docs/tables.md lists them.
 //
 // All methods may be called from any goroutine, those of a [Tx] only by the function it was given to. Processes that wait in them hold up their worker as any
 // blocking call does: see banyan.Self.Go.

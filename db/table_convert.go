@@ -14,7 +14,8 @@ import (
 
 // Convert gives a table other types of keys or values, or other options: f makes the new rows of the old ones. It is
 // for types that have changed so that the stored rows cannot be read by them any more, as ErrType says. Call it before
-// NewTable, each time the program starts: when it has been done it does nothing.
+// NewTable, each time the program starts: when it has been done it does nothing. It detects that by the name of the
+// value type: if the name stays the same, pass a new one with [ValueType], to Convert and to NewTable.
 //
 //	err := db.Convert(ctx, d, "orders", func(r db.Row[string, orderOfMay]) db.Row[string, Order] {
 //		return db.Row[string, Order]{r.Key, Order{Cents: r.Value.Euros * 100}}
