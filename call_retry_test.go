@@ -53,9 +53,12 @@ func (m inside) Call(s *shelf, _ *banyan.Self) (crate, error) {
 	return crate{goods{"tea"}}, nil
 }
 
-func (list) Call(s *shelf, _ *banyan.Self) ([]goods, error) {
+// sealed cannot travel: it has an unexported field and no marshalers.
+type sealed struct{ name string }
+
+func (list) Call(s *shelf, _ *banyan.Self) ([]sealed, error) {
 	s.asked++
-	return []goods{{"tea"}}, nil
+	return []sealed{{"tea"}}, nil
 }
 
 func init() {
@@ -168,7 +171,7 @@ func TestReplyThatIsNotRegistered(t *testing.T) {
 		}
 		ctx, shelf := nodes.Node("a@sim").Context(t.Context()), banyan.At[*shelf]("shelf", "b@sim")
 		_, err := banyan.Call(ctx, shelf, list{})
-		if !errors.Is(err, banyan.ErrNotRegistered) || !errors.Is(err, banyan.ErrNotDelivered) || !strings.Contains(err.Error(), "RegisterType[banyan_test.goods]") {
+		if !errors.Is(err, banyan.ErrNotRegistered) || !errors.Is(err, banyan.ErrNotDelivered) || !strings.Contains(err.Error(), "sealed[].name") {
 			t.Error(err)
 		}
 		if state.asked != 0 {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/readmostly"
@@ -30,6 +31,8 @@ var wire struct {
 	// Looked up for each message from another node. Written with mu held.
 	tagged  readmostly.Map[tagKey, *record]
 	structs readmostly.Map[structKey, *record]
+
+	registrations atomic.Uint64 // of messages and types; see wireCheck
 
 	mu     sync.RWMutex
 	spawns map[Atom]*constructor
@@ -62,19 +65,26 @@ type constructor struct {
 	start func(by Spawner, args any, opts []SpawnOption) (PID, error)
 }
 
-// RegisterCall gives a query its name on the wire: as an Erlang tuple {name, Fields...}, or the bare atom if it has no
-// fields. With the name "" it is a map with __struct__, to which fields can be added in a rolling upgrade; with "%Shop.Take"
-// it is Elixir's struct of that name. The server and the reply are found in its Call method.
-//
-// Structs in the fields and in the reply are registered too, by RegisterType:
+// RegisterCall lets a call cross nodes, together with every type that the message and its reply contain. The server and the
+// reply are found in its Call method.
 //
 //	func init() {
-//		banyan.RegisterCall[Bid]("bid")        // func (Bid) Call(a *Auction, self *banyan.Self) (Price, error)
-//		banyan.RegisterType[Price]("price")
+//		banyan.RegisterCall[Bid]("%bid") // func (Bid) Call(a *Auction, self *banyan.Self) (Price, error)
 //	}
 //
-// It panics when two types of one server have the same name and number of fields, and when the type cannot be sent; call it
-// at start-up.
+// The name selects the form on the wire:
+//
+//	"%bid"       a map with '__struct__' => bid; it can gain fields in a rolling update. Use this between Go nodes.
+//	"%Shop.Bid"  the same, as Elixir's struct %Shop.Bid{}
+//	""           the same, named after the Go package and type, which then must not be renamed
+//	"bid"        the Erlang tuple {bid, Fields...}, or the atom bid without fields; it cannot gain a field
+//
+// A struct in the message or the reply travels as a map of its fields and can gain fields too, unless [RegisterType] gives
+// it another form. A struct with unexported fields, such as netip.Addr, travels by its text, binary or JSON marshalers.
+// The types of values in interfaces need RegisterType.
+//
+// It panics when two types of one server have the same name (tuples: and number of fields), and when the type cannot be
+// sent; call it at start-up.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
 	register(callRecord[S, R, Q](), name)
 }
@@ -86,6 +96,7 @@ func RegisterCast[M Note[S], S any](name string) {
 
 // RegisterType makes a plain struct known to the wire: it may then stand in messages. Its name as for RegisterCall;
 // without one it is a map with __struct__. Besides, "{}" makes it a tuple without a name, "#{}" a map, "[]" a keyword list.
+// Structs in its fields need no registration of their own, and T needs none if a registered message or its reply contains it.
 // The fields take tags, see package etf and docs/wire.md.
 //
 // An interface in a saved state stores its content under this name. For that, T may also be a declared type that is
@@ -104,6 +115,8 @@ func RegisterType[T any](name ...string) {
 	if err := typereg.Register(reflect.TypeFor[T](), n); err != nil {
 		panic("banyan: " + err.Error())
 	}
+	typereg.Imply(reflect.TypeFor[T]())
+	wire.registrations.Add(1)
 }
 
 func register(r *record, name string) {
@@ -114,13 +127,18 @@ func register(r *record, name string) {
 	if t.Kind() != reflect.Struct {
 		panic(fmt.Sprintf("banyan: register %v: a message for the wire must be a struct", t))
 	}
-	if err := typereg.Register(t, name); err != nil {
+	if err := typereg.RegisterMessage(t, name); err != nil {
 		panic("banyan: " + err.Error())
 	}
 	wireTag, form, _ := typereg.Name(t)
 	if form != typereg.Record && form != typereg.Struct {
 		panic(fmt.Sprintf("banyan: register %v: a message needs a name: %q gives it none", t, name))
 	}
+	typereg.Imply(t)
+	if r.kind == kindCall {
+		typereg.Imply(r.reply.typ)
+	}
+	defer wire.registrations.Add(1)
 	w := &wireName{fields: typereg.Fields(t)}
 	if r.kind == kindCast && t.Size() <= maxScalarSize {
 		w.layout = scalar.Of(t)

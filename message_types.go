@@ -29,9 +29,10 @@ type record struct {
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
 
-	wire      atomic.Pointer[wireName] // set by registration, nil before
-	replyFits atomic.Bool              // the reply's type can come from other nodes
-	asType    MessageType              // the record for a transport
+	wire      atomic.Pointer[wireName]  // set by registration, nil before
+	replyFits atomic.Bool               // the reply's type can come from other nodes
+	checked   atomic.Pointer[wireCheck] // see wireError
+	asType    MessageType               // the record for a transport
 	// For transports, which know messages as pointers in an any.
 	newMsg, newReply func() any
 	msgPtr, replyPtr func(any) unsafe.Pointer
@@ -86,6 +87,12 @@ type payload struct {
 // termMarshaler is etf.TermMarshaler.
 type termMarshaler interface{ MarshalTerm() (any, error) }
 
+// marshalers are the methods that package etf may call to encode a value.
+var marshalers = []reflect.Type{
+	reflect.TypeFor[termMarshaler](), reflect.TypeFor[encoding.TextMarshaler](),
+	reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[interface{ MarshalJSON() ([]byte, error) }](),
+}
+
 func payloadOf(t reflect.Type) (payload, error) {
 	plan, err := clone.Of(t)
 	if err != nil {
@@ -96,7 +103,7 @@ func payloadOf(t reflect.Type) (payload, error) {
 		typ: t, plan: plan, flat: plan.Flat(), refers: refers, direct: isDirect(t),
 		inline: plan.Flat() && !refers && t.Size() <= 16 && t.Align() <= 8,
 		size:   int(t.Size()),
-		plain:  !plan.MayHaveMethod(reflect.TypeFor[termMarshaler](), reflect.TypeFor[encoding.TextMarshaler]()),
+		plain:  !plan.MayHaveMethod(marshalers...),
 	}, nil
 }
 

@@ -87,7 +87,7 @@ func (p *Self) gate() gate {
 func (p *Self) gatedTurn(e *envelope) {
 	g := p.gate()
 	if g != nil && e.rec.kind != kindCall {
-		g.Begin(turn.Message{Type: e.rec.name, ReadOnly: !p.behaved && e.readOnly()})
+		g.Begin(turn.Message{Type: e.rec.name, ReadOnly: !p.behaved && e.readOnly(), WireError: e.wireError()})
 	}
 	if p.behaved && e.rec != systemRecord() && e.rec != doRecord {
 		p.behave(e)
@@ -147,7 +147,8 @@ func isReadOnly(rec *record, holder *envelope) (is bool) {
 
 // admit opens the turn of a claimed call. If the gate refuses, the caller is told that the call was not delivered.
 func (p *Self) admit(g gate, c *call, gen uint32, kept bool) bool {
-	if g.Begin(turn.Message{Type: c.rec.name, NewCall: !kept, ReadOnly: c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)}) {
+	readOnly := c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)
+	if g.Begin(turn.Message{Type: c.rec.name, NewCall: !kept, ReadOnly: readOnly, WireError: c.rec.wireError()}) {
 		return true
 	}
 	c.fail(gen, &ProcessError{p.pid, ErrShutdown, false}, true, p.co.Load())

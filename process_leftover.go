@@ -86,6 +86,9 @@ func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 		p.node.deadLetters.Add(1)
 		return e, false
 	}
+	if l.fired {
+		e.gen = timerCast
+	}
 	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
 	return e, true
 }

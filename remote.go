@@ -382,7 +382,8 @@ func castRemote(ctx context.Context, h *handle, rec *record, m any) error {
 var signals = sync.Pool{New: func() any { return new(Signal) }}
 
 func notRegistered(fn string, rec *record) error {
-	return fmt.Errorf("%w: call banyan.%s[%s](name) at start-up, on all nodes", ErrNotRegistered, fn, rec.name)
+	return fmt.Errorf("%w: call banyan.%s[%s](%q) at start-up, on all nodes", ErrNotRegistered, fn, rec.name,
+		suggestedName(rec.msg.typ))
 }
 
 // replyTravels is an error if the reply could not come from another node: then the call is not to be handled there.

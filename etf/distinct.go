@@ -135,7 +135,7 @@ func distinctTerms(t reflect.Type) bool {
 		return distinctTerms(t.Elem())
 	case reflect.Struct:
 		for i := range t.NumField() {
-			if f := t.Field(i); !typereg.Travels(f) || f.Tag.Get("etf") != "" || !distinctTerms(f.Type) {
+			if f := t.Field(i); !typereg.Travels(f) || !f.IsExported() || f.Tag.Get("etf") != "" || !distinctTerms(f.Type) {
 				return false
 			}
 		}

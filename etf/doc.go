@@ -29,7 +29,7 @@
 //	*T                       nil is the atom nil (decoding takes undefined too), else the value
 //	time.Time                Elixir's %DateTime{} in UTC; the zero Time is the atom nil
 //	time.Duration            integer, nanoseconds
-//	struct                   as it is registered, see below
+//	struct                   as it is registered or implied, see below
 //	error                    {error, Reason}, the reason as for exits; nil is the atom nil
 //	any                      whatever it holds; decodes to a generic term, but a map whose '__struct__' is a
 //	                         registered type decodes to that struct
@@ -38,8 +38,8 @@
 // So an any holds terms: a string sent in one arrives as the binary it is on the wire, []byte, an int32 as int, an error as
 // the tuple {error, Reason}. Fields and messages of a Go type keep theirs. [FromTerm] makes Go values of such terms.
 //
-// Channels, functions, unsafe pointers, complex numbers, uintptr, unexported fields and unregistered structs are errors
-// that name the field. [TermMarshaler] and [TermUnmarshaler] replace the mapping of a type.
+// Channels, functions, unsafe pointers, complex numbers, uintptr, unexported fields and structs that are neither registered
+// nor implied are errors that name the field. [TermMarshaler] and [TermUnmarshaler] replace the mapping of a type.
 //
 // # Structs
 //
@@ -47,6 +47,7 @@
 //
 //	take         {take, F1, F2...}; the atom take if no field travels
 //	(nothing)    #{'__struct__' => 'pkg.Type', key => F1...}
+//	%take        #{'__struct__' => take, key => F1...}
 //	%Shop.Take   Elixir's %Shop.Take{}, that is '__struct__' => 'Elixir.Shop.Take'
 //	{}           {F1, F2...}
 //	#{}          #{key => F1...}
@@ -56,6 +57,12 @@
 // missing ones leave the zero value, so that fields can be added in a rolling upgrade. A map without '__struct__' is taken
 // for any struct that travels as a map, one with another is refused. In keyword lists the first of equal keys counts and a
 // bare atom is {Atom, true}. Keys are the names in snake_case.
+//
+// A struct that a registered type or the reply to a registered call contains is implied: it needs no registration, and
+// travels as #{key => F1...}. Registering it, earlier or later, takes precedence. An embedded struct is a field with the
+// name of its type, exported or not. If the fields of an implied struct cannot travel, it travels as a binary by the first
+// pair of marshalers that it declares: text, binary or JSON. A big.Float uses its gob encoding, which keeps the precision.
+// An implied struct has no name on the wire: in an any it arrives as a [Map], and in other interfaces it is an error.
 //
 // # Tags
 //

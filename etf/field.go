@@ -81,7 +81,7 @@ func (c *compiler) fields(t reflect.Type, path string, form typereg.Form) ([]fie
 			continue
 		}
 		fp := path + "." + f.Name
-		if !f.IsExported() {
+		if !typereg.Accessible(f) {
 			return nil, planError(fp, "an unexported field cannot travel: export it or tag it `etf:\"-\"`")
 		}
 		tag, err := parseTag(f, fp)

@@ -86,6 +86,14 @@ func isOwn(t, method reflect.Type) bool {
 			return t.MethodByName("UnmarshalTerm")
 		case textMarshalerType:
 			return t.MethodByName("MarshalText")
+		case binaryMarshalerType:
+			return t.MethodByName("MarshalBinary")
+		case binaryUnmarshalerType:
+			return t.MethodByName("UnmarshalBinary")
+		case jsonMarshalerType:
+			return t.MethodByName("MarshalJSON")
+		case jsonUnmarshalerType:
+			return t.MethodByName("UnmarshalJSON")
 		}
 		return t.MethodByName("UnmarshalText")
 	}

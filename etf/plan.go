@@ -28,6 +28,10 @@ type plan struct {
 	receiver bool
 	// asError says that an interface holding a typ holds an error which travels as such.
 	asError bool
+	// unnamed says that typ is a struct that is only implied, see compiler.implied.
+	unnamed bool
+	// generation is the typereg.Generation in which the plan was compiled.
+	generation uint64
 
 	// scalar says that typ travels as its kind does, and may be a field of a scalar record.
 	scalar bool
@@ -52,9 +56,12 @@ var (
 	plans  readmostly.Map[unsafe.Pointer, *plan]
 )
 
+// current reports whether no later registration has changed the form of a type in p.
+func (p *plan) current() bool { return p.generation == typereg.Generation() }
+
 // planOf returns the plan of the dynamic type of v, which is not nil.
 func planOf(v any) (*plan, error) {
-	if p, ok := plans.Load((*eface)(unsafe.Pointer(&v)).typ); ok {
+	if p, ok := plans.Load((*eface)(unsafe.Pointer(&v)).typ); ok && p.current() {
 		return p, nil
 	}
 	return planFor(reflect.TypeOf(v))
@@ -78,12 +85,12 @@ func planFor(t reflect.Type) (*plan, error) {
 	if t.Kind() == reflect.Interface {
 		return interfacePlan(t), nil
 	}
-	if p, ok := plans.Load(typeWord(t)); ok {
+	if p, ok := plans.Load(typeWord(t)); ok && p.current() {
 		return p, nil
 	}
 	planMu.Lock()
 	defer planMu.Unlock()
-	c := compiler{seen: make(map[planKey]*plan)}
+	c := compiler{seen: make(map[planKey]*plan), generation: typereg.Generation()}
 	p, err := c.plan(t, "", t.String())
 	if err != nil {
 		return nil, err
@@ -98,7 +105,8 @@ func planFor(t reflect.Type) (*plan, error) {
 
 // compiler makes the plans of a type and of all that it is made of.
 type compiler struct {
-	seen map[planKey]*plan // in the making; a recursive type finds itself here
+	seen       map[planKey]*plan // in the making; a recursive type finds itself here
+	generation uint64
 }
 
 // planKey is a type, and the option of a field that says how it is represented, if there is one.
@@ -111,7 +119,7 @@ type planKey struct {
 // recursive: whoever uses it must call through the *plan and not copy its functions.
 func (c *compiler) plan(t reflect.Type, as, path string) (*plan, error) {
 	if t.Kind() != reflect.Interface && as == "" {
-		if p, ok := plans.Load(typeWord(t)); ok {
+		if p, ok := plans.Load(typeWord(t)); ok && p.generation == c.generation {
 			return p, nil
 		}
 	}
@@ -119,7 +127,7 @@ func (c *compiler) plan(t reflect.Type, as, path string) (*plan, error) {
 	if p := c.seen[key]; p != nil {
 		return p, nil
 	}
-	p := &plan{typ: t}
+	p := &plan{typ: t, generation: c.generation}
 	if t.Kind() != reflect.Interface {
 		zero := reflect.Zero(t).Interface()
 		// The zero value of a pointer-like type is nil; of any other it lies somewhere.

@@ -29,6 +29,9 @@ func methodsPlan(t reflect.Type) *plan {
 		if v.IsNil() {
 			return e.atom("nil")
 		}
+		if err := requireName(v.Elem()); err != nil {
+			return err
+		}
 		return e.nested(v.Elem().Interface())
 	}
 	p.dec = func(d *Decoder, p unsafe.Pointer) error {

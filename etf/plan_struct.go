@@ -15,6 +15,9 @@ import (
 func (c *compiler) structure(p *plan, path string) error {
 	t := p.typ
 	name, form, ok := typereg.Name(t)
+	if !ok && typereg.Implied(t) {
+		return c.implied(p, path)
+	}
 	if !ok {
 		hint := ""
 		if reflect.PointerTo(t).Implements(marshalerType) && !speaks(t, marshalerType) {

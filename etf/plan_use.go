@@ -60,7 +60,7 @@ func (l *lastPlan) target(p any) (*plan, unsafe.Pointer, error) {
 	}
 	word, data := (*eface)(unsafe.Pointer(&p)).typ, (*eface)(unsafe.Pointer(&p)).data
 	pl := l.plan
-	if word != l.word {
+	if word != l.word || !pl.current() {
 		var err error
 		if pl, err = planOf(p); err != nil {
 			return nil, nil, err

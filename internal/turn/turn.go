@@ -52,6 +52,9 @@ type Message struct {
 	ReadOnly bool
 	// Continues is what a banyan.Behaviour does after a handler. It is read-only if that handler was.
 	Continues bool
+	// WireError is why this call or cast could not have come from another node, with the remedy. It is nil for the cast
+	// of a timer.
+	WireError error
 }
 
 // Outcome is how a turn ended.
@@ -102,7 +105,7 @@ type Runtime[P, O, L any] struct {
 var Hooks any //lint:any a Runtime of the runtime's types
 
 // Strict holds, by *banyan.Node, a func(error) for nodes in tests. Such a node checks that read-only messages leave
-// the state as it is, and calls the function if one does not.
+// the state as it is and that messages to Transactional processes can cross nodes. It calls the function if not.
 var Strict sync.Map
 
 // Verdict is an error of a banyan.Via that explains a failed message better than the failure of the last try.

@@ -15,6 +15,7 @@
 // have ceased.
 //
 // Guarantees: a type keeps the name it was first given for the life of the process, so what a reader derived from a
-// lookup (a compiled plan) stays valid. A '__struct__' name belongs to one type. A tuple name may belong to many, as
-// the first element of a tuple only has a meaning together with whom it is sent to.
+// lookup (a compiled plan) stays valid. A '__struct__' name belongs to one type, except as [RegisterMessage] allows. A
+// tuple name may belong to many, as the first element of a tuple only has a meaning together with whom it is sent to.
+// A type that is only implied (see [Imply]) can still be registered; [Generation] then invalidates the plans.
 package typereg

@@ -19,16 +19,29 @@ type entry struct {
 	form Form
 }
 
+// owner is a type with a '__struct__' name.
+type owner struct {
+	typ    reflect.Type
+	shares bool // see RegisterMessage
+}
+
 var (
 	mu      sync.Mutex // held by Register, so that a name has one owner
 	types   readmostly.Map[reflect.Type, entry]
-	structs readmostly.Map[string, reflect.Type] // by '__struct__' name
+	structs readmostly.Map[string, reflect.Type] // by '__struct__' name; nil if several messages share it
+	owners  = map[string]owner{}                 // the first type of each '__struct__' name; guarded by mu
 )
 
 // Register gives the struct type t its name and form on the wire, see [Parse].
 // Registering the same type the same way again does nothing. It is an error when t is not a named struct, when t is
 // registered already under another name or form, and when another type owns the '__struct__' name; the error names both.
-func Register(t reflect.Type, name string) error {
+func Register(t reflect.Type, name string) error { return register(t, name, false) }
+
+// RegisterMessage is [Register] for a call or cast. Its receiver looks it up by server and name, so messages may share
+// a '__struct__' name that they were given explicitly. [StructType] does not resolve a shared name.
+func RegisterMessage(t reflect.Type, name string) error { return register(t, name, name != "") }
+
+func register(t reflect.Type, name string, shares bool) error {
 	if t == nil {
 		return errors.New("typereg: the type is nil")
 	}
@@ -45,15 +58,24 @@ func Register(t reflect.Type, name string) error {
 		}
 		return fmt.Errorf("typereg: %s is registered as %s already and cannot become %s", t, was.form.show(was.name), e.form.show(e.name))
 	}
-	if owner, ok := structs.Load(e.name); ok && e.form == Struct {
+	first, taken := owners[e.name]
+	if taken && e.form == Struct && !(first.shares && shares) {
 		return fmt.Errorf("typereg: %s.%s and %s.%s would both be '__struct__' => '%s': register one of them with a name",
-			owner.PkgPath(), owner.Name(), t.PkgPath(), t.Name(), e.name)
+			first.typ.PkgPath(), first.typ.Name(), t.PkgPath(), t.Name(), e.name)
 	}
 	types.Store(t, e) // first: who finds the type by its name asks for its form
-	if e.form == Struct {
+	switch {
+	case e.form != Struct:
+	case taken:
+		structs.Store(e.name, nil)
+	default:
+		owners[e.name] = owner{t, shares}
 		structs.Store(e.name, t)
 	}
 	addStored(t, e.name)
+	if Implied(t) {
+		generation.Add(1)
+	}
 	return nil
 }
 
@@ -66,7 +88,8 @@ func Name(t reflect.Type) (name string, form Form, ok bool) {
 
 // StructType returns the type registered as the Struct of this name.
 func StructType(structName string) (reflect.Type, bool) {
-	return structs.Load(structName)
+	t, _ := structs.Load(structName)
+	return t, t != nil
 }
 
 // StructName is what stands behind '__struct__' for t: the last element of its package path and its name, as in

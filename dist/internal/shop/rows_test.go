@@ -35,6 +35,11 @@ type (
 		Level int
 	}
 	Plain struct{ X int } // not registered
+	Visit struct {
+		Guest Guest
+		From  netip.Addr
+	}
+	Guest struct{ Age int } // implied by Visit
 )
 
 var ErrOut = errors.New("out of stock")
@@ -47,6 +52,7 @@ func register() {
 	banyan.RegisterType[Point]("{}")
 	banyan.RegisterType[Limits]("#{}")
 	banyan.RegisterType[Options]("[]")
+	banyan.RegisterType[Visit]("%visit")
 	banyan.RegisterError("shop.out", ErrOut)
 }
 
@@ -131,6 +137,12 @@ var table = []section{
 			`%Shop.Item{name: "tea", price: nil}`, "Elixir's struct"),
 		typed[any]("any, holding that", Item{"tea", &price}, `#{'__struct__' => 'Elixir.Shop.Item',name => <<"tea">>,price => 5}`,
 			`%Shop.Item{name: "tea", price: 5}`, "comes back as the Go type"),
+		typed(`"%visit": Visit{Guest{7}, addr}`, Visit{Guest{7}, netip.MustParseAddr("10.0.0.1")},
+			`#{'__struct__' => visit,from => <<"10.0.0.1">>,guest => #{age => 7}}`,
+			`%{__struct__: :visit, from: "10.0.0.1", guest: %{age: 7}}`,
+			"the form for Go nodes: it can gain fields, and the structs in it need no registration"),
+		typed(`Guest{7}, in a registered type or a reply`, Guest{7}, "#{age => 7}", "%{age: 7}",
+			"with unexported fields: a binary, by its text, binary or JSON marshalers"),
 		typed(`"{}": Point{1, 2}`, Point{1, 2}, "{1,2}", "{1, 2}", ""),
 		typed(`"#{}": Limits{5}`, Limits{5}, "#{max => 5}", "%{max: 5}", ""),
 		typed(`"[]": Options{true, 3}`, Options{true, 3}, "[{debug,true},{level,3}]", "[debug: true, level: 3]", "", etf.List{atom("debug"), etf.Tuple{atom("level"), 3}}),
