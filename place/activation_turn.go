@@ -141,6 +141,9 @@ func loadState(state savedState, r store.Record, elements []store.Element) (diff
 
 // Begin implements turn.Gate.
 func (a *activation) Begin(m turn.Message) bool {
+	if m.WireError != nil {
+		a.reportLocalMessage(m)
+	}
 	a.mu.Lock()
 	wasOpen := a.open
 	refused := m.NewCall && a.phase != running

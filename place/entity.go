@@ -34,8 +34,8 @@ type entityKind struct {
 // a key has at most one valid holder. start is its constructor; Key says for whom it is. It has 30 seconds unless
 // [StartTimeout] says otherwise. The other options of a Singleton apply, too, except Prefer and Takeover.
 //
-// Messages come from other nodes, too: give each type to banyan.RegisterCall, and structs in answers to
-// banyan.RegisterType, when the program starts.
+// Messages come from other nodes, too: register each with banyan.RegisterCall or banyan.RegisterCast when the program
+// starts. A node logs a warning for a message that could not cross nodes, even if it runs alone.
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
 	d := declare(name, append([]Option{option{"", func(d *declaration) { d.shards, d.startTimeout = defaultShards, defaultStartTimeout }}}, opts...))
 	k := &entityKind{d: d.withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}

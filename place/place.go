@@ -50,6 +50,8 @@ type Placer struct {
 	work     sync.WaitGroup
 	closing  atomic.Bool
 	closed   chan struct{}
+
+	localMessages localMessages
 }
 
 // Start makes this node take part in the placement of processes: it runs those that fall to it, and finds the others.
