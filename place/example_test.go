@@ -30,7 +30,7 @@ var numbers = place.Singleton("numbers", func(context.Context, *banyan.Self) (*N
 	return &Numbers{Last: 100}, nil // of the first one ever: afterwards Last is set to what was saved
 }, place.Saved())
 
-func init() { banyan.RegisterCall[Next]("next") } // it travels between nodes
+func init() { banyan.RegisterCall[Next]("%next") } // it travels between nodes
 
 // A cluster of one node; with more, each runs the same program. Expect then lists them all, and Discovery finds them.
 func Example() {

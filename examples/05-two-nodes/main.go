@@ -3,7 +3,7 @@
 // Chapter 5: two nodes.
 //
 // A call to a server on another node is the same line. What is new is around it: messages are registered, so that they have
-// a name on the wire (and Erlang can send them too: Greet is the tuple {greet, <<"...">>}); nodes share a cookie; and a
+// a name on the wire (with "%" in front, a message can gain fields in a rolling update); nodes share a cookie; and a
 // connection can be lost, which every link, monitor and call across it is told at once.
 //
 // For once both nodes are in one program. They find each other through epmd, Erlang's port mapper: the one that runs on
@@ -50,7 +50,7 @@ func (m Greet) Call(g *Greeter, self *banyan.Self) (string, error) {
 var ErrNobody = errors.New("nobody is there to greet")
 
 func init() {
-	banyan.RegisterCall[Greet]("greet")
+	banyan.RegisterCall[Greet]("%greet")
 	banyan.RegisterError("greeter.nobody", ErrNobody)
 }
 

@@ -48,7 +48,7 @@ func (m Serve) Call(d *Desk, self *banyan.Self) (string, error) {
 // desks is the group of all desks, on all nodes.
 var desks = pg.In[*Desk](pg.Default, banyan.Atom("desks"))
 
-func init() { banyan.RegisterCall[Serve]("serve") }
+func init() { banyan.RegisterCall[Serve]("%serve") }
 
 // join makes a node a member, with a desk. The cluster's secret is the cookie, which both know already.
 func join(ctx context.Context, n *banyan.Node, cfg cluster.Config) (*cluster.Cluster, error) {

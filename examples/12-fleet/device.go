@@ -83,12 +83,10 @@ func (m Report) Cast(d *Device, _ *banyan.Self) error {
 
 func init() {
 	banyan.RegisterCall[Report]("fleet_report")
-	place.RegisterReminder[Report]("fleet_report")
-	banyan.RegisterCall[Read]("fleet_read")
-	banyan.RegisterCall[Remind]("fleet_remind")
-	banyan.RegisterType[Reading]("fleet_reading")
-	banyan.RegisterCall[ReadTicks]("fleet_ticks")
-	banyan.RegisterType[Ticks]("fleet_ticks_reading")
+	place.RegisterReminder[Report]("fleet_report") // stored reminders have this name, so it stays
+	banyan.RegisterCall[Read]("%fleet_read")
+	banyan.RegisterCall[Remind]("%fleet_remind")
+	banyan.RegisterCall[ReadTicks]("%fleet_ticks")
 }
 
 // leader counts seconds for the whole fleet. The cluster has one.

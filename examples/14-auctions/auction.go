@@ -121,12 +121,11 @@ func (a *Auction) tell(self *banyan.Self) error {
 func watching(item string) pg.Group[*Watcher] { return pg.In[*Watcher](pg.Default, "auction "+item) }
 
 func init() {
-	banyan.RegisterCall[Open]("auction_open")
-	banyan.RegisterCall[Bid]("auction_bid")
-	banyan.RegisterCall[Look]("auction_look")
-	banyan.RegisterCast[News]("auction_news")
-	place.RegisterReminder[Close]("auction_close")
-	banyan.RegisterType[State]()
+	banyan.RegisterCall[Open]("%auction_open")
+	banyan.RegisterCall[Bid]("%auction_bid")
+	banyan.RegisterCall[Look]("%auction_look")
+	banyan.RegisterCast[News]("%auction_news")
+	place.RegisterReminder[Close]("auction_close") // stored reminders have this name, so it stays
 	banyan.RegisterError("auction_unknown", ErrUnknown)
 	banyan.RegisterError("auction_closed", ErrClosed)
 	banyan.RegisterError("auction_open", ErrOpen)

@@ -30,9 +30,8 @@ func NewAuction(context.Context, *banyan.Self) (*Auction, error) { return &Aucti
 
 var auctions = place.Entities("auction", NewAuction, place.Transactional())
 
-func init() { // what travels between nodes: each message, and each struct in a message or an answer
-	banyan.RegisterCall[Bid]("bid")
-	banyan.RegisterType[Auction]("auction")
+func init() { // one line for each message; it covers the reply too
+	banyan.RegisterCall[Bid]("%bid")
 }
 
 func routes(*service.Service) http.Handler {
