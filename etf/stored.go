@@ -18,7 +18,7 @@ func readField(f reflect.StructField, term []byte, p unsafe.Pointer) error {
 		return err
 	}
 	planMu.Lock()
-	c := compiler{seen: map[planKey]*plan{}}
+	c := compiler{seen: map[planKey]*plan{}, generation: typereg.Generation()}
 	field, err := c.plan(f.Type, tag.as, f.Name)
 	planMu.Unlock()
 	if err != nil {

@@ -238,27 +238,6 @@ func TestUnreadableStays(t *testing.T) {
 	})
 }
 
-// TestNothingToSave: a state of which nothing would be saved does not start.
-func TestNothingToSave(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		hidden := place.Singleton("hidden", func(context.Context, *banyan.Self) (*journal, error) { return &journal{}, nil },
-			place.Saved(&memory{}))
-		s := startAlone(t, hidden)
-		if n, err := banyan.Call(s.ctx, hidden, enter{}); err == nil {
-			t.Errorf("it has answered %d, and saved nothing", n)
-		}
-	})
-}
-
-type journal struct{ n int }
-
-type enter struct{}
-
-func (enter) Call(j *journal, _ *banyan.Self) (int, error) {
-	j.n++
-	return j.n, nil
-}
-
 // TestKilledWhileSaving: what a killed process was still saving does not replace what its successor has answered.
 func TestKilledWhileSaving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

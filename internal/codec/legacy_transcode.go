@@ -222,7 +222,12 @@ func (t *transcoder) tuple(typ reflect.Type, layout []member, earlier [][]string
 	find := func(n int) int { return slices.IndexFunc(orders, func(o []string) bool { return len(o) == n }) }
 	_, form, _ := typereg.Name(typ)
 	named := size > 0 && form != typereg.Tuple && !slices.Contains([]etf.Atom{"", "true", "false", "nil", "undefined"}, t.atom())
-	if named && (form == typereg.Record || find(size-1) >= 0 || find(size) < 0) {
+	if i := find(size); named && form != typereg.Record && find(size-1) < 0 && i >= 0 { // a field may be an atom
+		first := findMember(layout, orders[i][0])
+		named = first == nil || first.field == nil ||
+			!slices.Contains([]class{classString, classInterface, classStruct, classOpaque}, first.field.plan.pointee().class)
+	}
+	if named {
 		size, err = size-1, t.d.Skip()
 	}
 	i := find(size)

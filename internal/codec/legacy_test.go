@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package codec
+
+import (
+	"errors"
+	"math/big"
+	"net/netip"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/typereg"
+)
+
+// The types of a program of an earlier release, with one struct in each form.
+type (
+	tupleLine struct{ Count, Cents int }
+	pairLine  struct {
+		Gift  bool
+		Cents int
+	}
+	mapLine struct {
+		OrderID int
+		Wait    time.Duration `etf:",ms"`
+		Addr    netip.Addr    `etf:"ip,text"`
+		Note    string        `etf:",omitempty"`
+		Inner   *tupleLine
+	}
+	keywordLine struct{ Cents int }
+	Base        struct{ Owner string }
+	released    struct {
+		Base
+		Tuples   []tupleLine
+		Pair     pairLine
+		Maps     map[string]mapLine
+		Keywords keywordLine
+		Nil      *tupleLine
+		Small    []int
+		At       time.Time
+		Big      *big.Int
+		History  []event
+		Empty    map[string]int
+	}
+)
+
+func init() {
+	for t, name := range map[reflect.Type]string{reflect.TypeFor[tupleLine](): "line", reflect.TypeFor[pairLine](): "{}",
+		reflect.TypeFor[mapLine](): "", reflect.TypeFor[keywordLine](): "[]", reflect.TypeFor[Base](): "base"} {
+		if err := typereg.Register(t, name); err != nil {
+			panic(err)
+		}
+	}
+}
+
+func releasedSample() *released {
+	return &released{Base{"ann"}, []tupleLine{{2, 499}}, pairLine{true, 3},
+		map[string]mapLine{"a": {7, time.Second, netip.MustParseAddr("10.0.0.1"), "", &tupleLine{1, 2}}}, keywordLine{4}, nil, []int{1, 2},
+		time.Unix(5, 0).UTC(), new(big.Int).Lsh(big.NewInt(1), 100), []event{paid{1}, &refunded{"late"}}, nil}
+}
+
+// writeReleased encodes a state as earlier releases did.
+func writeReleased(t testing.TB, ptr any) *disk { //lint:any a state
+	var list etf.List
+	for f, v := range reflect.ValueOf(ptr).Elem().Fields() {
+		term, err := etf.Marshal(v.Interface())
+		if err != nil {
+			t.Fatal(err)
+		}
+		list = append(list, etf.Tuple{f.Name, term})
+	}
+	data, err := etf.Marshal(list)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &disk{data: data}
+}
+
+// readReleased decodes a state as earlier releases did.
+func readReleased(d *disk, ptr any) error { //lint:any a state
+	fields, err := legacyFields(d.data)
+	for _, f := range fields {
+		if v := reflect.ValueOf(ptr).Elem().FieldByName(f.name); v.IsValid() {
+			err = errors.Join(err, etf.Unmarshal(f.term, v.Addr().Interface()))
+		}
+	}
+	return err
+}
+
+func TestReleasedStatesOpenWhole(t *testing.T) {
+	d := writeReleased(t, releasedSample())
+	equal(t, read[released](t, d), *releasedSample())
+	made := &released{Empty: map[string]int{"default": 1}}
+	d.open(t, made)
+	equal(t, made.Empty, map[string]int{})
+
+	d.save(t, d.open(t, &struct{ Base }{}), unlimited) // the other fields pass through as terms
+	equal(t, read[released](t, d), *releasedSample())
+}
+
+func TestTuplesAreReadByTheFirstSchema(t *testing.T) {
+	type changedLine struct { // not registered
+		Tax   int
+		Price int `place:"Cents"`
+		Count int
+	}
+	type state[L any] struct{ Tuples []L }
+	d := writeReleased(t, &state[tupleLine]{[]tupleLine{{2, 499}}})
+	var s state[changedLine]
+	if _, err := d.start(&s, nil); err == nil || !strings.Contains(err.Error(), "field Tuples[0]: an earlier release stored it as a tuple of 2") {
+		t.Errorf("without the history: %v", err)
+	}
+	if _, err := d.start(&s, nil, schemaOf[state[tupleLine]](t)); err != nil {
+		t.Fatal(err)
+	}
+	equal(t, s.Tuples, []changedLine{{0, 499, 2}})
+}
+
+func TestReleasedBuildsReadWhatIsWrittenForThem(t *testing.T) {
+	type next struct {
+		Tuples []tupleLine
+		At     time.Time
+		Added  []line // has no term
+	}
+	d := writeReleased(t, &struct {
+		Tuples []tupleLine
+		Small  []int
+	}{nil, []int{1}})
+	want := &next{}
+	tr := d.open(t, want)
+	*want = next{[]tupleLine{{1, 2}}, time.Unix(5, 0).In(time.FixedZone("X", 60)), []line{{"a", 1}}}
+	d.save(t, tr, Target{Limit: 1000, Legacy: true})
+	equal(t, read[next](t, d), *want)
+	var old released
+	if err := readReleased(d, &old); err != nil || !old.At.Equal(want.At) {
+		t.Errorf("%+v, %v", old, err)
+	}
+	equal(t, old.Tuples, want.Tuples)
+	equal(t, old.Small, []int{1})
+	if readReleased(d, &struct{ Added []int }{}) == nil {
+		t.Error("a field without a term was read")
+	}
+}
+
+func TestStateThatFittedAsTuplesStillFits(t *testing.T) {
+	type verbose struct{ Lines []pairLine }
+	typ, err := StateType(reflect.TypeFor[*verbose]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, warnings := &verbose{make([]pairLine, 1000)}, 0
+	tr := typ.New(reflect.ValueOf(s), nil, func(error) { warnings++ })
+	if err := tr.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	d := &disk{}
+	d.save(t, tr, Target{Limit: len(writeReleased(t, s).data)})
+	if equal(t, read[verbose](t, d), *s); warnings != 1 {
+		t.Errorf("%d warnings", warnings)
+	}
+}
