@@ -420,6 +420,9 @@ func (m *member) begin(ctx context.Context) error {
 		if _, _, twin := m.survey(ctx); twin != "" { // others may have come since, under names that only they know
 			return m.copyOf(twin)
 		}
+		if over := m.db.rest(ctx, tick); over != nil { // an attempt fails at once if the other nodes refuse connections
+			return errors.Join(err, over)
+		}
 	}
 }
 
