@@ -103,9 +103,6 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	if err != nil {
 		return err
 	}
-	if err := c.awaitMajority(ctx, m); err != nil {
-		return err
-	}
 	d, err := db.Start(ctx, node, db.Options{Dir: filepath.Join(c.dir, c.names[i]), Expect: expect})
 	if err != nil {
 		return err
@@ -128,22 +125,6 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		}
 	}
 	return err
-}
-
-// awaitMajority waits until a node sees a majority of the cluster. Without one, db.Start retries without a delay,
-// which would stop virtual time.
-func (c *Cluster) awaitMajority(ctx context.Context, m *cluster.Cluster) error {
-	for {
-		up := 1 + peers(m)
-		if up > len(c.names)/2 {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%d of %d nodes are up: %w", up, len(c.names), db.ErrNoQuorum)
-		case <-time.After(propagationTime):
-		}
-	}
 }
 
 // peers counts the other nodes that a node can use.
