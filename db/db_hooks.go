@@ -8,6 +8,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/dbhook"
 )
@@ -21,6 +24,15 @@ func init() {
 		Reached:         reached,
 		ResolvePrepared: resolvePrepared,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
+	}
+	dbhook.InMemory = inMemory
+}
+
+func inMemory() dbhook.StartFunc[*banyan.Node, Options, *DB] {
+	fs := vfs.NewMem()
+	return func(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
+		o.Dir = "db"
+		return start(ctx, node, fs, o)
 	}
 }
 

@@ -31,3 +31,11 @@ const (
 
 // Hooks is the [API], set when package db is initialized.
 var Hooks any //lint:any an API of the types of db
+
+// StartFunc is db.Start on a fixed directory, which replaces Options.Dir. Node is *banyan.Node, Options is db.Options
+// and DB is *db.DB. The caller must close one database before it starts the next.
+type StartFunc[Node, Options, DB any] func(context.Context, Node, Options) (DB, error)
+
+// InMemory is a function without arguments that returns a [StartFunc] on a new directory in memory. The directory keeps
+// its files after the database is closed. InMemory is set when package db is initialized.
+var InMemory any //lint:any a function of the types of db

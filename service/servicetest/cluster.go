@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -19,20 +18,25 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
 
+type startDBFunc = dbhook.StartFunc[*banyan.Node, db.Options, *db.DB]
+
+var inMemory = dbhook.InMemory.(func() startDBFunc)
+
 // Cluster is the nodes of one test. They are numbered from 0.
 type Cluster struct {
 	// Sim is the simulated network: it cuts links, and delays what goes over them.
 	Sim *banyantest.Sim
 
-	t     *testing.T
-	names []string
-	dir   string // has a database directory for each node
+	t       *testing.T
+	names   []string
+	startDB []startDBFunc // by node; each keeps the files of its database across restarts
 
 	stopping sync.Map // has each *banyan.Node that has begun to stop, also if the test killed it through Sim
 
@@ -51,13 +55,14 @@ const (
 )
 
 // Run starts a cluster of the given number of nodes that all declare placed, and calls f. Each node keeps its database
-// in a temporary directory. If a node does not start, the test fails with the error and f is not called.
+// in memory, across restarts. If a node does not start, the test fails with the error and f is not called.
 func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &Cluster{t: t, dir: t.TempDir(), ends: make([]func(), nodes), parts: make([]*service.Service, nodes)}
+		c := &Cluster{t: t, ends: make([]func(), nodes), parts: make([]*service.Service, nodes)}
 		for i := range nodes {
 			c.names = append(c.names, fmt.Sprintf("n%d@sim", i))
+			c.startDB = append(c.startDB, inMemory())
 		}
 		c.Sim = banyantest.Cluster(t, banyantest.Nodes(c.names...))
 		defer func() {
@@ -103,7 +108,7 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	if err != nil {
 		return err
 	}
-	d, err := db.Start(ctx, node, db.Options{Dir: filepath.Join(c.dir, c.names[i]), Expect: expect})
+	d, err := c.startDB[i](ctx, node, db.Options{Expect: expect})
 	if err != nil {
 		return err
 	}
