@@ -363,9 +363,9 @@ func (a *activation) sendCast(c turn.Cast) {
 	}
 }
 
-// committed receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of acknowledged
-// changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been acknowledged: the
-// process restarts.
+// committed receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of
+// acknowledged changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been
+// acknowledged: the process restarts.
 func (a *activation) committed(r sequenced, elements int, err error) {
 	a.mu.Lock()
 	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self

@@ -60,9 +60,13 @@
 // [SavedOnMove] replies do not wait, and a crash loses recent changes. Without any of them each start is from the
 // constructor. Each of these options takes a [Store] in place of the database.
 //
-// The state is what its Snapshot method returns, or else the exported fields of a pointer to a struct. The constructor
-// runs first; then Restore is called, or the fields are set. A stored state that cannot be read fails the start, and is
-// not changed. A turn that panics or is interrupted is never saved.
+// The state is its exported fields, or what its Snapshot method returns. The constructor runs first; then the fields
+// are set, or Restore is called. A stored state that cannot be read fails the start, and is not changed. A turn that
+// panics or is interrupted is never saved.
+//
+// Fields are matched by name, or by the name in a tag such as `place:"Balance"`; the tag "-" excludes a field. Fields
+// that a build does not know are kept, unless it declares [Drop]. [Start] refuses a type that cannot be saved, or that
+// does not fit those of earlier builds. A [Map] stores a large collection by element. docs/state.md is the guide.
 //
 // # At most one
 //

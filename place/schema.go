@@ -21,8 +21,8 @@ import (
 // one field and adds a similar one, because that looks like a rename.
 //
 // A path has the stored names with dots between them, through any pointers and containers: "Balance", "Lines.Tax". For
-// the message of a reminder it begins with the registered name and a colon: "cart_expire:Reason". A field is dropped
-// wherever its struct type occurs.
+// the message of a reminder it begins with the registered name and a colon: "%cart_expire:Reason". A field is
+// dropped wherever its struct type occurs.
 func Drop(paths ...string) Option {
 	paths = slices.Clone(paths)
 	return option{"", func(d *declaration) { d.dropped = append(d.dropped, paths...) }}

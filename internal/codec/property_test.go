@@ -17,7 +17,7 @@ import (
 
 var seeds = flag.Int("seeds", 300, "the number of seeds for the property tests")
 
-// generator makes types and values from a seed. The types come in pairs: the newer one has more fields, in another order.
+// generator makes types and values from a seed. Types come in pairs: the newer has more fields, in another order.
 type generator struct {
 	*rand.Rand
 	names, numbers int

@@ -43,8 +43,8 @@ func (t *Tracker) Load(data []byte) (Loaded, error) {
 	return Loaded{d.missing, d.renames}, err
 }
 
-// Adopt is Load for a state that decodes data itself, in restore. The unknown fields are kept all the same. restore gets
-// the data with names in place of the positions of tuples. It reports whether the result differs from the data.
+// Adopt is Load for a state that decodes data itself, in restore. The unknown fields are kept all the same. restore
+// gets the data with names in place of the positions of tuples. It reports whether the result differs from the data.
 func (t *Tracker) Adopt(data []byte, restore func([]byte) error) (differs bool, err error) {
 	plain := t.typ.New(reflect.New(t.typ.plan.typ), t.rules, t.lossy)
 	loaded, err := plain.Load(data)

@@ -230,7 +230,7 @@ func (t *Type) Unmarshal(data []byte, v reflect.Value, rules *Rules) error {
 	return err
 }
 
-// Read sets the saved fields of the addressable state v that data has, or none after an error. It ignores unknown fields.
+// Read sets the saved fields of the addressable state v that data has, or none after an error.
 func (t *Type) Read(data []byte, v reflect.Value) error {
 	_, err := t.read(&decoder{}, data, v)
 	return err

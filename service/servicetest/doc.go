@@ -34,11 +34,10 @@
 // # Call across builds
 //
 // Call through a node with the declaration and the message types of the build on that node. The call reaches an entity
-// of the other build if both builds register the message under the same tuple name with the same number of fields:
+// of the other build if both builds register the message under the same name:
 //
-//	banyan.RegisterCall[v1.AddItem]("add_item")
-//	banyan.RegisterCall[AddItem]("add_item")
+//	banyan.RegisterCall[v1.AddItem]("%cart_add")
+//	banyan.RegisterCall[AddItem]("%cart_add")
 //
-// Otherwise the call returns banyan.ErrNotUnderstood. Two types in one test binary cannot share a __struct__ name. For
-// such messages, move the key to a node of the caller's build first.
+// Otherwise the call returns banyan.ErrNotUnderstood.
 package servicetest
