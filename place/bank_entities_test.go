@@ -72,7 +72,7 @@ func newBankBooks() bankBooks {
 	return bankBooks{Balance: bankOpening}
 }
 
-// bankPut sets an element of a map that may be nil. A map that was empty when it was saved is nil after a load.
+// bankPut sets an element of a map that the constructor leaves nil.
 func bankPut[V any](m *map[string]V, key string, value V) {
 	if *m == nil {
 		*m = map[string]V{}

@@ -9,6 +9,9 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
+	"math/big"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -104,6 +107,7 @@ func init() {
 	banyan.RegisterCall[showOwn]("sample own")
 	banyan.RegisterCall[showAccount]("sample account")
 	banyan.RegisterCall[sampleChange]("sample change")
+	banyan.RegisterCall[handle[sampleArchive]]("%handle")
 	place.RegisterReminder[samplePayment]("sample payment")
 }
 
@@ -144,12 +148,33 @@ func TestSavedStatesOpen(t *testing.T) {
 	})
 }
 
+// sampleArchive has a value of each sort that the CBOR format tags.
+type sampleArchive struct {
+	At     time.Time
+	Addr   netip.Addr
+	Big    *big.Int
+	Empty  map[string]int
+	Meta   any //lint:any part of the format
+	Orders place.Map[string, purchase]
+}
+
+func (s *sampleArchive) fill() {
+	s.At, s.Addr, s.Big = time.Unix(1e9, 5).In(time.FixedZone("X", 3600)), netip.MustParseAddr("10.0.0.1"), big.NewInt(-7)
+	s.Empty, s.Meta = map[string]int{}, samplePayment{3}
+	s.Orders.Set("a", purchase{5, true, []string{"note"}})
+}
+
+func (s *sampleArchive) String() string {
+	return fmt.Sprintf("%v %v %v %#v %#v %v", s.At, s.Addr, s.Big, s.Empty, s.Meta, maps.Collect(s.Orders.All()))
+}
+
 // sampleProgram is what wrote the samples of format 4. They are written at the beginning of a bubble's time, and read
 // an hour later.
 type sampleProgram struct {
 	accounts, visits *place.Kind[*sampleAccount]
 	total            *place.Single[*sampleAccount]
-	due              int64 // of the reminder of "bob"
+	archives         *place.Kind[*sampleArchive] // not in the first sample
+	due              int64                       // of the reminder of "bob"
 }
 
 func newSampleProgram() sampleProgram {
@@ -157,40 +182,56 @@ func newSampleProgram() sampleProgram {
 		accounts: place.Entities("account", newSampleAccount, place.Transactional(), place.Shards(4)),
 		visits:   place.Entities("visit", newSampleAccount, place.Saved(), place.Shards(2), place.ExpireAfter(time.Hour+40*time.Second)),
 		total:    place.Singleton("total", newSampleAccount, place.Transactional()),
+		archives: place.Entities("archive", zeroState[sampleArchive], place.Transactional(), place.Shards(1)),
 		due:      time.Date(2000, 1, 1, 1, 0, 30, 0, time.UTC).Unix(),
 	}
 }
 
-func (p sampleProgram) placed() []place.Placed { return []place.Placed{p.accounts, p.visits, p.total} }
+func (p sampleProgram) placed() []place.Placed {
+	return []place.Placed{p.accounts, p.visits, p.total, p.archives}
+}
 
-// TestFormat4Opens reads a database directory of format 4 and a backup of version 2.
+// TestFormat4Opens reads database directories of format 4 and backups of version 2, with states as Erlang terms and as
+// CBOR.
 func TestFormat4Opens(t *testing.T) {
+	t.Run("terms", func(t *testing.T) { openSample(t, "testdata/format-4", &sampleArchive{}) })
+	t.Run("cbor", func(t *testing.T) {
+		archive := &sampleArchive{}
+		archive.fill()
+		openSample(t, "testdata/format-4-cbor", archive)
+	})
+}
+
+func openSample(t *testing.T, name string, archive *sampleArchive) {
 	t.Run("directory", func(t *testing.T) {
-		dir := unzipSample(t, "testdata/format-4.zip")
+		dir := unzipSample(t, name+".zip")
 		if format, err := os.ReadFile(filepath.Join(dir, sampleNode, "format")); err != nil || string(format) != "4\n" {
 			t.Fatalf("the sample has format %q, %v", format, err)
 		}
 		synctest.Test(t, func(t *testing.T) {
 			pass(time.Hour)
 			p := newSampleProgram()
-			p.check(t, openNodes(t, dir, []string{sampleNode}, nil, p.placed()...))
+			p.check(t, openNodes(t, dir, []string{sampleNode}, nil, p.placed()...), archive)
 		})
 	})
 	t.Run("backup", func(t *testing.T) {
-		backup, err := os.ReadFile("testdata/format-4.backup")
+		backup, err := os.ReadFile(name + ".backup")
 		if err != nil || !strings.HasPrefix(string(backup), "banyan db backup 2\n") {
 			t.Fatalf("the sample begins with %.19q, %v", backup, err)
 		}
 		synctest.Test(t, func(t *testing.T) {
 			pass(time.Hour)
 			p := newSampleProgram()
-			p.check(t, restored(t, three, backup, p.placed()...))
+			p.check(t, restored(t, three, backup, p.placed()...), archive)
 		})
 	})
 }
 
-func (p sampleProgram) check(t *testing.T, s *shop) {
+func (p sampleProgram) check(t *testing.T, s *shop, archive *sampleArchive) {
 	ctx := s.sim.Node(sampleNode).Context(t.Context())
+	var got string
+	err := turnOf(ctx, p.archives.Of("ann"), func(s *sampleArchive, _ *banyan.Self) error { got = s.String(); return nil })
+	expectReply(t, "archive", archive.String())(got, err)
 	expectReply(t, "singleton", "{350 0}")(banyan.Call(ctx, p.total, showAccount{}))
 	expectReply(t, "entity", "{100 0}")(banyan.Call(ctx, p.accounts.Of("ann"), showAccount{}))
 	expectReply(t, "deleted entity", "{0 0}")(banyan.Call(ctx, p.accounts.Of("gone"), showAccount{}))
@@ -222,7 +263,8 @@ func TestWriteSample(t *testing.T) {
 		}
 		expectReply(t, "visit", "")(banyan.Call(ctx, p.visits.Of("ann"), sampleChange{Cents: 1}))
 		expectReply(t, "total", "")(banyan.Call(ctx, p.total, sampleChange{Cents: 350}))
-		if err := errors.Join(p.accounts.Delete(ctx, "gone"), s.dbs[sampleNode].Backup(ctx, &backup)); err != nil {
+		err := turnOf(ctx, p.archives.Of("ann"), func(s *sampleArchive, _ *banyan.Self) error { s.fill(); return nil })
+		if err := errors.Join(err, p.accounts.Delete(ctx, "gone"), s.dbs[sampleNode].Backup(ctx, &backup)); err != nil {
 			t.Fatal(err)
 		}
 	})

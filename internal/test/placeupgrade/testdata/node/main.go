@@ -62,7 +62,7 @@ func newLedger(context.Context, *banyan.Self) (*Ledger, error) {
 func (l *Ledger) add(id string) {
 	e := Entry{id, time.Now()}
 	l.Entries = append(l.Entries, e)
-	if l.Counts == nil { // a map that was empty when it was saved
+	if l.Counts == nil { // a map that was empty when the released build saved it
 		l.Counts = map[string]int{}
 	}
 	l.Counts[id[:1]]++

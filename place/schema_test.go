@@ -1,0 +1,223 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/supervisor"
+)
+
+// attempt restarts package place on the only node of s, and returns the error if the build is refused.
+func (s *shop) attempt(placed ...place.Placed) error {
+	name := s.names[0]
+	s.placers[name].Close()
+	p, err := place.Start(s.t.Context(), s.members[name], s.dbs[name], placed...)
+	if err == nil {
+		s.placers[name] = p
+	}
+	return err
+}
+
+func openOne(t *testing.T, placed ...place.Placed) *shop {
+	return openNodes(t, "", three[:1], nil, placed...)
+}
+
+type writeOnly struct{ N int }
+
+func (*writeOnly) Snapshot() (int, []byte, error) { return 1, nil, nil }
+
+type snapshotOfMap struct {
+	sampleOwn
+	Orders place.Map[int, int]
+}
+
+type (
+	alarmed  struct{ N int }
+	badAlarm struct{ Until struct{ hours int } }
+)
+
+func (m badAlarm) Cast(s *alarmed, _ *banyan.Self) error { s.N = m.Until.hours; return nil }
+
+func init() { place.RegisterReminder[badAlarm]("%bad_alarm") }
+
+func TestUnsavableTypesAreRefusedAtStart(t *testing.T) {
+	type hidden struct{ _ int }
+	type job struct{ Done chan bool }
+	type queue struct{ Jobs []job }
+	type byPointer struct{ Seen map[*int]bool }
+	synctest.Test(t, func(t *testing.T) {
+		s := openOne(t)
+		for want, placed := range map[string]place.Placed{
+			"field Jobs[].Done: a chan bool cannot be saved": build[queue](),
+			"no exported field": place.Singleton("one", zeroState[hidden], place.Saved()),
+			`child "worker": its state: state *place_test.queue cannot be saved`: place.Tree("tree", supervisor.OneForOne,
+				place.Child(supervisor.Worker("worker", zeroState[queue]), place.SavedOnMove())),
+			"has Snapshot but no Restore":                  build[writeOnly](),
+			"which Snapshot cannot save":                   build[snapshotOfMap](),
+			"field Seen[key]: a key with a *int":           build[byPointer](),
+			"field Orders: a place.Map needs place.Trans":  buildAs[ledger](place.SavedEvery(time.Second)),
+			"field Orders: a place.Map needs the database": buildAs[ledger](place.Transactional(&memory{})),
+			"still has Cents":                              build[ledger](place.Drop("Cents")),
+			`reminder "%bad_alarm" (place_test.badAlarm) cannot be saved: field Until.hours`: build[alarmed](),
+		} {
+			expectError(t, s.attempt(placed), want)
+		}
+		if err := s.attempt(buildAs[byPointer](place.Saved())); err != nil {
+			t.Errorf("what an earlier release accepted: %v", err)
+		}
+	})
+}
+
+type (
+	alarmV1 struct{ N int }
+	alarmV2 struct{ N int }
+	ringV1  struct{ Times int }
+	ringV2  struct{ Times string }
+)
+
+func (ringV1) Cast(*alarmV1, *banyan.Self) error { return nil }
+func (ringV2) Cast(*alarmV2, *banyan.Self) error { return nil }
+
+func init() {
+	place.RegisterReminder[ringV1]("%ring")
+	place.RegisterReminder[ringV2]("%ring")
+}
+
+func TestSchemaHistory(t *testing.T) {
+	type first struct{ A, N int }
+	type removed struct{ N int }
+	type reused struct {
+		A string
+		N int
+	}
+	type added struct{ B, N int }
+	type flagged struct {
+		N    int
+		Flag bool
+	}
+	type counted struct{ N, Flag int }
+	other := func(saving place.Option) place.Placed { return place.Singleton("other", zeroState[first], saving) }
+	synctest.Test(t, func(t *testing.T) {
+		s := openOne(t, build[first](), other(place.Saved()))
+		for i, step := range []struct {
+			placed []place.Placed
+			want   string
+		}{
+			{[]place.Placed{build[removed]()}, ""},
+			{[]place.Placed{build[reused]()}, "field A was int64 and is now string"}, // a sleeping entity may have it
+			{[]place.Placed{build[first]()}, ""},
+			{[]place.Placed{build[added]()}, "field A was removed and B was added"}, // the build that ran last has A
+			{[]place.Placed{build[removed]()}, ""},
+			{[]place.Placed{build[added]()}, ""},
+			// A refused build records none of its schemas.
+			{[]place.Placed{build[flagged](), place.Singleton("other", zeroState[reused], place.Saved())}, `"other": state`},
+			{[]place.Placed{build[counted](place.Drop("B"))}, ""},
+			{[]place.Placed{build[alarmV1]()}, ""},
+			{[]place.Placed{build[alarmV2]()}, `reminder "%ring" (place_test.ringV2) does not fit`},
+			{[]place.Placed{build[sampleOwn]()}, ""},
+			{[]place.Placed{build[struct{ C bool }]()}, "an earlier build saved it with Snapshot"},
+			{[]place.Placed{build[first]()}, ""},
+		} {
+			if err := s.attempt(step.placed...); step.want != "" {
+				expectError(t, err, step.want)
+			} else if err != nil {
+				t.Errorf("step %d: %v", i, err)
+			}
+		}
+	})
+}
+
+// TestRenameInStoreOfAnotherCluster has no history of schemas to go by.
+func TestRenameInStoreOfAnotherCluster(t *testing.T) {
+	type before struct{ Balance int }
+	type after struct{ Cents int }
+	store := place.Transactional(&memory{})
+	synctest.Test(t, func(t *testing.T) {
+		wallets := buildAs[before](store)
+		if err := turnOf(openOne(t, wallets).ctx(three[0]), wallets.Of("ann"), func(s *before, _ *banyan.Self) error {
+			s.Balance = 5000
+			return nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+	})
+	synctest.Test(t, func(t *testing.T) {
+		wallets := buildAs[after](store)
+		err := turnOf(openOne(t, wallets).ctx(three[0]), wallets.Of("ann"), func(*after, *banyan.Self) error { return nil })
+		expectError(t, err, "has the field Balance and lacks Cents", `place:"Balance"`)
+	})
+}
+
+type counting interface{ count() int }
+
+func (a *alarmV1) count() int { a.N++; return a.N }
+
+type countUp struct{}
+
+func (countUp) Call(c counting, _ *banyan.Self) (int, error) { return c.count(), nil }
+
+func TestStateBehindInterface(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		one := place.Singleton("one", func(context.Context, *banyan.Self) (counting, error) { return &alarmV1{}, nil }, place.Saved())
+		s := openOne(t, one)
+		for want := 1; want <= 2; want++ {
+			if n, err := banyan.Call(s.ctx(three[0]), one, countUp{}); n != want || err != nil {
+				t.Errorf("got %d, %v, want %d", n, err, want)
+			}
+			s.redeclare(one)
+		}
+	})
+}
+
+func TestUnsavableTurnIsRolledBack(t *testing.T) {
+	type unregistered struct{}
+	type page struct {
+		Edits int
+		Text  string
+		Meta  any //lint:any under test
+	}
+	for _, saving := range []place.Option{place.Transactional(), place.Saved()} {
+		synctest.Test(t, func(t *testing.T) {
+			pages := buildAs[page](saving)
+			s, log := openLogged(t, pages)
+			var process banyan.PID
+			write := func(from string, f func(*page)) error {
+				return turnOf(s.ctx(from), pages.Of("home"), func(p *page, self *banyan.Self) error {
+					if !process.IsZero() && process != self.PID() {
+						t.Error("the process has restarted")
+					}
+					process = self.PID()
+					p.Edits++
+					f(p)
+					return nil
+				})
+			}
+			for _, from := range three {
+				err := write(from, func(p *page) { p.Text = strings.Repeat("x", 4<<20) })
+				if expectError(t, err, "place.Map"); !errors.Is(err, place.ErrStateTooLarge) || errors.Is(err, banyan.ErrDied) {
+					t.Errorf("from %s: %v", from, err)
+				}
+			}
+			expectError(t, write(three[0], func(p *page) { p.Meta = unregistered{} }), "field Meta", "banyan.RegisterType")
+			if err := write(three[0], func(p *page) {
+				if p.Edits != 1 || p.Text != "" || p.Meta != nil {
+					t.Errorf("%d edits, %d bytes and %v are left of the failed turns", p.Edits-1, len(p.Text), p.Meta)
+				}
+				p.Text = strings.Repeat("x", 4<<20-5000) // just below the limit
+			}); err != nil {
+				t.Error(err)
+			}
+			if log.count("saved state is large") != 1 || log.count("field=Text") != 1 {
+				t.Error("want one warning that names the field")
+			}
+		})
+	}
+}
