@@ -91,9 +91,20 @@ func appendString(b []byte, s string) []byte {
 // entry is an encoded key and value.
 type entry struct{ key, value []byte }
 
+// sortEntries sorts by key, and reports whether the keys are distinct.
+func sortEntries(entries []entry) (distinct bool) {
+	slices.SortFunc(entries, func(x, y entry) int { return bytes.Compare(x.key, y.key) })
+	for i := 1; i < len(entries); i++ {
+		if bytes.Equal(entries[i-1].key, entries[i].key) {
+			return false
+		}
+	}
+	return true
+}
+
 // appendMap sorts the entries, which makes the encoding deterministic.
 func appendMap(b []byte, entries []entry) []byte {
-	slices.SortFunc(entries, func(x, y entry) int { return bytes.Compare(x.key, y.key) })
+	sortEntries(entries)
 	b = appendLen(b, majorMap, len(entries))
 	for _, e := range entries {
 		b = append(append(b, e.key...), e.value...)

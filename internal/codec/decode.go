@@ -285,6 +285,9 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 			k = k.with(string(f.key), below)
 		}
 	}
+	if k != nil && !sortEntries(k.fields) {
+		return nil, errDamaged
+	}
 	for i, f := range p.fields {
 		if !found[i] {
 			d.lacks(p, f, k)
