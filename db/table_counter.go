@@ -3,7 +3,9 @@
 package db
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
@@ -22,6 +24,24 @@ func Add[K any, V ~int | ~int64](tx *Tx, t *Table[K, V], k K, by V) error {
 		}
 	}
 	return tx.add(key, int64(by))
+}
+
+// checkAdded returns an error if the transaction was refused at key because it adds to a row that is not an integer.
+func (tx *Tx) checkAdded(key []byte) error {
+	if len(key) == 0 || !slices.ContainsFunc(tx.sorted(), func(p *part) bool { return p.writes[string(key)].Add }) {
+		return nil
+	}
+	err := tx.db.View(tx.ctx, func(view *Tx) error {
+		value, _, err := view.get(key)
+		if err == nil {
+			_, err = txn.Sum(value, 0)
+		}
+		return err
+	})
+	if errors.Is(err, txn.ErrNoCounter) {
+		return fmt.Errorf("db: add to the row with key %x: %w; convert the table with db.Convert", key, err)
+	}
+	return nil // the next attempt meets any other error
 }
 
 // add puts an addition on top of what the transaction has written.

@@ -229,6 +229,34 @@ func TestAddRefusesOtherEncodings(t *testing.T) {
 	}
 }
 
+// TestAddToRetypedRow adds to a row that an earlier build stored as a float.
+func TestAddToRetypedRow(t *testing.T) {
+	d := openOn(t, vfs.NewMem())
+	before, other := table[int, float64](t, d, "totals"), partitioned[int, int](t, d, "other")
+	update(t, d, func(tx *Tx) error { return before.Put(tx, 1, 1.5) })
+	after, err := NewTable[int, int64](t.Context(), d, "totals", ValueType("float64"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, rows := range []int{0, 20} { // in one group, and in several
+		err := d.Update(t.Context(), func(tx *Tx) error {
+			for key := range rows {
+				if err := other.Put(tx, key, 1); err != nil {
+					return err
+				}
+			}
+			return Add(tx, after, 1, 5)
+		})
+		if err == nil || !strings.Contains(err.Error(), "is not an integer") {
+			t.Errorf("got %v", err)
+		}
+	}
+	update(t, d, func(tx *Tx) error { return Add(tx, after, 2, 5) })
+	if got, _, err := before.viewed(t.Context(), 1); got != 1.5 || err != nil || len(rows(t, d, other, Range[int]{}, false)) != 0 {
+		t.Errorf("the refused transactions have written: got %v, %v", got, err)
+	}
+}
+
 func TestKeyOfNamedBytes(t *testing.T) {
 	type octet byte
 	d := openOn(t, vfs.NewMem())

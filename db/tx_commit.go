@@ -34,6 +34,9 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 			}
 			return nil
 		}
+		if err := tx.checkAdded(out.Key); err != nil {
+			return err
+		}
 		if err := d.again(ctx, tx, attempt, out); err != nil {
 			return err
 		}

@@ -16,6 +16,15 @@ func (s *step) check() (Outcome, error) {
 	if key, err := Check(s.Entry, s.r, false); err != nil || key != nil {
 		return Outcome{Verdict: Conflict, Key: key}, err
 	}
+	for _, w := range s.Writes {
+		if !w.Add {
+			continue
+		}
+		// An error while the entry is applied would stop every replica.
+		if _, err := s.add(w); errors.Is(err, ErrNoCounter) {
+			return Outcome{Verdict: Conflict, Key: w.Key}, nil
+		}
+	}
 	return s.free()
 }
 

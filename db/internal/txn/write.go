@@ -71,12 +71,15 @@ func (s *step) add(wr Write) ([]byte, error) {
 	return Sum(nil, wr.By)
 }
 
+// ErrNoCounter is the error of an addition to a row that is not an integer.
+var ErrNoCounter = errors.New("the stored value is not an integer")
+
 // Sum adds to a stored integer, as it adds up in an int64. No value is 0.
 func Sum(value []byte, by int64) ([]byte, error) {
 	var n int64
 	if len(value) > 0 {
 		if err := etf.Unmarshal(value, &n); err != nil {
-			return nil, fmt.Errorf("txn: a counter is damaged: %w", err)
+			return nil, fmt.Errorf("%w: %w", ErrNoCounter, err)
 		}
 	}
 	return etf.Marshal(n + by)
