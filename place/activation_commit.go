@@ -18,8 +18,9 @@ import (
 )
 
 // This file is the output gate. A turn that changes the record stages it under the next sequence number. One save is
-// under way at a time and takes the newest staged record, so it covers all turns that completed meanwhile. The output
-// of a turn, also of one that changed nothing, waits in a queue until the number that was staged at its end is durable.
+// under way at a time and takes the newest staged record, so it covers all turns that completed meanwhile, unless their
+// changes to a Map exceed a commit. The output of a turn, also of one that changed nothing, waits in a queue until the
+// number that was staged at its end is durable.
 
 // commitState is guarded by activation.mu.
 type commitState struct {
@@ -27,15 +28,15 @@ type commitState struct {
 	turn   uint64 // counts turns, the constructor first; likewise
 	called bool   // the open turn has made a blocking call
 
-	staged, durable sequenced       // durable.seq <= staged.seq
-	unsaved         []store.Element // the changes to tables between durable and staged; only appended to and cut
-	saving          bool            // a save is under way, or waits to be retried
-	failures        int             // of saves, in a row
-	failed          error           // a save has failed for good: nothing more is saved or released
-	checkpoint      *store.Record   // terminating: the state before Terminate, if that is not saved yet
-	final           bool            // no further record will be staged
-	erased          bool            // the key was deleted
-	lastTurn        bool            // Terminate has begun, and what it changes is to be saved
+	staged, durable sequenced     // durable.seq <= staged.seq
+	batches         []batch       // the stages after durable that change elements, in order
+	saving          bool          // a save is under way, or waits to be retried
+	failures        int           // of saves, in a row
+	failed          error         // a save has failed for good: nothing more is saved or released
+	checkpoint      *store.Record // terminating: the state before Terminate, if that is not saved yet
+	final           bool          // no further record will be staged
+	erased          bool          // the key was deleted
+	lastTurn        bool          // Terminate has begun, and what it changes is to be saved
 
 	abandoned     error // why a turn was cut short
 	abandonedTurn uint64
@@ -55,6 +56,14 @@ type commitState struct {
 type sequenced struct {
 	store.Record
 	seq uint64
+}
+
+// batch is the changes to elements of as many turns as fit into one save, and the record after the last of them.
+type batch struct {
+	sequenced
+	elements []store.Element
+	size     int
+	begun    bool // it is being saved, or has failed and is to be retried
 }
 
 // output is a held reply or cast.
@@ -177,28 +186,17 @@ func (a *activation) Flush() error {
 // stage makes r, with the changes to its tables, the next record to be saved. With mu held.
 func (a *activation) stage(r store.Record) {
 	a.staged = sequenced{r, a.staged.seq + 1}
-	a.unsaved, a.elements = append(a.unsaved, a.elements...), nil
-}
-
-// makeRoom waits for earlier turns to commit if their elements would not fit into one save with the open turn's.
-func (a *activation) makeRoom() error {
-	a.mu.Lock()
-	earlier := a.unsaved
-	a.mu.Unlock()
-	if len(earlier) == 0 {
-		return nil
+	b := batch{sequenced: a.staged, elements: a.elements}
+	for _, e := range a.elements {
+		b.size += a.entry.ElementSize(e)
 	}
-	to := a.format.target(a.key, a.reminders)
-	size := len(a.record.Data)
-	for _, list := range [][]store.Element{earlier, a.elements} {
-		for _, e := range list {
-			size += to.RowOverhead + len(e.Key) + len(e.Value)
-		}
+	a.elements = nil
+	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+len(r.Data) <= a.target().Limit {
+		last := &a.batches[n]
+		last.sequenced, last.elements, last.size = b.sequenced, append(last.elements, b.elements...), last.size+b.size
+	} else if len(b.elements) > 0 {
+		a.batches = append(a.batches, b)
 	}
-	if size <= to.Limit && len(earlier)+len(a.elements) <= maxHeld {
-		return nil
-	}
-	return a.drain()
 }
 
 // hasReplied reports whether the open turn has answered its own call.
@@ -257,7 +255,7 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 		a.pending = nil
 	}
 	busy, stops := next != nil || len(a.queue) > 0, a.phase == stopping
-	full = len(a.queue) >= maxHeld || a.queueSize >= maxHeldSize
+	full = len(a.queue) >= maxHeld || a.queueSize >= maxHeldSize || len(a.batches) > 2
 	a.mu.Unlock()
 	if busy {
 		a.advance()
@@ -283,8 +281,12 @@ func (a *activation) fallBack(why error) {
 // advance does whatever is next: start a save, release output, or finish. Any goroutine may call it.
 func (a *activation) advance() {
 	a.mu.Lock()
-	next, elements := a.staged, a.unsaved
+	next := batch{sequenced: a.staged}
 	save := !a.saving && a.failed == nil && next.seq > a.durable.seq
+	if save && len(a.batches) > 0 {
+		a.batches[0].begun = true
+		next = a.batches[0]
+	}
 	a.saving = a.saving || save
 	var ready []output
 	if !a.releasing {
@@ -296,7 +298,7 @@ func (a *activation) advance() {
 	}
 	a.mu.Unlock()
 	if save {
-		a.entry.Save(next.Record, func(err error) { a.committed(next, len(elements), err) }, elements...)
+		a.entry.Save(next.Record, func(err error) { a.committed(next, err) }, next.elements...)
 	}
 	switch {
 	case slices.ContainsFunc(ready, func(o output) bool { return o.cast != nil }):
@@ -366,14 +368,14 @@ func (a *activation) sendCast(c turn.Cast) {
 // committed receives the result of a save. With SavedEvery and SavedOnMove the record is all that is left of
 // acknowledged changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been
 // acknowledged: the process restarts.
-func (a *activation) committed(r sequenced, elements int, err error) {
+func (a *activation) committed(r batch, err error) {
 	a.mu.Lock()
 	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self
 	switch {
 	case err == nil:
-		a.durable, a.saving, a.failures = r, false, 0
-		if a.unsaved = a.unsaved[elements:]; len(a.unsaved) == 0 {
-			a.unsaved = nil
+		a.durable, a.saving, a.failures = r.sequenced, false, 0
+		if r.begun {
+			a.batches = slices.Delete(a.batches, 0, 1)
 		}
 		a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.seq <= r.seq })
 	case lazy && a.mayRetry(err):

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -251,6 +252,15 @@ func (a *activation) complete() error {
 	return nil
 }
 
+// target describes the store for the state of the open turn.
+func (a *activation) target() codec.Target {
+	to := codec.Target{Limit: math.MaxInt, Legacy: !a.format.db.Upgraded(), RowSize: a.entry.ElementSize}
+	if len(a.d.stores) == 0 {
+		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders)
+	}
+	return to
+}
+
 // refusedChange is the error of a turn whose result cannot be stored. Unlike the failure of a Snapshot method, it
 // leaves a state that can be rolled back.
 type refusedChange struct{ error }
@@ -263,7 +273,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	changed = a.dirty && a.turn > 1
 	reminded := !sameReminders(a.reminders, r.Reminders)
 	if force := changed || reminded; force || !a.readOnly {
-		c, differs, err := a.saved.capture(a.format.target(a.key, a.reminders), force)
+		c, differs, err := a.saved.capture(a.target(), force)
 		if _, fields := a.saved.(*fieldState); err != nil && fields || errors.Is(err, ErrStateTooLarge) {
 			err = refusedChange{err}
 		}
@@ -273,9 +283,6 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		if changed = changed || differs; differs || force {
 			r.Version, r.Data, r.Tables, a.elements = c.version, c.Data, c.Tables, c.Rows
 			a.format.noteSize(a.name, a.saved, len(c.Data))
-			if err := a.makeRoom(); err != nil {
-				return false, err
-			}
 		}
 	}
 	if changed && !a.outlived || reminded && r.Changed == 0 {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/statecheck"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -138,6 +139,8 @@ func (c *checker) record(f *format, name string, s store.Stored) {
 	}
 	if err != nil {
 		c.report(statecheck.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Err: err})
+	} else if _, _, err := state.capture(checkTarget, true); err != nil {
+		c.report(statecheck.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Warning: true, Err: fmt.Errorf("writes would fail: %w", err)})
 	}
 	for _, r := range s.Record.Reminders {
 		if _, err := f.decodeReminder(r); err != nil {
@@ -146,6 +149,8 @@ func (c *checker) record(f *format, name string, s store.Stored) {
 		}
 	}
 }
+
+var checkTarget = codec.Target{Limit: store.MaxCommit, RowSize: func(r codec.Row) int { return len(r.Key) + len(r.Value) }}
 
 // blankState stands in for the result of a constructor. A Restore method may rely on its maps.
 func blankState(t reflect.Type) reflect.Value {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -33,7 +32,7 @@ type format struct {
 
 	warnedLossy atomic.Bool
 	warnedSize  atomic.Int64 // the largest size that was reported
-	renames     sync.Map     // codec.Rename: those that have been judged harmless, or reported
+	gaps        sync.Map     // codec.Gap: those that have been judged harmless, or reported
 }
 
 // newFormat checks the types of a declaration that is saved. name is its full name.
@@ -112,8 +111,8 @@ func (f *format) open(state any, wait blocking) (savedState, error) { //lint:any
 		lossy = f.reportLossy
 	}
 	restorer, _ := state.(Restorer)
-	renamed := func(list []codec.Rename, legacy bool) error { return f.judgeRenames(s, list, legacy, wait) }
-	return &fieldState{s.typ.New(v, s.rules, lossy), restorer, renamed}, nil
+	judge := func(gaps []codec.Gap, legacy bool) error { return f.judgeGaps(s, gaps, legacy, wait) }
+	return &fieldState{s.typ.New(v, s.rules, lossy), restorer, judge}, nil
 }
 
 func (f *format) typeOf(t reflect.Type, wait blocking) (*storedType, error) {
@@ -143,42 +142,42 @@ func (f *format) reportLossy(err error) {
 	}
 }
 
-// judgeRenames handles data that is older than the cluster's history of schemas: that of an earlier release, or in a
-// Store that has outlived its cluster. A field that any recorded build knew has passed the check at start.
-func (f *format) judgeRenames(s *storedType, list []codec.Rename, legacy bool, wait blocking) error {
-	for _, r := range list {
-		knows := func(schema codec.Schema) bool { return schema.HasField(r.Stored) }
-		if _, judged := f.renames.Load(r); judged || slices.ContainsFunc(s.earlier, knows) || !legacy && len(f.d.stores) == 0 {
+// judgeGaps refuses stored data with which a field would wrongly start empty, in two cases that no check at start can
+// see. Another build's Restore converts between that field and one that the data has. Or no recorded build knew the
+// stored field, and it looks renamed: the data is that of an earlier release, in an any, or in a Store that has
+// outlived its cluster.
+func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, legacy bool, wait blocking) error {
+	var history []codec.Schema
+	for _, g := range gaps {
+		if _, judged := f.gaps.Load(g); judged {
 			continue
 		}
-		var recorded []store.Schema // a newer build may have started since this one
-		if err := wait(func(ctx context.Context) (err error) { recorded, err = f.db.Schemas(ctx, s.key); return err }); err != nil {
-			return err
+		if history == nil { // a newer build may have started since this one
+			if err := wait(func(ctx context.Context) error {
+				recorded, err := f.db.Schemas(ctx, s.key)
+				if err == nil {
+					history, err = parseSchemas(recorded)
+				}
+				return err
+			}); err != nil {
+				return err
+			}
 		}
-		if !slices.ContainsFunc(recorded, func(e store.Schema) bool {
-			schema, err := codec.ParseSchema(e.Data)
-			return err == nil && knows(schema)
-		}) {
-			err := fmt.Errorf("it has the field %s and lacks %s of %v, which looks like a rename: tag that `place:%q`, or if the "+
-				"old value is not needed, declare place.Drop with the path of %[1]s", r.Stored, r.Field, r.Struct, r.Stored)
+		const gap = "it has the field %s and lacks %s of %v, "
+		switch {
+		case slices.ContainsFunc(history, func(s codec.Schema) bool { return s.Converts(g.Stored, g.Field) }):
+			return fmt.Errorf(gap+"and another build converts between these: run a build with that Restore method", g.Stored, g.Field, g.Struct)
+		case g.Similar && !slices.ContainsFunc(history, func(s codec.Schema) bool { return s.HasField(g.Stored) }):
+			err := fmt.Errorf(gap+"which looks like a rename: tag that `place:%[1]q`, or if the old value is not needed, declare "+
+				"place.Drop with the path of %[1]s", g.Stored, g.Field, g.Struct)
 			if !legacy || f.d.saving == transactional { // earlier releases allowed removing one field and adding another
 				return err
 			}
 			f.log.Warn("stored field is unknown", "name", f.name, "error", err)
 		}
-		f.renames.Store(r, true)
+		f.gaps.Store(g, true)
 	}
 	return nil
-}
-
-// target describes the store for a state that has the given reminders.
-func (f *format) target(key string, reminders []store.Reminder) codec.Target {
-	to := codec.Target{Limit: math.MaxInt, Legacy: !f.db.Upgraded(), MaxRows: store.MaxElements,
-		RowOverhead: store.RowOverhead + len(f.name) + len(key)}
-	if len(f.d.stores) == 0 {
-		to.Limit = store.MaxCommit - store.RemindersSize(reminders)
-	}
-	return to
 }
 
 // largeState is the size from which encoding a state takes longer than the rest of a turn.

@@ -3,7 +3,9 @@
 package place
 
 import (
+	"encoding/json"
 	"iter"
+	"maps"
 
 	"github.com/banyan-go/banyan/internal/codec"
 )
@@ -48,3 +50,6 @@ func (m Map[K, V]) Len() int { return m.t.Len() }
 // All yields the keys and copies of the elements, in no particular order. The loop may call Set and Delete, with the
 // same effect as on a plain map.
 func (m Map[K, V]) All() iter.Seq2[K, V] { return codec.All[K, V](m.t) }
+
+// MarshalJSON encodes the elements as encoding/json does those of a plain map.
+func (m Map[K, V]) MarshalJSON() ([]byte, error) { return json.Marshal(maps.Collect(m.All())) }

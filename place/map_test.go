@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -111,20 +112,27 @@ func TestMapExceedsOneCommit(t *testing.T) {
 			})
 		}
 		work.Wait()
-		err := turnOf(c.On(0), ledgers.Of("ann"), func(s *ledger, _ *banyan.Self) error {
+		payAll := func(s *ledger) {
 			for id := range s.Orders.All() {
 				markPaid(s, id)
 			}
+		}
+		err := turnOf(c.On(0), ledgers.Of("ann"), func(s *ledger, _ *banyan.Self) error {
+			s.Orders.Set("7", purchase{Notes: slices.Repeat(note, 1000)})
 			return nil
 		})
-		if expectError(t, err, "fewer or smaller elements"); !errors.Is(err, place.ErrStateTooLarge) {
-			t.Errorf("a turn that changes 6 MB: %v", err)
+		if expectError(t, err, "field Orders: ", "an element has"); !errors.Is(err, place.ErrStateTooLarge) {
+			t.Errorf("an element of 5 MB: %v", err)
 		}
+		edit(t, c, 1, ledgers, payAll) // 6 MB in one turn
 		edit(t, c, 2, ledgers, func(s *ledger) {
-			if o, _ := s.Orders.Get("7"); s.Orders.Len() != turns*each || o.Paid || o.Notes[0] != note[0] {
+			if o, _ := s.Orders.Get("7"); s.Orders.Len() != turns*each || !o.Paid || !slices.Equal(o.Notes, note) {
 				t.Errorf("%d orders after a move; paid: %v", s.Orders.Len(), o.Paid)
 			}
 		})
+		if n := mapRows(t, c); n != turns*each {
+			t.Errorf("%d rows, want %d", n, turns*each)
+		}
 		if err := ledgers.Delete(c.On(2), "ann"); err != nil {
 			t.Fatal(err)
 		}
@@ -186,6 +194,43 @@ func TestMapSurvivesFaults(t *testing.T) {
 			})
 		}, ledgers)
 	}
+}
+
+// TestLargeTurnIsAtomic kills a node while it writes a turn that takes many commits.
+func TestLargeTurnIsAtomic(t *testing.T) {
+	const count = 1000
+	ledgers, note := build[ledger](), []string{strings.Repeat("x", 5000)}
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		edit(t, c, 2, ledgers, func(s *ledger) { s.Orders.Set("first", purchase{}) })
+		c.Sim.Delay("n2@sim", "n0@sim", 5*time.Millisecond, 5*time.Millisecond)
+		c.Sim.Delay("n2@sim", "n1@sim", 5*time.Millisecond, 5*time.Millisecond)
+		var work sync.WaitGroup
+		work.Go(func() {
+			if err := turnOf(c.On(0), ledgers.Of("ann"), func(s *ledger, _ *banyan.Self) error {
+				for i := range count {
+					s.Orders.Set(strconv.Itoa(i), purchase{Notes: note})
+				}
+				s.Cents = count
+				return nil
+			}); err == nil {
+				t.Error("the turn was acknowledged before the kill")
+			}
+		})
+		for mapRows(t, c) < 10 {
+			c.Pass(5 * time.Millisecond)
+		}
+		c.Kill(2)
+		work.Wait()
+		c.Pass(10 * time.Second)
+		edit(t, c, 0, ledgers, func(s *ledger) {
+			if s.Cents != 0 || s.Orders.Len() != 1 {
+				t.Errorf("%d cents and %d orders", s.Cents, s.Orders.Len())
+			}
+		})
+		if n := mapRows(t, c); n != 1 {
+			t.Errorf("%d rows, want 1", n)
+		}
+	}, ledgers)
 }
 
 func TestPlainMapBecomesMapAndBack(t *testing.T) {

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"bytes"
 	"fmt"
 	"reflect"
 	"sync"
@@ -27,7 +28,7 @@ var reminderTypes struct {
 }
 
 // RegisterReminder is banyan.RegisterCast for a message that reminders may store. The name is stored, so it must not
-// change. The message is stored as the fields of a state are, and can change in the same ways.
+// change. The message is stored as the fields of a state are, and can gain and lose fields.
 func RegisterReminder[M banyan.Note[S], S any](name string) {
 	banyan.RegisterCast[M](name)
 	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S]()}
@@ -88,14 +89,21 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 		return "", nil, fmt.Errorf("%v is a message for %v, not for %v", t.message, t.state, f.d.state)
 	}
 	typ, _ := f.codecOf(t)
+	strict := typ != nil && f.d.saving == transactional
 	if typ != nil {
-		if data, err = typ.Marshal(message); f.db.Upgraded() && (err == nil || f.d.saving == transactional) {
+		if data, err = typ.Marshal(message); f.db.Upgraded() && err == nil || strict && err != nil {
 			return t.name, data, err
 		}
 	}
+	back := reflect.New(t.message)
 	term, termErr := etf.Marshal(message.Interface()) // as earlier releases store it
 	if termErr == nil {
-		termErr = etf.Unmarshal(term, reflect.New(t.message).Interface())
+		termErr = etf.Unmarshal(term, back.Interface())
+	}
+	if termErr == nil && strict {
+		if again, _ := typ.Marshal(back.Elem()); !bytes.Equal(again, data) {
+			return t.name, data, nil
+		}
 	}
 	if termErr == nil || typ == nil {
 		return t.name, term, termErr

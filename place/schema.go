@@ -64,6 +64,10 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 	if s.typ, err = codec.StateType(t); err != nil {
 		return nil, err
 	}
+	if _, named := t.MethodByName("Restore"); named && !s.restores && len(s.dropped) > 0 {
+		return nil, errors.New("its Restore method would not be called before fields are dropped: declare it as " +
+			"Restore(version int, data []byte) error, or give it another name")
+	}
 	if err := d.tolerate(slices.Concat(s.typ.Lossy, s.typ.Unregistered()), warn); err != nil {
 		return nil, err
 	}
@@ -112,6 +116,9 @@ func (s *storedType) schema() codec.Schema {
 	if s.typ == nil {
 		return codec.SnapshotSchema()
 	}
+	if s.restores {
+		return s.typ.Schema().Converting(s.dropped)
+	}
 	return s.typ.Schema()
 }
 
@@ -132,12 +139,11 @@ func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
 		return nil
 	}
 	h, lastRun := codec.History{Prefix: s.prefix}, 0
+	if h.All, err = parseSchemas(earlier); err != nil {
+		return fmt.Errorf("%s: %w", s.title, err)
+	}
 	for i, e := range earlier {
-		schema, err := codec.ParseSchema(e.Data)
-		if err != nil {
-			return fmt.Errorf("%s: its schema number %d: %w", s.title, i, err)
-		}
-		if h.All = append(h.All, schema); e.Run > earlier[lastRun].Run {
+		if e.Run > earlier[lastRun].Run {
 			lastRun = i
 		}
 	}
@@ -156,6 +162,17 @@ func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
 		return fmt.Errorf("%s does not fit what earlier builds have stored: %w", s.title, err)
 	}
 	return nil
+}
+
+func parseSchemas(recorded []store.Schema) ([]codec.Schema, error) {
+	list := make([]codec.Schema, len(recorded))
+	for i, r := range recorded {
+		var err error
+		if list[i], err = codec.ParseSchema(r.Data); err != nil {
+			return nil, fmt.Errorf("schema number %d: %w", i, err)
+		}
+	}
+	return list, nil
 }
 
 // recordSchemas checks the types of all declarations against the cluster's history, and adds them to it. A build that

@@ -36,7 +36,8 @@ type Snapshotter interface {
 }
 
 // Restorer reads what is stored. It is called after the constructor, and not if nothing was saved. A state that has
-// Restore but no Snapshot is saved by its fields, with version 0: see [ReadFields].
+// Restore but no Snapshot is saved by its fields, with version 0. Those are set before Restore is called, which
+// then converts what the state no longer has: see [ReadFields].
 type Restorer interface {
 	Restore(version int, data []byte) error
 }

@@ -12,17 +12,15 @@ import (
 
 // ReadFields sets the fields of old, a pointer to a struct, from the data that Restore gets with version 0. Fields are
 // matched by name. Those that are not stored stay as they are, and after an error all do. A Restore method uses it to
-// read the state itself, and to read fields that the state no longer has:
+// read fields that the state no longer has:
 //
 //	func (s *Shelf) Restore(_ int, data []byte) error {
-//		var old struct{ Euros *int }
-//		if err := errors.Join(place.ReadFields(data, s), place.ReadFields(data, &old)); err != nil {
-//			return err
-//		}
-//		if old.Euros != nil { // declared with place.Drop("Euros")
+//		var old struct{ Euros *int } // declared with place.Drop("Euros")
+//		err := place.ReadFields(data, &old)
+//		if old.Euros != nil {
 //			s.Cents = int64(*old.Euros) * 100
 //		}
-//		return nil
+//		return err
 //	}
 func ReadFields(data []byte, old any) error { //lint:any of the user's type
 	t, err := codec.StateType(reflect.TypeOf(old))
@@ -43,24 +41,25 @@ var errNilState = errors.New("it is nil")
 type fieldState struct {
 	*codec.Tracker
 	restorer Restorer // may be nil
-	// renamed decides about stored data that looks as if a field had been renamed.
-	renamed func(list []codec.Rename, legacy bool) error
+	// judge decides about stored data that may have a field under another name.
+	judge func(gaps []codec.Gap, legacy bool) error
 }
 
 func (s *fieldState) load(version int, data []byte) (differs bool, err error) {
+	var convert func([]byte) error
 	switch {
-	case s.restorer != nil && version == 0:
-		return s.Adopt(data, func(data []byte) error { return restore(s.restorer, 0, data) })
-	case s.restorer != nil:
-		return true, restore(s.restorer, version, data)
-	case version != 0:
+	case version != 0 && s.restorer == nil:
 		return false, fmt.Errorf("a Snapshot method wrote it, with version %d: give the state a Restore method that reads that", version)
+	case s.restorer != nil && (version != 0 || !codec.HasFields(data)):
+		return true, restore(s.restorer, version, data)
+	case s.restorer != nil:
+		convert = func(data []byte) error { return restore(s.restorer, 0, data) }
 	}
-	loaded, err := s.Load(data)
-	if err == nil && len(loaded.Renames) > 0 {
-		err = s.renamed(loaded.Renames, codec.IsLegacy(data))
+	loaded, err := s.Load(data, convert)
+	if err == nil && convert == nil && len(loaded.Gaps) > 0 {
+		err = s.judge(loaded.Gaps, codec.IsLegacy(data))
 	}
-	return loaded.Incomplete, err
+	return loaded.Differs, err
 }
 
 func (s *fieldState) capture(to codec.Target, force bool) (captured, bool, error) {

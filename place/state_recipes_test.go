@@ -3,7 +3,6 @@
 package place_test
 
 import (
-	"errors"
 	"math"
 	"testing"
 	"time"
@@ -59,7 +58,7 @@ type WalletV2 struct{ Euros float64 } // declared with place.Drop("Cents")
 
 func (w *WalletV2) Restore(_ int, data []byte) error {
 	var next struct{ Cents *int64 }
-	err := errors.Join(place.ReadFields(data, w), place.ReadFields(data, &next))
+	err := place.ReadFields(data, &next)
 	if next.Cents != nil {
 		w.Euros = float64(*next.Cents) / 100
 	}
@@ -71,7 +70,7 @@ type WalletV3 struct{ Cents int64 } // declared with place.Drop("Euros")
 
 func (w *WalletV3) Restore(_ int, data []byte) error {
 	var old struct{ Euros *float64 }
-	err := errors.Join(place.ReadFields(data, w), place.ReadFields(data, &old))
+	err := place.ReadFields(data, &old)
 	if old.Euros != nil {
 		w.Cents = int64(math.Round(*old.Euros * 100))
 	}
@@ -95,6 +94,18 @@ func TestRecipeRetype(t *testing.T) {
 		edit(t, c, 0, v3, func(s *WalletV3) { s.Cents += 25 })
 		edit(t, c, 1, v2, func(s *WalletV2) { s.Euros++ })
 		expectState(t, c, 0, v3, WalletV3{375})
+
+		// Neither a build without the conversion nor one from before it may start with an empty wallet.
+		type walletV4 struct{ Cents int64 }
+		v4 := build[walletV4]()
+		update(t, c, 2, v4)
+		c.Move(v4, "ann", 2)
+		expectError(t, turnOf(c.On(2), v4.Of("ann"), func(*walletV4, *banyan.Self) error { return nil }), "has the field Euros and lacks Cents")
+		edit(t, c, 0, v3, func(s *WalletV3) { s.Cents++ })
+		update(t, c, 2, v1)
+		c.Move(v1, "ann", 2)
+		expectError(t, turnOf(c.On(2), v1.Of("ann"), func(*walletV1, *banyan.Self) error { return nil }), "run a build with that Restore")
+		expectState(t, c, 0, v3, WalletV3{376})
 	}, v1)
 }
 

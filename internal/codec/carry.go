@@ -5,13 +5,14 @@ package codec
 import (
 	"bytes"
 	"reflect"
+	"slices"
 	"strings"
 )
 
 // A Go value has no place for unknown fields, so after a turn the carrier works out where they belong. It compares the
 // encodings of the known fields before and after:
 //
-//  1. Struct fields correspond by name, and map entries by key.
+//  1. Struct fields correspond by name, and map entries by key, unless they are structs with different ids.
 //  2. List elements correspond as matchElements says.
 //  3. A struct that has appeared takes the unknown fields of one of the same type that has disappeared, if their ids
 //     or all their known fields are equal: it was moved.
@@ -107,7 +108,7 @@ func (c *carrier) pair(old, now node, parent *draft, key string) {
 	}
 	oldPlan, oldKeys, olds := old.open()
 	p, keys, nows := now.open()
-	if p == nil || p != oldPlan {
+	if p == nil || p != oldPlan || p.class == classStruct && !p.root && otherID(old, now) {
 		c.remove(old)
 		c.add(now, parent, key)
 		return
@@ -227,12 +228,14 @@ func (c *carrier) adopt(sources map[likeness][]source, a arrival) {
 	}
 }
 
-// identity chooses the fields by which a struct is recognized. id is the field named ID or Key. label is the first one
+var idNames = []string{"ID", "KEY", "UUID", "SKU"}
+
+// identity chooses the fields by which a struct is recognized. id has one of idNames. label is the first other field
 // that is a string or whose name ends in ID. fields is in the order of declaration.
 func identity(fields []*field) (id, label *field) {
 	for _, f := range fields {
 		switch {
-		case id == nil && (strings.EqualFold(f.name, "id") || strings.EqualFold(f.name, "key")):
+		case id == nil && (slices.Contains(idNames, strings.ToUpper(f.name))):
 			id = f
 		case label == nil && (f.decl.Type.Kind() == reflect.String || strings.HasSuffix(f.name, "ID")):
 			label = f

@@ -122,12 +122,18 @@ func (n node) column(choose func(*plan) *field) []byte {
 	}
 }
 
+// otherID reports whether old has an id, and now does not have the same.
+func otherID(old, now node) bool {
+	id := old.column(idOf)
+	return id != nil && !bytes.Equal(id, now.column(idOf))
+}
+
 // similarity is the number of equal fields of two structs, and 0 for other values. It is -1 if now has replaced old:
 // their types or ids differ, or they have several fields and a label and nothing in common.
 func similarity(old, now node) (equal int) {
 	p, olds := old.record()
 	q, nows := now.record()
-	if id := old.column(idOf); p != q || id != nil && !bytes.Equal(id, now.column(idOf)) {
+	if p != q || otherID(old, now) {
 		return -1
 	}
 	for i := range olds {

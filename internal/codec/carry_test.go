@@ -8,12 +8,12 @@ import (
 )
 
 type line struct {
-	SKU string
-	Qty int
+	Name string
+	Qty  int
 }
 
 type taxedLine struct {
-	SKU      string
+	Name     string
 	Qty, Tax int
 }
 
@@ -37,7 +37,7 @@ func TestUnknownFieldsFollowTheirElement(t *testing.T) {
 				s.Lines[i].Qty++
 			}
 		}, lines{{"a", 2, 10}, {"b", 3, 20}, {"c", 4, 30}}, nil},
-		"change the label": {func(s *old) { s.Lines[1].SKU = "x" }, lines{{"a", 1, 10}, {"x", 2, 20}, {"c", 3, 30}}, nil},
+		"change the label": {func(s *old) { s.Lines[1].Name = "x" }, lines{{"a", 1, 10}, {"x", 2, 20}, {"c", 3, 30}}, nil},
 		"replace one":      {func(s *old) { s.Lines[1] = line{"x", 9} }, lines{{"a", 1, 10}, {"x", 9, 0}, {"c", 3, 30}}, nil},
 		"replace all":      {func(s *old) { s.Lines = []line{{"x", 9}} }, lines{{"x", 9, 0}}, nil},
 		"pop and push":     {func(s *old) { s.Lines = append(s.Lines[1:], line{"x", 1}) }, lines{{"b", 2, 20}, {"c", 3, 30}, {"x", 1, 0}}, nil},
@@ -65,7 +65,7 @@ func TestUnknownFieldsFollowTheirElement(t *testing.T) {
 			got := read[cart[taxedLine]](t, d)
 			equal(t, got.Lines, c.lines)
 			equal(t, got.Done, c.done)
-			if got.Current.SKU == "" {
+			if got.Current.Name == "" {
 				equal(t, got.Current.Tax, 0)
 			}
 		})
@@ -95,4 +95,24 @@ func TestDroppedFieldsAreDiscarded(t *testing.T) {
 	d := stored(t, &full{[]taxedLine{{"a", 1, 10}}, "note", "kept"})
 	d.save(t, d.open(t, &struct{ Lines []line }{}, "Lines.Tax", "Note"), unlimited)
 	equal(t, read[full](t, d), full{[]taxedLine{{"a", 1, 0}}, "", "kept"})
+}
+
+func TestUnknownFieldsLeaveWithTheirID(t *testing.T) {
+	type invoice struct{ ID, Cents int }
+	type taxed struct{ ID, Cents, Tax int }
+	type books[I any] struct {
+		Previous, Current I
+		ByDesk            map[int]I
+		Table             tableOf[int, I]
+	}
+	first := &books[taxed]{Previous: taxed{1, 5, 10}, Current: taxed{2, 5, 20}, ByDesk: map[int]taxed{1: {4, 5, 40}, 2: {5, 5, 50}}}
+	first.Table.set(1, taxed{6, 5, 60})
+	d, s := stored(t, first), &books[invoice]{}
+	tr := d.open(t, s)
+	*s = books[invoice]{Previous: s.Current, Current: invoice{3, 5}, ByDesk: map[int]invoice{1: s.ByDesk[2], 2: s.ByDesk[1]}}
+	s.Table.set(2, invoice{6, 7})
+	d.save(t, tr, unlimited)
+	got := read[books[taxed]](t, d)
+	equal(t, []taxed{got.Previous, got.Current, got.ByDesk[1], got.ByDesk[2], got.Table.all()[2]},
+		[]taxed{{2, 5, 20}, {3, 5, 0}, {5, 5, 50}, {4, 5, 40}, {6, 7, 60}})
 }

@@ -25,7 +25,7 @@ const (
 
 // Items, and first bytes of floats.
 const (
-	itemDeleted   = 0xe0 // in a table: the key has no element, whatever its row says
+	itemAbsent    = 0xe0 // a field that is not saved: it keeps the constructor's value
 	itemFalse     = 0xf4
 	itemTrue      = 0xf5
 	itemNull      = 0xf6
@@ -41,6 +41,7 @@ const (
 	tagPointer = 0xba01 // a non-nil pointer to a value that could be taken for nil
 	tagTerm    = 0xba02 // bytes: an Erlang term without its version byte
 	tagTable   = 0xba03 // see table.go
+	tagAmended = 0xba04 // [bytes of a marshaler, the fields that those do not bring back]
 	tagBinary  = 0xba10 // bytes of MarshalBinary
 	tagText    = 0xba11
 	tagJSON    = 0xba12

@@ -20,16 +20,18 @@ type decoder struct {
 	inKey bool
 
 	missing bool     // the input lacked a field
-	renames []Rename // at most one for each stored name
+	gaps    []Gap    // without duplicates
+	hidden  []*field // the hidden fields that the input had
 }
 
-// Rename is a struct in stored data that has an unknown field, and lacks a field of a similar type.
-type Rename struct {
+// Gap is a struct in stored data that has the unknown field Stored, and lacks Field.
+type Gap struct {
 	Struct        reflect.Type
 	Stored, Field string
+	Similar       bool // the value of Stored could be one of Field
 }
 
-const maxRenames = 16
+const maxGaps = 256
 
 func (d *decoder) mismatch(p *plan) error {
 	if d.damaged {
@@ -53,6 +55,9 @@ func (d *decoder) decode(p *plan, v reflect.Value, data []byte) (*kept, error) {
 // value returns what the item has beyond the fields of p, or nil.
 func (d *decoder) value(p *plan, v reflect.Value) (k *kept, err error) {
 	switch first := d.peek(); {
+	case first == itemAbsent:
+		d.accept(first)
+		return nil, nil
 	case first == itemUndefined && p.class == classMap && !v.IsNil():
 		d.accept(first)
 		v.Set(reflect.MakeMap(p.typ))
@@ -80,7 +85,7 @@ func (d *decoder) value(p *plan, v reflect.Value) (k *kept, err error) {
 func (d *decoder) tagged(p *plan, v reflect.Value) (*kept, error) {
 	switch ahead := d.reader; {
 	case p.class == classTime && d.acceptTag(tagTime):
-		v.Set(reflect.ValueOf(d.time()))
+		*timeIn(v) = d.time()
 		return nil, nil
 	case d.acceptTag(tagPointer): // the field was a pointer in another build
 		for d.acceptTag(tagPointer) {
@@ -202,11 +207,7 @@ func (d *decoder) list(p *plan, v reflect.Value) (k *kept, err error) {
 
 func (d *decoder) mapping(p *plan, v reflect.Value) (k *kept, err error) {
 	if d.acceptTag(tagTable) { // the field was a place.Map in another build
-		m, err := d.marker()
-		if err != nil {
-			return nil, err
-		}
-		return d.decode(p, v, appendMap(nil, m.elements()))
+		return d.decode(p, v, appendMap(nil, d.marker().elements))
 	}
 	if d.major() != majorMap {
 		return nil, d.mismatch(p)
@@ -275,7 +276,9 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 		if found[next] {
 			return nil, errDamaged
 		}
-		found[next] = true
+		if found[next] = true; f.hidden && d.peek() != itemAbsent {
+			d.hidden = append(d.hidden, f)
+		}
 		next++
 		below, err := d.field(p, f, f.in(v))
 		if err != nil {
@@ -327,11 +330,10 @@ func (d *decoder) lacks(p *plan, f *field, k *kept) {
 	if k == nil {
 		return
 	}
-	for _, e := range k.fields {
-		name := stringOf(e.key)
-		if len(d.renames) < maxRenames && f.plan.fits(familyOfItem(e.value)) &&
-			!slices.ContainsFunc(d.renames, func(r Rename) bool { return r.Stored == name }) {
-			d.renames = append(d.renames, Rename{p.typ, name, f.name})
+	for _, e := range k.fields[:min(len(k.fields), maxGaps)] {
+		gap := Gap{p.typ, stringOf(e.key), f.name, f.plan.fits(familyOfItem(e.value))}
+		if len(d.gaps) < maxGaps && !slices.Contains(d.gaps, gap) {
+			d.gaps = append(d.gaps, gap)
 		}
 	}
 }

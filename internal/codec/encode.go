@@ -10,7 +10,6 @@ import (
 	"math"
 	"reflect"
 	"slices"
-	"time"
 	"unsafe"
 )
 
@@ -32,7 +31,8 @@ type encoder struct {
 	path  map[visit]bool // references being encoded, below cycleDepth
 	// lossy, if set, is told of a value in an any that is stored as its Erlang term. Otherwise that is an error.
 	lossy  func(error)
-	tables int // placeholders written
+	absent []*field // see Tracker
+	tables int      // placeholders written
 }
 
 type visit struct {
@@ -62,17 +62,19 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 	case classString:
 		e.buf = appendString(e.buf, v.String())
 	case classTime:
-		e.buf = appendTime(e.buf, *v.Addr().Interface().(*time.Time))
+		e.buf = appendTime(e.buf, *timeIn(v))
 	case classOpaque:
 		return e.opaque(p, v)
 	case classTable:
-		e.buf = appendLen(appendTag(e.buf, tagTable), majorUint, e.tables)
+		e.buf = appendLen(appendTag(e.buf, tagTable), majorNegative, e.tables) // a placeholder for the marker
 		e.tables++
 	case classStruct:
 		e.buf = appendLen(e.buf, majorMap, len(p.fields))
 		for _, f := range p.fields {
 			e.buf = append(e.buf, f.key...)
-			if err := e.value(f.plan, f.in(v)); err != nil {
+			if f.hidden && slices.Contains(e.absent, f) {
+				e.buf = append(e.buf, itemAbsent)
+			} else if err := e.value(f.plan, f.in(v)); err != nil {
 				return at("."+f.goPath, err)
 			}
 		}

@@ -37,14 +37,10 @@ func FuzzLoad(f *testing.F) {
 			if err != nil {
 				continue
 			}
-			inline := Target{Limit: unlimited.Limit}
-			first := d.save(t, tr, inline)
-			if len(first.Tables) > 0 { // the rows were in the input, and not on the disk
-				continue
-			}
-			d.save(t, d.open(t, reflect.New(typ).Interface()), inline)
+			d.save(t, tr, unlimited)
+			d.save(t, d.open(t, reflect.New(typ).Interface()), unlimited)
 			second := bytes.Clone(d.data) // a zone or a marshaler may have normalized the first
-			if d.save(t, d.open(t, reflect.New(typ).Interface()), inline); !bytes.Equal(second, d.data) {
+			if d.save(t, d.open(t, reflect.New(typ).Interface()), unlimited); !bytes.Equal(second, d.data) {
 				t.Errorf("%v: %x is saved as %x", typ, second, d.data)
 			}
 		}

@@ -31,7 +31,11 @@ func (m *tableOf[K, V]) all() map[K]V {
 	return out
 }
 
-var unlimited = Target{Limit: math.MaxInt, MaxRows: math.MaxInt}
+var unlimited = limited(math.MaxInt)
+
+func limited(limit int) Target {
+	return Target{Limit: limit, RowSize: func(r Row) int { return 20 + len(r.Key) + len(r.Value) }}
+}
 
 // disk stores one state as package place does.
 type disk struct {
@@ -45,6 +49,11 @@ func (d *disk) save(t *testing.T, tr *Tracker, to Target) Capture {
 	if err != nil {
 		t.Fatal(err)
 	}
+	d.apply(c)
+	return c
+}
+
+func (d *disk) apply(c Capture) {
 	d.data = c.Data
 	d.rows = slices.DeleteFunc(d.rows, func(r Row) bool {
 		return !slices.Contains(c.Tables, r.Table) ||
@@ -55,7 +64,6 @@ func (d *disk) save(t *testing.T, tr *Tracker, to Target) Capture {
 			d.rows = append(d.rows, r)
 		}
 	}
-	return c
 }
 
 // start loads what d has into ptr.
@@ -72,7 +80,7 @@ func (d *disk) start(ptr any, dropped []string, earlier ...Schema) (*Tracker, er
 	if d.data != nil {
 		data, err := Expand(d.data, d.rows)
 		if err == nil {
-			_, err = tr.Load(data)
+			_, err = tr.Load(data, nil)
 		}
 		if err != nil {
 			return nil, err

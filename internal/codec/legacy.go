@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/typereg"
@@ -23,6 +24,12 @@ const termVersion = 131
 // IsLegacy reports whether data, a stored state or message, was written by an earlier release.
 func IsLegacy(data []byte) bool {
 	return len(data) > 0 && data[0] == termVersion && !bytes.Contains(data, []byte(currentElement))
+}
+
+// HasFields reports whether data is a state that was saved by its fields.
+func HasFields(data []byte) bool {
+	_, _, err := unwrap(data)
+	return err == nil
 }
 
 func termReader(term []byte) *etf.Decoder {
@@ -106,6 +113,7 @@ func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byt
 	exact = p.root
 	for _, m := range p.layout {
 		if !p.root || !m.decl.IsExported() || !typereg.Travels(m.decl) {
+			exact = exact && m.isEmpty(v)
 			continue
 		}
 		term, err := etf.Marshal(v.Field(m.decl.Index[0]).Interface())
@@ -131,6 +139,14 @@ func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byt
 	}
 	data, _ = etf.Marshal(list) // strings and bytes cannot fail
 	return data, exact
+}
+
+// isEmpty reports whether nothing would be lost without m, a member of the struct v.
+func (m member) isEmpty(v reflect.Value) bool {
+	if m.field != nil {
+		return isEmpty(m.field.plan, m.field.in(v))
+	}
+	return !slices.ContainsFunc(m.embedded, func(m member) bool { return !m.isEmpty(v) })
 }
 
 // term consumes what follows tagTerm. decl is the field whose tag says how the term represents the value, or nil.

@@ -4,10 +4,12 @@ package codec
 
 import (
 	"errors"
+	"io"
 	"math/big"
 	"net/netip"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -116,6 +118,7 @@ func TestTuplesAreReadByTheFirstSchema(t *testing.T) {
 		t.Fatal(err)
 	}
 	equal(t, s.Tuples, []changedLine{{0, 499, 2}})
+	equal(t, read[state[changedLine]](t, writeReleased(t, &state[tupleLine]{})).Tuples, nil)
 }
 
 func TestReleasedBuildsReadWhatIsWrittenForThem(t *testing.T) {
@@ -160,4 +163,73 @@ func TestStateThatFittedAsTuplesStillFits(t *testing.T) {
 	if equal(t, read[verbose](t, d), *s); warnings != 1 {
 		t.Errorf("%d warnings", warnings)
 	}
+}
+
+func TestTuplesAreNoExcuseToLoseFields(t *testing.T) {
+	s := &struct {
+		audit
+		N int
+	}{}
+	typ, err := StateType(reflect.TypeOf(s))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tr := typ.New(reflect.ValueOf(s), nil, func(error) {})
+	if err := tr.Begin(); err != nil {
+		t.Fatal(err)
+	}
+	s.Owner = strings.Repeat("x", 1000)
+	if _, _, err := tr.Capture(limited(500), false); !errors.Is(err, ErrTooLarge) {
+		t.Errorf("got %v", err)
+	}
+}
+
+type (
+	output struct{ Out io.Writer }
+	shared struct {
+		sync.Mutex
+		Hits int
+	}
+	config struct{ VAT int }
+)
+
+// TestEmbeddedDependenciesStayUnsaved has a program of an earlier release, which ignored embedded unexported structs.
+func TestEmbeddedDependenciesStayUnsaved(t *testing.T) {
+	type state struct {
+		output
+		*shared
+		*config
+		N int
+	}
+	typ, err := StateType(reflect.TypeFor[*state]())
+	if err != nil {
+		t.Fatal(err)
+	}
+	d, common, rates := &disk{}, &shared{}, &config{19}
+	for i := range 2 {
+		s := &state{output{io.Discard}, common, rates, 0}
+		tr := typ.New(reflect.ValueOf(s), nil, func(error) {})
+		if i > 0 {
+			_, err = tr.Load(d.data, nil)
+		}
+		if err := errors.Join(err, tr.Begin(), tr.RollBack()); err != nil || *s != (state{output{io.Discard}, common, rates, i}) {
+			t.Errorf("%+v, %v", s, err)
+		}
+		s.N++
+		d.save(t, tr, unlimited)
+	}
+}
+
+func TestTagsOverrideRegisteredForms(t *testing.T) {
+	type forms struct {
+		Record   pairLine               `etf:",record=x"`
+		Keywords []map[string]tupleLine `etf:",keyword"`
+		Arrays   [][2]tupleLine         `etf:",tuple"`
+		Base     `etf:",record=y"`
+	}
+	if err := typereg.Register(reflect.TypeFor[forms](), "forms"); err != nil {
+		t.Fatal(err)
+	}
+	want := one[forms]{forms{pairLine{true, 1}, []map[string]tupleLine{{"a": {2, 3}}}, [][2]tupleLine{{{4, 5}, {6, 7}}}, Base{"ann"}}}
+	equal(t, read[one[forms]](t, writeReleased(t, &want)), want)
 }

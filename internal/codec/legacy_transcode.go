@@ -49,7 +49,7 @@ func (t *transcoder) isLeaf(p *plan, decl *reflect.StructField) bool {
 			switch option {
 			case "", "omitempty", "nil", "undefined", "required", "map":
 			case "tuple", "keyword":
-				if p.inner().class != classStruct || p.class == classMap || p.typ.Kind() == reflect.Array {
+				if !holdsStructsOnly(p) {
 					return true
 				}
 			default:
@@ -66,13 +66,22 @@ func (t *transcoder) isLeaf(p *plan, decl *reflect.StructField) bool {
 	case classStruct:
 		return !slices.Contains([]etf.Kind{etf.KindTuple, etf.KindMap, etf.KindList, etf.KindNil, etf.KindAtom}, kind)
 	case classList:
-		return kind != etf.KindList
+		return kind != etf.KindList && kind != etf.KindNil
 	case classMap, classTable:
 		return kind != etf.KindMap
 	case classInterface:
 		return p.typ.NumMethod() == 0 || t.record(p) == nil
 	}
 	return true
+}
+
+// holdsStructsOnly reports whether p is a struct, or slices of one. A tag that names a form also applies to arrays and
+// maps.
+func holdsStructsOnly(p *plan) bool {
+	for n := 0; n < 100 && (p.class == classPointer || p.class == classList && p.typ.Kind() == reflect.Slice); n++ {
+		p = p.elem
+	}
+	return p.class == classStruct
 }
 
 // record returns the registered implementation of iface whose tuple is next, or nil.
@@ -129,16 +138,17 @@ func (t *transcoder) value(p *plan, decl *reflect.StructField) error {
 
 func (t *transcoder) list(p *plan) error {
 	n, err := t.d.ListHeader()
+	if n == 0 { // nil and empty slices had one term
+		t.buf = append(t.buf, itemNull)
+		return err
+	}
 	t.buf = appendLen(t.buf, majorArray, n)
-	for i := 0; i < n && err == nil; i++ {
+	for i := range n {
 		if err := t.value(p.elem, nil); err != nil {
 			return at(fmt.Sprintf("[%d]", i), err)
 		}
 	}
-	if n > 0 {
-		err = t.d.ListEnd()
-	}
-	return err
+	return t.d.ListEnd()
 }
 
 func (t *transcoder) mapping(p *plan) error {
@@ -247,11 +257,25 @@ func (t *transcoder) tuple(typ reflect.Type, layout []member, earlier [][]string
 
 // member writes the entries of m, or if that is nil, of an unknown field. At the top of a state tags had no effect.
 func (t *transcoder) member(m *member, name string, top bool) (n int, err error) {
-	switch {
-	case m == nil:
+	if m == nil {
 		t.buf = appendString(t.buf, name)
 		return 1, t.leaf()
-	case m.field == nil:
+	}
+	pos, size := t.d.Pos(), len(t.buf)
+	if n, err = t.declared(m, top); err == nil || top || options(&m.decl) == "" {
+		return n, err
+	}
+	t.d.SetPos(pos) // the tag may have overridden the form that the struct is registered with
+	t.buf = t.buf[:size]
+	rest, v := t.d.Rest(), reflect.New(m.decl.Type)
+	if t.d.Skip() != nil || typereg.ReadField(m.decl, rest[:len(rest)-t.d.Len()], v.UnsafePointer()) != nil {
+		return 0, err
+	}
+	return t.encode(m, v.Elem())
+}
+
+func (t *transcoder) declared(m *member, top bool) (n int, err error) {
+	if m.field == nil {
 		return t.fields(m.decl.Type, m.embedded, nil)
 	}
 	decl := &m.decl
@@ -262,6 +286,22 @@ func (t *transcoder) member(m *member, name string, top bool) (n int, err error)
 		return 0, at("."+m.field.goPath, err)
 	}
 	return 1, nil
+}
+
+// encode writes the entries of m, whose value is v.
+func (t *transcoder) encode(m *member, v reflect.Value) (n int, err error) {
+	if m.field != nil {
+		e := encoder{buf: append(t.buf, m.field.key...), lossy: func(error) {}}
+		err = e.value(m.field.plan, v)
+		t.buf = e.buf
+		return 1, err
+	}
+	for i := 0; i < len(m.embedded) && err == nil; i++ {
+		var added int
+		added, err = t.encode(&m.embedded[i], (&field{index: m.embedded[i].decl.Index}).in(v))
+		n += added
+	}
+	return n, err
 }
 
 // tupleOrder returns the names of the elements that a tuple of the struct t has.

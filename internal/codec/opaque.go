@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/etf"
@@ -135,15 +136,49 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.name, err)
 	}
-	if pkg := p.typ.PkgPath(); pkg != "math/big" && !strings.HasPrefix(pkg, "net/netip") {
-		data = bytes.Clone(data) // reading may reuse the method's buffer
-		if err := m.read(reflect.New(p.typ), data); err != nil {
-			return fmt.Errorf("%v cannot read what its %s wrote: %w", p.typ, m.name, err)
+	start := len(e.buf)
+	e.buf = appendBytes(appendTag(e.buf, m.tag), data)
+	if pkg := p.typ.PkgPath(); pkg == "math/big" || pkg == "net/netip" {
+		return nil
+	}
+	back := reflect.New(p.typ)
+	if err := m.read(back, data); err != nil {
+		return fmt.Errorf("%v cannot read what its %s wrote: %w", p.typ, m.name, err)
+	}
+	var lost []entry
+	for _, f := range p.visible {
+		want := encoder{depth: e.depth + 1, path: e.path}
+		if e.depth < maxDepth && !reflect.DeepEqual(f.in(v).Interface(), f.in(back.Elem()).Interface()) &&
+			want.value(f.plan, f.in(v)) == nil && want.tables == 0 {
+			lost = append(lost, entry{f.key, want.buf})
 		}
 	}
-	e.buf = appendBytes(appendTag(e.buf, m.tag), data)
+	if len(lost) > 0 {
+		e.buf = appendMap(slices.Insert(e.buf, start, appendLen(appendTag(nil, tagAmended), majorArray, 2)...), lost)
+	}
 	return nil
 }
+
+// visibleFields returns the savable fields of an opaque struct that hold the program's data, and not the type's own
+// representation: those that are exported, or all if the type is generic. If the marshalers do not bring one back, it
+// is stored alongside their bytes.
+func (c *compiler) visibleFields(t reflect.Type) (list []*field) {
+	if t.Kind() != reflect.Struct || speaksTerms(t) {
+		return nil
+	}
+	for decl := range t.Fields() {
+		if excluded(decl) || !decl.IsExported() && !isGeneric(t) {
+			continue
+		}
+		if p, err := c.plan(decl.Type); err == nil {
+			name := storedName(decl)
+			list = append(list, &field{name: name, key: appendString(nil, name), goPath: decl.Name, index: decl.Index, decl: decl, plan: p})
+		}
+	}
+	return list
+}
+
+func isGeneric(t reflect.Type) bool { return strings.HasSuffix(t.Name(), "]") }
 
 func (m marshaler) read(p reflect.Value, data []byte) (err error) {
 	defer guard.Catch(&err, "its unmarshaler")
@@ -156,11 +191,28 @@ func (d *decoder) opaque(p *plan, v reflect.Value) error {
 	if p.class != classOpaque {
 		list = marshalersOf(p.typ)
 	}
-	for _, m := range list {
-		if d.acceptTag(m.tag) {
-			v.SetZero()
-			return m.read(v.Addr(), d.bytes())
+	amended := d.acceptTag(tagAmended) && d.accept(majorArray|2)
+	i := slices.IndexFunc(list, func(m marshaler) bool { return d.acceptTag(m.tag) })
+	if i < 0 {
+		return d.mismatch(p)
+	}
+	v.SetZero()
+	if err := list[i].read(v.Addr(), d.bytes()); err != nil || !amended {
+		return err
+	}
+	if d.depth++; d.depth > maxDepth {
+		return errDamaged
+	}
+	defer func() { d.depth-- }()
+	for _, e := range d.entries() {
+		for _, f := range slices.Concat(p.visible, p.fields) {
+			if !bytes.Equal(f.key, e.key) {
+				continue
+			}
+			if _, err := d.decode(f.plan, f.in(v), e.value); err != nil {
+				return at("."+f.goPath, err)
+			}
 		}
 	}
-	return d.mismatch(p)
+	return nil
 }

@@ -46,7 +46,9 @@ type plan struct {
 	root      bool     // the plan is that of a state, whose unexported fields are not saved
 	skipped   []error  // of a root: why exported fields of embedded structs are not saved
 
-	marshalers []marshaler // of opaque types: the first writes, all read
+	// Of opaque types.
+	marshalers []marshaler // the first writes, all read
+	visible    []*field    // see visibleFields
 }
 
 var (
@@ -100,7 +102,7 @@ func (c *compiler) plan(t reflect.Type) (*plan, error) {
 	}
 	p, before := &plan{typ: t}, len(c.made)
 	c.seen[t], c.made = p, append(c.made, p)
-	if t == timeType {
+	if isTime(t) && !speaksTerms(t) {
 		p.class = classTime
 		return p, nil
 	}
@@ -117,6 +119,7 @@ func (c *compiler) plan(t reflect.Type) (*plan, error) {
 		c.forget(before + 1)
 	}
 	*p = plan{typ: t, class: classOpaque, marshalers: marshalers}
+	p.visible = c.visibleFields(t)
 	return p, nil
 }
 
@@ -129,7 +132,7 @@ func hasInterface(t reflect.Type) bool {
 				t = t.Elem()
 			}
 		}
-		return t.Kind() == reflect.Interface && t.NumMethod() > 0
+		return t.Kind() == reflect.Interface && t.NumMethod() > 0 && !speaksTerms(t)
 	}
 	if t.Kind() != reflect.Struct {
 		return holds(t)

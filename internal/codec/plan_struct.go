@@ -19,6 +19,7 @@ type field struct {
 	index  []int
 	decl   reflect.StructField
 	plan   *plan
+	hidden bool // a state has it by an embedded unexported struct, which earlier releases did not save
 }
 
 // member is a direct field of a struct: a saved field, or an embedded struct.
@@ -39,8 +40,15 @@ func storedName(f reflect.StructField) string {
 // excluded reports whether a field is not part of the value.
 func excluded(f reflect.StructField) bool {
 	tag := f.Tag.Get("place")
-	return tag == "-" || tag == "" && f.Tag.Get("etf") == "-" || f.Name == "_" ||
-		f.Type == reflect.TypeFor[sync.Mutex]() || f.Type == reflect.TypeFor[sync.RWMutex]()
+	return tag == "-" || tag == "" && f.Tag.Get("etf") == "-" || f.Name == "_" || isLock(f)
+}
+
+func isLock(f reflect.StructField) bool {
+	return f.Type == reflect.TypeFor[sync.Mutex]() || f.Type == reflect.TypeFor[sync.RWMutex]()
+}
+
+func pointsToLock(t reflect.Type) bool {
+	return pointsToFields(t) && slices.ContainsFunc(reflect.VisibleFields(t.Elem()), isLock)
 }
 
 // in returns the field within v, which is addressable.
@@ -48,7 +56,7 @@ func (f *field) in(v reflect.Value) reflect.Value {
 	for _, i := range f.index {
 		v = v.Field(i)
 	}
-	if !v.CanSet() { // an embedded pointer to an unexported struct
+	if !v.CanSet() { // it is unexported
 		return reflect.NewAt(v.Type(), v.Addr().UnsafePointer()).Elem()
 	}
 	return v
@@ -81,7 +89,7 @@ func (c *compiler) fields(p *plan) (err error) {
 func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, private bool) (list []member, err error) {
 	for i := range t.NumField() {
 		decl := t.Field(i)
-		if excluded(decl) {
+		if excluded(decl) || isProtobufCache(t, decl) {
 			continue
 		}
 		m, made, saved := member{decl: decl}, len(c.made), len(p.fields)
@@ -89,21 +97,25 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 		tag := decl.Tag.Get("place")
 		hidden := private && !decl.IsExported()
 		switch {
-		case strings.ContainsAny(tag, ".,: "):
-			return nil, at("."+path, fmt.Errorf("invalid tag place:%q: give a name without dots, commas, colons and spaces", tag))
+		case strings.ContainsAny(tag, ",: "):
+			return nil, at("."+path, fmt.Errorf("invalid tag place:%q: give a name without commas, colons and spaces", tag))
 		case decl.Anonymous && tag == "" && c.flattens(decl.Type, hidden):
 			m.embedded, err = c.members(p, decl.Type, index, path+".", hidden)
 		case decl.IsExported() || decl.Anonymous && (tag != "" || !private || pointsToFields(decl.Type)):
 			m.field = &field{name: storedName(decl), goPath: path, index: index, decl: decl}
-			if m.field.plan, err = c.plan(decl.Type); err != nil {
+			m.field.hidden = tag == "" && (hidden || private && prefix != "")
+			if m.field.plan, err = c.plan(decl.Type); err == nil && hidden && tag == "" && pointsToLock(decl.Type) {
+				err = fmt.Errorf("it has a mutex, so it seems to be shared: %s", remedyExclude)
+			}
+			if err != nil {
 				err = at("."+path, err)
 			}
 			p.fields = append(p.fields, m.field)
 		case private && tag == "":
 			continue
 		default:
-			err = at("."+path, fmt.Errorf("%v has this unexported field, which would be lost: export it, tag it "+
-				"`place:\"-\"`, or give the type MarshalBinary and UnmarshalBinary", t))
+			err = at("."+path, fmt.Errorf("%v has this unexported field, which would be lost: export it, tag it `place:\"-\"`, "+
+				"or give the type MarshalBinary and UnmarshalBinary; if the type is not yours, keep its data in one that is", t))
 		}
 		if err != nil && tag == "" && (hidden || private && prefix != "") { // earlier releases ignored all of it
 			c.forget(made)
@@ -118,9 +130,15 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 	return list, nil
 }
 
+// isProtobufCache reports whether f is one of the fields that a generated message has besides its data.
+func isProtobufCache(t reflect.Type, f reflect.StructField) bool {
+	return strings.HasPrefix(t.Field(0).Type.PkgPath(), "google.golang.org/protobuf/") &&
+		(f.Name == "state" || f.Name == "sizeCache" || f.Name == "unknownFields")
+}
+
 // flattens reports whether the fields of an embedded t become fields of the outer struct.
 func (c *compiler) flattens(t reflect.Type, hidden bool) bool {
-	if t.Kind() != reflect.Struct || t == timeType || isTable(t) {
+	if t.Kind() != reflect.Struct || isTime(t) || isTable(t) {
 		return false
 	}
 	if hidden || len(marshalersOf(t)) == 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Rules is what decoding needs to know beyond the type. The nil Rules drops nothing and knows no earlier builds.
@@ -52,7 +53,7 @@ func (t *Type) Rules(dropped []string, earlier []Schema) (*Rules, error) {
 // resolve returns the struct or interface that a path ends in, and the last name. Names may contain dots.
 func resolve(p *plan, path string) (*plan, string, error) {
 	p = p.inner()
-	if path == "" || p.class != classStruct && p.class != classInterface {
+	if path == "" || len(p.named()) == 0 && p.class != classStruct && p.class != classInterface {
 		return nil, "", fmt.Errorf("%v has no field %q", p.typ, path)
 	}
 	for _, f := range p.named() {
@@ -63,6 +64,13 @@ func resolve(p *plan, path string) (*plan, string, error) {
 	for _, f := range p.named() {
 		if rest, ok := strings.CutPrefix(path, f.name+"."); ok {
 			return resolve(f.plan, rest)
+		}
+	}
+	for name, t := range typereg.Stored() { // the content of an any
+		if rest, ok := strings.CutPrefix(path, name+"."); ok && p.class == classInterface {
+			if content, err := dynamicPlan(t); err == nil {
+				return resolve(content, rest)
+			}
 		}
 	}
 	if strings.ContainsAny(path, "[] ") {

@@ -24,11 +24,18 @@ type shape struct {
 	Len   *int  `json:"length,omitempty"` // of arrays
 	Key   int   `json:"key,omitempty"`
 	Elem  int   `json:"elem,omitempty"`
-	// Fields has the fields of a struct, or the implementations of an interface.
+	// Fields has what plan.named returns.
 	Fields map[string]int `json:"fields,omitempty"`
 	// Order is the order of a struct's fields in the tuples of earlier releases.
 	Order []string `json:"order,omitempty"`
-	// Of opaque types.
+	// Embedded has, for each field of an embedded struct, the Go names that lead to it, each followed by a dot.
+	Embedded map[string]string `json:"embedded,omitempty"`
+	// Open says that an interface has no methods.
+	Open bool `json:"open,omitempty"`
+	// Converted has, for a state with Restore, the names of the fields that it drops.
+	Converted []string `json:"converted,omitempty"`
+	// Of opaque types. Kinds has those of a struct's fields.
+	Kinds   string `json:"kinds,omitempty"`
 	Package string `json:"package,omitempty"`
 	Name    string `json:"name,omitempty"`
 	Tag     uint64 `json:"tag,omitempty"`
@@ -67,15 +74,44 @@ func (t *Type) Schema() Schema {
 	return s
 }
 
-// named returns the fields of a struct, or the implementations of an interface.
-func (p *plan) named() []*field { return append(p.members(), p.fields...) }
+// named returns the fields of a struct, the implementations of an interface, or what a generic opaque type holds.
+func (p *plan) named() []*field {
+	if p.class == classOpaque && isGeneric(p.typ) {
+		return p.visible
+	}
+	return append(p.members(), p.fields...)
+}
+
+// Converting returns s for a state that has Restore and drops the given paths.
+func (s Schema) Converting(dropped []string) Schema {
+	s.shapes = slices.Clone(s.shapes)
+	for _, path := range dropped {
+		s.shapes[0].Converted = append(s.shapes[0].Converted, path[strings.LastIndex(path, ".")+1:])
+	}
+	slices.Sort(s.shapes[0].Converted)
+	return s
+}
+
+// Converts reports whether the build of s may have turned one of two fields into the other.
+func (s Schema) Converts(a, b string) bool {
+	dropped := s.shapes[0].Converted
+	return slices.Contains(dropped, a) && s.HasField(b) || slices.Contains(dropped, b) && s.HasField(a)
+}
 
 // shapeOf describes p without its parts.
 func shapeOf(p *plan) shape {
-	s := shape{Class: p.class, Fields: map[string]int{}}
+	s := shape{Class: p.class, Fields: map[string]int{}, Embedded: map[string]string{}}
+	for _, f := range p.fields {
+		if len(f.index) > 1 {
+			s.Embedded[f.name] = strings.TrimSuffix(f.goPath, f.decl.Name)
+		}
+	}
 	switch {
 	case p.class == classOpaque:
 		s.Package, s.Name, s.Tag = p.typ.PkgPath(), p.typ.Name(), p.marshalers[0].tag
+		s.Kinds = kindsOf(p.typ)
+	case p.class == classInterface:
+		s.Open = p.typ.NumMethod() == 0
 	case family(p.class) == classFloat || p.class == classComplex:
 		s.Bits = p.typ.Bits()
 	case p.typ.Kind() == reflect.Array:
@@ -84,6 +120,17 @@ func shapeOf(p *plan) shape {
 		s.Order = tupleOrder(p.typ)
 	}
 	return s
+}
+
+func kindsOf(t reflect.Type) string {
+	if t.Kind() != reflect.Struct {
+		return t.Kind().String()
+	}
+	var kinds []string
+	for f := range t.Fields() {
+		kinds = append(kinds, f.Type.Kind().String())
+	}
+	return strings.Join(kinds, " ")
 }
 
 // Marshal returns the stored form of s.
@@ -137,6 +184,8 @@ func (s Schema) describe(i, depth int) string {
 		return fmt.Sprintf("%s%d", sh.Class, sh.Bits)
 	case sh.Class == classOpaque:
 		return strings.TrimPrefix(sh.Package[strings.LastIndex(sh.Package, "/")+1:]+"."+sh.Name, ".")
+	case sh.Open:
+		return "any"
 	case sh.Class == classTime:
 		return "time.Time"
 	case sh.Class == classPointer:

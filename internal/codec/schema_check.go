@@ -5,7 +5,6 @@ package codec
 import (
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 )
@@ -47,7 +46,7 @@ func (s Schema) align(root *plan, visit func(shape int, p *plan, where location)
 			walk(sh.Key, p.key, location{path: where.path, inKey: true})
 		}
 		if p.elem != nil {
-			walk(sh.Elem, p.elem, location{path: where.path, inKey: where.inKey})
+			walk(sh.Elem, p.elem, location{where.path, where.field && p.class == classPointer, where.inKey})
 		}
 		for _, f := range p.named() {
 			if j, ok := sh.Fields[f.name]; ok {
@@ -64,81 +63,102 @@ type History struct {
 	All []Schema
 	// Recent has those that a rename is measured against.
 	Recent []Schema
-	// Prefix is what precedes a path in place.Drop.
+	// Prefix is what precedes a path in place.Drop. Only a message has one.
 	Prefix string
 }
 
 // Check returns why t cannot take over the data of earlier builds, or nil.
 func (t *Type) Check(h History, rules *Rules) error {
-	var problems []string
-	report := func(path, format string, args ...any) { //lint:any as fmt.Sprintf
-		text := "field " + path + " " + fmt.Sprintf(format, args...)
-		if path == "" {
-			text = "it " + fmt.Sprintf(format, args...)
-		}
-		if !slices.Contains(problems, text) {
-			problems = append(problems, text)
-		}
-	}
-	existed := map[*field]bool{}
+	c := checker{History: h, rules: rules, root: t.plan, existed: map[string]bool{}}
 	for _, s := range h.All {
-		if s.IsSnapshot() {
-			continue
+		if !s.IsSnapshot() {
+			c.types(s)
 		}
-		s.align(t.plan, func(i int, p *plan, where location) bool {
-			sh := s.shapes[i]
-			if !compatible(sh, p, where.inKey) {
-				what := "was"
-				if !where.field && where.path != "" {
-					what = "contains what was"
-				}
-				report(where.path, "%s %s and is now %v: %s", what, s.describe(i, 0), p.typ, retypeRemedy(sh, p, where, h.Prefix))
-				return false
-			}
-			for _, f := range p.fields {
-				_, had := sh.Fields[f.name]
-				existed[f] = existed[f] || had
-			}
-			members := p.members()
-			for _, name := range sortedKeys(sh.Fields) {
-				has := func(m *field) bool { return m.name == name }
-				if p.class == classInterface && p.typ.NumMethod() > 0 && !slices.ContainsFunc(members, has) && !rules.drops(p, name) {
-					report(where.path, "may hold the type %q, which is no longer a registered %v: register it by that name, or "+
-						"if no stored value has it, declare place.Drop(%q)", name, p.typ, h.Prefix+where.below(name).path)
-				}
-			}
-			return true
-		})
 	}
 	for _, s := range h.Recent {
-		removed, added := s.differences(t.plan, rules, existed)
-		for _, r := range removed {
-			for _, a := range added {
-				if advice := s.renameAdvice(r, a); advice != "" {
-					report(r.path, "was removed and %s was added, which looks like a rename: %s, or if the old values are "+
-						"not needed or Restore converts them, declare place.Drop(%q)", a.path, advice, h.Prefix+r.path)
-				}
-			}
-		}
+		c.renames(s)
 	}
-	var errs []error
-	for _, p := range problems {
-		errs = append(errs, errors.New(p))
-	}
-	return errors.Join(errs...)
+	return errors.Join(c.problems...)
 }
 
-func retypeRemedy(was shape, p *plan, where location, prefix string) string {
-	if where.path == "" {
-		return "keep its type, or use a new name"
+type checker struct {
+	History
+	rules    *Rules
+	root     *plan
+	existed  map[string]bool // the paths of this build that any earlier one had
+	problems []error
+}
+
+func (c *checker) report(path, text string) {
+	subject := "field " + path
+	if path == "" {
+		subject = "it"
 	}
+	if text = subject + " " + text; !slices.ContainsFunc(c.problems, func(err error) bool { return err.Error() == text }) {
+		c.problems = append(c.problems, errors.New(text))
+	}
+}
+
+// types reports the stored values of s that this build would not read, or would read into another field.
+func (c *checker) types(s Schema) {
+	s.align(c.root, func(i int, p *plan, where location) bool {
+		was := s.shapes[i]
+		if !compatible(was, p, where.inKey) {
+			verb := "was"
+			if !where.field && where.path != "" {
+				verb = "contains what was"
+			}
+			c.report(where.path, fmt.Sprintf("%s %s and is now %v: %s", verb, s.describe(i, 0), p.typ, c.retypeRemedy(was, p, where)))
+			return false
+		}
+		for _, f := range p.fields {
+			if _, had := was.Fields[f.name]; had {
+				c.existed[where.below(f.name).path] = true
+				c.shadowing(was, p, f, where)
+			}
+		}
+		members := p.members()
+		for _, name := range sortedKeys(was.Fields) {
+			has := func(m *field) bool { return m.name == name }
+			if p.class == classInterface && p.typ.NumMethod() > 0 && !slices.ContainsFunc(members, has) && !c.rules.drops(p, name) {
+				c.report(where.path, fmt.Sprintf("may hold the type %q, which is no longer a registered %v: register it by that "+
+					"name, or if no stored value has it, declare place.Drop(%q)", name, p.typ, c.Prefix+where.below(name).path))
+			}
+		}
+		return true
+	})
+}
+
+// shadowing reports a field that has taken over the stored name of another one.
+func (c *checker) shadowing(was shape, p *plan, f *field, where location) {
+	before, now := was.Embedded[f.name], strings.TrimSuffix(f.goPath, f.decl.Name)
+	_, wasShadowed := was.Fields[now+f.name]
+	switch {
+	case before == now:
+	case before != "" && p.fieldNamed(before+f.name) != nil:
+		c.report(where.below(f.goPath).path, fmt.Sprintf("would get the values of %s, which it shadows: store it under "+
+			"another name with a place tag", before+f.name))
+	case now != "" && wasShadowed:
+		c.report(where.below(f.goPath).path, fmt.Sprintf("would get the values of the field that shadowed it: tag it `place:%q`", now+f.name))
+	}
+}
+
+func (c *checker) retypeRemedy(was shape, p *plan, where location) string {
 	keep := "keep its type"
-	if where.inKey && was.Class == classStruct && p.class == classStruct {
+	switch {
+	case where.path == "":
+		return "keep its type, or use a new name"
+	case where.inKey && was.Class == classStruct && p.class == classStruct:
 		keep = "keep the fields of its key"
+	case where.inKey && was.Class == classOpaque:
+		keep = "keep the type and the marshalers of its key"
+	}
+	if c.Prefix != "" {
+		return keep + ", and add a field or register another message for the new type"
 	}
 	name := where.path[strings.LastIndex(where.path, ".")+1:]
-	return fmt.Sprintf("%s, or store it under a new name with the tag `place:\"%s2\"`, convert the old values in Restore, "+
-		"and declare place.Drop(%q)", keep, name, prefix+where.path)
+	return fmt.Sprintf("%s, or store it under a new name with the tag `place:\"%s2\"` and declare place.Drop(%q); to convert "+
+		"the old values, follow \"Retype a field\" in docs/state.md, which takes two releases", keep, name, where.path)
 }
 
 // compatible reports whether p reads all values of a shape, leaving aside their parts.
@@ -151,105 +171,20 @@ func compatible(was shape, p *plan, inKey bool) bool {
 		return now.Class == classUint && now.Bits >= was.Bits || now.Class == classInt && now.Bits > was.Bits
 	case classBytes, classList:
 		return now.Class == was.Class && (now.Len == nil || was.Len != nil && *now.Len == *was.Len)
+	case classInterface:
+		return now.Class == classInterface && (now.Open || !was.Open)
 	case classMap:
 		return family(now.Class) == classMap
 	case classStruct:
 		return now.Class == classStruct && (!inKey || len(was.Fields) == len(p.fields) &&
 			!slices.ContainsFunc(sortedKeys(was.Fields), func(name string) bool { return p.fieldNamed(name) == nil }))
 	case classOpaque: // only the type knows its bytes, so it must be the same one, at most renamed or moved
-		return (p.typ.PkgPath() == was.Package || p.typ.Name() == was.Name) &&
+		if inKey && (now.Class != classOpaque || now.Tag != was.Tag) { // rows are found by the bytes of their keys
+			return false
+		}
+		name, _, _ := strings.Cut(p.typ.Name(), "[")
+		return (name == strings.Split(was.Name, "[")[0] || p.typ.PkgPath() == was.Package && kindsOf(p.typ) == was.Kinds) &&
 			slices.ContainsFunc(marshalersOf(p.typ), func(m marshaler) bool { return m.tag == was.Tag })
 	}
 	return now.Class == was.Class
-}
-
-// difference is a field that only one of two builds has.
-type difference struct {
-	parent     *plan
-	path, name string
-	shape      int    // of a removed field
-	field      *field // of an added one
-}
-
-// differences returns the fields of s that root lacks and does not drop, and those of root that are new.
-func (s Schema) differences(root *plan, rules *Rules, existed map[*field]bool) (removed, added []difference) {
-	seen := map[*plan]bool{}
-	var add func(p *plan, f *field, where location)
-	add = func(p *plan, f *field, where location) {
-		added = append(added, difference{parent: p, path: where.below(f.name).path, name: f.name, field: f})
-		if inner := f.plan.pointee(); !seen[inner] { // a field may have moved into a new struct
-			seen[inner] = true
-			for _, g := range inner.fields {
-				add(inner, g, where.below(f.name))
-			}
-		}
-	}
-	s.align(root, func(i int, p *plan, where location) bool {
-		sh := s.shapes[i]
-		if sh.Class != classStruct || p.class != classStruct {
-			return true
-		}
-		for _, name := range sortedKeys(sh.Fields) {
-			if p.fieldNamed(name) == nil && !rules.drops(p, name) {
-				removed = append(removed, difference{parent: p, path: where.below(name).path, name: name, shape: sh.Fields[name]})
-			}
-		}
-		for _, f := range p.fields {
-			if _, had := sh.Fields[f.name]; !had && !existed[f] {
-				add(p, f, where)
-			}
-		}
-		return true
-	})
-	return removed, added
-}
-
-// renameAdvice says how to keep the data if a looks like the removed field r under another name. Otherwise it is "".
-func (s Schema) renameAdvice(r, a difference) string {
-	was := s.shapes[s.pointee(r.shape)]
-	_, movedOut := was.Fields[a.name]
-	switch sameName := strings.EqualFold(r.name, a.name); {
-	case r.parent == a.parent && (sameName || s.alike(r.shape, a.field.plan, 0)):
-		if !compatible(was, a.field.plan.pointee(), false) {
-			return "keep the old field"
-		}
-		return fmt.Sprintf("tag %s `place:%q` to keep its values", a.field.goPath, r.name)
-	case sameName && s.alike(r.shape, a.field.plan, 0), was.Class == classStruct && r.parent == a.parent && movedOut:
-		return "keep the field where it was (the fields of an embedded struct count as those of the outer one)"
-	}
-	return ""
-}
-
-// alike reports whether a shape and a plan could be meant for the same data.
-func (s Schema) alike(i int, p *plan, depth int) bool {
-	was := s.shapes[s.pointee(i)]
-	switch p = p.pointee(); {
-	case depth == 8:
-		return true
-	case was.Class == classOpaque && family(p.class) == classFloat, p.class == classOpaque && family(was.Class) == classFloat:
-		return true // a decimal, for example
-	case family(was.Class) != family(p.class):
-		return false
-	case p.elem != nil:
-		return s.alike(was.Elem, p.elem, depth+1)
-	case p.class == classStruct:
-		return len(p.fields) == len(was.Fields) || slices.ContainsFunc(p.fields, func(f *field) bool {
-			_, ok := was.Fields[f.name]
-			return ok
-		})
-	}
-	return true
-}
-
-// HoldsTable reports whether a struct has a place.Map, directly or in a struct that it holds by value.
-func HoldsTable(t reflect.Type) bool {
-	if t.Kind() != reflect.Struct {
-		return false
-	}
-	for f := range t.Fields() {
-		if f.Type == tablePointer || !excluded(f) && HoldsTable(f.Type) {
-			return true
-		}
-	}
-	return false
 }

@@ -14,15 +14,13 @@ import (
 // Table is the content of a place.Map: encoded elements by encoded key. Elements are decoded when they are read, so a
 // change that bypasses Set reaches neither the memory nor the store. The methods that read accept a nil Table.
 //
-// In a stored state a table is a marker: tagTable and [id, inline]. The elements are the rows of the id, overridden by
-// the map inline. That holds what has not been moved to rows yet: the constructor's elements, those of a plain map
-// that the field used to be, and what did not fit into one commit. [Expand] adds the rows as a third element.
+// In a stored state a table is a marker: tagTable and the id of its rows. [Expand] replaces the id by [id, elements].
 //
 // A Table has only plain data, so that a message can carry a copy.
 type Table struct {
 	id       uint64 // 0: it has never had rows
 	elements map[string][]byte
-	inline   map[string]struct{} // keys whose row is missing or out of date; they may have no element
+	unsaved  map[string]struct{} // keys that the constructor, Restore or a conversion changed, until the next capture
 	foreign  bool                // an element may have unknown fields
 	edits    int                 // calls that changed it since it was decoded
 
@@ -161,13 +159,11 @@ func (t *Table) put(key string, data []byte) {
 	}
 }
 
-func (t *Table) markInline(key string) {
-	if t.inline == nil {
-		t.inline = map[string]struct{}{}
+func (t *Table) markUnsaved(key string) {
+	if t.unsaved == nil {
+		t.unsaved = map[string]struct{}{}
 	}
-	if t.inline[key] = struct{}{}; t.id == 0 && t.elements[key] == nil {
-		delete(t.inline, key)
-	}
+	t.unsaved[key] = struct{}{}
 }
 
 func (t *Table) rollBack() {
@@ -197,41 +193,36 @@ func (d *decoder) table(p *plan, v reflect.Value) (err error) {
 	var m marker
 	switch {
 	case d.acceptTag(tagTable):
-		m, err = d.marker()
+		m = d.marker()
 	case d.major() == majorMap:
-		m.inline = d.entries()
+		m.elements = d.entries()
 	default:
-		err = d.mismatch(p)
+		return d.mismatch(p)
 	}
-	if err != nil || d.damaged {
-		return err
+	if d.damaged {
+		return errDamaged
 	}
-	t := &Table{id: m.id, elements: make(map[string][]byte, len(m.rows)+len(m.inline))}
+	t := &Table{id: m.id, elements: make(map[string][]byte, len(m.elements))}
 	key, elem := reflect.New(p.key.typ).Elem(), reflect.New(p.elem.typ).Elem()
-	outer, missing := d.reader, d.missing
-	for i, list := range [][]entry{m.rows, m.inline} {
-		for _, e := range list {
-			d.reader = reader{rest: e.key}
-			if err := d.key(p.key, key); err != nil {
-				return err
-			}
-			var data []byte
-			if e.value[0] != itemDeleted {
-				if data, err = d.element(t, p.elem, elem, e.value, m.id == 0); err != nil {
-					return at(keyStep(key), err)
-				}
-			}
-			if m.id == 0 { // it may be a term
-				var canonical encoder
-				if err := canonical.value(p.key, key); err != nil {
-					return at("[key]", err)
-				}
-				e.key = canonical.buf
-			}
-			if t.put(string(e.key), data); i == 1 {
-				t.markInline(string(e.key))
-			}
+	outer, missing, converted := d.reader, d.missing, m.id == 0
+	for _, e := range m.elements {
+		d.reader = reader{rest: e.key}
+		if err := d.key(p.key, key); err != nil {
+			return err
 		}
+		data, err := d.element(t, p.elem, elem, e.value, converted)
+		if err != nil {
+			return at(keyStep(key), err)
+		}
+		if converted { // the key may be a term
+			var canonical encoder
+			if err := canonical.value(p.key, key); err != nil {
+				return at("[key]", err)
+			}
+			e.key = canonical.buf
+			t.markUnsaved(string(e.key))
+		}
+		t.elements[string(e.key)] = data
 	}
 	d.reader, d.missing, *tableIn(v) = outer, missing, t
 	return nil
@@ -249,4 +240,17 @@ func (d *decoder) element(t *Table, p *plan, scratch reflect.Value, data []byte,
 		return nil, err
 	}
 	return k.splice(nil, e.buf), nil
+}
+
+// HoldsTable reports whether a struct has a place.Map, directly or in a struct that it holds by value.
+func HoldsTable(t reflect.Type) bool {
+	if t.Kind() != reflect.Struct {
+		return false
+	}
+	for f := range t.Fields() {
+		if f.Type == tablePointer || !excluded(f) && HoldsTable(f.Type) {
+			return true
+		}
+	}
+	return false
 }

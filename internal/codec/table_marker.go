@@ -9,35 +9,25 @@ import (
 
 // marker is a table as it stands in a state: see Table.
 type marker struct {
-	id           uint64
-	inline, rows []entry
+	id       uint64
+	elements []entry
 }
 
 // marker consumes what follows tagTable.
-func (r *reader) marker() (m marker, err error) {
-	n := r.length(majorArray)
+func (r *reader) marker() (m marker) {
+	expanded := r.accept(majorArray | 2)
 	major, id := r.head()
-	if m.id, m.inline = id, r.entries(); n == 3 {
-		m.rows = r.entries()
+	if major != majorUint {
+		r.fail()
 	}
-	if r.damaged || major != majorUint || n != 2 && n != 3 {
-		return marker{}, errDamaged
+	if m.id = id; expanded {
+		m.elements = r.entries()
 	}
-	return m, nil
+	return m
 }
 
-// elements applies inline to rows.
-func (m marker) elements() []entry {
-	overridden := map[string]bool{}
-	for _, e := range m.inline {
-		overridden[string(e.key)] = true
-	}
-	list := slices.DeleteFunc(slices.Clone(m.rows), func(e entry) bool { return overridden[string(e.key)] })
-	return slices.DeleteFunc(append(list, m.inline...), func(e entry) bool { return e.value[0] == itemDeleted })
-}
-
-func appendMarker(b []byte, id uint64, inline []entry) []byte {
-	return appendMap(appendHead(appendLen(appendTag(b, tagTable), majorArray, 2), majorUint, id), inline)
+func appendMarker(b []byte, id uint64) []byte {
+	return appendHead(appendTag(b, tagTable), majorUint, id)
 }
 
 var tableTag = appendTag(nil, tagTable)
@@ -68,13 +58,7 @@ func replaceTables(item []byte, replace func(b []byte, r *reader) []byte) ([]byt
 
 // withoutRows undoes Expand.
 func withoutRows(item []byte) ([]byte, error) {
-	return replaceTables(item, func(b []byte, r *reader) []byte {
-		m, err := r.marker()
-		if err != nil {
-			r.fail()
-		}
-		return appendMarker(b, m.id, m.inline)
-	})
+	return replaceTables(item, func(b []byte, r *reader) []byte { return appendMarker(b, r.marker().id) })
 }
 
 // Row is an element of a table as it is stored. Key and Value are encoded. A nil Value deletes the row.
@@ -98,12 +82,9 @@ func Expand(data []byte, rows []Row) ([]byte, error) {
 		size += len(row.Key) + len(row.Value)
 	}
 	return replaceTables(data, func(b []byte, r *reader) []byte {
-		m, err := r.marker()
-		if err != nil {
-			r.fail()
-		}
-		b = appendLen(appendTag(slices.Grow(b, size), tagTable), majorArray, 3)
-		b = appendLen(appendMap(appendHead(b, majorUint, m.id), m.inline), majorMap, count[m.id])
+		m := r.marker()
+		b = appendLen(appendTag(slices.Grow(b, size), tagTable), majorArray, 2)
+		b = appendLen(appendHead(b, majorUint, m.id), majorMap, count[m.id])
 		for _, row := range rows {
 			if row.Table == m.id {
 				b = append(append(b, row.Key...), row.Value...)

@@ -20,7 +20,7 @@ func TestTablesMatchMaps(t *testing.T) {
 		g, d, s := newGenerator(seed), &disk{}, &shelves{}
 		s.A.set(0, "constructor")
 		tr, model := d.open(t, s), [2]map[int]string{{0: "constructor"}, {}}
-		small := Target{Limit: 1 << 20, MaxRows: 3}
+		small := limited(170)
 		for turn := range 30 {
 			before := [2]map[int]string{maps.Clone(model[0]), maps.Clone(model[1])}
 			tables := [2]*tableOf[int, string]{&s.A, &s.B}
@@ -50,7 +50,14 @@ func TestTablesMatchMaps(t *testing.T) {
 			if same := maps.Equal(model[0], before[0]) && maps.Equal(model[1], before[1]); !same && !tr.Changed() {
 				t.Fatalf("seed %d: turn %d: the change was not noticed", seed, turn)
 			}
-			d.save(t, tr, small)
+			c, _, err := tr.Capture(small, true)
+			if errors.Is(err, ErrTooLarge) {
+				model, err = before, tr.RollBack()
+				c = d.save(t, tr, unlimited)
+			}
+			if d.apply(c); err != nil {
+				t.Fatal(err)
+			}
 			switch g.IntN(8) {
 			case 0:
 				d.save(t, d.open(t, &struct{ N int }{}), small)
@@ -85,11 +92,17 @@ func TestCaptureHasOnlyChangedRows(t *testing.T) {
 	if c := d.save(t, tr, unlimited); len(c.Rows) != 1 || len(c.Data) > 64 {
 		t.Errorf("%d rows, and a state of %d bytes", len(c.Rows), len(c.Data))
 	}
-	for i := range 1000 {
-		s.B.set(i, "too much for one commit")
+	for i := range 200 {
+		s.A.set(i, "too much for one commit")
 	}
-	if _, _, err := tr.Capture(Target{Limit: 10_000}, false); !errors.Is(err, ErrTooLarge) {
+	if _, _, err := tr.Capture(limited(1000), false); !errors.Is(err, ErrTooLarge) {
 		t.Errorf("got %v", err)
+	}
+	for i := range 250 {
+		s.A.set(i, "enough for a new copy")
+	}
+	if c := d.save(t, tr, limited(1000)); len(c.Rows) != 1000 || len(d.rows) != 1000 {
+		t.Errorf("%d rows were written, and %d are stored", len(c.Rows), len(d.rows))
 	}
 	if d.save(t, d.open(t, &struct{ N int }{}, "A"), unlimited); len(d.rows) != 0 {
 		t.Errorf("a dropped table has %d rows", len(d.rows))

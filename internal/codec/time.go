@@ -18,6 +18,11 @@ const (
 
 var timeType = reflect.TypeFor[time.Time]()
 
+// isTime is also true of a type that is defined as time.Time.
+func isTime(t reflect.Type) bool { return t.Kind() == reflect.Struct && t.ConvertibleTo(timeType) }
+
+func timeIn(v reflect.Value) *time.Time { return (*time.Time)(v.Addr().UnsafePointer()) }
+
 func appendTime(b []byte, t time.Time) []byte {
 	loc := t.Location()
 	n := 5

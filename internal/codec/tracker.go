@@ -5,17 +5,20 @@ package codec
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"reflect"
 	"slices"
 )
 
-// Tracker follows one state from capture to capture. After New, call Load or Adopt if something is stored, and then
-// Begin. After an error of Capture, call RollBack or discard the state.
+// Tracker follows one state from capture to capture. After New, call Load if something is stored, and then Begin.
+// After an error of Capture, call RollBack or discard the state.
 type Tracker struct {
 	typ   *Type
 	state reflect.Value
 	rules *Rules
 	lossy func(error) // see encoder
+	// absent has the hidden fields that seem to be dependencies of a program of an earlier release, and are not saved.
+	absent []*field
 
 	// As of Begin or the last capture.
 	known  []byte   // the encoding of the known fields, with placeholders for tables
@@ -26,45 +29,64 @@ type Tracker struct {
 // New returns a tracker of what ptr points to. If lossy is not nil, a value in an any that is not registered is stored
 // as its Erlang term and reported to lossy.
 func (t *Type) New(ptr reflect.Value, rules *Rules, lossy func(error)) *Tracker {
-	return &Tracker{typ: t, state: ptr.Elem(), rules: rules, lossy: lossy}
+	tr := &Tracker{typ: t, state: ptr.Elem(), rules: rules, lossy: lossy}
+	for _, f := range t.plan.fields {
+		if !f.hidden || lossy == nil {
+			continue
+		}
+		v := f.in(tr.state)
+		err := new(encoder).value(f.plan, v)
+		if err == nil && !f.decl.IsExported() && !v.IsNil() && !isEmpty(f.plan.elem, v.Elem()) {
+			err = errors.New("it is not saved, because the constructor may share it: to save it, embed it by value or " +
+				"name it with a place tag; to confirm, tag it `place:\"-\"`")
+		}
+		if err != nil {
+			tr.absent = append(tr.absent, f)
+			lossy(at("."+f.goPath, err))
+		}
+	}
+	return tr
 }
 
 // Loaded describes stored data.
 type Loaded struct {
-	Incomplete bool // it lacks a field of this build
-	Renames    []Rename
+	Differs bool // it lacks a field of this build, or convert has changed the state
+	Gaps    []Gap
 }
 
-// Load decodes a stored state, as Expand returns it.
-func (t *Tracker) Load(data []byte) (Loaded, error) {
-	d := decoder{rules: t.rules}
-	var err error
-	t.kept, err = t.typ.read(&d, data, t.state)
-	return Loaded{d.missing, d.renames}, err
-}
-
-// Adopt is Load for a state that decodes data itself, in restore. The unknown fields are kept all the same. restore
-// gets the data with names in place of the positions of tuples. It reports whether the result differs from the data.
-func (t *Tracker) Adopt(data []byte, restore func([]byte) error) (differs bool, err error) {
-	plain := t.typ.New(reflect.New(t.typ.plan.typ), t.rules, t.lossy)
-	loaded, err := plain.Load(data)
-	if err != nil || plain.Begin() != nil { // restore may know a form that this build's fields do not have
-		return true, restore(bytes.Clone(data))
-	}
-	item, _ := itemOf(t.typ.plan, data, t.rules) // as in Load
-	if err := restore(append([]byte(magic), item...)); err != nil {
-		return false, err
-	}
-	now, err := t.encode()
+// Load decodes a stored state, as Expand returns it. Then it calls convert, unless that is nil, with a copy of the data
+// in which tuples have been given names.
+func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) {
+	item, err := itemOf(t.typ.plan, data, t.rules)
 	if err != nil {
-		return false, err
+		return Loaded{}, err
+	}
+	d := decoder{rules: t.rules}
+	if t.kept, err = t.typ.read(&d, item, t.state); err != nil {
+		return Loaded{}, err
+	}
+	t.absent = slices.DeleteFunc(t.absent, func(f *field) bool { return slices.Contains(d.hidden, f) }) // once saved, always
+	loaded := Loaded{d.missing, d.gaps}
+	if convert == nil {
+		return loaded, nil
+	}
+	before, err := t.encode()
+	if err == nil {
+		err = convert(append([]byte(magic), item...))
+	}
+	if err != nil {
+		return Loaded{}, err
+	}
+	after, err := t.encode()
+	if err != nil {
+		return Loaded{}, err
 	}
 	var c carrier
 	root := c.root()
-	c.pair(node{t.typ.plan, plain.known, plain.kept}, node{t.typ.plan, now, nil}, root, stateKey)
+	c.pair(node{t.typ.plan, before, t.kept}, node{t.typ.plan, after, nil}, root, stateKey)
 	c.finish()
-	t.kept = root.child(stateKey)
-	return loaded.Incomplete || !bytes.Equal(now, plain.known), nil
+	t.kept, loaded.Differs = root.child(stateKey), loaded.Differs || !bytes.Equal(before, after)
+	return loaded, nil
 }
 
 // stateKey is the key of the state among the results of a carrier.
@@ -75,22 +97,26 @@ func (t *Tracker) Begin() (err error) {
 	t.tables = make([]*Table, len(t.typ.tables))
 	for i := range t.tables {
 		slot := t.slot(i)
-		if slices.Contains(t.tables, *slot) || *slot != nil && ((*slot).id == 0 || t.hasID((*slot).id)) {
+		if *slot != nil && ((*slot).id == 0 || t.hasID((*slot).id)) {
 			*slot = (*slot).detached() // a constructor may give all its states the same one
 		}
-		if t.tables[i] = *slot; *slot == nil {
-			continue
+		if t.tables[i] = *slot; *slot != nil && (*slot).err != nil {
+			return at("."+pathName(t.typ.tables[i]), (*slot).err)
 		}
-		if err := (*slot).err; err != nil {
-			return at("."+pathName(t.typ.tables[i]), err)
-		}
-		for key := range (*slot).undo {
-			(*slot).markInline(key)
-		}
-		(*slot).undo = nil
 	}
-	t.known, err = t.encode()
-	return err
+	if t.known, err = t.encode(); err != nil {
+		return err
+	}
+	t.kept = t.carry(t.known, t.tables) // for the elements that Restore has set
+	for _, table := range t.tables {
+		if table != nil {
+			for key := range table.undo {
+				table.markUnsaved(key)
+			}
+			table.undo = nil
+		}
+	}
+	return nil
 }
 
 func (t *Tracker) hasID(id uint64) bool {
@@ -106,7 +132,7 @@ func (t *Tracker) slot(i int) **Table {
 }
 
 func (t *Tracker) encode() ([]byte, error) {
-	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+32), lossy: t.lossy}
+	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+32), lossy: t.lossy, absent: t.absent}
 	err := e.value(t.typ.plan, t.state)
 	return e.buf, err
 }
@@ -152,7 +178,7 @@ func (t *Tracker) RollBack() error {
 }
 
 func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) error {
-	if p.class == classStruct {
+	if p.class == classStruct && known[0] != itemAbsent {
 		r := reader{rest: known}
 		for i, was := range r.entries() {
 			if err := t.rollBack(e, p.fields[i].plan, p.fields[i].in(v), was.value); err != nil {
@@ -162,7 +188,7 @@ func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) e
 		return nil
 	}
 	*e = encoder{buf: e.buf[:0], lossy: t.lossy}
-	if p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
+	if known[0] == itemAbsent || p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
 		return nil
 	}
 	_, err := new(decoder).decode(p, v, known)

@@ -5,6 +5,7 @@ package codec
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -13,9 +14,11 @@ import (
 
 // Target describes where a capture will be stored.
 type Target struct {
-	// Limit is the most bytes that Data and Rows may have together; a row counts RowOverhead more than its content.
-	Limit, RowOverhead int
-	MaxRows            int
+	// Limit is the size of a commit. It has Data and the rows of tables whose id is in use. Those of a new id may be
+	// written ahead, in several commits.
+	Limit int
+	// RowSize returns how much of a commit a row takes. It may be nil for a state without tables.
+	RowSize func(Row) int
 	// Legacy says that builds of earlier releases must be able to read it.
 	Legacy bool
 }
@@ -101,7 +104,7 @@ func (t *Table) settle() bool {
 
 // carry returns the unknown fields for known, and adds theirs to the elements that have been set.
 func (t *Tracker) carry(known []byte, tables []*Table) *kept {
-	if t.kept == nil && !slices.ContainsFunc(tables, func(t *Table) bool { return t != nil && t.foreign }) {
+	if t.kept == nil && !slices.ContainsFunc(slices.Concat(tables, t.tables), func(t *Table) bool { return t != nil && t.foreign }) {
 		return nil
 	}
 	type element struct {
@@ -113,10 +116,15 @@ func (t *Tracker) carry(known []byte, tables []*Table) *kept {
 	root := c.root()
 	c.pair(node{t.typ.plan, t.known, t.kept}, node{t.typ.plan, known, nil}, root, stateKey)
 	for i, table := range tables {
+		p := t.typ.tables[i][len(t.typ.tables[i])-1].plan.elem
+		if old := t.tables[i]; old != nil && old.foreign && !slices.Contains(tables, old) {
+			for _, key := range sortedKeys(old.elements) {
+				c.remove(t.split(p, old.elements[key]))
+			}
+		}
 		if table == nil {
 			continue
 		}
-		p := t.typ.tables[i][len(t.typ.tables[i])-1].plan.elem
 		for _, key := range sortedKeys(table.undo) {
 			was := table.undo[key]
 			old, now := t.split(p, was.data), t.split(p, table.elements[key])
@@ -159,36 +167,46 @@ func (t *Tracker) split(p *plan, data []byte) node {
 
 // store completes a capture of data, which has placeholders for tables. It changes the tables only if it succeeds.
 func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Capture, err error) {
-	size := len(data)
-	for _, table := range tables {
-		size += table.inlineSize()
-	}
-	if to.Legacy || size > to.Limit && t.lossy != nil && len(tables) == 0 {
+	if to.Legacy || len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
 		if c.Data = t.legacy(data, k, to); c.Data != nil {
 			return c, nil
 		}
 	}
-	if size > to.Limit || to.Legacy {
-		return c, t.tooLarge(size, len(data), to.Limit)
+	room := to.Limit - len(data) - len(tables)*idSize
+	switch {
+	case room < 0:
+		return c, fmt.Errorf("%w: it has %d bytes, and the limit is %d: keep its largest collection in a place.Map", ErrTooLarge, len(data), to.Limit)
+	case to.Legacy:
+		return c, fmt.Errorf("%w: until \"banyan db upgrade\" its %d bytes are stored twice, and the limit is %d", ErrTooLarge, len(data), to.Limit)
 	}
-	room := min(to.MaxRows, (to.Limit-size)/max(to.RowOverhead, 1))
-	for _, table := range tables {
-		c.Rows = table.flush(c.Rows, room)
+	ids := make([]uint64, len(tables))
+	for i, table := range tables {
+		var rows []Row
+		if ids[i], rows, err = table.changes(to, &room); err != nil {
+			return c, at("."+pathName(t.typ.tables[i]), err)
+		}
+		c.Rows = append(c.Rows, rows...)
+	}
+	for i, table := range tables {
+		if table != nil {
+			table.id, table.unsaved = ids[i], nil
+		}
 	}
 	c.Data, err = replaceTables(data, func(b []byte, r *reader) []byte {
-		var m marker
-		if r.major() != majorUint { // in an unknown field
-			m, _ = r.marker() // checked when it was kept
-		} else if table := tables[r.int()]; table != nil {
-			m = table.marker()
+		major, id := r.head()
+		if major == majorNegative { // a placeholder; the others are in unknown fields
+			id = ids[id]
 		}
-		if m.id != 0 {
-			c.Tables = append(c.Tables, m.id)
+		if id != 0 {
+			c.Tables = append(c.Tables, id)
 		}
-		return appendMarker(b, m.id, m.inline)
+		return appendMarker(b, id)
 	})
 	return c, err
 }
+
+// idSize bounds how much larger a marker is than its placeholder.
+const idSize = 8
 
 // legacy returns the form that earlier releases read, or nil if it is too large. They accepted states that are too
 // large with the names of their fields, so those are stored as before.
@@ -206,75 +224,43 @@ func (t *Tracker) legacy(current []byte, k *kept, to Target) []byte {
 	return data
 }
 
-func (t *Tracker) tooLarge(size, plain, limit int) error {
+// changes returns the id that t is to have and the rows to write, and subtracts from room those that must be in the
+// same commit as the state.
+//
+// If the changes do not fit, all elements are written under a new id. That is refused unless a quarter of them have
+// changed, so that the cost of a turn stays proportional to its changes.
+func (t *Table) changes(to Target, room *int) (id uint64, rows []Row, err error) {
+	if t == nil || t.id == 0 && len(t.elements) == 0 {
+		return 0, nil, nil
+	}
+	keys := slices.Collect(maps.Keys(t.undo))
+	for key := range t.unsaved {
+		if _, listed := t.undo[key]; !listed {
+			keys = append(keys, key)
+		}
+	}
+	size := 0
+	for _, key := range keys {
+		row := Row{t.id, key, t.elements[key]}
+		if to.RowSize(row) > to.Limit {
+			return 0, nil, fmt.Errorf("%w: an element has %d bytes, and the limit is %d", ErrTooLarge, to.RowSize(row), to.Limit)
+		}
+		rows, size = append(rows, row), size+to.RowSize(row)
+	}
 	switch {
-	case size <= limit:
-		return fmt.Errorf("%w: until \"banyan db upgrade\" its %d bytes are stored twice, and the limit is %d", ErrTooLarge, size, limit)
-	case size-plain > plain:
-		return fmt.Errorf("%w: the turn writes %d bytes, and the limit is %d: set fewer or smaller elements of a place.Map "+
-			"in one turn", ErrTooLarge, size, limit)
+	case t.id != 0 && size <= *room:
+		*room -= size
+		return t.id, rows, nil
+	case t.id != 0 && 4*len(keys) < len(t.elements) && len(t.unsaved) == 0:
+		return 0, nil, fmt.Errorf("%w: the turn changes %d elements, which take %d bytes, and there is room for %d: change "+
+			"fewer in one turn", ErrTooLarge, len(keys), size, *room)
 	}
-	return fmt.Errorf("%w: it has %d bytes, and the limit is %d: keep its largest collection in a place.Map", ErrTooLarge, size, limit)
-}
-
-// markerSize bounds a marker without its inline elements.
-const markerSize = 24
-
-// inlineSize bounds the size of the marker if no element were moved to a row.
-func (t *Table) inlineSize() int {
-	size := markerSize
-	if t == nil {
-		return size
+	for id == 0 { // random, because the rows of a deleted table may outlast their entity
+		id = rand.Uint64()
 	}
-	for key := range t.inline {
-		size += len(key) + max(len(t.elements[key]), 1)
+	rows = rows[:0]
+	for key, value := range t.elements {
+		rows = append(rows, Row{id, key, value})
 	}
-	for key := range t.undo {
-		if _, counted := t.inline[key]; !counted {
-			size += len(key) + max(len(t.elements[key]), 1)
-		}
-	}
-	return size
-}
-
-// flush appends rows until there are limit of them. What the turn has edited goes first; the rest stays inline.
-func (t *Table) flush(rows []Row, limit int) []Row {
-	if t == nil {
-		return rows
-	}
-	move := func(key string) {
-		if len(rows) >= limit {
-			t.markInline(key)
-			return
-		}
-		if delete(t.inline, key); t.id == 0 && t.elements[key] == nil {
-			return
-		}
-		for t.id == 0 { // random, because the rows of a deleted table may outlast their entity
-			t.id = rand.Uint64()
-		}
-		rows = append(rows, Row{t.id, key, t.elements[key]})
-	}
-	for key := range t.undo {
-		move(key)
-	}
-	for key := range t.inline {
-		move(key)
-	}
-	if len(t.inline) == 0 {
-		t.inline = nil // ranging over an emptied map takes as long as over the full one
-	}
-	return rows
-}
-
-func (t *Table) marker() marker {
-	m := marker{id: t.id}
-	for key := range t.inline {
-		value := t.elements[key]
-		if value == nil {
-			value = []byte{itemDeleted}
-		}
-		m.inline = append(m.inline, entry{bytesOf(key), value})
-	}
-	return m
+	return id, rows, nil
 }

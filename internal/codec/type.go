@@ -105,6 +105,9 @@ func newType(root *plan) (*Type, error) {
 			refused = at(path, errors.New("a place.Map must be a field of the state, or of a struct that the state "+
 				"holds by value: use a plain map here, or one place.Map with a struct as its key"))
 		}
+		if strings.HasPrefix(p.typ.String(), "banyan.Ref[") {
+			t.Lossy = append(t.Lossy, at(path, errors.New("a banyan.Ref cannot be read back: store the key of an entity, or a PID")))
+		}
 		if where >= inKey && p.class == classPointer || where == inTableKey && p.class == classTime {
 			err := at(path, fmt.Errorf("a key with a %v is not found again after a restart: use an id or a number", p.typ))
 			if t.Lossy = append(t.Lossy, err); where == inTableKey {
@@ -232,15 +235,14 @@ func (t *Type) Unmarshal(data []byte, v reflect.Value, rules *Rules) error {
 
 // Read sets the saved fields of the addressable state v that data has, or none after an error.
 func (t *Type) Read(data []byte, v reflect.Value) error {
-	_, err := t.read(&decoder{}, data, v)
+	item, err := itemOf(t.plan, data, nil)
+	if err == nil {
+		_, err = t.read(&decoder{}, item, v)
+	}
 	return err
 }
 
-func (t *Type) read(d *decoder, data []byte, v reflect.Value) (*kept, error) {
-	item, err := itemOf(t.plan, data, d.rules)
-	if err != nil {
-		return nil, err
-	}
+func (t *Type) read(d *decoder, item []byte, v reflect.Value) (*kept, error) {
 	scratch := reflect.New(t.plan.typ).Elem()
 	t.copySaved(scratch, v)
 	k, err := d.decode(t.plan, scratch, item)

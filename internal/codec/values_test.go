@@ -21,6 +21,7 @@ import (
 	"time"
 	_ "time/tzdata" // the machine may have no zones
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -71,6 +72,22 @@ type login struct{ User, Secret string }
 func (l login) MarshalJSON() ([]byte, error)  { return json.Marshal(l.User) }
 func (l *login) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &l.User) }
 
+// account needs its marshalers, which omit a field.
+type account struct {
+	User, Hash string
+	dirty      bool
+}
+
+func (a account) MarshalJSON() ([]byte, error)  { return json.Marshal(a.User) }
+func (a *account) UnmarshalJSON(b []byte) error { a.dirty = false; return json.Unmarshal(b, &a.User) }
+
+type option[T any] struct{ value *T }
+
+func (o option[T]) MarshalJSON() ([]byte, error)  { return json.Marshal(o.value) }
+func (o *option[T]) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &o.value) }
+
+type date time.Time
+
 // stamped has the marshalers of time.Time by promotion.
 type stamped struct {
 	time.Time
@@ -119,6 +136,9 @@ type everything struct {
 	UUID               [16]byte
 	Amount, NoAmount   amount
 	Tags               tagSet
+	Account            account
+	Option             option[any]
+	Date               date
 	Login              login
 	Stamped            stamped
 	Document           any
@@ -146,7 +166,8 @@ func everythingSample() *everything {
 		URL: &url.URL{Scheme: "https", User: url.UserPassword("u", "p"), Host: "example.com"}, UUID: [16]byte{1, 15: 2},
 		Amount: amount{150, []byte("150")}, Tags: tagSet{[]string{"a"}}, Login: login{"ann", "secret"}, Stamped: stamped{at.UTC(), "note"},
 		History: []event{paid{5}, &paid{6}, &refunded{"late"}, degrees(1.5), nil, (*refunded)(nil)},
-		Chain:   &chain{1, &chain{2, nil}}, PID: etf.PID{Node: "a@b", ID: 1}}
+		Account: account{User: "ann", Hash: "hash"}, Option: option[any]{new(any(int64(math.MaxInt64)))}, Date: date(at.In(berlin)), //lint:any JSON rounds it
+		Chain: &chain{1, &chain{2, nil}}, PID: etf.PID{Node: "a@b", ID: 1}}
 	v.Rat.SetFrac64(1, 3)
 	if err := json.Unmarshal([]byte(`{"a":[1,2.5,"x",null,true,{},[]],"b":{"c":1e300}}`), &v.Document); err != nil {
 		panic(err)
@@ -252,13 +273,14 @@ func TestTypesAreRefused(t *testing.T) {
 	typ, err := StateType(reflect.TypeFor[*struct {
 		deps
 		ByLine map[*audit]int
+		Peer   banyan.Ref[*audit]
 		Clock  interface{ Now() time.Time }
 	}]())
 	if err != nil {
 		t.Fatal(err)
 	}
 	problems := fmt.Sprint(typ.Lossy, typ.Unregistered())
-	for _, want := range []string{"field deps.Notify: ", "field ByLine[key]: ", "field Clock: no registered type"} {
+	for _, want := range []string{"field deps.Notify: ", "field ByLine[key]: ", "field Peer: a banyan.Ref", "field Clock: no registered type"} {
 		if !strings.Contains(problems, want) {
 			t.Errorf("%q is not in %s", want, problems)
 		}

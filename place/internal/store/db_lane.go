@@ -58,7 +58,7 @@ type commit struct {
 
 func (c *commit) size() (n int) {
 	for _, w := range c.writes {
-		n += RowOverhead + len(w.Key.Name) + len(w.Key.Sub) + len(w.Value)
+		n += rowOverhead + len(w.Key.Name) + len(w.Key.Sub) + len(w.Value)
 	}
 	return n
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
@@ -16,19 +17,25 @@ import (
 // tables that it refers to. A commit that removes a table from that list writes a garbage row, and Sweep deletes the
 // elements and then that row. Deleting a large entity is therefore one small commit, which a crash cannot leave half
 // done.
+//
+// The reverse is true of a new table that is too large for one commit. It begins as garbage, which this holder does not
+// sweep. The commit of the record that refers to it removes the garbage row.
 
 // Element is a row of a table.
 type Element = codec.Row
 
-// Limits of one save.
-const (
-	// MaxCommit is for the state, its reminders and its changed elements together. The rest of a log entry is left for
-	// the fence, the due rows and framing.
-	MaxCommit   = 4<<20 - 4<<10
-	MaxElements = 10_000
-	// RowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
-	RowOverhead = 96
-)
+// MaxCommit is the limit for a state, its reminders and its changed elements together. The rest of a log entry is left
+// for the fence, the due rows and framing.
+const MaxCommit = 4<<20 - 4<<10
+
+// rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
+const rowOverhead = 96
+
+// ElementSize bounds how much of a commit an element of the entry takes. The database escapes zero bytes in keys.
+func (e *Entry) ElementSize(el Element) int {
+	escaped := func(s string) int { return len(s) + strings.Count(s, "\x00") }
+	return rowOverhead + len(e.shard.space.name) + escaped(e.key) + escaped(el.Key) + len(el.Value)
+}
 
 // RemindersSize bounds the stored size of reminders.
 func RemindersSize(list []Reminder) (n int) {
@@ -75,22 +82,82 @@ func (scan scanner) elements(ctx context.Context, key string, r Record) (list []
 	return list, nil
 }
 
+func (e *Entry) elementRow(c Element) Row {
+	return Row{Key{Family: tableFamily(c.Table), Name: e.key, Sub: c.Key}, c.Value, c.Value == nil}
+}
+
+func (e *Entry) garbageKey(id uint64) Key {
+	return Key{Family: familyGarbage, Name: e.key, Sub: tableFamily(id)}
+}
+
+// saveAhead is saveRows for changes that may exceed one commit: it first writes the rows of new tables.
+func (e *Entry) saveAhead(r Record, changes []Element, done func(error)) {
+	size := len(r.Data) + RemindersSize(r.Reminders)
+	for _, c := range changes {
+		size += e.ElementSize(c)
+	}
+	var fresh []uint64
+	var commits [][]Row
+	for _, id := range r.Tables {
+		if size > MaxCommit && !slices.Contains(e.tables, id) {
+			fresh, commits = append(fresh, id), append(commits, []Row{{Key: e.garbageKey(id)}})
+			e.shard.building.Store(e.garbageKey(id), true)
+		}
+	}
+	size = batchBytes
+	for _, c := range changes {
+		if !slices.Contains(fresh, c.Table) {
+			continue
+		}
+		if size += e.ElementSize(c); size > batchBytes {
+			commits, size = append(commits, nil), e.ElementSize(c)
+		}
+		commits[len(commits)-1] = append(commits[len(commits)-1], e.elementRow(c))
+	}
+	var next func(error)
+	next = func(err error) {
+		switch {
+		case err != nil:
+			done(err)
+		case len(commits) == 0:
+			e.written = append(e.written, fresh...)
+			e.saveRows(r, changes, done)
+		default:
+			writes := commits[0]
+			commits = commits[1:]
+			e.rows.Commit(writes, next)
+		}
+	}
+	next(nil)
+}
+
 // elementWrites returns the rows that apply changes in order, and that mark the tables which r no longer has.
 func (e *Entry) elementWrites(r Record, changes []Element) (writes []Row, garbage bool) {
-	for _, id := range r.Tables {
-		family := tableFamily(id)
-		for _, c := range changes {
-			if c.Table == id {
-				writes = append(writes, Row{Key{Family: family, Name: e.key, Sub: c.Key}, c.Value, c.Value == nil})
-			}
+	for _, c := range changes {
+		if slices.Contains(r.Tables, c.Table) && !slices.Contains(e.written, c.Table) {
+			writes = append(writes, e.elementRow(c))
 		}
+	}
+	for _, id := range e.written {
+		writes = append(writes, Row{Key: e.garbageKey(id), Delete: true})
 	}
 	for _, id := range e.tables {
 		if !slices.Contains(r.Tables, id) {
-			writes, garbage = append(writes, Row{Key: Key{Family: familyGarbage, Name: e.key, Sub: tableFamily(id)}}), true
+			writes, garbage = append(writes, Row{Key: e.garbageKey(id)}), true
 		}
 	}
 	return writes, garbage
+}
+
+// release lets Sweep have the new tables of a key, whose last save has ended. It reports whether there were any.
+func (s *Shard) release(key string) (found bool) {
+	for k := range s.building.Range {
+		if k.(Key).Name == key {
+			s.building.Delete(k)
+			found = true
+		}
+	}
+	return found
 }
 
 // Sweep deletes the elements of obsolete tables in the background, until the shard is lost or the DB is closed.
@@ -123,11 +190,18 @@ func (s *Shard) sweep(ctx context.Context) error {
 				return err
 			}
 			from = mark.Key
+			from.Sub += "\x00"
 		}
 	}
 }
 
 func (s *Shard) sweepTable(ctx context.Context, mark Key) error {
+	if _, building := s.building.Load(mark); building {
+		return nil
+	}
+	if _, ok, err := s.rows.Get(ctx, mark); err != nil || !ok { // the table may have been completed since the scan
+		return err
+	}
 	for from := (Key{Family: mark.Sub, Name: mark.Name}); ; {
 		rows, err := s.scan(ctx, from, sweepPage)
 		if err != nil {

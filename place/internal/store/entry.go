@@ -18,6 +18,8 @@ type Entry struct {
 	indexed []int64
 	// tables lists the tables that the stored record may refer to.
 	tables []uint64
+	// written lists the new tables whose rows are complete, until a save that refers to them succeeds.
+	written []uint64
 }
 
 // Load reads the record of a key. In the table of shards it writes nothing.
@@ -26,6 +28,9 @@ func (s *Shard) Load(ctx context.Context, key string) (*Entry, Record, error) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, Timeout)
 		defer cancel()
+	}
+	if s.release(key) {
+		s.Sweep()
 	}
 	e := &Entry{shard: s, key: key}
 	for {
@@ -92,10 +97,10 @@ func (e *Entry) Wake() (at int64) {
 }
 
 // Save replaces the record, applies changes to its tables, and then calls done, which must not block. Save does not
-// block. After an error either all of that has happened or nothing.
+// block. After an error either all of that has happened or nothing; a retry must have the same changes first.
 func (e *Entry) Save(r Record, done func(error), changes ...Element) {
 	if e.rows != nil {
-		e.saveRows(r, changes, done)
+		e.saveAhead(r, changes, done)
 		return
 	}
 	go func() { // ends within Timeout and its grace period
@@ -113,7 +118,7 @@ func (e *Entry) Save(r Record, done func(error), changes ...Element) {
 			done(err)
 			return
 		}
-		e.saveRows(r, changes, done)
+		e.saveAhead(r, changes, done)
 	}()
 }
 
@@ -137,8 +142,11 @@ func (e *Entry) saveRows(r Record, changes []Element, done func(error)) {
 		}
 	}
 	e.rows.Commit(append(writes, elements...), func(err error) {
+		if err == nil && e.written != nil {
+			e.shard.release(e.key)
+		}
 		if err == nil {
-			e.indexed, e.tables = append(e.indexed[:0], wake), r.Tables
+			e.indexed, e.tables, e.written = append(e.indexed[:0], wake), r.Tables, nil
 		}
 		if garbage {
 			e.shard.Sweep()

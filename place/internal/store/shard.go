@@ -27,7 +27,8 @@ type Shard struct {
 	busy  map[string]chan struct{}
 	slots chan struct{} // limits concurrent saves to a Simple store
 
-	sweeps atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
+	building sync.Map     // the garbage keys of new tables that are being written
+	sweeps   atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
 }
 
 // Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.
