@@ -45,6 +45,7 @@ type (
 		Big      *big.Int
 		History  []event
 		Empty    map[string]int
+		ToEmpty  *[]int
 	}
 )
 
@@ -60,7 +61,7 @@ func init() {
 func releasedSample() *released {
 	return &released{Base{"ann"}, []tupleLine{{2, 499}}, pairLine{true, 3},
 		map[string]mapLine{"a": {7, time.Second, netip.MustParseAddr("10.0.0.1"), "", &tupleLine{1, 2}}}, keywordLine{4}, nil, []int{1, 2},
-		time.Unix(5, 0).UTC(), new(big.Int).Lsh(big.NewInt(1), 100), []event{paid{1}, &refunded{"late"}}, nil}
+		time.Unix(5, 0).UTC(), new(big.Int).Lsh(big.NewInt(1), 100), []event{paid{1}, &refunded{"late"}}, nil, new([]int)}
 }
 
 // writeReleased encodes a state as earlier releases did.

@@ -115,7 +115,10 @@ func (t *transcoder) value(p *plan, decl *reflect.StructField) error {
 		return errDamaged
 	}
 	defer func() { t.depth-- }()
-	switch p = p.pointee(); p.class {
+	for end := p.pointee(); p != end; p = p.elem {
+		t.buf = appendTag(t.buf, tagPointer) // an empty list is nil, and the pointer to it is not
+	}
+	switch p.class {
 	case classList:
 		return t.list(p)
 	case classMap, classTable:
