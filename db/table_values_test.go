@@ -179,14 +179,15 @@ func TestValuesReadBack(t *testing.T) {
 		t.Errorf("an error reads back as %v, %v", got, err)
 	}
 
+	//lint:ignore U1000 the field is what gets the type refused
 	type private struct{ A, b int }
+	if err := registerAndOpen[private](t, d); err == nil || !strings.Contains(err.Error(), "unexported field") {
+		t.Errorf("got %v, want an error about the unexported field", err)
+	}
 	type inner struct{ A int }
 	type outer struct{ inner }
-	for _, err := range []error{registerAndOpen[private](t, d), registerAndOpen[outer](t, d)} {
-		if err == nil || !strings.Contains(err.Error(), "unexported field") {
-			t.Errorf("got %v, want an error about the unexported field", err)
-		}
-	}
+	banyan.RegisterType[outer]("#{}")
+	wantBack(t, d, outer{inner{1}}, outer{inner{1}})
 }
 
 // registerAndOpen reports why V cannot be the value type of a table.

@@ -149,7 +149,7 @@ func (f *format) reportLossy(err error) {
 func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, legacy bool, wait blocking) error {
 	var history []codec.Schema
 	for _, g := range gaps {
-		if _, judged := f.gaps.Load(g); judged {
+		if _, judged := f.gaps.Load(g); judged || g.Dropped && s.restores {
 			continue
 		}
 		if history == nil { // a newer build may have started since this one
@@ -165,9 +165,9 @@ func (f *format) judgeGaps(s *storedType, gaps []codec.Gap, legacy bool, wait bl
 		}
 		const gap = "it has the field %s and lacks %s of %v, "
 		switch {
-		case slices.ContainsFunc(history, func(s codec.Schema) bool { return s.Converts(g.Stored, g.Field) }):
+		case codec.Converted(history, g.Stored, g.Field):
 			return fmt.Errorf(gap+"and another build converts between these: run a build with that Restore method", g.Stored, g.Field, g.Struct)
-		case g.Similar && !slices.ContainsFunc(history, func(s codec.Schema) bool { return s.HasField(g.Stored) }):
+		case g.Similar && !s.restores && !slices.ContainsFunc(history, func(s codec.Schema) bool { return s.HasField(g.Stored) }):
 			err := fmt.Errorf(gap+"which looks like a rename: tag that `place:%[1]q`, or if the old value is not needed, declare "+
 				"place.Drop with the path of %[1]s", g.Stored, g.Field, g.Struct)
 			if !legacy || f.d.saving == transactional { // earlier releases allowed removing one field and adding another

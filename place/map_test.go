@@ -3,6 +3,7 @@
 package place_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -271,4 +272,27 @@ func TestMapInSingleton(t *testing.T) {
 			s.redeclare(one)
 		}
 	})
+}
+
+type seeded struct{ Cents place.Map[string, int] }
+
+func (s *seeded) Restore(int, []byte) error {
+	n, _ := s.Cents.Get("main")
+	s.Cents.Set("main", n+1)
+	return nil
+}
+
+func TestPruneKeepsMapWithElements(t *testing.T) {
+	banyan.RegisterCall[handle[seeded]]("%handle")
+	accounts := place.Entities("wallet", func(context.Context, *banyan.Self) (*seeded, error) {
+		s := &seeded{}
+		s.Cents.Set("main", 0)
+		return s, nil
+	}, place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		edit(t, c, 0, accounts, func(s *seeded) { s.Cents.Set("main", 100) })
+		if n, err := accounts.Prune(c.On(0)); n != 0 || err != nil {
+			t.Errorf("pruned %d, %v", n, err)
+		}
+	}, accounts)
 }

@@ -56,7 +56,7 @@ func (s *fieldState) load(version int, data []byte) (differs bool, err error) {
 		convert = func(data []byte) error { return restore(s.restorer, 0, data) }
 	}
 	loaded, err := s.Load(data, convert)
-	if err == nil && convert == nil && len(loaded.Gaps) > 0 {
+	if err == nil && len(loaded.Gaps) > 0 {
 		err = s.judge(loaded.Gaps, codec.IsLegacy(data))
 	}
 	return loaded.Differs, err

@@ -97,7 +97,7 @@ func TestRecipeRetype(t *testing.T) {
 
 		// Neither a build without the conversion nor one from before it may start with an empty wallet.
 		type walletV4 struct{ Cents int64 }
-		v4 := build[walletV4]()
+		v4 := build[walletV4](place.Drop("Euros"))
 		update(t, c, 2, v4)
 		c.Move(v4, "ann", 2)
 		expectError(t, turnOf(c.On(2), v4.Of("ann"), func(*walletV4, *banyan.Self) error { return nil }), "has the field Euros and lacks Cents")

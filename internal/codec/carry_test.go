@@ -48,6 +48,11 @@ func TestUnknownFieldsFollowTheirElement(t *testing.T) {
 			slices.SortFunc(s.Lines, func(a, b line) int { return a.Qty - b.Qty })
 		}, lines{{"b", 2, 20}, {"c", 3, 30}, {"a", 7, 10}}, nil},
 		"move to another list": {func(s *old) { s.Lines, s.Done = s.Lines[:1], s.Lines[1:] }, lines{{"a", 1, 10}}, lines{{"b", 2, 20}, {"c", 3, 30}}},
+		"change, move and clear": {func(s *old) {
+			s.Done = []line{s.Table.all()["t"]}
+			s.Table.set("t", line{})
+			s.Table = tableOf[string, line]{}
+		}, lines{{"a", 1, 10}, {"b", 2, 20}, {"c", 3, 30}}, lines{{"t", 6, 60}}},
 		"move from a field, a map and a table": {func(s *old) {
 			s.Done = []line{s.Current, *s.ByName["m"], s.Table.all()["t"]}
 			s.Current, s.ByName = line{}, nil

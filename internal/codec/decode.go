@@ -29,6 +29,7 @@ type Gap struct {
 	Struct        reflect.Type
 	Stored, Field string
 	Similar       bool // the value of Stored could be one of Field
+	Dropped       bool // this build drops Stored
 }
 
 const maxGaps = 256
@@ -256,6 +257,7 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 	}
 	var few [32]bool
 	found := append(few[:0], make([]bool, len(p.fields))...)
+	var dropped []string
 	next := 0 // the likely index of the next field
 	for range d.length(majorMap) {
 		if !d.isString() {
@@ -267,6 +269,9 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 			if !ok {
 				if k, err = d.unknown(p, k, key); err != nil {
 					return nil, err
+				}
+				if d.rules.drops(p, stringOf(key)) && len(dropped) < maxGaps {
+					dropped = append(dropped, stringOf(key))
 				}
 				continue
 			}
@@ -293,7 +298,7 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 	}
 	for i, f := range p.fields {
 		if !found[i] {
-			d.lacks(p, f, k)
+			d.lacks(p, f, k, dropped)
 		}
 	}
 	return k, nil
@@ -325,15 +330,18 @@ func (d *decoder) unknown(p *plan, k *kept, key []byte) (*kept, error) {
 }
 
 // lacks notes that the input has no value for f.
-func (d *decoder) lacks(p *plan, f *field, k *kept) {
+func (d *decoder) lacks(p *plan, f *field, k *kept, dropped []string) {
 	d.missing = true
-	if k == nil {
-		return
-	}
-	for _, e := range k.fields[:min(len(k.fields), maxGaps)] {
-		gap := Gap{p.typ, stringOf(e.key), f.name, f.plan.fits(familyOfItem(e.value))}
+	note := func(gap Gap) {
 		if len(d.gaps) < maxGaps && !slices.Contains(d.gaps, gap) {
 			d.gaps = append(d.gaps, gap)
 		}
+	}
+	for _, name := range dropped {
+		note(Gap{Struct: p.typ, Stored: name, Field: f.name, Dropped: true})
+	}
+	for i := 0; k != nil && i < min(len(k.fields), maxGaps); i++ {
+		e := k.fields[i]
+		note(Gap{Struct: p.typ, Stored: stringOf(e.key), Field: f.name, Similar: f.plan.fits(familyOfItem(e.value))})
 	}
 }

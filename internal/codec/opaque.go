@@ -147,10 +147,14 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	}
 	var lost []entry
 	for _, f := range p.visible {
+		if !isGeneric(p.typ) && reflect.DeepEqual(f.in(v).Interface(), f.in(back.Elem()).Interface()) {
+			continue
+		}
 		want := encoder{depth: e.depth + 1, path: e.path}
-		if e.depth < maxDepth && !reflect.DeepEqual(f.in(v).Interface(), f.in(back.Elem()).Interface()) &&
-			want.value(f.plan, f.in(v)) == nil && want.tables == 0 {
+		if f.plan != nil && e.depth < maxDepth && want.value(f.plan, f.in(v)) == nil && want.tables == 0 {
 			lost = append(lost, entry{f.key, want.buf})
+		} else if f.decl.IsExported() && f.in(back.Elem()).IsZero() && !f.in(v).IsZero() {
+			return at("."+f.goPath, fmt.Errorf("%s omits it, and its value cannot be saved otherwise: %s", m.name, remedyExclude))
 		}
 	}
 	if len(lost) > 0 {
@@ -159,9 +163,10 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	return nil
 }
 
-// visibleFields returns the savable fields of an opaque struct that hold the program's data, and not the type's own
-// representation: those that are exported, or all if the type is generic. If the marshalers do not bring one back, it
-// is stored alongside their bytes.
+// visibleFields returns the fields of an opaque struct that hold the program's data, and not the type's own
+// representation: those that are exported, or all if the type is generic. The plan of one that cannot be saved is nil.
+// They are stored alongside the bytes of the marshalers if those do not bring them back. Those of a generic type always
+// are, so that they can be renamed.
 func (c *compiler) visibleFields(t reflect.Type) (list []*field) {
 	if t.Kind() != reflect.Struct || speaksTerms(t) {
 		return nil
@@ -170,10 +175,9 @@ func (c *compiler) visibleFields(t reflect.Type) (list []*field) {
 		if excluded(decl) || !decl.IsExported() && !isGeneric(t) {
 			continue
 		}
-		if p, err := c.plan(decl.Type); err == nil {
-			name := storedName(decl)
-			list = append(list, &field{name: name, key: appendString(nil, name), goPath: decl.Name, index: decl.Index, decl: decl, plan: p})
-		}
+		p, _ := c.plan(decl.Type)
+		name := storedName(decl)
+		list = append(list, &field{name: name, key: appendString(nil, name), goPath: decl.Name, index: decl.Index, decl: decl, plan: p})
 	}
 	return list
 }
@@ -206,7 +210,7 @@ func (d *decoder) opaque(p *plan, v reflect.Value) error {
 	defer func() { d.depth-- }()
 	for _, e := range d.entries() {
 		for _, f := range slices.Concat(p.visible, p.fields) {
-			if !bytes.Equal(f.key, e.key) {
+			if f.plan == nil || !bytes.Equal(f.key, e.key) {
 				continue
 			}
 			if _, err := d.decode(f.plan, f.in(v), e.value); err != nil {

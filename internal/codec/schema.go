@@ -74,10 +74,10 @@ func (t *Type) Schema() Schema {
 	return s
 }
 
-// named returns the fields of a struct, the implementations of an interface, or what a generic opaque type holds.
+// named returns the fields of a struct, the implementations of an interface, or the visible fields of an opaque type.
 func (p *plan) named() []*field {
-	if p.class == classOpaque && isGeneric(p.typ) {
-		return p.visible
+	if p.class == classOpaque {
+		return slices.DeleteFunc(slices.Clone(p.visible), func(f *field) bool { return f.plan == nil })
 	}
 	return append(p.members(), p.fields...)
 }
@@ -92,10 +92,15 @@ func (s Schema) Converting(dropped []string) Schema {
 	return s
 }
 
-// Converts reports whether the build of s may have turned one of two fields into the other.
-func (s Schema) Converts(a, b string) bool {
-	dropped := s.shapes[0].Converted
-	return slices.Contains(dropped, a) && s.HasField(b) || slices.Contains(dropped, b) && s.HasField(a)
+// Converted reports whether a build in a history, oldest first, may have turned one of two fields into the other: the
+// first build with Restore that dropped one has the other, and the first build that had the one did not.
+func Converted(history []Schema, a, b string) bool {
+	converted := func(from, to string) bool {
+		drops := slices.IndexFunc(history, func(s Schema) bool { return slices.Contains(s.shapes[0].Converted, from) })
+		had := slices.IndexFunc(history, func(s Schema) bool { return s.HasField(from) })
+		return drops >= 0 && history[drops].HasField(to) && (had < 0 || !history[had].HasField(to))
+	}
+	return converted(a, b) || converted(b, a)
 }
 
 // shapeOf describes p without its parts.

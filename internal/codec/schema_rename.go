@@ -59,15 +59,16 @@ func (c *checker) differences(s Schema) (removed, added []difference) {
 	}
 	s.align(c.root, func(i int, p *plan, where location) bool {
 		was := s.shapes[i]
-		if was.Class != classStruct || p.class != classStruct {
+		if was.Class != p.class || p.class != classStruct && (p.class != classOpaque || isGeneric(p.typ) || p.typ.Kind() != reflect.Struct) {
 			return true
 		}
+		fields := p.named()
 		for _, name := range sortedKeys(was.Fields) {
-			if p.fieldNamed(name) == nil && !c.rules.drops(p, name) {
+			if !slices.ContainsFunc(fields, func(f *field) bool { return f.name == name }) && !c.rules.drops(p, name) {
 				removed = append(removed, difference{parent: p, path: where.below(name).path, name: name, shape: was.Fields[name]})
 			}
 		}
-		for _, f := range p.fields {
+		for _, f := range fields {
 			if _, had := was.Fields[f.name]; !had && !c.existed[where.below(f.name).path] {
 				add(p, f, where)
 			}

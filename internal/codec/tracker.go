@@ -4,8 +4,8 @@ package codec
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
+	"fmt"
 	"reflect"
 	"slices"
 )
@@ -97,7 +97,7 @@ func (t *Tracker) Begin() (err error) {
 	t.tables = make([]*Table, len(t.typ.tables))
 	for i := range t.tables {
 		slot := t.slot(i)
-		if *slot != nil && ((*slot).id == 0 || t.hasID((*slot).id)) {
+		if *slot != nil && ((*slot).id == 0 && (*slot).unsaved == nil || slices.Contains(t.tables, *slot) || t.hasID((*slot).id)) {
 			*slot = (*slot).detached() // a constructor may give all its states the same one
 		}
 		if t.tables[i] = *slot; *slot != nil && (*slot).err != nil {
@@ -120,7 +120,7 @@ func (t *Tracker) Begin() (err error) {
 }
 
 func (t *Tracker) hasID(id uint64) bool {
-	return slices.ContainsFunc(t.tables, func(table *Table) bool { return table != nil && table.id == id })
+	return slices.ContainsFunc(t.tables, func(table *Table) bool { return table != nil && table.id == id && id != 0 })
 }
 
 func (t *Tracker) slot(i int) **Table {
@@ -143,7 +143,7 @@ func (t *Tracker) Fingerprint() ([]byte, error) {
 	b, err := t.encode()
 	for i := range t.typ.tables {
 		if table := *t.slot(i); table.Len() > 0 {
-			b = binary.AppendUvarint(binary.AppendUvarint(append(b, byte(i)), uint64(table.Len())), uint64(table.edits))
+			b = fmt.Appendln(b, i, table.id, table.Len(), len(table.unsaved), table.edits)
 		}
 	}
 	if t.kept != nil {

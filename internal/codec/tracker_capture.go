@@ -50,6 +50,7 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 	for i, table := range tables {
 		if !changed && !force && table != t.tables[i] { // both are empty
 			tables[i], *t.slot(i) = t.tables[i], t.tables[i]
+			tables[i].rollBack()
 		} else if table != nil {
 			table.undo = nil
 		}
@@ -120,6 +121,9 @@ func (t *Tracker) carry(known []byte, tables []*Table) *kept {
 		if old := t.tables[i]; old != nil && old.foreign && !slices.Contains(tables, old) {
 			for _, key := range sortedKeys(old.elements) {
 				c.remove(t.split(p, old.elements[key]))
+			}
+			for _, key := range sortedKeys(old.undo) {
+				c.remove(t.split(p, old.undo[key].data))
 			}
 		}
 		if table == nil {

@@ -75,6 +75,7 @@ func (l *login) UnmarshalJSON(b []byte) error { return json.Unmarshal(b, &l.User
 // account needs its marshalers, which omit a field.
 type account struct {
 	User, Hash string
+	Notify     func()
 	dirty      bool
 }
 
@@ -147,7 +148,6 @@ type everything struct {
 	Chain              *chain
 	PID                etf.PID
 	Handler            func() `place:"-"`
-	private            int
 }
 
 func everythingSample() *everything {
@@ -247,6 +247,7 @@ func TestTypesAreRefused(t *testing.T) {
 		time.Time
 		note string
 	}
+	_, _ = line{price: 1}, noted{note: "the fields are what gets the types refused"}
 	for want, typ := range map[string]reflect.Type{
 		"field Lines[].price: codec.line has this unexported field": reflect.TypeFor[*struct{ Lines []line }](),
 		"field A.Done: a chan int cannot be saved: tag":             reflect.TypeFor[*struct{ A *struct{ Done chan int } }](),
@@ -301,11 +302,13 @@ func TestValuesAreRefusedAndRolledBack(t *testing.T) {
 		Any     any //lint:any under test
 		Table   tableOf[string, event]
 		Kept    *audit
+		Account account
 	}
 	for want, change := range map[string]func(*state){
 		"field History[1]: it holds a codec.stranger, which is not registered": func(s *state) { s.History = append(s.History, stranger{}) },
 		"it contains itself":                              func(s *state) { s.Chain.Next = s.Chain },
 		"field Way: codec.oneWay cannot read":             func(s *state) { s.Way.n = 2 },
+		"field Account.Notify: MarshalJSON omits it":      func(s *state) { s.Account.Notify = func() {} },
 		"divide by zero":                                  func(s *state) { s.Way.n = 1 },
 		"field Any: it holds a func(), which has no name": func(s *state) { s.Any = func() {} },
 		`field Table["b"]: it holds`:                      func(s *state) { s.Table.set("a", paid{9}); s.Table.set("b", stranger{}) },
@@ -350,4 +353,13 @@ func TestReadIsAllOrNothing(t *testing.T) {
 	if _, err := d.start(&s, nil); err == nil || !strings.Contains(err.Error(), "field B: the stored number does not fit int8") || s.A != 0 {
 		t.Errorf("%+v, %v", s, err)
 	}
+}
+
+func TestFieldsInGenericTypesCanBeRenamed(t *testing.T) {
+	type before struct{ City string }
+	type after struct {
+		Town string `place:"City"`
+	}
+	d := stored(t, &one[option[before]]{option[before]{&before{"Oslo"}}})
+	equal(t, read[one[option[after]]](t, d).F.value, &after{"Oslo"})
 }

@@ -27,6 +27,9 @@ type DB struct {
 	upgraded event     // the database's version allows the table of shards
 	watching sync.Once // for upgraded
 
+	// building has the garbage rows of the new tables that are being written. Two Shards may have the same token.
+	building sync.Map // of rowKey
+
 	life   context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup

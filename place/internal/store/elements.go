@@ -101,7 +101,7 @@ func (e *Entry) saveAhead(r Record, changes []Element, done func(error)) {
 	for _, id := range r.Tables {
 		if size > MaxCommit && !slices.Contains(e.tables, id) {
 			fresh, commits = append(fresh, id), append(commits, []Row{{Key: e.garbageKey(id)}})
-			e.shard.building.Store(e.garbageKey(id), true)
+			e.shard.space.d.building.Store(e.shard.id().key(e.garbageKey(id)), true)
 		}
 	}
 	size = batchBytes
@@ -151,9 +151,10 @@ func (e *Entry) elementWrites(r Record, changes []Element) (writes []Row, garbag
 
 // release lets Sweep have the new tables of a key, whose last save has ended. It reports whether there were any.
 func (s *Shard) release(key string) (found bool) {
-	for k := range s.building.Range {
-		if k.(Key).Name == key {
-			s.building.Delete(k)
+	building := &s.space.d.building
+	for k := range building.Range {
+		if k := k.(rowKey); k.Name == key && k.Space == s.id().space {
+			building.Delete(k)
 			found = true
 		}
 	}
@@ -196,7 +197,7 @@ func (s *Shard) sweep(ctx context.Context) error {
 }
 
 func (s *Shard) sweepTable(ctx context.Context, mark Key) error {
-	if _, building := s.building.Load(mark); building {
+	if _, building := s.space.d.building.Load(s.id().key(mark)); building {
 		return nil
 	}
 	if _, ok, err := s.rows.Get(ctx, mark); err != nil || !ok { // the table may have been completed since the scan

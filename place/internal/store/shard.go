@@ -27,14 +27,15 @@ type Shard struct {
 	busy  map[string]chan struct{}
 	slots chan struct{} // limits concurrent saves to a Simple store
 
-	building sync.Map     // the garbage keys of new tables that are being written
-	sweeps   atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
+	sweeps atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
 }
 
 // Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.
 func (s *Space) Shard(number int, token uint64) *Shard {
 	return &Shard{space: s, number: number, token: token, slots: make(chan struct{}, simpleSaves)}
 }
+
+func (s *Shard) id() shardID { return s.space.shardID(s.number) }
 
 // enter returns the shard's rows. If it has none yet, the caller uses the Simple store and then calls leave.
 func (s *Shard) enter(ctx context.Context) (Rows, error) {
