@@ -116,7 +116,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 		}
 	}
 	if err := saved.begin(); err != nil { // a state that cannot be saved must fail before a message changes it
-		return fail(fmt.Errorf("its state cannot be saved: %w", err))
+		return fail(unsavable(err))
 	}
 	a.saved = saved
 	if a.purpose == forPrune {
@@ -130,6 +130,13 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	a.readOnly = true // the constructor's turn ends without a second snapshot
 	a.armReminder()
 	return nil
+}
+
+func unsavable(err error) error {
+	if errors.Is(err, codec.ErrUnregistered) { // the program is wrong, and not this value
+		err = fmt.Errorf("%w: %w", banyan.ErrNotRegistered, err)
+	}
+	return fmt.Errorf("its state cannot be saved: %w", err)
 }
 
 func loadState(state savedState, r store.Record, elements []store.Element) (differs bool, err error) {
@@ -278,7 +285,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 			err = refusedChange{err}
 		}
 		if err != nil {
-			return false, fmt.Errorf("its state cannot be saved: %w", err)
+			return false, unsavable(err)
 		}
 		if changed = changed || differs; differs || force {
 			r.Version, r.Data, r.Tables, a.elements = c.version, c.Data, c.Tables, c.Rows

@@ -295,12 +295,14 @@ func TestAnswer(t *testing.T) {
 
 type job struct{ Pages int } // not registered
 
-type printer struct{ Queue []job }
+type printer struct{ Queue []any } //lint:any what it holds must be registered
 
 // An entity whose state cannot be saved is a mistake in the program: who repeats the request gets no further.
 func TestStateThatCannotBeSaved(t *testing.T) {
 	t.Parallel()
-	printers := place.Entities("printer", func(context.Context, *banyan.Self) (*printer, error) { return &printer{}, nil }, place.Saved(), place.Shards(4))
+	printers := place.Entities("printer", func(context.Context, *banyan.Self) (*printer, error) {
+		return &printer{[]any{job{}}}, nil //lint:any see printer
+	}, place.Saved(), place.Shards(4))
 	done := errors.New("done")
 	err := Run(t.Context(), "unsaved", alone(t), printers, Start(func(ctx context.Context, _ *Service) error {
 		_, err := banyan.Call(ctx, printers.Of("hall"), count{})

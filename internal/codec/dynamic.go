@@ -4,6 +4,7 @@ package codec
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math/big"
 	"net/netip"
@@ -26,6 +27,9 @@ const (
 )
 
 const maxTypeDepth = 6
+
+// ErrUnregistered is the error of an interface that holds a type without a stored name.
+var ErrUnregistered = errors.New("is not registered")
 
 //lint:any the types of JSON's values
 var (
@@ -137,7 +141,7 @@ func appendType(b []byte, t reflect.Type, depth int) (_ []byte, err error) {
 	}
 	switch kind := t.Kind(); {
 	case t.Name() != "":
-		return nil, fmt.Errorf("it holds a %v, which is not registered: call banyan.RegisterType[%v](\"name\")", t, t)
+		return nil, fmt.Errorf("it holds a %v, which %w: call banyan.RegisterType[%v](\"name\")", t, ErrUnregistered, t)
 	case depth == maxTypeDepth:
 	case kind == reflect.Pointer:
 		return appendType(word(wordPointer, 1), t.Elem(), depth+1)
