@@ -150,6 +150,7 @@ func TestRenameInStoreOfAnotherCluster(t *testing.T) {
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {
+		pass(time.Hour) // the tokens of a new database begin at its time
 		wallets := buildAs[after](store)
 		err := turnOf(openOne(t, wallets).ctx(three[0]), wallets.Of("ann"), func(*after, *banyan.Self) error { return nil })
 		expectError(t, err, "has the field Balance and lacks Cents", `place:"Balance"`)
