@@ -10,12 +10,13 @@ import (
 
 // Later is a ticket for the reply of a call, to be given after the handler has returned, from any process or goroutine.
 type Later[R any] struct {
-	p    *Self
-	c    *call
-	gen  uint32
-	pl   *payload // of the reply
-	fail error
-	turn uint64 // in which the reply was deferred, if the server has a gate
+	p     *Self
+	c     *call
+	gen   uint32
+	pl    *payload // of the reply
+	fail  error
+	turn  uint64 // in which the reply was deferred, if the server has a gate
+	stamp string
 }
 
 // Defer takes over the reply of the call being served. The handler's own reply value is then ignored; an error it returns
@@ -33,7 +34,7 @@ func Defer[R any](self *Self) Later[R] {
 	if err := self.addTicket(c, gen); err != nil {
 		return Later[R]{fail: err}
 	}
-	l := Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply}
+	l := Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply, stamp: c.stamp}
 	if g := self.gate(); g != nil {
 		l.turn = g.Current()
 	}
@@ -100,11 +101,14 @@ func (l Later[R]) answer(v R, err error) error {
 		}
 	}
 	g := l.p.gate() // before the ticket is taken: a process that has the ticket has its gate
-	if !l.p.takeTicket(l.c, l.gen) {
-		return ErrTimeout
-	}
-	if l.c.ended(l.gen) {
-		l.p.node.late.Add(1)
+	if taken := l.p.takeTicket(l.c, l.gen); !taken || l.c.ended(l.gen) {
+		if taken {
+			l.p.node.late.Add(1)
+		}
+		if g != nil && l.stamp != "" { // a repeat may want it
+			_, own := l.p.mine()
+			g.Reply(&stampedReply{heldReply{reply: reply, err: err}, l.pl, l.stamp}, l.turn, own)
+		}
 		return ErrTimeout
 	}
 	if l.c.asks {
@@ -112,7 +116,7 @@ func (l Later[R]) answer(v R, err error) error {
 	}
 	if g != nil {
 		_, own := l.p.mine()
-		g.Reply(&heldReply{l.p, l.c, l.gen, reply, err}, l.turn, own)
+		g.Reply(l.p.hold(l.c, l.gen, reply, err), l.turn, own)
 		return nil
 	}
 	l.c.answer(l.gen, reply, err, nil)

@@ -115,15 +115,26 @@ func (callUntil) callOption() {}
 
 // callVia is Call through a Via.
 func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts []CallOption) (r R, last error) {
-	var tried []PID
-	var until int64 // on the clock of n
-	var died error  // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
-	crashes := 0
+	var until int64
 	n := nodeOf(ctx)
 	if n != nil { // before the first try, which may have to wait for a target
 		until = n.deadlineOf(ctx, callerOf(ctx), opts)
+		if s := turn.StamperOf(via); s != nil {
+			return callStamped[S, R](ctx, n, via, s, q, opts, until)
+		}
 	}
+	return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
+}
+
+// callAttempts tries targets until a time on the clock of n. With a ticket, the last option is a *callStamp.
+func callAttempts[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], q Q, opts []CallOption, until int64, ticket turn.Ticket) (r R, last error) {
+	var tried []PID
+	var died error // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
+	crashes := 0
 	for {
+		if ticket != nil {
+			opts[len(opts)-1].(*callStamp).stamp = ticket.Stamp(died != nil)
+		}
 		t, err := via.Try(ctx, Attempt{Tried: tried, node: n, until: until})
 		if err != nil {
 			return r, viaFailed("call", q, cmp.Or(died, last), err)
@@ -137,7 +148,7 @@ func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts
 			}
 			n = h.node
 		}
-		if d := hedgeAfter(t, q); d > 0 && ref.h != nil {
+		if d := hedgeAfter(t, q); d > 0 && ref.h != nil && onceIn(opts) == "" {
 			var second PID
 			if r, second, last = callHedged[S, R](ctx, via, t, q, tried, d, until); !second.IsZero() {
 				tried = append(tried, second)
@@ -154,7 +165,7 @@ func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts
 		if last == nil {
 			return r, nil
 		}
-		if !another(ctx, ref, last, q) { // not asked if all is well: that would put q on the heap
+		if !another(ctx, ref, last, q) && (ticket == nil || !resendable(ctx, ref, last)) { // not asked if all is well: that would put q on the heap
 			if died != nil && errors.Is(last, ErrNotDelivered) {
 				last = died
 			}

@@ -50,13 +50,18 @@ func isNil(m any) bool {
 }
 
 // replyAny is the reply in an envelope as a transport wants it: a pointer.
-func (r *record) replyAny(e *envelope) any {
+func (r *record) replyAny(e *envelope) any { return r.reply.pointerIn(e) }
+
+// pointerIn returns a pointer to the value in e.
+func (pl *payload) pointerIn(e *envelope) any {
 	p := e.ptr
 	if p == nil {
 		p = unsafe.Pointer(&e.word)
 	}
-	return reflect.NewAt(r.reply.typ, p).Interface()
+	return reflect.NewAt(pl.typ, p).Interface()
 }
+
+func (pl *payload) allocate() unsafe.Pointer { return reflect.New(pl.typ).UnsafePointer() }
 
 // pointerTo gives the *T in v as an envelope holds it, nil if it is none.
 func pointerTo[T any](v any) unsafe.Pointer {

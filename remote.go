@@ -443,7 +443,7 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	value := reflect.NewAt(c.rec.msg.typ, c.queryPtr()).Interface()
 	s := signals.Get().(*Signal)
 	s.Op, s.From, s.To, s.Name = OpSend, pid, h.pid, h.atom()
-	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.newer.Load()}
+	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.newer.Load(), Stamp: c.stamp}
 	if system {
 		s.Body.Kind = BodySystem
 	}

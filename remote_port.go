@@ -311,6 +311,6 @@ func callFrom(l *remoteNode, b *Body, q *Self) envelope {
 		c.query.ptr = unsafe.Pointer(&Ask[any]{b.Value})
 	}
 	gen := c.begin(rec, 0)
-	c.asks = b.Asks
+	c.asks, c.stamp = b.Asks, b.Stamp
 	return envelope{rec: rec, ptr: unsafe.Pointer(c), gen: gen, size: uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31))}
 }

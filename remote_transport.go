@@ -122,7 +122,9 @@ type Body struct {
 	Err     error
 	// Asks, of a call, wants Load in the reply. It is set towards Banyan nodes that have said that they know it.
 	Asks bool
-	Load Load
+	// Stamp, of a call, lets the server recognize a repeat. A transport passes it on unread. It is never set with Asks.
+	Stamp string
+	Load  Load
 }
 
 // SpawnRequest asks for a process on another node: a registered constructor, known to Erlang as {Module, Function, Args}.

@@ -59,10 +59,15 @@ func (r *receiver) term() (any, error) {
 func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	a, err := d.Atom()
-	if err != nil || a != genCall && a != loadCall && a != systemAtom || d.Peek() != etf.KindTuple {
+	if err != nil || a != genCall && a != loadCall && a != stampedCall && a != systemAtom || d.Peek() != etf.KindTuple {
 		return false, false, err
 	}
 	n, err := d.TupleHeader()
+	var stamp []byte
+	if err == nil && a == stampedCall && n == 3 && d.Peek() == etf.KindBinary {
+		stamp, err = d.Bytes()
+		n--
+	}
 	if err != nil || n != 2 || d.Peek() != etf.KindPID {
 		return false, false, err
 	}
@@ -79,6 +84,7 @@ func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) 
 		ref, _ = tagTerm.(banyan.Reference)
 	}
 	b.Kind, b.From, b.Tag, b.TagTerm, b.Asks = banyan.BodyCall, from, ref, tagTerm, a == loadCall
+	b.Stamp = string(stamp)
 	if a == genCall && s.Op == banyan.OpSendName && s.Name == netKernel {
 		done, err := r.netKernel(s)
 		return true, !done, err

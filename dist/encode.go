@@ -157,12 +157,19 @@ func (e *encoder) body(s *banyan.Signal) error {
 		enc.Tuple(3)
 		if b.Kind == banyan.BodySystem {
 			enc.Atom(systemAtom)
+		} else if b.Stamp != "" {
+			enc.Atom(stampedCall)
 		} else if b.Asks {
 			enc.Atom(loadCall)
 		} else {
 			enc.Atom(genCall)
 		}
-		enc.Tuple(2)
+		if b.Stamp != "" {
+			enc.Tuple(3)
+			enc.String(b.Stamp)
+		} else {
+			enc.Tuple(2)
+		}
 		enc.PID(from)
 		if err := e.tag(b); err != nil {
 			return err
@@ -236,4 +243,6 @@ const (
 
 	// loadCall is genCall between Banyan nodes, where the reply is to tell the load.
 	loadCall banyan.Atom = "$banyan_call"
+	// stampedCall is genCall between Banyan nodes, with {Stamp, From, Tag} in place of {From, Tag}.
+	stampedCall banyan.Atom = "$banyan_stamped"
 )

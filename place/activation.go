@@ -358,10 +358,10 @@ func (a *activation) Exit(reason error) {
 	if errors.Is(reason, banyan.ErrKilled) && a.asked && a.started && a.d.shutdown != supervisor.Kill {
 		a.fallBack(errors.New("it did not stop in time and was killed"))
 	}
-	dropped := a.pending
+	dropped, completed := a.pending, a.waiting()
 	a.queue = slices.DeleteFunc(a.queue, func(o output) bool { // the casts of completed turns still leave
 		if o.reply != nil {
-			dropped = append(dropped, o)
+			completed = append(completed, o)
 		}
 		return o.reply != nil
 	})
@@ -373,6 +373,9 @@ func (a *activation) Exit(reason error) {
 	a.mu.Unlock()
 	for _, o := range dropped {
 		o.fail(reason)
+	}
+	for _, o := range completed {
+		o.failBystander(reason)
 	}
 	if !pid.IsZero() && a.kind != nil {
 		a.tenure.p.former.put(pid, entityID{a.kind.kind, a.key}) // first: a late cast must find it in one of the two
@@ -386,6 +389,14 @@ func (a *activation) Exit(reason error) {
 
 // finish reports the activation as stopped.
 func (a *activation) finish() {
+	a.mu.Lock()
+	unsaved := a.batches
+	a.mu.Unlock()
+	for _, b := range unsaved {
+		if len(b.Items) > 0 {
+			a.tenure.outbox.committed(b.Items, b.parcels, ErrNotSaved)
+		}
+	}
 	if a.lost != nil {
 		a.tenure.reportLoss(a.name, a.lost)
 	}

@@ -29,7 +29,7 @@ type commitState struct {
 	called bool   // the open turn has made a blocking call
 
 	staged, durable sequenced     // durable.seq <= staged.seq
-	batches         []batch       // the stages after durable that change elements, in order
+	batches         []batch       // the stages after durable that have changes besides the record, in order
 	saving          bool          // a save is under way, or waits to be retried
 	failures        int           // of saves, in a row
 	failed          error         // a save has failed for good: nothing more is saved or released
@@ -48,6 +48,10 @@ type commitState struct {
 	releasing   bool // a goroutine sends outputs that it took from queue
 	progress    news // that drain should look again
 
+	served          []*stampedCall          // by the open turn
+	deferred        map[string]*stampedCall // by their receipts' ids
+	pruneDeferredAt int
+
 	fired    []firing // reminders whose turn is not durable yet
 	retries  map[string]retry
 	reminded bool // a reminder has had its turn
@@ -58,18 +62,20 @@ type sequenced struct {
 	seq uint64
 }
 
-// batch is the changes to elements of as many turns as fit into one save, and the record after the last of them.
+// batch is the changes of as many turns as fit into one save, and the record after the last of them.
 type batch struct {
 	sequenced
-	elements []store.Element
-	size     int
-	begun    bool // it is being saved, or has failed and is to be retried
+	store.Changes
+	parcels []*parcel // of the items
+	size    int
+	begun   bool // it is being saved, or has failed and is to be retried
 }
 
 // output is a held reply or cast.
 type output struct {
 	reply turn.Reply
 	cast  turn.Cast
+	call  *stampedCall // that reply answers; nil if it has no stamp, or is a repeat
 	size  int
 	seq   uint64 // in queue: it leaves when this is durable
 	// turn is the turn that handled the call of a reply; outside says that another goroutine gave the reply.
@@ -81,6 +87,16 @@ func (o output) fail(reason error) {
 	if o.reply != nil {
 		o.reply.Fail(reason)
 	}
+}
+
+// failBystander fails the reply of a turn that has completed. Its caller may resend it even if a later turn panicked.
+func (o output) failBystander(reason error) {
+	if _, stamped := o.reply.(turn.Stamped); stamped {
+		if p, ok := errors.AsType[*banyan.PanicError](reason); ok {
+			reason = fmt.Errorf("the handler of another message failed: %s", p.Error())
+		}
+	}
+	o.fail(reason)
 }
 
 const (
@@ -110,6 +126,7 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 		a.stopAfterTurn(false)
 		return
 	}
+	o.call = a.answered(r, own && handled == a.turn)
 	a.mu.Lock()
 	// A turn that was cut short may have prompted any reply from another goroutine.
 	if a.phase >= flushing || a.abandoned != nil && (!own || handled == a.abandonedTurn) {
@@ -122,7 +139,7 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 	if held {
 		a.pending = append(a.pending, o)
 	} else {
-		a.enqueue(o)
+		a.commit(nil, store.Changes{}, false, []output{o})
 	}
 	a.mu.Unlock()
 	if !held {
@@ -159,19 +176,27 @@ func (a *activation) Flush() error {
 		if changed, err = a.updateRecord(); err != nil {
 			return fmt.Errorf("place: %q: %w", a.name, err)
 		}
+		a.encodeReplies(nil, true)
 	}
 	a.mu.Lock()
-	if changed && a.phase < flushing {
-		a.stage(a.record)
+	var next *store.Record
+	var changes store.Changes
+	var released []output
+	if changed {
+		next = &a.record
+	}
+	if early {
+		changes, a.changes, a.itemsSize = a.changes, store.Changes{}, 0
 	}
 	a.called, a.pendingSize = true, 0
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
 		release := early || o.cast != nil || o.outside && o.turn != a.turn
 		if release {
-			a.enqueue(o)
+			released = append(released, o)
 		}
 		return release
 	})
+	a.commit(next, changes, early, released)
 	a.mu.Unlock()
 	a.advance()
 	if err := a.drain(); err != nil {
@@ -183,18 +208,42 @@ func (a *activation) Flush() error {
 	return nil
 }
 
-// stage makes r, with the changes to its tables, the next record to be saved. With mu held.
-func (a *activation) stage(r store.Record) {
-	a.staged = sequenced{r, a.staged.seq + 1}
-	b := batch{sequenced: a.staged, elements: a.elements}
-	for _, e := range a.elements {
-		b.size += a.entry.ElementSize(e)
+// commit stages next, which may be nil, with changes and with the receipts for outputs, and queues those behind it.
+// ofTurn says that this is all that the open turn has done so far. With mu held.
+func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bool, outputs []output) {
+	effect := ofTurn && hasEffect(next, changes, outputs)
+	for _, o := range outputs {
+		if o.call != nil {
+			outputs = append(slices.Clip(outputs), a.settle(o.call, effect, &changes)...)
+		}
 	}
-	a.elements = nil
-	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+len(r.Data) <= a.target().Limit {
+	if ofTurn && len(a.served) > 0 {
+		a.postpone(effect, &changes)
+	}
+	if next == nil && !changes.Empty() {
+		next = &a.staged.Record
+	}
+	if next != nil && a.phase < flushing { // a killed process may still be running
+		a.stage(*next, changes)
+	}
+	for _, o := range outputs {
+		o.seq = a.staged.seq
+		a.queue, a.queueSize = append(a.queue, o), a.queueSize+o.size
+	}
+}
+
+// stage makes r, with changes, the next record to be saved. With mu held.
+func (a *activation) stage(r store.Record, changes store.Changes) {
+	a.staged = sequenced{r, a.staged.seq + 1}
+	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
+	if len(changes.Items) > 0 {
+		b.parcels = a.tenure.outbox.stage(changes.Items)
+	}
+	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+r.Size() <= store.MaxCommit {
 		last := &a.batches[n]
-		last.sequenced, last.elements, last.size = b.sequenced, append(last.elements, b.elements...), last.size+b.size
-	} else if len(b.elements) > 0 {
+		last.sequenced, last.parcels, last.size = b.sequenced, append(last.parcels, b.parcels...), last.size+b.size
+		last.Add(changes)
+	} else if !changes.Empty() {
 		a.batches = append(a.batches, b)
 	}
 }
@@ -206,24 +255,27 @@ func (a *activation) hasReplied() bool {
 	return slices.ContainsFunc(a.pending, func(o output) bool { return o.reply != nil && o.turn == a.turn })
 }
 
-// enqueue puts an output behind everything that is staged. With mu held.
-func (a *activation) enqueue(o output) {
-	o.seq = a.staged.seq
-	a.queue, a.queueSize = append(a.queue, o), a.queueSize+o.size
-}
-
 // rejectTurn drops the casts of the open turn, and turns the replies that it gave into errors.
 func (a *activation) rejectTurn(cause error) {
+	a.changes, a.itemsSize = store.Changes{}, 0
+	var outcome []byte
+	if a.cause != nil {
+		outcome = encodeOutcome(nil, cause)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool { return o.cast != nil })
 	for i, o := range a.pending {
 		switch {
 		case o.turn == a.turn:
-			a.pending[i].reply = replaced{o.reply, cause}
+			if a.pending[i].reply = (replaced{o.reply, cause}); o.call != nil {
+				o.call.outcome = outcome
+			}
 		case !o.outside:
 			err := fmt.Errorf("%w: it was given in a turn that rolled back: %s", banyan.ErrReplyLost, guard.ErrorText(cause))
-			a.pending[i].reply = replaced{o.reply, err}
+			if a.pending[i].reply = (replaced{o.reply, err}); o.call != nil {
+				o.call.outcome = []byte{outcomeRetry}
+			}
 		}
 	}
 }
@@ -237,24 +289,23 @@ func (r replaced) Send() { r.Replace(r.err) }
 
 // closeTurn stages next, if that is not nil, and queues the turn's output. It reports whether the queue is full.
 func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
+	if a.cause != nil {
+		a.encodeReplies(next, false)
+	}
 	a.mu.Lock()
 	a.open = false
-	live := a.phase < flushing // a killed process may still be running
-	if next != nil && live {
-		a.stage(*next)
-	}
-	if erases && live {
+	before := a.staged.seq
+	a.commit(next, a.changes, true, a.pending)
+	a.changes, a.itemsSize = store.Changes{}, 0
+	if erases && a.phase < flushing {
 		a.erased = true
-	}
-	for _, o := range a.pending {
-		a.enqueue(o)
 	}
 	clear(a.pending)
 	a.pending, a.pendingSize = a.pending[:0], 0
 	if cap(a.pending) > maxHeld {
 		a.pending = nil
 	}
-	busy, stops := next != nil || len(a.queue) > 0, a.phase == stopping
+	busy, stops := a.staged.seq != before || len(a.queue) > 0, a.phase == stopping
 	full = len(a.queue) >= maxHeld || a.queueSize >= maxHeldSize || len(a.batches) > 2
 	a.mu.Unlock()
 	if busy {
@@ -298,7 +349,7 @@ func (a *activation) advance() {
 	}
 	a.mu.Unlock()
 	if save {
-		a.entry.Save(next.Record, func(err error) { a.committed(next, err) }, next.elements...)
+		a.entry.SaveWith(next.Record, next.Changes, func(err error) { a.committed(next, err) })
 	}
 	switch {
 	case slices.ContainsFunc(ready, func(o output) bool { return o.cast != nil }):
@@ -389,6 +440,9 @@ func (a *activation) committed(r batch, err error) {
 	}
 	failed, failures := a.failed, a.failures
 	a.mu.Unlock()
+	if err == nil && len(r.Items) > 0 {
+		a.tenure.outbox.committed(r.Items, r.parcels, nil)
+	}
 	if failed != nil && self != nil {
 		a.interrupt(failed)
 	} else if failures%60 == 1 {

@@ -22,9 +22,10 @@ type turnState struct {
 	saved savedState // nil unless the state is saved and has been restored
 	// record is the result of the last completed turn.
 	record store.Record
-	// elements has the rows of the record's tables until they are restored. Afterwards it has the changes to them that
-	// are in record and have not been staged.
+	// elements has the rows of the record's tables until they are restored.
 	elements []store.Element
+	// resent has the latest numbered calls that were resent: their first attempt may still arrive.
+	resent [][2]uint64
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
@@ -36,6 +37,12 @@ type turnState struct {
 	message   string // its type
 	readOnly  bool
 	deleting  bool
+	changes   store.Changes    // that have not been staged
+	itemsSize int              // of its posts and jobs
+	cause     *cause           // nil unless its message may be repeated
+	refused   error            // a post or job failed, so the turn must
+	atomic    bool             // it rolls back on an error, also with Saved
+	restart   bool             // its handler panicked, so unsaved fields may be inconsistent
 	saveNow   bool             // save although the mode is onTime or onMove
 	before    []byte           // the fingerprint before a read-only turn on a strict node
 	reminders []store.Reminder // never modified in place
@@ -194,7 +201,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	switch {
 	case o.Crash != nil:
 		a.abandon(o.Crash)
-	case o.Err != nil && a.d.saving == transactional:
+	case o.Err != nil && (a.d.saving == transactional || a.atomic || a.refused != nil):
 		err = a.rollBack(o.Err)
 	default:
 		err = a.complete()
@@ -204,7 +211,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 			a.abandon(err)
 		}
 	}
-	a.deleting, a.saveNow = false, false
+	a.deleting, a.saveNow, a.atomic, a.restart, a.cause, a.refused = false, false, false, false, nil, nil
 	return err
 }
 
@@ -222,6 +229,8 @@ func (a *activation) checkReadOnly() {
 func (a *activation) complete() error {
 	var next *store.Record
 	switch lazy := a.d.saving.lazy(); {
+	case a.refused != nil:
+		return refusedChange{a.refused}
 	case a.deleting:
 		a.frozen, next = true, &store.Record{}
 	case a.frozen && a.d.saving == transactional && !a.readOnly && !a.erased:
@@ -263,7 +272,7 @@ func (a *activation) complete() error {
 func (a *activation) target() codec.Target {
 	to := codec.Target{Limit: math.MaxInt, Legacy: !a.format.db.Upgraded(), RowSize: a.entry.ElementSize}
 	if len(a.d.stores) == 0 {
-		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders)
+		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders) - a.itemsSize - a.record.Calls.Size()
 	}
 	return to
 }
@@ -288,9 +297,12 @@ func (a *activation) updateRecord() (changed bool, err error) {
 			return false, unsavable(err)
 		}
 		if changed = changed || differs; differs || force {
-			r.Version, r.Data, r.Tables, a.elements = c.version, c.Data, c.Tables, c.Rows
+			r.Version, r.Data, r.Tables, a.changes.Elements = c.version, c.Data, c.Tables, c.Rows
 			a.format.noteSize(a.name, a.saved, len(c.Data))
 		}
+	}
+	if !changed && !reminded && a.itemsSize > 0 && r.Size()+a.itemsSize > store.MaxCommit { // else the capture has checked
+		return false, refusedChange{fmt.Errorf("%w: with the posts and jobs of the turn it exceeds a commit", ErrStateTooLarge)}
 	}
 	if changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = time.Now().UnixMicro()
@@ -313,7 +325,7 @@ func (a *activation) rollBack(cause error) error {
 	if a.closeTurn(nil, false) {
 		_ = a.drain() // as in complete
 	}
-	if !undone {
+	if !undone || a.restart {
 		a.frozen = true
 		return banyan.Shutdown(errRestart)
 	}
@@ -331,7 +343,9 @@ func (a *activation) abandon(reason error) {
 		a.fallBack(fmt.Errorf("its last turn did not complete: %w", reason))
 	}
 	dropped := a.pending
-	a.pending, a.open = nil, false
+	a.pending, a.open, a.changes, a.itemsSize = nil, false, store.Changes{}, 0
+	dropped = append(dropped, a.waiting()...)
+	a.served = nil
 	if a.abandoned == nil {
 		a.abandoned, a.abandonedTurn = reason, a.turn
 	}

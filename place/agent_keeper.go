@@ -164,7 +164,7 @@ func (k *keeper) occupy(self *banyan.Self) {
 		return // the planner hears that by another way
 	}
 	part, end := token.Part(c.d.key(), c.order.Token)
-	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.space, c.shard()), end
+	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.storedFormat(), c.space, c.shard()), end
 	c.tenure.tree, c.lost = c.tree.t, ""
 	k.a.enter(c.tenure)
 	k.start(self)
@@ -177,6 +177,7 @@ func (k *keeper) release() {
 		k.a.p.leaveCasts(c.tenure, map[string][]banyan.Leftover{"": c.left})
 	}
 	c.left, c.lost = nil, c.tenure.takeLoss()
+	c.tenure.outbox.stop()
 	c.end()
 	k.a.leave(c.tenure)
 	c.tenure, c.end = nil, nil

@@ -35,6 +35,7 @@ func checkStates(ctx context.Context, d *db.DB, placed []Placed, report func(sta
 		switch x := x.(type) {
 		case interface{ kind() *entityKind }:
 			err = c.declaration(x.kind().d, x.kind().d.name, nil)
+		case interface{ job() *jobType }:
 		case *Supervisor:
 			for _, child := range x.children {
 				var names []string

@@ -28,6 +28,16 @@ type declaration struct {
 	startTimeout time.Duration // 0: none
 	shutdown     time.Duration // as supervisor.Spec.Patience
 
+	retention time.Duration // of receipts; 0: the default
+	attempts  int           // at a job, or at a post to it; likewise
+	// Of Entities and Singleton.
+	deliver deliverer
+	where   func(ctx context.Context, key string) (banyan.Atom, error)
+
+	// Of Jobs only; 0 is the default.
+	jobTimeout  time.Duration
+	concurrency int
+
 	// Of Entities only.
 	idle, expire time.Duration
 	shards       int

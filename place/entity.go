@@ -53,7 +53,9 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	for i := range placed.copies {
 		k.list = append(k.list, To[*shard](k.shards, "shard", i))
 	}
-	return &Kind[S]{k}
+	kind := &Kind[S]{k}
+	d.deliver, d.where = delivererOf(func(key string) banyan.Dest[S] { return kind.Of(key) }), k.Where
+	return kind
 }
 
 // Idle lets an entity sleep that has had no message for such a time: its process ends, Terminate included, and the

@@ -44,7 +44,7 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 		return err
 	}
 	for _, c := range p.trees[k.shards].children {
-		c.space = l.space
+		c.space, c.kindFormat = l.space, f
 	}
 	p.kinds[k] = l
 	return nil

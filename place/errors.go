@@ -25,4 +25,12 @@ var (
 	// ErrStateTooLarge is the error of a turn whose state, reminders and changed elements of a [Map] do not fit into
 	// one commit of about 4 MiB. Nothing of the turn is saved, and repeating it does not help.
 	ErrStateTooLarge = codec.ErrTooLarge
+	// ErrKeyReused is the error of a call whose key of [Once] was first used with another message.
+	ErrKeyReused = errors.New("the idempotency key was used for another message")
+	// ErrInvalidKey is the error of a call whose key of [Once] is too long.
+	ErrInvalidKey = errors.New("invalid idempotency key")
+	// ErrOutboxFull is the error of a post or a job while too many earlier ones are waiting. Try again later.
+	ErrOutboxFull = errors.New("the outbox is full")
+	// ErrNoDeadLetter is returned for the id of a dead letter that does not exist, or no longer does.
+	ErrNoDeadLetter = store.ErrNoLetter
 )

@@ -20,6 +20,11 @@ func init() {
 	banyan.RegisterError("place.not_saved", ErrNotSaved)
 	banyan.RegisterError("place.nowhere", ErrNowhere)
 	banyan.RegisterError("place.state_too_large", ErrStateTooLarge)
+	banyan.RegisterError("place.key_reused", ErrKeyReused)
+	banyan.RegisterError("place.invalid_key", ErrInvalidKey)
+	banyan.RegisterError("place.outbox_full", ErrOutboxFull)
+	banyan.RegisterError("place.no_dead_letter", ErrNoDeadLetter)
+	banyan.RegisterError("place.inbox", errInbox)
 }
 
 // Explanation says where a placed process is, and why.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -31,6 +32,9 @@ type Placer struct {
 	trees    map[*Supervisor]*localTree
 	kinds    map[*entityKind]*localKind
 	formats  []*format
+	office   *office
+	callerID uint64 // names this node in the stamps of its calls
+	lanes    [callLanes]callLane
 	placed   sync.Map // banyan.PID to *activation
 	losses   losses
 	strict   func(error)                 // see turn.Strict; nil outside tests
@@ -64,7 +68,10 @@ type Placer struct {
 func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) (*Placer, error) {
 	p := &Placer{node: c.Node(), cluster: c, db: d, slots: map[*declaration]*slot{}, trees: map[*Supervisor]*localTree{}, kinds: map[*entityKind]*localKind{},
 		closed: make(chan struct{}), late: make(chan lateNote, maxLate), store: store.Open(ctx, d)}
+	p.office, p.callerID = newOffice(p), rand.Uint64()
+	placed = p.office.takeJobs(placed)
 	fail := func(err error) (*Placer, error) {
+		p.office.close()
 		p.store.Close()
 		return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err)
 	}
@@ -107,6 +114,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		return fail(err)
 	}
 	p.findSharedNames()
+	p.office.findReceivers()
 	for _, x := range placed {
 		for _, w := range warnings(x) {
 			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
@@ -139,6 +147,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		p.work.Go(func() { t.report(p.life) })
 	}
 	p.work.Go(func() { p.sendAfter(p.life) })
+	if p.office.polls {
+		p.office.spawn(p.office.run)
+	}
 	if len(p.kinds) > 0 {
 		p.work.Go(func() { p.watchMemory(p.life) })
 		p.fences = append(p.fences, p.node.OnLateCast(p.takeLate))
@@ -171,7 +182,9 @@ func (p *Placer) Close() {
 		_ = supervisor.Stop(ctx, p.tree, banyan.ErrShutdown) // it may have ended with the node
 	}
 	p.work.Wait()
-	p.store.Close()
+	p.office.cancel()
+	p.store.Close() // first: it ends the commits that couriers wait for
+	p.office.close()
 	if n, dropped := p.left.sweep(); n+dropped > 0 {
 		p.node.Logger().Error("place: messages that waited for entities are lost with this node: drain it before it ends", "messages", n+dropped)
 	}

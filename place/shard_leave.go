@@ -3,6 +3,7 @@
 package place
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -22,6 +23,8 @@ import (
 type departure struct {
 	began time.Time
 	stall time.Duration
+	// delivering says that the courier has not finished what it had under way.
+	delivering bool
 }
 
 const (
@@ -37,7 +40,17 @@ func (s *shard) leave() {
 	if s.leaving != nil {
 		return
 	}
-	s.leaving = &departure{began: time.Now(), stall: firstStall}
+	s.leaving = &departure{began: time.Now(), stall: firstStall, delivering: s.tenure.outbox != nil}
+	if s.leaving.delivering {
+		s.self.Go(func(ctx context.Context) error {
+			s.tenure.outbox.finish(ctx)
+			s.do(func() {
+				s.leaving.delivering = false
+				s.leaveIfEmpty()
+			})
+			return nil
+		})
+	}
 	for _, e := range s.entities {
 		if e.a != nil && e.a.purpose != forDelete {
 			e.a.stop(time.Now().Add(saveTime))
@@ -104,7 +117,7 @@ func (s *shard) serveAdmitted(e *entity) {
 
 // leaveIfEmpty exits once the last entity has stopped. Callers that still wait are told so, and ask the next holder.
 func (s *shard) leaveIfEmpty() {
-	if s.leaving == nil || s.live > 0 || s.collecting {
+	if s.leaving == nil || s.live > 0 || s.collecting || s.leaving.delivering {
 		return
 	}
 	left := map[string][]banyan.Leftover{}

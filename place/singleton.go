@@ -38,7 +38,32 @@ var _ banyan.Via[int] = (*Single[int])(nil)
 // Singleton declares a server of which the cluster has at most one valid holder, under a unique name. start is
 // called wherever it is started; its context is canceled when the place is lost.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
-	return &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
+	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
+	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
+	return s
+}
+
+// slot returns the part of ctx's node in the singleton.
+func (s *Single[S]) slot(ctx context.Context) (*slot, error) {
+	if last := s.last.Load(); last != nil && last.p.node == banyan.NodeOf(ctx) && !last.p.closing.Load() {
+		return last, nil
+	}
+	found, err := slotOf(ctx, s.d)
+	if err == nil {
+		s.last.Store(found)
+	}
+	return found, err
+}
+
+func (s *Single[S]) where(ctx context.Context, _ string) (banyan.Atom, error) {
+	slot, err := s.slot(ctx)
+	if err != nil {
+		return "", err
+	}
+	if node, ok := slot.whereIs(); ok {
+		return node, nil
+	}
+	return "", ErrNowhere
 }
 
 func (s *Single[S]) placed() *declaration { return s.d }
@@ -57,13 +82,9 @@ func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 
 // Try finds the process for one message of Call or Cast: see banyan.Via.
 func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
-	slot := s.last.Load()
-	if slot == nil || slot.p.node != banyan.NodeOf(ctx) || slot.p.closing.Load() {
-		var err error
-		if slot, err = slotOf(ctx, s.d); err != nil {
-			return nil, err
-		}
-		s.last.Store(slot)
+	slot, err := s.slot(ctx)
+	if err != nil {
+		return nil, err
 	}
 	if len(a.Tried) == 0 { // mostly it is where it was; if not, nobody gets the message, and it is looked for
 		if r := slot.ref.Load(); r != nil && slot.p.reaches(r.node) {

@@ -21,12 +21,13 @@ import (
 // tenure is the time in which this node holds a singleton, a child of a tree or a shard under one token. It outlives
 // restarts of the process. The entities of a shard are activations of the shard's tenure.
 type tenure struct {
-	p     *Placer
-	name  string
-	tree  *Supervisor // nil for a singleton
-	token db.Token
-	store *store.Shard // nil if nothing is saved
-	lost  atomic.Bool
+	p      *Placer
+	name   string
+	tree   *Supervisor // nil for a singleton
+	token  db.Token
+	store  *store.Shard // nil if nothing is saved
+	outbox *courier     // nil unless its processes commit rows
+	lost   atomic.Bool
 
 	mu      sync.Mutex
 	live    map[*activation]struct{} // not stopped yet
@@ -34,10 +35,14 @@ type tenure struct {
 	changed news                     // that live has shrunk
 }
 
-func (p *Placer) newTenure(name string, token db.Token, space *store.Space, shard int) *tenure {
+// newTenure begins a tenure whose states have the format f, which may be nil.
+func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.Space, shard int) *tenure {
 	t := &tenure{p: p, name: name, token: token, live: map[*activation]struct{}{}}
 	if space != nil {
 		t.store = space.Shard(shard, token.Value())
+		if f.d.inRows() {
+			t.outbox = newCourier(t, f.d.keepsReceipts())
+		}
 	}
 	return t
 }
@@ -69,6 +74,7 @@ func (t *tenure) activations() []*activation {
 // kill kills all processes: the place is lost.
 func (t *tenure) kill() {
 	t.lost.Store(true)
+	t.outbox.stop()
 	t.killActivations()
 }
 

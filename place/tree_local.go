@@ -36,20 +36,29 @@ type localTree struct {
 
 // localChild is one copy of a child, seen from this node.
 type localChild struct {
-	tree   *localTree
-	id     string
-	number int
-	spec   supervisor.Spec
-	copy   int                   // its number among the copies
-	d      *declaration          // with its full name
-	space  *store.Space          // nil if nothing is saved; of a shard, that of its kind
-	format *format               // nil if its own state is not saved
-	at     atomic.Pointer[order] // the last one; nil: none has come yet
-	mine   atomic.Pointer[order] // the last one that was for this node
-	ref    atomic.Pointer[nodeRef]
+	tree       *localTree
+	id         string
+	number     int
+	spec       supervisor.Spec
+	copy       int                   // its number among the copies
+	d          *declaration          // with its full name
+	space      *store.Space          // nil if nothing is saved; of a shard, that of its kind
+	format     *format               // nil if its own state is not saved
+	kindFormat *format               // of a shard
+	at         atomic.Pointer[order] // the last one; nil: none has come yet
+	mine       atomic.Pointer[order] // the last one that was for this node
+	ref        atomic.Pointer[nodeRef]
 
 	collected atomic.Uint64 // the last token under which this node has fetched leftover casts
 	failure   startFailure
+}
+
+// storedFormat returns the format of what is stored in the child's space.
+func (c *localChild) storedFormat() *format {
+	if c.d.isShard {
+		return c.kindFormat
+	}
+	return c.format
 }
 
 // shard is the child's number within its store.Space.

@@ -32,7 +32,9 @@ type encoder struct {
 	// lossy, if set, is told of a value in an any that is stored as its Erlang term. Otherwise that is an error.
 	lossy  func(error)
 	absent []*field // see Tracker
-	tables int      // placeholders written
+	// omitZero writes structs as an indefinite map without the fields that are zero. It cannot be decoded.
+	omitZero bool
+	tables   int // placeholders written
 }
 
 type visit struct {
@@ -69,6 +71,9 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 		e.buf = appendLen(appendTag(e.buf, tagTable), majorNegative, e.tables) // a placeholder for the marker
 		e.tables++
 	case classStruct:
+		if e.omitZero {
+			return e.sparse(p, v)
+		}
 		e.buf = appendLen(e.buf, majorMap, len(p.fields))
 		for _, f := range p.fields {
 			e.buf = append(e.buf, f.key...)
@@ -81,6 +86,21 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 	default:
 		return e.reference(p, v)
 	}
+	return nil
+}
+
+func (e *encoder) sparse(p *plan, v reflect.Value) error {
+	e.buf = append(e.buf, majorMap|31)
+	for _, f := range p.fields {
+		if f.in(v).IsZero() {
+			continue
+		}
+		e.buf = append(e.buf, f.key...)
+		if err := e.value(f.plan, f.in(v)); err != nil {
+			return at("."+f.goPath, err)
+		}
+	}
+	e.buf = append(e.buf, 0xff)
 	return nil
 }
 

@@ -212,23 +212,60 @@ func (p *plan) members() (list []*field) {
 }
 
 // Marshal encodes a value of a type that ValueType returned.
-func (t *Type) Marshal(v reflect.Value) ([]byte, error) {
-	addressable := reflect.New(t.plan.typ).Elem()
-	addressable.Set(v)
-	e := encoder{buf: []byte(magic)}
-	err := e.value(t.plan, addressable)
+func (t *Type) Marshal(v reflect.Value) ([]byte, error) { return t.Append(nil, v) }
+
+// Append is Marshal onto b.
+func (t *Type) Append(b []byte, v reflect.Value) ([]byte, error) {
+	e := encoder{buf: append(slices.Grow(b, 32), magic...)}
+	err := e.value(t.plan, addressable(v))
+	return e.buf, err
+}
+
+func addressable(v reflect.Value) reflect.Value {
+	if v.CanAddr() {
+		return v
+	}
+	c := reflect.New(v.Type()).Elem()
+	c.Set(v)
+	return c
+}
+
+// Content returns bytes that are equal for equal values. Fields that are zero do not count, so they are also equal in
+// a build that has more fields.
+func Content(v reflect.Value) ([]byte, error) {
+	p, err := planOf(v.Type())
+	if err != nil {
+		return nil, err
+	}
+	e := encoder{omitZero: true, lossy: func(error) {}}
+	err = e.value(p, addressable(v))
 	return e.buf, err
 }
 
 // Unmarshal decodes the result of Marshal, or an Erlang term, into the addressable v. It ignores unknown fields.
 func (t *Type) Unmarshal(data []byte, v reflect.Value, rules *Rules) error {
+	return t.unmarshal(&decoder{rules: rules}, data, v)
+}
+
+// UnmarshalWhole is Unmarshal for a type without a history. It refuses data in which a field looks renamed.
+func (t *Type) UnmarshalWhole(data []byte, v reflect.Value) error {
+	var d decoder
+	err := t.unmarshal(&d, data, v)
+	for _, g := range d.gaps {
+		if err == nil && g.Similar {
+			err = fmt.Errorf("it has the field %s and lacks %s of %v, which looks like a rename: tag that `place:%[1]q`", g.Stored, g.Field, g.Struct)
+		}
+	}
+	return err
+}
+
+func (t *Type) unmarshal(d *decoder, data []byte, v reflect.Value) error {
 	item, ok := bytes.CutPrefix(data, []byte(magic))
 	if !ok && len(data) > 0 && data[0] == termVersion {
 		item = appendBytes(appendTag(nil, tagTerm), data[1:])
 	} else if !ok {
 		return errDamaged
 	}
-	d := decoder{rules: rules}
 	_, err := d.decode(t.plan, v, item)
 	return err
 }

@@ -49,7 +49,17 @@ type rowKey struct {
 	Name, Sub string
 }
 
-func (id shardID) key(k Key) rowKey { return rowKey{id.space, id.slot, k.Family, k.At, k.Name, k.Sub} }
+// key puts the families that all nodes look at into spaces of their own, so that one range has those of all shards.
+func (id shardID) key(k Key) rowKey {
+	if k.Family == familyPosted || k.Family == familyDead {
+		return rowKey{k.Family, id.slot, id.space, k.At, k.Name, k.Sub}
+	}
+	return rowKey{id.space, id.slot, k.Family, k.At, k.Name, k.Sub}
+}
+
+func sharedRange(family string) (from, end rowKey) {
+	return rowKey{Space: family}, rowKey{Space: family, Slot: Buckets}
+}
 
 // event is closed when something has happened for good.
 type event struct {

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/db"
@@ -24,6 +25,9 @@ type lane struct {
 	d     *DB
 	group uint64
 	start chan round // has room for one
+
+	// written has the version of the last commit to a row, by a hash of its name and subkey.
+	written [2048]atomic.Uint64
 
 	mu      sync.Mutex
 	waiting []*commit

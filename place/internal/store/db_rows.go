@@ -25,8 +25,6 @@ type dbRows struct {
 	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
 	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
 	fence atomic.Uint64
-	// written has the version of the last commit, by a hash of Key.Name.
-	written [32]atomic.Uint64
 	// exclusive reports whether the holder is the only writer: a migration also writes.
 	exclusive func() bool
 	// settled is set once a commit that began after exclusive turned true has been applied.
@@ -59,7 +57,8 @@ func (r *dbRows) acquire(ctx context.Context) error {
 var nameSeed = maphash.MakeSeed()
 
 func (r *dbRows) versionOf(k Key) *atomic.Uint64 {
-	return &r.written[maphash.String(nameSeed, k.Name)%uint64(len(r.written))]
+	written := &r.lane.written
+	return &written[(maphash.String(nameSeed, k.Name)+maphash.String(nameSeed, k.Sub))%uint64(len(written))]
 }
 
 // local reports whether the local replica has everything that was committed for k.
@@ -96,17 +95,18 @@ func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
 
 // read is Scan without acquiring the shard.
 func (r *dbRows) read(ctx context.Context, from Key, limit int) ([]Row, error) {
-	end := Key{Family: from.Family + "\x00", At: math.MinInt64}
+	first := r.id.key(from)
+	end := rowKey{Space: first.Space, Slot: first.Slot, Family: first.Family + "\x00", At: math.MinInt64}
 	var page []db.Row[rowKey, []byte]
 	err := r.d.db.View(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
-		page, err = readPage(tx, r.d.shards, r.id.key(from), r.id.key(end), limit)
+		page, err = readPage(tx, r.d.shards, first, end, limit)
 		return err
 	})
 	var list []Row
 	for _, row := range page {
 		k := row.Key
-		list = append(list, Row{Key: Key{k.Family, k.At, k.Name, k.Sub}, Value: row.Value})
+		list = append(list, Row{Key: Key{from.Family, k.At, k.Name, k.Sub}, Value: row.Value})
 	}
 	return list, err
 }

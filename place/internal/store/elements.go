@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
@@ -28,14 +27,8 @@ type Element = codec.Row
 // for the fence, the due rows and framing.
 const MaxCommit = 4<<20 - 4<<10
 
-// rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
-const rowOverhead = 96
-
-// ElementSize bounds how much of a commit an element of the entry takes. The database escapes zero bytes in keys.
-func (e *Entry) ElementSize(el Element) int {
-	escaped := func(s string) int { return len(s) + strings.Count(s, "\x00") }
-	return rowOverhead + len(e.shard.space.name) + escaped(e.key) + escaped(el.Key) + len(el.Value)
-}
+// Size bounds the stored size of a record.
+func (r Record) Size() int { return len(r.Data) + RemindersSize(r.Reminders) + r.Calls.Size() }
 
 // RemindersSize bounds the stored size of reminders.
 func RemindersSize(list []Reminder) (n int) {
@@ -91,11 +84,8 @@ func (e *Entry) garbageKey(id uint64) Key {
 }
 
 // saveAhead is saveRows for changes that may exceed one commit: it first writes the rows of new tables.
-func (e *Entry) saveAhead(r Record, changes []Element, done func(error)) {
-	size := len(r.Data) + RemindersSize(r.Reminders)
-	for _, c := range changes {
-		size += e.ElementSize(c)
-	}
+func (e *Entry) saveAhead(r Record, changes Changes, done func(error)) {
+	size := r.Size() + e.Size(changes)
 	var fresh []uint64
 	var commits [][]Row
 	for _, id := range r.Tables {
@@ -105,7 +95,7 @@ func (e *Entry) saveAhead(r Record, changes []Element, done func(error)) {
 		}
 	}
 	size = batchBytes
-	for _, c := range changes {
+	for _, c := range changes.Elements {
 		if !slices.Contains(fresh, c.Table) {
 			continue
 		}

@@ -96,9 +96,12 @@ func (e *Entry) Wake() (at int64) {
 	return at
 }
 
-// Save replaces the record, applies changes to its tables, and then calls done, which must not block. Save does not
-// block. After an error either all of that has happened or nothing; a retry must have the same changes first.
-func (e *Entry) Save(r Record, done func(error), changes ...Element) {
+// Save is SaveWith without changes.
+func (e *Entry) Save(r Record, done func(error)) { e.SaveWith(r, Changes{}, done) }
+
+// SaveWith replaces the record, applies changes, and then calls done, which must not block. It does not block. After
+// an error either all of that has happened or nothing; a retry must have the same changes.
+func (e *Entry) SaveWith(r Record, changes Changes, done func(error)) {
 	if e.rows != nil {
 		e.saveAhead(r, changes, done)
 		return
@@ -122,7 +125,7 @@ func (e *Entry) Save(r Record, done func(error), changes ...Element) {
 	}()
 }
 
-func (e *Entry) saveRows(r Record, changes []Element, done func(error)) {
+func (e *Entry) saveRows(r Record, changes Changes, done func(error)) {
 	if r.Exists && r.Changed == 0 {
 		r.Changed = now()
 	}
@@ -135,13 +138,13 @@ func (e *Entry) saveRows(r Record, changes []Element, done func(error)) {
 	if !slices.Contains(e.indexed, wake) {
 		e.indexed = append(e.indexed, wake)
 	}
-	elements, garbage := e.elementWrites(r, changes)
+	elements, garbage := e.elementWrites(r, changes.Elements)
 	for _, id := range r.Tables {
 		if !slices.Contains(e.tables, id) {
 			e.tables = append(slices.Clip(e.tables), id)
 		}
 	}
-	e.rows.Commit(append(writes, elements...), func(err error) {
+	e.commit(append(writes, elements...), changes, func(err error) {
 		if err == nil && e.written != nil {
 			e.shard.release(e.key)
 		}
@@ -162,7 +165,7 @@ func (e *Entry) Reindex(ctx context.Context, r Record, woken bool) error {
 		if r.wakeTime(e.shard.space.expire, e.Wake()) == e.Wake() {
 			return nil
 		}
-		return await(context.WithoutCancel(ctx), func(done func(error)) { e.saveRows(r, nil, done) })
+		return await(context.WithoutCancel(ctx), func(done func(error)) { e.saveRows(r, Changes{}, done) })
 	}
 	if !woken {
 		return nil

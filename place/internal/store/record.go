@@ -24,6 +24,7 @@ type Record struct {
 	Reminders []Reminder
 	Changed   int64    // when Data last changed; 0 in a Simple store
 	Tables    []uint64 // the ids of the tables that Data refers to; none in a Simple store
+	Calls     Calls    // none in a Simple store
 }
 
 // Reminder has the fields of place.Reminder.
@@ -66,14 +67,19 @@ type recordRow struct {
 	Changed   int64
 	Wake      int64    // the time of the key's due row
 	Tables    []uint64 `etf:",omitempty"`
+	Calls     []byte   `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	var row recordRow
-	if err := etf.Unmarshal(value, &row); err != nil {
+	var calls Calls
+	if err = etf.Unmarshal(value, &row); err == nil {
+		calls, err = decodeCalls(row.Calls)
+	}
+	if err != nil {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
-	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables}, row.Wake, nil
+	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -86,7 +92,7 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	state := Row{Key: stateKey(key), Delete: !r.Exists}
 	if r.Exists {
 		var err error
-		if state.Value, err = etf.Marshal(recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables}); err != nil {
+		if state.Value, err = etf.Marshal(recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode()}); err != nil {
 			return nil, err
 		}
 	}

@@ -45,6 +45,13 @@ const (
 
 	familyTable   = "map/" // and the id of the table
 	familyGarbage = "garbage"
+
+	familyReceipt = "receipt"
+	familyInbox   = "inbox"
+	familyOutbox  = "outbox"
+	// Any node may write these two, so they are only scanned. See shardID.key.
+	familyPosted = "posted"
+	familyDead   = "dead"
 )
 
 // Row is a row, or in a commit with Delete set, its removal.

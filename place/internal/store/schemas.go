@@ -65,6 +65,9 @@ func (d *DB) OpenSchemas(ctx context.Context) (err error) {
 // Upgraded reports whether builds of earlier releases can no longer run.
 func (d *DB) Upgraded() bool { return d.upgraded.happened() }
 
+// WhenUpgraded is closed once Upgraded is true.
+func (d *DB) WhenUpgraded() <-chan struct{} { return d.upgraded.c }
+
 // Schemas returns the history of a type, oldest first.
 func (d *DB) Schemas(ctx context.Context, k SchemaKey) (list []Schema, err error) {
 	err = d.db.View(ctx, func(tx *db.Tx) error {

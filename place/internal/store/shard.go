@@ -5,6 +5,7 @@ package store
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math"
 	"slices"
 	"sync"
@@ -27,7 +28,9 @@ type Shard struct {
 	busy  map[string]chan struct{}
 	slots chan struct{} // limits concurrent saves to a Simple store
 
-	sweeps atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
+	expiring expiring
+	inbox    inbox
+	sweeps   atomic.Int64 // calls of Sweep that have not been served; a goroutine sweeps while there are any
 }
 
 // Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.
@@ -80,6 +83,16 @@ func (s *Shard) leave() {
 		close(s.drained)
 		s.drained = nil
 	}
+}
+
+// Rows returns the shard's rows. It fails before the database is upgraded.
+func (s *Shard) Rows(ctx context.Context) (Rows, error) {
+	rows, err := s.enter(ctx)
+	if err == nil && rows == nil {
+		s.leave()
+		err = errors.New("the shard is not stored in the table of shards")
+	}
+	return rows, err
 }
 
 // scan is Rows.Scan. A shard that has no rows yet is empty.

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// This file is the runtime's side of stamps: see package turn.
+
+// callKey is the CallOption place.Once. callStamp is how callVia passes the stamp of an attempt to sendQuery.
+type (
+	callOnce  string
+	callStamp struct{ stamp string }
+)
+
+func (callOnce) callOption()   {}
+func (*callStamp) callOption() {}
+
+var errNoOnce = errors.New("place.Once needs an entity or a singleton as the destination")
+
+func onceIn(opts []CallOption) string {
+	for _, o := range opts {
+		if key, ok := o.(callOnce); ok && key != "" {
+			return string(key)
+		}
+	}
+	return ""
+}
+
+// stampIn returns the stamp of an attempt. A key without one would be ignored, which is an error.
+func stampIn(opts []CallOption) (string, error) {
+	if s, ok := opts[len(opts)-1].(*callStamp); ok {
+		return s.stamp, nil
+	}
+	if onceIn(opts) != "" {
+		return "", errNoOnce
+	}
+	return "", nil
+}
+
+// callStamped is callVia for a destination that stamps its calls.
+func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], s turn.Stamper, q Q, opts []CallOption, until int64) (r R, err error) {
+	t, err := s.Stamp(ctx, q, onceIn(opts), n.sched.Time(until))
+	if err != nil {
+		return r, undeliveredOp("call", "", q, err)
+	}
+	if t == nil {
+		return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
+	}
+	defer t.End()
+	return callAttempts[S, R](ctx, n, via, q, append(slices.Clip(opts), &callStamp{}), until, t)
+}
+
+// resendable reports whether a call with a ticket may fare better in another attempt. A handler that panics would do
+// so again.
+func resendable[S any](ctx context.Context, ref Ref[S], err error) bool {
+	if from := callerOf(ctx); ctx.Err() != nil || from.self != nil && from.self.dead.Load() {
+		return false
+	}
+	_, panicked := errors.AsType[*PanicError](err)
+	return ref.Failed(err) && errors.Is(err, ErrDied) && !panicked
+}
+
+// stampedReply is a heldReply to a call with a stamp. Its c is nil if the caller has given up: the gate still records
+// the result for a repeat.
+type stampedReply struct {
+	heldReply
+	payload *payload
+	stamp   string
+}
+
+func (r *stampedReply) Stamp() string { return r.stamp }
+
+func (r *stampedReply) Result() (any, error) { //lint:any see turn.Stamped
+	if r.err != nil {
+		return nil, r.err
+	}
+	return r.payload.pointerIn(&r.reply), nil
+}
+
+func (r *stampedReply) Set(fill func(any) error) { //lint:any see turn.Stamped
+	r.reply = envelope{ptr: r.payload.allocate()}
+	if r.err = Nested(fill(r.payload.pointerIn(&r.reply))); r.err != nil {
+		r.reply = envelope{}
+	}
+}
+
+func (r *stampedReply) Send() {
+	if r.c != nil {
+		r.heldReply.Send()
+	}
+}
+
+func (r *stampedReply) Replace(err error) {
+	r.reply, r.err = envelope{}, Nested(err)
+	r.Send()
+}
+
+func (r *stampedReply) Fail(reason error) {
+	if r.c != nil {
+		r.heldReply.Fail(reason)
+	}
+}
+
+// hold returns the reply to a claimed call for a gate.
+func (p *Self) hold(c *call, gen uint32, reply envelope, err error) turn.Reply {
+	if c.stamp == "" {
+		return &heldReply{p, c, gen, reply, err}
+	}
+	return &stampedReply{heldReply{p, c, gen, reply, err}, &c.rec.reply, c.stamp}
+}

@@ -1,0 +1,353 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A call with a stamp takes effect once, because its outcome commits with its effect, and a repeat gets that outcome.
+// The outcome of a numbered call that changed the record goes into the record. All others get a receipt row. A call
+// without an effect needs neither, unless it has a key: its repeat runs the handler again.
+
+// stampedCall is a call whose handler has been called, until its outcome is staged.
+type stampedCall struct {
+	stamp
+	text    string // the encoded stamp
+	expires time.Time
+
+	// Guarded by activation.mu.
+	reply    turn.Stamped // nil until it is answered
+	outcome  []byte       // nil until it is encoded
+	recorded bool         // a receipt says that it took effect and has no reply yet
+	inRecord bool         // its outcome is in the record
+	waiters  []turn.Stamped
+}
+
+// An outcome begins with one of these.
+const (
+	outcomeValue   = 'v'
+	outcomeError   = 'e'
+	outcomeUnknown = '?' // the reply was deferred, or could not be stored
+	// outcomeRetry is never stored: it marks a temporary error of a call with a key.
+	outcomeRetry = 'r'
+)
+
+const (
+	maxOutcome       = 1 << 20
+	maxInlineOutcome = 1 << 10
+	maxInlineCalls   = 32 << 10 // bytes in one record
+	maxRepeats       = 1000     // that wait for one call
+)
+
+// Repeated implements turn.Gate.
+func (a *activation) Repeated(r turn.Stamped) bool {
+	c := &stampedCall{text: r.Stamp()}
+	var err error
+	if c.stamp, err = parseStamp(c.text); err != nil {
+		err = fmt.Errorf("invalid stamp: %w", err)
+	} else if !a.asTarget().hasRows() && (c.resent || c.sort == stampOnce) {
+		err = a.asTarget().checkRows("a call that takes effect once")
+	} else if !a.asTarget().hasRows() { // the caller's build declares it differently
+		return false
+	}
+	var found store.Receipt
+	if err == nil {
+		var waits bool
+		if found, waits, err = a.findCall(c, r); waits {
+			return true
+		}
+	}
+	switch {
+	case errors.Is(err, errLookup):
+		r.Fail(err) // the caller sends it again
+		return true
+	case err != nil:
+		r.Set(func(any) error { return fmt.Errorf("place: %s: %w", a.name, err) }) //lint:any the reply
+	case found.Outcome != nil:
+		replay(r, found.Outcome)
+	default:
+		a.serve(c)
+		return false
+	}
+	a.mu.Lock()
+	killed, reason := a.phase >= flushing, a.reason
+	if !killed {
+		a.pending = append(a.pending, output{reply: r, turn: a.turn})
+	}
+	a.mu.Unlock()
+	if killed {
+		r.Fail(reason)
+	}
+	return true
+}
+
+func (a *activation) serve(c *stampedCall) {
+	if c.sort == stampOnce {
+		c.ttl = a.d.keepsReceipts()
+	}
+	c.expires = time.Now().Add(c.ttl)
+	a.cause = &cause{id: func() string { return c.receiptID() + c.digest }, until: c.expires}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.served = append(a.served, c)
+}
+
+var (
+	errLookup = errors.New("its receipts cannot be read")
+	errEnded  = errors.New("the caller has given up on this call")
+)
+
+// findCall returns the receipt of an earlier attempt at c. If that has not been answered yet, r waits for it.
+func (a *activation) findCall(c *stampedCall, r turn.Stamped) (found store.Receipt, waits bool, err error) {
+	if c.sort == stampNumbered {
+		outcome, ended := a.record.Calls.Find(c.caller, c.seq)
+		if ended {
+			return found, false, errEnded
+		}
+		// A first attempt is a repeat only if it has been overtaken by a later one.
+		if outcome != nil || !c.resent && !slices.Contains(a.resent, [2]uint64{c.caller, c.seq}) {
+			return store.Receipt{Outcome: outcome}, false, nil
+		}
+		a.resent = append(a.resent[max(len(a.resent)-maxHeld, 0):], [2]uint64{c.caller, c.seq})
+	}
+	id := c.receiptID()
+	found, waits, err = a.findStaged(id, c, r)
+	if found.Outcome == nil && !waits && err == nil {
+		var stored store.Receipt
+		if err := aside(a.self, func(ctx context.Context) error {
+			r, ok, err := a.entry.Receipt(ctx, id)
+			if ok {
+				stored = r
+			}
+			return err
+		}); err != nil {
+			return found, false, fmt.Errorf("%w: %w", errLookup, err)
+		}
+		found = stored
+	}
+	if found.Outcome != nil && found.Digest != c.digest {
+		err = fmt.Errorf("%w: %q", ErrKeyReused, c.id)
+	}
+	return found, waits, err
+}
+
+// findStaged is findCall for the calls whose receipts are not durable yet.
+func (a *activation) findStaged(id string, c *stampedCall, r turn.Stamped) (found store.Receipt, waits bool, err error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	first := a.deferred[id]
+	for _, served := range a.served {
+		if served.receiptID() == id {
+			first = served
+		}
+	}
+	switch {
+	case first == nil || a.phase >= flushing:
+	case first.digest != c.digest:
+		return found, false, fmt.Errorf("%w: %q", ErrKeyReused, c.id)
+	case len(first.waiters) >= maxRepeats:
+		return found, false, fmt.Errorf("%d repeats wait for this call: %w", maxRepeats, banyan.ErrMailboxFull)
+	default:
+		first.waiters = append(first.waiters, r)
+		return found, true, nil
+	}
+	for _, b := range slices.Backward(a.batches) {
+		for _, receipt := range slices.Backward(b.Receipts) {
+			if receipt.ID == id {
+				return receipt, false, nil
+			}
+		}
+	}
+	return found, false, nil
+}
+
+// answered finds the call that a reply belongs to, or returns nil. The outcome of a deferred reply is encoded at once.
+func (a *activation) answered(reply turn.Reply, direct bool) *stampedCall {
+	r, ok := reply.(turn.Stamped)
+	if !ok {
+		return nil
+	}
+	direct = direct && a.d.saving == transactional // with Saved, Flush may have postponed the call
+	var outcome []byte
+	if !direct {
+		outcome = encodeOutcome(r.Result())
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var c *stampedCall
+	if i := slices.IndexFunc(a.served, func(c *stampedCall) bool { return c.text == r.Stamp() }); i >= 0 {
+		c = a.served[i]
+	} else if s, err := parseStamp(r.Stamp()); err == nil {
+		c = a.deferred[s.receiptID()]
+	}
+	if c == nil || c.reply != nil {
+		return nil
+	}
+	c.reply, c.outcome = r, outcome
+	return c
+}
+
+// encodeReplies encodes the outcomes that the open turn may have to store, or with all each one. It puts those that fit
+// into next, which may be nil.
+func (a *activation) encodeReplies(next *store.Record, all bool) {
+	var room [1]*stampedCall
+	a.mu.Lock()
+	served, effect := append(room[:0], a.served...), all || hasEffect(next, a.changes, a.pending)
+	a.mu.Unlock()
+	for _, c := range served {
+		a.mu.Lock()
+		r, needed := c.reply, c.outcome == nil && (effect || c.sort == stampOnce || len(c.waiters) > 0)
+		a.mu.Unlock()
+		if r == nil || !needed {
+			continue
+		}
+		outcome := encodeOutcome(r.Result())
+		inRecord := c.sort == stampNumbered && next != nil && next.Exists && len(outcome) <= maxInlineOutcome &&
+			len(next.Data) < maxOutcome && next.Calls.Size() < maxInlineCalls
+		if inRecord {
+			next.Calls = next.Calls.With(store.Caller{ID: c.caller, Window: c.window, Expires: storedTime(c.expires),
+				Replies: []store.Reply{{Seq: c.seq, Outcome: outcome}}}, time.Now().UnixMicro())
+		}
+		a.mu.Lock()
+		c.outcome, c.inRecord = outcome, inRecord
+		a.mu.Unlock()
+	}
+}
+
+// hasEffect reports whether repeating a turn with this result would do something twice.
+func hasEffect(next *store.Record, changes store.Changes, outputs []output) bool {
+	return next != nil || !changes.Empty() || slices.ContainsFunc(outputs, func(o output) bool { return o.cast != nil })
+}
+
+// settle adds the receipt of an answered call to changes, and returns the replies to the repeats that wait for it.
+// With mu held.
+func (a *activation) settle(c *stampedCall, effect bool, changes *store.Changes) (replies []output) {
+	if len(a.deferred) > 0 {
+		delete(a.deferred, c.receiptID())
+	}
+	a.served = slices.DeleteFunc(a.served, func(served *stampedCall) bool { return served == c })
+	if effect = effect || c.recorded; !c.inRecord && (effect || c.sort == stampOnce && c.outcome[0] != outcomeRetry) {
+		a.addReceipt(c, c.outcome, changes)
+	}
+	for _, r := range c.waiters {
+		replies = append(replies, output{reply: replayed{r, c.outcome}})
+	}
+	c.waiters = nil
+	return replies
+}
+
+// postpone keeps the calls of the open turn that have no reply yet. With mu held.
+func (a *activation) postpone(effect bool, changes *store.Changes) {
+	if len(a.deferred) > a.pruneDeferredAt { // nobody may ever answer them
+		now := time.Now()
+		maps.DeleteFunc(a.deferred, func(_ string, c *stampedCall) bool { return c.reply == nil && c.expires.Before(now) })
+		a.pruneDeferredAt = 2*len(a.deferred) + 16
+	}
+	for _, c := range a.served {
+		if a.deferred == nil {
+			a.deferred = map[string]*stampedCall{}
+		}
+		if a.deferred[c.receiptID()] = c; effect {
+			c.recorded = true
+			a.addReceipt(c, []byte{outcomeUnknown}, changes)
+		}
+	}
+	clear(a.served)
+	a.served = a.served[:0]
+}
+
+func (a *activation) addReceipt(c *stampedCall, outcome []byte, changes *store.Changes) {
+	if size := a.staged.Size() + a.entry.Size(*changes); len(outcome) > maxInlineOutcome && size+len(outcome) > store.MaxCommit/2 {
+		outcome = []byte{outcomeUnknown}
+	}
+	changes.Receipts = append(changes.Receipts, store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Outcome: outcome})
+}
+
+// waiting returns the repeats that wait for a reply, and forgets them. With mu held.
+func (a *activation) waiting() (list []output) {
+	for _, c := range append(slices.Collect(maps.Values(a.deferred)), a.served...) {
+		for _, r := range c.waiters {
+			list = append(list, output{reply: r})
+		}
+		c.waiters = nil
+	}
+	return list
+}
+
+// replayed decodes a stored outcome when it is sent, which is outside the activation's lock.
+type replayed struct {
+	turn.Stamped
+	outcome []byte
+}
+
+func (r replayed) Send() {
+	replay(r.Stamped, r.outcome)
+	r.Stamped.Send()
+}
+
+// temporary are the errors of a handler after which a repeat with the same key runs it again.
+var temporary = []error{banyan.ErrTimeout, banyan.ErrNoProcess, banyan.ErrNoConnection, banyan.ErrMailboxFull, banyan.ErrNodeBusy,
+	banyan.ErrNodeStopped, banyan.ErrShutdown, banyan.ErrKilled, context.Canceled, context.DeadlineExceeded, db.ErrNoQuorum,
+	db.ErrConflict, db.ErrUnknown, db.ErrClosed, ErrNowhere, ErrStale, ErrOutboxFull}
+
+func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer to the reply
+	outcome = []byte{outcomeUnknown}
+	_ = guard.Call(func() { // a method of the value or of the error may panic
+		kind, v := byte(outcomeValue), reflect.ValueOf(value)
+		if err != nil {
+			kind, v = outcomeError, reflect.ValueOf(&err)
+			if slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) }) {
+				kind = outcomeRetry
+			}
+		}
+		t, failed := codec.ValueType(v.Type().Elem())
+		var data []byte
+		if failed == nil {
+			data, failed = t.Append([]byte{kind}, v.Elem())
+		}
+		if failed != nil {
+			data, failed = etf.Append([]byte{kind}, v.Interface())
+		}
+		if failed == nil && len(data) <= maxOutcome {
+			outcome = data
+		}
+	})
+	return outcome
+}
+
+func replay(r turn.Stamped, outcome []byte) {
+	r.Set(func(value any) (answer error) { //lint:any a pointer to the reply
+		v := reflect.ValueOf(value)
+		if len(outcome) == 0 || outcome[0] == outcomeUnknown {
+			return fmt.Errorf("%w: the call has taken effect, but its reply was not stored", banyan.ErrReplyLost)
+		}
+		if outcome[0] != outcomeValue {
+			v = reflect.ValueOf(&answer)
+		}
+		t, err := codec.ValueType(v.Type().Elem())
+		if err == nil {
+			err = t.Unmarshal(outcome[1:], v.Elem(), nil)
+		} else {
+			err = etf.Unmarshal(outcome[1:], v.Interface())
+		}
+		if err != nil {
+			return fmt.Errorf("%w: the call has taken effect, but its stored reply cannot be read: %w", banyan.ErrReplyLost, err)
+		}
+		return answer
+	})
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[listLetters]("")
+	banyan.RegisterCall[resolveLetter]("")
+}
+
+// DeadLetter is a post or a job that has failed [MaxAttempts] times. It is kept until it is retried or discarded. A post
+// among them has not taken effect.
+type DeadLetter struct {
+	ID   string // for RetryDeadLetter and DiscardDeadLetter
+	From string // the sender, such as "wallet:ann"; "" for a post from outside
+	To   string // the receiver of a post; "" for a job
+	Name string // of the message or the job
+	JSON string // the message or the job's argument, for people; cut off after 4 KiB
+
+	Attempts int
+	Error    string // of the last attempt
+	Failed   time.Time
+}
+
+const (
+	letterPage    = 100
+	maxLetterJSON = 4 << 10
+)
+
+func receiverName(name, key string) string {
+	if key == "" {
+		return name
+	}
+	return name + ":" + key
+}
+
+// The ID of a dead letter is its item's, the slot of its shard, and the shard's space.
+func letterID(l store.Letter) string { return fmt.Sprintf("%s.%d.%s", l.ID, l.Slot, l.Space) }
+
+func parseLetterID(id string) (l store.Letter, err error) {
+	if parts := strings.SplitN(id, ".", 3); len(parts) == 3 {
+		l.ID, l.Space = parts[0], parts[2]
+		if l.Slot, err = strconv.Atoi(parts[1]); err == nil {
+			return l, nil
+		}
+	}
+	return l, fmt.Errorf("%w: invalid id %q: take it from the list", ErrNoDeadLetter, id)
+}
+
+// DeadLetters yields the dead letters of the whole cluster, in no particular order. It stops after an error.
+func (p *Placer) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
+	return lettersBy(func(after string) ([]DeadLetter, error) { return p.letters(ctx, after) })
+}
+
+func lettersBy(page func(after string) ([]DeadLetter, error)) iter.Seq2[DeadLetter, error] {
+	return func(yield func(DeadLetter, error) bool) {
+		for after := ""; ; {
+			list, err := page(after)
+			if err != nil {
+				yield(DeadLetter{}, fmt.Errorf("place: list dead letters: %w", err))
+			}
+			if err != nil || len(list) == 0 {
+				return
+			}
+			for _, l := range list {
+				if after = l.ID; !yield(l, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, err error) {
+	var last store.Letter
+	if after != "" {
+		last, err = parseLetterID(after)
+	}
+	if err != nil || !p.office.polls {
+		return nil, err
+	}
+	page, err := p.store.Letters(ctx, last, letterPage)
+	for _, l := range page {
+		text := codec.JSON(l.Data)
+		list = append(list, DeadLetter{letterID(l), l.From, receiverName(l.To, l.Key), l.Name,
+			string(text[:min(len(text), maxLetterJSON)]), l.Attempts, l.Error, time.UnixMicro(l.Failed)})
+	}
+	return list, err
+}
+
+// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and a job keeps its [JobID].
+func (p *Placer) RetryDeadLetter(ctx context.Context, id string) error {
+	return p.resolve(ctx, id, true)
+}
+
+// DiscardDeadLetter deletes a dead letter.
+func (p *Placer) DiscardDeadLetter(ctx context.Context, id string) error {
+	return p.resolve(ctx, id, false)
+}
+
+func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
+	l, err := parseLetterID(id)
+	switch {
+	case err != nil:
+	case !p.office.polls:
+		err = ErrNoDeadLetter
+	default:
+		err = p.db.Update(ctx, func(tx *db.Tx) error { return p.store.Resolve(tx, l.Address, l.ID, retry) })
+	}
+	if err != nil {
+		return fmt.Errorf("place: dead letter %q: %w", id, err)
+	}
+	p.office.poke()
+	return nil
+}
+
+// DeadLetters is [Placer.DeadLetters] of that node.
+func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
+	return lettersBy(func(after string) ([]DeadLetter, error) {
+		list, err := banyan.Call(ctx, r.at, listLetters{after})
+		return list, notStarted(err)
+	})
+}
+
+// RetryDeadLetter is [Placer.RetryDeadLetter] of that node.
+func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
+	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
+	return notStarted(err)
+}
+
+// DiscardDeadLetter is [Placer.DiscardDeadLetter] of that node.
+func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
+	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
+	return notStarted(err)
+}
+
+type listLetters struct{ After string }
+
+func (m listLetters) Call(s *remoteServer, self *banyan.Self) ([]DeadLetter, error) {
+	answerAside(self, func(ctx context.Context) ([]DeadLetter, error) { return s.p.letters(ctx, m.After) })
+	return nil, nil
+}
+
+type resolveLetter struct {
+	ID    string
+	Retry bool
+}
+
+func (m resolveLetter) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+	answerAside(self, func(ctx context.Context) (bool, error) { return true, s.p.resolve(ctx, m.ID, m.Retry) })
+	return false, nil
+}

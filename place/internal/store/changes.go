@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import "strings"
+
+// Changes is what commits with a record.
+type Changes struct {
+	Elements  []Element
+	Receipts  []Receipt
+	Items     []Queued
+	Delivered []Delivery
+}
+
+// Empty reports whether there are none.
+func (c Changes) Empty() bool {
+	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered) == 0
+}
+
+// Add appends later changes.
+func (c *Changes) Add(later Changes) {
+	c.Elements, c.Receipts = append(c.Elements, later.Elements...), append(c.Receipts, later.Receipts...)
+	c.Items, c.Delivered = append(c.Items, later.Items...), append(c.Delivered, later.Delivered...)
+}
+
+// rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
+const rowOverhead = 96
+
+// rowSize bounds how much of a commit a row of the entry takes. The database escapes zero bytes in keys.
+func (e *Entry) rowSize(sub string, value int) int {
+	escaped := func(s string) int { return len(s) + strings.Count(s, "\x00") }
+	return rowOverhead + len(e.shard.space.name) + escaped(e.key) + escaped(sub) + value
+}
+
+// ElementSize bounds how much of a commit an element takes.
+func (e *Entry) ElementSize(el Element) int { return e.rowSize(el.Key, len(el.Value)) }
+
+// Size bounds how much of a commit the changes take.
+func (e *Entry) Size(c Changes) (n int) {
+	for _, el := range c.Elements {
+		n += e.ElementSize(el)
+	}
+	for _, r := range c.Receipts {
+		n += e.rowSize(r.ID, 2*len(r.Digest)+len(r.Outcome))
+	}
+	for _, q := range c.Items {
+		n += q.Size()
+	}
+	for _, d := range c.Delivered {
+		n += (1 + minPrune) * e.rowSize(d.Stream, len(d.Seq))
+	}
+	return n
+}
+
+// commit adds the rows of the changes other than elements to writes, and commits them.
+func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
+	for _, q := range c.Items {
+		writes = append(writes, q.write())
+	}
+	if in := &e.shard.inbox; len(c.Delivered) > 0 {
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		writes = append(writes, in.writes(c.Delivered)...)
+	}
+	if len(c.Receipts) == 0 {
+		e.rows.Commit(writes, done)
+		return
+	}
+	for _, r := range c.Receipts {
+		writes = append(writes, Row{Key: e.receiptKey(r.ID), Value: r.encode()})
+	}
+	e.shard.expiring.commit(e.rows, writes, done)
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"slices"
+	"sync"
+)
+
+// A shard remembers each post that took effect by a row, in the same commit as its effect. The posts of one sending
+// shard form a stream with rising numbers. With each post the sender reports its floor: it will never again send one
+// with a lower number. The receiver stores the floor and deletes the rows below it. So no time decides what is a
+// duplicate, and what remains is a few rows for each pair of shards, without the keys of entities.
+
+// Delivery identifies a post.
+type Delivery struct {
+	Stream string
+	Seq    Seq
+}
+
+func (d Delivery) key() Key { return Key{Family: familyInbox, Name: d.Stream, Sub: string(d.Seq)} }
+
+// inbox caches the streams that this holder has received from.
+type inbox struct {
+	mu      sync.Mutex // also orders the commits that write floors
+	streams map[string]*stream
+}
+
+type stream struct {
+	floor Seq   // raised before the rows below it are deleted
+	rows  []Seq // that may exist, in order
+}
+
+const (
+	minPrune = 4 // rows
+	maxPrune = 64
+)
+
+// Delivered reports whether a post has been committed here, and takes note of its sender's floor.
+func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, error) {
+	rows, err := s.Rows(ctx)
+	if err != nil {
+		return false, err
+	}
+	st, err := s.stream(ctx, d.Stream)
+	if err != nil {
+		return false, err
+	}
+	_, found, err := rows.Get(ctx, d.key()) // before the floor is read
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	st.floor = max(st.floor, floor)
+	return found || d.Seq < st.floor, err
+}
+
+func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
+	in := &s.inbox
+	in.mu.Lock()
+	st := in.streams[name]
+	in.mu.Unlock()
+	if st != nil {
+		return st, nil
+	}
+	st = &stream{}
+	for from, more := (Delivery{Stream: name}).key(), true; more; {
+		page, err := s.scan(ctx, from, 4*minPrune+len(st.rows))
+		if err != nil {
+			return nil, err
+		}
+		more = len(page) > 0
+		for _, row := range page {
+			switch from = row.Key; {
+			case row.Key.Name != name:
+				more = false
+			case row.Key.Sub == "":
+				st.floor = Seq(row.Value)
+			default:
+				st.rows = append(st.rows, Seq(row.Key.Sub))
+			}
+		}
+		from.Sub += "\x00"
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if first := in.streams[name]; first != nil { // it may have pruned what this scan missed
+		return first, nil
+	}
+	if in.streams == nil {
+		in.streams = map[string]*stream{}
+	}
+	in.streams[name] = st
+	return st, nil
+}
+
+// writes returns the rows that record posts, for which Delivered has been called, and that prune. With mu held.
+func (in *inbox) writes(list []Delivery) (writes []Row) {
+	for _, d := range list {
+		st := in.streams[d.Stream]
+		if n, _ := slices.BinarySearch(st.rows, st.floor); n >= minPrune {
+			n = min(n, maxPrune)
+			writes = append(writes, Row{Key: Delivery{Stream: d.Stream}.key(), Value: []byte(st.floor)})
+			for _, seq := range st.rows[:n] {
+				writes = append(writes, Row{Key: Delivery{d.Stream, seq}.key(), Delete: true})
+			}
+			st.rows = st.rows[n:]
+		}
+		if i, found := slices.BinarySearch(st.rows, d.Seq); !found {
+			st.rows = slices.Insert(st.rows, i, d.Seq)
+		}
+		writes = append(writes, Row{Key: d.key()})
+	}
+	return writes
+}

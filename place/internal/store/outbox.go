@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/etf"
+)
+
+func init() { banyan.RegisterType[Item]("#{}") }
+
+// Seq orders the items of a shard across its holders: a token and a counter, in hexadecimal digits of a fixed width.
+type Seq string
+
+// NewSeq returns the number of the n-th item of the holder of a token.
+func NewSeq(token, n uint64) Seq { return Seq(fmt.Sprintf("%016x%016x", token, n)) }
+
+// Item is a post or a job. It is stored as a map, so it may gain fields.
+type Item struct {
+	ID   string // stays the same for all attempts
+	From string // the name of the sending process; "" for a post from outside
+	// To and Key are the receiver of a post. To is "" for a job.
+	To, Key string
+	// Name is that of the job or of the message, and Fields the message's number of fields.
+	Name   string
+	Fields int
+	Data   []byte
+	Due    int64 // 0: at once
+
+	// Of an item that has failed.
+	Attempts int    `etf:",omitempty"`
+	Error    string `etf:",omitempty"`
+	Failed   int64  `etf:",omitempty"`
+}
+
+// Size bounds how much of a commit the item takes.
+func (i Item) Size() int {
+	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error)
+}
+
+// Queued is an item and the key of its row, which is one of four:
+//
+//	outbox  At=0, Name=Seq     ready: it is in the memory of the shard's holder
+//	outbox  At=Due, Name=ID    delayed
+//	posted  At=time, Name=ID   written by another node; the holder moves it to the outbox
+//	dead    Name=ID            a dead letter
+type Queued struct {
+	Item
+	Row Key
+}
+
+// Ready returns i as the item with the given number.
+func (i Item) Ready(seq Seq) Queued { return Queued{i, Key{Family: familyOutbox, Name: string(seq)}} }
+
+// Delayed returns i as an item that waits for its Due time.
+func (i Item) Delayed() Queued { return Queued{i, Key{Family: familyOutbox, At: i.Due, Name: i.ID}} }
+
+// Dead returns i as a dead letter.
+func (i Item) Dead() Queued { return Queued{i, Key{Family: familyDead, Name: i.ID}} }
+
+// Seq returns the number of a ready item, or "".
+func (q Queued) Seq() Seq {
+	if q.Row.Family != familyOutbox || q.Row.At != 0 {
+		return ""
+	}
+	return Seq(q.Row.Name)
+}
+
+func (q Queued) write() Row {
+	value, _ := etf.Marshal(q.Item) // strings and numbers cannot fail
+	return Row{Key: q.Row, Value: value}
+}
+
+func decodeItem(row Row) (q Queued, err error) {
+	q.Row = row.Key
+	if err := etf.Unmarshal(row.Value, &q.Item); err != nil {
+		return q, fmt.Errorf("the stored item %q is damaged: %w", row.Key.Name, err)
+	}
+	return q, nil
+}
+
+// Where the scans of Items begin.
+var (
+	FirstReady  = Key{Family: familyOutbox}
+	FirstPosted = Key{Family: familyPosted}
+)
+
+// DelayedFrom returns the key before the items that are due at the given time.
+func DelayedFrom(at int64) Key { return Key{Family: familyOutbox, At: max(at, 1)} }
+
+// Items returns a page of the items of one family. Only an empty result marks the end.
+func (s *Shard) Items(ctx context.Context, from Key, limit int) ([]Queued, error) {
+	page, err := s.scan(ctx, from, limit)
+	list := make([]Queued, len(page))
+	for i := 0; i < len(page) && err == nil; i++ {
+		list[i], err = decodeItem(page[i])
+	}
+	return list, err
+}
+
+// Has reports whether a row that only the holder writes exists. It settles the outcome of a failed commit.
+func (s *Shard) Has(ctx context.Context, k Key) (ok bool, err error) {
+	rows, err := s.Rows(ctx)
+	if err == nil {
+		_, ok, err = rows.Get(ctx, k)
+	}
+	return ok, err
+}
+
+// Move removes rows and adds items in one commit, and then calls done, which must not block. Items has been called.
+func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
+	var writes []Row
+	for _, k := range from {
+		writes = append(writes, Row{Key: k, Delete: true})
+	}
+	for _, q := range to {
+		writes = append(writes, q.write())
+	}
+	s.rows.Commit(writes, done)
+}
+
+// Address names a shard.
+type Address struct {
+	Space string
+	Slot  int
+}
+
+func (id shardID) address() Address { return Address{id.space, id.slot} }
+
+// Address returns the name of the shard.
+func (s *Shard) Address() Address { return s.space.shardID(s.number).address() }
+
+// Address returns the name of the shard of a key, or of a single process.
+func (s *Space) Address(key string) Address {
+	if s.shards == 0 {
+		return s.shardID(0).address()
+	}
+	return s.shardID(ShardOf(key, s.shards)).address()
+}
+
+// Post writes an item for the holder of a shard to pick up. Items are picked up in the order of their times.
+func (d *DB) Post(tx *db.Tx, to Address, at int64, i Item) error {
+	return d.write(tx, shardID{to.Space, to.Slot}, []Row{Queued{i, Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
+}
+
+// Posted returns, for each shard that has items to pick up, the time of the first.
+func (d *DB) Posted(ctx context.Context) (first map[Address]int64, err error) {
+	err = d.db.View(ctx, func(tx *db.Tx) error {
+		first = map[Address]int64{}
+		from, end := sharedRange(familyPosted)
+		for {
+			page, err := readPage(tx, d.shards, from, end, 1)
+			if err != nil || len(page) == 0 {
+				return err
+			}
+			k := page[0].Key
+			first[Address{k.Family, k.Slot}] = k.At
+			from = rowKey{Space: k.Space, Slot: k.Slot, Family: k.Family + "\x00", At: math.MinInt64}
+		}
+	})
+	return first, err
+}
+
+// Letter is a dead letter and the shard that has it.
+type Letter struct {
+	Item
+	Address
+}
+
+// Letters returns a page of the dead letters of all shards that follow after, which may be zero.
+func (d *DB) Letters(ctx context.Context, after Letter, limit int) (list []Letter, err error) {
+	from, end := sharedRange(familyDead)
+	if after.ID != "" {
+		from = shardID{after.Space, after.Slot}.key(Key{Family: familyDead, Name: after.ID + "\x00"})
+	}
+	err = d.db.View(ctx, func(tx *db.Tx) error {
+		list = nil
+		page, err := readPage(tx, d.shards, from, end, limit)
+		for _, row := range page {
+			q, damage := decodeItem(Row{Value: row.Value})
+			if damage != nil {
+				q.Item = Item{ID: row.Key.Name, Error: damage.Error()}
+			}
+			list = append(list, Letter{q.Item, Address{row.Key.Family, row.Key.Slot}})
+		}
+		return err
+	})
+	return list, err
+}
+
+// ErrNoLetter is place.ErrNoDeadLetter.
+var ErrNoLetter = errors.New("there is no such dead letter")
+
+// Resolve removes a dead letter, and with retry posts it to its shard again.
+func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) error {
+	key := shardID{shard.Space, shard.Slot}.key(Key{Family: familyDead, Name: id})
+	value, ok, err := d.shards.Lookup(tx, key)
+	if err == nil && !ok {
+		err = ErrNoLetter
+	}
+	if err == nil {
+		err = d.shards.Delete(tx, key)
+	}
+	if err != nil || !retry {
+		return err
+	}
+	q, err := decodeItem(Row{Value: value})
+	if err != nil {
+		return err
+	}
+	q.Attempts, q.Error, q.Failed, q.Due = 0, "", 0, 0
+	return d.Post(tx, shard, now(), q.Item)
+}

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+)
+
+// Receipt is the result of a call, in a row of its own. It outlives its entity.
+type Receipt struct {
+	ID      string
+	Expires int64
+	Digest  string // of the message; may be empty
+	Outcome []byte
+}
+
+func (e *Entry) receiptKey(id string) Key { return Key{Family: familyReceipt, Name: e.key, Sub: id} }
+
+func (r Receipt) encode() []byte {
+	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(r.Expires)), uint64(len(r.Digest)))
+	return append(append(b, r.Digest...), r.Outcome...)
+}
+
+func decodeReceipt(row Row) (Receipt, error) {
+	in := Varints{Rest: row.Value}
+	r := Receipt{ID: row.Key.Sub, Expires: int64(in.Next()), Digest: string(in.Bytes())}
+	if r.Outcome = in.Rest; in.Err != nil {
+		return r, fmt.Errorf("the stored receipt is damaged: %w", in.Err)
+	}
+	return r, nil
+}
+
+// Receipt returns a committed receipt that has not expired.
+func (e *Entry) Receipt(ctx context.Context, id string) (r Receipt, ok bool, err error) {
+	rows, err := e.shard.Rows(ctx)
+	row := Row{Key: e.receiptKey(id)}
+	if err == nil {
+		row.Value, ok, err = rows.Get(ctx, row.Key)
+	}
+	if err == nil && ok {
+		r, err = decodeReceipt(row)
+	}
+	return r, err == nil && ok && r.Expires > now(), err
+}
+
+// expiring keeps a sweep from deleting a receipt that has been written again since the sweep read it. Its lock orders
+// the commits of the two.
+type expiring struct {
+	mu      sync.Mutex
+	written map[Key]bool // nil unless a sweep is under way
+}
+
+// commit is rows.Commit for writes that may have receipts.
+func (x *expiring) commit(rows Rows, writes []Row, done func(error)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, w := range writes {
+		if x.written != nil && w.Key.Family == familyReceipt {
+			x.written[w.Key] = true
+		}
+	}
+	rows.Commit(writes, done)
+}
+
+// ExpireReceipts deletes the receipts that have expired. Only one call may be under way.
+func (s *Shard) ExpireReceipts(ctx context.Context) error {
+	for from := (Key{Family: familyReceipt}); ; {
+		page, err := s.scan(ctx, from, sweepPage)
+		if err != nil || len(page) == 0 {
+			return err
+		}
+		last := page[len(page)-1].Key
+		if slices.ContainsFunc(page, expired) {
+			if err := s.expirePage(ctx, from); err != nil {
+				return err
+			}
+		}
+		from = last
+		from.Sub += "\x00"
+	}
+}
+
+func expired(row Row) bool {
+	r, err := decodeReceipt(row)
+	return err == nil && r.Expires <= now()
+}
+
+func (s *Shard) expirePage(ctx context.Context, from Key) error {
+	x := &s.expiring
+	watch := func(m map[Key]bool) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.written = m
+	}
+	watch(map[Key]bool{})
+	defer watch(nil)
+	if err := await(ctx, func(done func(error)) { s.rows.Commit(nil, done) }); err != nil { // earlier commits are over
+		return err
+	}
+	page, err := s.scan(ctx, from, sweepPage)
+	if err != nil {
+		return err
+	}
+	return await(ctx, func(done func(error)) {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		var writes []Row
+		for _, row := range page {
+			if expired(row) && !x.written[row.Key] {
+				writes = append(writes, Row{Key: row.Key, Delete: true})
+			}
+		}
+		s.rows.Commit(writes, done)
+	})
+}

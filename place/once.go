@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/maphash"
+	"reflect"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/typereg"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// This file is the caller's side of calls that take effect once. activation_once.go is the server's.
+
+func init() {
+	turn.StamperOf = func(via any) turn.Stamper { //lint:any see turn.StamperOf
+		if r, ok := via.(receiver); ok {
+			return r.stamper()
+		}
+		return nil
+	}
+}
+
+// Once gives a call an idempotency key of up to 255 bytes. A later call to the same entity or singleton with the same
+// key, from any node, gets the stored reply and does not run the handler. One that arrives meanwhile waits for it. With
+// another message it fails with [ErrKeyReused]. An empty id means no key.
+//
+// An error of the handler is stored, too, unless it is temporary: a timeout, a full outbox, or another process or the
+// database being unavailable. The reply is kept for 24 hours, or as [KeepReceipts] says, even if the entity is deleted.
+//
+// The destination must be [Transactional] or [Saved], with the database as its store.
+func Once(id string) banyan.CallOption { return hooks.Once(id).(banyan.CallOption) }
+
+// KeepReceipts sets how long the replies to calls with [Once] are kept. The default is 24 hours.
+func KeepReceipts(d time.Duration) Option {
+	return option{"KeepReceipts", func(decl *declaration) { decl.retention = d }}
+}
+
+const (
+	defaultRetention = 24 * time.Hour
+	maxOnceKey       = 255
+	// clockSkew is how far the clocks of two holders may differ without a resent call outliving its receipt.
+	clockSkew = time.Minute
+)
+
+func (d *declaration) keepsReceipts() time.Duration {
+	if d.retention > 0 {
+		return d.retention
+	}
+	return defaultRetention
+}
+
+// stamp identifies a call in one of three ways:
+//
+//   - Once: id is the user's key, and digest stands for the message.
+//   - Derived: a handler calls on behalf of a call or post that may be repeated. id is the same in each repetition.
+//   - Numbered: caller and seq, with the window of the caller's other calls.
+type stamp struct {
+	sort   stampSort
+	resent bool
+	ttl    time.Duration // for how long a repeat may come; unused by Once
+
+	id, digest string
+
+	caller, seq uint64
+	window      store.Window
+}
+
+type stampSort byte
+
+// These begin the ids of receipts.
+const (
+	stampOnce     stampSort = 'k'
+	stampDerived  stampSort = 'd'
+	stampNumbered stampSort = 'n'
+)
+
+func (s *stamp) encode() string {
+	var room [64]byte
+	b := append(room[:0], byte(s.sort), 0)
+	if s.resent {
+		b[1] = 1
+	}
+	b = binary.AppendUvarint(b, uint64(max(s.ttl.Milliseconds(), 0)))
+	if s.sort == stampNumbered {
+		return string(store.AppendWindow(binary.AppendUvarint(binary.AppendUvarint(b, s.caller), s.seq), s.window))
+	}
+	for _, text := range []string{s.id, s.digest} {
+		b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+	}
+	return string(b)
+}
+
+const maxTTL = 100 * 365 * 24 * time.Hour
+
+func parseStamp(text string) (s stamp, err error) {
+	in := store.Varints{Rest: []byte(text)}
+	s.sort, s.resent = stampSort(in.Next()), in.Next() == 1
+	s.ttl = time.Duration(min(in.Next(), uint64(maxTTL.Milliseconds()))) * time.Millisecond
+	switch s.sort {
+	case stampNumbered:
+		s.caller, s.seq, s.window = in.Next(), in.Next(), in.Window()
+	case stampOnce, stampDerived:
+		s.id, s.digest = string(in.Bytes()), string(in.Bytes())
+	default:
+		return s, errors.New("unknown sort")
+	}
+	if len(s.id) > maxOnceKey || len(s.digest) > sha256.Size || len(s.window.Open) > maxOpen {
+		return s, errors.New("too long")
+	}
+	return s, in.Err
+}
+
+// receiptID names the call in a row.
+func (s *stamp) receiptID() string {
+	if s.sort == stampNumbered {
+		return fmt.Sprintf("%c%x.%x", s.sort, s.caller, s.seq)
+	}
+	return string(rune(s.sort)) + s.id
+}
+
+// ticket implements turn.Ticket.
+type ticket struct {
+	stamp
+	lane *callLane // of a numbered call
+}
+
+func (t *ticket) Stamp(resent bool) string {
+	if t.sort == 0 {
+		return ""
+	}
+	t.resent = resent
+	return t.encode()
+}
+
+func (t *ticket) End() {
+	if t.lane != nil {
+		t.lane.end(t.seq)
+	}
+}
+
+// resendOnly is the ticket of a call that has no effect.
+var resendOnly = &ticket{}
+
+// callLane numbers a node's calls to a part of all destinations, so that a slow call keeps few others remembered.
+type callLane struct {
+	mu   sync.Mutex
+	last uint64
+	open []uint64 // in order
+}
+
+const (
+	callLanes = 256
+	maxOpen   = 8 // calls that a window lists below its floor
+)
+
+var laneSeed = maphash.MakeSeed()
+
+func (l *callLane) begin() (seq uint64, w store.Window) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last++
+	l.open = append(l.open, l.last)
+	n := min(len(l.open)-1, maxOpen)
+	return l.last, store.Window{Floor: l.open[n], Open: append([]uint64(nil), l.open[:n]...)}
+}
+
+func (l *callLane) end(seq uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i, ok := slices.BinarySearch(l.open, seq); ok {
+		l.open = slices.Delete(l.open, i, i+1)
+	}
+}
+
+// entityStamper and singleStamper give the destinations a method Stamp without exporting one.
+type (
+	entityStamper[S any] Entity[S]
+	singleStamper[S any] Single[S]
+)
+
+func (e *Entity[S]) stamper() turn.Stamper { return (*entityStamper[S])(e) }
+func (s *Single[S]) stamper() turn.Stamper { return (*singleStamper[S])(s) }
+
+func (e *entityStamper[S]) Stamp(ctx context.Context, query any, key string, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+	return stampCall(ctx, (*Entity[S])(e), query, key, deadline)
+}
+
+func (s *singleStamper[S]) Stamp(ctx context.Context, query any, key string, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+	return stampCall(ctx, (*Single[S])(s), query, key, deadline)
+}
+
+func stampCall(ctx context.Context, r receiver, query any, key string, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+	to, err := r.locate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if key != "" {
+		return onceTicket(to, query, key)
+	}
+	if to.d.saving != transactional || !to.hasRows() {
+		return nil, nil
+	}
+	var readOnly, idempotent bool
+	_ = guard.Call(func() { // a message whose method panics is neither
+		m, ok := query.(interface{ ReadOnly() bool })
+		readOnly = ok && m.ReadOnly()
+		i, ok := query.(banyan.Idempotent)
+		idempotent = ok && i.Idempotent()
+	})
+	switch {
+	case idempotent:
+		return nil, nil
+	case readOnly:
+		return resendOnly, nil
+	}
+	if sender, _ := hooks.Sender(ctx).(*activation); sender != nil && sender.cause != nil {
+		return &ticket{stamp: sender.cause.derive(sender.name, to.name(), messageName(reflect.TypeOf(query)))}, nil
+	}
+	t := &ticket{lane: &to.p.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes]}
+	t.sort, t.caller, t.ttl = stampNumbered, to.p.callerID, time.Until(deadline)+clockSkew
+	t.seq, t.window = t.lane.begin()
+	return t, nil
+}
+
+func onceTicket(to target, query any, key string) (turn.Ticket, error) { //lint:any the message
+	if err := to.checkRows("place.Once"); err != nil {
+		return nil, err
+	}
+	if len(key) > maxOnceKey {
+		return nil, fmt.Errorf("place: %w: it has %d bytes, and the limit is %d", ErrInvalidKey, len(key), maxOnceKey)
+	}
+	v := reflect.ValueOf(query)
+	content, err := codec.Content(v)
+	if err != nil {
+		return nil, fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)
+	}
+	return &ticket{stamp: stamp{sort: stampOnce, id: key, digest: digestOf(messageName(v.Type()), string(content))}}, nil
+}
+
+// messageName is the same in all builds for a registered message.
+func messageName(t reflect.Type) string {
+	if name, ok := typereg.StoredName(t); ok {
+		return name
+	}
+	return fmt.Sprint(t)
+}
+
+func digestOf(parts ...string) string {
+	var b []byte
+	for _, p := range parts {
+		b = append(binary.AppendUvarint(b, uint64(len(p))), p...)
+	}
+	sum := sha256.Sum256(b)
+	return string(sum[:16])
+}
+
+// cause is the call or post that a turn handles. If that is repeated after a crash, so are the calls of its handler.
+type cause struct {
+	id    func() string
+	until time.Time      // a repeat may come
+	calls map[string]int // made so far, by destination and type of message
+}
+
+func (c *cause) derive(from, to, message string) stamp {
+	if c.calls == nil {
+		c.calls = map[string]int{}
+	}
+	call := digestOf(from, c.id(), to, message)
+	c.calls[call]++
+	return stamp{sort: stampDerived, id: fmt.Sprintf("%x.%d", call, c.calls[call]), ttl: time.Until(c.until)}
+}

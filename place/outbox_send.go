@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// MaxAttempts sets after how many failures a job, or a post to the declared process, becomes a [DeadLetter]. The
+// default is 20. The pause between attempts doubles from 100 ms to a minute, so 20 attempts take about ten minutes.
+func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
+
+const (
+	defaultAttempts = 20
+	firstItemRetry  = 100 * time.Millisecond
+	lastItemRetry   = time.Minute
+	// lastUnreachedRetry is the longest pause after an attempt that did not reach the handler.
+	lastUnreachedRetry = 5 * time.Second
+
+	maxDeliveries = 128 // of one shard at a time
+	maxErrorText  = 1000
+)
+
+func (d *declaration) maxAttempts() int {
+	if d == nil || d.attempts <= 0 {
+		return defaultAttempts
+	}
+	return d.attempts
+}
+
+type routeID struct{ from, to, key string }
+
+// postRoute is the posts of one sender to one receiver, in order.
+type postRoute struct {
+	routeID
+	parcels []*parcel
+	active  bool // it is runnable, its first post is under way, or it waits to retry that
+	retries int  // of the first post
+}
+
+// route returns the route of a post. With mu held.
+func (c *courier) route(p *parcel) *postRoute {
+	id := routeID{p.From, p.To, p.Key}
+	r := c.routes[id]
+	if r == nil {
+		r = &postRoute{routeID: id}
+		c.routes[id] = r
+	}
+	return r
+}
+
+// schedule makes a route runnable if its first post is ready. With mu held.
+func (c *courier) schedule(r *postRoute) {
+	if r.active {
+		return
+	}
+	for len(r.parcels) > 0 && r.parcels[0].state == parcelGone {
+		r.parcels = r.parcels[1:]
+	}
+	switch {
+	case len(r.parcels) == 0:
+		delete(c.routes, r.routeID)
+	case r.parcels[0].state == parcelReady:
+		r.active, c.runnable = true, append(c.runnable, r)
+		if c.workers < maxDeliveries {
+			c.workers++
+			c.p.office.spawn(c.deliverAll)
+		}
+	}
+}
+
+// deliverAll is a worker. It returns when no route is runnable.
+func (c *courier) deliverAll() {
+	for {
+		c.mu.Lock()
+		if len(c.runnable) == 0 || c.paused || c.ctx.Err() != nil {
+			c.workers--
+			c.mu.Unlock()
+			return
+		}
+		r := c.runnable[0]
+		p, floor := r.parcels[0], c.posts.Front().Value.(*parcel).Seq()
+		c.runnable = c.runnable[1:]
+		c.mu.Unlock()
+		wait := c.deliver(r, p, floor)
+		if wait > 0 {
+			time.AfterFunc(wait, func() { c.resume(r, false) })
+		} else {
+			c.resume(r, true)
+		}
+	}
+}
+
+// resume continues a route, with its next post if the first is finished.
+func (c *courier) resume(r *postRoute, finished bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if finished {
+		r.parcels[0], r.parcels, r.retries = nil, r.parcels[1:], 0
+	}
+	if r.active = false; c.ctx.Err() == nil {
+		c.schedule(r)
+	}
+}
+
+// deliver makes one attempt at a post. It returns how long to wait for the next, or 0 if the post is finished.
+func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duration {
+	to := c.p.office.receivers[p.To]
+	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
+	if c.p.step("before post", p.From); !c.t.valid() {
+		return lastUnreachedRetry
+	}
+	if to != nil {
+		err = to.deliver(c.ctx, p.Key, postCall{c.stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data})
+	}
+	if err == nil {
+		c.p.step("after post", p.From)
+		c.p.office.delivered.Add(1)
+		c.remove(p)
+		return 0
+	}
+	r.retries++
+	_, runtime := err.(*banyan.OpError)
+	switch unreached := errors.Is(err, banyan.ErrNotDelivered); {
+	case c.ctx.Err() != nil || errors.Is(err, errInbox) || runtime && !unreached:
+		p.uncertain = true
+		fallthrough
+	case unreached && p.uncertain: // a dead letter is sent under a new number, so it must not have taken effect
+		c.logRetry(p, r.retries, err)
+		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
+	case !unreached:
+		p.uncertain = false
+	}
+	if c.failed(p, err, to.maxAttempts()) {
+		c.replace(p, p.Dead())
+		return 0
+	}
+	if errors.Is(err, banyan.ErrNotDelivered) && p.Attempts < to.maxAttempts()/2 { // a failover must not delay it for long
+		return backoff(p.Attempts, firstItemRetry, lastUnreachedRetry)
+	}
+	return backoff(p.Attempts, firstItemRetry, lastItemRetry)
+}
+
+// failed counts a failure, and reports whether the item is to become a dead letter.
+func (c *courier) failed(p *parcel, err error, limit int) (dead bool) {
+	c.p.office.failures.Add(1)
+	text := guard.ErrorText(err)
+	c.mu.Lock()
+	c.size -= p.Size()
+	p.Attempts, p.Error, p.Failed = p.Attempts+1, text[:min(len(text), maxErrorText)], time.Now().UnixMicro()
+	c.size += p.Size()
+	c.mu.Unlock()
+	if p.Attempts < limit {
+		c.logRetry(p, p.Attempts, err)
+		return false
+	}
+	c.p.node.Logger().Error("post or job became a dead letter", append(p.attrs(), "attempts", p.Attempts, "error", p.Error)...)
+	return true
+}
+
+// logRetry logs the attempts whose number is a power of two.
+func (c *courier) logRetry(p *parcel, attempts int, err error) {
+	if attempts&(attempts-1) == 0 && c.ctx.Err() == nil {
+		c.p.node.Logger().Warn("post or job failed, retrying", append(p.attrs(), "attempts", attempts, "error", guard.ErrorText(err))...)
+	}
+}
+
+func (p *parcel) attrs() []any { //lint:any as slog takes them
+	if p.To == "" {
+		return []any{"id", p.ID, "from", p.From, "job", p.Name} //lint:any likewise
+	}
+	return []any{"id", p.ID, "from", p.From, "to", receiverName(p.To, p.Key), "message", p.Name} //lint:any likewise
+}
+
+// work counts something that finish waits for.
+func (c *courier) work(delta int) {
+	c.mu.Lock()
+	c.busy += delta
+	idle := c.busy == 0
+	c.mu.Unlock()
+	if idle {
+		c.settled.tell()
+	}
+}
+
+// remove deletes the row of an item that is done, in the background.
+func (c *courier) remove(p *parcel) {
+	c.work(1)
+	c.t.store.Move([]store.Key{p.Row}, nil, func(err error) {
+		defer c.work(-1)
+		if err != nil && c.ctx.Err() == nil {
+			time.AfterFunc(scanRetry, func() { c.remove(p) })
+		} else if err == nil {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.forget(p)
+		}
+	})
+}
+
+// replace moves an item to another row. It returns when that is durable, or the tenure has ended.
+func (c *courier) replace(p *parcel, with store.Queued) {
+	for result := make(chan error, 1); ; {
+		c.t.store.Move([]store.Key{p.Row}, []store.Queued{with}, func(err error) { result <- err })
+		stays := <-result != nil
+		for unknown := stays; unknown; {
+			if !sleep(c.ctx, scanRetry) {
+				return
+			}
+			var err error
+			stays, err = c.t.store.Has(c.ctx, p.Row)
+			unknown = err != nil
+		}
+		if !stays {
+			break
+		}
+	}
+	c.mu.Lock()
+	c.forget(p)
+	c.mu.Unlock()
+	c.committed([]store.Queued{with}, nil, nil)
+	if with.Row.At == 0 {
+		c.p.office.poke()
+	}
+}

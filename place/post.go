@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/typereg"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Post sends a message to an entity or a singleton, where it takes effect exactly once, through any crash, move or
+// restart. Posts from one sender to one receiver are handled in order.
+//
+// In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post then commits with the turn. If Post
+// fails, so does the turn, even if the handler ignores the error. Anywhere else, Post returns when the post is durable.
+//
+// The receiver handles the message by its Cast method, which must be registered with banyan.RegisterCast. If that
+// returns an error or panics, its turn is rolled back and the post is retried with exponential backoff. Later posts of
+// the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
+//
+// Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too many
+// earlier posts and jobs have not been delivered.
+func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
+	receiver, item, err := newPost(ctx, to, m, opts)
+	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
+		return a.enqueueItem("post", item, err)
+	}
+	if err == nil {
+		err = receiver.p.postAlone(ctx, receiver, item)
+	}
+	if err != nil {
+		return fmt.Errorf("place: post %T: %w", m, err)
+	}
+	return nil
+}
+
+// PostTx is [Post] as part of a transaction of the node's database: the message is sent if, and only if, tx commits. The
+// context of tx must be one of the node.
+func PostTx[S any, M banyan.Note[S]](tx *db.Tx, to banyan.Dest[S], m M, opts ...PostOption) error {
+	receiver, item, err := newPost(tx.Context(), to, m, opts)
+	if err == nil {
+		err = receiver.p.postIn(tx, receiver, item)
+	}
+	if err != nil {
+		return fmt.Errorf("place: post %T: %w", m, err)
+	}
+	return nil
+}
+
+// PostOption changes one post or job.
+type PostOption struct{ due time.Time }
+
+// After delays a post or a job. It takes its place in the order of its sender's posts when it is due.
+func After(d time.Duration) PostOption { return PostOption{time.Now().Add(d)} }
+
+const maxItem = 1 << 20
+
+func newItem(name string, v reflect.Value, opts []PostOption) (store.Item, error) {
+	item := store.Item{ID: rand.Text(), Name: name}
+	t, err := codec.ValueType(v.Type())
+	if err == nil {
+		item.Data, err = t.Marshal(v)
+	}
+	switch {
+	case err != nil:
+		return item, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
+	case len(item.Data) > maxItem:
+		return item, fmt.Errorf("%w: the message has %d bytes, and the limit is %d", ErrStateTooLarge, len(item.Data), maxItem)
+	}
+	for _, o := range opts {
+		if o.due.After(time.Now()) {
+			item.Due = storedTime(o.due)
+		}
+	}
+	return item, nil
+}
+
+// decodeItem is the reverse of newItem.
+func decodeItem(data []byte, ptr reflect.Value) error {
+	t, err := codec.ValueType(ptr.Type().Elem())
+	if err == nil {
+		err = t.UnmarshalWhole(data, ptr.Elem())
+	}
+	if err != nil {
+		return fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)
+	}
+	return nil
+}
+
+func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) (t target, item store.Item, err error) {
+	r, ok := to.(receiver)
+	if !ok {
+		return t, item, fmt.Errorf("the destination is a %T: use an entity or a singleton", to)
+	}
+	if t, err = r.locate(ctx); err != nil {
+		return t, item, err
+	}
+	if err := t.checkRows("a post"); err != nil {
+		return t, item, err
+	}
+	if _, entity := to.(*Entity[S]); entity {
+		if err := checkKey(t.d.name, t.key); err != nil {
+			return t, item, err
+		}
+	}
+	v := reflect.ValueOf(m)
+	if !v.IsValid() {
+		return t, item, errors.New("the message is nil")
+	}
+	name, form, ok := typereg.Name(v.Type())
+	fields := 0
+	if form == typereg.Struct {
+		name = "%" + name
+	} else if ok {
+		fields = typereg.Fields(v.Type())
+	}
+	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
+		return t, item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
+	}
+	item, err = newItem(name, v, opts)
+	item.To, item.Key, item.Fields = t.d.name, t.key, fields
+	return t, item, err
+}
+
+// enqueueItem adds a post or job to the open turn. If there is an error, the turn will fail.
+func (a *activation) enqueueItem(what string, item store.Item, err error) error {
+	if err == nil {
+		_, err = writingTurn(a.self)
+	}
+	if err == nil {
+		err = a.asTarget().checkRows("a " + what)
+	}
+	item.From = a.name
+	if err == nil && a.itemsSize+item.Size() > maxTurnItems {
+		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
+			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
+	}
+	if err == nil && item.Due == 0 {
+		err = a.tenure.outbox.admits(a.name, len(a.changes.Items))
+	}
+	if err != nil {
+		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
+		if a.refused == nil && !a.frozen && a.d.saving.gated() {
+			a.refused = err
+		}
+		return err
+	}
+	a.changes.Items, a.itemsSize = append(a.changes.Items, store.Queued{Item: item}), a.itemsSize+item.Size()
+	return nil
+}
+
+const maxTurnItems = 3 << 20
+
+// postAlone is postIn with a transaction of its own, whose outcome it finds out.
+func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) error {
+	err := p.db.Update(ctx, func(tx *db.Tx) error { return p.postIn(tx, to, item) })
+	if unknown, ok := errors.AsType[*db.UnknownError](err); ok {
+		ctx, cancel := context.WithTimeout(p.life, store.Timeout)
+		defer cancel()
+		switch committed, failed := p.db.Outcome(ctx, unknown.ID); {
+		case failed == nil && committed:
+			return nil
+		case failed == nil:
+			return fmt.Errorf("%w: %s", banyan.ErrNotDelivered, err.Error())
+		}
+	}
+	return err
+}
+
+// postIn writes a post into the shard of its receiver, whose holder then delivers it like its own.
+func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
+	shard := to.space.Address(to.key)
+	if p.office.stalled(shard) {
+		return fmt.Errorf("%w: posts to the shard of %s have been waiting for more than %v", ErrOutboxFull, to.name(), maxPostedAge)
+	}
+	tx.OnCommit(func() { p.office.notify(to, shard) })
+	return p.store.Post(tx, shard, p.office.nextTime(), item)
+}

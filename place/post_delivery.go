@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// postCall is one attempt at a post, without the type of its receiver.
+type postCall struct {
+	Stream     string
+	Seq, Floor store.Seq
+	ID, Name   string
+	Fields     int
+	Data       []byte
+}
+
+// delivery is the call that delivers a post. Its reply waits for the commit that records it.
+type delivery[S any] struct{ Post postCall }
+
+func (delivery[S]) Idempotent() bool { return true }
+
+// deliverer sends a delivery to the process of a declaration with the given key.
+type deliverer func(ctx context.Context, key string, m postCall) error
+
+func delivererOf[S any](dest func(key string) banyan.Dest[S]) deliverer {
+	banyan.RegisterCall[delivery[S]]("%banyan_post")
+	return func(ctx context.Context, key string, m postCall) error {
+		_, err := banyan.Call(ctx, dest(key), delivery[S]{m}, banyan.Timeout(2*store.Timeout))
+		return err
+	}
+}
+
+// errInbox is the answer of a receiver that cannot tell whether it has had a post. Any other answer with an error
+// proves that the post has not taken effect.
+var errInbox = errors.New("the receiver cannot read its inbox")
+
+func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
+	a := activationOf(self)
+	if a == nil {
+		return false, errInbox
+	}
+	return true, a.receive(m.Post, func() error {
+		l, ok := banyan.NewLeftover[S](m.Post.Name, m.Post.Fields)
+		if !ok {
+			return fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())
+		}
+		if err := decodeItem(m.Post.Data, reflect.ValueOf(l.Note)); err != nil {
+			return err
+		}
+		return l.Note.(banyan.Note[S]).Cast(state, self)
+	})
+}
+
+// receive runs the handler of a post, unless that has taken effect already.
+func (a *activation) receive(m postCall, handle func() error) (err error) {
+	id := store.Delivery{Stream: m.Stream, Seq: m.Seq}
+	if err := a.asTarget().checkRows("a post"); err != nil {
+		return fmt.Errorf("%w: %w", errInbox, err)
+	}
+	a.mu.Lock()
+	staged := slices.ContainsFunc(a.batches, func(b batch) bool { return slices.Contains(b.Delivered, id) })
+	a.mu.Unlock()
+	if staged || slices.Contains(a.changes.Delivered, id) {
+		return nil
+	}
+	var committed bool
+	if err := aside(a.self, func(ctx context.Context) (err error) {
+		committed, err = a.tenure.store.Delivered(ctx, id, m.Floor)
+		return err
+	}); err != nil {
+		return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+	}
+	if committed {
+		return nil
+	}
+	a.atomic = true
+	a.cause = &cause{id: func() string { return m.ID }, until: time.Now().Add(a.d.keepsReceipts())}
+	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
+	if p := guard.Call(func() { err = handle() }); p != nil {
+		a.tenure.p.node.Logger().Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
+		a.restart, err = true, &banyan.PanicError{Value: p.Value}
+	}
+	if err != nil {
+		return errors.New(guard.ErrorText(err)) // what it wraps says nothing about this call
+	}
+	a.changes.Delivered = append(a.changes.Delivered, id)
+	return nil
+}

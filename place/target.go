@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// receiver is an entity or a singleton, without the type of its state.
+type receiver interface {
+	stamper() turn.Stamper
+	locate(context.Context) (target, error)
+}
+
+// target is a receiver as the node of a sender knows it.
+type target struct {
+	p     *Placer
+	d     *declaration
+	space *store.Space // nil if the state is not saved
+	key   string       // "" for a singleton
+}
+
+func (e *Entity[S]) locate(ctx context.Context) (target, error) {
+	n := banyan.NodeOf(ctx)
+	if n == nil {
+		return target{}, banyan.ErrNoNode
+	}
+	l, err := e.kind.on(n)
+	if err != nil {
+		return target{}, err
+	}
+	return target{l.p, e.kind.d, l.space, e.key}, nil
+}
+
+func (s *Single[S]) locate(ctx context.Context) (target, error) {
+	slot, err := s.slot(ctx)
+	if err != nil {
+		return target{}, err
+	}
+	return target{slot.p, s.d, slot.space, ""}, nil
+}
+
+func (t target) name() string { return receiverName(t.d.name, t.key) }
+
+// hasRows reports whether a process can commit receipts, posts and jobs with its state.
+func (t target) hasRows() bool { return t.d.inRows() && t.p.store.Upgraded() }
+
+func (d *declaration) inRows() bool { return d.saving.gated() && len(d.stores) == 0 }
+
+// checkRows explains why a feature is not available for the process.
+func (t target) checkRows(feature string) error {
+	switch {
+	case t.hasRows():
+		return nil
+	case !t.d.saving.gated():
+		return fmt.Errorf("%s needs %q to be declared with place.Transactional or place.Saved", feature, t.d.name)
+	case len(t.d.stores) > 0:
+		return fmt.Errorf("%s needs %q to be saved in the database, and not in a place.Store", feature, t.d.name)
+	}
+	return fmt.Errorf("%s needs database version 2: update all nodes, and run \"banyan db upgrade\"", feature)
+}
+
+// asTarget describes the activation's own process.
+func (a *activation) asTarget() target { return target{p: a.tenure.p, d: a.d, key: a.key} }
