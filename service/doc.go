@@ -30,13 +30,22 @@
 //	shop -check-state shop.backup
 //
 // lists the stored states in a backup that this build could not start, and exits with 1 if there are any. It restores
-// the backup into a temporary directory. It starts no node, and runs no constructor and no [Before] or [Start]
-// function.
+// the backup into a temporary directory. It starts no node, and runs no constructor and no [Provide], [Before] or
+// [Start] function.
 //
 // # In a handler
 //
 // r.Context() is the context for calls. [Answer] writes what a call has given, or what has gone wrong. [Events] sends
 // news to a browser for as long as it listens.
+//
+// # Dependencies
+//
+// [Provide] gives each node a value, such as a mail client, and [Use] returns it from any context of that node: the
+// self of a handler or constructor, or r.Context(). Use[*db.DB] needs no Provide.
+//
+//	service.Main("shop", carts, service.Provide(newMailer))
+//
+//	err := service.Use[Mailer](self).Send(self, "ann@example.com", "Your order has shipped")
 //
 // # What can be replaced
 //

@@ -23,3 +23,27 @@ func mail(ctx context.Context, s *service.Service) (service.Running, error) {
 func ExampleBefore() {
 	service.Main("shop", service.Before(mail))
 }
+
+type Mailer interface {
+	Send(ctx context.Context, to, text string) error
+}
+
+type logMailer struct{ node *banyan.Node }
+
+func (m logMailer) Send(ctx context.Context, to, text string) error {
+	m.node.Logger().InfoContext(ctx, "mail", "to", to, "text", text)
+	return nil
+}
+
+func newMailer(_ context.Context, s *service.Service) (Mailer, error) { return logMailer{s.Node}, nil }
+
+type Welcome struct{ To string }
+
+func (m Welcome) Cast(_ *sender, self *banyan.Self) error {
+	return service.Use[Mailer](self).Send(self, m.To, "Welcome")
+}
+
+// Each node has its own Mailer, which handlers get from Use.
+func ExampleProvide() {
+	service.Main("shop", service.Provide(newMailer), service.Before(mail))
+}

@@ -57,7 +57,7 @@ func (o option) apply(p *parts) { o(p) }
 // parts are what a service is made of.
 type parts struct {
 	placed  []place.Placed
-	before  []func(context.Context, *Service) (Running, error)
+	setups  []setup
 	http    func(*Service) http.Handler
 	start   []func(context.Context, *Service) error
 	nodes   []banyan.Atom
@@ -87,7 +87,8 @@ type Running interface {
 // need, and to start what every node has. Placer is not there yet. If that ends by itself the service ends, with its
 // error; else it is stopped when the placed processes have ended. f may give nil for it.
 func Before(f func(context.Context, *Service) (Running, error)) Option {
-	return option(func(p *parts) { p.before = append(p.before, f) })
+	run := func(ctx context.Context, in *instance) error { return in.before(ctx, f) }
+	return option(func(p *parts) { p.setups = append(p.setups, setup{run: run}) })
 }
 
 // With adds options of the node, as banyan.WithWorkers. With a transport of its own the service takes no notice of
@@ -128,15 +129,8 @@ func status(err error, out io.Writer) int {
 // drained and stopped.
 func Run(ctx context.Context, name string, args []string, list ...any) error { //lint:any place.Placed or Option
 	p := parts{signals: []os.Signal{os.Interrupt, syscall.SIGTERM}}
-	for _, x := range list {
-		switch x := x.(type) {
-		case place.Placed:
-			p.placed = append(p.placed, x)
-		case Option:
-			x.apply(&p)
-		default:
-			return fmt.Errorf("%s: a service is made of placed processes and Options, not of a %T", name, x)
-		}
+	if err := p.add(list); err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	c := newConfig(name, p.nodes, os.Stderr)
 	if err := c.read(args, os.LookupEnv); err != nil {
@@ -157,6 +151,21 @@ func Run(ctx context.Context, name string, args []string, list ...any) error { /
 	}
 	if err := p.run(ctx, name, c); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
+	}
+	return nil
+}
+
+// add applies the arguments of Main.
+func (p *parts) add(list []any) error { //lint:any place.Placed or Option
+	for _, x := range list {
+		switch x := x.(type) {
+		case place.Placed:
+			p.placed = append(p.placed, x)
+		case Option:
+			x.apply(p)
+		default:
+			return fmt.Errorf("a service is made of placed processes and Options, not of a %T", x)
+		}
 	}
 	return nil
 }
@@ -198,6 +207,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if s.Node, err = banyan.Start(c.node, options...); err != nil {
 		return inUse(err, "node")
 	}
+	defer dependencies.Delete(s.Node)
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	served, shutdown, err := p.serve(s, c.http)
 	if err != nil {
@@ -226,25 +236,11 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 			return s.brokenOff(ctx, err)
 		}
 	}
-	ended := make(chan struct{}, len(p.before)) // gets a value for each that has ended
-	for _, f := range p.before {
-		own, err := f(ctx, s)
-		if err != nil {
-			return s.brokenOff(ctx, err)
-		}
-		if own == nil {
-			continue
-		}
-		defer end(func() error { return errors.Join(own.Stop(context.Background()), own.Wait()) })
-		go func() { // ends with it
-			<-own.Done()
-			ended <- struct{}{}
-		}()
-	}
-	if s.Placer, err = place.Start(ctx, s.Cluster, s.DB, p.placed...); err != nil {
+	in := p.newInstance(s)
+	defer end(in.stop)
+	if err := in.startProcesses(ctx); err != nil {
 		return s.brokenOff(ctx, err)
 	}
-	defer s.Placer.Close()
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, observer.Options{Title: name, Storage: storage.New(s.Node)})
 		if err != nil {
@@ -252,23 +248,15 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		}
 		defer end(o.Close)
 	}
-	for _, f := range p.start {
-		if err := f(ctx, s); err != nil {
-			return s.brokenOff(ctx, err)
-		}
+	if err := in.startServing(ctx); err != nil {
+		return s.brokenOff(ctx, err)
 	}
-	if p.http != nil {
-		if s.routes = p.http(s); s.routes == nil {
-			return errors.New("the function given to HTTP has made no handler")
-		}
-	}
-	s.ready.Store(true)
 	s.Node.Logger().Info("the service runs", "service", name, "http", c.http)
 	select {
 	case <-ctx.Done():
 		_ = shutdown() // before placed processes end; the deferred call gives its error
 		return nil
-	case <-ended:
+	case <-in.exited:
 		return nil // Wait gives the error
 	case err := <-served:
 		return fmt.Errorf("http: %w", err)
@@ -368,6 +356,22 @@ func (p *parts) serve(s *Service, addr string) (served chan error, shutdown func
 	if err != nil {
 		return nil, nil, inUse(err, "http")
 	}
+	server := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second,
+		BaseContext: func(net.Listener) context.Context { return s.requestContext(context.Background()) }}
+	served = make(chan error, 1)
+	go func() { served <- server.Serve(l) }()
+	return served, func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		defer cancel()
+		if err := server.Shutdown(ctx); err != nil {
+			return errors.Join(fmt.Errorf("http: requests were cut off: %w", err), server.Close())
+		}
+		return nil
+	}, nil
+}
+
+// handler serves the health endpoints, and the routes once the service is ready.
+func (s *Service) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/health/", health.Handler(s.Node, health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
 		func(context.Context) error {
@@ -384,20 +388,12 @@ func (p *parts) serve(s *Service, addr string) (served chan error, shutdown func
 		}
 		s.routes.ServeHTTP(w, r)
 	})
-	server := &http.Server{Handler: mux, ReadHeaderTimeout: 10 * time.Second,
-		BaseContext: func(net.Listener) context.Context {
-			return context.WithValue(s.Node.Context(context.Background()), endingKey{}, s.ending)
-		}}
-	served = make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	return served, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if err := server.Shutdown(ctx); err != nil {
-			return errors.Join(fmt.Errorf("http: requests were cut off: %w", err), server.Close())
-		}
-		return nil
-	}, nil
+	return mux
+}
+
+// requestContext adds the node and the shutdown signal for Events to ctx.
+func (s *Service) requestContext(ctx context.Context) context.Context {
+	return context.WithValue(s.Node.Context(ctx), endingKey{}, s.ending)
 }
 
 // errStarting: the message was not delivered, and may be sent again.

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package servicehook
+
+import (
+	"context"
+	"net/http"
+)
+
+// Parts is the parsed arguments of service.Main.
+type Parts[S, P, O any] struct {
+	Placed      []P
+	NodeOptions []O
+	// New returns an instance that has not started. The service must have its node, cluster and database.
+	New func(s S, placed []P) Instance
+}
+
+// Instance is what a service runs on top of the database of one node. To shut it down, call BeginShutdown, drain the
+// node, cancel the context of Start, wait for requests, and call Stop. Call Release after the node has stopped.
+type Instance interface {
+	// Start runs Provide and Before, starts the placed processes, and runs Start and HTTP. The caller must call Stop,
+	// also after an error.
+	Start(ctx context.Context) error
+	// Handler returns the routes and the health endpoints, or nil if the service has no HTTP option.
+	Handler() http.Handler
+	// Exited receives a value when something that Before started has exited.
+	Exited() <-chan struct{}
+	// BeginShutdown closes event streams. It must be called at most once.
+	BeginShutdown()
+	// Stop stops what Start started, in reverse order.
+	Stop() error
+	// Release removes the node's dependencies.
+	Release()
+}
+
+// ParseFunc parses placed processes and options.
+type ParseFunc[S, P, O any] func(list []any) (Parts[S, P, O], error) //lint:any place.Placed or service.Option
+
+// Parse is the [ParseFunc], set when package service is initialized.
+var Parse any //lint:any a ParseFunc of the types of service
