@@ -349,6 +349,7 @@ func (a *activation) advance() {
 	}
 	a.mu.Unlock()
 	if save {
+		a.tenure.p.step("before commit", a.name)
 		a.entry.SaveWith(next.Record, next.Changes, func(err error) { a.committed(next, err) })
 	}
 	switch {
@@ -383,6 +384,7 @@ func (a *activation) release(list []output) {
 	durable, failed := a.durable.seq, a.failed
 	a.mu.Unlock()
 	for _, o := range list {
+		a.stepBeforeSend(o)
 		switch {
 		case o.seq > durable:
 			o.fail(failed)
@@ -420,6 +422,7 @@ func (a *activation) sendCast(c turn.Cast) {
 // acknowledged changes, and Terminate cannot be repeated, so these saves are retried. Otherwise nothing has been
 // acknowledged: the process restarts.
 func (a *activation) committed(r batch, err error) {
+	a.stepAfterCommit(err)
 	a.mu.Lock()
 	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self
 	switch {

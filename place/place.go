@@ -38,6 +38,7 @@ type Placer struct {
 	placed   sync.Map // banyan.PID to *activation
 	losses   losses
 	strict   func(error)                 // see turn.Strict; nil outside tests
+	steps    turn.StepFunc               // see turn.Steps; nil outside tests
 	agent    *agent                      // nil if there are no trees
 	treeRows *db.Table[treeKey, treeRow] // nil if there are no trees
 	left     bundles                     // casts that processes which have left this node did not handle
@@ -78,6 +79,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if report, ok := turn.Strict.Load(p.node); ok {
 		p.strict = report.(func(error))
 	}
+	p.steps = stepsOf(p.node)
 	seen := map[string]bool{}
 	for _, x := range placed {
 		decl := x.placed()
