@@ -4,6 +4,7 @@ package banyantest
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"strconv"
 	"sync"
@@ -25,6 +26,7 @@ type clusterConfig struct {
 	dist     func(*dist.Config)
 	opts     []banyan.Option
 	leaks    bool
+	keep     func(node string, r slog.Record) bool
 }
 
 type clusterOption func(*clusterConfig)
@@ -129,7 +131,11 @@ func (s *Sim) start(name string) *banyan.Node {
 	}
 	cfg.Cookie, cfg.CookieFile, cfg.Network, cfg.Names = "banyantest", "", host, s.names.of(name)
 	done := guard(s.t, s.cfg.leaks)
-	opts := append([]banyan.Option{banyan.WithLogger(logger(s.t, name))}, s.cfg.opts...)
+	log := logger(s.t, name)
+	if s.cfg.keep != nil {
+		log = slog.New(filter{log.Handler(), name, s.cfg.keep})
+	}
+	opts := append([]banyan.Option{banyan.WithLogger(log)}, s.cfg.opts...)
 	n, err := banyan.Start(name, append(opts, banyan.WithTransport(dist.New(cfg)))...)
 	if err != nil {
 		done()
