@@ -5,10 +5,12 @@ package servicetest
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
+	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
@@ -29,6 +32,10 @@ type startDBFunc = dbhook.StartFunc[*banyan.Node, db.Options, *db.DB]
 
 var inMemory = dbhook.InMemory.(func() startDBFunc)
 
+type serviceParts = servicehook.Parts[*service.Service, place.Placed, banyan.Option]
+
+var parseParts = servicehook.Parse.(servicehook.ParseFunc[*service.Service, place.Placed, banyan.Option])
+
 // Cluster is the nodes of one test. They are numbered from 0.
 type Cluster struct {
 	// Sim is the simulated network: it cuts links, and delays what goes over them.
@@ -37,13 +44,32 @@ type Cluster struct {
 	t       *testing.T
 	names   []string
 	startDB []startDBFunc // by node; each keeps the files of its database across restarts
+	parts   serviceParts
+	crash   *crashRun // nil outside EveryCrash
 
-	stopping sync.Map // has each *banyan.Node that has begun to stop, also if the test killed it through Sim
+	mu        sync.Mutex
+	nodes     []*incarnation         // by node: the last one that has started, which may be down
+	ends      []func()               // each stops what runs on one node; nil while the node is down
+	starting  map[int]bool           // nodes whose next incarnation is starting
+	instances []servicehook.Instance // of all incarnations
+	builds    [][]place.Placed       // the distinct sets of declarations so far; the index is the version of a node
+}
 
-	mu     sync.Mutex
-	ends   []func() // each stops what runs on one node; nil while the node is down
-	parts  []*service.Service
-	builds [][]place.Placed // the distinct sets of declarations so far; the index is the version of a node
+// incarnation is one run of a service on a node.
+type incarnation struct {
+	number   int
+	placed   []place.Placed
+	service  *service.Service
+	instance servicehook.Instance
+	handler  http.Handler // nil without service.HTTP
+
+	calls         context.Context // the parent of On; EveryCrash cancels it when it kills the node
+	cancelCalls   context.CancelFunc
+	beginShutdown func()
+	requests      atomic.Int64 // HTTP requests in progress
+
+	stopping atomic.Bool // a graceful stop has begun, and the drain is over
+	killed   atomic.Bool // also if the test killed the node through Sim
 }
 
 const (
@@ -52,19 +78,59 @@ const (
 	settleTime = 5 * time.Second
 	// propagationTime is enough for all nodes to learn of a change, such as a move.
 	propagationTime = 10 * time.Millisecond
+	// requestGrace is how long a graceful stop waits for HTTP requests, as a service does.
+	requestGrace = 5 * time.Second
 )
 
 // Run starts a cluster of the given number of nodes that all declare placed, and calls f. Each node keeps its database
 // in memory, across restarts. If a node does not start, the test fails with the error and f is not called.
+//
+// To run the options of a service too, use [RunService].
 func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 	t.Helper()
+	parts := parse(t, nil)
+	parts.Placed = placed
+	run(t, nodes, parts, nil, f)
+}
+
+// RunService is [Run] with the arguments of service.Main: placed processes and options. Each node runs Provide, Before,
+// Start and HTTP whenever it starts, and stops them, in the same order as in production. The options of service.With
+// apply, except for a transport. service.Signals and service.Nodes have no effect.
+//
+// The test fails if something that Before started exits on its own, or returns an error from a graceful stop.
+func RunService(t *testing.T, nodes int, f func(*Cluster), parts ...any) { //lint:any place.Placed or service.Option
+	t.Helper()
+	run(t, nodes, parse(t, parts), nil, f)
+}
+
+func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or service.Option
+	t.Helper()
+	parts, err := parseParts(list)
+	if err != nil {
+		t.Fatalf("servicetest: %v", err)
+	}
+	return parts
+}
+
+func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*Cluster)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := &Cluster{t: t, ends: make([]func(), nodes), parts: make([]*service.Service, nodes)}
+		c := &Cluster{t: t, parts: parts, crash: crash, ends: make([]func(), nodes), nodes: make([]*incarnation, nodes)}
+		c.starting = map[int]bool{}
 		for i := range nodes {
 			c.names = append(c.names, fmt.Sprintf("n%d@sim", i))
 			c.startDB = append(c.startDB, inMemory())
 		}
-		c.Sim = banyantest.Cluster(t, banyantest.Nodes(c.names...))
+		t.Cleanup(func() { // registered first, so it runs after the nodes have stopped
+			for _, instance := range c.instances {
+				instance.Release()
+			}
+		})
+		options := []banyantest.ClusterOption{banyantest.Nodes(c.names...), banyantest.NodeOptions(parts.NodeOptions...)}
+		if os.Getenv(logVariable) != "all" {
+			options = append(options, banyantest.LogFilter(c.keepRecord))
+		}
+		c.Sim = banyantest.Cluster(t, options...)
 		defer func() {
 			for i := range nodes {
 				c.end(i)
@@ -73,7 +139,7 @@ func Run(t *testing.T, nodes int, f func(*Cluster), placed ...place.Placed) {
 		errs := make([]error, nodes)
 		var work sync.WaitGroup
 		for i := range nodes {
-			work.Go(func() { errs[i] = c.start(i, placed) })
+			work.Go(func() { errs[i] = c.start(i, parts.Placed) })
 		}
 		work.Wait()
 		for i, err := range errs {
@@ -112,24 +178,82 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	if err != nil {
 		return err
 	}
-	turn.Strict.Store(node, func(err error) { c.t.Errorf("servicetest: %v", err) })
-	c.t.Cleanup(func() { turn.Strict.Delete(node) })
-	p, err := place.Start(ctx, m, d, placed...)
-	node.AtStop(func(context.Context) { c.stopping.Store(node, true) }) // registered last, so it runs first
+	in := &incarnation{number: i, placed: placed, service: &service.Service{Node: node, Cluster: m, DB: d}}
+	in.calls, in.cancelCalls = context.WithCancel(c.t.Context())
+	in.instance = c.parts.New(in.service, placed)
+	in.handler, in.beginShutdown = in.instance.Handler(), sync.OnceFunc(in.instance.BeginShutdown)
+	c.hook(in)
+	life, endLife := context.WithCancel(node.Context(c.t.Context()))
+	keepLife := context.AfterFunc(ctx, endLife) // the timeout applies only to the start
+	err = in.instance.Start(life)
+	keepLife()
+	node.AtStop(func(context.Context) { // registered last, so it runs first
+		if !in.stopping.Load() {
+			in.killed.Store(true)
+			endLife()
+		}
+	})
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.instances = append(c.instances, in.instance)
+	c.ends[i] = func() { c.shutDown(in, endLife) }
 	if err == nil {
-		c.parts[i] = &service.Service{Node: node, Cluster: m, DB: d, Placer: p}
-	}
-	c.ends[i] = func() {
-		if p != nil {
-			p.Close()
-		}
-		if err := d.Close(); err != nil {
-			c.t.Errorf("servicetest: stop node %d: %v", i, err)
-		}
+		c.nodes[i] = in
+		go c.watch(life, in)
 	}
 	return err
+}
+
+// hook has package place report mistakes and steps of a node.
+func (c *Cluster) hook(in *incarnation) {
+	node := in.service.Node
+	turn.Strict.Store(node, func(err error) { c.t.Errorf("servicetest: %v", err) })
+	if c.crash != nil {
+		turn.Steps.Store(node, turn.StepFunc(func(what, name string, halt func()) {
+			c.crash.observe(c, in, what+" "+name, halt)
+		}))
+	}
+	c.t.Cleanup(func() {
+		turn.Strict.Delete(node)
+		turn.Steps.Delete(node)
+	})
+}
+
+// watch fails the test if something that Before started exits while its node runs, which would stop a real service.
+// The cause is reported when the node stops.
+func (c *Cluster) watch(life context.Context, in *incarnation) {
+	select {
+	case <-life.Done():
+	case <-in.instance.Exited():
+		if !in.stopping.Load() && !in.killed.Load() {
+			c.t.Errorf("servicetest: node %d: what service.Before started has exited, which stops a service", in.number)
+		}
+	}
+}
+
+// shutDown stops what runs on a node, in the order of service.Run. Errors do not count if the node was killed.
+func (c *Cluster) shutDown(in *incarnation, endLife func()) {
+	c.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
+	in.stopping.Store(true)
+	in.beginShutdown()
+	endLife()
+	for began := time.Now(); in.requests.Load() > 0 && !in.killed.Load() && time.Since(began) < requestGrace; {
+		c.Pass(propagationTime)
+	}
+	if err := in.instance.Stop(); err != nil && !in.killed.Load() {
+		c.t.Errorf("servicetest: stop node %d: %v", in.number, err)
+	}
+	if err := in.service.DB.Close(); err != nil {
+		c.t.Errorf("servicetest: stop node %d: %v", in.number, err)
+	}
+}
+
+func (c *Cluster) keepRecord(node string, r slog.Record) bool {
+	c.mu.Lock()
+	i := c.Number(banyan.Atom(node))
+	killed := c.nodes[i] != nil && c.nodes[i].killed.Load() && !c.starting[i]
+	c.mu.Unlock()
+	return keepRecord(r, killed)
 }
 
 // peers counts the other nodes that a node can use.
@@ -152,24 +276,33 @@ func (c *Cluster) end(i int) {
 	}
 }
 
+// pick returns the incarnation that takes the calls for a node. In EveryCrash that is the next node that is up.
+func (c *Cluster) pick(node int) *incarnation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.crash != nil {
+		for i := range c.nodes {
+			if in := c.nodes[(node+i)%len(c.nodes)]; in.up() {
+				return in
+			}
+		}
+	}
+	return c.nodes[node]
+}
+
+func (in *incarnation) up() bool { return !in.stopping.Load() && !in.killed.Load() }
+
 // On is a context for calls from a node.
 func (c *Cluster) On(node int) context.Context {
-	return c.Sim.Node(c.names[node]).Context(c.t.Context())
+	if c.crash == nil {
+		return c.Sim.Node(c.names[node]).Context(c.t.Context())
+	}
+	in := c.pick(node)
+	return in.service.Node.Context(in.calls)
 }
 
 // Service is what runs on a node, as the functions of service.HTTP and service.Start get it.
-func (c *Cluster) Service(node int) *service.Service {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.parts[node]
-}
-
-// Do has a handler answer a request on a node, as the service would.
-func (c *Cluster) Do(node int, routes func(*service.Service) http.Handler, method, url string) *httptest.ResponseRecorder {
-	w := httptest.NewRecorder()
-	routes(c.Service(node)).ServeHTTP(w, httptest.NewRequestWithContext(c.On(node), method, url, nil))
-	return w
-}
+func (c *Cluster) Service(node int) *service.Service { return c.pick(node).service }
 
 // Number is the number of a node, as of where an entity is; -1: it is none of these.
 func (c *Cluster) Number(node banyan.Atom) int {
@@ -183,6 +316,9 @@ func (c *Cluster) Number(node banyan.Atom) int {
 
 // Kill ends a node at once, as SIGKILL does, and returns when the others have noticed.
 func (c *Cluster) Kill(node int) {
+	if in := c.running(node); in != nil {
+		in.killed.Store(true)
+	}
 	c.Sim.Kill(c.names[node])
 	c.end(node)
 	c.Pass(3 * time.Second)

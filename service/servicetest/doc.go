@@ -12,6 +12,27 @@
 // The test fails if a message whose ReadOnly method returns true changes a saved state. In production nothing checks
 // that, because the check would encode the state.
 //
+// # Test a whole service
+//
+// [RunService] takes the arguments of service.Main, options included. A later service.Provide replaces an earlier one
+// of the same type, which substitutes a fake. [Cluster.Serve] sends a request to the routes of a node, and
+// [Cluster.Restart] starts a node again.
+//
+//	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+//		w := c.Serve(0, httptest.NewRequest("POST", "/carts/ann", strings.NewReader(`{"item":"tea"}`)))
+//		...
+//	}, carts, service.HTTP(routes), service.Provide(newFakeMailer))
+//
+// # Crash at every step
+//
+// [EveryCrash] repeats a scenario with a node killed at each commit and each send, and checks an invariant each time.
+//
+// # Logs
+//
+// The test's log has all that the program writes to Node.Logger, and Banyan's errors and warnings about the program.
+// It omits Banyan's INFO records, its warnings about membership, connections and leases, and its records from a killed
+// node. Set BANYAN_TEST_LOG=all to see them.
+//
 // # Test an update
 //
 // A build is a set of declarations. Two builds of a kind are two state types that are declared with the same name:

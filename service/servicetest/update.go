@@ -21,48 +21,81 @@ const (
 
 // Update restarts a node with another build, as a rolling update does. A running node is drained and stopped
 // gracefully first. The node then starts with its database and with placed as all of its declarations: pass earlier
-// declarations to roll back, or the same ones to restart. Contexts from [Cluster.On] and values from [Cluster.Service]
-// belong to one incarnation of the node, so get them again afterwards.
+// declarations to roll back. The options of [RunService] run again. Contexts from [Cluster.On] and values from
+// [Cluster.Service] belong to one incarnation of the node, so get them again afterwards.
 //
 // If the node does not start, Update returns the error without failing the test, and the node stays down until the
 // next Update. That happens when place.Start refuses the build, or when a majority of the nodes is not up within a
 // minute (db.ErrNoQuorum). To recover from the loss of a majority, call Update for each node in its own goroutine.
 func (c *Cluster) Update(node int, placed ...place.Placed) error {
 	c.t.Helper()
-	c.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
-	if s := c.running(node); s != nil {
-		drain(c.t.Context(), s)
-	}
-	c.stop(node)
-	c.Pass(restartDelay)
-	c.Sim.Restart(c.names[node])
-	err := c.start(node, placed)
+	err := c.restart(node, placed)
 	if err != nil {
-		c.stop(node)
 		err = fmt.Errorf("servicetest: update node %d: %w", node, err)
 	}
 	c.Pass(settleTime)
 	return err
 }
 
-// running returns the service of a node, or nil if the node is down.
-func (c *Cluster) running(node int) *service.Service {
+// Restart is [Cluster.Update] with the declarations that the node last ran. It starts a node that was killed, and
+// restarts a running one gracefully.
+func (c *Cluster) Restart(node int) error {
+	c.t.Helper()
+	c.mu.Lock()
+	placed := c.nodes[node].placed
+	c.mu.Unlock()
+	err := c.restart(node, placed)
+	if err != nil {
+		err = fmt.Errorf("servicetest: restart node %d: %w", node, err)
+	}
+	c.Pass(settleTime)
+	return err
+}
+
+func (c *Cluster) restart(node int, placed []place.Placed) error {
+	c.t.Helper()
+	c.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
+	if in := c.running(node); in != nil {
+		in.beginShutdown()
+		drain(c.t.Context(), in.service)
+	}
+	c.stop(node)
+	c.Pass(restartDelay)
+	c.setStarting(node, true)
+	defer c.setStarting(node, false)
+	c.Sim.Restart(c.names[node])
+	err := c.start(node, placed)
+	if err != nil {
+		c.stop(node)
+	}
+	return err
+}
+
+func (c *Cluster) setStarting(node int, starting bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.parts[node]; c.ends[node] != nil && !c.stopped(s.Node) {
-		return s
+	c.starting[node] = starting
+}
+
+// running returns the incarnation of a node, or nil if the node is down.
+func (c *Cluster) running(node int) *incarnation {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if in := c.nodes[node]; in.up() {
+		return in
 	}
 	return nil
 }
 
-// stopped reports whether a node has stopped or is stopping.
-func (c *Cluster) stopped(n *banyan.Node) bool {
+// stopped reports whether a node has stopped or was killed.
+func (c *Cluster) stopped(node int, n *banyan.Node) bool {
 	select {
 	case <-n.Done():
 		return true
 	default:
-		_, ok := c.stopping.Load(n)
-		return ok
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.nodes[node].service.Node == n && c.nodes[node].killed.Load()
 	}
 }
 
@@ -83,7 +116,7 @@ func (c *Cluster) stop(node int) {
 	c.t.Helper()
 	c.end(node)
 	n := c.Sim.Node(c.names[node])
-	if c.stopped(n) {
+	if c.stopped(node, n) {
 		<-n.Done()
 		return
 	}
