@@ -72,7 +72,7 @@ func (l *ledger) request(c *client, op operation, key int) error {
 func (l *ledger) checkedValue(c *client, op operation, key int) (int64, error) {
 	t, name := l.tally(key), l.name(key)
 	lowest := t.acknowledged.Load()
-	if op == opIncrement {
+	if op != opRead {
 		t.sent.Add(1)
 		lowest++
 	}
@@ -80,7 +80,7 @@ func (l *ledger) checkedValue(c *client, op operation, key int) (int64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%s%s: %w", op, name, err)
 	}
-	if op == opIncrement {
+	if op != opRead {
 		t.acknowledged.Add(1)
 	}
 	if highest := t.sent.Load(); value < lowest || value > highest {

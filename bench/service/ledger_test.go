@@ -37,8 +37,8 @@ func TestLedger(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var mu sync.Mutex
 			values, handled := map[string]int64{}, 0
-			server := httptest.NewServer(counterRoutes(
-				func(_ context.Context, key string) (reply int64, err error) {
+			server := httptest.NewServer(counterRoutes(map[operation]counterFunc{
+				opIncrement: func(_ context.Context, key string) (reply int64, err error) {
 					mu.Lock()
 					defer mu.Unlock()
 					if handled++; handled == increments {
@@ -48,11 +48,12 @@ func TestLedger(t *testing.T) {
 					values[key]++
 					return values[key], nil
 				},
-				func(_ context.Context, key string) (int64, error) {
+				opRead: func(_ context.Context, key string) (int64, error) {
 					mu.Lock()
 					defer mu.Unlock()
 					return values[key], nil
-				}))
+				},
+			}))
 			defer server.Close()
 
 			keys := newLedger(workload{name: "test", op: opIncrement, keys: tt.keys})

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"time"
@@ -25,10 +26,16 @@ const poolSize = 32
 // one round trip. The "C" collation makes key comparisons cheap, and the fill factor leaves space for HOT updates.
 const (
 	schemaSQL = `CREATE TABLE counters (key text COLLATE "C" PRIMARY KEY, value bigint NOT NULL)
-		WITH (fillfactor = 70)`
+		WITH (fillfactor = 70);
+		CREATE TABLE receipts (id text COLLATE "C" PRIMARY KEY, reply bigint NOT NULL, at timestamptz NOT NULL DEFAULT now())`
 	incrementSQL = `INSERT INTO counters VALUES ($1, 1)
 		ON CONFLICT (key) DO UPDATE SET value = counters.value + 1 RETURNING value`
 	readSQL = `SELECT value FROM counters WHERE key = $1`
+	onceSQL = `WITH done AS (` + incrementSQL + `)
+		INSERT INTO receipts (id, reply) SELECT $2, value FROM done RETURNING reply`
+	transferSQL = `WITH debit AS (` + incrementSQL + `)
+		, credit AS (INSERT INTO counters VALUES ($2, 1) ON CONFLICT (key) DO UPDATE SET value = counters.value + 1)
+		SELECT value FROM debit`
 )
 
 // runPostgresApp is the main function of the stateless application process.
@@ -47,9 +54,13 @@ func runPostgresApp(args []string) error {
 		return err
 	}
 	defer pool.Close()
-	query := func(sql string) counterFunc {
+	query := func(sql string, second func() string) counterFunc {
 		return func(ctx context.Context, key string) (value int64, err error) {
-			err = pool.QueryRow(ctx, sql, key).Scan(&value)
+			if second == nil {
+				err = pool.QueryRow(ctx, sql, key).Scan(&value)
+			} else {
+				err = pool.QueryRow(ctx, sql, key, second()).Scan(&value)
+			}
 			if errors.Is(err, pgx.ErrNoRows) {
 				return 0, nil
 			}
@@ -57,7 +68,13 @@ func runPostgresApp(args []string) error {
 		}
 	}
 
-	mux := counterRoutes(query(incrementSQL), query(readSQL))
+	mux := counterRoutes(map[operation]counterFunc{
+		opIncrement: query(incrementSQL, nil),
+		opRead:      query(readSQL, nil),
+		opOnce:      query(onceSQL, newIdempotencyKey),
+		opTransfer:  query(transferSQL, func() string { return receiverKey(rand.IntN(receivers)) }),
+		opSettle:    func(context.Context, string) (int64, error) { return 0, nil },
+	})
 	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if open := pool.Stat().IdleConns(); open < cfg.MinConns {
 			http.Error(w, fmt.Sprintf("%d of %d connections open", open, cfg.MinConns), http.StatusServiceUnavailable)

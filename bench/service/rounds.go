@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -82,7 +83,19 @@ func measure(
 	next := func(c *client) error { return keys.request(c, w.op, keys.pick()) }
 
 	bulk.each(ctx, w.keys, func(c *client, key int) error { return keys.request(c, opIncrement, key) })
+	settle := func() {}
+	if w.op == opTransfer {
+		bulk.each(ctx, receivers, func(c *client, i int) error { _, err := c.do(opIncrement, receiverKey(i)); return err })
+		settle = func() {
+			for _, c := range bulk.clients[:len(d.addrs)] {
+				if _, err := c.do(opSettle, "all"); err != nil {
+					m.failures.add(err)
+				}
+			}
+		}
+	}
 	load.runFor(ctx, min(duration, maxWarmUp), next)
+	settle()
 
 	if profilePrefix != "" {
 		if err := startProfiles(ctx, d.addrs); err != nil {
@@ -91,6 +104,7 @@ func measure(
 	}
 	cpuBefore, start := d.cpuTime(), time.Now()
 	latencies := load.runFor(ctx, duration, next)
+	settle() // a transfer counts when both sides have been applied
 	elapsed, cpu := time.Since(start), d.cpuTime()-cpuBefore
 	if profilePrefix != "" {
 		if err := saveProfiles(ctx, d.addrs, profilePrefix); err != nil {
@@ -100,5 +114,16 @@ func measure(
 	m.summarize(latencies, elapsed, cpu)
 
 	m.acknowledged, m.counted = keys.audit(ctx, bulk)
+	if w.op == opTransfer {
+		var received atomic.Int64
+		bulk.each(ctx, receivers, func(c *client, i int) error {
+			value, err := c.do(opRead, receiverKey(i))
+			received.Add(value - 1)
+			return err
+		})
+		if sent := m.counted - int64(w.keys); received.Load() != sent {
+			m.failures.add(fmt.Errorf("%d transfers were sent, and %d received", sent, received.Load()))
+		}
+	}
 	return m, nil
 }

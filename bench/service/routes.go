@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"crypto/rand"
 	"net/http"
 
 	"github.com/banyan-go/banyan/service"
@@ -13,9 +14,9 @@ import (
 type counterFunc func(ctx context.Context, key string) (int64, error)
 
 // counterRoutes is the HTTP API. Both sides use it, so they route requests and encode replies with the same code.
-func counterRoutes(increment, read counterFunc) *http.ServeMux {
+func counterRoutes(operations map[operation]counterFunc) *http.ServeMux {
 	mux := http.NewServeMux()
-	for op, f := range map[operation]counterFunc{opIncrement: increment, opRead: read} {
+	for op, f := range operations {
 		mux.HandleFunc(string(op)+"{key}", func(w http.ResponseWriter, r *http.Request) {
 			value, err := f(r.Context(), r.PathValue("key"))
 			service.Answer(w, value, err)
@@ -23,3 +24,6 @@ func counterRoutes(increment, read counterFunc) *http.ServeMux {
 	}
 	return mux
 }
+
+// newIdempotencyKey stands for the header of a client. It is as long as a UUID, and as random.
+func newIdempotencyKey() string { return rand.Text() + "-000000000" }
