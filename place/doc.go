@@ -25,7 +25,8 @@
 //
 // Callers wait meanwhile, until their deadline: that of banyan.Call, and five seconds for a cast whose context has
 // none. Then the error is ErrNotDelivered, and mostly ErrNowhere. A call that was being handled when the process ended
-// is not sent again, unless its message is banyan.Idempotent: its caller gets a ProcessError.
+// is sent again if the process is [Transactional], and takes effect once. So is one whose message is banyan.Idempotent.
+// Otherwise its caller gets a ProcessError.
 //
 // A cast waits for a place, not for a constructor: a process has its mailbox from its first moment. The cast is lost if
 // that start fails, or if it reaches another node between two starts. Call if a message must arrive.
@@ -67,6 +68,12 @@
 // Fields are matched by name, or by the name in a tag such as `place:"Balance"`; the tag "-" excludes a field. Fields
 // that a build does not know are kept, unless it declares [Drop]. [Start] refuses a type that cannot be saved, or that
 // does not fit those of earlier builds. A [Map] stores a large collection by element. docs/state.md is the guide.
+//
+// # Exactly once
+//
+// [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton that commits with the
+// sender's turn and takes effect exactly once. [Jobs] run outside work after the commit, until it succeeds. What keeps
+// failing becomes a [DeadLetter]. docs/exactly-once.md is the reference.
 //
 // # At most one
 //
