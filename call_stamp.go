@@ -5,6 +5,7 @@ package banyan
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/banyan-go/banyan/internal/turn"
@@ -21,7 +22,7 @@ type (
 func (callOnce) callOption()   {}
 func (*callStamp) callOption() {}
 
-var errNoOnce = errors.New("place.Once needs an entity or a singleton as the destination")
+var errNoOnce = fmt.Errorf("%w: place.Once needs an entity or a singleton as the destination", errors.ErrUnsupported)
 
 func onceIn(opts []CallOption) string {
 	for _, o := range opts {
@@ -53,7 +54,10 @@ func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[
 		return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
 	}
 	defer t.End()
-	return callAttempts[S, R](ctx, n, via, q, append(slices.Clip(opts), &callStamp{}), until, t)
+	if r, err = callAttempts[S, R](ctx, n, via, q, append(slices.Clip(opts), &callStamp{}), until, t); err != nil {
+		err = t.Explain(err)
+	}
+	return r, err
 }
 
 // resendable reports whether a call with a ticket may fare better in another attempt. A handler that panics would do

@@ -36,6 +36,7 @@ func init() {
 		NewLeftover: func(p *Self, name string, fields int) (Leftover, bool) {
 			return newLeftover(p.kind.server, name, fields)
 		},
+		Taken:     func(p *Self) bool { return p.cur.Load() == nil },
 		Once:      func(key string) any { return callOnce(key) }, //lint:any a CallOption
 		Deliver:   (*Self).deliverLeftover,
 		FromTimer: func(l Leftover) bool { return l.fired || !l.Due.IsZero() },

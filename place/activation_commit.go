@@ -167,7 +167,7 @@ func (a *activation) Flush() error {
 	}
 	a.mu.Lock()
 	// With Saved the callee may be waiting for a deferred reply of this turn, which needs the state so far committed.
-	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting &&
+	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting && !a.atomic && a.refused == nil &&
 		slices.ContainsFunc(a.pending, func(o output) bool { return !o.outside })
 	a.mu.Unlock()
 	changed := false
@@ -211,17 +211,31 @@ func (a *activation) Flush() error {
 // commit stages next, which may be nil, with changes and with the receipts for outputs, and queues those behind it.
 // ofTurn says that this is all that the open turn has done so far. With mu held.
 func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bool, outputs []output) {
-	effect := ofTurn && hasEffect(next, changes, outputs)
-	for _, o := range outputs {
-		if o.call != nil {
-			outputs = append(slices.Clip(outputs), a.settle(o.call, effect, &changes)...)
+	effect, record := ofTurn && hasEffect(next, changes, outputs), cmp.Or(next, &a.staged.Record)
+	if next != nil && !next.Exists {
+		changes.Receipts = erasedCalls(a.staged.Calls)
+	}
+	if len(a.served)+len(a.deferred) > 0 {
+		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
+		var repeats []output
+		for _, o := range outputs {
+			if o.call != nil {
+				repeats = append(repeats, a.settle(o.call, effect, &added)...)
+			}
 		}
+		if repeats != nil {
+			outputs = slices.Concat(outputs, repeats)
+		}
+		if ofTurn {
+			a.postpone(effect, &added)
+		}
+		changes.Receipts = append(changes.Receipts, added.list...)
 	}
-	if ofTurn && len(a.served) > 0 {
-		a.postpone(effect, &changes)
+	if next != nil && !next.Exists {
+		a.tenure.outbox.expireSoon(changes.Receipts)
 	}
-	if next == nil && !changes.Empty() {
-		next = &a.staged.Record
+	if !changes.Empty() {
+		next = record
 	}
 	if next != nil && a.phase < flushing { // a killed process may still be running
 		a.stage(*next, changes)

@@ -55,7 +55,11 @@ const (
 )
 
 // Repeated implements turn.Gate.
-func (a *activation) Repeated(r turn.Stamped) bool {
+func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
+	if kept {
+		a.resume(r.Stamp())
+		return false
+	}
 	c := &stampedCall{text: r.Stamp()}
 	var err error
 	if c.stamp, err = parseStamp(c.text); err != nil {
@@ -81,6 +85,10 @@ func (a *activation) Repeated(r turn.Stamped) bool {
 	case found.Outcome != nil:
 		replay(r, found.Outcome)
 	default:
+		if c.sort == stampOnce {
+			c.ttl = max(c.ttl, a.d.keepsReceipts())
+		}
+		c.expires = time.Now().Add(c.ttl)
 		a.serve(c)
 		return false
 	}
@@ -96,11 +104,19 @@ func (a *activation) Repeated(r turn.Stamped) bool {
 	return true
 }
 
-func (a *activation) serve(c *stampedCall) {
-	if c.sort == stampOnce {
-		c.ttl = a.d.keepsReceipts()
+// resume makes a call that was postponed one of the open turn again.
+func (a *activation) resume(text string) {
+	s, _ := parseStamp(text) // an invalid one is not found
+	a.mu.Lock()
+	c := a.deferred[s.receiptID()]
+	delete(a.deferred, s.receiptID())
+	a.mu.Unlock()
+	if c != nil {
+		a.serve(c)
 	}
-	c.expires = time.Now().Add(c.ttl)
+}
+
+func (a *activation) serve(c *stampedCall) {
 	a.cause = &cause{id: func() string { return c.receiptID() + c.digest }, until: c.expires}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -141,9 +157,17 @@ func (a *activation) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		found = stored
 	}
 	if found.Outcome != nil && found.Digest != c.digest {
-		err = fmt.Errorf("%w: %q", ErrKeyReused, c.id)
+		err = c.mismatch()
 	}
 	return found, waits, err
+}
+
+func (s *stamp) mismatch() error {
+	if s.sort == stampOnce {
+		return fmt.Errorf("%w: %q", ErrKeyReused, s.id)
+	}
+	return fmt.Errorf("%w: an earlier attempt of the calling handler made this call with another message, and that has "+
+		"taken effect; make the same calls in each attempt, or use place.Post", ErrKeyReused)
 }
 
 // findStaged is findCall for the calls whose receipts are not durable yet.
@@ -157,12 +181,14 @@ func (a *activation) findStaged(id string, c *stampedCall, r turn.Stamped) (foun
 		}
 	}
 	switch {
-	case first == nil || a.phase >= flushing:
+	case first == nil || a.phase >= flushing || first.reply == nil && first.expires.Before(time.Now()):
 	case first.digest != c.digest:
-		return found, false, fmt.Errorf("%w: %q", ErrKeyReused, c.id)
-	case len(first.waiters) >= maxRepeats:
-		return found, false, fmt.Errorf("%d repeats wait for this call: %w", maxRepeats, banyan.ErrMailboxFull)
+		return found, false, c.mismatch()
 	default:
+		if len(first.waiters) == maxRepeats { // the caller of the oldest has probably given up
+			a.pending = append(a.pending, output{reply: replaced{first.waiters[0], banyan.ErrTimeout}})
+			first.waiters = first.waiters[1:]
+		}
 		first.waiters = append(first.waiters, r)
 		return found, true, nil
 	}
@@ -236,13 +262,13 @@ func hasEffect(next *store.Record, changes store.Changes, outputs []output) bool
 
 // settle adds the receipt of an answered call to changes, and returns the replies to the repeats that wait for it.
 // With mu held.
-func (a *activation) settle(c *stampedCall, effect bool, changes *store.Changes) (replies []output) {
+func (a *activation) settle(c *stampedCall, effect bool, changes *receipts) (replies []output) {
 	if len(a.deferred) > 0 {
 		delete(a.deferred, c.receiptID())
 	}
 	a.served = slices.DeleteFunc(a.served, func(served *stampedCall) bool { return served == c })
 	if effect = effect || c.recorded; !c.inRecord && (effect || c.sort == stampOnce && c.outcome[0] != outcomeRetry) {
-		a.addReceipt(c, c.outcome, changes)
+		changes.add(c, c.outcome)
 	}
 	for _, r := range c.waiters {
 		replies = append(replies, output{reply: replayed{r, c.outcome}})
@@ -252,7 +278,7 @@ func (a *activation) settle(c *stampedCall, effect bool, changes *store.Changes)
 }
 
 // postpone keeps the calls of the open turn that have no reply yet. With mu held.
-func (a *activation) postpone(effect bool, changes *store.Changes) {
+func (a *activation) postpone(effect bool, changes *receipts) {
 	if len(a.deferred) > a.pruneDeferredAt { // nobody may ever answer them
 		now := time.Now()
 		maps.DeleteFunc(a.deferred, func(_ string, c *stampedCall) bool { return c.reply == nil && c.expires.Before(now) })
@@ -264,18 +290,43 @@ func (a *activation) postpone(effect bool, changes *store.Changes) {
 		}
 		if a.deferred[c.receiptID()] = c; effect {
 			c.recorded = true
-			a.addReceipt(c, []byte{outcomeUnknown}, changes)
+			changes.add(c, []byte{outcomeUnknown})
 		}
 	}
 	clear(a.served)
 	a.served = a.served[:0]
 }
 
-func (a *activation) addReceipt(c *stampedCall, outcome []byte, changes *store.Changes) {
-	if size := a.staged.Size() + a.entry.Size(*changes); len(outcome) > maxInlineOutcome && size+len(outcome) > store.MaxCommit/2 {
-		outcome = []byte{outcomeUnknown}
+// receipts collects those of one commit.
+type receipts struct {
+	entry *store.Entry
+	list  []store.Receipt
+	room  int // what the commit has left for them
+}
+
+// add leaves out an outcome that does not fit. A repeat then learns only that the call has taken effect.
+func (r *receipts) add(c *stampedCall, outcome []byte) {
+	receipt := store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Outcome: outcome}
+	first := len(r.list) == 0 && len(outcome) <= maxInlineOutcome // store.MaxCommit leaves that much
+	if !first && r.entry.ReceiptSize(receipt) > r.room/2 {
+		if receipt.Outcome = []byte{outcomeUnknown}; c.recorded && c.reply != nil { // that is stored already
+			return
+		}
 	}
-	changes.Receipts = append(changes.Receipts, store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Outcome: outcome})
+	r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
+}
+
+// erasedCalls returns receipts for the calls that a record remembers when it is deleted. They have no replies, which
+// may be the data that is to be erased.
+func erasedCalls(calls store.Calls) (list []store.Receipt) {
+	for _, caller := range calls {
+		for _, r := range caller.Replies {
+			if s := (stamp{sort: stampNumbered, caller: caller.ID, seq: r.Seq}); caller.Expires > time.Now().UnixMicro() {
+				list = append(list, store.Receipt{ID: s.receiptID(), Expires: caller.Expires, Outcome: []byte{outcomeUnknown}})
+			}
+		}
+	}
+	return list
 }
 
 // waiting returns the repeats that wait for a reply, and forgets them. With mu held.
@@ -305,13 +356,17 @@ var temporary = []error{banyan.ErrTimeout, banyan.ErrNoProcess, banyan.ErrNoConn
 	banyan.ErrNodeStopped, banyan.ErrShutdown, banyan.ErrKilled, context.Canceled, context.DeadlineExceeded, db.ErrNoQuorum,
 	db.ErrConflict, db.ErrUnknown, db.ErrClosed, ErrNowhere, ErrStale, ErrOutboxFull}
 
+func isTemporary(err error) bool {
+	return slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) })
+}
+
 func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer to the reply
 	outcome = []byte{outcomeUnknown}
 	_ = guard.Call(func() { // a method of the value or of the error may panic
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
 		if err != nil {
 			kind, v = outcomeError, reflect.ValueOf(&err)
-			if slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) }) {
+			if isTemporary(err) {
 				kind = outcomeRetry
 			}
 		}

@@ -84,6 +84,9 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 					}
 					from := s.must(p.dest, peek).Node
 					half := s.begin(p.dest, do(func(p *purse, self *banyan.Self) error {
+						if self.Node().Name() != from {
+							return errDeclined // it has been resent
+						}
 						p.Cents -= 10
 						pass(time.Second)
 						return cut(p, self)

@@ -89,7 +89,9 @@ func (a *activation) expired(r store.Record) bool {
 // erase deletes the record while there is no process.
 func (a *activation) erase() error {
 	result := make(chan error, 1)
-	a.entry.Save(store.Record{}, func(err error) { result <- err })
+	changes := store.Changes{Receipts: erasedCalls(a.durable.Calls)}
+	a.tenure.outbox.expireSoon(changes.Receipts)
+	a.entry.SaveWith(store.Record{}, changes, func(err error) { result <- err })
 	if err := <-result; err != nil {
 		return fmt.Errorf("place: %s: delete state: %w", a.name, err)
 	}

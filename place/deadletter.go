@@ -21,8 +21,8 @@ func init() { // they may get fields
 	banyan.RegisterCall[resolveLetter]("")
 }
 
-// DeadLetter is a post or a job that has failed [MaxAttempts] times. It is kept until it is retried or discarded. A post
-// among them has not taken effect.
+// DeadLetter is a post or a job that has failed [MaxAttempts] times. It is kept until it is retried or discarded. A
+// post among them has not taken effect.
 type DeadLetter struct {
 	ID   string // for RetryDeadLetter and DiscardDeadLetter
 	From string // the sender, such as "wallet:ann"; "" for a post from outside

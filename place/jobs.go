@@ -27,9 +27,10 @@ type jobType struct {
 // jobTypes has the latest declaration of each name.
 var jobTypes sync.Map
 
-// Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit, on the node that
-// has the process. If run returns an error, panics or exceeds its [JobTimeout], it is retried with exponential backoff,
-// and after [MaxAttempts] the job becomes a [DeadLetter]. Jobs have no order, and run up to their [Concurrency].
+// Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit, on the node
+// that has the process. If run returns an error, panics or exceeds its [JobTimeout], it is retried with exponential
+// backoff, and after [MaxAttempts] the job becomes a [DeadLetter]. Jobs have no order, and run up to their
+// [Concurrency].
 //
 // A job runs at least once: if a node dies after run has done its work, another node runs it again. Pass [JobID] to the
 // other system, so that it can recognize the repeat. The context is one of the node, so run can call and post.
@@ -56,8 +57,8 @@ func (t *jobType) placed() *declaration { return t.d }
 
 func (t *jobType) job() *jobType { return t }
 
-// Add adds a job to the turn of a [Transactional] or [Saved] process. If it fails, so does the turn, even if the handler
-// ignores the error. The limits are those of [Post].
+// Add adds a job to the turn of a [Transactional] or [Saved] process. If it fails, so does the turn, even if the
+// handler ignores the error. The limits are those of [Post].
 func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	a, _ := hooks.Sender(self).(*activation)
 	if a == nil {
@@ -190,7 +191,7 @@ func (r *jobRunner) attempt(p *parcel) (stuck <-chan *guard.Panic) {
 	default:
 		later := p.Item
 		later.Due = storedTime(time.Now().Add(backoff(p.Attempts, firstItemRetry, lastItemRetry)))
-		c.replace(p, later.Delayed())
+		c.replace(p, later.Delayed(later.ID))
 	}
 	return stuck
 }

@@ -200,7 +200,7 @@ func TestMapSurvivesFaults(t *testing.T) {
 // TestLargeTurnIsAtomic kills a node while it writes a turn that takes many commits.
 func TestLargeTurnIsAtomic(t *testing.T) {
 	const count = 1000
-	ledgers, note := build[ledger](), []string{strings.Repeat("x", 5000)}
+	ledgers, note := buildAs[ledger](place.Saved()), []string{strings.Repeat("x", 5000)} // so the call is not resent
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		edit(t, c, 2, ledgers, func(s *ledger) { s.Orders.Set("first", purchase{}) })
 		c.Sim.Delay("n2@sim", "n0@sim", 5*time.Millisecond, 5*time.Millisecond)

@@ -70,7 +70,7 @@ func (d *declaration) keepsReceipts() time.Duration {
 type stamp struct {
 	sort   stampSort
 	resent bool
-	ttl    time.Duration // for how long a repeat may come; unused by Once
+	ttl    time.Duration // for how long a repeat may come, at least
 
 	id, digest string
 
@@ -151,6 +151,13 @@ func (t *ticket) End() {
 	}
 }
 
+func (t *ticket) Explain(err error) error {
+	if t.sort != stampOnce || errors.Is(err, banyan.ErrNotDelivered) || errors.Is(err, banyan.ErrDied) || !isTemporary(err) {
+		return err
+	}
+	return &turn.Temporary{Err: err}
+}
+
 // resendOnly is the ticket of a call that has no effect.
 var resendOnly = &ticket{}
 
@@ -208,7 +215,7 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 		return nil, err
 	}
 	if key != "" {
-		return onceTicket(to, query, key)
+		return onceTicket(to, query, key, deadline)
 	}
 	if to.d.saving != transactional || !to.hasRows() {
 		return nil, nil
@@ -227,7 +234,12 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 		return resendOnly, nil
 	}
 	if sender, _ := hooks.Sender(ctx).(*activation); sender != nil && sender.cause != nil {
-		return &ticket{stamp: sender.cause.derive(sender.name, to.name(), messageName(reflect.TypeOf(query)))}, nil
+		t := &ticket{stamp: sender.cause.derive(sender.name, to.name(), messageName(reflect.TypeOf(query)))}
+		t.ttl = max(t.ttl, time.Until(deadline)+clockSkew)
+		if content, err := codec.Content(reflect.ValueOf(query), false); err == nil { // else it is not compared
+			t.digest = digestOf(string(content))
+		}
+		return t, nil
 	}
 	t := &ticket{lane: &to.p.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes]}
 	t.sort, t.caller, t.ttl = stampNumbered, to.p.callerID, time.Until(deadline)+clockSkew
@@ -235,7 +247,7 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 	return t, nil
 }
 
-func onceTicket(to target, query any, key string) (turn.Ticket, error) { //lint:any the message
+func onceTicket(to target, query any, key string, deadline time.Time) (turn.Ticket, error) { //lint:any the message
 	if err := to.checkRows("place.Once"); err != nil {
 		return nil, err
 	}
@@ -243,11 +255,11 @@ func onceTicket(to target, query any, key string) (turn.Ticket, error) { //lint:
 		return nil, fmt.Errorf("place: %w: it has %d bytes, and the limit is %d", ErrInvalidKey, len(key), maxOnceKey)
 	}
 	v := reflect.ValueOf(query)
-	content, err := codec.Content(v)
+	content, err := codec.Content(v, true)
 	if err != nil {
 		return nil, fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)
 	}
-	return &ticket{stamp: stamp{sort: stampOnce, id: key, digest: digestOf(messageName(v.Type()), string(content))}}, nil
+	return &ticket{stamp: stamp{sort: stampOnce, id: key, ttl: time.Until(deadline), digest: digestOf(messageName(v.Type()), string(content))}}, nil
 }
 
 // messageName is the same in all builds for a registered message.

@@ -3,6 +3,7 @@
 package place_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -276,4 +277,49 @@ func TestOnceIsNeverIgnored(t *testing.T) {
 			t.Errorf("a long key: %v", err)
 		}
 	}, unsaved, outside, funds)
+}
+
+// TestDeletionKeepsCallsFromRepeating loses the reply to a call, and deletes the entity before the call is resent.
+func TestDeletionKeepsCallsFromRepeating(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		c.Move(funds, "ann", 1)
+		must(t, hasCents(c, funds.Of("ann"), 0))
+		c.Sim.Delay("n1@sim", "n0@sim", 100*time.Millisecond, 100*time.Millisecond)
+		handled := make(chan bool, 2)
+		var work sync.WaitGroup
+		work.Go(func() {
+			err := turnOf(c.On(0), funds.Of("ann"), func(f *fund, _ *banyan.Self) error { f.Cents += 7; handled <- true; return nil })
+			if !errors.Is(err, banyan.ErrReplyLost) {
+				t.Errorf("got %v", err)
+			}
+		})
+		<-handled
+		work.Go(func() {
+			if err := turnOf(c.On(1), funds.Of("ann"), func(_ *fund, self *banyan.Self) error { return place.Delete(self) }); err != nil {
+				t.Error(err)
+			}
+		})
+		c.Pass(50 * time.Millisecond)
+		c.Sim.Reset("n1@sim", "n0@sim")
+		work.Wait()
+		must(t, hasCents(c, funds.Of("ann"), 0))
+		if c.Pass(3 * time.Minute); familyRows(t, c, "receipt") != 0 {
+			t.Error("the receipt has not expired")
+		}
+	}, funds)
+}
+
+func TestRepeatedNestedCallMustMatch(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for i, cents := range []int{5, 5, 100} {
+			handlers.Store(int64(-2), func(_ *fund, self *banyan.Self) error {
+				_, err := banyan.Call(self, funds.Of("bob"), deposit{Cents: cents})
+				return cmp.Or(err, context.DeadlineExceeded)
+			})
+			if _, err := banyan.Call(c.On(0), funds.Of("ann"), handle[fund]{-2}, place.Once("a")); errors.Is(err, place.ErrKeyReused) != (i == 2) {
+				t.Errorf("attempt %d: %v", i, err)
+			}
+		}
+		must(t, hasCents(c, funds.Of("bob"), 5))
+	}, funds)
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -34,6 +35,7 @@ type courier struct {
 	ctx    context.Context // until the tenure ends
 	cancel context.CancelFunc
 	kick   chan struct{}
+	erased atomic.Int64 // when the receipts of the latest deletion expire; 0: they have
 
 	mu       sync.Mutex
 	loaded   bool
@@ -61,8 +63,8 @@ type parcel struct {
 	c     *courier
 	state parcelState
 	since time.Time
-	// uncertain says that an attempt at a post may have taken effect.
-	uncertain bool
+	// uncertain is when the last attempt at a post ended that may have taken effect; zero if there is none.
+	uncertain time.Time
 	inPosts   *list.Element // nil for a job
 }
 
@@ -104,33 +106,40 @@ func (c *courier) poke() {
 	}
 }
 
-// admits returns ErrOutboxFull if a sender may not add an item to the given number that its turn has.
-func (c *courier) admits(sender string, inTurn int) error {
+// admits returns ErrOutboxFull if a sender may not add an item to the given number that its turn has. A turn that
+// handles a post has twice the limits, because it is what drains an outbox.
+func (c *courier) admits(sender string, inTurn int, handlesPost bool) error {
+	factor := 1
+	if handlesPost {
+		factor = 2
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch n := c.bySender[sender] + inTurn; {
-	case n >= maxPerSender:
+	case n >= factor*maxPerSender:
 		return fmt.Errorf("%w: %d of its posts and jobs are waiting; try again later, and check their receivers", ErrOutboxFull, n)
-	case c.full():
+	case c.count >= factor*maxOutbox || c.size >= factor*maxOutboxSize:
 		return fmt.Errorf("%w: %d posts and jobs of its shard are waiting, with %d MiB; try again later, and check their receivers",
 			ErrOutboxFull, c.count, c.size>>20)
 	}
 	return nil
 }
 
-func (c *courier) full() bool { return c.count >= maxOutbox || c.size >= maxOutboxSize }
+// full reports whether items that are on disk must stay there. They may take only half of the outbox from the turns.
+func (c *courier) full() bool { return c.count >= maxOutbox/2 || c.size >= maxOutboxSize/2 }
 
 // stage gives items their rows, and returns the parcels of those that are not delayed. Call committed afterwards.
 func (c *courier) stage(items []store.Queued) (parcels []*parcel) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, q := range items {
+		c.last++
+		seq := store.NewSeq(c.t.token.Value(), c.last)
 		if q.Due != 0 {
-			items[i] = q.Delayed()
+			items[i] = q.Delayed(string(seq))
 			continue
 		}
-		c.last++
-		items[i] = q.Ready(store.NewSeq(c.t.token.Value(), c.last))
+		items[i] = q.Ready(seq)
 		p := c.newParcel(items[i])
 		if parcels = append(parcels, p); c.loaded {
 			c.enqueue(p)
@@ -233,12 +242,7 @@ func (c *courier) run(retention time.Duration) {
 			return
 		}
 	}
-	period := min(max(retention/4, time.Second), time.Hour)
-	c.p.office.spawn(func() {
-		for wait := min(period, time.Minute); sleep(c.ctx, wait); wait = period {
-			_ = c.t.store.ExpireReceipts(c.ctx) // the next round tries again
-		}
-	})
+	c.p.office.spawn(func() { c.expireReceipts(retention) })
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -257,6 +261,32 @@ func (c *courier) run(retention time.Duration) {
 			timer.Reset(scanRetry)
 		case due != 0 && !full:
 			timer.Reset(min(max(time.Until(time.UnixMicro(due)), minScanPause), maxSleep))
+		}
+	}
+}
+
+// expireReceipts deletes the shard's expired receipts now and then, until the tenure ends.
+func (c *courier) expireReceipts(retention time.Duration) {
+	period := min(max(retention/4, time.Second), time.Hour)
+	next := time.Now().Add(min(period, time.Minute))
+	for sleep(c.ctx, min(period, time.Minute)) {
+		now := time.Now()
+		if erased := c.erased.Load(); erased != 0 && erased <= now.UnixMicro() {
+			c.erased.CompareAndSwap(erased, 0)
+		} else if now.Before(next) && erased == 0 {
+			continue
+		}
+		if c.t.store.ExpireReceipts(c.ctx) == nil {
+			next = now.Add(period)
+		}
+	}
+}
+
+// expireSoon has the receipts that a deletion leaves removed within a minute of their expiry, unless they have a key.
+func (c *courier) expireSoon(list []store.Receipt) {
+	for _, r := range list {
+		if r.ID[0] == byte(stampNumbered) && r.Expires > c.erased.Load() && time.Until(time.UnixMicro(r.Expires)) < time.Hour {
+			c.erased.Store(r.Expires)
 		}
 	}
 }
@@ -292,7 +322,7 @@ func (c *courier) load() error {
 	for _, q := range left {
 		if !own[q.Row] {
 			p := c.newParcel(q)
-			p.state, p.uncertain = parcelReady, true
+			p.state, p.uncertain = parcelReady, p.since
 			c.enqueue(p)
 		}
 	}

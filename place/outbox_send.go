@@ -23,6 +23,10 @@ const (
 	// lastUnreachedRetry is the longest pause after an attempt that did not reach the handler.
 	lastUnreachedRetry = 5 * time.Second
 
+	// The timeout of a delivery doubles, so that even a slow handler gets to answer.
+	firstDeliveryTime = 2 * store.Timeout
+	lastDeliveryTime  = 10 * time.Minute
+
 	maxDeliveries = 128 // of one shard at a time
 	maxErrorText  = 1000
 )
@@ -41,7 +45,8 @@ type postRoute struct {
 	routeID
 	parcels []*parcel
 	active  bool // it is runnable, its first post is under way, or it waits to retry that
-	retries int  // of the first post
+	// Of the first post.
+	retries, timeouts int
 }
 
 // route returns the route of a post. With mu held.
@@ -102,7 +107,7 @@ func (c *courier) resume(r *postRoute, finished bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if finished {
-		r.parcels[0], r.parcels, r.retries = nil, r.parcels[1:], 0
+		r.parcels[0], r.parcels, r.retries, r.timeouts = nil, r.parcels[1:], 0, 0
 	}
 	if r.active = false; c.ctx.Err() == nil {
 		c.schedule(r)
@@ -117,7 +122,8 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		return lastUnreachedRetry
 	}
 	if to != nil {
-		err = to.deliver(c.ctx, p.Key, postCall{c.stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data})
+		err = to.deliver(c.ctx, p.Key, postCall{c.stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data},
+			backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -126,16 +132,28 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		return 0
 	}
 	r.retries++
-	_, runtime := err.(*banyan.OpError)
+	_, fromRuntime := err.(*banyan.OpError)
 	switch unreached := errors.Is(err, banyan.ErrNotDelivered); {
-	case c.ctx.Err() != nil || errors.Is(err, errInbox) || runtime && !unreached:
-		p.uncertain = true
-		fallthrough
-	case unreached && p.uncertain: // a dead letter is sent under a new number, so it must not have taken effect
+	case c.ctx.Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
+		if p.uncertain = time.Now(); errors.Is(err, banyan.ErrTimeout) {
+			r.timeouts++
+		}
 		c.logRetry(p, r.retries, err)
 		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
 	case !unreached:
-		p.uncertain = false
+		p.uncertain = time.Time{}
+	case !p.uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
+		settled := time.Since(p.uncertain) > 2*store.Timeout // no commit of that attempt is under way
+		arrived, failed := c.p.store.Arrived(c.ctx, store.Address{Space: p.ToSpace, Slot: p.ToSlot}, store.Delivery{Stream: c.stream, Seq: p.Seq()})
+		if arrived && failed == nil {
+			c.remove(p)
+			return 0
+		}
+		if failed != nil || !settled {
+			c.logRetry(p, r.retries, err)
+			return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
+		}
+		p.uncertain = time.Time{}
 	}
 	if c.failed(p, err, to.maxAttempts()) {
 		c.replace(p, p.Dead())

@@ -21,14 +21,15 @@ import (
 // restart. Posts from one sender to one receiver are handled in order.
 //
 // In a handler of a [Transactional] or [Saved] process, pass self as ctx. The post then commits with the turn. If Post
-// fails, so does the turn, even if the handler ignores the error. Anywhere else, Post returns when the post is durable.
+// fails, so does the turn, even if the handler ignores the error. Anywhere else, and with self.Context(), the post is
+// not part of a turn, and Post returns when it is durable.
 //
 // The receiver handles the message by its Cast method, which must be registered with banyan.RegisterCast. If that
 // returns an error or panics, its turn is rolled back and the post is retried with exponential backoff. Later posts of
 // the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
 //
-// Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too many
-// earlier posts and jobs have not been delivered.
+// Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too
+// many earlier posts and jobs have not been delivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	receiver, item, err := newPost(ctx, to, m, opts)
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
@@ -43,8 +44,8 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	return nil
 }
 
-// PostTx is [Post] as part of a transaction of the node's database: the message is sent if, and only if, tx commits. The
-// context of tx must be one of the node.
+// PostTx is [Post] as part of a transaction of the node's database: the message is sent if, and only if, tx commits.
+// The context of tx must be one of the node.
 func PostTx[S any, M banyan.Note[S]](tx *db.Tx, to banyan.Dest[S], m M, opts ...PostOption) error {
 	receiver, item, err := newPost(tx.Context(), to, m, opts)
 	if err == nil {
@@ -127,7 +128,8 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 		return t, item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
 	item, err = newItem(name, v, opts)
-	item.To, item.Key, item.Fields = t.d.name, t.key, fields
+	shard := t.space.Address(t.key)
+	item.To, item.Key, item.Fields, item.ToSpace, item.ToSlot = t.d.name, t.key, fields, shard.Space, shard.Slot
 	return t, item, err
 }
 
@@ -145,7 +147,7 @@ func (a *activation) enqueueItem(what string, item store.Item, err error) error 
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		err = a.tenure.outbox.admits(a.name, len(a.changes.Items))
+		err = a.tenure.outbox.admits(a.name, len(a.changes.Items), a.atomic)
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)

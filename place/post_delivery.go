@@ -30,12 +30,12 @@ type delivery[S any] struct{ Post postCall }
 func (delivery[S]) Idempotent() bool { return true }
 
 // deliverer sends a delivery to the process of a declaration with the given key.
-type deliverer func(ctx context.Context, key string, m postCall) error
+type deliverer func(ctx context.Context, key string, m postCall, timeout time.Duration) error
 
 func delivererOf[S any](dest func(key string) banyan.Dest[S]) deliverer {
 	banyan.RegisterCall[delivery[S]]("%banyan_post")
-	return func(ctx context.Context, key string, m postCall) error {
-		_, err := banyan.Call(ctx, dest(key), delivery[S]{m}, banyan.Timeout(2*store.Timeout))
+	return func(ctx context.Context, key string, m postCall, timeout time.Duration) error {
+		_, err := banyan.Call(ctx, dest(key), delivery[S]{m}, banyan.Timeout(timeout))
 		return err
 	}
 }
@@ -92,6 +92,9 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	}
 	if err != nil {
 		return errors.New(guard.ErrorText(err)) // what it wraps says nothing about this call
+	}
+	if hooks.Taken(a.self) { // it is postponed, and this function runs again
+		return nil
 	}
 	a.changes.Delivered = append(a.changes.Delivered, id)
 	return nil

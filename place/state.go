@@ -12,8 +12,9 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Store keeps the states of placed processes outside the database. It supports everything but [ExpireAfter] and
-// [Kind.Prune]. A deleted state is saved as a State without data whose Version is math.MinInt32.
+// Store keeps the states of placed processes outside the database. It does not support [ExpireAfter], [Kind.Prune],
+// [Map], [Once], [Post] or [Jobs], and calls are not resent. A deleted state is saved as a State without data whose
+// Version is math.MinInt32.
 type Store interface {
 	// Load gives what was saved last under a name, nil if nothing was, and remembers the token: from then on lower
 	// ones are refused. Errors: ErrStale if it has seen a higher one.
@@ -65,7 +66,8 @@ func (s saving) lazy() bool { return s == onTime || s == onMove }
 // If the handler of a call returns an error, the saved fields, the reminders and the casts of the turn are rolled back.
 // Otherwise replies, deferred ones included, and casts leave when the turn has been committed. The process handles its
 // next message meanwhile, and one commit covers many turns. A failed commit restarts the process from the stored state.
-// The constructor's state is not stored until a turn changes it. After a graceful stop, Terminate is a last turn.
+// The constructor's state is not stored until a turn changes it. After a graceful stop, Terminate is a last turn. In
+// the database, a call whose outcome is unknown is resent until its deadline, and takes effect once.
 //
 // A blocking call from a handler first waits for earlier turns to commit and releases the casts of this turn, so that
 // order is kept. Neither these casts nor the call are rolled back. The same is true of timers, of fields that are not

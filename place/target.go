@@ -4,6 +4,7 @@ package place
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/banyan-go/banyan"
@@ -58,9 +59,9 @@ func (t target) checkRows(feature string) error {
 	case t.hasRows():
 		return nil
 	case !t.d.saving.gated():
-		return fmt.Errorf("%s needs %q to be declared with place.Transactional or place.Saved", feature, t.d.name)
+		return fmt.Errorf("%w: %s needs %q to be declared with place.Transactional or place.Saved", errors.ErrUnsupported, feature, t.d.name)
 	case len(t.d.stores) > 0:
-		return fmt.Errorf("%s needs %q to be saved in the database, and not in a place.Store", feature, t.d.name)
+		return fmt.Errorf("%w: %s needs %q to be saved in the database, and not in a place.Store", errors.ErrUnsupported, feature, t.d.name)
 	}
 	return fmt.Errorf("%s needs database version 2: update all nodes, and run \"banyan db upgrade\"", feature)
 }

@@ -33,8 +33,8 @@ type encoder struct {
 	lossy  func(error)
 	absent []*field // see Tracker
 	// omitZero writes structs as an indefinite map without the fields that are zero. It cannot be decoded.
-	omitZero bool
-	tables   int // placeholders written
+	omitZero, omitTimes bool
+	tables              int // placeholders written
 }
 
 type visit struct {
@@ -92,7 +92,7 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 func (e *encoder) sparse(p *plan, v reflect.Value) error {
 	e.buf = append(e.buf, majorMap|31)
 	for _, f := range p.fields {
-		if f.in(v).IsZero() {
+		if f.in(v).IsZero() || e.omitTimes && f.plan.class == classTime {
 			continue
 		}
 		e.buf = append(e.buf, f.key...)

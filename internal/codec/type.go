@@ -231,13 +231,16 @@ func addressable(v reflect.Value) reflect.Value {
 }
 
 // Content returns bytes that are equal for equal values. Fields that are zero do not count, so they are also equal in
-// a build that has more fields.
-func Content(v reflect.Value) ([]byte, error) {
+// a build that has more fields. Neither do fields that are times, unless times is set.
+func Content(v reflect.Value, times bool) ([]byte, error) {
+	if !v.IsValid() {
+		return nil, nil
+	}
 	p, err := planOf(v.Type())
 	if err != nil {
 		return nil, err
 	}
-	e := encoder{omitZero: true, lossy: func(error) {}}
+	e := encoder{omitZero: true, omitTimes: !times, lossy: func(error) {}}
 	err = e.value(p, addressable(v))
 	return e.buf, err
 }

@@ -25,7 +25,15 @@ type Ticket interface {
 	Stamp(resent bool) string
 	// End is called once, when no further attempt will be made.
 	End()
+	// Explain returns the error for the caller of a call that has failed with err.
+	Explain(err error) error
 }
+
+// Temporary wraps the error of a call with an idempotency key if it is not stored: a repeat runs the handler again.
+type Temporary struct{ Err error }
+
+func (e *Temporary) Error() string { return e.Err.Error() }
+func (e *Temporary) Unwrap() error { return e.Err }
 
 // Stamped is the Reply to a call with a stamp.
 type Stamped interface {

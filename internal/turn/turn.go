@@ -20,8 +20,8 @@ type Gate[P any] interface {
 	// delivered.
 	Begin(m Message) (accepted bool)
 	// Repeated is called for a call with a stamp, after Begin. If it returns true, the gate answers the call, and its
-	// handler is not called.
-	Repeated(Stamped) bool
+	// handler is not called. kept says that a banyan.Behaviour has postponed this very call, and now runs it again.
+	Repeated(r Stamped, kept bool) bool
 	// End closes the open turn, if there is one. An error stops the server. End is not called after a panic.
 	End(o Outcome) error
 	// Current identifies the open turn.
@@ -100,6 +100,8 @@ type Runtime[P, O, L any] struct {
 	NewLeftover func(self P, name string, fields int) (L, bool)
 	// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
 	Deliver func(P, L) error
+	// Taken reports whether the running handler has deferred or postponed its call.
+	Taken func(P) bool
 	// Once returns the banyan.CallOption that carries an idempotency key.
 	Once func(key string) any //lint:any of a type of the runtime
 	// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.

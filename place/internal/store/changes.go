@@ -35,13 +35,16 @@ func (e *Entry) rowSize(sub string, value int) int {
 // ElementSize bounds how much of a commit an element takes.
 func (e *Entry) ElementSize(el Element) int { return e.rowSize(el.Key, len(el.Value)) }
 
+// ReceiptSize bounds how much of a commit a receipt takes.
+func (e *Entry) ReceiptSize(r Receipt) int { return e.rowSize(r.ID, 48+len(r.Digest)+len(r.Outcome)) }
+
 // Size bounds how much of a commit the changes take.
 func (e *Entry) Size(c Changes) (n int) {
 	for _, el := range c.Elements {
 		n += e.ElementSize(el)
 	}
 	for _, r := range c.Receipts {
-		n += e.rowSize(r.ID, 2*len(r.Digest)+len(r.Outcome))
+		n += e.ReceiptSize(r)
 	}
 	for _, q := range c.Items {
 		n += q.Size()

@@ -16,7 +16,7 @@
 //	expiry                   the ExpireAfter for which all records have a due row
 //	map/ID  Name=key, Sub    an element of a place.Map: see elements.go
 //	garbage Name=key, Sub    the family of a place.Map whose rows are to be deleted
-//	receipt Name=key, Sub    the outcome of a call: see receipts.go
+//	receipt Name=hash, Sub   the outcome of a call: see receipts.go
 //	outbox                   posts and jobs, with the families posted and dead: see Queued
 //	inbox                    the posts that took effect: see inbox.go
 //

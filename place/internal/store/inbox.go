@@ -6,6 +6,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/banyan-go/banyan/db"
 )
 
 // A shard remembers each post that took effect by a row, in the same commit as its effect. The posts of one sending
@@ -52,6 +54,15 @@ func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, err
 	defer s.inbox.mu.Unlock()
 	st.floor = max(st.floor, floor)
 	return found || d.Seq < st.floor, err
+}
+
+// Arrived reports whether a post that its sender still has took effect in a shard. Any node may ask.
+func (d *DB) Arrived(ctx context.Context, to Address, post Delivery) (found bool, err error) {
+	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+		_, found, err = d.shards.Lookup(tx, shardID{to.Space, to.Slot}.key(post.key()))
+		return err
+	})
+	return found, err
 }
 
 func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {

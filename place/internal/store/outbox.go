@@ -27,6 +27,9 @@ type Item struct {
 	From string // the name of the sending process; "" for a post from outside
 	// To and Key are the receiver of a post. To is "" for a job.
 	To, Key string
+	// ToSpace and ToSlot are the receiver's shard.
+	ToSpace string
+	ToSlot  int
 	// Name is that of the job or of the message, and Fields the message's number of fields.
 	Name   string
 	Fields int
@@ -41,13 +44,13 @@ type Item struct {
 
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
-	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error)
+	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error)
 }
 
 // Queued is an item and the key of its row, which is one of four:
 //
 //	outbox  At=0, Name=Seq     ready: it is in the memory of the shard's holder
-//	outbox  At=Due, Name=ID    delayed
+//	outbox  At=Due, Name       delayed
 //	posted  At=time, Name=ID   written by another node; the holder moves it to the outbox
 //	dead    Name=ID            a dead letter
 type Queued struct {
@@ -58,8 +61,10 @@ type Queued struct {
 // Ready returns i as the item with the given number.
 func (i Item) Ready(seq Seq) Queued { return Queued{i, Key{Family: familyOutbox, Name: string(seq)}} }
 
-// Delayed returns i as an item that waits for its Due time.
-func (i Item) Delayed() Queued { return Queued{i, Key{Family: familyOutbox, At: i.Due, Name: i.ID}} }
+// Delayed returns i as an item that waits for its Due time. Those of one time are in the order of their names.
+func (i Item) Delayed(name string) Queued {
+	return Queued{i, Key{Family: familyOutbox, At: i.Due, Name: name}}
+}
 
 // Dead returns i as a dead letter.
 func (i Item) Dead() Queued { return Queued{i, Key{Family: familyDead, Name: i.ID}} }

@@ -4,6 +4,8 @@ package store
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -18,7 +20,11 @@ type Receipt struct {
 	Outcome []byte
 }
 
-func (e *Entry) receiptKey(id string) Key { return Key{Family: familyReceipt, Name: e.key, Sub: id} }
+// receiptKey has a hash of the entity's key, which must not remain after a deletion.
+func (e *Entry) receiptKey(id string) Key {
+	sum := sha256.Sum256([]byte(e.key))
+	return Key{Family: familyReceipt, Name: base64.RawURLEncoding.EncodeToString(sum[:15]), Sub: id}
+}
 
 func (r Receipt) encode() []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(r.Expires)), uint64(len(r.Digest)))

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+// postedTurn runs a function of handlers.
+type postedTurn struct {
+	ID      int64
+	Padding string
+}
+
+func (m postedTurn) Cast(f *fund, self *banyan.Self) error {
+	h, _ := handlers.Load(m.ID)
+	return h.(func(*fund, *banyan.Self) error)(f, self)
+}
+
+func init() { banyan.RegisterCast[postedTurn]("%test_posted_turn") }
+
+func newPostedTurn(f func(*fund, *banyan.Self) error) postedTurn {
+	id := handlerID.Add(1)
+	handlers.Store(id, f)
+	return postedTurn{ID: id}
+}
+
+// TestFullShardDrains fills an outbox with posts whose handlers add to the same outbox.
+func TestFullShardDrains(t *testing.T) {
+	var ran atomic.Int64
+	job := place.Jobs("count", func(context.Context, int) error { ran.Add(1); return nil })
+	kind := place.Entities("busy", zeroState[fund], place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		m := newPostedTurn(func(_ *fund, self *banyan.Self) error { pass(100 * time.Millisecond); return job.Add(self, 1) })
+		m.Padding = strings.Repeat("x", 1000<<10)
+		for range 70 {
+			must(t, place.Post(c.On(0), kind.Of("a"), m))
+		}
+		if c.Pass(2 * time.Minute); ran.Load() != 70 {
+			t.Errorf("%d jobs ran, want 70: %+v", ran.Load(), c.Service(0).Placer.Outbox())
+		}
+	}, kind, job)
+}
+
+func TestPostToReceiverThatCannotStart(t *testing.T) {
+	kind := place.Entities("broken", func(context.Context, *banyan.Self) (*fund, error) { return nil, errors.New("no") },
+		place.Transactional(), place.Shards(1), place.MaxAttempts(5))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, turnOf(c.On(0), reserve, func(_ *fund, self *banyan.Self) error {
+			return place.Post(self, kind.Of("a"), credit{1, "a"})
+		}))
+		c.Kill(0)
+		must(t, c.Restart(0))
+		if c.Pass(6 * time.Minute); len(deadLetters(t, c)) != 1 {
+			t.Errorf("no dead letter: %+v", c.Service(0).Placer.Outbox())
+		}
+	}, kind, reserve)
+}
+
+func TestPostsWithEqualDelayKeepOrder(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, turnOf(c.On(0), reserve, func(_ *fund, self *banyan.Self) (err error) {
+			for i := range 6 {
+				err = errors.Join(err, place.Post(self, funds.Of("a"), credit{1, strconv.Itoa(i)}, place.After(time.Second)))
+			}
+			return err
+		}))
+		c.Pass(3 * time.Second)
+		expectLog(t, c, funds.Of("a"), "0 1 2 3 4 5")
+	}, funds, reserve)
+}
