@@ -101,3 +101,18 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 9m
         exp_samples: [ { value: 1, labels: '{alertname="BanyanNoNodes"}' } ]
+  - name: dead letters alert once per cluster, and a waiting post once per node
+    interval: 15s
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x8' }
+      - { series: 'banyan_dead_letters{cluster="east",instance="a"}', values: '2+0x8' }
+      - { series: 'banyan_dead_letters{cluster="east",instance="b"}', values: '2+0x8' }
+      - { series: 'banyan_dead_letters{cluster="west",instance="a"}', values: '0+0x8' }
+      - { series: 'banyan_outbox_oldest_post_seconds{cluster="east",instance="a"}', values: '30+0x8' }
+      - { series: 'banyan_outbox_oldest_post_seconds{cluster="west",instance="a"}', values: '0+15x8' }
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanDeadLetters",cluster="east"}' }
+          - { value: 1, labels: '{alertname="BanyanPostWaiting",cluster="west"}' }

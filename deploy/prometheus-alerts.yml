@@ -77,3 +77,16 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: processes crash again and again"
           description: "\"banyan events\" lists the crashes with their reasons."
+      - alert: BanyanDeadLetters
+        # Each node reports the count of the whole cluster.
+        expr: max without (instance, pod) (banyan_dead_letters) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The cluster has {{ $value }} dead letters"
+          description: "These posts or jobs failed on every attempt. \"banyan dead ls\" shows the errors. Fix the cause, then retry or discard them."
+      - alert: BanyanPostWaiting
+        expr: banyan_outbox_oldest_post_seconds > 60
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: a post has been waiting for {{ $value | humanizeDuration }}"
+          description: "Its receiver is unavailable or keeps failing. Check \"banyan logs\" and \"banyan node ls\"."

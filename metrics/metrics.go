@@ -85,7 +85,13 @@ var (
 	entityRuns  = desc("entity_starts_total", "Entities that were started or woken here, by kind, and those that could not be.", "kind", "how")
 	entityMoves = desc("entity_moves_total", "Parts of the keys that came from other nodes, by kind.", "kind")
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
-		entities, shards, entityRuns, entityMoves}
+		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters}
+
+	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
+	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
+	outboxCompleted = desc("outbox_completed_total", "Posts that this node delivered, and jobs that succeeded on it.", "type")
+	outboxFailures  = desc("outbox_failures_total", "Failed attempts to deliver a post or run a job.")
+	deadLetters     = desc("dead_letters", "Dead letters in the whole cluster, up to 1,000. Aggregate with max, not sum.")
 )
 
 const (
@@ -152,7 +158,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- h
 	}
 	c.links(out)
-	askAll(ctx, out, c.members, c.database, c.entities)
+	askAll(ctx, out, c.members, c.database, c.entities, c.outbox)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}
 		for _, k := range sysmon.Kinds {

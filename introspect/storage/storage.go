@@ -29,6 +29,7 @@ var (
 	_ introspect.Storage        = (*Storage)(nil)
 	_ introspect.ReplicaStorage = (*Storage)(nil)
 	_ introspect.EntityStorage  = (*Storage)(nil)
+	_ introspect.OutboxStorage  = (*Storage)(nil)
 )
 
 func (s *Storage) own(node banyan.Atom) banyan.Atom { return cmp.Or(node, s.node.Name()) }
@@ -130,6 +131,13 @@ func entityKinds(list []place.EntityFigures) (kinds []introspect.EntityKind) {
 		kinds = append(kinds, k)
 	}
 	return kinds
+}
+
+// Outbox returns the statistics of a node's posts and jobs.
+func (s *Storage) Outbox(ctx context.Context, node banyan.Atom) (introspect.Outbox, error) {
+	o, err := place.At(s.own(node)).Outbox(s.node.Context(ctx))
+	return introspect.Outbox{Posts: o.Posts, Jobs: o.Jobs, Oldest: o.Oldest, Delivered: o.Delivered, Ran: o.Ran,
+		Failures: o.Failures, DeadLetters: o.DeadLetters}, err
 }
 
 // Candidates are the nodes that may run a placed process.
