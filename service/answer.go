@@ -23,8 +23,10 @@ type Problem struct {
 
 // Answer writes what a call has given as JSON, or what it has failed with:
 //
-//	422  the process has answered with an error
-//	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done
+//	400  the idempotency key is invalid: see [Once]
+//	422  the process has answered with an error, the key was used for another message, or the state is too large
+//	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done.
+//	     If an outbox is full, the response has a Retry-After header
 //	500  the program is wrong: a type is not registered, or JSON cannot have the value
 //
 // A handler of HTTP calls it last:
@@ -37,6 +39,12 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 		var maybe bool
 		status, maybe = outcome(err)
 		body = Problem{err.Error(), maybe}
+		if status == http.StatusBadRequest {
+			body = Problem{Error: invalidKeyText}
+		}
+		if status == http.StatusServiceUnavailable && errors.Is(err, place.ErrOutboxFull) {
+			w.Header().Set("Retry-After", "1")
+		}
 	}
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
@@ -53,11 +61,16 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 
 // outcome is the status for an error, and whether what was asked for may have been done.
 func outcome(err error) (status int, maybe bool) {
+	_, exited := errors.AsType[*banyan.ProcessError](err) // its reason may be the fault of another message
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost):
 		return http.StatusInternalServerError, true
 	case errors.Is(err, banyan.ErrNotRegistered) && errors.Is(err, banyan.ErrNotDelivered):
 		return http.StatusInternalServerError, false
+	case !exited && errors.Is(err, place.ErrInvalidKey):
+		return http.StatusBadRequest, false
+	case !exited && (errors.Is(err, place.ErrKeyReused) || errors.Is(err, place.ErrStateTooLarge)):
+		return http.StatusUnprocessableEntity, false
 	case errors.Is(err, banyan.ErrNotDelivered):
 		return http.StatusServiceUnavailable, false
 	}
@@ -66,6 +79,9 @@ func outcome(err error) (status int, maybe bool) {
 		if errors.Is(err, e) {
 			return http.StatusServiceUnavailable, true
 		}
+	}
+	if errors.Is(err, place.ErrOutboxFull) {
+		return http.StatusServiceUnavailable, false
 	}
 	return http.StatusUnprocessableEntity, false
 }

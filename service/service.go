@@ -241,6 +241,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := in.startProcesses(ctx); err != nil {
 		return s.brokenOff(ctx, err)
 	}
+	s.watchOutbox(monitor)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, observer.Options{Title: name, Storage: storage.New(s.Node)})
 		if err != nil {

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+// Once is [place.Once] with the key in the request's Idempotency-Key header. A client that repeats a request with the
+// same key gets the first reply, and the handler of the message does not run again:
+//
+//	cart, err := banyan.Call(r.Context(), carts.Of(user), AddItem{item}, service.Once(r))
+//	service.Answer(w, cart, err)
+//
+// The key has 1 to 255 printable ASCII characters. It is either a quoted string, as in RFC 8941, or bare, without
+// quotes and commas. Both forms name the same key. Without the header the call has no key. If the header is empty,
+// malformed, too long or repeated, the call fails with [place.ErrInvalidKey], for which [Answer] responds with 400.
+//
+// A key is scoped to the entity or singleton that is called, and covers one message to it. Authorize the request before
+// the call: a repeat gets the stored reply, regardless of who sends it.
+func Once(r *http.Request) banyan.CallOption {
+	key, ok := idempotencyKey(r.Header)
+	if !ok {
+		key = refusedKey
+	}
+	return place.Once(key)
+}
+
+const (
+	maxKey = 255
+	// invalidKeyText replaces the text of place.ErrInvalidKey in a response, which would describe refusedKey.
+	invalidKeyText = "invalid idempotency key: send one Idempotency-Key header with 1 to 255 printable ASCII " +
+		"characters, either as a quoted string or without quotes and commas"
+)
+
+// refusedKey stands for an invalid header. An option cannot return an error, but a call refuses a key of this length.
+var refusedKey = strings.Repeat("?", maxKey+1)
+
+// The grammar of a string with parameters, from section 3 of RFC 8941. The header defines no parameters, so they are
+// ignored.
+const (
+	sfChars = `(?:[ !#-\[\]-~]|\\["\\])*`
+	sfValue = `"` + sfChars + `"|-?\d+(?:\.\d+)?|[A-Za-z*][\w!#$%&'*+.^|~:/\x60-]*|:[A-Za-z\d+/=]*:|\?[01]`
+)
+
+var (
+	quotedKey = regexp.MustCompile(`^"(` + sfChars + `)"(?:; *[a-z*][a-z\d_.*-]*(?:=(?:` + sfValue + `))?)*$`)
+	unescape  = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
+)
+
+// idempotencyKey returns the key, or "" if there is no header. It reports false if the header is invalid.
+func idempotencyKey(h http.Header) (key string, ok bool) {
+	values := h.Values("Idempotency-Key")
+	if len(values) != 1 {
+		return "", len(values) == 0
+	}
+	key = strings.Trim(values[0], " \t")
+	// A bare key has no comma, because a proxy may join repeated headers with one.
+	if strings.ContainsFunc(key, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == ',' }) {
+		m := quotedKey.FindStringSubmatch(key)
+		if m == nil {
+			return "", false
+		}
+		key = unescape.Replace(m[1])
+	}
+	return key, key != "" && len(key) <= maxKey
+}
