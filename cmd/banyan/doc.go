@@ -5,6 +5,7 @@
 //	banyan alarms    what is wrong now, on all nodes
 //	banyan call      call a function of a node
 //	banyan db        the database: its nodes, tables and rows; backup, restore, upgrade, recovery
+//	banyan dead      list, retry and discard dead letters
 //	banyan demo      a real job on three nodes of this machine that survives kill -9
 //	banyan entity    the processes that there are for keys
 //	banyan events    what has happened: alarms, crashes, links
