@@ -10,7 +10,7 @@
 //
 // # The chapters
 //
-// Each is a small program about one thing. They lead to the last one, a service of which all of them are a part.
+// Each is a small program about one thing. They lead to the last two, which are complete services.
 //
 //	01-hello               a process, and a call
 //	02-state-and-calls     calls, casts, and replies that come later
@@ -26,4 +26,5 @@
 //	12-fleet               a process for every key
 //	13-observer            see what runs
 //	14-auctions            a whole service
+//	15-tickets             money between entities, exactly once
 package main

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+var (
+	events  = place.Entities("event", newEvent, place.Transactional(), place.Shards(64), place.Idle(5*time.Minute))
+	wallets = place.Entities("wallet", newWallet, place.Transactional(), place.Shards(64), place.Idle(5*time.Minute))
+)
+
+// Event sells numbered seats at one price. A seat is free, held or sold.
+type Event struct {
+	Seats     int // 0 until the event is created
+	Price     int64
+	Held      place.Map[int, int64]  // order ID by seat
+	Sold      place.Map[int, string] // wallet by seat
+	Pending   int                    // orders that are not settled, including those whose hold has expired
+	LastOrder int64
+}
+
+// Wallet is a balance that is never negative.
+type Wallet struct {
+	Cents int64 `json:"cents"`
+}
+
+func newEvent(context.Context, *banyan.Self) (*Event, error)   { return &Event{}, nil }
+func newWallet(context.Context, *banyan.Self) (*Wallet, error) { return &Wallet{}, nil }
+
+// Order is an accepted purchase. The orders of an event are numbered from 1.
+type Order struct {
+	ID     int64  `json:"order"`
+	Event  string `json:"event"`
+	Seat   int    `json:"seat"`
+	Wallet string `json:"wallet"`
+	Cents  int64  `json:"cents"`
+}
+
+// Buy starts a purchase.
+type Buy struct {
+	Seat   int
+	Wallet string
+}
+
+// The posts of a purchase. Each carries the whole order, so neither side has to look it up.
+type (
+	Charge Order // to the wallet
+	Refund Order // to the wallet
+	Paid   Order // to the event
+	Unpaid Order // to the event
+	Expire Order // from the event to itself
+)
+
+const (
+	maxSeats   = 1_000_000
+	maxCents   = 1_000_000_000_000 // of a price or a deposit
+	maxBalance = 1000 * maxCents   // exact in a float64, and far enough below an overflow for refunds
+)
+
+// The errors of events and wallets.
+var (
+	ErrNoEvent    = errors.New("the event does not exist")
+	ErrNoSeat     = errors.New("the seat does not exist")
+	ErrTaken      = errors.New("the seat is taken")
+	ErrExists     = errors.New("the event exists with other values")
+	ErrWalletFull = errors.New("the balance would exceed its limit")
+)
+
+// These names are stored in posts and replies, so they must not change.
+func init() {
+	banyan.RegisterCall[Create]("%event_create")
+	banyan.RegisterCall[GetSales]("%event_sales")
+	banyan.RegisterCall[Buy]("%event_buy")
+	banyan.RegisterCast[Paid]("%event_paid")
+	banyan.RegisterCast[Unpaid]("%event_unpaid")
+	banyan.RegisterCast[Expire]("%event_expire")
+	banyan.RegisterCall[Deposit]("%wallet_deposit")
+	banyan.RegisterCall[GetBalance]("%wallet_balance")
+	banyan.RegisterCast[Charge]("%wallet_charge")
+	banyan.RegisterCast[Refund]("%wallet_refund")
+	banyan.RegisterError("tickets_no_event", ErrNoEvent)
+	banyan.RegisterError("tickets_no_seat", ErrNoSeat)
+	banyan.RegisterError("tickets_taken", ErrTaken)
+	banyan.RegisterError("tickets_exists", ErrExists)
+	banyan.RegisterError("tickets_wallet_full", ErrWalletFull)
+}
+
+// Create puts an event on sale.
+type Create struct {
+	Seats int   `json:"seats"`
+	Price int64 `json:"price"`
+}
+
+// Call accepts a repeat with the same values, which changes nothing.
+func (m Create) Call(e *Event, _ *banyan.Self) (Create, error) {
+	if e.Seats != 0 && m != (Create{e.Seats, e.Price}) {
+		return Create{}, fmt.Errorf("%w: %d seats at %d cents", ErrExists, e.Seats, e.Price)
+	}
+	e.Seats, e.Price = m.Seats, m.Price
+	return m, nil
+}
+
+// checkSeat returns an error unless a seat can be bought.
+func (e *Event) checkSeat(seat int) error {
+	_, held := e.Held.Get(seat)
+	_, sold := e.Sold.Get(seat)
+	switch {
+	case e.Seats == 0:
+		return ErrNoEvent
+	case seat < 0 || seat >= e.Seats:
+		return fmt.Errorf("%w: use a number from 0 to %d", ErrNoSeat, e.Seats-1)
+	case held || sold:
+		return ErrTaken
+	}
+	return nil
+}
+
+// Sales is what an event has sold. While Pending is 0, the wallets have paid for exactly these seats.
+type Sales struct {
+	Sold    map[int]string `json:"sold"`
+	Pending int            `json:"pending"`
+}
+
+// GetSales reads an event.
+type GetSales struct{}
+
+// ReadOnly promises that the state does not change.
+func (GetSales) ReadOnly() bool { return true }
+
+// Call returns a copy of the sold seats.
+func (GetSales) Call(e *Event, _ *banyan.Self) (Sales, error) {
+	if e.Seats == 0 {
+		return Sales{}, ErrNoEvent
+	}
+	return Sales{maps.Collect(e.Sold.All()), e.Pending}, nil
+}
+
+// Deposit adds to a balance.
+type Deposit struct{ Cents int64 }
+
+// Call returns the new balance.
+func (m Deposit) Call(w *Wallet, _ *banyan.Self) (Wallet, error) {
+	if m.Cents > maxBalance-w.Cents {
+		return Wallet{}, fmt.Errorf("%w of %d cents", ErrWalletFull, int64(maxBalance))
+	}
+	w.Cents += m.Cents
+	return *w, nil
+}
+
+// GetBalance reads a wallet. One that was never used has 0 cents.
+type GetBalance struct{}
+
+// ReadOnly promises that the state does not change.
+func (GetBalance) ReadOnly() bool { return true }
+
+// Call returns the balance.
+func (GetBalance) Call(w *Wallet, _ *banyan.Self) (Wallet, error) { return *w, nil }
