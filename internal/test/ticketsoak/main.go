@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+type config struct {
+	duration  time.Duration
+	hold      time.Duration
+	faults    []string
+	failovers int
+	clients   int
+	seed      uint64
+}
+
+var allFaults = []string{"kill", "killall", "pause", "partition", "drain"}
+
+func main() {
+	var c config
+	flag.DurationVar(&c.duration, "for", 10*time.Minute, "duration of the phase with random faults")
+	flag.DurationVar(&c.hold, "hold", 250*time.Millisecond, "time until an unpaid hold expires; short, to cause refunds")
+	flag.IntVar(&c.failovers, "failovers", 3, "number of kills in the phase without retries")
+	flag.IntVar(&c.clients, "clients", 16, "number of concurrent clients")
+	flag.Uint64Var(&c.seed, "seed", 0, "seed for the schedule of faults; 0 picks one")
+	faults := flag.String("faults", strings.Join(allFaults, ","), "comma-separated faults to inject")
+	flag.Parse()
+	c.seed, c.faults = cmp.Or(c.seed, rand.Uint64N(1e9)+1), strings.Split(*faults, ",")
+	for _, f := range c.faults {
+		if !slices.Contains(allFaults, f) {
+			log.Fatalf("invalid fault %q: use %s", f, strings.Join(allFaults, ", "))
+		}
+	}
+	if c.clients < 1 || flag.NArg() > 0 {
+		log.Fatal("invalid arguments: use at least one client, and only flags")
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	var err error
+	if slices.Contains(c.faults, "partition") && !isolated() {
+		err = runIsolated(ctx)
+	} else {
+		err = run(ctx, c)
+	}
+	stop()
+	if err != nil {
+		log.Fatal("FAIL: ", err)
+	}
+}
+
+func run(ctx context.Context, c config) (err error) {
+	dir, err := os.MkdirTemp("", "ticketsoak")
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%w\nseed %d; logs and data are in %s", err, c.seed, dir)
+			return
+		}
+		err = os.RemoveAll(dir)
+	}()
+	program := filepath.Join(dir, "tickets")
+	build := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/banyan-go/banyan/examples/15-tickets")
+	if out, err := build.CombinedOutput(); err != nil {
+		return fmt.Errorf("build the example: %w\n%s", err, out)
+	}
+	n, err := newNodes(program, dir, c)
+	if err != nil {
+		return err
+	}
+	defer n.close()
+	if err := n.restore(ctx); err != nil {
+		return err
+	}
+	log.Printf("started seed=%d dir=%s", c.seed, dir)
+	s := newShoppers(n.addrs)
+	if err := s.fund(ctx); err != nil {
+		return err
+	}
+	failed := failovers(ctx, c, n, s) // the audit is still of interest after a client error
+	if err := faults(ctx, c, n, s); err != nil {
+		return errors.Join(failed, err)
+	}
+	if err := errors.Join(failed, audit(ctx, n, s)); err != nil {
+		return err
+	}
+	log.Print("PASS")
+	return nil
+}
+
+// failovers kills each node in turn, and fails if a client of another node has to retry.
+func failovers(ctx context.Context, c config, n *nodes, s *shoppers) error {
+	var errs []error
+	for round := range c.failovers {
+		victim := round % nodeCount
+		l := s.start(ctx, c.clients, victim)
+		sleep(ctx, 2*time.Second)
+		n.kill(victim)
+		sleep(ctx, 3*time.Second)
+		if err := l.stop(); err != nil {
+			errs = append(errs, fmt.Errorf("failover from node %s: %w", name(victim), err))
+		}
+		log.Printf("failover killed=%s %v", name(victim), l)
+		if err := n.restore(ctx); err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// faults injects faults in shuffled rounds, so that a short run has each kind.
+func faults(ctx context.Context, c config, n *nodes, s *shoppers) (err error) {
+	random := rand.New(rand.NewPCG(c.seed, 0))
+	l := s.start(ctx, c.clients, anyNode)
+	counts := map[string]int{}
+	defer func() {
+		err = errors.Join(err, l.stop())
+		log.Printf("faults done %v %v", counts, l)
+	}()
+	var round []string
+	for end := time.Now().Add(c.duration); time.Now().Before(end); round = round[1:] {
+		if len(round) == 0 {
+			round = slices.Clone(c.faults)
+			random.Shuffle(len(round), func(i, j int) { round[i], round[j] = round[j], round[i] })
+		}
+		// From 125 ms to 16 s: both shorter and longer than failure detection and leases take.
+		length := min(125*time.Millisecond<<random.IntN(8), c.duration/4)
+		fault, victim := round[0], random.IntN(nodeCount)
+		sleep(ctx, time.Duration(500+random.IntN(2500))*time.Millisecond)
+		log.Printf("%s node=%s for=%v %v", fault, name(victim), length, l)
+		counts[fault]++
+		if err := n.inject(fault, victim); err != nil {
+			return err
+		}
+		sleep(ctx, length)
+		if err := n.restore(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// eventually polls f until it returns nil, and returns its last error after two minutes.
+func eventually(ctx context.Context, interval time.Duration, f func() error) error {
+	for end := time.Now().Add(2 * time.Minute); ctx.Err() == nil; sleep(ctx, interval) {
+		if err := f(); err == nil || time.Now().After(end) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
