@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -27,7 +28,7 @@ type Problem struct {
 //	422  the process has answered with an error, the key was used for another message, or the state is too large
 //	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done.
 //	     If an outbox is full, the response has a Retry-After header
-//	500  the program is wrong: a type is not registered, or JSON cannot have the value
+//	500  the program is wrong: a type is not registered, the destination takes no key, or JSON cannot have the value
 //
 // A handler of HTTP calls it last:
 //
@@ -65,7 +66,7 @@ func outcome(err error) (status int, maybe bool) {
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost):
 		return http.StatusInternalServerError, true
-	case errors.Is(err, banyan.ErrNotRegistered) && errors.Is(err, banyan.ErrNotDelivered):
+	case errors.Is(err, banyan.ErrNotDelivered) && (errors.Is(err, banyan.ErrNotRegistered) || errors.Is(err, errors.ErrUnsupported) && !exited):
 		return http.StatusInternalServerError, false
 	case !exited && errors.Is(err, place.ErrInvalidKey):
 		return http.StatusBadRequest, false
@@ -80,7 +81,7 @@ func outcome(err error) (status int, maybe bool) {
 			return http.StatusServiceUnavailable, true
 		}
 	}
-	if errors.Is(err, place.ErrOutboxFull) {
+	if _, repeatable := errors.AsType[*turn.Temporary](err); repeatable || errors.Is(err, place.ErrOutboxFull) {
 		return http.StatusServiceUnavailable, false
 	}
 	return http.StatusUnprocessableEntity, false

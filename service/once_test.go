@@ -40,7 +40,13 @@ type till struct {
 
 type deposit struct{ Cents, NoteSize int }
 
+// conflicted is the size of a note for which a deposit fails with a temporary error.
+const conflicted = -1
+
 func (m deposit) Call(t *till, _ *banyan.Self) (int, error) {
+	if m.NoteSize == conflicted {
+		return 0, db.ErrConflict
+	}
 	t.Cents, t.Note = t.Cents+m.Cents, make([]byte, m.NoteSize)
 	return t.Cents, nil
 }
@@ -70,6 +76,8 @@ func TestOnce(t *testing.T) {
 			{[]string{`k`, `k`}, one, 400, "Idempotency-Key"},
 			{[]string{strings.Repeat("k", maxKey+1)}, one, 400, "Idempotency-Key"},
 			{[]string{`large`}, deposit{1, 5 << 20}, 422, "too large"},
+			{[]string{`busy`}, deposit{1, conflicted}, 503, `"maybe":false`},
+			{nil, deposit{1, conflicted}, 422, "overtaken"},
 			{[]string{strings.Repeat("k", maxKey)}, one, 200, "4"},
 		} {
 			r, w := httptest.NewRequest("POST", "/", nil), httptest.NewRecorder()
@@ -109,6 +117,7 @@ func TestAnswerForKeysAndLimits(t *testing.T) {
 		check(&banyan.ProcessError{Reason: c.err}, 503, false, c.retryAfter)
 		check(&banyan.ProcessError{Reason: c.err, Delivered: true}, 503, true, c.retryAfter)
 	}
+	check(fmt.Errorf("%w: %w", errors.ErrUnsupported, banyan.ErrNotDelivered), 500, false, "")
 	// The released statuses of errors that a handler passes on.
 	for _, err := range []error{banyan.ErrTimeout, banyan.ErrNoConnection, context.Canceled, db.ErrNoQuorum, db.ErrUnknown, place.ErrStale} {
 		check(banyan.Nested(err), 503, true, "")
