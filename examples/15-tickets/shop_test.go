@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -233,9 +232,9 @@ func TestLatePaymentIsRefunded(t *testing.T) {
 	}, shop(mailer, 4*time.Second)...)
 }
 
-// sample makes EveryCrash crash only a few of the steps, unless the slow tests run.
+// sample limits EveryCrash to a few steps, because each takes a second. BANYAN_CRASH_RUNS=100 covers all.
 func sample(t *testing.T) {
-	if !needs.All() && os.Getenv("BANYAN_CRASH_RUNS") == "" {
+	if os.Getenv("BANYAN_CRASH_RUNS") == "" {
 		t.Setenv("BANYAN_CRASH_RUNS", "4")
 	}
 }
