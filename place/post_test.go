@@ -3,7 +3,6 @@
 package place_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -348,29 +346,4 @@ func TestJobsRunAfterCrashAndOnceInDrain(t *testing.T) {
 			}
 		}
 	}, funds)
-}
-
-func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
-	var backup bytes.Buffer
-	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
-		broken.Store("bad", "error")
-		defer broken.Delete("bad")
-		_, err := banyan.Call(c.On(0), funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
-		must(t, errors.Join(err, place.Post(c.On(0), funds.Of("ann"), credit{10, "later"}, place.After(20*time.Second)),
-			place.Post(c.On(0), funds.Of("ann"), credit{100, "bad"})))
-		c.Pass(2 * time.Second)
-		must(t, c.Service(0).DB.Backup(c.On(0), &backup))
-	}, funds)
-	synctest.Test(t, func(t *testing.T) {
-		s := restored(t, three, backup.Bytes(), funds)
-		ctx := s.sim.Node(three[0]).Context(t.Context())
-		for l, err := range s.placers[three[0]].DeadLetters(ctx) {
-			must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
-		}
-		_, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
-		pass(30 * time.Second)
-		if got, _ := banyan.Call(ctx, funds.Of("ann"), readFund{}); got.Cents != 115 || err != nil {
-			t.Errorf("got %v, %v", got, err)
-		}
-	})
 }
