@@ -18,7 +18,7 @@ import (
 //	service.Answer(w, cart, err)
 //
 // The key has 1 to 255 printable ASCII characters. It is either a quoted string, as in RFC 8941, or bare, without
-// quotes and commas. Both forms name the same key. Without the header the call has no key. If the header is empty,
+// quotes and commas. Both forms name the same key. If the header is missing or empty, the call has no key. If it is
 // malformed, too long or repeated, the call fails with [place.ErrInvalidKey], for which [Answer] responds with 400.
 //
 // A key is scoped to the entity or singleton that is called, and covers one message to it. Authorize the request before
@@ -53,7 +53,7 @@ var (
 	unescape  = strings.NewReplacer(`\"`, `"`, `\\`, `\`)
 )
 
-// idempotencyKey returns the key, or "" if there is no header. It reports false if the header is invalid.
+// idempotencyKey returns the key, or "" if there is none. It reports false if the header is invalid.
 func idempotencyKey(h http.Header) (key string, ok bool) {
 	values := h.Values("Idempotency-Key")
 	if len(values) != 1 {
@@ -68,5 +68,5 @@ func idempotencyKey(h http.Header) (key string, ok bool) {
 		}
 		key = unescape.Replace(m[1])
 	}
-	return key, key != "" && len(key) <= maxKey
+	return key, len(key) <= maxKey
 }

@@ -23,7 +23,7 @@ func TestIdempotencyKey(t *testing.T) {
 		`a\b`: `a\b`, `"a\\b"`: `a\b`, `"\\\""`: `\"`, `"k";a;b=1.5; c="x;y";d=?1;e=:aGk=:;f=t/1`: "k",
 		longest: longest, `"` + longest + `"`: longest,
 		// Invalid:
-		``: "", `""`: "", `"`: "", `"k`: "", `k"`: "", `"k"x`: "", `"k\"`: "", `"\n"`: "", `"k";`: "", `"k";a=`: "",
+		`"`: "", `"k`: "", `k"`: "", `"k"x`: "", `"k\"`: "", `"\n"`: "", `"k";`: "", `"k";a=`: "",
 		`a, b`: "", `"a", "b"`: "", `"a";p=1, "b"`: "", "é": "", `"é"`: "", "a\tb": "", "a\x7f": "", "\xff": "", "\"k\"\n": "",
 		longest + "k": "", `"` + longest + `k"`: "",
 	} {
@@ -66,13 +66,13 @@ func TestOnce(t *testing.T) {
 			status  int
 			body    string
 		}{
-			{nil, one, 200, "1"},
-			{nil, one, 200, "2"},
+			{nil, deposit{}, 200, "0"},
+			{[]string{``}, one, 200, "1"},
+			{[]string{``}, one, 200, "2"},
 			{[]string{`"k"`}, one, 200, "3"},
 			{[]string{`k`}, one, 200, "3"},
 			{[]string{`k`}, deposit{Cents: 2}, 422, "another message"},
 			{[]string{`"k`}, one, 400, "Idempotency-Key"},
-			{[]string{``}, one, 400, "Idempotency-Key"},
 			{[]string{`k`, `k`}, one, 400, "Idempotency-Key"},
 			{[]string{strings.Repeat("k", maxKey+1)}, one, 400, "Idempotency-Key"},
 			{[]string{`large`}, deposit{1, 5 << 20}, 422, "too large"},

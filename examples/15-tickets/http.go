@@ -33,7 +33,7 @@ func create(r *http.Request) (Create, error) {
 	if in.err != nil {
 		return Create{}, in.err
 	}
-	return banyan.Call(r.Context(), events.Of(event), Create{int(seats), price}, once(r))
+	return banyan.Call(r.Context(), events.Of(event), Create{int(seats), price}, service.Once(r))
 }
 
 func buy(r *http.Request) (Order, error) {
@@ -44,7 +44,7 @@ func buy(r *http.Request) (Order, error) {
 	if in.err != nil {
 		return Order{}, in.err
 	}
-	return banyan.Call(r.Context(), events.Of(event), Buy{int(seat), wallet}, once(r))
+	return banyan.Call(r.Context(), events.Of(event), Buy{int(seat), wallet}, service.Once(r))
 }
 
 func deposit(r *http.Request) (Wallet, error) {
@@ -54,7 +54,7 @@ func deposit(r *http.Request) (Wallet, error) {
 	if in.err != nil {
 		return Wallet{}, in.err
 	}
-	return banyan.Call(r.Context(), wallets.Of(wallet), Deposit{cents}, once(r))
+	return banyan.Call(r.Context(), wallets.Of(wallet), Deposit{cents}, service.Once(r))
 }
 
 // sales ignores Idempotency-Key, as balance does. A read is safe to repeat, and a stored reply would be stale.
@@ -80,9 +80,6 @@ func balance(r *http.Request) (Wallet, error) {
 	return banyan.Call(r.Context(), wallets.Of(wallet), GetBalance{})
 }
 
-// once makes the repeat of a request return the first reply.
-func once(r *http.Request) banyan.CallOption { return place.Once(r.Header.Get("Idempotency-Key")) }
-
 var errInvalid = errors.New("invalid")
 
 // input validates the parameters of a request, and keeps the first error.
@@ -106,13 +103,11 @@ func (in *input) key(name, text string) string {
 // statuses has the errors that prove that a request had no effect.
 var statuses = map[error]int{
 	errInvalid:          http.StatusBadRequest,
-	place.ErrInvalidKey: http.StatusBadRequest,
 	ErrNoEvent:          http.StatusNotFound,
 	ErrNoSeat:           http.StatusNotFound,
 	ErrExists:           http.StatusConflict,
 	ErrTaken:            http.StatusUnprocessableEntity,
 	ErrWalletFull:       http.StatusUnprocessableEntity,
-	place.ErrKeyReused:  http.StatusUnprocessableEntity,
 	place.ErrOutboxFull: http.StatusServiceUnavailable,
 }
 
