@@ -38,12 +38,18 @@ type stampedCall struct {
 	waiters  []turn.Stamped
 }
 
+func (c *stampedCall) keepUntil(t time.Time) {
+	if t.After(c.expires) {
+		c.expires = t
+	}
+}
+
 // An outcome begins with one of these.
 const (
 	outcomeValue   = 'v'
 	outcomeError   = 'e'
 	outcomeUnknown = '?' // the reply was deferred, or could not be stored
-	// outcomeRetry is never stored: it marks a temporary error of a call with a key.
+	// outcomeRetry marks a temporary error. It is stored only if the turn had an effect, which needs Saved.
 	outcomeRetry = 'r'
 )
 
@@ -118,6 +124,13 @@ func (a *activation) resume(text string) {
 
 func (a *activation) serve(c *stampedCall) {
 	a.cause = &cause{id: func() string { return c.receiptID() + c.digest }, until: c.expires}
+	if c.sort == stampOnce {
+		a.cause.outlast = func(t time.Time) {
+			a.mu.Lock()
+			defer a.mu.Unlock()
+			c.keepUntil(t)
+		}
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.served = append(a.served, c)
@@ -267,6 +280,9 @@ func (a *activation) settle(c *stampedCall, effect bool, changes *receipts) (rep
 		delete(a.deferred, c.receiptID())
 	}
 	a.served = slices.DeleteFunc(a.served, func(served *stampedCall) bool { return served == c })
+	if c.sort == stampOnce { // the retention counts from the reply
+		c.keepUntil(time.Now().Add(a.d.keepsReceipts()))
+	}
 	if effect = effect || c.recorded; !c.inRecord && (effect || c.sort == stampOnce && c.outcome[0] != outcomeRetry) {
 		changes.add(c, c.outcome)
 	}
@@ -354,9 +370,13 @@ func (r replayed) Send() {
 // temporary are the errors of a handler after which a repeat with the same key runs it again.
 var temporary = []error{banyan.ErrTimeout, banyan.ErrNoProcess, banyan.ErrNoConnection, banyan.ErrMailboxFull, banyan.ErrNodeBusy,
 	banyan.ErrNodeStopped, banyan.ErrShutdown, banyan.ErrKilled, context.Canceled, context.DeadlineExceeded, db.ErrNoQuorum,
-	db.ErrConflict, db.ErrUnknown, db.ErrClosed, ErrNowhere, ErrStale, ErrOutboxFull}
+	db.ErrConflict, db.ErrUnknown, db.ErrClosed, ErrNowhere, ErrStale, ErrOutboxFull,
+	banyan.ErrNotRegistered, errors.ErrUnsupported} // the next release may fix these
 
 func isTemporary(err error) bool {
+	if nested, ok := errors.AsType[*banyan.NestedError](err); ok && errors.Is(nested.Err, banyan.ErrNotDelivered) {
+		return true
+	}
 	return slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) })
 }
 

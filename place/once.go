@@ -134,7 +134,8 @@ func (s *stamp) receiptID() string {
 // ticket implements turn.Ticket.
 type ticket struct {
 	stamp
-	lane *callLane // of a numbered call
+	lane       *callLane // of a numbered call
+	repeatable bool      // it has a key, and a turn that fails has no effect
 }
 
 func (t *ticket) Stamp(resent bool) string {
@@ -152,7 +153,7 @@ func (t *ticket) End() {
 }
 
 func (t *ticket) Explain(err error) error {
-	if t.sort != stampOnce || errors.Is(err, banyan.ErrNotDelivered) || errors.Is(err, banyan.ErrDied) || !isTemporary(err) {
+	if !t.repeatable || errors.Is(err, banyan.ErrNotDelivered) || errors.Is(err, banyan.ErrDied) || !isTemporary(err) {
 		return err
 	}
 	return &turn.Temporary{Err: err}
@@ -235,7 +236,9 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 	}
 	if sender, _ := hooks.Sender(ctx).(*activation); sender != nil && sender.cause != nil {
 		t := &ticket{stamp: sender.cause.derive(sender.name, to.name(), messageName(reflect.TypeOf(query)))}
-		t.ttl = max(t.ttl, time.Until(deadline)+clockSkew)
+		if t.ttl = max(t.ttl, time.Until(deadline)+clockSkew); sender.cause.outlast != nil {
+			sender.cause.outlast(time.Now().Add(t.ttl + clockSkew))
+		}
 		if content, err := codec.Content(reflect.ValueOf(query), false); err == nil { // else it is not compared
 			t.digest = digestOf(string(content))
 		}
@@ -259,7 +262,8 @@ func onceTicket(to target, query any, key string, deadline time.Time) (turn.Tick
 	if err != nil {
 		return nil, fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)
 	}
-	return &ticket{stamp: stamp{sort: stampOnce, id: key, ttl: time.Until(deadline), digest: digestOf(messageName(v.Type()), string(content))}}, nil
+	s := stamp{sort: stampOnce, id: key, ttl: time.Until(deadline), digest: digestOf(messageName(v.Type()), string(content))}
+	return &ticket{stamp: s, repeatable: to.d.saving == transactional}, nil
 }
 
 // messageName is the same in all builds for a registered message.
@@ -284,6 +288,9 @@ type cause struct {
 	id    func() string
 	until time.Time      // a repeat may come
 	calls map[string]int // made so far, by destination and type of message
+	// outlast keeps the receipt of a call with a key until those of its nested calls have expired. Otherwise a new use
+	// of the key would skip them. It is nil for other causes.
+	outlast func(time.Time)
 }
 
 func (c *cause) derive(from, to, message string) stamp {

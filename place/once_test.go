@@ -117,8 +117,9 @@ func TestKilledHolderCostsAPause(t *testing.T) {
 	var want, maybe int
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 		want, maybe = 0, 0
+		caller := (c.Where(funds, "ann") + 1) % 3
 		for _, m := range []deposit{{Cents: 1, Via: "bob"}, {Cents: 10, Notes: 1000}} {
-			ctx := c.On(0)
+			ctx := c.On(caller)
 			switch s, err := banyan.Call(ctx, funds.Of("ann"), m, banyan.Timeout(time.Minute)); {
 			case err == nil && (s.Cents != want+m.Cents || len(s.Notes) != m.Notes):
 				t.Errorf("the reply has %d cents and %d notes", s.Cents, len(s.Notes))

@@ -18,6 +18,7 @@ func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaratio
 
 const (
 	defaultAttempts = 20
+	storedAttempts  = 4 // from this one on, the failures of a post are counted in its row, and survive a move
 	firstItemRetry  = 100 * time.Millisecond
 	lastItemRetry   = time.Minute
 	// lastUnreachedRetry is the longest pause after an attempt that did not reach the handler.
@@ -158,6 +159,11 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 	if c.failed(p, err, to.maxAttempts()) {
 		c.replace(p, p.Dead())
 		return 0
+	}
+	if p.Attempts >= storedAttempts {
+		stored := make(chan error, 1)
+		c.t.store.Move(nil, []store.Queued{p.Queued}, func(err error) { stored <- err })
+		<-stored // if it fails, the next holder makes one more attempt
 	}
 	if errors.Is(err, banyan.ErrNotDelivered) && p.Attempts < to.maxAttempts()/2 { // a failover must not delay it for long
 		return backoff(p.Attempts, firstItemRetry, lastUnreachedRetry)

@@ -63,10 +63,12 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 // outcome is the status for an error, and whether what was asked for may have been done.
 func outcome(err error) (status int, maybe bool) {
 	_, exited := errors.AsType[*banyan.ProcessError](err) // its reason may be the fault of another message
+	_, repeatable := errors.AsType[*turn.Temporary](err)
+	mistake := errors.Is(err, banyan.ErrNotRegistered) || errors.Is(err, errors.ErrUnsupported) && !exited
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost):
 		return http.StatusInternalServerError, true
-	case errors.Is(err, banyan.ErrNotDelivered) && (errors.Is(err, banyan.ErrNotRegistered) || errors.Is(err, errors.ErrUnsupported) && !exited):
+	case mistake && (repeatable || errors.Is(err, banyan.ErrNotDelivered)):
 		return http.StatusInternalServerError, false
 	case !exited && errors.Is(err, place.ErrInvalidKey):
 		return http.StatusBadRequest, false
@@ -81,7 +83,7 @@ func outcome(err error) (status int, maybe bool) {
 			return http.StatusServiceUnavailable, true
 		}
 	}
-	if _, repeatable := errors.AsType[*turn.Temporary](err); repeatable || errors.Is(err, place.ErrOutboxFull) {
+	if repeatable || errors.Is(err, place.ErrOutboxFull) {
 		return http.StatusServiceUnavailable, false
 	}
 	return http.StatusUnprocessableEntity, false
