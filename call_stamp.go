@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/banyan-go/banyan/internal/turn"
 )
@@ -54,7 +53,11 @@ func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[
 		return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
 	}
 	defer t.End()
-	if r, err = callAttempts[S, R](ctx, n, via, q, append(slices.Clip(opts), &callStamp{}), until, t); err != nil {
+	last := &struct { // one allocation for the usual call
+		stamp callStamp
+		opts  [2]CallOption
+	}{}
+	if r, err = callAttempts[S, R](ctx, n, via, q, append(append(last.opts[:0], opts...), &last.stamp), until, t); err != nil {
 		err = t.Explain(err)
 	}
 	return r, err

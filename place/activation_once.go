@@ -29,6 +29,7 @@ type stampedCall struct {
 	stamp
 	text    string // the encoded stamp
 	expires time.Time
+	cause   cause
 
 	// Guarded by activation.mu.
 	reply    turn.Stamped // nil until it is answered
@@ -52,6 +53,8 @@ const (
 	// outcomeRetry marks a temporary error. It is stored only if the turn had an effect, which needs Saved.
 	outcomeRetry = 'r'
 )
+
+var unknownOutcome = []byte{outcomeUnknown}
 
 const (
 	maxOutcome       = 1 << 20
@@ -123,14 +126,8 @@ func (a *activation) resume(text string) {
 }
 
 func (a *activation) serve(c *stampedCall) {
-	a.cause = &cause{id: func() string { return c.receiptID() + c.digest }, until: c.expires}
-	if c.sort == stampOnce {
-		a.cause.outlast = func(t time.Time) {
-			a.mu.Lock()
-			defer a.mu.Unlock()
-			c.keepUntil(t)
-		}
-	}
+	c.cause = cause{call: c, until: c.expires}
+	a.cause = &c.cause
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.served = append(a.served, c)
@@ -259,8 +256,8 @@ func (a *activation) encodeReplies(next *store.Record, all bool) {
 		inRecord := c.sort == stampNumbered && next != nil && next.Exists && len(outcome) <= maxInlineOutcome &&
 			len(next.Data) < maxOutcome && next.Calls.Size() < maxInlineCalls
 		if inRecord {
-			next.Calls = next.Calls.With(store.Caller{ID: c.caller, Window: c.window, Expires: storedTime(c.expires),
-				Replies: []store.Reply{{Seq: c.seq, Outcome: outcome}}}, time.Now().UnixMicro())
+			next.Calls = next.Calls.With(store.Caller{ID: c.caller, Window: c.window, Expires: storedTime(c.expires)},
+				store.Reply{Seq: c.seq, Outcome: outcome}, time.Now().UnixMicro())
 		}
 		a.mu.Lock()
 		c.outcome, c.inRecord = outcome, inRecord
@@ -306,7 +303,7 @@ func (a *activation) postpone(effect bool, changes *receipts) {
 		}
 		if a.deferred[c.receiptID()] = c; effect {
 			c.recorded = true
-			changes.add(c, []byte{outcomeUnknown})
+			changes.add(c, unknownOutcome)
 		}
 	}
 	clear(a.served)
@@ -325,7 +322,7 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 	receipt := store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Outcome: outcome}
 	first := len(r.list) == 0 && len(outcome) <= maxInlineOutcome // store.MaxCommit leaves that much
 	if !first && r.entry.ReceiptSize(receipt) > r.room/2 {
-		if receipt.Outcome = []byte{outcomeUnknown}; c.recorded && c.reply != nil { // that is stored already
+		if receipt.Outcome = unknownOutcome; c.recorded && c.reply != nil { // that is stored already
 			return
 		}
 	}
@@ -338,7 +335,7 @@ func erasedCalls(calls store.Calls) (list []store.Receipt) {
 	for _, caller := range calls {
 		for _, r := range caller.Replies {
 			if s := (stamp{sort: stampNumbered, caller: caller.ID, seq: r.Seq}); caller.Expires > time.Now().UnixMicro() {
-				list = append(list, store.Receipt{ID: s.receiptID(), Expires: caller.Expires, Outcome: []byte{outcomeUnknown}})
+				list = append(list, store.Receipt{ID: s.receiptID(), Expires: caller.Expires, Outcome: unknownOutcome})
 			}
 		}
 	}
@@ -381,11 +378,12 @@ func isTemporary(err error) bool {
 }
 
 func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer to the reply
-	outcome = []byte{outcomeUnknown}
+	outcome = unknownOutcome
 	_ = guard.Call(func() { // a method of the value or of the error may panic
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
 		if err != nil {
-			kind, v = outcomeError, reflect.ValueOf(&err)
+			answer := err
+			kind, v = outcomeError, reflect.ValueOf(&answer)
 			if isTemporary(err) {
 				kind = outcomeRetry
 			}
@@ -393,7 +391,7 @@ func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer
 		t, failed := codec.ValueType(v.Type().Elem())
 		var data []byte
 		if failed == nil {
-			data, failed = t.Append([]byte{kind}, v.Elem())
+			data, failed = t.Append(append(make([]byte, 0, 16), kind), v.Elem())
 		}
 		if failed != nil {
 			data, failed = etf.Append([]byte{kind}, v.Interface())

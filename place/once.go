@@ -236,8 +236,12 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 	}
 	if sender, _ := hooks.Sender(ctx).(*activation); sender != nil && sender.cause != nil {
 		t := &ticket{stamp: sender.cause.derive(sender.name, to.name(), messageName(reflect.TypeOf(query)))}
-		if t.ttl = max(t.ttl, time.Until(deadline)+clockSkew); sender.cause.outlast != nil {
-			sender.cause.outlast(time.Now().Add(t.ttl + clockSkew))
+		t.ttl = max(t.ttl, time.Until(deadline)+clockSkew)
+		if outer := sender.cause.call; outer != nil && outer.sort == stampOnce {
+			// If the key expired before this call's receipt, a new use of the key would skip the call.
+			sender.mu.Lock()
+			outer.keepUntil(time.Now().Add(t.ttl + clockSkew))
+			sender.mu.Unlock()
 		}
 		if content, err := codec.Content(reflect.ValueOf(query), false); err == nil { // else it is not compared
 			t.digest = digestOf(string(content))
@@ -285,12 +289,17 @@ func digestOf(parts ...string) string {
 
 // cause is the call or post that a turn handles. If that is repeated after a crash, so are the calls of its handler.
 type cause struct {
-	id    func() string
+	call  *stampedCall   // nil for a post
+	post  string         // its id
 	until time.Time      // a repeat may come
 	calls map[string]int // made so far, by destination and type of message
-	// outlast keeps the receipt of a call with a key until those of its nested calls have expired. Otherwise a new use
-	// of the key would skip them. It is nil for other causes.
-	outlast func(time.Time)
+}
+
+func (c *cause) id() string {
+	if c.call != nil {
+		return c.call.receiptID() + c.call.digest
+	}
+	return c.post
 }
 
 func (c *cause) derive(from, to, message string) stamp {

@@ -52,9 +52,9 @@ func (c Calls) Find(id, seq uint64) (outcome []byte, ended bool) {
 	return nil, false
 }
 
-// With returns c with the single reply of call added, and without what has ended or expired.
-func (c Calls) With(call Caller, now int64) Calls {
-	next := make(Calls, 0, len(c)+1)
+// With returns c with a reply to call added, and without what has ended or expired. call has no replies.
+func (c Calls) With(call Caller, reply Reply, now int64) Calls {
+	next := make(Calls, 0, len(c))
 	for _, old := range c {
 		if old.ID != call.ID {
 			if old.Expires > now {
@@ -62,17 +62,21 @@ func (c Calls) With(call Caller, now int64) Calls {
 			}
 			continue
 		}
-		replies := make([]Reply, 0, len(old.Replies)+1)
-		for _, r := range old.Replies {
+		open := old.Replies
+		for len(open) > 0 && call.Ended(open[0].Seq) {
+			open = open[1:]
+		}
+		call.Replies, call.Expires = make([]Reply, 0, len(open)+1), max(old.Expires, call.Expires)
+		for _, r := range open {
 			if !call.Ended(r.Seq) {
-				replies = append(replies, r)
+				call.Replies = append(call.Replies, r)
 			}
 		}
-		call.Replies, call.Expires = append(replies, call.Replies...), max(old.Expires, call.Expires)
 		if old.Floor > call.Floor {
 			call.Window = old.Window
 		}
 	}
+	call.Replies = append(call.Replies, reply)
 	return append(next, call)
 }
 
@@ -101,7 +105,7 @@ func (c Calls) encode() []byte {
 	if len(c) == 0 {
 		return nil
 	}
-	b := make([]byte, 0, c.Size())
+	b := make([]byte, 0, c.Size()/2) // Size assumes the longest numbers
 	for _, caller := range c {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, caller.ID), uint64(caller.Expires))
 		b = binary.AppendUvarint(AppendWindow(b, caller.Window), uint64(len(caller.Replies)))
