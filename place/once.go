@@ -56,10 +56,7 @@ const (
 )
 
 func (d *declaration) keepsReceipts() time.Duration {
-	if d.retention > 0 {
-		return d.retention
-	}
-	return defaultRetention
+	return positiveOr(d.retention, defaultRetention)
 }
 
 // stamp identifies a call in one of three ways:

@@ -33,10 +33,10 @@ const (
 )
 
 func (d *declaration) maxAttempts() int {
-	if d == nil || d.attempts <= 0 {
+	if d == nil {
 		return defaultAttempts
 	}
-	return d.attempts
+	return positiveOr(d.attempts, defaultAttempts)
 }
 
 type routeID struct{ from, to, key string }
