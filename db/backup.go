@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,8 @@ const (
 	backupHead = "banyan db backup 1\n"
 	// backupHeadShards has the same frames. It marks a backup of version 2, whose entities older builds would not find.
 	backupHeadShards = "banyan db backup 2\n"
+	// backupHeadSplits marks one of version 3, in which shards may have been split.
+	backupHeadSplits = "banyan db backup 3\n"
 	frameTable       = 'T' // name(string) definition: the rows behind it are of that table
 	frameRows        = 'R' // of each row: slot(2), and key and value with their lengths(4)
 	frameEnd         = 'E' // tables(8) rows(8)
@@ -30,6 +33,9 @@ const (
 	backupMost       = 64 << 20
 	backupWords      = "banyan db backup"
 )
+
+// backupHeads are by the database's version.
+var backupHeads = []string{backupHead, backupHead, backupHeadShards, backupHeadSplits}
 
 // ErrBackup: what was given is not a whole backup, or not one that this build reads. Nothing was restored.
 var ErrBackup = errors.New("not a backup that can be restored")
@@ -104,11 +110,8 @@ func (d *DB) Backup(ctx context.Context, w io.Writer) error {
 	if err == nil {
 		version, err = versionTable.Get(tx, versionKey)
 	}
-	if head := backupHead; err == nil {
-		if version.Now >= txn.VersionShards {
-			head = backupHeadShards
-		}
-		_, err = io.WriteString(buffered, head)
+	if err == nil {
+		_, err = io.WriteString(buffered, backupHeads[min(version.Now, newestVersion)])
 	}
 	touched := time.Now()
 	for _, t := range tables {
@@ -120,7 +123,7 @@ func (d *DB) Backup(ctx context.Context, w io.Writer) error {
 		}
 		ref := t.def.ref(t.name)
 		var bad error
-		err = tx.rows(ref.ranges(), false, func(key, value []byte) bool {
+		err = tx.rows(ref.ranges(tx.layout()), false, func(key, value []byte) bool {
 			if bad = b.row(binary.BigEndian.Uint16(key[1:])-ref.class.Base(), key[txn.PrefixLen:], value); bad == nil && time.Since(touched) > touchEvery {
 				touched, bad = time.Now(), tx.touch()
 			}
@@ -146,22 +149,25 @@ func (d *DB) freeze(ctx context.Context) (*Tx, error) {
 	if d.version() < txn.VersionHolds {
 		return nil, fmt.Errorf("%w: not all nodes can hold still for a moment yet: see Upgrade", ErrOldBuild)
 	}
-	groups, err := d.madeGroups(ctx)
-	for attempt := 0; err == nil; attempt++ {
-		tx := &Tx{db: d, ctx: ctx, readOnly: true, still: groups}
-		held, err := tx.openStill()
+	for attempt := 0; ; attempt++ {
+		tx := &Tx{db: d, ctx: ctx, readOnly: true}
+		groups, err := d.madeGroups(ctx)
+		held := false
+		if err == nil && !slices.ContainsFunc(tx.layout().Groups(txn.Disk), func(g uint64) bool { return !slices.Contains(groups, g) }) {
+			tx.still = groups
+			held, err = tx.openStill()
+		}
 		if err == nil && held {
 			return tx, nil
 		}
 		tx.end()
-		if err == nil {
+		if err == nil || errors.Is(err, errSplitting) {
 			err = d.pause(ctx, attempt)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return nil, err
 }
 
 // touch uses the views of all parts: one that nobody uses for long is closed.
@@ -216,7 +222,7 @@ func (d *DB) Restore(ctx context.Context, r io.Reader) error {
 
 func (d *DB) restore(ctx context.Context, r io.Reader) error {
 	head := make([]byte, len(backupHead))
-	if _, err := io.ReadFull(r, head); err != nil || string(head) != backupHead && string(head) != backupHeadShards {
+	if _, err := io.ReadFull(r, head); err != nil || !slices.Contains(backupHeads, string(head)) {
 		if strings.HasPrefix(string(head), backupWords) {
 			return fmt.Errorf("%w: it was written by a newer build", ErrBackup)
 		}
@@ -250,8 +256,8 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(staged)) || binary.BigEndian.Uint64(data[8:]) != rows {
 				return fmt.Errorf("%w: it has %d tables and %d rows, and its end says otherwise", ErrBackup, len(staged), rows)
 			}
-			if string(head) == backupHeadShards {
-				if err := d.Upgrade(ctx); err != nil {
+			if version := slices.Index(backupHeads, string(head)); version > txn.VersionFirst {
+				if err := d.upgradeTo(ctx, version); err != nil {
 					return err
 				}
 			}
@@ -310,7 +316,7 @@ func (tx *Tx) absent(name string) error {
 
 // restoreRows writes the rows of a frame, a transaction for each group.
 func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uint64, err error) {
-	writes := map[uint64][]txn.Write{}
+	writes, layout := map[uint64][]txn.Write{}, d.layout.get()
 	cut := func() (b []byte) {
 		if len(data) < 4 || uint64(len(data)-4) < uint64(binary.BigEndian.Uint32(data)) {
 			err, data = ErrBackup, nil
@@ -334,21 +340,20 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uin
 			slot = txn.TableSlot(ref.class, ref.id)
 		}
 		w := txn.Write{Key: append(txn.Prefix(slot, ref.id), key...), Value: value}
-		writes[txn.GroupOfSlot(slot)] = append(writes[txn.GroupOfSlot(slot)], w)
+		writes[layout.GroupOfSlot(slot)] = append(writes[layout.GroupOfSlot(slot)], w)
 	}
-	for group, list := range writes {
+	for _, list := range writes {
 		if err != nil {
 			break
 		}
 		err = inHalves(list, func(part []txn.Write) error {
 			return d.Update(ctx, func(tx *Tx) error {
-				err := tx.use(ref, group)
 				for _, w := range part {
-					if err == nil {
-						err = tx.write(w)
+					if err := errors.Join(tx.use(ref, tx.layout().GroupOf(w.Key)), tx.write(w)); err != nil {
+						return err
 					}
 				}
-				return err
+				return nil
 			})
 		})
 	}

@@ -47,8 +47,9 @@ type DB struct {
 
 	clock   func() time.Duration // goes on while the machine sleeps
 	names   nameCache
-	leasing sync.Mutex       // guards leases
-	leases  *liveness.Keeper // nil until they are of use: see lease
+	leasing sync.Mutex                      // guards leases
+	leases  *liveness.Keeper                // nil until they are of use: see lease
+	keeper  atomic.Pointer[liveness.Keeper] // leases, for those who must not wait for leasing
 	downs   listeners[[]Down]
 	news    chan struct{} // for leases: the meta group, or who is there, may have changed; has room for one
 
@@ -140,16 +141,22 @@ func (d *DB) startRAM(c host.Config, t host.Transport) error {
 // newCore makes the core of a host on stores.
 func (d *DB) newCore(c host.Config, on *running) (*host.Core, error) {
 	c.Log, c.State, c.Rand, c.Epoch = on.log, on.state, newRand(), uint64(max(time.Now().Unix(), 0))
+	c.Level = d.layout.learn
 	return host.New(c)
 }
 
 // groups are those that a database has from its beginning.
 func groups() []uint64 { return append(txn.Meta.Groups(), txn.Disk.Groups()...) }
 
+// layoutGroups are those, and the groups that are known to have split off.
+func (d *DB) layoutGroups() []uint64 {
+	return append(txn.Meta.Groups(), d.layout.get().Groups(txn.Disk)...)
+}
+
 // allGroups are those that it may have.
 func allGroups() (list []uint64) {
 	for _, c := range txn.Classes() {
-		list = append(list, c.Groups()...)
+		list = append(list, txn.Uniform(txn.MaxLevel).Groups(c)...)
 	}
 	return list
 }
@@ -297,6 +304,7 @@ func (d *DB) shard(group uint64) (shard, error) {
 func (d *DB) Close() error {
 	d.closing.Do(func() {
 		if d.member != nil {
+			d.member.linger()
 			d.member.farewell()
 		}
 		d.endLease()

@@ -22,6 +22,7 @@ type engine struct {
 	now atomic.Pointer[running]
 	// copies are in memory what dirty reads read: of tables on the disk those that are stored as DiskRAM, of tables in memory all.
 	copies *copies
+	layout knownLayout
 }
 
 // running is a host, nil until it is started, and its stores. When these have failed others take its place; see revive.

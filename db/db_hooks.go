@@ -23,6 +23,13 @@ func init() {
 		Narrow:          func(tx *Tx) { tx.narrow = true },
 		Reached:         reached,
 		ResolvePrepared: resolvePrepared,
+		CanSplit:        func(d *DB) bool { return d.version() >= txn.VersionSplits },
+		Group:           func(d *DB, slot int) uint64 { return d.layout.get().GroupOfSlot(uint16(slot)) },
+		GroupIn:         func(tx *Tx, slot int) uint64 { return tx.layout().GroupOfSlot(uint16(slot)) },
+		Holders:         groupHolders,
+		SetStopping:     setStopping,
+		CaughtUp:        caughtUp,
+		Removed:         removed,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
 	}
 	dbhook.InMemory = inMemory
@@ -82,10 +89,41 @@ func reached(d *DB, group uint64) uint64 {
 	return 0
 }
 
+func groupHolders(d *DB) map[uint64][]string {
+	if d.member == nil {
+		return nil
+	}
+	return d.member.roster().holders()
+}
+
+func setStopping(d *DB, on bool) {
+	switch m := d.member; {
+	case m == nil || m.phase() == stopped:
+	case on:
+		m.setPhase(stopping)
+	case m.phase() == stopping:
+		m.setPhase(serving)
+	}
+}
+
+func caughtUp(d *DB) error {
+	if d.member == nil {
+		return nil
+	}
+	return d.member.caughtUp()
+}
+
+func removed(d *DB) <-chan struct{} {
+	if d.member == nil {
+		return nil
+	}
+	return d.member.leaving.Done()
+}
+
 func resolvePrepared(ctx context.Context, d *DB) error {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
-	for _, group := range txn.Disk.Groups() {
+	for _, group := range d.layout.get().Groups(txn.Disk) {
 		if err := d.txns().Drain(ctx, group); err != nil {
 			return err
 		}

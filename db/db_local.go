@@ -47,7 +47,7 @@ func eachIn(ctx context.Context, v view, s txn.Scan, f func(stored row) error) e
 
 // inView goes through a table, with the versions of the rows.
 func (t *Table[K, V]) inView(ctx context.Context, v view, f func(r Row[K, V], version uint64)) error {
-	return eachIn(ctx, v, t.ranges()[0], func(stored row) error {
+	return eachIn(ctx, v, t.ranges(unsplit)[0], func(stored row) error {
 		r, err := t.decode(stored.key, stored.value)
 		f(r, stored.version)
 		return err

@@ -26,7 +26,8 @@ func openAtVersion(t *testing.T, version int) *DB {
 // A backup of version 2 has a header that older builds refuse. Restoring it upgrades the database, but only if the
 // backup is complete.
 func TestBackupCarriesVersion(t *testing.T) {
-	for version, header := range map[int]string{txn.VersionHolds: "banyan db backup 1\n", txn.VersionShards: "banyan db backup 2\n"} {
+	for version, header := range map[int]string{txn.VersionHolds: "banyan db backup 1\n", txn.VersionShards: "banyan db backup 2\n",
+		txn.VersionSplits: "banyan db backup 3\n"} {
 		from := openAtVersion(t, version)
 		rows := table[string, int](t, from, "rows")
 		update(t, from, func(tx *Tx) error { return rows.Put(tx, "k", 7) })

@@ -32,7 +32,7 @@ var (
 )
 
 // newestVersion is what this build can read.
-const newestVersion = txn.VersionShards
+const newestVersion = txn.VersionSplits
 
 // upgradeAfter is how long all nodes must have been able to read a version until it is written without anybody's
 // word.
@@ -187,21 +187,23 @@ func versions(tx *Tx, want int) (row versionRow, reads []int, old []string, err 
 // Upgrade lets the database write what this build can read, without waiting for the day that it would wait else
 // after the last node was updated. From then on no node can go back to an older build. ErrOldBuild, with their
 // names, if some nodes cannot read it yet: nothing has changed then.
-func (d *DB) Upgrade(ctx context.Context) error {
+func (d *DB) Upgrade(ctx context.Context) error { return d.upgradeTo(ctx, newestVersion) }
+
+func (d *DB) upgradeTo(ctx context.Context, version int) error {
 	err := d.Update(ctx, func(tx *Tx) error {
-		have, _, old, err := versions(tx, newestVersion)
+		have, _, old, err := versions(tx, version)
 		switch {
-		case err != nil || have.Now >= newestVersion:
+		case err != nil || have.Now >= version:
 			return err
 		case len(old) > 0:
 			return fmt.Errorf("db: %w than this one: update %s first", ErrOldBuild, strings.Join(old, ", "))
 		}
-		return versionTable.Put(tx, versionKey, versionRow{Now: newestVersion})
+		return versionTable.Put(tx, versionKey, versionRow{Now: version})
 	})
 	if err != nil || d.member != nil { // a member marks its directory when it sees the version
 		return err
 	}
-	return d.markFormat(newestVersion)
+	return d.markFormat(version)
 }
 
 // settleVersion is for a database of one process: a new one has the newest version, an older one gets it when it

@@ -26,6 +26,8 @@ type shard interface {
 type view interface {
 	// at is the index of the last entry in it.
 	at() uint64
+	// level is the group's: see txn.Layout.
+	level() uint8
 	// get reads a row; version 0: it is not there. The value belongs to the caller.
 	get(ctx context.Context, key []byte) (row, error)
 	// page reads the first rows of a range, or with backward the last ones, at most max of each slot, and fewer of large ones. The rows belong to the caller.

@@ -67,16 +67,23 @@ func (l *local) view(context.Context, bool) (view, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &localView{group: l.group, snap: snap, index: index}, nil
+	level, err := txn.LevelOf(snap, l.group)
+	if err != nil {
+		return nil, errors.Join(err, snap.Close())
+	}
+	return &localView{group: l.group, snap: snap, index: index, splits: level}, nil
 }
 
 // localView is a snapshot of this process's state store.
 type localView struct {
-	group uint64
-	snap  *pebble.Snapshot
-	it    *pebble.Iterator // made when it is needed, and then moved about
-	index uint64
+	group  uint64
+	snap   *pebble.Snapshot
+	it     *pebble.Iterator // made when it is needed, and then moved about
+	index  uint64
+	splits uint8
 }
+
+func (v *localView) level() uint8 { return v.splits }
 
 func (v *localView) at() uint64 { return v.index }
 

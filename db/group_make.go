@@ -244,7 +244,7 @@ func (m *member) filled(ctx context.Context, c txn.Class) {
 		up, full := m.heard(m.localNodes()), true
 		for _, g := range c.Groups() {
 			st, ok := m.db.engineOf(g).host().Status(g)
-			full = full && (!ok || st.Conf.Joint() || len(st.Conf.Raft.GetVoters()) >= ruleOf(g).Voters(up))
+			full = full && (!ok || st.Conf.Joint() || len(st.Conf.Raft.GetVoters()) >= m.roster().rule(g).Voters(up))
 		}
 		if full || m.db.pause(ctx, attempt+3) != nil {
 			return

@@ -30,49 +30,64 @@ const (
 	stepTime = 10 * time.Second
 )
 
-// tend is the goroutine that keeps an eye on everything, once a tick.
+// restEvery is how often tend looks while both hosts are idle.
+const restEvery = time.Second
+
+func (m *member) wakeTend() {
+	select {
+	case m.awake <- struct{}{}:
+	default:
+	}
+}
+
+// tend is the goroutine that keeps an eye on everything: once a tick while a host is awake.
 func (m *member) tend(ctx context.Context) {
 	k, b := newKeeper(m), &cleanup{m: m, seen: map[uint64]time.Time{}}
 	var nextUpgrade time.Time
-	t := time.NewTicker(tick)
+	t := time.NewTimer(tick)
 	defer t.Stop()
 	leads := map[uint64]*leadership{}
-	var rows []nodeRow
+	var awake <-chan struct{} // nil unless it rests
 	stalled := false
 	for n := 0; ; n++ {
 		select {
 		case <-t.C:
+		case <-awake:
 		case <-ctx.Done():
 			return
 		}
-		if n%placeEvery == 0 {
-			rows = m.localNodes()
-		}
-		m.look(rows)
+		r := m.roster()
+		m.look(r.rows)
+		m.publishProfile(r)
 		was := stalled
 		if stalled = m.db.host().Stalled(); stalled && !was {
 			m.node.Logger().Error("db: a write to the disk hangs; other nodes take over until it ends", "folder", m.db.dir)
 		}
-		if n%placeEvery == 0 {
-			homes := m.place(rows, leads)
-			k.look(rows, homes)
-			b.look(rows)
+		if n%placeEvery == 0 || awake != nil {
+			homes := m.place(r, leads)
+			k.look(r.rows, homes)
+			b.look(r.rows)
 			if now := time.Now(); !now.Before(nextUpgrade) {
 				nextUpgrade = now.Add(upgradeEvery)
-				m.upgrade(rows)
+				m.upgrade(r.rows)
 			}
 			m.dropViews(viewIdle)
 			m.transfers.drop(0, transferIdle)
 		}
+		every := tick
+		if awake = nil; m.db.host().Idle() && m.db.ram.host().Idle() && len(r.rows) > 0 {
+			awake, every = m.awake, restEvery
+		}
+		t.Reset(every - time.Duration(time.Now().UnixNano())%every) // in step with the lease's heartbeats
 	}
 }
 
 // leadership is of a group that is led here.
 type leadership struct {
-	since time.Time
-	use   placement.Use
-	tries int       // to hand over
-	next  time.Time // no further one before it
+	since, looked time.Time
+	use           placement.Use
+	tries         int       // to hand over
+	next          time.Time // no further one before it
 }
 
 // mayHandOver reports whether the group may be handed over now. While it is, it takes no proposals; and if the other replica does not take over, since its
@@ -87,7 +102,7 @@ func (l *leadership) mayHandOver(now time.Time) bool {
 }
 
 // place takes the next step of each group that is led here. It gives back the rows of groups, as it has read them.
-func (m *member) place(rows []nodeRow, known map[uint64]*leadership) map[uint64]homeRow {
+func (m *member) place(r *roster, known map[uint64]*leadership) map[uint64]homeRow {
 	var leads []host.Status
 	for _, e := range m.db.engines() {
 		leads = append(leads, slices.DeleteFunc(e.statuses(), func(st host.Status) bool { return !st.Leading })...)
@@ -105,13 +120,19 @@ func (m *member) place(rows []nodeRow, known map[uint64]*leadership) map[uint64]
 			l = &leadership{since: time.Now()}
 			known[st.Group] = l
 		}
-		l.use.Look(m.number, m.usesOf(st.Group))
-		if m.placeGroup(st, homes[st.Group], rows, l, steps > 0) {
+		uses := m.usesOf(st.Group)
+		for range min(max(time.Since(l.looked)/(placeEvery*tick), 1), restEvery/(placeEvery*tick)) { // as if tend had not rested
+			l.use.Look(m.number, uses)
+			uses = nil
+		}
+		l.looked = time.Now()
+		if m.placeGroup(st, homes[st.Group], r, l, steps > 0) {
 			steps--
 		}
 		if st.Group == txn.MetaGroup {
-			m.judge(rows)
-			m.sayHowMany(rows)
+			m.judge(r.rows)
+			m.sayHowMany(r.rows)
+			m.grow(r)
 		}
 	}
 	return homes
@@ -135,40 +156,15 @@ func (m *member) once(group uint64, f func(ctx context.Context)) {
 	})
 }
 
-// ruleOf says how many replicas a group shall have.
-func ruleOf(group uint64) placement.Rule {
-	c := txn.ClassOf(group)
-	switch {
-	case c == txn.Meta:
-		return placement.Meta
-	case c.Copies() == txn.Everywhere:
-		return placement.Rule{Copies: 3, All: true}
-	}
-	return placement.Rule{Copies: c.Copies()}
-}
-
-// nodesFor are the nodes as places for a group's replicas. One whose newest process has not come so far that it could be a place for groups in memory is none.
-func nodesFor(group uint64, rows []nodeRow) (list []placement.Node) {
-	for _, r := range rows {
-		n := placement.Node{ID: r.number, Store: r.store, State: r.state}
-		if txn.ClassOf(group).InRAM() {
-			if n.Store = r.ram; r.ram == 0 {
-				continue
-			}
-		}
-		list = append(list, n)
-	}
-	return list
-}
-
 // placeGroup takes the next step of a group that is led here. It reports whether that is a change of its members that could have waited, which it begins only if it may.
-func (m *member) placeGroup(st host.Status, home homeRow, rows []nodeRow, l *leadership, may bool) bool {
-	if st.Conf.Joint() {
+func (m *member) placeGroup(st host.Status, home homeRow, r *roster, l *leadership, may bool) bool {
+	if st.Conf.Joint() || txn.ClassOf(st.Group) == txn.Disk && st.Conf.Level > r.layout.Level { // its home is not known yet
 		return false
 	}
 	group, settled := st.Group, time.Since(l.since) >= stayFor
 	e, ram := m.db.engineOf(group), txn.ClassOf(group).InRAM()
 	g := groupOf(st, m.watch.absent(group))
+	g.Rule = r.rule(group)
 	if ram {
 		if home.Epoch != epochOf(st.Replica) {
 			return false
@@ -184,13 +180,11 @@ func (m *member) placeGroup(st host.Status, home homeRow, rows []nodeRow, l *lea
 			e.host().Do(func(c *host.Core) { _ = c.Transfer(group, to) }) // it does not lead any more: as well
 		}
 	}
-	nodes := nodesFor(group, rows)
-	for i := range nodes {
-		nodes[i].Ends = nodes[i].ID == m.number && m.ends.Load()
-	}
+	nodes := m.places(r, group)
 	step := placement.Next(g, nodes)
 	if step.None() {
-		if to := preferred(g, nodes, &l.use); to != 0 && settled {
+		sending := slices.ContainsFunc(st.Progress, func(p host.Progress) bool { return p.Snapshot }) // it would begin again
+		if to := preferred(g, nodes, &l.use); to != 0 && (settled && !sending || m.phase() != serving) {
 			handOver(to)
 		} else if ram && st.Applied.Index == st.Last.Index && len(home.Stores) > len(st.Conf.Members) && settled {
 			m.once(group, func(ctx context.Context) { // all of its log is applied, so no replica is on its way that is no member
@@ -208,7 +202,7 @@ func (m *member) placeGroup(st host.Status, home homeRow, rows []nodeRow, l *lea
 		handOver(step.Transfer)
 		return false
 	}
-	short := few(g)
+	short := few(g) || step.Add.ID == 0 && len(step.Remove) == 0
 	if !may && !short {
 		return false
 	}
@@ -250,7 +244,7 @@ func few(g placement.Group) bool {
 
 // groupOf is a group as placement sees it. absent are the replicas that are known to be lost.
 func groupOf(st host.Status, absent map[uint64]bool) placement.Group {
-	g := placement.Group{ID: st.Group, Rule: ruleOf(st.Group), Leader: st.Replica}
+	g := placement.Group{ID: st.Group, Leader: st.Replica}
 	for _, mem := range st.Conf.Members {
 		r := placement.Replica{ID: mem.Replica, Node: mem.Node, Store: mem.Store, Voter: st.Conf.Voter(mem.Replica), Lost: absent[mem.Replica]}
 		for _, p := range st.Progress {
@@ -264,20 +258,22 @@ func groupOf(st host.Status, absent map[uint64]bool) placement.Group {
 	return g
 }
 
-// preferred is the replica that should lead in place of the one that does, 0 if there is none that could. The meta group stays where it is.
-// Nor is a group given to a node that is leaving, though it may still vote there.
+// preferred is the replica that should lead in place of the one that does, 0 if there is none that could. The meta group stays where it is,
+// unless that node is stopping. Nor is a group given to a node that is leaving or stopping, though it may still vote there.
 func preferred(g placement.Group, nodes []placement.Node, use *placement.Use) uint64 {
-	if g.ID == txn.MetaGroup {
-		return 0
-	}
-	var voters []uint64
+	var voters, homes []uint64
 	for _, r := range g.Replicas {
-		leaves := func(n placement.Node) bool { return n.ID == r.Node && n.State >= placement.Leaving }
-		if r.Voter && !slices.ContainsFunc(nodes, leaves) {
-			voters = append(voters, r.Node)
+		leaves := func(n placement.Node) bool { return n.ID == r.Node && (n.State >= placement.Leaving || n.Ends) }
+		if r.Voter && r.Heard && !slices.ContainsFunc(nodes, leaves) {
+			if voters = append(voters, r.Node); g.ID == txn.MetaGroup && r.ID == g.Leader {
+				return 0
+			}
 		}
 	}
-	want := use.Preferred(g.ID, voters)
+	if slices.ContainsFunc(nodes, func(n placement.Node) bool { return n.Home }) {
+		homes = placement.Of(g.ID, g.Rule, nodes, 0, voters).Voters
+	}
+	want := use.Preferred(g.ID, voters, homes...)
 	for _, r := range g.Replicas {
 		if r.Node == want && r.Voter && r.Ready && r.ID != g.Leader {
 			return r.ID

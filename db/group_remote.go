@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,7 @@ type spread struct {
 	mu       sync.Mutex
 	hint     uint64          // the node that led last, for as long as no replica here knows better
 	turn     int             // which node is asked when nobody knows
+	misses   int             // guesses since a leader was known
 	lost     int             // how many looks in a row have found no majority
 	newAt    time.Duration   // by the database's clock: the replica here has all that was committed then; 0: it was never asked
 	whole    context.Context // ends when the group's users are told that its majority is away
@@ -53,8 +55,11 @@ func newSpread(m *member, l *local) *spread {
 var errNobody = &host.NotLeader{}
 
 // look finds out whether a majority of the group's voters is heard.
-func (s *spread) look() {
-	heard := s.majority()
+func (s *spread) look(metaMajority bool) {
+	heard := metaMajority
+	if s.m.watch.has(s.group) {
+		heard = s.majority()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -126,24 +131,37 @@ func (s *spread) leader() (node uint64, here bool) {
 
 // guess is a node to ask who leads, when nobody here knows: those that should have a replica take turns.
 func (s *spread) guess() uint64 {
-	w := placement.Of(s.group, ruleOf(s.group), nodesFor(s.group, s.m.localNodes()), 0, nil)
+	r := s.m.roster()
+	w := placement.Of(s.group, r.rule(s.group), r.nodes(s.group), 0, nil)
 	all := append(w.Voters, w.Learners...)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.turn++
+	s.misses++
+	if s.misses > 2*len(all) && s.misses%2 == 0 { // the replicas may not be where they should be yet
+		everybody := s.m.peers.all()
+		if everybody = slices.DeleteFunc(everybody, func(n uint64) bool { return !s.m.hears(n) }); len(everybody) > 0 {
+			return everybody[s.turn/2%len(everybody)]
+		}
+	}
 	if len(all) < 2 { // little is known: ask everybody
 		all = s.m.peers.all()
 	}
 	if len(all) == 0 {
 		return 0
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.turn++
+	if s.misses > 2*len(all) {
+		return all[s.turn/2%len(all)]
+	}
 	return all[s.turn%len(all)]
 }
 
 // learn takes what an answer says of who leads.
 func (s *spread) learn(node uint64) {
 	s.mu.Lock()
-	s.hint = node
+	if s.hint = node; node != 0 {
+		s.misses = 0
+	}
 	s.mu.Unlock()
 }
 
@@ -253,7 +271,7 @@ func (s *spread) view(ctx context.Context, here bool) (v view, err error) {
 	}, func(ctx context.Context, node uint64) error {
 		a, err := ask(ctx, s, node, viewCall{s.m.cluster, s.group})
 		if err == nil {
-			v = &farView{s: s, node: node, id: a.View, index: a.At}
+			v = &farView{s: s, node: node, id: a.View, index: a.At, splits: uint8(a.Version)}
 		}
 		return err
 	})

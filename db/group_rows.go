@@ -127,7 +127,7 @@ func (d *DB) found(ctx context.Context) error {
 			return err
 		}
 		for _, r := range todo { // nobody changes them as long as the group is not made
-			marks[r.Key] = marksOf(r.Key, r.Value, refs)
+			marks[r.Key] = marksOf(tx.layout(), r.Key, r.Value, refs)
 		}
 		return nil
 	})
@@ -140,11 +140,11 @@ func (d *DB) found(ctx context.Context) error {
 }
 
 // marksOf are the marks of a group's tables, as rows of a snapshot.
-func marksOf(group uint64, r homeRow, refs []tableRef) (rows []byte) {
+func marksOf(l *txn.Layout, group uint64, r homeRow, refs []tableRef) (rows []byte) {
 	var keys [][]byte
 	for _, ref := range refs {
-		for _, s := range ref.ranges() {
-			if txn.GroupOf(s.From) == group {
+		for _, s := range ref.ranges(l) {
+			if l.GroupOf(s.From) == group {
 				keys = append(keys, txn.MarkKey(group, ref.id))
 			}
 		}
@@ -152,6 +152,9 @@ func marksOf(group uint64, r homeRow, refs []tableRef) (rows []byte) {
 	slices.SortFunc(keys, bytes.Compare)
 	for _, k := range keys {
 		rows = state.AppendRow(rows, k, txn.MarkRow(r.index()))
+	}
+	if level := l.Level(group); level > 0 {
+		rows = state.AppendRow(rows, txn.LevelKey(group), txn.MarkRow(uint64(level)))
 	}
 	return rows
 }
@@ -164,7 +167,7 @@ func (d *DB) foundOne(ctx context.Context, group uint64, r homeRow, marks []byte
 		}
 	}
 	var err error
-	if !e.do(func(c *host.Core) { err = c.Begin(group, r.replica(), r.index(), marks) }) {
+	if !e.do(func(c *host.Core) { err = c.BeginAt(group, d.layout.get().Level(group), r.replica(), r.index(), marks) }) {
 		return d.stopped()
 	}
 	if err != nil && !errors.Is(err, host.ErrRefused) { // refused: it was here, and has moved on

@@ -60,7 +60,7 @@ func (q viewCall) Call(d *rpcServer, self *banyan.Self) (answer, error) {
 			reply(answer{Code: codeBusy})
 			return
 		}
-		reply(answer{View: id, At: v.at()})
+		reply(answer{View: id, At: v.at(), Version: uint64(v.level())})
 	})
 }
 
@@ -210,11 +210,14 @@ func (n closeNote) Cast(d *rpcServer, _ *banyan.Self) error {
 
 // farView is a view that another node keeps.
 type farView struct {
-	s     *spread
-	node  uint64
-	id    uint64
-	index uint64
+	s      *spread
+	node   uint64
+	id     uint64
+	index  uint64
+	splits uint8
 }
+
+func (v *farView) level() uint8 { return v.splits }
 
 func (v *farView) at() uint64 { return v.index }
 

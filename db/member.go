@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -31,15 +32,21 @@ type member struct {
 	joined          bool
 	founders        int // how many nodes create the database, if this one begins it; see versionRow
 
-	peers     peers
-	watch     *watch
-	health    health
-	spreads   []*spread
-	transport *transport
-	badFrames atomic.Uint64
-	left      atomic.Bool      // this node is gone
-	ends      atomic.Bool      // this process ends soon, and hands its votes over
-	trees     []supervisor.Ref // supervisors of the processes
+	peers        peers
+	watch        *watch
+	health       health
+	spreads      []*spread
+	transport    *transport
+	badFrames    atomic.Uint64
+	left         atomic.Bool     // this node is gone
+	leaving      context.Context // done when this node begins to leave
+	beginLeaving context.CancelFunc
+	phaseNow     atomic.Int64 // see phase
+	settled      atomic.Bool  // see caughtUp
+	lastRoster   atomic.Pointer[roster]
+	trust        trust
+	awake        chan struct{}    // wakes the goroutine that tends; has room for one
+	trees        []supervisor.Ref // supervisors of the processes
 
 	recovering atomic.Bool // see lockRecovery
 
@@ -121,8 +128,9 @@ func (m *member) followLinks(self *banyan.Self) error {
 
 // peerDown lets both hosts know that a node's process has ended.
 func (d *DB) peerDown(node uint64) {
-	for _, e := range d.engines() {
-		e.host().Do(func(c *host.Core) { c.PeerDown(node) })
+	d.eachCore(func(c *host.Core) { c.PeerDown(node) })
+	if d.member != nil {
+		d.member.wakeTend()
 	}
 }
 
@@ -138,8 +146,9 @@ func (m *member) look(rows []nodeRow) {
 	}) {
 		return
 	}
+	meta := m.db.shards[txn.MetaGroup].(*spread).majority()
 	for _, s := range m.spreads {
-		s.look()
+		s.look(meta)
 	}
 }
 
@@ -151,25 +160,4 @@ func (m *member) heard(rows []nodeRow) (n int) {
 		}
 	}
 	return n
-}
-
-// localNodes are the nodes as this node's own replica of the meta group has them: perhaps not the newest.
-func (m *member) localNodes() []nodeRow {
-	var list []nodeRow
-	err := m.db.locally(func(v view) (err error) {
-		list, err = nodesIn(m.ctx, v)
-		return err
-	})
-	if err != nil {
-		m.node.Logger().Error("db: the table of nodes", "error", err)
-		return nil
-	}
-	for _, r := range list {
-		if r.state == placement.Gone {
-			m.peers.forget(r.number)
-		} else {
-			m.peers.read(r.number, r.name)
-		}
-	}
-	return list
 }

@@ -52,7 +52,7 @@ type answer struct {
 	At      uint64 // an index
 	View    uint64
 	Verdict int
-	Version uint64 // of what is at that index the term, in the answer to an indexCall
+	Version uint64 // of what is at that index the term, in the answer to an indexCall; the level, to a viewCall
 	Key     []byte
 	Holders []byte
 	Known   bool
@@ -130,6 +130,7 @@ func failure(err error) answer {
 // callPeer calls another node's part of the database, for as long as that node is heard. It makes no link. banyan.ErrNotDelivered: the call surely has not come there.
 func callPeer[A any, Q banyan.Query[*rpcServer, A]](ctx context.Context, m *member, node uint64, q Q) (a A, err error) {
 	name := m.peers.name(node)
+	m.expect(node)
 	ctx, cancel := m.health.during(ctx, node)
 	defer cancel()
 	if name == "" || ctx.Err() != nil {

@@ -4,6 +4,7 @@ package db
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -83,10 +84,7 @@ func (b *cleanup) sessions(ctx context.Context, dead []nodeRow) error {
 	for _, r := range dead {
 		stores[r.store] = true
 	}
-	groups, err := d.madeGroups(ctx)
-	if err == nil {
-		err = d.txns().EndSessions(ctx, groups, func(s txn.Session) bool { return stores[storeOf(s)] }, d.version() >= txn.VersionHolds)
-	}
+	err := d.endSessions(ctx, func(s txn.Session) bool { return stores[storeOf(s)] }, d.version() >= txn.VersionHolds)
 	if err != nil {
 		return err
 	}
@@ -121,7 +119,7 @@ func forgetNodes(tx *Tx, rows []nodeRow) error {
 		if err := tx.write(txn.Write{Key: nodeKey(r.number), Delete: true}); err != nil {
 			return err
 		}
-		if err := livesTable.Delete(tx, r.number); err != nil {
+		if err := errors.Join(livesTable.Delete(tx, r.number), profilesTable.Delete(tx, r.number)); err != nil {
 			return err
 		}
 	}

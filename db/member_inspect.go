@@ -153,7 +153,8 @@ func (statusCall) Call(d *rpcServer, self *banyan.Self) (Status, error) {
 	m := d.m
 	return answerLater(d, self, m.cluster, func(context.Context) (Status, error) {
 		st := Status{Database: databaseName(m.cluster), Node: m.number, BadFrames: m.badFrames.Load()}
-		rows, down := m.localNodes(), m.down()
+		roster, down := m.roster(), m.down()
+		rows := roster.rows
 		for _, e := range m.db.engines() {
 			if !e.do(func(c *host.Core) {
 				for _, r := range rows {
@@ -164,7 +165,7 @@ func (statusCall) Call(d *rpcServer, self *banyan.Self) (Status, error) {
 				}
 				for _, g := range c.Groups() {
 					s, _ := c.Status(g)
-					st.Groups = append(st.Groups, groupStatus(s, rows, func(node uint64) bool { return c.Silent(node) < silentTicks }))
+					st.Groups = append(st.Groups, groupStatus(s, roster, func(node uint64) bool { return c.Silent(node) < silentTicks }))
 				}
 			}) {
 				return st, m.db.stopped()
@@ -187,27 +188,27 @@ func stateText(r nodeRow, silent int, down map[uint64]bool) string {
 
 // down are the nodes whose newest life is over, by the word of a majority.
 func (m *member) down() map[uint64]bool {
-	lives, _ := localTable(m.db, livesTable) // of what cannot be read nothing is said
 	down := map[uint64]bool{}
+	var lives map[uint64]liveness.Row
+	if k := m.db.keeper.Load(); k != nil && k.Page() != nil {
+		lives = k.Page().Rows
+	}
 	for number, r := range lives {
 		down[number] = r.State != liveness.Up
 	}
 	return down
 }
 
-func groupStatus(s host.Status, rows []nodeRow, heard func(node uint64) bool) GroupStatus {
-	storage, rule := Disk, ruleOf(s.Group)
+func groupStatus(s host.Status, roster *roster, heard func(node uint64) bool) GroupStatus {
+	storage, rule := Disk, roster.rule(s.Group)
 	if txn.ClassOf(s.Group).InRAM() {
 		storage = RAM
 	}
 	want := rule.Copies
 	if rule.All {
-		want = 0
-		for _, r := range rows {
-			if r.state == placement.Up || r.state == placement.Dead {
-				want++
-			}
-		}
+		want = roster.serving()
+	} else if txn.ClassOf(s.Group) == txn.Disk {
+		want = roster.defaultCopies()
 	}
 	g := GroupStatus{Group: s.Group, Replica: s.Replica, Term: s.Term, Applied: s.Applied.Index, Commit: s.Commit, Quiet: s.Quiet, Refused: s.Refused,
 		Storage: storage.String()}
@@ -307,7 +308,7 @@ func (q textCall) read(tx *Tx) (a textAnswer, err error) {
 		}
 	}
 	ref := def.ref(q.Table)
-	ranges := ref.ranges()
+	ranges := ref.ranges(tx.layout())
 	for i, r := range ranges {
 		prefix := r.From
 		ranges[i].From = append(bytes.Clone(prefix), from...)

@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
 // TestAllComeBackUnderOtherNames: three nodes are closed, and their folders are served by nodes of other names, as
@@ -64,7 +63,7 @@ func TestAllComeBackUnderOtherNames(t *testing.T) {
 		}); err != nil {
 			t.Error(err)
 		}
-		if v := d.version(); v != txn.VersionShards {
+		if v := d.version(); v != newestVersion {
 			t.Errorf("a new database of three nodes has version %d", v)
 		}
 	})

@@ -166,5 +166,5 @@ func (m *member) appear(tx *Tx) error {
 			return err
 		}
 	}
-	return m.tellBuild(tx)
+	return errors.Join(m.tellProfile(tx), m.tellBuild(tx))
 }

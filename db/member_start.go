@@ -32,6 +32,11 @@ type Options struct {
 	ReplaceAfter time.Duration
 	// SnapshotBytes bounds what the node sends of snapshots, in bytes per second. Default 64 MB.
 	SnapshotBytes int
+	// Copies is how many nodes vote on each row of a table on disk that has the default of three Replicas, as far as
+	// there are nodes: 3, which is the default, 5 or 7. The highest number among the nodes that are up applies.
+	Copies int
+	// Zone names the node's failure domain. The replicas of a group are spread evenly over the zones.
+	Zone string
 }
 
 func (o *Options) defaults() error {
@@ -43,6 +48,9 @@ func (o *Options) defaults() error {
 	}
 	if o.ReplaceAfter < 2*silentTicks*tick {
 		return fmt.Errorf("db: ReplaceAfter: %v is below %v, in which a silent node is told from a busy one", o.ReplaceAfter, 2*silentTicks*tick)
+	}
+	if !slices.Contains([]int{0, 3, 5, 7}, o.Copies) {
+		return fmt.Errorf("db: invalid Copies %d: use 3, 5 or 7", o.Copies)
 	}
 	if o.SnapshotBytes < 64<<10 {
 		return fmt.Errorf("db: SnapshotBytes: %d is below 64 KiB a second", o.SnapshotBytes)
@@ -77,8 +85,9 @@ func start(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB,
 		return nil, err
 	}
 	m := &member{db: d, node: node, options: o, ready: make(chan struct{}), watch: newWatch(d.tellLeases), strangers: map[banyan.Atom]uint64{},
-		views: map[uint64]*servedView{}, moving: map[uint64]bool{}}
+		views: map[uint64]*servedView{}, moving: map[uint64]bool{}, awake: make(chan struct{}, 1)}
 	d.member = m
+	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
 	defer func() {
 		if err != nil {
@@ -154,14 +163,15 @@ func (m *member) copied(ctx context.Context) {
 
 // missingVoters is how many voters those groups lack that have a replica here, or are to have one.
 func (m *member) missingVoters() map[uint64]int {
-	rows := m.localNodes()
+	r := m.roster()
+	rows := r.rows
 	nodes := m.heard(rows)
 	if founders := expected(m.options); len(rows) <= founders { // a new database: the others are about to join, or just have
 		nodes = founders
 	}
 	missing := map[uint64]int{}
 	for _, g := range groups() {
-		rule := ruleOf(g)
+		rule := r.rule(g)
 		st, ok := m.db.host().Status(g)
 		if !ok && !rule.All && rule.Copies < nodes {
 			continue // it may be elsewhere
@@ -333,7 +343,8 @@ func (m *member) join(ctx context.Context, name banyan.Atom) error {
 
 // config is what both hosts have in common.
 func (m *member) config(number uint64) host.Config {
-	return host.Config{Node: number, Events: m.watch, Prompt: txn.MetaGroup, SnapshotBytes: m.options.SnapshotBytes / int(time.Second/tick), ChunkBytes: 48 << 10}
+	return host.Config{Node: number, Events: m.watch, Prompt: txn.MetaGroup, SnapshotBytes: m.options.SnapshotBytes / int(time.Second/tick), ChunkBytes: 48 << 10,
+		RetainBytes: 1 << 30, Awake: m.wakeTend}
 }
 
 // serve starts the hosts, and what carries their frames.

@@ -5,54 +5,161 @@ package db
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/db/internal/state"
+	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
-// HandOverVotes is for a node that ends for a while. Of two nodes one votes, and while that one is away the other one
-// could do nothing: so the other one votes from now on. It returns when that is so. Where three nodes vote, where no
-// other node can take over, and where the others end as well, there is nothing to do. Package place calls it when a
-// node drains.
+// A node stops gracefully in two phases. While it is stopping, the leaders of its groups give its votes to other nodes
+// where that costs no safety. When it has stopped, it stays only as long as a node that is still working would lose a
+// quorum without it: until that node has stopped as well, or has been given the remaining votes.
+
+// lingerTime bounds how long Close waits for other nodes.
+const lingerTime = 10 * time.Second
+
+// profileWork is the number under which the profile is written once at a time; see member.once.
+const profileWork = ^uint64(0) - 4
+
+func (m *member) phase() phase { return phase(m.phaseNow.Load()) }
+
+// setPhase changes the phase. The goroutine that tends records it.
+func (m *member) setPhase(p phase) {
+	m.phaseNow.Store(int64(p))
+	m.wakeTend()
+}
+
+// publishProfile brings this node's row up to date.
+func (m *member) publishProfile(r *roster) {
+	if have, ok := r.profiles[m.number]; ok && have.RAM == m.profile().RAM && have != m.profile() {
+		m.once(profileWork, func(ctx context.Context) { _ = m.db.Update(ctx, m.tellProfile) }) // tried again
+	}
+}
+
+// HandOverVotes is for a node that is about to stop. It returns when other nodes vote in its place, wherever at least
+// three of them remain, or one of two. Its replicas stay as learners, so a restart only has to catch up. The node
+// votes again after its next start. Package place calls it when a node drains.
+//
+// Afterwards, if other nodes would lose a quorum without this one, Close waits for up to ten seconds until they have
+// stopped as well, or have taken over all votes.
 func (d *DB) HandOverVotes(ctx context.Context) error {
 	m := d.member
 	if m == nil {
 		return nil
 	}
-	m.ends.Store(true) // see placeGroup
-	defer m.ends.Store(false)
-	for m.neededByAnother() {
+	m.setPhase(stopping)
+	for m.hasVotesToGive() {
 		if err := d.rest(ctx, tick); err != nil {
-			return fmt.Errorf("db: the other node cannot go on without this one, whose votes it has not taken over: %w", err)
+			return fmt.Errorf("db: other nodes have not taken over the votes of this one: %w", err)
 		}
 	}
 	return nil
 }
 
-// neededByAnother reports whether a node that goes on would stand still without this one, though it could vote in its
-// place.
-func (m *member) neededByAnother() bool {
-	goesOn := func(node uint64) bool {
-		return node != m.number && m.health.silence(node) < silentTicks && !m.node.Draining(m.peers.name(node))
-	}
-	others := false
-	for _, e := range m.db.engines() {
-		for _, st := range e.statuses() {
-			voters, mine, heir := 0, false, false
-			for _, r := range st.Conf.Members {
-				if st.Conf.Voter(r.Replica) {
-					voters++
-					mine = mine || r.Node == m.number
-				}
-				heir = heir || goesOn(r.Node)
-			}
-			if mine && heir && voters <= 2 {
-				return true
-			}
-			others = others || heir
+// votersOf returns the nodes that vote in either half of a configuration.
+func votersOf(conf state.Conf) (nodes []uint64) {
+	for _, r := range conf.Members {
+		if conf.Voter(r.Replica) {
+			nodes = append(nodes, r.Node)
 		}
 	}
-	l, err := m.db.lease(string(m.node.Name()), m.node.Logger())
-	if err != nil || l.Page() == nil {
+	return nodes
+}
+
+// replicasHere returns the local replicas of both engines.
+func (d *DB) replicasHere() []host.Status { return append(d.engine.statuses(), d.ram.statuses()...) }
+
+// leaseVoters returns the lists of nodes that vote on leases. They follow the voters of the meta group.
+func (d *DB) leaseVoters() [][]uint64 {
+	if k := d.keeper.Load(); k != nil && k.Page() != nil {
+		return k.Page().Conf.Lists
+	}
+	return nil
+}
+
+// hasVotesToGive reports whether this node has a vote that reachable nodes are going to take.
+func (m *member) hasVotesToGive() bool {
+	r := m.roster()
+	for _, st := range m.db.replicasHere() {
+		if s := m.db.shards[st.Group].(*spread); !s.majority() {
+			continue
+		}
+		nodes, voters := m.places(r, st.Group), votersOf(st.Conf)
+		for i, n := range nodes {
+			nodes[i].Ends = n.Ends || m.node.Draining(m.peers.name(n.ID)) || n.ID == m.number && (r.modern || r.serving() <= 2)
+		}
+		want := placement.Of(st.Group, r.rule(st.Group), nodes, m.number, voters).Voters
+		stuck := slices.ContainsFunc(nodes, func(n placement.Node) bool {
+			return slices.Contains(want, n.ID) && !slices.Contains(voters, n.ID) && (n.Silent || n.Ends)
+		})
+		if stuck || len(want) == 0 || slices.Contains(want, m.number) {
+			continue
+		}
+		if slices.Contains(voters, m.number) ||
+			st.Group == txn.MetaGroup && slices.Contains(slices.Concat(m.db.leaseVoters()...), m.number) {
+			return true
+		}
+	}
+	return false
+}
+
+// linger is the second phase of a graceful stop.
+func (m *member) linger() {
+	if m.phase() != stopping || m.left.Load() {
+		return
+	}
+	m.setPhase(stopped)
+	ctx, cancel := context.WithTimeout(m.ctx, lingerTime)
+	defer cancel()
+	for m.holdsUpOthers() {
+		if m.db.rest(ctx, tick/2) != nil {
+			m.node.Logger().Warn("db: other nodes lose their quorum while this node is stopped", "waited", lingerTime)
+			return
+		}
+	}
+}
+
+// holdsUpOthers reports whether this node's phase has yet to be recorded, or whether another node is working and has a
+// quorum only with the nodes that have stopped.
+func (m *member) holdsUpOthers() bool {
+	r := m.roster()
+	select {
+	case <-m.node.Done():
+		return false
+	default:
+	}
+	heard := func(node uint64) bool { return node == m.number || m.health.silence(node) < silentTicks }
+	works := func(node uint64) bool { return node != m.number && heard(node) && r.profiles[node].Phase != stopped }
+	if !r.modern || m.db.Err() != nil || !m.db.shards[txn.MetaGroup].(*spread).majority() ||
+		!slices.ContainsFunc(r.rows, func(n nodeRow) bool { return n.state == placement.Up && works(n.number) }) {
 		return false
 	}
-	conf := l.Page().Conf // who votes on leases follows who votes on the meta group
-	return others && conf.Has(m.number) && len(conf.Voters()) <= 2
+	if r.profiles[m.number].Phase != stopped {
+		return true
+	}
+	lists := slices.Clone(m.db.leaseVoters())
+	for _, st := range m.db.replicasHere() {
+		if st.Conf.Joint() && st.Conf.Voter(st.Replica) {
+			return true
+		}
+		lists = append(lists, votersOf(st.Conf))
+	}
+	return slices.ContainsFunc(lists, func(voters []uint64) bool {
+		return slices.Contains(voters, m.number) && spare(voters, heard) >= 0 && spare(voters, works) < 0
+	})
+}
+
+// spare returns how many of the voters that are alive could fail before the rest is no quorum. It is negative if they
+// are none now.
+func spare(voters []uint64, alive func(node uint64) bool) int {
+	n := 0
+	for _, v := range voters {
+		if alive(v) {
+			n++
+		}
+	}
+	return n - len(voters)/2 - 1
 }

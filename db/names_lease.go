@@ -31,13 +31,14 @@ func (d *DB) lease(name string, log *slog.Logger) (*liveness.Keeper, error) {
 	}
 	cfg := liveness.Config{Node: founder, Name: name, Book: book{d}, FS: d.fs, Dir: d.dir, Tell: d.tellDowns, Log: log, Clock: d.clock, Changed: d.news}
 	if d.member != nil {
-		cfg.Node, cfg.Send = d.member.number, d.member.sendLease
+		cfg.Node, cfg.Send, cfg.Tick = d.member.number, d.member.sendLease, d.member.vouch
 	}
 	l, err := liveness.New(cfg)
 	if err != nil {
 		return nil, err
 	}
 	d.leases = l
+	d.keeper.Store(l)
 	l.Start()
 	return l, nil
 }
@@ -86,6 +87,8 @@ type leaseNote struct {
 func (n leaseNote) Cast(d *leaseServer, _ *banyan.Self) error {
 	if n.Cluster != d.m.cluster || n.From == d.m.number || d.l.Receive(n.From, n.Data) != nil {
 		d.m.badFrames.Add(1)
+	} else {
+		d.m.trust.heardLease(n.From)
 	}
 	return nil
 }

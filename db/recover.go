@@ -17,7 +17,6 @@ import (
 )
 
 func init() {
-	banyan.RegisterCall[removeCall]("banyan_db_remove")
 	banyan.RegisterCall[recoverCall]("banyan_db_recover")
 	banyan.RegisterCall[beginEmptyCall]("banyan_db_begin_empty")
 	banyan.RegisterType[Recovery]("#{}")
@@ -32,56 +31,6 @@ var (
 	// ErrNotLost: what shall be recovered is not lost.
 	ErrNotLost = errors.New("it is not lost")
 )
-
-// Remove takes a node out of the database from outside. One that is heard leaves as by DB.Leave, and is waited for.
-// One that is silent is gone at once: its replicas are replaced, and its folder is of no use any more. ErrNoNode.
-func (d *DB) Remove(ctx context.Context, node banyan.Atom) error {
-	m := d.member
-	if m == nil {
-		return fmt.Errorf("db: %s: %w", node, ErrNoNode)
-	}
-	if node == m.node.Name() {
-		return d.Leave(ctx)
-	}
-	var number uint64
-	err := d.View(ctx, func(tx *Tx) error {
-		rows, err := nodesOf(tx)
-		for _, r := range rows {
-			if r.name == node && r.state != placement.Gone {
-				number = r.number
-			}
-		}
-		return err
-	})
-	switch {
-	case err != nil:
-		return err
-	case number == 0:
-		return fmt.Errorf("db: %s: %w", node, ErrNoNode)
-	case m.health.silence(number) < silentTicks:
-		_, err := banyan.Call(m.node.Context(ctx), banyan.At[*rpcServer](rpcName, node), removeCall{node})
-		return err
-	}
-	return d.Update(ctx, func(tx *Tx) error { return setState(tx, number, placement.Gone) })
-}
-
-// removeCall is DB.Remove on another node.
-type removeCall struct{ Node banyan.Atom }
-
-// Call implements banyan.Query.
-func (q removeCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
-		ctx, cancel := context.WithTimeout(ctx, time.Hour)
-		defer cancel()
-		return true, d.m.db.Remove(ctx, q.Node)
-	})
-}
-
-// Remove is DB.Remove, by way of the node.
-func (i Inspector) Remove(ctx context.Context, node banyan.Atom) error {
-	_, err := banyan.Call(ctx, i.server(), removeCall{node})
-	return err
-}
 
 // Recovery is what a node has of groups that have lost their majority.
 type Recovery struct {
@@ -150,7 +99,7 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 		return r, fmt.Errorf("db: all groups that are here have a majority: %w", ErrNotLost)
 	case confirm == "":
 		return r, nil
-	case len(r.Groups) == 0:
+	case len(r.Groups) == 0 && len(silent) == 0:
 		return r, fmt.Errorf("db: all groups that are here have a majority; what no node has any more can begin empty: %w", ErrNotLost)
 	case !strings.EqualFold(confirm, r.Database):
 		return r, fmt.Errorf("db: this is database %s, not %s: %w", r.Database, confirm, ErrNotLost)
@@ -245,7 +194,7 @@ func (m *member) nowhere(others []GroupStatus) (list []RecoveredGroup, err error
 	for _, g := range others {
 		have[g.Group] = have[g.Group] || g.Refused == ""
 	}
-	there := groups()
+	there := m.db.layoutGroups()
 	for g, r := range m.homes() {
 		if r.Made && !txn.ClassOf(g).InRAM() && !slices.Contains(there, g) {
 			there = append(there, g)
@@ -331,7 +280,7 @@ func (i Inspector) BeginEmpty(ctx context.Context, confirm string) (Recovery, er
 func (m *member) tablesIn(group uint64) (names []string) {
 	m.eachTable(func(name string, def definition) {
 		ref := def.ref(name)
-		if slices.Contains(ref.groups(), group) {
+		if slices.Contains(ref.groups(m.db.layout.get()), group) {
 			names = append(names, name)
 		}
 	})

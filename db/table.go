@@ -110,8 +110,9 @@ func (t *Table[K, V]) at(k K) []byte {
 }
 
 // GroupOf tells in which of the database's groups the row of a key lies, there or not. A transaction whose rows are all of
-// one group takes one round. The number means nothing else, and is the same on every node.
-func (t *Table[K, V]) GroupOf(k K) uint64 { return txn.GroupOf(t.at(k)) }
+// one group takes one round. The number means nothing else, and is the same on every node, except for a moment
+// when groups split as the cluster grows.
+func (t *Table[K, V]) GroupOf(k K) uint64 { return t.db.layout.get().GroupOf(t.at(k)) }
 
 // slotOf is the slot of the row of a key, which is encoded in plain.
 func (t *Table[K, V]) slotOf(k K, plain []byte) uint16 {
@@ -127,7 +128,7 @@ func (t *Table[K, V]) slotOf(k K, plain []byte) uint16 {
 // row is at, for a transaction that uses the table.
 func (t *Table[K, V]) row(tx *Tx, k K) ([]byte, error) {
 	key := t.at(k)
-	return key, tx.use(&t.tableRef, txn.GroupOf(key))
+	return key, tx.use(&t.tableRef, tx.layout().GroupOf(key))
 }
 
 func (t *Table[K, V]) decode(key, value []byte) (r Row[K, V], err error) {
@@ -243,9 +244,11 @@ func (t *Table[K, V]) rows(tx *Tx, r Range[K], backward bool) iter.Seq2[Row[K, V
 }
 
 func (t *Table[K, V]) each(tx *Tx, r Range[K], backward bool, yield func(key, value []byte) bool) error {
-	ranges := t.ranges()
+	var ranges []txn.Scan
 	if tx.narrow {
 		ranges = []txn.Scan{{From: t.at(*r.From)}}
+	} else {
+		ranges = t.ranges(tx.layout())
 	}
 	for i := range ranges {
 		s := &ranges[i]
@@ -258,7 +261,7 @@ func (t *Table[K, V]) each(tx *Tx, r Range[K], backward bool, yield func(key, va
 		if bytes.Compare(s.From, s.To) >= 0 {
 			return tx.usable()
 		}
-		if err := tx.use(&t.tableRef, txn.GroupOf(s.From)); err != nil {
+		if err := tx.use(&t.tableRef, tx.layout().GroupOf(s.From)); err != nil {
 			return err
 		}
 	}

@@ -49,7 +49,7 @@ func (tx *Tx) add(key []byte, by int64) error {
 	if err := tx.usable(); err != nil {
 		return err
 	}
-	p, err := tx.part(txn.GroupOf(key))
+	p, err := tx.part(tx.layout().GroupOf(key))
 	if err != nil {
 		return err
 	}

@@ -43,7 +43,8 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 		return t.fromCopy(ctx, k)
 	}
 	key := t.at(k)
-	st, here := t.db.replica(txn.GroupOf(key))
+	layout := t.db.layout.get()
+	st, here := t.db.replica(layout.GroupOf(key))
 	if !here {
 		return t.viewed(ctx, k)
 	}
@@ -53,7 +54,7 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 	defer t.db.users.leave()
 	stored, closer, err := st.Reader().Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return t.missing(ctx, k, txn.GroupOf(key))
+		return t.missing(ctx, k, layout, layout.GroupOf(key))
 	} else if err != nil {
 		return v, false, fmt.Errorf("db: table %q: %w", t.name, err)
 	}
@@ -74,7 +75,8 @@ func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err erro
 		other := k // so that k itself stays off the heap
 		key = t.key.append(nil, reflect.ValueOf(&other).Elem())
 	}
-	group := txn.GroupOfSlot(t.slotOf(k, key))
+	layout := t.db.layout.get()
+	group := layout.GroupOfSlot(t.slotOf(k, key))
 	if _, here := t.db.replica(group); !here {
 		return t.viewed(ctx, k)
 	}
@@ -86,7 +88,7 @@ func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err erro
 		r = t.copy.get(key)
 	}
 	if r == nil {
-		return t.missing(ctx, k, group)
+		return t.missing(ctx, k, layout, group)
 	}
 	buf, isBytes := any(&v).(*[]byte)
 	if v, err = t.decodeCopy(r, t.flat || isBytes); isBytes {
@@ -114,8 +116,8 @@ func (t *Table[K, V]) decodeCopy(r *rowCopy, cache bool) (V, error) {
 }
 
 // missing says that a row is not there, if the replica that did not have it is still one: what it had goes when it is removed.
-func (t *Table[K, V]) missing(ctx context.Context, k K, group uint64) (v V, ok bool, err error) {
-	if _, here := t.db.replica(group); !here {
+func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, group uint64) (v V, ok bool, err error) {
+	if _, here := t.db.replica(group); !here || layout != t.db.layout.get() {
 		return t.viewed(ctx, k)
 	}
 	return v, false, nil
@@ -131,7 +133,7 @@ func (t *Table[K, V]) viewed(ctx context.Context, k K) (v V, ok bool, err error)
 
 // lags reports whether what the replica here has may be too old. It has it asked anew when half of the time is over.
 func (t *Table[K, V]) lags(key []byte, options []DirtyOption) bool {
-	s, err := t.db.shard(txn.GroupOf(key))
+	s, err := t.db.shard(t.db.layout.get().GroupOf(key))
 	if err != nil {
 		return true // a view tells
 	}

@@ -78,7 +78,7 @@ func (c *copies) table(ref *tableRef) (*tableCopy, error) {
 	c.some.Store(true)
 	view := c.store.View()
 	defer view.Close()
-	for _, s := range ref.ranges() {
+	for _, s := range ref.ranges(unsplit) {
 		if err := t.load(view, s); err != nil {
 			return nil, fmt.Errorf("db: table %q: %w", ref.name, err)
 		}
@@ -204,8 +204,10 @@ func (c *copies) adopt(s *state.Store) (err error) {
 	s.Watch(c)
 	view := s.View()
 	defer view.Close()
-	for _, g := range allGroups() {
-		err = errors.Join(err, c.replace(view, g))
+	for _, class := range txn.Classes() {
+		for _, g := range class.Groups() {
+			err = errors.Join(err, c.replace(view, g))
+		}
 	}
 	return err
 }

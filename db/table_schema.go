@@ -36,7 +36,7 @@ type tableRef struct {
 }
 
 // ranges are where the table has rows, one range for each group, from the first to the last of the slots there.
-func (r *tableRef) ranges() (list []txn.Scan) {
+func (r *tableRef) ranges(l *txn.Layout) (list []txn.Scan) {
 	prefixes := func(slot, more uint16) {
 		p := txn.Prefix(slot, r.id)
 		list = append(list, txn.Scan{From: p, To: txn.After(p), More: more})
@@ -45,17 +45,17 @@ func (r *tableRef) ranges() (list []txn.Scan) {
 		prefixes(txn.TableSlot(r.class, r.id), 0)
 		return list
 	}
-	for _, g := range r.class.Groups() {
-		from, to := txn.SlotsOf(g)
+	for _, g := range l.Groups(r.class) {
+		from, to := l.Slots(g)
 		prefixes(from, to-from)
 	}
 	return list
 }
 
 // groups are those that the table has rows in.
-func (r *tableRef) groups() (list []uint64) {
-	for _, s := range r.ranges() {
-		list = append(list, txn.GroupOf(s.From))
+func (r *tableRef) groups(l *txn.Layout) (list []uint64) {
+	for _, s := range r.ranges(l) {
+		list = append(list, l.GroupOf(s.From))
 	}
 	return list
 }
@@ -255,23 +255,23 @@ func (tx *Tx) definition(name string) (def definition, err error) {
 
 // mark writes a table's marks.
 func (tx *Tx) mark(ref tableRef) (err error) {
-	for _, r := range ref.ranges() {
-		err = errors.Join(err, tx.write(txn.Write{Key: txn.MarkKey(txn.GroupOf(r.From), ref.id)}))
+	for _, r := range ref.ranges(tx.layout()) {
+		err = errors.Join(err, tx.write(txn.Write{Key: txn.MarkKey(tx.layout().GroupOf(r.From), ref.id)}))
 	}
 	return err
 }
 
 // unmark takes a table's marks away: no transaction that uses it commits any more.
 func (tx *Tx) unmark(ref tableRef) (err error) {
-	for _, r := range ref.ranges() {
-		err = errors.Join(err, tx.write(txn.Write{Key: txn.MarkKey(txn.GroupOf(r.From), ref.id), Delete: true}))
+	for _, r := range ref.ranges(tx.layout()) {
+		err = errors.Join(err, tx.write(txn.Write{Key: txn.MarkKey(tx.layout().GroupOf(r.From), ref.id), Delete: true}))
 	}
 	return err
 }
 
 // empty removes all rows of a table.
 func (tx *Tx) empty(ref tableRef) (err error) {
-	for _, r := range ref.ranges() {
+	for _, r := range ref.ranges(tx.layout()) {
 		err = errors.Join(err, tx.write(txn.Write{Key: r.From, Clear: true, More: r.More}))
 	}
 	return err
@@ -321,12 +321,12 @@ func (d *DB) Tables(ctx context.Context) (list []TableInfo, err error) {
 			return nil
 		})
 		for i, ref := range refs {
-			for _, r := range ref.ranges() {
+			for _, r := range ref.ranges(tx.layout()) {
 				if err != nil {
 					break
 				}
 				var h homeRow
-				h, err = homesTable.Get(tx, txn.GroupOf(r.From))
+				h, err = homesTable.Get(tx, tx.layout().GroupOf(r.From))
 				if int(h.Lost) > list[i].Lost {
 					list[i].Lost, list[i].LostAt = int(h.Lost), h.Since
 				}
@@ -339,13 +339,18 @@ func (d *DB) Tables(ctx context.Context) (list []TableInfo, err error) {
 	}
 	var present map[uint64]int
 	if d.member != nil {
+		for i, ref := range refs {
+			if ref.class == txn.Disk {
+				list[i].Copies = d.member.roster().defaultCopies()
+			}
+		}
 		present = d.member.present(ctx)
 	}
 	for i, ref := range refs {
-		for n, r := range ref.ranges() {
+		for n, g := range ref.groups(d.layout.get()) {
 			copies := 1
 			if d.member != nil {
-				copies = present[txn.GroupOf(r.From)]
+				copies = present[g]
 			}
 			if n == 0 || copies < list[i].Present {
 				list[i].Present = copies

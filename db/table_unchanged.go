@@ -2,8 +2,6 @@
 
 package db
 
-import "github.com/banyan-go/banyan/db/internal/txn"
-
 // Version is what a committed transaction gave the row that it has written, for functions of OnCommit; 0 before. With
 // rows in several groups it is of no use.
 func (tx *Tx) Version() uint64 { return tx.version }
@@ -16,7 +14,7 @@ func (t *Table[K, V]) Unchanged(tx *Tx, k K, version uint64) error {
 	if err != nil {
 		return err
 	}
-	p, err := tx.part(txn.GroupOf(key))
+	p, err := tx.part(tx.layout().GroupOf(key))
 	if err == nil {
 		p.read(key, version)
 	}

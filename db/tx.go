@@ -16,12 +16,13 @@ type Tx struct {
 	done     bool
 	start    uint64 // when it was first tried: of two that are in each other's way the older one goes first
 
-	parts  map[uint64]*part // by group
-	stale  bool             // it reads what is here, whether anybody vouches for it or not
-	fresh  bool             // it reads the newest state, though it is checked when it commits
-	still  []uint64         // groups that writers are held up in while their views are opened
-	narrow bool             // its ranges lie in one slot each
-	after  []func()
+	routing *txn.Layout      // see layout
+	parts   map[uint64]*part // by group
+	stale   bool             // it reads what is here, whether anybody vouches for it or not
+	fresh   bool             // it reads the newest state, though it is checked when it commits
+	still   []uint64         // groups that writers are held up in while their views are opened
+	narrow  bool             // its ranges lie in one slot each
+	after   []func()
 
 	version uint64 // of what it has written, for after
 }
@@ -60,7 +61,7 @@ func (tx *Tx) get(key []byte) (value []byte, ok bool, err error) {
 	if err := tx.usable(); err != nil {
 		return nil, false, err
 	}
-	p, err := tx.part(txn.GroupOf(key))
+	p, err := tx.part(tx.layout().GroupOf(key))
 	if err != nil {
 		return nil, false, err
 	}
@@ -90,7 +91,7 @@ func (tx *Tx) write(w txn.Write) error {
 	if tx.readOnly {
 		return ErrReadOnly
 	}
-	p, err := tx.part(txn.GroupOf(w.Key))
+	p, err := tx.part(tx.layout().GroupOf(w.Key))
 	if err != nil {
 		return err
 	}

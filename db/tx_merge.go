@@ -115,7 +115,7 @@ func (tx *Tx) rows(ranges []txn.Scan, backward bool, yield func(key, value []byt
 	parts := make([]*part, len(ranges))
 	var mine []txn.Write
 	for i := range ranges {
-		p, err := tx.part(txn.GroupOf(ranges[i].From))
+		p, err := tx.part(tx.layout().GroupOf(ranges[i].From))
 		if err == nil {
 			err = tx.open(p)
 		}

@@ -3,6 +3,8 @@
 package db
 
 import (
+	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -13,8 +15,9 @@ import (
 type part struct {
 	group  uint64
 	shard  shard
-	view   view // nil until something is read
-	still  bool // the view is of the same moment as those of all other parts that are still
+	level  uint8 // that the group is assumed to have
+	view   view  // nil until something is read
+	still  bool  // the view is of the same moment as those of all other parts that are still
 	reads  map[string]uint64
 	scans  []txn.Scan
 	writes map[string]txn.Write
@@ -29,7 +32,7 @@ func (tx *Tx) part(group uint64) (*part, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &part{group: group, shard: s}
+	p := &part{group: group, shard: s, level: tx.layout().Level(group)}
 	if tx.parts == nil {
 		tx.parts = map[uint64]*part{}
 	}
@@ -49,9 +52,26 @@ func (tx *Tx) open(p *part) error {
 			return err
 		}
 	}
-	var err error
-	p.view, err = p.shard.view(tx.ctx, here)
-	return err
+	return tx.openView(tx.ctx, p, here)
+}
+
+// openView opens a view that has the part's level. The local replica may not have applied a split yet.
+func (tx *Tx) openView(ctx context.Context, p *part, here bool) error {
+	v, err := p.shard.view(ctx, here)
+	if err == nil && v.level() < p.level && !tx.stale {
+		v.close()
+		v, err = p.shard.view(ctx, false)
+	}
+	if err != nil {
+		return err
+	}
+	if level := v.level(); level > p.level {
+		v.close()
+		tx.db.layout.learn(p.group, level)
+		return fmt.Errorf("%w: group %d has split", errViewOver, p.group)
+	}
+	p.view = v
+	return nil
 }
 
 // sorted are the parts by group.
@@ -64,7 +84,7 @@ func (tx *Tx) sorted() (list []*part) {
 
 // entry is the part as the log has it.
 func (p *part) entry(k txn.Kind) *txn.Entry {
-	e := &txn.Entry{Kind: k, Scans: p.scans}
+	e := &txn.Entry{Kind: k, Level: p.level, Scans: p.scans}
 	if p.view != nil {
 		e.At = p.view.at()
 	}

@@ -3,6 +3,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,11 +48,27 @@ func (d *DB) beginSession(old *twophase.Coordinator) error {
 
 // forgetSessions ends the sessions that earlier processes had with this store. Nobody uses them any more, unless a node runs on a copy of the folder.
 func (d *DB) forgetSessions(ctx context.Context) error {
-	list, err := d.madeGroups(ctx)
-	if err == nil {
-		err = d.txns().EndSessions(ctx, list, d.mine, d.member != nil && d.version() >= txn.VersionHolds)
+	return d.endSessions(ctx, d.mine, d.member != nil && d.version() >= txn.VersionHolds)
+}
+
+// endSessions ends the sessions that ended picks in all groups. With alive, a process may still use them.
+func (d *DB) endSessions(ctx context.Context, ended func(txn.Session) bool, alive bool) error {
+	groups, err := d.madeGroups(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	if alive {
+		sealed, err := d.txns().Seal(ctx, groups, ended)
+		if err != nil {
+			return err
+		}
+		// A group that split off before its parent was sealed would still take transactions.
+		if now, err := d.madeGroups(ctx); err != nil || len(now) != len(groups) {
+			return cmp.Or(err, errSplitting)
+		}
+		ended = func(s txn.Session) bool { return sealed[s] }
+	}
+	return d.txns().Forget(ctx, groups, ended)
 }
 
 // mine reports whether a session is of an earlier process with this store.
@@ -60,7 +77,10 @@ func (d *DB) mine(s txn.Session) bool { return s != d.txns().Session && storeOf(
 // madeGroups are the groups that there are.
 func (d *DB) madeGroups(ctx context.Context) (list []uint64, err error) {
 	err = d.View(ctx, func(tx *Tx) error {
-		list = groups()
+		if err := tx.settleLayout(); err != nil {
+			return err
+		}
+		list = d.layoutGroups()
 		for r, err := range homesTable.All(tx, Range[uint64]{}) {
 			if err != nil {
 				return err

@@ -27,10 +27,8 @@ func (tx *Tx) openStill() (held bool, err error) {
 	}
 	held, err = tx.db.txns().Moment(tx.ctx, tx.still, func(ctx context.Context, group uint64, here bool) error {
 		p := tx.parts[group]
-		v, err := p.shard.view(ctx, here)
-		if err == nil {
-			p.view, p.still = v, true
-		}
+		err := tx.openView(ctx, p, here)
+		p.still = err == nil
 		return err
 	})
 	if errors.Is(err, errViewOver) {

@@ -19,6 +19,9 @@ type world struct {
 // Shard implements twophase.World.
 func (w *world) Shard(group uint64) (twophase.Shard, error) { return w.shard(group) }
 
+// GroupOf implements twophase.World.
+func (w *world) GroupOf(key []byte) uint64 { return w.layout.get().GroupOf(key) }
+
 // Stopped implements twophase.World.
 func (w *world) Stopped() error { return w.stopped() }
 

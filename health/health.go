@@ -189,6 +189,15 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 	if err != nil {
 		return []string{"its part of the database does not answer: " + err.Error()}
 	}
+	last := introspect.DatabaseNode{} // a name may have had several directories
+	for _, n := range d.Nodes {
+		if n.Name == node.Name() {
+			last = n
+		}
+	}
+	if last.State == "leaving" || last.State == "gone" {
+		return []string{"it has been removed from the database"}
+	}
 	down, first := 0, ""
 	for _, g := range d.Groups {
 		if !g.Usable() {

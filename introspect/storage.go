@@ -94,6 +94,18 @@ type DatabaseGroup struct {
 	Committed uint64
 }
 
+// Tolerates returns how many more nodes may fail before one of the groups has no quorum, or -1 if one has none now. It
+// leaves out groups that are meant to have a single replica.
+func (d Database) Tolerates() int {
+	least := len(d.Nodes) / 2
+	for i, g := range d.Groups {
+		if len(g.Voters) > 1 || len(g.Voters) == 1 && (g.Learners+g.Missing > 0 || i == 0) {
+			least = min(least, max(g.Alive-len(g.Voters)/2-1, -1))
+		}
+	}
+	return least
+}
+
 // Usable reports whether the group can be read and written.
 func (g DatabaseGroup) Usable() bool {
 	return g.Refused == "" && g.Leader != "" && g.Alive*2 > len(g.Voters)

@@ -79,6 +79,7 @@ var (
 	groups      = desc("db_groups", "Groups of the database that have a replica here: usable, unusable, or no answer.", "state")
 	leads       = desc("db_groups_led", "Groups of the database that this node leads.")
 	commits     = desc("db_commits_total", "Entries that the groups with a replica here have committed since the first scrape.")
+	tolerated   = desc("db_failures_tolerated", "Nodes that may still fail before a group with a replica here has no quorum; -1 if one has none.")
 	behind      = desc("db_behind_entries", "Entries that the slowest replica here has yet to carry out.")
 	entities    = desc("entities_awake", "Entities that run here, by kind.", "kind")
 	shards      = desc("entity_shards", "Parts of the keys of entities that are here, by kind.", "kind")
@@ -323,6 +324,7 @@ func (c *collector) database(ctx context.Context, out sink) {
 	out.gauge(leads, float64(led))
 	out.count(commits, c.commits(d.Groups))
 	out.gauge(behind, float64(most))
+	out.gauge(tolerated, float64(d.Tolerates()))
 }
 
 // knownGroups is how many groups there were at the last answer.

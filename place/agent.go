@@ -45,6 +45,7 @@ type order struct {
 	Rest         int         // why it does not run: see treeRow
 	From         banyan.Atom // likewise
 	Before       string      // likewise
+	Into         int         `etf:",omitempty"` // likewise
 }
 
 func (o order) about() string { return o.Child }
@@ -244,7 +245,7 @@ func (m orders) Call(a *agentServer, self *banyan.Self) (banyan.Atom, error) {
 		return "ok", err
 	}
 	for _, o := range m.List {
-		c := tree.children[o.Child]
+		c := tree.child(o.Child)
 		if o.Node != a.p.node.Name() || o.Agent != token.Value() {
 			continue
 		}

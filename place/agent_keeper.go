@@ -164,7 +164,7 @@ func (k *keeper) occupy(self *banyan.Self) {
 		return // the planner hears that by another way
 	}
 	part, end := token.Part(c.d.key(), c.order.Token)
-	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.storedFormat(), c.space, c.shard()), end
+	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.storedFormat(), c.space, c.part), end
 	c.tenure.tree, c.lost = c.tree.t, ""
 	k.a.enter(c.tenure)
 	k.start(self)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
@@ -75,8 +76,8 @@ func (c *checker) declaration(d *declaration, name string, processes []string) e
 		switch recorded, err := c.db.Shards(c.ctx, name); {
 		case err != nil:
 			return err
-		case recorded != 0 && recorded != d.shards:
-			refuse(wrongShards(d, recorded))
+		case recorded[0] != 0 && !slices.Contains(recorded, d.shards):
+			refuse(wrongShards(d, recorded[len(recorded)-1]))
 		}
 	}
 	f, err := newFormat(d, name, entities, c.db, slog.New(findingHandler{warn}), warn)

@@ -46,7 +46,7 @@ func (d *Destination[S]) find(ctx context.Context) (*localChild, error) {
 	}
 	if p, ok := placers.Load(n); ok {
 		if t := p.(*Placer).trees[d.t]; t != nil {
-			if c := t.children[d.id]; c != nil {
+			if c := t.child(d.id); c != nil {
 				d.last.Store(c)
 				return c, nil
 			}
@@ -71,7 +71,19 @@ func (d *Destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Tria
 	if err != nil {
 		return nil, err
 	}
-	tries := len(a.Tried)
+	return tryChild[S](ctx, c, a)
+}
+
+// soughtChild is a child, or whichever child has a key.
+type soughtChild interface {
+	sought
+	now() *localChild
+}
+
+func (c *localChild) now() *localChild { return c }
+
+func tryChild[S any](ctx context.Context, at soughtChild, a banyan.Attempt) (banyan.Trial[S], error) {
+	c, tries := at.now(), len(a.Tried)
 	if tries == 0 {
 		if r := c.ref.Load(); r != nil && c.placer().reaches(r.node) {
 			if t, ok := r.trial.(*trial[S]); ok {
@@ -81,14 +93,14 @@ func (d *Destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Tria
 	} else if self, ok := ctx.(*banyan.Self); ok && a.Tried[tries-1] == self.PID() {
 		return nil, fmt.Errorf("place: %q: %w", c.d.name, banyan.ErrCallingSelf) // it will not get better
 	}
-	if o := c.at.Load(); o != nil && o.Rest != restNone {
+	if o := c.at.Load(); o != nil && o.Rest != restNone && o.Rest < restSplitting {
 		return nil, c.failure.explain(fmt.Errorf("place: %q: %w: %s", c.d.name, ErrNowhere, restText(o.Rest)))
 	}
-	w := search{at: c, tries: tries, before: pauses(tries), try: a}
+	w := search{at: at, tries: tries, before: pauses(tries), try: a}
 	defer w.end()
 	for {
 		node, err := w.next(ctx)
-		if err != nil {
+		if c = at.now(); err != nil {
 			return nil, c.failure.explain(err)
 		}
 		ref, err := banyan.At[S](banyan.Atom(c.d.key()), node).Resolve(ctx)

@@ -74,7 +74,10 @@ func (k *entityKind) delete(ctx context.Context, m deleteEntity) (deleted bool, 
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d == k.d && a.key == m.Key {
 		return false, fmt.Errorf("place: delete %s: %w: use place.Delete(self)", k.entityName(m.Key), banyan.ErrCallingSelf)
 	}
-	deleted, err = banyan.Call(ctx, k.list[k.ShardOf(m.Key)], m)
+	shard, err := k.shardOn(ctx, m.Key)
+	if err == nil {
+		deleted, err = banyan.Call(ctx, shard, m)
+	}
 	if errors.Is(err, banyan.ErrNotUnderstood) {
 		err = fmt.Errorf("its node runs an older build; finish the update first: %w", err)
 	}
@@ -95,14 +98,22 @@ const pruneWorkers = 16
 func (k *Kind[S]) Prune(ctx context.Context) (int, error) { return k.prune(ctx) }
 
 func (k *entityKind) prune(ctx context.Context) (int, error) {
+	s, err := k.shardOn(ctx, "")
+	if err == nil { // this node then knows of all splits so far
+		_, err = s.Resolve(ctx)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("place: prune %q: %w", k.d.name, err)
+	}
+	shards := s.current()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next, deleted atomic.Int64
 	var work sync.WaitGroup
 	for range pruneWorkers {
 		work.Go(func() {
-			for i := int(next.Add(1)) - 1; i < len(k.list) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
-				if err := k.pruneShard(ctx, i, &deleted); err != nil {
+			for i := int(next.Add(1)) - 1; i < len(shards) && ctx.Err() == nil; i = int(next.Add(1)) - 1 {
+				if err := k.pruneShard(ctx, To[*shard](k.shards, shards[i].id), &deleted); err != nil {
 					cancel(err)
 				}
 			}
@@ -115,10 +126,10 @@ func (k *entityKind) prune(ctx context.Context) (int, error) {
 	return int(deleted.Load()), nil
 }
 
-func (k *entityKind) pruneShard(ctx context.Context, shard int, count *atomic.Int64) error {
+func (k *entityKind) pruneShard(ctx context.Context, to *Destination[*shard], count *atomic.Int64) error {
 	ctx = banyan.Within(ctx, k.d.startTimeout+leaveTime)
 	for after := ""; ; {
-		page, err := banyan.Call(ctx, k.list[shard], listPrunable{after})
+		page, err := banyan.Call(ctx, to, listPrunable{after})
 		if err != nil {
 			return err
 		}

@@ -12,14 +12,28 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
 )
 
 // askTime is how long a node that drains waits for others to take what it has before it asks whether any of them would,
 // and how long they have to answer.
 const askTime = 500 * time.Millisecond
 
-// voteTime is how long a node that drains waits for the only other one to vote in its place.
-const voteTime = 5 * time.Second
+// voteTime is how long a node that drains waits for others to vote in its place.
+const voteTime = 15 * time.Second
+
+// drainIfRemoved gives all places away once this node is being removed from the database, which will not renew its
+// lease for long.
+func (p *Placer) drainIfRemoved(ctx context.Context) {
+	select {
+	case <-ctx.Done():
+	case <-p.store.Removed():
+		p.node.Logger().Warn("node is being removed from the database, draining")
+		if err := p.cluster.Quiesce(p.node.Context(ctx)); err != nil && ctx.Err() == nil {
+			p.node.Logger().Error("drained in part", "error", err)
+		}
+	}
+}
 
 // drain gives all places to other nodes, and waits until these have them. What no other node may have is not waited
 // for: the last node of a service, and nodes that are all stopped at once, would wait in vain. The node is Draining by
@@ -30,6 +44,9 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 			err = errors.Join(err, fmt.Errorf("place: %w", lost))
 		}
 	}()
+	p.store.SetStopping(true) // votes move meanwhile
+	defer p.resumeVotes()
+	defer p.drained.Store(true)
 	held := map[*slot]bool{}
 	for _, s := range p.slots {
 		if s.holds.Load() {
@@ -65,9 +82,16 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 	votes, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
 	if err := p.db.HandOverVotes(votes); err != nil {
-		p.node.Logger().Warn("place: what was placed stands still while this node is away", "error", err)
+		p.node.Logger().Warn("votes were not handed over in time", "error", err)
 	}
 	return nil
+}
+
+// resumeVotes lets a node vote again that was drained and is back in service.
+func (p *Placer) resumeVotes() {
+	if p.drained.Load() && p.cluster.Self().State == cluster.Up && p.drained.Swap(false) {
+		p.store.SetStopping(false)
+	}
 }
 
 // handedOver reports whether this node has let go of a place, and another one has it, or there is none.

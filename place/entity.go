@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/childname"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/route"
@@ -25,7 +24,6 @@ type Kind[S any] struct{ *entityKind }
 type entityKind struct {
 	d        *declaration
 	shards   *Supervisor
-	list     []*Destination[*shard]
 	leftover leftoverFunc
 	last     atomic.Pointer[localKind] // of the last caller's node
 }
@@ -50,9 +48,6 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	if d.shards < 1 || d.shards > store.Buckets {
 		k.shards.err = errors.Join(k.shards.err, fmt.Errorf("entities %q: Shards(%d): use 1 to %d", name, d.shards, store.Buckets))
 	}
-	for i := range placed.copies {
-		k.list = append(k.list, To[*shard](k.shards, "shard", i))
-	}
 	kind := &Kind[S]{k}
 	d.deliver, d.where = delivererOf(func(key string) banyan.Dest[S] { return kind.Of(key) }), k.Where
 	return kind
@@ -64,7 +59,7 @@ func Idle(after time.Duration) Option { return option{"Idle", func(d *declaratio
 
 // Shards is in how many parts the keys of Entities are shared out; 256 if it is not given. A shard moves as a
 // whole, so take some twenty for each node that there will be. For a saved kind the number is stored, and a node
-// that declares another is refused at start.
+// that declares another is refused at start. [Remote.Reshard] raises it while the service runs.
 func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.shards = n }} }
 
 const (
@@ -84,13 +79,21 @@ func (k *entityKind) Name() string { return k.d.name }
 // Move moves a shard to another node; ShardOf returns the shard of a key. If that leaves the nodes unbalanced, a shard
 // is moved back within seconds, possibly this one.
 func (k *entityKind) Move(ctx context.Context, shard int, to banyan.Atom) error {
-	return k.shards.Move(ctx, childname.Of("shard", shard), to)
+	s, err := k.shardOn(ctx, "")
+	if err != nil {
+		return err
+	}
+	part := store.Part{Number: shard, Of: len(s.shards)}
+	for _, c := range s.current() {
+		part.Of = max(part.Of, c.part.Of)
+	}
+	return k.shards.Move(ctx, shardID(part, len(s.shards)), to)
 }
 
 // Where is the node that has a key's shard, as far as the node of ctx has heard: an entity that is awake runs
 // there. It starts nothing. ErrNowhere if no node has it.
 func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error) {
-	c, err := k.list[k.ShardOf(key)].find(ctx)
+	c, err := k.shardOn(ctx, key)
 	if err != nil {
 		return "", err
 	}
@@ -100,8 +103,13 @@ func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error)
 	return "", fmt.Errorf("place: %s: %w", k.entityName(key), ErrNowhere)
 }
 
-// ShardOf is the number of a key's shard.
-func (k *entityKind) ShardOf(key string) int { return store.ShardOf(key, len(k.list)) }
+// ShardOf is the number of a key's shard. It changes when the number of shards is raised.
+func (k *entityKind) ShardOf(key string) int {
+	if l := k.last.Load(); l != nil && !l.p.closing.Load() {
+		return l.tree.shardOf(key).part.Number
+	}
+	return store.ShardOf(key, max(k.d.shards, 1))
+}
 
 // on is the part of a node in the kind.
 func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
@@ -191,12 +199,8 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		}
 		wake.Urgent = sender.urgent()
 	}
-	shard := e.kind.list[e.kind.ShardOf(e.key)]
-	at, err := shard.find(ctx)
-	if err != nil {
-		return nil, err
-	}
-	w := search{at: at, tries: tries, before: pauses(tries), try: a}
+	shard := l.shardOf(e.key)
+	w := search{at: shard, tries: tries, before: pauses(tries), try: a}
 	defer w.end()
 	if _, err := w.next(ctx); err != nil {
 		return nil, turn.Verdict{Err: err}
@@ -236,7 +240,7 @@ func trialOf[S any](n *banyan.Node, pid banyan.PID) (banyan.Trial[S], error) {
 }
 
 // send asks the shard for the entity's process.
-func (m wakeForProcess) send(ctx context.Context, to *Destination[*shard]) (pid banyan.PID, err error) {
+func (m wakeForProcess) send(ctx context.Context, to keyShard) (pid banyan.PID, err error) {
 	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast {
 		pid, err = banyan.Call(ctx, to, m)
 	}

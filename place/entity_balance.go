@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place/internal/planner"
-	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 const (
@@ -19,16 +18,18 @@ const (
 	balanceMoves = 4 // shards at one time
 )
 
-// balancer is the part of a kind's planner that gives a node its share of the shards after it has joined.
+// balancer is the part of a kind's planner that gives a node its share of the shards after it has joined, and
+// brings shards to their rows.
 type balancer struct {
 	nodes       []banyan.Atom
 	since, last time.Time // since when nodes is the same; when next last looked
 	burdens     burdens
+	moving      bool // the last look has found something to move
 }
 
 // next returns the shards to move now. While any shard is on its way there are none.
 func (b *balancer) next(s *treeState, see *sight, now time.Time) (changes []change) {
-	if now.Sub(b.last) < balanceEvery*9/10 { // the planner's ticks are not exact
+	if !b.moving && now.Sub(b.last) < balanceEvery*9/10 { // the planner's ticks are not exact
 		return nil
 	}
 	b.last = now
@@ -43,7 +44,13 @@ func (b *balancer) next(s *treeState, see *sight, now time.Time) (changes []chan
 	if !slices.Equal(nodes, b.nodes) {
 		b.nodes, b.since, b.burdens = nodes, now, burdens{}
 	}
-	b.burdens.look(see.members, nodes, len(s.children), now)
+	shards := 0
+	for _, c := range s.children {
+		if c.wanted() {
+			shards++
+		}
+	}
+	b.burdens.look(see.members, nodes, shards, now)
 	if now.Sub(b.since) < balanceAfter || see.updated != nil || s.head.Rest != restNone {
 		return nil
 	}
@@ -57,7 +64,13 @@ func (b *balancer) next(s *treeState, see *sight, now time.Time) (changes []chan
 			held[c.row.Node] = append(held[c.row.Node], i)
 		}
 	}
-	for _, m := range evenOut(held, members, b.burdens.less, max(want.Size, 1), len(s.children)) {
+	moves := evenOut(held, members, b.burdens.less, max(want.Size, 1), see.rows)
+	if len(moves) == 0 && want.Apart == planner.Anywhere {
+		maps.DeleteFunc(held, func(node banyan.Atom, _ []int) bool { return !slices.Contains(nodes, node) })
+		moves = see.rows.swaps(held)
+	}
+	b.moving = len(moves) > 0
+	for _, m := range moves {
 		c := s.children[m.shard]
 		row := c.row
 		row.To = m.to
@@ -73,29 +86,36 @@ type shardMove struct {
 
 // evenOut moves shards from the members that have the most for their weight to those that have the fewest and the
 // capacity for one more of the given size. less is how many fewer than its share a member is to have.
-func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, size, shards int) (moves []shardMove) {
+func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, size int, rows locality) (moves []shardMove) {
 	load := func(m planner.Member, more int) float64 {
 		return float64(len(held[m.Name])+less[m.Name]+more) / cmp.Or(max(m.Weight, 0), 1)
 	}
 	for len(moves) < balanceMoves {
-		var from, to *planner.Member
-		for i, m := range members {
-			if len(held[m.Name]) > 0 && (from == nil || load(m, 0) > load(*from, 0)) {
-				from = &members[i]
-			}
-			fits := m.Capacity == 0 || (len(held[m.Name])+1)*size <= m.Capacity
-			if fits && (to == nil || load(m, 1) < load(*to, 1)) {
-				to = &members[i]
+		byLoad := func(more int) []planner.Member {
+			return slices.SortedStableFunc(slices.Values(members), func(a, b planner.Member) int { return cmp.Compare(load(a, more), load(b, more)) })
+		}
+		shard, from, to := -1, planner.Member{}, planner.Member{}
+		takers := byLoad(1)
+	search:
+		for _, from = range slices.Backward(byLoad(0)) {
+			for _, to = range takers {
+				if len(held[from.Name]) == 0 || load(to, 1) >= load(from, 0) {
+					break
+				}
+				if to.Capacity != 0 && (len(held[to.Name])+1)*size > to.Capacity {
+					continue
+				}
+				best := rows.cheapest(held, from.Name, to.Name)
+				// While a node is away, its shards stay with their replicas unless that overloads those.
+				if !rows.degraded || rows.cost(rows.groupOf(best), to.Name) < costRemote || load(from, 0) > 2*load(to, 1) {
+					shard = best
+					break search
+				}
 			}
 		}
-		if from == nil || to == nil || load(*to, 1) >= load(*from, 0) {
+		if shard < 0 {
 			break
 		}
-		giver, taker := countGroups(held[from.Name], shards), countGroups(held[to.Name], shards)
-		shard := slices.MaxFunc(held[from.Name], func(a, b int) int {
-			ga, gb := store.GroupOf(a, shards), store.GroupOf(b, shards)
-			return cmp.Or(cmp.Compare(taker[ga], taker[gb]), cmp.Compare(giver[gb], giver[ga]), cmp.Compare(a, b))
-		})
 		if slices.ContainsFunc(moves, func(m shardMove) bool { return m.shard == shard }) {
 			break
 		}
@@ -104,46 +124,4 @@ func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[bany
 		held[to.Name] = append(held[to.Name], shard)
 	}
 	return moves
-}
-
-// countGroups counts shards by their Raft group.
-func countGroups(list []int, shards int) map[int]int {
-	count := map[int]int{}
-	for _, shard := range list {
-		count[store.GroupOf(shard, shards)]++
-	}
-	return count
-}
-
-// gather permutes the nodes that were planned for shards, so that each node has shards of few Raft groups. Its commits
-// then share more transactions, and the group's leader moves to it. How many shards a node gets does not change.
-func (s *treeState) gather(lost map[*childState]bool, list []*childState, nodes []banyan.Atom) {
-	type cell struct {
-		group int
-		node  banyan.Atom
-	}
-	group, held := map[*childState]int{}, map[cell]int{}
-	for i, c := range s.children {
-		if group[c] = store.GroupOf(i, len(s.children)); s.placed(c) && !lost[c] {
-			held[cell{group[c], c.row.Node}]++
-		}
-	}
-	var free []int
-	quota := map[banyan.Atom]int{}
-	for i, c := range list {
-		if nodes[i] != "" && nodes[i] != c.row.Node && c.row.To == "" && len(c.failed)+len(c.unknown) == 0 {
-			free = append(free, i)
-			quota[nodes[i]]++
-		}
-	}
-	names := slices.Sorted(maps.Keys(quota))
-	for _, i := range free {
-		g := group[list[i]]
-		node := slices.MaxFunc(names, func(a, b banyan.Atom) int { return cmp.Compare(held[cell{g, a}], held[cell{g, b}]) })
-		nodes[i] = node
-		held[cell{g, node}]++
-		if quota[node]--; quota[node] == 0 {
-			names = slices.DeleteFunc(names, func(n banyan.Atom) bool { return n == node })
-		}
-	}
 }

@@ -28,7 +28,7 @@ func TestBurdenedNodeGivesShardsAway(t *testing.T) {
 		}
 		for end := now.Add(d); now.Before(end); now = now.Add(time.Second) {
 			b.look(members, nodes, 96, now)
-			moves += len(evenOut(on, []planner.Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}, b.less, 1, 96))
+			moves += len(evenOut(on, []planner.Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}, b.less, 1, locality{}))
 		}
 		return moves
 	}

@@ -57,8 +57,12 @@ func (k *entityKind) describe(ctx context.Context, key string) (EntityInfo, erro
 	if err := checkKey(k.d.name, key); err != nil {
 		return i, err
 	}
-	shard := k.list[i.Shard]
-	e, err := k.shards.Explain(ctx, shard.id)
+	shard, err := k.shardOn(ctx, key)
+	if err != nil {
+		return i, err
+	}
+	i.Shard = shard.now().part.Number
+	e, err := k.shards.Explain(ctx, shard.now().id)
 	if err != nil {
 		return i, err
 	}
@@ -108,7 +112,7 @@ func (i EntityInfo) explanation() Explanation {
 
 // kindOf gives the kind of entities whose shards a tree has, if child is no shard but a key.
 func (p *Placer) kindOf(t *Supervisor, child string) *entityKind {
-	if child == "" || child == "shard" || p.trees[t].children[child] != nil {
+	if child == "" || child == "shard" || p.trees[t].child(child) != nil {
 		return nil
 	}
 	return p.kindWith(t)

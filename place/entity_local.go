@@ -17,6 +17,7 @@ import (
 type localKind struct {
 	p        *Placer
 	kind     *entityKind
+	tree     *localTree
 	space    *store.Space // nil: nothing is saved
 	format   *format      // likewise
 	known    knownEntities
@@ -27,9 +28,12 @@ type localKind struct {
 	sharedKeys, sharedPrefixes []string
 }
 
-// addKind makes this node take part in a kind of entities. Its tree has been added.
+// addKind makes this node take part in a kind of entities.
 func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	d := k.d
+	if k.shards.err != nil {
+		return k.shards.err
+	}
 	f, err := p.addFormat(ctx, d, d.name, true)
 	if err != nil {
 		return err
@@ -39,11 +43,21 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	}
 	l := &localKind{p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
-	kind.Check = func(recorded int) error { return p.checkShards(ctx, d, recorded) }
-	if l.space, err = p.store.Entities(ctx, kind); err != nil {
+	kind.Check = func(recorded int, raised bool) error {
+		if raised {
+			return wrongShards(d, recorded)
+		}
+		return p.checkShards(ctx, d, recorded)
+	}
+	var shards int
+	if l.space, shards, err = p.store.Entities(ctx, kind); err != nil {
 		return err
 	}
-	for _, c := range p.trees[k.shards].children {
+	if err := p.addTree(ctx, k.shards, shards); err != nil {
+		return err
+	}
+	l.tree = p.trees[k.shards]
+	for _, c := range l.tree.shards {
 		c.space, c.kindFormat = l.space, f
 	}
 	p.kinds[k] = l
@@ -68,7 +82,7 @@ func (p *Placer) checkShards(ctx context.Context, d *declaration, recorded int) 
 	return nil
 }
 
-const shardsRemedy = "declare place.Shards(%d), or use a new name for the kind"
+const shardsRemedy = `declare place.Shards(%d), or use a new name for the kind; "banyan entity reshard" raises the number`
 
 func wrongShards(d *declaration, recorded int) error {
 	return fmt.Errorf("Shards is %d here, but its states are stored in %d shards: "+shardsRemedy, d.shards, recorded, recorded)

@@ -78,6 +78,20 @@ type bundle struct {
 
 // leaveCasts keeps casts, by key, for the holder after t.
 func (p *Placer) leaveCasts(t *tenure, left map[string][]banyan.Leftover) {
+	heirs := map[string]map[string][]banyan.Leftover{}
+	for key, list := range left {
+		name := t.heirOf(key)
+		if heirs[name] == nil {
+			heirs[name] = map[string][]banyan.Leftover{}
+		}
+		heirs[name][key] = list
+	}
+	for name, left := range heirs {
+		p.leaveCastsFor(name, t, left)
+	}
+}
+
+func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]banyan.Leftover) {
 	b := &bundle{token: t.token.Value(), since: time.Now()}
 	size, lost := 0, 0
 	var why error
@@ -106,7 +120,7 @@ func (p *Placer) leaveCasts(t *tenure, left map[string][]banyan.Leftover) {
 	if p.left.list == nil {
 		p.left.list = map[string][]*bundle{}
 	}
-	p.left.list[t.name] = append(p.left.list[t.name], b)
+	p.left.list[name] = append(p.left.list[name], b)
 }
 
 // part answers a leftQuery. The parts of all bundles of one claimant are numbered consecutively.
@@ -184,7 +198,7 @@ func (leftQuery) Idempotent() bool { return true }
 func (m leftQuery) Call(s *remoteServer, _ *banyan.Self) (leftNotes, error) {
 	r := leftNotes{List: s.p.left.part(m)}
 	if t, id, ok := s.p.treeOf(m.Child); ok && len(r.List) == 0 && m.Part == 0 {
-		if c := s.p.trees[t].children[id]; c != nil {
+		if c := s.p.trees[t].child(id); c != nil {
 			if o := c.mine.Load(); o != nil && o.From != s.p.node.Name() && c.collected.Load() != o.Token {
 				r.From = o.From
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { // they may get fields
@@ -108,14 +109,14 @@ func (p *Placer) sendAfter(life context.Context) {
 				p.node.Logger().Error("casts lost: the next holder did not fetch them", "messages", dropped)
 			}
 		case first := <-p.late:
-			shards := map[*Destination[*shard]][]lateNote{}
+			shards := map[*localChild][]lateNote{}
 			var asks []func()
 			for n, more := first, true; more; {
 				if n.asks != nil {
 					asks = append(asks, n.asks)
 					break
 				}
-				to := n.to.kind.list[n.to.kind.ShardOf(n.to.key)]
+				to := p.kinds[n.to.kind].tree.shardOf(n.to.key)
 				if shards[to] = append(shards[to], n); len(shards[to]) == lateBatch {
 					break
 				}
@@ -126,8 +127,8 @@ func (p *Placer) sendAfter(life context.Context) {
 				}
 			}
 			var work sync.WaitGroup
-			for to, list := range shards {
-				work.Go(func() { p.sendTo(p.node.Context(life), to, list) })
+			for _, list := range shards {
+				work.Go(func() { p.sendTo(p.node.Context(life), list) })
 			}
 			work.Wait()
 			for _, answer := range asks {
@@ -177,7 +178,7 @@ func (p *Placer) settle(ctx context.Context, before banyan.Atom) {
 	}
 }
 
-func (p *Placer) sendTo(ctx context.Context, to *Destination[*shard], list []lateNote) {
+func (p *Placer) sendTo(ctx context.Context, list []lateNote) {
 	var notes []leftNote
 	for _, l := range list {
 		n, err := lateNoteOf(l)
@@ -187,21 +188,17 @@ func (p *Placer) sendTo(ctx context.Context, to *Destination[*shard], list []lat
 		}
 		notes = append(notes, n)
 	}
-	if len(notes) > 0 {
-		p.sendToShard(ctx, to, list[0].to, notes)
-	}
+	p.sendNotes(ctx, list[0].to.kind, notes)
 }
 
 // sendNotes sends notes that came from elsewhere to the shards of their entities, in order.
 func (p *Placer) sendNotes(ctx context.Context, k *entityKind, notes []leftNote) {
-	if len(notes) > 0 { // all are of one shard
-		p.sendToShard(ctx, k.list[k.ShardOf(notes[0].Key)], entityID{k, notes[0].Key}, notes)
+	if len(notes) == 0 {
+		return
 	}
-}
-
-func (p *Placer) sendToShard(ctx context.Context, to *Destination[*shard], first entityID, notes []leftNote) {
-	if _, err := banyan.Call(ctx, to, lateNotes{notes}, banyan.Timeout(patience)); err != nil {
-		p.lostLate(first, len(notes), err)
+	// All were of one shard. If that has been split, its successor passes on those of the others.
+	if _, err := banyan.Call(ctx, p.kinds[k].shardOf(notes[0].Key), lateNotes{notes}, banyan.Timeout(patience)); err != nil {
+		p.lostLate(entityID{k, notes[0].Key}, len(notes), err)
 	}
 }
 
@@ -238,13 +235,24 @@ func lateNoteOf(l lateNote) (n leftNote, err error) {
 }
 
 // Call gives the casts to their entities, and starts those that sleep.
-func (m lateNotes) Call(s *shard, _ *banyan.Self) (bool, error) {
+func (m lateNotes) Call(s *shard, self *banyan.Self) (bool, error) {
+	var others []leftNote
 	for _, n := range m.List {
+		if store.PartOf(n.Key, s.part.Of) != s.part {
+			others = append(others, n)
+			continue
+		}
 		if l, ok := s.p.readNote(s.kind.d.name, n, s.kind.leftover); ok {
 			e := s.entity(n.Key)
 			e.left = append(e.left, l)
 			s.advance(e)
 		}
+	}
+	if len(others) > 0 {
+		answerAside(self, func(ctx context.Context) (bool, error) {
+			s.p.sendNotes(context.WithoutCancel(ctx), s.kind, others)
+			return true, nil
+		})
 	}
 	return true, nil
 }

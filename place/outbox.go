@@ -88,7 +88,7 @@ const itemPage = 256
 // newCourier starts the courier of a tenure.
 func newCourier(t *tenure, retention time.Duration) *courier {
 	at := t.store.Address()
-	c := &courier{t: t, p: t.p, stream: fmt.Sprintf("%s/%d", at.Space, at.Slot), kick: make(chan struct{}, 1),
+	c := &courier{t: t, p: t.p, stream: at.Stream(), kick: make(chan struct{}, 1),
 		last: uint64(time.Now().UnixNano()), routes: map[routeID]*postRoute{}, bySender: map[string]int{}}
 	c.ctx, c.cancel = context.WithCancel(t.p.node.Context(t.p.office.life))
 	t.p.office.enter(at, c)
@@ -134,6 +134,7 @@ func (c *courier) stage(items []store.Queued) (parcels []*parcel) {
 	defer c.mu.Unlock()
 	for i, q := range items {
 		c.last++
+		q.Stream = "" // it gets a number of this one
 		seq := store.NewSeq(c.t.token.Value(), c.last)
 		if q.Due != 0 {
 			items[i] = q.Delayed(string(seq))

@@ -42,7 +42,7 @@ func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
 	if *writeOutboxSample != "" {
 		must(t, os.WriteFile(*writeOutboxSample, backup.Bytes(), 0o644))
 	}
-	sample, err := os.ReadFile("testdata/format-4-outbox.backup")
+	sample, err := os.ReadFile("testdata/format-5-outbox.backup")
 	must(t, err)
 	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
 		synctest.Test(t, func(t *testing.T) {

@@ -117,13 +117,16 @@ func (c *courier) resume(r *postRoute, finished bool) {
 
 // deliver makes one attempt at a post. It returns how long to wait for the next, or 0 if the post is finished.
 func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duration {
-	to := c.p.office.receivers[p.To]
+	to, stream := c.p.office.receivers[p.To], c.stream
+	if p.Stream != "" { // other shards have inherited posts of it, too, so its floor must stay
+		stream, floor = p.Stream, ""
+	}
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if c.p.step("before post", p.From); !c.t.valid() {
 		return lastUnreachedRetry
 	}
 	if to != nil {
-		err = to.deliver(c.ctx, p.Key, postCall{c.stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data},
+		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data},
 			backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
@@ -145,7 +148,7 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		p.uncertain = time.Time{}
 	case !p.uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
 		settled := time.Since(p.uncertain) > 2*store.Timeout // no commit of that attempt is under way
-		arrived, failed := c.p.store.Arrived(c.ctx, store.Address{Space: p.ToSpace, Slot: p.ToSlot}, store.Delivery{Stream: c.stream, Seq: p.Seq()})
+		arrived, failed := c.p.store.Arrived(c.ctx, p.Item, store.Delivery{Stream: stream, Seq: p.Seq()})
 		if arrived && failed == nil {
 			c.remove(p)
 			return 0

@@ -54,6 +54,7 @@ type Placer struct {
 	cancel   context.CancelFunc
 	work     sync.WaitGroup
 	closing  atomic.Bool
+	drained  atomic.Bool // a drain has handed over the votes
 	closed   chan struct{}
 
 	localMessages localMessages
@@ -96,14 +97,13 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 			return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
 		}
 		p.slots[decl] = &slot{p: p, d: decl, space: space, format: f}
-		if t, ok := x.(interface{ tree() *Supervisor }); ok {
-			if err := p.addTree(ctx, t.tree()); err != nil {
-				return fail(fmt.Errorf("tree %q: %w", decl.name, err))
-			}
-		}
 		if k, ok := x.(interface{ kind() *entityKind }); ok {
 			if err := p.addKind(ctx, k.kind()); err != nil {
 				return fail(fmt.Errorf("entities %q: %w", decl.name, err))
+			}
+		} else if t, ok := x.(interface{ tree() *Supervisor }); ok {
+			if err := p.addTree(ctx, t.tree(), 0); err != nil {
+				return fail(fmt.Errorf("tree %q: %w", decl.name, err))
 			}
 		}
 	}
@@ -130,6 +130,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		p.names.Close()
 		return fail(errors.New("it was called before; give it all at once"))
 	}
+	for k, l := range p.kinds {
+		k.last.Store(l)
+	}
 	p.life, p.cancel = context.WithCancel(context.Background())
 	items := []supervisor.Item{supervisor.Intensity(100, time.Minute), supervisor.Worker(string(serverName),
 		func(context.Context, *banyan.Self) (*remoteServer, error) { return &remoteServer{p}, nil },
@@ -149,6 +152,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		p.work.Go(func() { t.report(p.life) })
 	}
 	p.work.Go(func() { p.sendAfter(p.life) })
+	p.work.Go(func() { p.drainIfRemoved(p.life) })
 	if p.office.polls {
 		p.office.spawn(p.office.run)
 	}
@@ -203,6 +207,7 @@ func (p *Placer) follow(ctx context.Context) {
 	p.work.Go(func() {
 		for range p.cluster.Events(ctx) {
 			p.wake()
+			p.resumeVotes()
 		}
 	})
 	for {
@@ -252,7 +257,7 @@ func (p *Placer) List() []Placement {
 		list = append(list, pl)
 	}
 	for t, l := range p.trees {
-		for _, c := range l.children {
+		for _, c := range l.current() {
 			pl := Placement{Name: t.Name() + "/" + c.id}
 			if o := c.at.Load(); o != nil && o.Run {
 				pl.Node, pl.Token = o.Node, o.Token

@@ -128,7 +128,7 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 		return t, item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
 	item, err = newItem(name, v, opts)
-	shard := t.space.Address(t.key)
+	shard := t.space.Address(t.part)
 	item.To, item.Key, item.Fields, item.ToSpace, item.ToSlot = t.d.name, t.key, fields, shard.Space, shard.Slot
 	return t, item, err
 }
@@ -180,7 +180,7 @@ func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) erro
 
 // postIn writes a post into the shard of its receiver, whose holder then delivers it like its own.
 func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
-	shard := to.space.Address(to.key)
+	shard := to.space.Address(to.part)
 	if p.office.stalled(shard) {
 		return fmt.Errorf("%w: posts to the shard of %s have been waiting for more than %v", ErrOutboxFull, to.name(), maxPostedAge)
 	}

@@ -18,6 +18,11 @@ func (p *Placer) Ready() error {
 			held++
 		}
 	}
+	select {
+	case <-p.store.Removed():
+		return errors.New("place: the node has been removed from the database")
+	default:
+	}
 	switch state := p.cluster.Self().State; {
 	case p.closing.Load():
 		return errors.New("place: it is closed")

@@ -26,7 +26,7 @@ type shard struct {
 	local  *localKind
 	tenure *tenure
 	self   *banyan.Self
-	number int
+	part   store.Part
 
 	entities   map[string]*entity
 	live       int  // entities that have an activation
@@ -129,8 +129,8 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 	if err := t.await(self, 1); err != nil {
 		return nil, err
 	}
-	child := p.trees[k.shards].children[t.name[len(k.d.name)+1:]]
-	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, number: child.copy, entities: map[string]*entity{}}
+	child := p.trees[k.shards].child(t.name[len(k.d.name)+1:])
+	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, part: child.part, entities: map[string]*entity{}}
 	s.wakeups = newWakeups(s)
 	s.local.figures.shards.Add(1)
 	self.Go(func(ctx context.Context) error {
@@ -181,8 +181,8 @@ func (s *shard) entity(key string) *entity {
 
 // requested returns the entity that a caller asks for.
 func (s *shard) requested(key string) (*entity, error) {
-	if n := s.kind.ShardOf(key); n != s.number {
-		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: all nodes must give Shards the same number", s.kind.entityName(key), n, s.number)
+	if n := store.ShardOf(key, s.part.Of); n != s.part.Number {
+		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: all nodes must give Shards the same number", s.kind.entityName(key), n, s.part.Number)
 	}
 	e := s.entity(key)
 	if len(e.waiting)+len(e.deletions) >= maxWaiting {

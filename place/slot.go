@@ -202,7 +202,7 @@ func ended(err error) error {
 // hold runs the process as long as this node has the place and wants it, and then gives the place back. The error is
 // why the slot is to end.
 func (s *slot) hold(self *banyan.Self, token db.Token) error {
-	t := s.p.newTenure(s.d.name, token, s.format, s.space, 0)
+	t := s.p.newTenure(s.d.name, token, s.format, s.space, store.Part{})
 	s.holds.Store(true)
 	over := make(chan struct{})
 	s.p.work.Go(func() { // not the slot's process: that may wait for the child

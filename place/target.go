@@ -24,6 +24,7 @@ type target struct {
 	d     *declaration
 	space *store.Space // nil if the state is not saved
 	key   string       // "" for a singleton
+	part  store.Part   // of an entity
 }
 
 func (e *Entity[S]) locate(ctx context.Context) (target, error) {
@@ -35,7 +36,7 @@ func (e *Entity[S]) locate(ctx context.Context) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	return target{l.p, e.kind.d, l.space, e.key}, nil
+	return target{l.p, e.kind.d, l.space, e.key, l.tree.shardOf(e.key).part}, nil
 }
 
 func (s *Single[S]) locate(ctx context.Context) (target, error) {
@@ -43,7 +44,7 @@ func (s *Single[S]) locate(ctx context.Context) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	return target{slot.p, s.d, slot.space, ""}, nil
+	return target{slot.p, s.d, slot.space, "", store.Part{}}, nil
 }
 
 func (t target) name() string { return receiverName(t.d.name, t.key) }

@@ -36,10 +36,10 @@ type tenure struct {
 }
 
 // newTenure begins a tenure whose states have the format f, which may be nil.
-func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.Space, shard int) *tenure {
+func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.Space, shard store.Part) *tenure {
 	t := &tenure{p: p, name: name, token: token, live: map[*activation]struct{}{}}
 	if space != nil {
-		t.store = space.Shard(shard, token.Value())
+		t.store = space.ShardFor(shard, token.Value())
 		if f.d.inRows() {
 			t.outbox = newCourier(t, f.d.keepsReceipts())
 		}

@@ -93,6 +93,9 @@ func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, erro
 	}
 	pl.asked = append(pl.asked, asked{banyan.Defer[banyan.Atom](self), time.Now().Add(requestTime), func() (bool, error) {
 		for _, c := range list {
+			if c.row.Rest >= restSplitting {
+				return false, fmt.Errorf("place: tree %q: %s: %s", pl.store.tree, c.id, restText(c.row.Rest))
+			}
 			if ok, err := done(c); !ok || err != nil {
 				return false, err
 			}
@@ -264,7 +267,7 @@ func (pl *treePlanner) summary(self *banyan.Self) Explanation {
 // named are the children that somebody means.
 func (s *treeState) named(name string) (list []*childState) {
 	for _, c := range s.children {
-		if name == "" || c.id == name || strings.HasPrefix(c.id, name+"/") {
+		if c.row.Rest < restSplitting && (name == "" || c.id == name || strings.HasPrefix(c.id, name+"/")) {
 			list = append(list, c)
 		}
 	}
@@ -299,6 +302,10 @@ func restText(rest int) string {
 		return "it has ended by itself"
 	case restStopped:
 		return "somebody has stopped it; Restart starts it again"
+	case restSplitting:
+		return "it is being split"
+	case restSplit:
+		return "it has been split into other shards"
 	case restFailed:
 		return "it was restarted too often, and goes on after a pause"
 	}

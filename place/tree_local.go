@@ -19,7 +19,10 @@ import (
 type localTree struct {
 	p        *Placer
 	t        *Supervisor
+	stored   *Supervisor            // t, with the number of shards that the kind began with
 	children map[string]*localChild // never changed
+	shards   []*localChild          // the same by number, if they are shards
+	raised   sync.Map               // store.Part to *localChild: the shards that have replaced them
 	began    time.Time
 	planner  atomic.Pointer[banyan.Self]
 	woken    atomic.Bool // a wakeUp is in the planner's mailbox
@@ -40,7 +43,7 @@ type localChild struct {
 	id         string
 	number     int
 	spec       supervisor.Spec
-	copy       int                   // its number among the copies
+	part       store.Part            // of a shard
 	d          *declaration          // with its full name
 	space      *store.Space          // nil if nothing is saved; of a shard, that of its kind
 	format     *format               // nil if its own state is not saved
@@ -61,14 +64,6 @@ func (c *localChild) storedFormat() *format {
 	return c.format
 }
 
-// shard is the child's number within its store.Space.
-func (c *localChild) shard() int {
-	if c.d.isShard {
-		return c.copy
-	}
-	return 0
-}
-
 // sources returns, once per token, the nodes that may keep casts for the child, earliest holder first.
 func (c *localChild) sources() (list []banyan.Atom) {
 	o := c.mine.Load()
@@ -83,10 +78,17 @@ func (c *localChild) sources() (list []banyan.Atom) {
 	return list
 }
 
-func newLocalTree(ctx context.Context, p *Placer, t *Supervisor) (*localTree, error) {
-	l := &localTree{p: p, t: t, children: map[string]*localChild{}, began: time.Now()}
+// newLocalTree takes the number of shards that a kind began with, or 0 for another tree.
+func newLocalTree(ctx context.Context, p *Placer, t *Supervisor, shards int) (*localTree, error) {
+	l := &localTree{p: p, t: t, stored: t, children: map[string]*localChild{}, began: time.Now()}
 	l.box = newOutbox[status](&l.reports)
-	for i, d := range t.children {
+	if shards > 0 {
+		stored, d := *t, *t.children[0].declaration
+		d.copies = shards
+		stored.children = []declaredChild{{t.children[0].spec, &d}}
+		l.stored = &stored
+	}
+	for i, d := range l.stored.children {
 		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
 			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
 		}
@@ -101,14 +103,17 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor) (*localTree, er
 			if err != nil {
 				return nil, fmt.Errorf("child %q: its state: %w", d.spec.ID, err)
 			}
-			l.children[id] = &localChild{tree: l, id: id, number: i, copy: n, spec: d.spec, d: &own, space: space, format: f}
+			c := &localChild{tree: l, id: id, number: i, spec: d.spec, d: &own, space: space, format: f}
+			if l.children[id] = c; shards > 0 {
+				c.part, l.shards = store.Part{Number: n, Of: shards}, append(l.shards, c)
+			}
 		}
 	}
 	return l, nil
 }
 
 // addTree makes this node take part in a tree.
-func (p *Placer) addTree(ctx context.Context, t *Supervisor) (err error) {
+func (p *Placer) addTree(ctx context.Context, t *Supervisor, shards int) (err error) {
 	if t.err != nil {
 		return t.err
 	}
@@ -118,7 +123,7 @@ func (p *Placer) addTree(ctx context.Context, t *Supervisor) (err error) {
 		}
 		p.agent = newAgent(p)
 	}
-	p.trees[t], err = newLocalTree(ctx, p, t)
+	p.trees[t], err = newLocalTree(ctx, p, t, shards)
 	return err
 }
 
@@ -147,7 +152,7 @@ func (l *localTree) follow(m orders) (fresh bool, err error) {
 	}
 	l.heard = now
 	for _, o := range m.List {
-		if c := l.children[o.Child]; c != nil {
+		if c := l.child(o.Child); c != nil {
 			if o.Node == l.p.node.Name() {
 				c.mine.Store(&o)
 			}

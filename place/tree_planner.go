@@ -23,18 +23,19 @@ func init() {
 // treePlanner decides for all nodes who of a tree's children runs where. It is a singleton of the tree's name: when its
 // node dies the next one goes on with what is stored, and with what the nodes tell it.
 type treePlanner struct {
-	p        *Placer
-	local    *localTree
-	store    treeStore
-	state    *treeState
-	began    time.Time
-	lines    map[banyan.Atom]*line
-	orders   atomic.Uint64 // messages with orders
-	heard    map[banyan.Atom]reported
-	pause    time.Duration // the last one after too many restarts
-	failed   time.Time     // when that was
-	asked    []asked
-	balancer balancer
+	p            *Placer
+	local        *localTree
+	store        treeStore
+	state        *treeState
+	began        time.Time
+	lines        map[banyan.Atom]*line
+	orders       atomic.Uint64 // messages with orders
+	heard        map[banyan.Atom]reported
+	pause        time.Duration // the last one after too many restarts
+	failed       time.Time     // when that was
+	asked        []asked
+	balancer     balancer
+	splitFailure string // see ShardCount
 	// homeless is how many children had no node when that was logged last.
 	homeless int
 }
@@ -65,7 +66,7 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	err := aside(self, func(ctx context.Context) error {
 		head, rows, err := pl.store.claim(ctx)
 		if err == nil {
-			pl.state = newTreeState(t, head, rows)
+			pl.state = newTreeState(pl.local.stored, head, rows)
 		}
 		return err
 	})
@@ -132,7 +133,10 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 		changes, orders := pl.state.next(see)
 		pl.tell(orders)
 		if len(changes) == 0 && pl.local.t.wave > 0 {
-			changes = pl.balancer.next(pl.state, see, time.Now())
+			var busy bool
+			if changes, busy = pl.reshard(self); !busy {
+				changes = pl.balancer.next(pl.state, see, time.Now())
+			}
 		}
 		if all += len(changes); len(changes) == 0 {
 			if all > 0 {
@@ -237,6 +241,7 @@ func (pl *treePlanner) look(self *banyan.Self) *sight {
 		}
 		return gone
 	}
+	see.rows = pl.locality(see)
 	return see
 }
 

@@ -27,14 +27,18 @@ type treeRow struct {
 	// Before are other nodes that had it, with spaces between them, the last one at the end: none that came after them
 	// has started it, so what was left for it may be there still.
 	Before string
+	// Into is the number of shards for which a shard is split; of the tree, the last one that was asked for.
+	Into int `etf:",omitempty"`
 }
 
 // Why a child, or the tree, is not to run.
 const (
-	restNone    = iota
-	restEnded   // by itself, and needs no restart
-	restStopped // somebody has stopped it
-	restFailed  // of the tree: more restarts than allowed; it goes on after a pause
+	restNone      = iota
+	restEnded     // by itself, and needs no restart
+	restStopped   // somebody has stopped it
+	restFailed    // of the tree: more restarts than allowed; it goes on after a pause
+	restSplitting // of a shard: it stops, and its rows go to its successors
+	restSplit     // of a shard: its successors have replaced it
 )
 
 // treeStore keeps the rows of one tree for whoever plans it. A write is one transaction on one group.

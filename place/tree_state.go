@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -30,7 +31,9 @@ type treeState struct {
 // childState is one copy of a child.
 type childState struct {
 	id      string
-	number  int // of its declaration
+	number  int        // of its declaration
+	part    store.Part // of a shard
+	step    splitStep  // likewise
 	row     treeRow
 	process processState
 	began   bool                   // it has been started by the token of its row, as far as the nodes have said
@@ -79,14 +82,20 @@ type sight struct {
 	early bool
 	// updated are the nodes that shards of entities go to in a rolling update; nil: there is none.
 	updated []banyan.Atom
+	rows    locality
 }
 
 func newTreeState(t *Supervisor, head treeRow, rows map[string]treeRow) *treeState {
 	s := &treeState{t: t, head: head, byID: map[string]*childState{}, restarts: map[banyan.Atom]nodeRestarts{}}
 	for i, d := range t.children { // rows of others are for nodes whose program has these
-		for _, id := range d.ids() {
-			c := &childState{id: id, number: i, row: rows[id]}
+		for n, id := range d.ids() {
+			c := &childState{id: id, number: i, part: store.Part{Number: n, Of: d.copies}, row: rows[id]}
 			s.children, s.byID[id] = append(s.children, c), c
+		}
+	}
+	for i := 0; i < len(s.children); i++ {
+		if c := s.children[i]; c.row.Rest == restSplit {
+			s.addSuccessors(c, rows)
 		}
 	}
 	return s
@@ -264,6 +273,12 @@ const placeBatch = 500
 // plan asks for a node for each of the list. The others stay where they are.
 func (s *treeState) plan(see *sight, lost map[*childState]bool, list []*childState) []banyan.Atom {
 	members, processes, numbers := s.question(see, lost, nil)
+	for i, c := range s.children {
+		if n, asked := numbers[c]; asked && !processes[n].Only && len(see.rows.holders) > 0 {
+			p := &processes[n]
+			p.Prefer = append(p.Prefer[:len(p.Prefer):len(p.Prefer)], see.rows.holders[see.rows.groupOf(i)])
+		}
+	}
 	places := planner.Plan(members, processes)
 	nodes := make([]banyan.Atom, len(list))
 	for i, c := range list {
@@ -272,7 +287,7 @@ func (s *treeState) plan(see *sight, lost map[*childState]bool, list []*childSta
 		}
 	}
 	if s.t.wave > 0 {
-		s.gather(lost, list, nodes)
+		s.gather(see.rows, lost, list, nodes)
 	}
 	return nodes
 }
@@ -334,7 +349,7 @@ func memberOf(m cluster.Member) planner.Member {
 // tell adds an order for a child, unless it was given.
 func (s *treeState) tell(c *childState, run bool, orders []order) []order {
 	o := order{Child: c.id, Node: c.row.Node, Agent: c.row.Agent, Token: c.row.Token, Run: run,
-		Round: s.head.Round, Rest: c.row.Rest, From: c.row.From, Before: c.row.Before}
+		Round: s.head.Round, Rest: c.row.Rest, From: c.row.From, Before: c.row.Before, Into: c.row.Into}
 	if c.order == o {
 		return orders
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/servicehook"
 )
 
 // config is the command line and the environment.
@@ -22,6 +23,10 @@ type config struct {
 	epmd                                                                                       int
 	drain                                                                                      time.Duration
 	print, cookieGroup, noSharedMemory                                                         bool
+
+	zone                 string
+	copies, transferRate int
+	replaceAfter         time.Duration
 
 	checkState string // the backup to check instead of running the service
 
@@ -56,6 +61,10 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 		"send large messages over TCP also to nodes of this machine")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to give away what it has; 0 if all nodes end at once")
+	f.IntVar(&c.copies, "copies", servicehook.Copies, "on how many `nodes` the data is, as far as there are that many: 3, 5 or 7")
+	f.StringVar(&c.zone, "zone", "", "the node's failure `domain`; replicas are spread over the zones")
+	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
+	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")
 	f.BoolVar(&c.print, "print-config", false, "show the settings and where they come from, and end")
 	f.StringVar(&c.checkState, "check-state", "",
 		"list the states in a `file` of \"banyan db backup\" that this build could not start, and exit")
@@ -163,6 +172,15 @@ func (c *config) check() error {
 	}
 	if c.epmd < 0 || c.epmd > math.MaxUint16 {
 		errs = append(errs, fmt.Errorf("-epmd %d is no port: they go up to %d", c.epmd, math.MaxUint16))
+	}
+	if c.copies != 3 && c.copies != 5 && c.copies != 7 {
+		errs = append(errs, fmt.Errorf("invalid -copies %d: use 3, 5 or 7", c.copies))
+	}
+	if c.replaceAfter < 2*time.Second {
+		errs = append(errs, fmt.Errorf("invalid -replace-after %v: use 2s or more", c.replaceAfter))
+	}
+	if c.transferRate < 1 || c.transferRate > 2000 {
+		errs = append(errs, fmt.Errorf("invalid -transfer-rate %d: use 1 to 2000", c.transferRate))
 	}
 	if c.drain < 0 {
 		errs = append(errs, fmt.Errorf("-drain %v: time does not run backwards: give 0 or more", c.drain))

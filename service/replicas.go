@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/sysmon"
@@ -19,12 +22,15 @@ import (
 const (
 	noMajority     sysmon.Kind = "no majority"
 	replicaBehind  sysmon.Kind = "replica is behind"
+	lowTolerance   sysmon.Kind = "fault tolerance is reduced"
 	databaseSilent sysmon.Kind = "database is silent"
 )
 
 const (
 	// majorityTime is for how long groups may be without a majority before that is an alarm.
 	majorityTime = 5 * time.Second
+	// toleranceTime is for how long a voter may be missing before that is an alarm. A restart takes less.
+	toleranceTime = time.Minute
 	// maxBehind is how many entries a replica has yet to carry out when that is one. It is cleared at a tenth.
 	maxBehind = 10_000
 )
@@ -43,8 +49,9 @@ func (s *Service) watchReplicas(m *sysmon.Monitor) {
 
 // replicaWatch knows when all groups could last be used, and what it has read last.
 type replicaWatch struct {
-	well time.Time
-	last []sysmon.Reading
+	well  time.Time
+	whole time.Time // when the groups last had their full fault tolerance
+	last  []sysmon.Reading
 }
 
 // answered gives the readings for an answer of the database. While that gives none in time, its alarms stay.
@@ -64,7 +71,7 @@ func (w *replicaWatch) answered(now time.Time, d introspect.Database, err error)
 			unusable++
 		}
 	}
-	w.last = w.readings(now, unusable, len(d.Groups), behind)
+	w.last = append(w.readings(now, unusable, len(d.Groups), behind), w.tolerance(now, d)...)
 	return w.last
 }
 
@@ -83,4 +90,43 @@ func (w *replicaWatch) readings(now time.Time, unusable, groups int, behind uint
 			Advice: "More is written than this node takes: look at its disk and its processors."})
 	}
 	return list
+}
+
+// tolerance compares how many failures the groups can take with what they could if all replicas were there.
+func (w *replicaWatch) tolerance(now time.Time, d introspect.Database) []sysmon.Reading {
+	reduced := slices.ContainsFunc(d.Groups, func(g introspect.DatabaseGroup) bool { return g.Alive < len(g.Voters) })
+	if !reduced || w.whole.IsZero() {
+		w.whole = now
+	}
+	if left := d.Tolerates(); reduced && left >= 0 {
+		return []sysmon.Reading{{Kind: lowTolerance, On: "database", Over: now.Sub(w.whole) >= toleranceTime,
+			Text:   fmt.Sprintf("voters are missing: the cluster can take %d more node failures", left),
+			Advice: "Start the nodes that are missing, or add new ones: \"banyan db status\" lists them."}}
+	}
+	return nil
+}
+
+var dbHooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
+
+// decommissioned is closed when the node has been removed from the database and has left its cluster.
+func (s *Service) decommissioned(ctx context.Context) <-chan struct{} {
+	done := make(chan struct{})
+	go func() { // exits with ctx
+		select {
+		case <-ctx.Done():
+			return
+		case <-dbHooks.Removed(s.DB):
+		}
+		poll := time.NewTicker(200 * time.Millisecond)
+		defer poll.Stop()
+		for s.Cluster.Self().State != cluster.Left {
+			select {
+			case <-ctx.Done():
+				return
+			case <-poll.C:
+			}
+		}
+		close(done)
+	}()
+	return done
 }

@@ -184,7 +184,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	_, host, _ := strings.Cut(c.node, "@")
 	links := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
 		NoSharedMemory: c.noSharedMemory}
-	gossip := cluster.Config{Cluster: name, Listen: c.gossip, Version: build()}
+	gossip := cluster.Config{Cluster: name, Listen: c.gossip, Version: build(), Zone: c.zone}
 	listen := "0.0.0.0" // others come from other machines
 	if loopback(host) {
 		listen = "127.0.0.1"
@@ -224,7 +224,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	ctx, over := s.life(ctx, c.drain, p.signals)
 	defer over()
-	if s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: filepath.Join(c.data, c.node), Expect: c.members()}); err != nil {
+	data := db.Options{Dir: filepath.Join(c.data, c.node), Expect: c.members(), Copies: c.copies, Zone: c.zone,
+		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20}
+	if s.DB, err = db.Start(ctx, s.Node, data); err != nil {
 		return s.brokenOff(ctx, err)
 	}
 	defer end(s.DB.Close)
@@ -256,6 +258,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	select {
 	case <-ctx.Done():
 		_ = shutdown() // before placed processes end; the deferred call gives its error
+		return nil
+	case <-s.decommissioned(ctx):
+		s.Node.Logger().Info("node is decommissioned, exiting", "data", data.Dir)
+		_ = shutdown() // likewise
 		return nil
 	case <-in.exited:
 		return nil // Wait gives the error
@@ -308,6 +314,9 @@ func (s *Service) life(ctx context.Context, grace time.Duration, signals []os.Si
 		case <-came:
 		}
 		close(s.ending)
+		if s.ready.Load() { // nodes that stop together wait for each other, also without a drain
+			dbHooks.SetStopping(s.DB, true)
+		}
 		if grace == 0 || !s.ready.Load() || s.alone() { // nobody is there to take what it has: that ends in order, with its state
 			return
 		}
@@ -374,13 +383,7 @@ func (p *parts) serve(s *Service, addr string) (served chan error, shutdown func
 // handler serves the health endpoints, and the routes once the service is ready.
 func (s *Service) handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/health/", health.Handler(s.Node, health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
-		func(context.Context) error {
-			if !s.ready.Load() {
-				return errStarting
-			}
-			return nil
-		}}}))
+	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if !s.ready.Load() {
 			w.Header().Set("Retry-After", "1")
@@ -390,6 +393,16 @@ func (s *Service) handler() http.Handler {
 		s.routes.ServeHTTP(w, r)
 	})
 	return mux
+}
+
+func (s *Service) healthOptions() health.Options {
+	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
+		func(context.Context) error {
+			if !s.ready.Load() {
+				return errStarting
+			}
+			return dbHooks.CaughtUp(s.DB)
+		}}}
 }
 
 // requestContext adds the node and the shutdown signal for Events to ctx.
@@ -405,7 +418,7 @@ func (s *Service) Ready(ctx context.Context) error {
 	if !s.ready.Load() {
 		return errStarting
 	}
-	why := health.Ready(s.Node.Context(ctx), s.Node, health.Options{Cluster: true, Storage: storage.New(s.Node)})
+	why := health.Ready(s.Node.Context(ctx), s.Node, s.healthOptions())
 	if len(why) > 0 {
 		return errors.New(strings.Join(why, "; "))
 	}

@@ -51,6 +51,8 @@ func dbStatusCommand() *cobra.Command {
 	groups := false
 	c := &cobra.Command{
 		Use: "status", Short: "Show the nodes of the database, or the groups that a node has a replica of", Args: cobra.NoArgs,
+		Long: `Status lists the nodes of the database. Below them it says how many more of them may fail, whether a zone may, and
+how far replicas are with catching up.`,
 		Example: "  banyan db status --node shop@127.0.0.1\n  banyan db status --node shop@127.0.0.1 --groups",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
@@ -64,7 +66,18 @@ func dbStatusCommand() *cobra.Command {
 				if groups {
 					return dbGroupTable(st).print(c.OutOrStdout(), f)
 				}
-				return dbNodeTable(st).print(c.OutOrStdout(), f)
+				table := dbNodeTable(st)
+				r, err := i.Resilience(ctx)
+				if err != nil || len(st.Nodes) == 1 { // an older build, or no cluster
+					return table.print(c.OutOrStdout(), f)
+				}
+				for n := range table.list {
+					table.list[n].addResilience(r)
+				}
+				if err = table.print(c.OutOrStdout(), f); err == nil && (f.name == "table" || f.name == "wide") {
+					printResilience(c.OutOrStdout(), r, table.list)
+				}
+				return err
 			})
 		},
 	}
@@ -86,7 +99,7 @@ func leaderless(st db.Status) string {
 	return fmt.Sprintf("%d of %d groups of the database cannot be used now: nobody leads them, which takes a majority of the nodes that vote", n, len(st.Groups))
 }
 
-// dbNode is a node of the database in JSON. Voter counts the groups that it votes for, of those that the node that was asked knows.
+// dbNode is a node of the database in JSON.
 type dbNode struct {
 	Name          string  `json:"name"`
 	Number        uint64  `json:"number"`
@@ -96,14 +109,19 @@ type dbNode struct {
 	Votes         int     `json:"votes"`
 	Learns        int     `json:"learns"`
 	Database      string  `json:"database"`
+
+	Zone      string      `json:"zone,omitempty"`
+	Stopped   bool        `json:"stopped_gracefully,omitempty"`
+	CatchUps  []dbCatchUp `json:"catching_up,omitempty"`
+	Tolerates *int        `json:"cluster_tolerates,omitempty"` // more node failures
 }
 
 func dbNodeTable(st db.Status) rows[dbNode] {
 	r := rows[dbNode]{narrow: 7, name: func(n dbNode) string { return n.Name },
-		head: []string{"NAME", "NUMBER", "STATE", "SILENT", "LEADS", "VOTES", "LEARNS", "DATABASE"},
+		head: []string{"NAME", "NUMBER", "STATE", "SILENT", "LEADS", "VOTES", "LEARNS", "DATABASE", "ZONE"},
 		cols: func(n dbNode) []string {
 			return []string{n.Name, fmt.Sprint(n.Number), n.State, time.Duration(n.SilentSeconds * float64(time.Second)).String(),
-				strconv.Itoa(n.Leads), strconv.Itoa(n.Votes), strconv.Itoa(n.Learns), n.Database}
+				strconv.Itoa(n.Leads), strconv.Itoa(n.Votes), strconv.Itoa(n.Learns), n.Database, printable(n.Zone)}
 		}}
 	for _, n := range st.Nodes {
 		x := dbNode{Name: string(n.Name), Number: n.Number, State: n.State, SilentSeconds: n.Silent.Seconds(), Database: st.Database}

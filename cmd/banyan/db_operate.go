@@ -84,7 +84,8 @@ func dbRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "remove NODE", Short: "Take a node out of the database for good", Args: cobra.ExactArgs(1),
 		Long: `Remove takes a node out of the database. One that runs moves its replicas to others first, and is waited for; one that
-is silent is gone at once, and must not be started with its folder again. If there is no such node the exit code is 3.`,
+is silent is gone at once, and must not be started with its folder again. If there is no such node the exit code is 3.
+A removal is refused, with exit code 1, if a group would have no quorum without the node.`,
 		Example: "  banyan db remove shop3@10.0.0.3 --node shop1@10.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
@@ -143,6 +144,9 @@ recovered, --empty lets these parts begin again with nothing: the rows in them a
 		switch {
 		case !r.Done && len(r.Groups) == 0 && !empty:
 			fmt.Fprintln(out, "Nothing is changed. To see how the groups that no node has can begin again: --empty")
+			if len(r.Lost) > 0 {
+				fmt.Fprintf(out, "Before that, give up the nodes that are not heard: --confirm %s\n", r.Database)
+			}
 			return nil
 		case !r.Done:
 			fmt.Fprintf(out, "Nothing is changed. To go on with this, and lose what only the others had: %s %s\n", flag, r.Database)

@@ -31,9 +31,9 @@ It asks a running node, over a link of its own for which it needs the cluster's 
 
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or has no such kind, 4 not reached or no answer in time, 5 denied, 6 some nodes are missing.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return usage("entity wants ls, get, delete or prune") },
+		RunE: func(*cobra.Command, []string) error { return usage("entity wants ls, get, delete, prune or reshard") },
 	}
-	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand())
+	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand(), entityReshardCommand())
 	return strict(c)
 }
 

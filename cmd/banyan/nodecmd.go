@@ -32,10 +32,10 @@ func nodeCommand() *cobra.Command {
 Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 not reached or no answer in time, 5 denied, 6 done in part.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("node wants ls, info, safe, drain, undrain or forget")
+			return usage("node wants ls, info, safe, drain, undrain, decommission or forget")
 		},
 	}
-	c.AddCommand(lsCommand(), infoCommand(), safeCommand(), drainCommand(), undrainCommand(), forgetCommand())
+	c.AddCommand(lsCommand(), infoCommand(), safeCommand(), drainCommand(), undrainCommand(), decommissionCommand(), forgetCommand())
 	return strict(c)
 }
 

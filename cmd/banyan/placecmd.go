@@ -74,7 +74,13 @@ func placementTable(list []place.Placement) rows[placementJSON] {
 		name:   func(p placementJSON) string { return p.Name },
 		head:   []string{"NAME", "NODE", "TOKEN", "NEXT"},
 		narrow: 3,
-		cols:   func(p placementJSON) []string { return []string{p.Name, p.Node, p.Token, strings.Join(p.Next, ",")} },
+		cols: func(p placementJSON) []string {
+			next := strings.Join(p.Next[:min(len(p.Next), manyNodes)], ",")
+			if len(p.Next) > manyNodes {
+				next += fmt.Sprintf(" and %d more", len(p.Next)-manyNodes)
+			}
+			return []string{p.Name, p.Node, p.Token, next}
+		},
 	}
 	for _, p := range list {
 		j := placementJSON{Name: p.Name, Node: string(p.Node), Token: fmt.Sprint(p.Token), Next: []string{}}
@@ -109,6 +115,9 @@ func foldCopies(list []placementJSON) []placementJSON {
 	return short
 }
 
+// manyNodes is how many nodes a row names.
+const manyNodes = 5
+
 // countNodes says how many each node has.
 func countNodes(list []placementJSON) string {
 	have := map[string]int{}
@@ -116,11 +125,18 @@ func countNodes(list []placementJSON) string {
 		have[p.Node]++
 	}
 	var text []string
-	for _, node := range slices.Sorted(maps.Keys(have)) {
-		if node == "" {
-			text = append(text, fmt.Sprintf("%d nowhere", have[node]))
-			continue
+	if have[""] > 0 {
+		text = append(text, fmt.Sprintf("%d nowhere", have[""]))
+	}
+	if delete(have, ""); len(have) > manyNodes {
+		counts := slices.Sorted(maps.Values(have))
+		each := fmt.Sprint(counts[0])
+		if most := counts[len(counts)-1]; most > counts[0] {
+			each += fmt.Sprint(" to ", most)
 		}
+		return strings.Join(append(text, fmt.Sprintf("%s on each of %d nodes", each, len(have))), ", ")
+	}
+	for _, node := range slices.Sorted(maps.Keys(have)) {
 		text = append(text, fmt.Sprintf("%d on %s", have[node], node))
 	}
 	return strings.Join(text, ", ")

@@ -15,19 +15,30 @@ type API[DB, Tx any] struct {
 	SeedTokens func(context.Context, DB) error
 	// Narrow declares that each range of a transaction lies in the slot of its first key.
 	Narrow func(Tx)
+	// CanSplit reports whether the database's version allows groups and shards to split, as far as the local replica knows.
+	CanSplit func(DB) bool
+	// Group returns the Raft group of a slot as far as this node knows, and GroupIn as a transaction assumes it.
+	Group   func(d DB, slot int) uint64
+	GroupIn func(tx Tx, slot int) uint64
 	// Reached returns the version of a transaction that the local replica of a group has applied, or 0.
 	Reached func(d DB, group uint64) uint64
+	// Holders returns the nodes that should have a replica of each group, the one that should lead it first. It is
+	// empty while that is not known.
+	Holders func(DB) map[uint64][]string
+	// SetStopping begins the first phase of a graceful stop, as DB.HandOverVotes does, or takes that back.
+	SetStopping func(d DB, on bool)
+	// CaughtUp returns why other nodes cannot count on this one yet, or nil.
+	CaughtUp func(DB) error
+	// Removed is closed when the node begins to leave the database.
+	Removed func(DB) <-chan struct{}
 	// ResolvePrepared waits until the rows of all committed transactions over several groups have been written.
 	ResolvePrepared func(context.Context, DB) error
 	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
 	Partition func(slot int) []byte
 }
 
-// A partitioned table has Slots slots, in equal ranges over Groups Raft groups.
-const (
-	Slots  = 4096
-	Groups = 8
-)
+// Slots is the number of slots of a partitioned table.
+const Slots = 4096
 
 // Hooks is the [API], set when package db is initialized.
 var Hooks any //lint:any an API of the types of db

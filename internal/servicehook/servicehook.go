@@ -38,3 +38,6 @@ type ParseFunc[S, P, O any] func(list []any) (Parts[S, P, O], error) //lint:any 
 
 // Parse is the [ParseFunc], set when package service is initialized.
 var Parse any //lint:any a ParseFunc of the types of service
+
+// Copies is the default of db.Options.Copies in a service.
+const Copies = 5

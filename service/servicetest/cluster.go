@@ -41,13 +41,13 @@ type Cluster struct {
 	// Sim is the simulated network: it cuts links, and delays what goes over them.
 	Sim *banyantest.Sim
 
-	t       *testing.T
-	names   []string
-	startDB []startDBFunc // by node; each keeps the files of its database across restarts
-	parts   serviceParts
-	crash   *crashRun // nil outside EveryCrash
+	t     *testing.T
+	names []string // of the nodes that the cluster begins with
+	parts serviceParts
+	crash *crashRun // nil outside EveryCrash
 
 	mu        sync.Mutex
+	startDB   []startDBFunc          // by node; each keeps the files of its database across restarts
 	nodes     []*incarnation         // by node: the last one that has started, which may be down
 	ends      []func()               // each stops what runs on one node; nil while the node is down
 	starting  map[int]bool           // nodes whose next incarnation is starting
@@ -118,7 +118,7 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 		c := &Cluster{t: t, parts: parts, crash: crash, ends: make([]func(), nodes), nodes: make([]*incarnation, nodes)}
 		c.starting = map[int]bool{}
 		for i := range nodes {
-			c.names = append(c.names, fmt.Sprintf("n%d@sim", i))
+			c.names = append(c.names, nodeName(i))
 			c.startDB = append(c.startDB, inMemory())
 		}
 		t.Cleanup(func() { // registered first, so it runs after the nodes have stopped
@@ -132,7 +132,7 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 		}
 		c.Sim = banyantest.Cluster(t, options...)
 		defer func() {
-			for i := range nodes {
+			for i := range c.nodes {
 				c.end(i)
 			}
 		}()
@@ -159,22 +159,25 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 func (c *Cluster) start(i int, placed []place.Placed) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), startTimeout)
 	defer cancel()
-	node := c.Sim.Node(c.names[i])
+	node := c.Sim.Node(nodeName(i))
 	if _, err := pg.Start(node, pg.Default); err != nil {
 		return err
 	}
 	var seeds []string
 	var expect []banyan.Atom
 	for _, name := range c.names {
-		seeds = append(seeds, net.JoinHostPort(c.Sim.Host(name).IP().String(), "7946"))
+		seeds = append(seeds, c.gossipAddress(name))
 		expect = append(expect, banyan.Atom(name))
 	}
-	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: seeds[i], Version: c.version(placed),
-		Network: c.Sim.Host(c.names[i]), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
+	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(placed),
+		Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
 		return err
 	}
-	d, err := c.startDB[i](ctx, node, db.Options{Expect: expect})
+	c.mu.Lock()
+	startDB := c.startDB[i]
+	c.mu.Unlock()
+	d, err := startDB(ctx, node, db.Options{Expect: expect, Copies: servicehook.Copies})
 	if err != nil {
 		return err
 	}
@@ -202,6 +205,12 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		go c.watch(life, in)
 	}
 	return err
+}
+
+func nodeName(node int) string { return fmt.Sprintf("n%d@sim", node) }
+
+func (c *Cluster) gossipAddress(name string) string {
+	return net.JoinHostPort(c.Sim.Host(name).IP().String(), "7946")
 }
 
 // hook has package place report mistakes and steps of a node.
@@ -250,7 +259,7 @@ func (c *Cluster) shutDown(in *incarnation, endLife func()) {
 
 func (c *Cluster) keepRecord(node string, r slog.Record) bool {
 	c.mu.Lock()
-	i := c.Number(banyan.Atom(node))
+	i := c.number(banyan.Atom(node))
 	killed := c.nodes[i] != nil && c.nodes[i].killed.Load() && !c.starting[i]
 	c.mu.Unlock()
 	return keepRecord(r, killed)
@@ -295,7 +304,7 @@ func (in *incarnation) up() bool { return !in.stopping.Load() && !in.killed.Load
 // On is a context for calls from a node.
 func (c *Cluster) On(node int) context.Context {
 	if c.crash == nil {
-		return c.Sim.Node(c.names[node]).Context(c.t.Context())
+		return c.Sim.Node(nodeName(node)).Context(c.t.Context())
 	}
 	in := c.pick(node)
 	return in.service.Node.Context(in.calls)
@@ -306,8 +315,15 @@ func (c *Cluster) Service(node int) *service.Service { return c.pick(node).servi
 
 // Number is the number of a node, as of where an entity is; -1: it is none of these.
 func (c *Cluster) Number(node banyan.Atom) int {
-	for i, n := range c.names {
-		if banyan.Atom(n) == node {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.number(node)
+}
+
+// number is Number with mu held.
+func (c *Cluster) number(node banyan.Atom) int {
+	for i := range c.nodes {
+		if banyan.Atom(nodeName(i)) == node {
 			return i
 		}
 	}
@@ -319,7 +335,7 @@ func (c *Cluster) Kill(node int) {
 	if in := c.running(node); in != nil {
 		in.killed.Store(true)
 	}
-	c.Sim.Kill(c.names[node])
+	c.Sim.Kill(nodeName(node))
 	c.end(node)
 	c.Pass(3 * time.Second)
 }

@@ -199,7 +199,7 @@ func (r *crashRun) observe(c *Cluster, in *incarnation, action string, halt func
 		return
 	}
 	in.cancelCalls()
-	c.Sim.Kill(c.names[in.number])
+	c.Sim.Kill(nodeName(in.number))
 	go func() {
 		defer close(restarted)
 		c.Pass(downTime)
@@ -227,7 +227,7 @@ func (r *crashRun) count(c *Cluster, in *incarnation, action string) chan struct
 	}
 	r.crashLine, r.restarted = len(r.history), make(chan struct{})
 	r.record(fmt.Sprintf("node %d: %v  <- KILLED", in.number, s))
-	c.Sim.Host(c.names[in.number]).Kill() // first, so that other nodes see nothing of the halt
+	c.Sim.Host(nodeName(in.number)).Kill() // first, so that other nodes see nothing of the halt
 	in.killed.Store(true)
 	return r.restarted
 }

@@ -28,7 +28,7 @@ func (c *Cluster) Move(kind Kind, key string, node int) {
 	c.t.Helper()
 	err := errors.New("the node is down")
 	if c.running(node) != nil {
-		err = kind.Move(c.On(node), kind.ShardOf(key), banyan.Atom(c.names[node]))
+		err = kind.Move(c.On(node), kind.ShardOf(key), banyan.Atom(nodeName(node)))
 	}
 	if errors.Is(err, place.ErrNotStarted) {
 		err = fmt.Errorf("%w: pass the declaration of the build that the node runs", err)
@@ -44,7 +44,10 @@ func (c *Cluster) Move(kind Kind, key string, node int) {
 func (c *Cluster) Where(kind Kind, key string) int {
 	c.t.Helper()
 	err := errors.New("all nodes are down")
-	for i := range c.names {
+	c.mu.Lock()
+	nodes := len(c.nodes)
+	c.mu.Unlock()
+	for i := range nodes {
 		if c.running(i) == nil {
 			continue
 		}

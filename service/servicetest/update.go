@@ -52,7 +52,25 @@ func (c *Cluster) Restart(node int) error {
 	return err
 }
 
-func (c *Cluster) restart(node int, placed []place.Placed) error {
+// Add starts one more node with the declarations that the test began with, and returns its number. The test fails if
+// the node does not start.
+func (c *Cluster) Add() int {
+	c.t.Helper()
+	c.mu.Lock()
+	node := len(c.nodes)
+	c.nodes, c.ends, c.startDB = append(c.nodes, nil), append(c.ends, nil), append(c.startDB, inMemory())
+	c.mu.Unlock()
+	c.Sim.Start(nodeName(node))
+	if err := c.start(node, c.parts.Placed); err != nil {
+		c.t.Fatalf("servicetest: add node %d: %v", node, err)
+	}
+	c.Pass(settleTime)
+	return node
+}
+
+// Stop drains a node and stops it gracefully, as SIGTERM does. It stays down until [Cluster.Restart] or
+// [Cluster.Update]. To stop several nodes at once, call Stop for each in its own goroutine.
+func (c *Cluster) Stop(node int) {
 	c.t.Helper()
 	c.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
 	if in := c.running(node); in != nil {
@@ -60,10 +78,15 @@ func (c *Cluster) restart(node int, placed []place.Placed) error {
 		drain(c.t.Context(), in.service)
 	}
 	c.stop(node)
+}
+
+func (c *Cluster) restart(node int, placed []place.Placed) error {
+	c.t.Helper()
+	c.Stop(node)
 	c.Pass(restartDelay)
 	c.setStarting(node, true)
 	defer c.setStarting(node, false)
-	c.Sim.Restart(c.names[node])
+	c.Sim.Restart(nodeName(node))
 	err := c.start(node, placed)
 	if err != nil {
 		c.stop(node)
@@ -81,7 +104,7 @@ func (c *Cluster) setStarting(node int, starting bool) {
 func (c *Cluster) running(node int) *incarnation {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if in := c.nodes[node]; in.up() {
+	if in := c.nodes[node]; in != nil && in.up() {
 		return in
 	}
 	return nil
@@ -115,7 +138,7 @@ func drain(ctx context.Context, s *service.Service) {
 func (c *Cluster) stop(node int) {
 	c.t.Helper()
 	c.end(node)
-	n := c.Sim.Node(c.names[node])
+	n := c.Sim.Node(nodeName(node))
 	if c.stopped(node, n) {
 		<-n.Done()
 		return
@@ -123,7 +146,7 @@ func (c *Cluster) stop(node int) {
 	if err := n.Stop(c.t.Context()); err != nil {
 		c.t.Errorf("servicetest: stop node %d: %v", node, err)
 	}
-	c.Sim.Kill(c.names[node])
+	c.Sim.Kill(nodeName(node))
 }
 
 // version returns the cluster.Config.Version of a build. Nodes with the same declarations have the same version, so

@@ -26,8 +26,9 @@ type Apply struct {
 	conf    *state.Conf
 	changes []*pb.ConfChangeV2 // accepted, for raft
 
-	install *incoming
-	flush   bool
+	children []uint64 // groups that were split off
+	install  *incoming
+	flush    bool
 	// removes: a replica is removed. Once others act on that, it ends, and can vote no more: so what says that it is not needed must not be forgotten.
 	removes bool
 	remove  bool
@@ -131,7 +132,7 @@ func (a *Apply) carry() error {
 		}
 	}
 	a.results = changes
-	if a.removes {
+	if a.removes || len(a.children) > 0 {
 		return a.c.cfg.State.Flush()
 	}
 	return nil
@@ -166,6 +167,11 @@ func (a *Apply) entry(to *state.Entries, e *pb.Entry) error {
 	var err error
 	if res.Value, err = to.Apply(at, data, conf); err != nil {
 		return err
+	}
+	if child, next, err := to.Split(res.Value, a.r.laneConf); err != nil {
+		return err
+	} else if child != 0 {
+		a.r.laneConf, a.conf, a.children = next, &next, append(a.children, child)
 	}
 	res.Index = at.Index
 	a.r.laneAt = at
@@ -228,6 +234,12 @@ func (c *Core) Applied(a *Apply) {
 	}
 	c.applying = c.applying[1:] // they come back in the order in which they went
 	r := a.r
+	if len(a.children) > 0 {
+		if err := c.adopt(a); err != nil {
+			c.fail(err)
+			return
+		}
+	}
 	if c.groups[r.group] != r || r.rn == nil {
 		return
 	}

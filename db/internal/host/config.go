@@ -21,6 +21,10 @@ type Config struct {
 	Epoch uint64
 	// Events may be nil.
 	Events Events
+	// Level is called with the level of a group before its replica here gives up any keys. It may be nil.
+	Level func(group uint64, level uint8)
+	// Awake is called when a Host is no longer idle. It must not block, and may be nil.
+	Awake func()
 
 	// Prompt is a group whose replicas hear at once of what is committed. Those of others hear of it with what comes next, or a moment later.
 	Prompt uint64
@@ -38,6 +42,9 @@ type Config struct {
 	KeepEntries uint64
 	// KeepBytes bounds that for logs with large entries. 16 MB.
 	KeepBytes uint64
+	// RetainBytes is how much of a log its leader keeps for a reachable replica that is catching up. With 0, only
+	// KeepBytes yields to such a replica.
+	RetainBytes uint64
 	// FlushBytes is how much may be appended to logs before the state is flushed and the logs are cut. 64 MB.
 	FlushBytes int
 	// MaxEntryBytes bounds one proposal. 4 MB.
@@ -63,6 +70,12 @@ func (c *Config) defaults() {
 	}
 	if c.KeepBytes == 0 {
 		c.KeepBytes = 16 << 20
+	}
+	if c.Awake == nil {
+		c.Awake = func() {}
+	}
+	if c.Level == nil {
+		c.Level = func(uint64, uint8) {}
 	}
 	if c.Events == nil {
 		c.Events = silent{}

@@ -14,12 +14,13 @@ import (
 
 // Core is the host of all replicas of a node, without goroutines. See the package's comment for who may call what.
 type Core struct {
-	cfg    Config
-	groups map[uint64]*replica
-	order  []*replica // by group, so that nothing depends on the order of a map
-	peers  map[uint64]*peer
-	run    uint64 // names this run of this store in proposals
-	seq    uint64 // of proposals, reads and streams
+	cfg     Config
+	groups  map[uint64]*replica
+	order   []*replica // by group, so that nothing depends on the order of a map
+	peers   map[uint64]*peer
+	trusted func(node uint64) bool // nil: the core sends heartbeats
+	run     uint64                 // names this run of this store in proposals
+	seq     uint64                 // of proposals, reads and streams
 
 	queue    []*replica // those that have something to do
 	pending  []*item    // to be made durable
@@ -85,6 +86,14 @@ func (c *Core) load(group uint64) error {
 	if err != nil {
 		return err
 	}
+	c.cfg.Level(group, conf.Level)
+	if log.Replica() == 0 && state.Newborn(at, conf) {
+		if member, err := c.beginLog(log, at, conf); err != nil {
+			return err
+		} else if !member {
+			return c.cfg.State.Remove(group)
+		}
+	}
 	if log.Replica() == 0 {
 		switch {
 		case at.Index == 0:
@@ -93,7 +102,7 @@ func (c *Core) load(group uint64) error {
 			return c.cfg.State.Remove(group) // destroyed, and a crash kept the state
 		}
 		// Which replica it was stands in its configuration. If it does not, none is ever let in here again: one that forgot its votes might be among them.
-		r := &replica{group: group, log: log}
+		r := &replica{group: group, log: log, holds: true, conf: state.Conf{Level: conf.Level}}
 		for _, m := range conf.Members {
 			if m.Store == c.cfg.Log.ID() {
 				r.id = m.Replica
@@ -102,7 +111,7 @@ func (c *Core) load(group uint64) error {
 		c.add(r).lose(c, "its log is not there, its state is")
 		return nil
 	}
-	r := &replica{group: group, id: log.Replica(), log: log, conf: conf, applied: at, durable: at.Index, queued: at.Index}
+	r := &replica{group: group, id: log.Replica(), log: log, conf: conf, applied: at, durable: at.Index, queued: at.Index, holds: at.Index > 0}
 	if why, err := c.reconcile(log, at); err != nil {
 		return err
 	} else if why != "" {
@@ -182,13 +191,21 @@ func (c *Core) remove(r *replica) {
 // Create makes the first replica of a new group on this node: members lists all of them, with the ids that they shall
 // have. Each member's node does the same. It writes to both stores before it returns, and may be repeated after a crash.
 func (c *Core) Create(group uint64, members []state.Member) error {
-	return c.create(group, members, raftlog.Mark{Index: 1, Term: 1}, nil)
+	return c.create(group, members, raftlog.Mark{Index: 1, Term: 1}, 0, nil)
 }
 
 // Begin makes the one replica that a group begins with, here, under the given id and behind the given index, with rows in the form of
 // state.AppendRow. It is Create for a group that may have been there before, under ids and with an index that were all lower; ErrRefused: one of those
 // is here, or this one was, and has moved on.
 func (c *Core) Begin(group, replica, index uint64, rows []byte) error {
+	return c.BeginAt(group, 0, replica, index, rows)
+}
+
+// BeginAt is Begin for a group at a level.
+func (c *Core) BeginAt(group uint64, level uint8, replica, index uint64, rows []byte) error {
+	if c.covered(group) || c.overlaps(group, level) {
+		return fmt.Errorf("%w: another replica here has keys of group %d", ErrBusy, group)
+	}
 	r := c.groups[group]
 	if r != nil && r.id != replica {
 		return fmt.Errorf("%w: group %d has replica %d here", ErrRefused, group, r.id)
@@ -200,10 +217,10 @@ func (c *Core) Begin(group, replica, index uint64, rows []byte) error {
 	if log.Tombstone() >= replica {
 		return fmt.Errorf("%w: replica %d of group %d was here", ErrRefused, replica, group)
 	}
-	return c.create(group, []state.Member{{Replica: replica, Node: c.cfg.Node, Store: c.cfg.Log.ID()}}, raftlog.Mark{Index: index, Term: 1}, rows)
+	return c.create(group, []state.Member{{Replica: replica, Node: c.cfg.Node, Store: c.cfg.Log.ID()}}, raftlog.Mark{Index: index, Term: 1}, level, rows)
 }
 
-func (c *Core) create(group uint64, members []state.Member, first raftlog.Mark, rows []byte) error {
+func (c *Core) create(group uint64, members []state.Member, first raftlog.Mark, level uint8, rows []byte) error {
 	if c.err != nil {
 		return c.err
 	}
@@ -216,6 +233,7 @@ func (c *Core) create(group uint64, members []state.Member, first raftlog.Mark, 
 	if err != nil {
 		return err
 	}
+	conf.Level = level
 	log, err := c.cfg.Log.Load(group)
 	if err != nil {
 		return err

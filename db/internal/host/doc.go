@@ -30,7 +30,7 @@
 //
 // # Quiet groups
 //
-// A group in which nothing happens stops ticking: its leader says so to replicas that have everything. Who leads then is
-// vouched for by the node's own heartbeats, one small frame to each peer for all groups; when they stop, or come from another
-// start of the node, the groups led from there wake up. Campaigns are admitted by a budget of the node.
+// A group in which nothing happens stops ticking: its leader says so to replicas that have everything. The groups that
+// are led from a node wake up when that node is found to be dead or restarted, by the core's own heartbeats or by the
+// owner's failure detector: see [Core.Trust]. Campaigns are admitted by a budget of the node.
 package host

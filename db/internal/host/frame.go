@@ -36,6 +36,7 @@ const (
 	KindGone                    // the addressed replica has been removed from its group
 	KindChunk                   // part of a snapshot: Stream, Seq, Last, Data, Raft
 	KindChunkOK                 // Stream, Seq were taken; Last: all of it, or Refused: give it up
+	KindPong                    // answers a heartbeat: see peer.go. Older builds ignore it
 )
 
 // Message is what one replica sends another.

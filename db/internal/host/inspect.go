@@ -38,6 +38,9 @@ type Progress struct {
 	Replica uint64
 	Match   uint64
 	Silent  int
+	// Snapshot says that it is getting a snapshot, or waiting for one. It has Bytes of about Size.
+	Snapshot    bool
+	Bytes, Size uint64
 }
 
 // Status describes the replica of a group that is here.
@@ -52,7 +55,13 @@ func (c *Core) Status(group uint64) (Status, bool) {
 	if r.leading {
 		r.rn.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 			m, _ := r.conf.Member(id)
-			st.Progress = append(st.Progress, Progress{Replica: id, Match: p.Match, Silent: c.Silent(m.Node)})
+			at := Progress{Replica: id, Match: p.Match, Silent: c.Silent(m.Node), Snapshot: p.State == tracker.StateSnapshot}
+			for _, o := range c.outgoing {
+				if o.r == r && o.to == id {
+					at.Bytes, at.Size = o.bytes, max(o.size, o.bytes)
+				}
+			}
+			st.Progress = append(st.Progress, at)
 		})
 		slices.SortFunc(st.Progress, func(a, b Progress) int { return cmp.Compare(a.Replica, b.Replica) })
 	}

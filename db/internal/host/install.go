@@ -3,15 +3,11 @@
 package host
 
 import (
-	"encoding/binary"
-
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
 )
-
-func appendUint64(b []byte, v uint64) []byte { return binary.BigEndian.AppendUint64(b, v) }
 
 // incoming is a snapshot that is being taken in.
 type incoming struct {
@@ -28,8 +24,8 @@ func (in *incoming) has(m *Message) bool {
 	return in.from == m.From && in.stream == m.Stream && in.m.At == state.Applied{Index: meta.GetIndex(), Term: meta.GetTerm()}
 }
 
-// takeChunk takes a part of a snapshot. Only the next one of its stream is taken; a gap ends the stream, and the sender
-// begins again.
+// takeChunk takes a part of a snapshot. Only the next one of its stream is taken; after a gap the sender repeats
+// what is missing.
 func (c *Core) takeChunk(r *replica, m *Message) {
 	answer := func(refused bool) {
 		c.post(r, m.From, Message{Kind: KindChunkOK, Stream: m.Stream, Seq: m.Seq, Last: m.Last && !refused, Refused: refused})
@@ -43,7 +39,7 @@ func (c *Core) takeChunk(r *replica, m *Message) {
 		c.dropIncoming(in)
 		in = nil
 	}
-	if in == nil && m.Seq == 1 && len(c.incoming) < c.cfg.Snapshots {
+	if in == nil && m.Seq == 1 && c.makePlace() {
 		var err error
 		if in, err = c.begin(r, m); err != nil {
 			c.fail(err)
@@ -51,8 +47,10 @@ func (c *Core) takeChunk(r *replica, m *Message) {
 		}
 	}
 	switch {
-	case in == nil || !in.has(m) || m.Seq > in.next:
+	case in == nil || !in.has(m) || m.Last && c.overlaps(r.group, in.m.Conf.Level):
 		answer(true)
+		return
+	case m.Seq > in.next:
 		return
 	case m.Seq < in.next:
 		answer(false) // a copy
@@ -77,16 +75,27 @@ func (c *Core) takeChunk(r *replica, m *Message) {
 	}
 }
 
+// makePlace reports whether another snapshot may be taken in. It drops one for that whose sender seems to have gone.
+func (c *Core) makePlace() bool {
+	for _, g := range sortedKeys(c.incoming) {
+		if in := c.incoming[g]; len(c.incoming) >= c.cfg.Snapshots && in.stalled > 2*patientTicks {
+			c.dropIncoming(in)
+		}
+	}
+	return len(c.incoming) < c.cfg.Snapshots
+}
+
 // begin opens an import by the first chunk, whose head says what the configuration is.
 func (c *Core) begin(r *replica, m *Message) (*incoming, error) {
 	meta := m.Raft.GetSnapshot().GetMetadata()
 	if len(m.Data) < 8 || meta.GetIndex() == 0 {
 		return nil, nil
 	}
-	conf := state.Conf{Raft: pb.EnsureConfState(meta.GetConfState()), Next: binary.BigEndian.Uint64(m.Data)}
+	conf := state.Conf{Raft: pb.EnsureConfState(meta.GetConfState())}
+	conf.SetHead(m.Data)
 	members, rows, err := state.CutMembers(m.Data[8:])
-	if err != nil {
-		return nil, nil // not a snapshot: the sender is told
+	if err != nil || c.overlaps(r.group, conf.Level) {
+		return nil, nil // not a snapshot that can be used here: the sender is told
 	}
 	conf.Members, m.Data = members, rows
 	im, err := c.cfg.State.Import(r.group, state.Applied{Index: meta.GetIndex(), Term: meta.GetTerm()}, conf)
@@ -131,6 +140,10 @@ func (c *Core) install(r *replica, it *item, s *pb.Snapshot) {
 	}
 	r.staged = nil
 	r.paused = true
+	if !r.holds {
+		r.holds, r.conf.Level = true, in.m.Conf.Level
+	}
+	c.cfg.Level(r.group, in.m.Conf.Level)
 	note := &item{r: r, write: raftlog.Write{Installing: &at, Replica: it.write.Replica}}
 	note.then = func() {
 		c.applies = append(c.applies, &Apply{c: c, r: r, install: in, done: func() { c.installed(r, it, in, at) }})

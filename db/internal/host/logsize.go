@@ -31,14 +31,39 @@ func (s *logSize) grow(index uint64, n int) {
 
 // before is the last index that has so many bytes behind it, as far as is known; 0: none has.
 func (s *logSize) before(bytes uint64) (index uint64) {
-	for len(s.marks) > 0 && s.bytes-s.marks[0].bytes >= bytes {
-		index = s.marks[0].index
-		if len(s.marks) == 1 || s.bytes-s.marks[1].bytes < bytes {
+	for _, m := range s.marks {
+		if s.bytes-m.bytes < bytes {
 			break
 		}
-		s.marks = s.marks[1:]
+		index = m.index
 	}
 	return index
+}
+
+// cut forgets the entries before an index.
+func (s *logSize) cut(index uint64) {
+	for len(s.marks) > 0 && s.marks[0].index < index {
+		s.marks = s.marks[1:]
+	}
+}
+
+// needed returns the lowest index from which a reachable replica will continue a log that is led here. A replica that
+// is getting a snapshot continues from there, and would need another one if the log had been cut meanwhile.
+func (c *Core) needed(r *replica) uint64 {
+	least := r.applied.Index
+	if !r.leading {
+		return least
+	}
+	r.rn.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		from := max(p.Match, p.PendingSnapshot)
+		if p.State == tracker.StateProbe {
+			from = p.Next - 1
+		}
+		if m, _ := r.conf.Member(id); c.Silent(m.Node) < patientTicks && from >= r.log.Start().Index {
+			least = min(least, from)
+		}
+	})
+	return least
 }
 
 // taken is up to where all replicas that are heard have a log that is led here: what they lack must not be cut,

@@ -40,12 +40,12 @@ func (c *Core) cut(r *replica) {
 	if r.rn == nil || r.paused {
 		return
 	}
-	limit := r.durable // R2
-	to := r.applied.Index - min(r.applied.Index, c.cfg.KeepEntries)
-	if large := r.size.before(c.cfg.KeepBytes); large > to {
-		to = max(to, min(large, c.taken(r)))
+	needed := c.needed(r)
+	to := max(r.applied.Index-min(r.applied.Index, c.cfg.KeepEntries), min(r.size.before(c.cfg.KeepBytes), needed))
+	if c.cfg.RetainBytes > 0 {
+		to = min(to, max(needed, r.size.before(c.cfg.RetainBytes)))
 	}
-	c.cutTo(r, min(to, limit))
+	c.cutTo(r, min(to, r.durable)) // R2
 }
 
 // cutTo drops the entries up to and including an index, which must be durable in the state.
@@ -60,5 +60,6 @@ func (c *Core) cutTo(r *replica, to uint64) {
 	}
 	m := raftlog.Mark{Index: to, Term: term}
 	r.log.Cut(m)
+	r.size.cut(to)
 	c.write(&item{r: r, write: raftlog.Write{CutTo: &m}})
 }

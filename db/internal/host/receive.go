@@ -26,6 +26,8 @@ func (c *Core) Receive(f *Frame) bool {
 
 func (c *Core) receive(node uint64, m *Message) {
 	switch m.Kind {
+	case KindPong:
+		return
 	case KindLost:
 		if r := c.groups[m.Group]; r != nil && r.id != m.From {
 			if _, ok := r.conf.Member(m.From); ok { // or it was removed meanwhile
@@ -110,6 +112,9 @@ func (c *Core) addressed(node uint64, m *Message) *replica {
 	switch t := m.Raft.GetType(); t {
 	case pb.MsgApp, pb.MsgHeartbeat, pb.MsgSnap, pb.MsgVote, pb.MsgPreVote:
 	default:
+		return nil
+	}
+	if c.covered(m.Group) {
 		return nil
 	}
 	log, err := c.cfg.Log.Load(m.Group)

@@ -26,6 +26,7 @@ func (c *Core) Recover(group uint64) error {
 	if err != nil {
 		return err
 	}
+	conf.Level = r.conf.Level
 	if err := c.cfg.State.SetConf(group, conf); err != nil {
 		return err
 	}

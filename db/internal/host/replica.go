@@ -19,6 +19,7 @@ type replica struct {
 	rn        *raft.RawNode // nil: it was refused
 	why       string        // of a refused one
 
+	holds    bool          // it has state, or is installing it
 	conf     state.Conf    // as of applied
 	laneConf state.Conf    // the apply lane's: as of what it has applied
 	laneAt   state.Applied // likewise
@@ -42,6 +43,7 @@ type replica struct {
 	staged             *incoming
 
 	elapsed, timeout int // ticks since the leader was heard; when to campaign
+	eager            int // campaigns that follow at intervals of one tick
 	quiet            bool
 	idle             int // ticks without work
 	contacts         map[uint64]uint64
@@ -140,6 +142,11 @@ func (r *replica) alone() bool {
 func (r *replica) wait(c *Core) {
 	r.elapsed = 0
 	r.timeout = c.cfg.ElectionTicks + c.cfg.Rand.IntN(c.cfg.ElectionTicks)
+	if r.lead != 0 {
+		r.eager = 0
+	} else if r.eager > 0 {
+		r.timeout = 1
+	}
 }
 
 // lose refuses the replica for good.

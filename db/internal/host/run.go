@@ -37,6 +37,7 @@ type Host struct {
 	pieces  []*Apply
 	stopped bool
 
+	resting    atomic.Bool  // the core is idle, and gets no ticks
 	writeTicks atomic.Int64 // for how long the write of the log has been under way
 
 	wake    chan struct{} // the core has something to do
@@ -89,7 +90,7 @@ func (h *Host) runIdle(f func(*Core)) (ran bool) {
 	h.mu.Lock()
 	idle := !h.stopped && len(h.inbox) == 0
 	h.mu.Unlock()
-	if !idle || h.core.Err() != nil || h.core.Empty() { // one that is empty no more must tick faster; see run
+	if !idle || h.core.Err() != nil {
 		return false
 	}
 	defer func() {
@@ -100,7 +101,7 @@ func (h *Host) runIdle(f func(*Core)) (ran bool) {
 	}()
 	f(h.core)
 	h.work()
-	if h.core.Err() != nil {
+	if h.core.Err() != nil || h.resting.Load() && !h.core.Idle() {
 		nudge(h.wake)
 	}
 	return true
@@ -136,25 +137,37 @@ func (h *Host) Stop() {
 // holdFor is how long messages wait that nobody waits for. Who writes one row after the other has the next one by then.
 const holdFor = 2 * time.Millisecond
 
+// restTicks is how many ticks apart an idle core is given its time.
+const restTicks = 10
+
+// Idle reports whether the core has nothing to do.
+func (h *Host) Idle() bool { return h.resting.Load() }
+
 // run is the core's goroutine.
 func (h *Host) run(tick time.Duration) {
 	t := time.NewTicker(tick)
 	defer t.Stop()
 	defer h.hold.Stop()
-	every := tick
+	var since time.Time // up to when a resting core has been given its time
 	c := h.core
 	h.turn.Lock()
 	defer h.turn.Unlock()
 	for c.Err() == nil {
-		want := tick
-		if c.Empty() { // it has only to see time go by
-			want = 10 * tick
-		}
-		if want != every {
-			every = want
-			t.Reset(every)
+		switch idle := c.Idle(); {
+		case idle == h.resting.Swap(idle):
+		case idle:
+			since = time.Now()
+			t.Reset(restTicks * tick)
+		default:
+			t.Reset(tick)
+			c.cfg.Awake()
 		}
 		h.wait(t)
+		if h.resting.Load() {
+			ticks := time.Since(since) / tick
+			since = since.Add(ticks * tick)
+			c.Rest(int(ticks))
+		}
 		h.mu.Lock()
 		in := h.inbox
 		h.inbox = nil
@@ -187,7 +200,7 @@ func (h *Host) wait(t *time.Ticker) {
 	}
 	h.turn.Lock()
 	switch {
-	case ticked:
+	case ticked && !h.resting.Load():
 		c.Tick()
 		if c.writing {
 			h.writeTicks.Add(1)

@@ -9,8 +9,14 @@ import (
 	"github.com/banyan-go/banyan/db/internal/state"
 )
 
-// window is how many chunks of a snapshot may be under way.
-const window = 4
+const (
+	// A stream has at most window chunks under way, and sends none while windowBytes are.
+	window, windowBytes = 4, 256 << 10
+	// resendTicks without an answer repeat the chunks under way. The wait then doubles, up to giveUpTicks.
+	resendTicks, giveUpTicks = 10, 300
+	// patientTicks is how long the other node of a transfer may be silent, as on a congested link.
+	patientTicks = 50
+)
 
 // outgoing is a snapshot on its way to another replica.
 type outgoing struct {
@@ -21,8 +27,11 @@ type outgoing struct {
 	export  *state.Export
 	sent    uint64 // chunks
 	taken   uint64
-	all     bool // the last one was sent
-	stalled int  // ticks since one was taken
+	unacked []Message // the chunks after taken
+	bytes   uint64    // that were taken
+	size    uint64    // of the whole snapshot, estimated
+	all     bool      // the last one was sent
+	stalled int       // ticks since one was taken
 }
 
 func (o *outgoing) close() {
@@ -76,7 +85,7 @@ func (c *Core) pump() {
 			c.fail(err)
 			return
 		}
-		o.export = e
+		o.export, o.size = e, e.Size()
 		// What is sent is the state of now, which may be newer than raft asked for.
 		o.msg = &pb.Message{Type: o.msg.Type, To: o.msg.To, From: o.msg.From, Term: o.msg.Term, Snapshot: &pb.Snapshot{
 			Metadata: &pb.SnapshotMetadata{ConfState: e.Conf.Raft, Index: new(e.At.Index), Term: new(e.At.Term)}}}
@@ -84,7 +93,7 @@ func (c *Core) pump() {
 	}
 	for i := 0; i < len(c.outgoing); i++ {
 		o := c.outgoing[i]
-		for o.sent-o.taken < window && !o.all && c.allowance > 0 {
+		for o.open() && c.allowance > 0 {
 			if !c.chunk(o) {
 				return
 			}
@@ -92,26 +101,35 @@ func (c *Core) pump() {
 	}
 }
 
+// open reports whether another chunk may be sent. The first has no rows, and must be accepted before any follow: the
+// receiver takes only a few snapshots at a time, and refused ones must not fill its link.
+func (o *outgoing) open() bool {
+	under := 0
+	for _, m := range o.unacked {
+		under += len(m.Data)
+	}
+	return !o.all && len(o.unacked) < window && under < windowBytes && (o.taken > 0 || o.sent == 0)
+}
+
 func (c *Core) chunk(o *outgoing) bool {
-	rows, last, err := o.export.Next(c.cfg.ChunkBytes)
-	if err != nil {
+	o.sent++
+	m := Message{Kind: KindChunk, Stream: o.stream, Seq: o.sent, Term: o.r.term, Raft: o.msg}
+	var err error
+	if o.sent == 1 {
+		m.Data = state.AppendMembers(o.export.Conf.AppendHead(nil), o.export.Conf.Members)
+	} else if m.Data, m.Last, err = o.export.Next(c.cfg.ChunkBytes); err != nil {
 		c.fail(err)
 		return false
 	}
-	c.allowance -= len(rows) + 100
-	o.sent++
-	o.all = last
-	m := Message{Kind: KindChunk, Stream: o.stream, Seq: o.sent, Last: last, Data: rows, Term: o.r.term}
-	if o.sent == 1 {
-		m.Data = append(state.AppendMembers(conf(o.export), o.export.Conf.Members), rows...)
-	}
-	m.Raft = o.msg
-	c.post(o.r, o.to, m)
+	o.all, o.unacked = m.Last, append(o.unacked, m)
+	c.sendChunk(o, m)
 	return true
 }
 
-// conf is what a snapshot says of its configuration besides raft's part.
-func conf(e *state.Export) []byte { return appendUint64(nil, e.Conf.Next) }
+func (c *Core) sendChunk(o *outgoing, m Message) {
+	c.allowance -= len(m.Data) + 100
+	c.post(o.r, o.to, m)
+}
 
 // chunkTaken is the receiver's answer.
 func (c *Core) chunkTaken(r *replica, m *Message) {
@@ -124,23 +142,35 @@ func (c *Core) chunkTaken(r *replica, m *Message) {
 			c.end(o, false)
 		case m.Last:
 			c.end(o, true)
-		case m.Seq > o.taken:
-			o.taken, o.stalled = m.Seq, 0
+		case m.Seq > o.taken && m.Seq <= o.sent:
+			for ; o.taken < m.Seq; o.taken++ {
+				o.bytes, o.unacked = o.bytes+uint64(len(o.unacked[0].Data)), o.unacked[1:]
+			}
+			o.stalled = 0
 		}
 		return
 	}
 }
 
-// tickStreams gives up what does not move.
+// tickStreams repeats chunks that may have been lost, and gives up what does not move.
 func (c *Core) tickStreams() {
 	for _, o := range append([]*outgoing(nil), c.outgoing...) {
-		if o.stalled++; o.stalled > 2*c.cfg.ElectionTicks || !o.r.leading || c.groups[o.r.group] != o.r {
+		if len(o.unacked) > 0 {
+			o.stalled++
+		}
+		to, member := o.r.conf.Member(o.to)
+		switch waits := o.stalled / resendTicks; {
+		case !o.r.leading || c.groups[o.r.group] != o.r || !member, o.stalled > giveUpTicks, c.Silent(to.Node) > patientTicks:
 			c.end(o, false)
+		case waits > 0 && o.stalled%resendTicks == 0 && waits&(waits-1) == 0:
+			for _, m := range o.unacked {
+				c.sendChunk(o, m)
+			}
 		}
 	}
 	for _, g := range sortedKeys(c.incoming) {
 		in := c.incoming[g]
-		if in.stalled++; in.stalled > 3*c.cfg.ElectionTicks {
+		if in.stalled++; in.stalled > giveUpTicks {
 			c.dropIncoming(in)
 		}
 	}

@@ -7,57 +7,24 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 )
 
-// peer is another node, as its frames show it.
-type peer struct {
-	run    uint64 // of its store
-	silent int    // ticks since it was heard
-	up     bool
-	origin string // where it was heard from
-}
-
 // Tick moves time on by one tick.
 func (c *Core) Tick() {
 	if c.err != nil {
 		return
 	}
 	c.ticks++
-	c.campaigns, c.allowance = c.cfg.Campaigns, c.cfg.SnapshotBytes
-	heartbeat := map[uint64]bool{}
+	c.campaigns, c.allowance = c.cfg.Campaigns, min(c.allowance, 0)+c.cfg.SnapshotBytes // a large row is paid off
 	for _, r := range c.order {
-		for _, m := range r.conf.Members {
-			heartbeat[m.Node] = true
-		}
 		if r.rn != nil && !r.quiet {
 			c.tick(r)
 		}
 	}
-	for _, node := range sortedKeys(heartbeat) {
-		if node != c.cfg.Node {
-			c.frame(node) // also when it stays empty: that is the node's heartbeat
-			c.peer(node)
-		}
-	}
-	for _, node := range sortedKeys(c.peers) {
-		p := c.peers[node]
-		if p.silent++; p.silent == c.cfg.ElectionTicks {
-			p.up = false
-			c.missed(node)
-		}
-	}
+	c.tickPeers()
 	if len(c.pending) > 0 {
 		c.urgent = true // what nobody waits for becomes durable within a tick all the same
 	}
 	c.tickStreams()
 	c.maintain()
-}
-
-func (c *Core) peer(node uint64) *peer {
-	p := c.peers[node]
-	if p == nil {
-		p = &peer{}
-		c.peers[node] = p
-	}
-	return p
 }
 
 func (c *Core) tick(r *replica) {
@@ -89,23 +56,10 @@ func (c *Core) tick(r *replica) {
 		return // the next tick has room again
 	}
 	c.campaigns--
+	r.eager = max(r.eager-1, 0)
 	r.wait(c)
 	c.touch(r)
 	_ = c.safely(r.rn.Campaign) // raft declines where it must not
-}
-
-// PeerDown tells that a node is known to be dead before its silence shows: the groups led from there look for a leader at once.
-func (c *Core) PeerDown(node uint64) {
-	if c.err != nil {
-		return
-	}
-	p := c.peer(node)
-	p.silent, p.up = max(p.silent, c.cfg.ElectionTicks), false
-	for _, r := range c.order {
-		if m, ok := r.conf.Member(r.lead); ok && m.Node == node {
-			c.orphan(r, node)
-		}
-	}
 }
 
 // orphan lets a replica look for another leader soon, since the node that leads is known to be away: all that are left have the same order.
@@ -136,45 +90,6 @@ func (r *replica) rank(without uint64) int {
 		return 0
 	}
 	return (mine + int(r.group%uint64(n))) % n
-}
-
-// missed looks for other leaders of the groups that are led from a node that has been silent for as long as an election takes to begin: a quiet group would else begin to wait only now.
-// Those that are led here and have a replica there wake up: a leader that hears nobody must find out, and stop to be one, since those who hear it will not ask for another.
-func (c *Core) missed(node uint64) {
-	for _, r := range c.order {
-		for _, m := range r.conf.Members {
-			switch {
-			case m.Node != node:
-			case r.leading:
-				c.wake(r)
-			case m.Replica == r.lead:
-				c.orphan(r, node)
-			}
-		}
-	}
-}
-
-// heard notes a frame of a node. One that was silent, or has started again, may know nothing of what went quiet: the
-// groups that it has a part in tick again. False: the node is heard from elsewhere; only when that is silent it may have moved.
-func (c *Core) heard(f *Frame) bool {
-	p := c.peer(f.From)
-	if p.up && p.origin != f.Origin {
-		return false
-	}
-	run := mix(f.Store, f.Boot)
-	back := !p.up || p.run != run
-	p.up, p.run, p.silent, p.origin = true, run, 0, f.Origin
-	if !back {
-		return true
-	}
-	for _, r := range c.order {
-		for _, m := range r.conf.Members {
-			if m.Node == f.From {
-				c.wake(r)
-			}
-		}
-	}
-	return true
 }
 
 // wake lets a group tick again.

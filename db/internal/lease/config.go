@@ -19,6 +19,9 @@ type Config struct {
 	Drift float64
 	// Resend is how often a request for a vote on the end of a life is sent again. 20 ms. Ticks should come as often while Busy says so.
 	Resend time.Duration
+	// Phase is added to the time to decide when heartbeats are due. With the offset of the wall clock, nodes send theirs
+	// together, and a voter wakes once for all of them. It has no effect on what is promised.
+	Phase time.Duration
 }
 
 func (c *Config) defaults() {
@@ -42,8 +45,8 @@ func (c *Config) held() time.Duration {
 func (c *Config) forgotten() time.Duration { return time.Duration(float64(c.TTL) * (1 + 2*c.Drift)) }
 
 // heartbeat is the time between heartbeats.
-func (c *Config) heartbeat() time.Duration { return c.TTL / 10 }
+func (c *Config) heartbeat() time.Duration { return c.TTL / 5 }
 
 // stall is the gap between ticks from which on a voter does not trust its ears. Ticks are up to a heartbeat apart, and later on a busy machine: one that is
 // always a little late must be able to judge all the same.
-func (c *Config) stall() time.Duration { return 3 * c.heartbeat() }
+func (c *Config) stall() time.Duration { return 2 * c.heartbeat() }

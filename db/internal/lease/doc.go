@@ -10,7 +10,7 @@
 //
 // # Holding
 //
-// A node sends a heartbeat to all voters ten times per TTL. A voter that takes it supports the life until the time of receipt + TTL, on its own
+// A node sends a heartbeat to all voters five times per TTL. A voter that takes it supports the life until the time of receipt + TTL, on its own
 // clock and in memory only, and acknowledges. The node holds its lease until the time at which it sent the newest heartbeat that a majority has
 // acknowledged + TTL*(1-2*Drift): never counted from when the acknowledgement came. Neither a leader nor a log is needed for that.
 //

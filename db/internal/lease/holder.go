@@ -50,7 +50,7 @@ func (c *Core) heartbeat(now Time) {
 	if h.conf != c.view.Conf.Version {
 		h.conf, h.ends = c.view.Conf.Version, map[uint64]Time{}
 	}
-	h.due = now + c.cfg.heartbeat()
+	h.due = now + c.cfg.heartbeat() - (now+c.cfg.Phase)%c.cfg.heartbeat()
 	h.seq++
 	s := &h.sent[h.seq%window]
 	s.seq, s.at, s.conf = h.seq, now, h.conf

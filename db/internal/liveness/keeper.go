@@ -18,7 +18,7 @@ import (
 const (
 	// lookEvery is how often a node looks at what it has applied of the book, and whether processes of its machine have ended; restEvery is that when nothing
 	// has changed for the last looks.
-	lookEvery, restEvery = 50 * time.Millisecond, 500 * time.Millisecond
+	lookEvery, restEvery = 50 * time.Millisecond, 5 * time.Second
 	looks                = 20
 	// quickLooks is how many looks a change may cause at once, until time has passed again.
 	quickLooks = 4
@@ -45,6 +45,9 @@ type Config struct {
 	Send func(to uint64, data []byte)
 	// Tell hears of lives that are over, one call after the other. It must not block.
 	Tell func([]Ended)
+	// Tick is called at least as often as heartbeats are sent, and after each new page. It must not block, and may
+	// be nil.
+	Tick func(*Keeper)
 	// Changed has something when the book, or who leads its group, may have changed, or a process may have ended. Nil: nobody says so, and the node looks all the time.
 	Changed <-chan struct{}
 	Log     *slog.Logger
@@ -84,11 +87,14 @@ func New(cfg Config) (*Keeper, error) {
 	if k.cfg.Clock == nil {
 		k.cfg.Clock = NewClock()
 	}
+	if k.cfg.Tick == nil {
+		k.cfg.Tick = func(*Keeper) {}
+	}
 	saved, err := k.votes.load()
 	if err != nil {
 		return nil, err
 	}
-	if k.core, err = lease.New(lease.Config{Node: cfg.Node}, k.cfg.Clock(), saved); err != nil {
+	if k.core, err = lease.New(lease.Config{Node: cfg.Node, Phase: time.Duration(time.Now().UnixNano()) - k.cfg.Clock()}, k.cfg.Clock(), saved); err != nil {
 		return nil, err
 	}
 	if cfg.FS == vfs.Default {
@@ -118,6 +124,7 @@ func (k *Keeper) heartbeat() {
 		case <-t.C:
 		}
 		every := k.tick()
+		k.cfg.Tick(k)
 		over := k.term.Load() != 0 && int64(k.cfg.Clock()) >= k.until.Load()
 		if over {
 			k.lapse()

@@ -17,7 +17,9 @@ func (k *Keeper) watch() {
 	defer t.Stop()
 	changed, quick := k.cfg.Changed, quickLooks
 	for calm := 0; ; calm++ {
-		k.look()
+		if k.look(); calm < looks || k.cfg.Changed == nil {
+			k.prove()
+		}
 		if calm < looks || k.cfg.Changed == nil || k.life.Load() == nil {
 			t.Reset(lookEvery)
 		} else {
@@ -60,11 +62,11 @@ func (k *Keeper) look() {
 	if page != nil {
 		k.page.Store(page)
 		k.declaredDown(page)
+		k.cfg.Tick(k)
 		if list := page.since(before); len(list) > 0 && k.cfg.Tell != nil {
 			k.cfg.Tell(list)
 		}
 	}
-	k.prove()
 	if k.life.Load() == nil {
 		select {
 		case k.homeless <- struct{}{}:

@@ -22,6 +22,15 @@
 //
 // A replica that is lost while its store is well (it does not fit to its log, say) is removed before the store gets another one: a store has one replica of a group.
 //
-// Which nodes vote for a group is by rendezvous hashing: the nodes with the highest hashes of group and node. A node that comes or
-// goes changes only the groups that it is, or will be, among the highest of.
+// # Which nodes
+//
+// The groups that hold most data have a home, the node that should lead them: see [Homes]. Their other replicas are on
+// the nodes that follow it on a ring. Other groups use rendezvous hashing. Either order yields to zones: no zone gets
+// another replica while one that has fewer could take it.
+//
+// # Nodes that stop
+//
+// A node that stops gracefully keeps its replicas as learners, and its votes go to the others if at least three of
+// them remain. Otherwise it stays a voter, unless the group would lose its quorum with it: then the remaining replicas
+// take all votes.
 package placement

@@ -37,10 +37,18 @@ func (s State) String() string {
 type Node struct {
 	ID, Store uint64
 	State     State
-	Ends      bool // its process ends soon: where one node votes alone it is another one
+	Zone      string
+	// Ends says that the node is stopping gracefully, or has. It keeps its replicas, but others vote if they can.
+	Ends bool
+	// Done says that it Ends and has saved all it had. It is kept waiting only as long as others need its vote.
+	Done bool
+	// Silent says that the node that plans does not hear it.
+	Silent bool
+	// Home says that the node should lead the group: see Homes.
+	Home bool
 }
 
-// Want is where a group's replicas should be: node ids, voters in the order of their hashes.
+// Want is where a group's replicas should be: node ids, each list in the order of preference.
 type Want struct{ Voters, Learners []uint64 }
 
 // meta is the group that every node has a replica of.
@@ -56,7 +64,7 @@ type Rule struct {
 }
 
 // Meta is the rule of the meta group.
-var Meta = Rule{5, true}
+var Meta = Rule{Copies: 5, All: true}
 
 // Voters is how many voters a group has among so many nodes.
 func (r Rule) Voters(nodes int) int {
@@ -64,54 +72,84 @@ func (r Rule) Voters(nodes int) int {
 	return max(n-(n+1)%2, 1)
 }
 
-// replicas is how many replicas a group has among so many nodes.
-func (r Rule) replicas(nodes int) int {
-	if r.All {
-		return nodes
-	}
-	return min(r.Copies, nodes)
-}
-
 // Of works out where a group's replicas should be, given who leads it and who votes now, by node.
 func Of(group uint64, rule Rule, nodes []Node, leader uint64, voters []uint64) (w Want) {
-	var up, rest []Node
+	var up, dead []Node
+	var home uint64
 	for _, n := range nodes {
+		if n.Home {
+			home = n.ID
+		}
 		switch {
 		case n.State == Up:
 			up = append(up, n)
-		case n.State == Dead && slices.Contains(voters, n.ID): // better a voter that may come back than none
-			rest = append(rest, n)
+		case n.State == Dead:
+			dead = append(dead, n)
 		case n.State == Leaving && group == meta: // it leads other groups until they are moved, and must know where to
 			w.Learners = append(w.Learners, n.ID)
 		}
 	}
-	count := 0
-	for _, n := range nodes {
-		if n.State == Up || n.State == Dead {
-			count++
-		}
+	order(up, group, home)
+	order(dead, group, home)
+	holders := up
+	if !rule.All {
+		holders = pick(nil, up, rule.Copies)
 	}
-	byHash := func(a, b Node) int {
-		return cmp.Or(cmp.Compare(hash(group, b.ID), hash(group, a.ID)), cmp.Compare(a.ID, b.ID))
+	chosen := rule.choose(up, dead, holders, leader, voters)
+	for _, n := range chosen {
+		w.Voters = append(w.Voters, n.ID)
 	}
-	slices.SortFunc(up, byHash)
-	slices.SortFunc(rest, byHash)
-	k, copies := rule.Voters(count), rule.replicas(count)
-	if k == 1 && copies > 1 { // a voter that works is not moved for the hash's sake
-		slices.SortStableFunc(up, func(a, b Node) int {
-			return cmp.Or(cmp.Compare(btoi(a.Ends), btoi(b.Ends)), cmp.Compare(btoi(b.ID == leader), btoi(a.ID == leader)))
-		})
-	}
-	all := append(up, rest...)
-	for i, n := range all {
-		switch {
-		case i < k:
-			w.Voters = append(w.Voters, n.ID)
-		case n.State == Up && i < copies:
+	for _, n := range holders {
+		if !slices.Contains(chosen, n) {
 			w.Learners = append(w.Learners, n.ID)
 		}
 	}
 	return w
+}
+
+// choose returns the voters. holders are the nodes among up that should have a replica.
+func (r Rule) choose(up, dead, holders []Node, leader uint64, voters []uint64) []Node {
+	ends := func(n Node) bool { return n.Ends }
+	serving := slices.DeleteFunc(slices.Clone(up), ends)
+	pool := slices.DeleteFunc(slices.Clone(holders), ends)
+	least := min(3, r.Copies)
+	if len(pool) < len(holders) { // a vote must not go to a node that cannot use it
+		slices.SortStableFunc(serving, bySilence)
+		slices.SortStableFunc(pool, bySilence)
+		if heard := slices.IndexFunc(pool, func(n Node) bool { return n.Silent }); heard >= 0 {
+			pool = pool[:min(len(pool), max(heard+1-heard%2, least))]
+		}
+		pool = pick(pool, serving, least)
+	}
+	chosen := pick(nil, pool, r.Voters(len(pool)))
+	// A voter that may come back is better than none.
+	absent := slices.DeleteFunc(slices.Concat(up, dead), func(n Node) bool {
+		return n.State == Up && !n.Ends || !slices.Contains(voters, n.ID)
+	})
+	slices.SortStableFunc(absent, func(a, b Node) int { return cmp.Or(cmp.Compare(btoi(a.Done), btoi(b.Done)), bySilence(a, b)) })
+	switch missing := least - len(pool); {
+	case missing > 0 && len(absent) >= missing:
+		return append(pool, absent[:missing]...)
+	case missing > 0 && r.Copies > 1: // a single voter that works is not moved for the order's sake
+		return lone(slices.Concat(pool, absent), leader)
+	case len(pool)%2 == 0 && len(pool) < r.Copies:
+		if i := slices.IndexFunc(absent, func(n Node) bool { return !n.Ends }); i >= 0 {
+			return append(pool, absent[i])
+		}
+	}
+	return chosen
+}
+
+func bySilence(a, b Node) int { return cmp.Compare(btoi(a.Silent), btoi(b.Silent)) }
+
+// lone returns the best of the nodes as the only voter.
+func lone(nodes []Node, leader uint64) []Node {
+	if len(nodes) == 0 {
+		return nil
+	}
+	return []Node{slices.MinFunc(nodes, func(a, b Node) int {
+		return cmp.Or(cmp.Compare(btoi(a.Ends), btoi(b.Ends)), cmp.Compare(btoi(b.ID == leader), btoi(a.ID == leader)))
+	})}
 }
 
 func btoi(b bool) int {
@@ -119,16 +157,6 @@ func btoi(b bool) int {
 		return 1
 	}
 	return 0
-}
-
-// hash is the same everywhere and for ever: groups would move about if it changed.
-func hash(group, node uint64) uint64 {
-	x := group*0x9e3779b97f4a7c15 ^ node*0xd6e8feb86659fd93
-	x ^= x >> 30
-	x *= 0xbf58476d1ce4e5b9
-	x ^= x >> 27
-	x *= 0x94d049bb133111eb
-	return x ^ x>>31
 }
 
 // Preferred is the voter, by node, that should lead a group, so that leaders are spread: they go round the voters by rising ids.

@@ -2,7 +2,10 @@
 
 package placement
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Replica is a replica of a group as its leader sees it.
 type Replica struct {
@@ -63,18 +66,36 @@ func Next(g Group, nodes []Node) Step {
 	if leader == 0 {
 		return Step{} // who leads is not known yet as a node: it will be
 	}
+	nodes = slices.Clone(nodes)
+	for i, n := range nodes {
+		r, ok := at[n.ID]
+		nodes[i].Silent = n.Silent || ok && !r.Heard
+	}
+	if s := rescue(g, node, lives); !s.None() {
+		return s
+	}
 	w := Of(g.ID, g.Rule, nodes, leader, voters)
 	if len(w.Voters) == 0 {
 		return Step{}
 	}
+	if node[leader].Ends && !slices.Contains(w.Voters, leader) {
+		for _, id := range w.Voters {
+			if r := at[id]; r.Voter && r.Ready && !node[id].Ends {
+				return Step{Transfer: r.ID}
+			}
+		}
+	}
 	wanted := append(slices.Clone(w.Voters), w.Learners...)
+	if slices.ContainsFunc(voters, func(id uint64) bool { return node[id].Ends }) { // its votes cannot wait for learners
+		wanted = w.Voters
+	}
 	for _, r := range at {
 		if !r.Voter && !r.Ready && r.Heard && slices.Contains(wanted, r.Node) {
 			return Step{} // one at a time: it is being filled
 		}
 	}
 	for _, id := range wanted {
-		if _, ok := at[id]; !ok {
+		if _, ok := at[id]; !ok && !node[id].Ends {
 			if old := inTheWay(g, node[id]); old != 0 {
 				return Step{Remove: []uint64{old}}
 			}
@@ -108,6 +129,9 @@ func change(g Group, w Want, at map[uint64]Replica, lives func(Replica) bool) (s
 			ready = append(ready, r.ID)
 		}
 	}
+	if 2*(len(ready)+len(s.Promote)) <= len(w.Voters) {
+		return Step{} // the new voters would have no quorum
+	}
 	leaderGoes := false
 	for _, r := range g.Replicas {
 		switch {
@@ -122,6 +146,42 @@ func change(g Group, w Want, at map[uint64]Replica, lives func(Replica) bool) (s
 	}
 	if len(s.Promote)+len(s.Demote)+len(s.Remove) == 0 && leaderGoes && len(ready) > 0 {
 		s.Transfer = ready[int(g.ID%uint64(len(ready)))]
+	}
+	return s
+}
+
+// rescue keeps a group available whose quorum depends on nodes that are Done. It leaves the votes to the replicas that
+// remain, even to a single one, without waiting for new ones to be filled.
+func rescue(g Group, node map[uint64]Node, lives func(Replica) bool) (s Step) {
+	var heirs []Replica
+	voters, remaining, done := 0, 0, false
+	for _, r := range g.Replicas {
+		n := node[r.Node]
+		if lives(r) && r.Ready && !n.Ends && n.State == Up {
+			heirs = append(heirs, r)
+		}
+		if r.Voter {
+			voters, done = voters+1, done || n.Done && r.Heard
+			remaining += btoi(lives(r) && r.Heard && !n.Done)
+		}
+	}
+	if !done || 2*remaining > voters || len(heirs) == 0 {
+		return Step{}
+	}
+	slices.SortStableFunc(heirs, func(a, b Replica) int {
+		return cmp.Or(cmp.Compare(btoi(b.ID == g.Leader), btoi(a.ID == g.Leader)), cmp.Compare(btoi(b.Voter), btoi(a.Voter)))
+	})
+	heirs = heirs[:g.Rule.Voters(len(heirs))]
+	if heirs[0].Voter && heirs[0].ID != g.Leader {
+		return Step{Transfer: heirs[0].ID}
+	}
+	for _, r := range g.Replicas {
+		switch heir := slices.Contains(heirs, r); {
+		case heir && !r.Voter:
+			s.Promote = append(s.Promote, r.ID)
+		case !heir && r.Voter && r.ID != g.Leader:
+			s.Demote = append(s.Demote, r.ID)
+		}
 	}
 	return s
 }

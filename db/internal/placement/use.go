@@ -58,11 +58,13 @@ func (u *Use) Look(leader uint64, uses map[uint64]int) {
 	}
 }
 
-// Preferred is the voter, by node, that should lead a group: the one that uses it most, or else one of all, so
-// that leaders are spread.
-func (u *Use) Preferred(group uint64, voters []uint64) uint64 {
-	if u.most != 0 && slices.Contains(voters, u.most) {
-		return u.most
+// Preferred is the voter, by node, that should lead a group: the one that uses it most, or else the first of
+// homes, or else one of all, so that leaders are spread.
+func (u *Use) Preferred(group uint64, voters []uint64, homes ...uint64) uint64 {
+	for _, node := range append([]uint64{u.most}, homes...) {
+		if node != 0 && slices.Contains(voters, node) {
+			return node
+		}
 	}
 	return Preferred(group, voters)
 }

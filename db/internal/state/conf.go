@@ -29,6 +29,22 @@ type Conf struct {
 	Members []Member
 	// Next is the id of the next replica: those below that are not members are gone for ever.
 	Next uint64
+	// Level is how often the group's keys have been halved: see Splitter.
+	Level uint8
+}
+
+// levelShift places the level above all replica ids.
+const levelShift = 56
+
+// AppendHead encodes Next and Level in 8 bytes.
+func (c *Conf) AppendHead(b []byte) []byte {
+	return binary.BigEndian.AppendUint64(b, c.Next|uint64(c.Level)<<levelShift)
+}
+
+// SetHead decodes the result of AppendHead.
+func (c *Conf) SetHead(b []byte) {
+	head := binary.BigEndian.Uint64(b)
+	c.Next, c.Level = head&(1<<levelShift-1), uint8(head>>levelShift)
 }
 
 // Member finds a replica.
@@ -82,7 +98,7 @@ func (c Conf) After(cc *pb.ConfChangeV2, added []Member) (Conf, error) {
 		return c, fmt.Errorf("state: the change does not fit: %w", err)
 	}
 	chg.Tracker.Config, chg.Tracker.Progress = cfg, progress
-	n := Conf{Raft: chg.Tracker.ConfState(), Next: c.Next + uint64(len(added))}
+	n := Conf{Raft: chg.Tracker.ConfState(), Next: c.Next + uint64(len(added)), Level: c.Level}
 	for _, m := range append(slices.Clone(c.Members), added...) {
 		if _, ok := progress[m.Replica]; ok {
 			n.Members = append(n.Members, m)
@@ -93,8 +109,7 @@ func (c Conf) After(cc *pb.ConfChangeV2, added []Member) (Conf, error) {
 
 // Encode is the stored form.
 func (c Conf) Encode() []byte {
-	b := binary.BigEndian.AppendUint64(nil, c.Next)
-	b = AppendMembers(b, c.Members)
+	b := AppendMembers(c.AppendHead(nil), c.Members)
 	cs, err := proto.MarshalOptions{Deterministic: true}.Marshal(c.Raft)
 	if err != nil {
 		panic(fmt.Sprintf("state: cannot encode %v: %v", c.Raft, err)) // numbers only: it cannot fail
@@ -130,7 +145,7 @@ func decodeConf(b []byte) (c Conf, err error) {
 	if len(b) < 12 {
 		return c, fmt.Errorf("state: a configuration has %d bytes", len(b))
 	}
-	c.Next = binary.BigEndian.Uint64(b)
+	c.SetHead(b)
 	if c.Members, b, err = CutMembers(b[8:]); err != nil {
 		return c, err
 	}

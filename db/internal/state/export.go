@@ -14,6 +14,7 @@ type Export struct {
 	At   Applied
 	Conf Conf
 
+	db    *pebble.DB
 	view  *pebble.Snapshot
 	spans []Span
 	it    *pebble.Iterator
@@ -21,7 +22,7 @@ type Export struct {
 
 // Export opens a group's state for reading. Close it.
 func (s *Store) Export(group uint64) (*Export, error) {
-	e := &Export{view: s.db.NewSnapshot(), spans: s.machine.Spans(group)}
+	e := &Export{db: s.db, view: s.db.NewSnapshot()}
 	var err error
 	if e.At, e.Conf, err = s.load(e.view, group); err == nil && e.At.Index == 0 {
 		err = fmt.Errorf("state: group %d has none here", group)
@@ -29,7 +30,17 @@ func (s *Store) Export(group uint64) (*Export, error) {
 	if err != nil {
 		return nil, errors.Join(err, e.Close())
 	}
+	e.spans = s.machineSpans(group, e.Conf.Level)
 	return e, nil
+}
+
+// Size estimates how many bytes are left, from the compressed size on disk.
+func (e *Export) Size() (size uint64) {
+	for _, sp := range e.spans {
+		n, _ := e.db.EstimateDiskUsage(sp.From, sp.To) // 0 on error
+		size += n
+	}
+	return size
 }
 
 // Close ends the export.

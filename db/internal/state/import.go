@@ -35,7 +35,7 @@ type Import struct {
 // Import begins to take in a group's state.
 func (s *Store) Import(group uint64, at Applied, conf Conf) (*Import, error) {
 	s.imports++
-	m := &Import{At: at, Conf: conf, s: s, group: group, path: s.guard.PathJoin(s.dir, fmt.Sprintf("%s%d-%d.sst", importPrefix, group, s.imports)), spans: s.machine.Spans(group)}
+	m := &Import{At: at, Conf: conf, s: s, group: group, path: s.guard.PathJoin(s.dir, fmt.Sprintf("%s%d-%d.sst", importPrefix, group, s.imports)), spans: s.machineSpans(group, conf.Level)}
 	f, err := s.guard.Create(m.path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
@@ -44,11 +44,7 @@ func (s *Store) Import(group uint64, at Applied, conf Conf) (*Import, error) {
 	var v [16]byte
 	binary.BigEndian.PutUint64(v[:], at.Index)
 	binary.BigEndian.PutUint64(v[8:], at.Term)
-	// What the group had here goes away in the same step: the rows of one table lie above its own deletions of ranges.
-	for _, sp := range s.spans(group) {
-		err = errors.Join(err, m.w.DeleteRange(sp.From, sp.To))
-	}
-	err = errors.Join(err, m.w.Set(disk.GroupKey(group, 'a'), v[:]), m.w.Set(disk.GroupKey(group, 'c'), conf.Encode()))
+	err = errors.Join(m.w.Set(disk.GroupKey(group, 'a'), v[:]), m.w.Set(disk.GroupKey(group, 'c'), conf.Encode()))
 	if err != nil {
 		return nil, errors.Join(err, m.Discard())
 	}
@@ -81,13 +77,17 @@ func (m *Import) Add(rows []byte) error {
 
 // Finish replaces the group's state. When it returns without error that is durable, and so is everything applied before.
 func (m *Import) Finish() error {
+	// What the group had here goes away in the same step: the rows of one table lie above its own deletions of ranges.
+	spans, err := m.s.spans(m.group, m.Conf.Level)
+	for _, sp := range spans {
+		err = errors.Join(err, m.w.DeleteRange(sp.From, sp.To))
+	}
 	w := m.w
 	m.w = nil
-	if err := w.Close(); err != nil { // syncs the file
+	if err := errors.Join(err, w.Close()); err != nil { // syncs the file
 		return m.s.guard.Fail("import", err)
 	}
 	done := make(chan struct{})
-	var err error
 	go func() { // it may wait for a flush that never comes
 		defer close(done)
 		err = m.s.db.Ingest(context.Background(), []string{m.path})

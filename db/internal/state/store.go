@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -206,9 +207,13 @@ func (s *Store) settle() error {
 // Remove deletes a group's state, durably: or a crash would bring it back under the feet of the group's next replica here.
 func (s *Store) Remove(group uint64) error {
 	s.reachedOf(group).Store(0)
+	spans, err := s.spans(group, math.MaxUint8)
+	if err != nil {
+		return err
+	}
 	b := s.db.NewBatch()
 	defer b.Close()
-	for _, sp := range s.spans(group) {
+	for _, sp := range spans {
 		if err := b.DeleteRange(sp.From, sp.To, nil); err != nil {
 			return err
 		}
@@ -220,9 +225,16 @@ func (s *Store) Remove(group uint64) error {
 	return s.Flush()
 }
 
-// spans are all of a group's keys, the store's own first.
-func (s *Store) spans(group uint64) []Span {
-	return append([]Span{{disk.GroupKey(group, 0), disk.GroupKey(group, 0xff)}}, s.machine.Spans(group)...)
+// spans are all keys that a group has here, the store's own first. Without state it has those of the given level.
+func (s *Store) spans(group uint64, level uint8) ([]Span, error) {
+	stored, err := disk.Get(s.db, disk.GroupKey(group, 'c'))
+	if len(stored) >= 8 {
+		var conf Conf
+		conf.SetHead(stored)
+		level = min(level, conf.Level)
+	}
+	own := Span{disk.GroupKey(group, 0), disk.GroupKey(group, 0xff)}
+	return append([]Span{own}, s.machineSpans(group, level)...), err
 }
 
 func (s *Store) commit(b *pebble.Batch) (err error) {

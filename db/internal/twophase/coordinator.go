@@ -183,7 +183,7 @@ func (c *Coordinator) ended(ctx context.Context, s Shard) (bool, error) {
 // cannot be: that of Pause, or ErrNoQuorum if nobody can decide on what is in the way.
 func (c *Coordinator) Again(ctx context.Context, start uint64, attempt int, out txn.Outcome) error {
 	if out.Verdict == txn.Blocked {
-		switch verdict, err := c.push(ctx, out.Holder, txn.GroupOf(out.Key), start); {
+		switch verdict, err := c.push(ctx, out.Holder, c.GroupOf(out.Key), start); {
 		case err == nil && verdict != txn.Prepared:
 			return nil // the way is free
 		case errors.Is(err, ErrNoQuorum) && ctx.Err() == nil:

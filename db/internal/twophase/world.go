@@ -41,6 +41,8 @@ type Shard interface {
 type World interface {
 	// Shard finds a group.
 	Shard(group uint64) (Shard, error)
+	// GroupOf finds the group of a key.
+	GroupOf(key []byte) uint64
 	// Stopped is why the database has stopped.
 	Stopped() error
 	// Now is the time, for patience only: nothing that is decided depends on it.

@@ -13,6 +13,9 @@ import (
 
 // check finds what has changed since a transaction read it, and what others have locked of what it read or writes.
 func (s *step) check() (Outcome, error) {
+	if out, err := checkLevel(s.r, s.group, s.Entry); err != nil || out.Verdict != Committed {
+		return out, err
+	}
 	if key, err := Check(s.Entry, s.r, false); err != nil || key != nil {
 		return Outcome{Verdict: Conflict, Key: key}, err
 	}
@@ -41,7 +44,10 @@ type Seen struct {
 func Look(r pebble.Reader, group uint64, e *Entry) (s Seen, err error) {
 	switch e.Kind {
 	case KindCommit:
-		s.Outcome, s.Known = Outcome{Verdict: Committed}, true
+		s.Known = true
+		if s.Outcome, err = checkLevel(r, group, e); err != nil || s.Verdict != Committed {
+			break
+		}
 		if s.Key, err = Check(e, r, e.Commit); err == nil && s.Key == nil {
 			s.Holders, err = Writers(r, group, e)
 		} else {

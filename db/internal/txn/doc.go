@@ -32,6 +32,7 @@
 //	0x11 slot(2) table(4) 'r' key           the lock of a row: mode(1) count(8)
 //	0x12 group(8) 'l' table(4)              the lock of a mark
 //	0x12 group(8) 'm' table(4)              a mark, in the form of a row: the table is there
+//	0x12 group(8) 'n'                       the level, in the form of a row whose version it is: see Layout
 //	0x12 group(8) 'o'                       how many transactions are prepared(8), and how many of them went through ranges(8)
 //	0x12 group(8) 'p' session(16) n(8)      a prepared transaction: its entry
 //	0x12 group(8) 'r' session(16) n(8) i(4) a range that it went through

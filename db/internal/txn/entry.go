@@ -26,6 +26,7 @@ const (
 	KindResolve                 // elsewhere: what is prepared is written, or given up
 	KindSeal                    // ends a session that may still be in use: nothing new of it is carried out from now on. How its transactions ended is known on
 	KindHold                    // a part that locks all of the group, and checks nothing: until it is resolved others read there, and do not write
+	KindSplit                   // ends a hold, and gives the upper half of the slots to a new group: see split.go
 )
 
 // Versions of what entries may be. A group's log has those that all nodes can read: who proposes one looks first.
@@ -33,6 +34,7 @@ const (
 	VersionFirst  = 0 // up to KindResolve
 	VersionHolds  = 1 // KindSeal and KindHold, too
 	VersionShards = 2 // no new entries, but package place keeps its rows by shard, where older builds do not look
+	VersionSplits = 3 // KindSplit and Entry.Level, too; package place may raise the number of shards
 )
 
 // Read is a row that was looked at, and its version; 0: it was not there.
@@ -61,6 +63,7 @@ type Entry struct {
 	Record  uint64 // of a Prepare: the group that has the record
 	Start   uint64 // of a Prepare: when the transaction was first tried; the older one goes first
 	Commit  bool   // of a Resolve: written, not given up
+	Level   uint8  // that the group is assumed to have
 	Reads   []Read
 	Scans   []Scan
 	Writes  []Write
@@ -93,6 +96,8 @@ type Outcome struct {
 	// Key is what was in the way of a conflict, if that is known; Holder whose lock it was, if it is Blocked.
 	Key    []byte
 	Holder Holder
+	// Child is the group that a KindSplit has created. It is set only when the entry is first applied.
+	Child uint64
 }
 
 // entryFormat is the form of entries, also of those that are prepared. Format 1 is not read any more.
@@ -102,11 +107,11 @@ const entryFormat = 2
 func (e *Entry) Append(b []byte) []byte {
 	b = append(b, entryFormat, byte(e.Kind))
 	b = append(b, e.Session[:]...)
-	commit := uint64(0)
+	flags := uint64(e.Level) << 1
 	if e.Commit {
-		commit = 1
+		flags |= 1
 	}
-	for _, n := range []uint64{e.Seq, e.Low, e.At, e.Record, e.Start, commit, uint64(len(e.Reads)), uint64(len(e.Scans)), uint64(len(e.Writes))} {
+	for _, n := range []uint64{e.Seq, e.Low, e.At, e.Record, e.Start, flags, uint64(len(e.Reads)), uint64(len(e.Scans)), uint64(len(e.Writes))} {
 		b = binary.AppendUvarint(b, n)
 	}
 	for _, r := range e.Reads {
@@ -168,7 +173,9 @@ func Decode(b []byte) (*Entry, error) {
 	}
 	e := &Entry{Kind: Kind(head[1])}
 	copy(e.Session[:], r.Take(16))
-	e.Seq, e.Low, e.At, e.Record, e.Start, e.Commit = r.Number(), r.Number(), r.Number(), r.Number(), r.Number(), r.Number() == 1
+	e.Seq, e.Low, e.At, e.Record, e.Start = r.Number(), r.Number(), r.Number(), r.Number(), r.Number()
+	flags := r.Number()
+	e.Commit, e.Level = flags&1 != 0, uint8(flags>>1)
 	reads, scans, writes := r.Number(), r.Number(), r.Number()
 	for ; reads > 0 && !r.Bad; reads-- {
 		e.Reads = append(e.Reads, Read{r.key(), r.Number()})

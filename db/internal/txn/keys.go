@@ -19,6 +19,7 @@ const (
 	letterTombstone = 'b'
 	letterLock      = 'l' // of a mark
 	letterMark      = 'm'
+	letterLevel     = 'n'
 	letterOpen      = 'o'
 	letterPrepared  = 'p'
 	letterRange     = 'r'
@@ -58,7 +59,7 @@ func CutMark(key []byte) (group uint64, table uint32, ok bool) {
 	return binary.BigEndian.Uint64(key[1:]), binary.BigEndian.Uint32(key[10:]), true
 }
 
-// GroupOf is the group that a row, or a mark, belongs to.
+// GroupOf is the group that a row, or a mark, belongs to before any split: see Layout.
 func GroupOf(key []byte) uint64 {
 	if key[0] == groupByte {
 		return binary.BigEndian.Uint64(key[1:])

@@ -29,14 +29,11 @@ func (m Machine) Replaced(group uint64) {
 }
 
 // Spans implements state.Machine.
-func (Machine) Spans(group uint64) []state.Span {
-	own := binary.BigEndian.AppendUint64([]byte{groupByte}, group)
-	return []state.Span{slotSpan(rowByte, group), slotSpan(lockByte, group), {From: own, To: After(own)}}
-}
+func (m Machine) Spans(group uint64) []state.Span { return m.SpansAt(group, 0) }
 
-// slotSpan is what begins with a byte and one of a group's slots.
-func slotSpan(first byte, group uint64) state.Span {
-	from, to := SlotsOf(group)
+// slotSpan is what begins with a byte and one of the slots that a group has at a level.
+func slotSpan(first byte, group uint64, level uint8) state.Span {
+	from, to := SlotsAt(group, level)
 	return state.Span{From: binary.BigEndian.AppendUint16([]byte{first}, from), To: binary.BigEndian.AppendUint16([]byte{first}, to+1)}
 }
 
@@ -45,11 +42,11 @@ func (Machine) Hot(group uint64) []state.Span {
 	span := func(first, last byte) state.Span {
 		return state.Span{From: groupKey(group, first), To: After(groupKey(group, last))}
 	}
-	return []state.Span{span(letterLock, letterPrepared), span(letterSession, letterSession), slotSpan(lockByte, group)}
+	return []state.Span{span(letterLock, letterPrepared), span(letterSession, letterSession), slotSpan(lockByte, group, 0)}
 }
 
 // Again implements state.Warmer: rows that one writer alone changes are checked at each write.
-func (Machine) Again(group uint64) state.Span { return slotSpan(rowByte, group) }
+func (Machine) Again(group uint64) state.Span { return slotSpan(rowByte, group, 0) }
 
 // step is one entry that is carried out.
 type step struct {
@@ -120,6 +117,10 @@ func (s *step) carry(before Outcome, known bool) (Outcome, error) {
 			return before, nil
 		}
 		return s.begin()
+	case KindSplit:
+		if prepared {
+			return s.split(before)
+		}
 	case KindClose:
 	case KindResolve:
 		if prepared {

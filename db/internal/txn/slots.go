@@ -7,7 +7,7 @@ import "fmt"
 // Slots is how many slots the rows of the tables of one class are spread over.
 const Slots = 4096
 
-// Groups is how many groups share the slots of a class, in equal parts.
+// Groups is how many groups share the slots of a class, in equal parts, before any of them has split.
 const Groups = 8
 
 // Class is where tables are kept, and in how many copies. Its number is the upper part of the numbers of its slots: it is written down, and none is used again.
@@ -73,7 +73,7 @@ func (c Class) first() uint64 {
 // Base is the first slot of a class.
 func (c Class) Base() uint16 { return uint16(c) * Slots }
 
-// Groups lists the groups of a class.
+// Groups lists the groups that a class begins with.
 func (c Class) Groups() (list []uint64) {
 	n := uint64(Groups)
 	if c == Meta {
@@ -91,6 +91,7 @@ func ClassOf(group uint64) Class {
 	switch {
 	case group == MetaGroup:
 		return Meta
+	case isSplitOff(group):
 	case group >= RAM.first():
 		c = Class((group-MetaGroup-1)/Groups) + 1
 	}
@@ -100,7 +101,7 @@ func ClassOf(group uint64) Class {
 	return c
 }
 
-// GroupOfSlot is the group that has a slot. It is the same on every node and in every version.
+// GroupOfSlot is the group that has a slot before any split: see Layout. It is the same on every node and in every version.
 func GroupOfSlot(slot uint16) uint64 {
 	c := Class(slot / Slots)
 	switch {
@@ -112,16 +113,8 @@ func GroupOfSlot(slot uint16) uint64 {
 	panic(fmt.Sprintf("txn: slot %#x is of no class", slot))
 }
 
-// SlotsOf is the first and the last slot of a group.
-func SlotsOf(group uint64) (from, to uint16) {
-	c := ClassOf(group)
-	if c == Meta {
-		return c.Base(), c.Base()
-	}
-	const each = Slots / Groups
-	from = c.Base() + uint16(group-c.first())*each
-	return from, from + each - 1
-}
+// SlotsOf is the first and the last slot that a group begins with.
+func SlotsOf(group uint64) (from, to uint16) { return SlotsAt(group, 0) }
 
 // TableSlot is the slot of a table that lies in one. It is the same on every node and in every version.
 func TableSlot(c Class, table uint32) uint16 {

@@ -5,6 +5,7 @@ package store
 import (
 	"context"
 	"errors"
+	"math"
 	"sync"
 	"time"
 
@@ -38,6 +39,8 @@ type DB struct {
 
 	mu    sync.Mutex
 	lanes map[uint64]*lane // by Raft group
+
+	queues sync.Mutex // guards the waiting commits of all lanes, and dbRows.lane; taken before mu
 }
 
 // rowKey is a key of the table of shards.
@@ -58,7 +61,7 @@ func (id shardID) key(k Key) rowKey {
 }
 
 func sharedRange(family string) (from, end rowKey) {
-	return rowKey{Space: family}, rowKey{Space: family, Slot: Buckets}
+	return rowKey{Space: family}, rowKey{Space: family, Slot: math.MaxInt}
 }
 
 // event is closed when something has happened for good.
@@ -176,3 +179,9 @@ func (d *DB) poll(e event, check func() bool) {
 		}
 	})
 }
+
+// SetStopping begins to hand this node's votes over, or takes that back.
+func (d *DB) SetStopping(on bool) { hooks.SetStopping(d.db, on) }
+
+// Removed is closed when this node begins to leave the database.
+func (d *DB) Removed() <-chan struct{} { return hooks.Removed(d.db) }

@@ -4,13 +4,12 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/db"
@@ -26,10 +25,7 @@ type lane struct {
 	group uint64
 	start chan round // has room for one
 
-	// written has the version of the last commit to a row, by a hash of its name and subkey.
-	written [2048]atomic.Uint64
-
-	mu      sync.Mutex
+	// Guarded by DB.queues.
 	waiting []*commit
 	busy    bool // a round has been started and is not over
 	closed  bool
@@ -62,13 +58,12 @@ type commit struct {
 
 func (c *commit) size() (n int) {
 	for _, w := range c.writes {
-		n += rowOverhead + len(w.Key.Name) + len(w.Key.Sub) + len(w.Value)
+		n += w.size()
 	}
 	return n
 }
 
-func (d *DB) laneOf(id shardID) *lane {
-	group := d.shards.GroupOf(id.key(Key{}))
+func (d *DB) laneOf(group uint64) *lane {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	l := d.lanes[group]
@@ -82,18 +77,39 @@ func (d *DB) laneOf(id shardID) *lane {
 	return l
 }
 
-func (l *lane) add(c *commit) {
-	l.mu.Lock()
+func (d *DB) add(c *commit) {
+	d.queues.Lock()
+	if c.rows.lane == nil {
+		c.rows.lane = d.laneOf(c.rows.group())
+	}
+	l := c.rows.lane
 	closed := l.closed
 	if !closed {
 		l.waiting = append(l.waiting, c)
 	}
-	l.mu.Unlock()
+	d.queues.Unlock()
 	if closed {
 		c.done(db.ErrClosed)
 		return
 	}
-	l.d.wake()
+	d.wake()
+}
+
+// rehome moves the waiting commits of shards that have left the group by a split. With queues held, and no round under
+// way in l, so that the commits of a shard stay in order.
+func (l *lane) rehome() {
+	l.waiting = slices.DeleteFunc(l.waiting, func(c *commit) bool {
+		if c.rows.lane == l && c.rows.group() != l.group {
+			if to := l.d.laneOf(c.rows.group()); !to.closed {
+				c.rows.lane = to
+			}
+		}
+		if to := c.rows.lane; to != l {
+			to.waiting = append(to.waiting, c)
+			l.d.wake()
+		}
+		return c.rows.lane != l
+	})
 }
 
 func (d *DB) wake() {
@@ -136,9 +152,12 @@ func (d *DB) runRounds() {
 
 // begin starts the lane's part in a round, if it has one.
 func (l *lane) begin(done chan<- struct{}) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.busy || l.closed || len(l.waiting) == 0 {
+	l.d.queues.Lock()
+	defer l.d.queues.Unlock()
+	if l.busy || l.closed {
+		return false
+	}
+	if l.rehome(); len(l.waiting) == 0 {
 		return false
 	}
 	l.busy = true
@@ -151,10 +170,10 @@ func (l *lane) run() {
 		select {
 		case r := <-l.start:
 			l.commit(r.batch)
-			l.mu.Lock()
+			l.d.queues.Lock()
 			l.busy = false
 			more := len(l.waiting) > 0
-			l.mu.Unlock()
+			l.d.queues.Unlock()
 			if r.done <- struct{}{}; more {
 				l.d.wake()
 			}
@@ -167,10 +186,10 @@ func (l *lane) run() {
 
 // close fails all commits.
 func (l *lane) close() {
-	l.mu.Lock()
+	l.d.queues.Lock()
 	rest := l.waiting
 	l.waiting, l.closed = nil, true
-	l.mu.Unlock()
+	l.d.queues.Unlock()
 	select {
 	case r := <-l.start:
 		rest = append(rest, r.batch...)
@@ -181,7 +200,7 @@ func (l *lane) close() {
 	}
 }
 
-// next takes the commits of one transaction. With mu held.
+// next takes the commits of one transaction. With queues held.
 func (l *lane) next() []*commit {
 	n, size := 0, 0
 	for n < len(l.waiting) && n < batchCommits {
@@ -210,6 +229,8 @@ func (l *lane) commit(batch []*commit) {
 		now := time.Now()
 		batch = slices.DeleteFunc(batch, func(c *commit) bool {
 			switch {
+			case err == nil && refused[c.rows] == errOtherGroup:
+				return false
 			case err == nil && refused[c.rows] != nil:
 				c.done(refused[c.rows])
 			case again && now.Before(c.deadline):
@@ -242,11 +263,15 @@ func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]er
 		fenced, refused = map[*dbRows]bool{}, nil
 		trusted := first // a second run means that something was not as this node remembers it
 		first = false
+		group := hooks.GroupIn(tx, batch[0].rows.id.bucket())
 		for _, c := range batch {
 			r := c.rows
 			if _, seen := fenced[r]; !seen {
-				rewritten, err := r.checkFence(tx, trusted && !refence[r])
-				if errors.Is(err, ErrStale) || errors.Is(err, errDamagedFence) {
+				rewritten, err := false, errOtherGroup
+				if hooks.GroupIn(tx, r.id.bucket()) == group {
+					rewritten, err = r.checkFence(tx, trusted && !refence[r])
+				}
+				if err == errOtherGroup || errors.Is(err, ErrStale) || errors.Is(err, errDamagedFence) {
 					if refused == nil {
 						refused = map[*dbRows]error{}
 					}
@@ -257,7 +282,7 @@ func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]er
 				fenced[r] = rewritten
 			}
 			if refused[r] == nil {
-				if err := l.d.write(tx, r.id, c.writes); err != nil {
+				if err := r.write(tx, c.writes); err != nil {
 					return err
 				}
 			}
@@ -282,6 +307,19 @@ func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]er
 	return refused, err
 }
 
+// errOtherGroup leaves a shard to the next transaction, because the lane's group has split since the round began.
+var errOtherGroup = errors.New("the shard is in another group")
+
+func (r *dbRows) write(tx *db.Tx, writes []Row) error {
+	if r.journal.Load() && len(writes) > 0 {
+		entry := Key{Family: familyJournal, At: now(), Name: rand.Text()}
+		if err := r.d.shards.Put(tx, r.id.key(entry), journalValue(writes)); err != nil {
+			return err
+		}
+	}
+	return r.d.write(tx, r.id, writes)
+}
+
 var errDamagedFence = errors.New("the fence of a shard is damaged: restore a backup")
 
 // checkFence makes tx depend on this holder's fence. Unless the remembered version is trusted, it reads the row and
@@ -298,8 +336,10 @@ func (r *dbRows) checkFence(tx *db.Tx, trusted bool) (rewritten bool, err error)
 		return false, fmt.Errorf("%s: %w", r.id.space, errDamagedFence)
 	case ok && binary.BigEndian.Uint64(value) > r.token:
 		return false, ErrStale
+	case len(value) == 9 && value[8] == journalMark:
+		r.journal.Store(true)
 	}
-	return true, r.d.shards.Put(tx, key, binary.BigEndian.AppendUint64(nil, r.token))
+	return true, r.d.shards.Put(tx, key, fenceValue(r.token, r.journal.Load()))
 }
 
 func (d *DB) write(tx *db.Tx, id shardID, writes []Row) error {

@@ -20,7 +20,12 @@ type dbRows struct {
 	d     *DB
 	id    shardID
 	token uint64
-	lane  *lane
+	lane  *lane // has its waiting commits; guarded by DB.queues
+
+	// written has the version of the last commit to a row, by a hash of its name and subkey.
+	written [128]atomic.Uint64
+	// journal is set once the fence has asked for one: see Split.
+	journal atomic.Bool
 
 	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
 	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
@@ -32,11 +37,14 @@ type dbRows struct {
 }
 
 func (d *DB) rows(id shardID, token uint64, exclusive func() bool) *dbRows {
-	return &dbRows{d: d, id: id, token: token, exclusive: exclusive, lane: d.laneOf(id)}
+	return &dbRows{d: d, id: id, token: token, exclusive: exclusive}
 }
 
+// group returns the shard's Raft group, which changes when that splits. Versions keep rising across a split.
+func (r *dbRows) group() uint64 { return hooks.Group(r.d.db, r.id.bucket()) }
+
 func (r *dbRows) Commit(writes []Row, done func(error)) {
-	r.lane.add(&commit{rows: r, writes: writes, deadline: time.Now().Add(Timeout), done: done})
+	r.d.add(&commit{rows: r, writes: writes, deadline: time.Now().Add(Timeout), done: done})
 }
 
 // acquire makes sure that this holder has the fence, and that no earlier commit is undecided.
@@ -46,7 +54,7 @@ func (r *dbRows) acquire(ctx context.Context) error {
 		return nil
 	}
 	err := await(ctx, func(done func(error)) {
-		r.lane.add(&commit{rows: r, refence: true, deadline: time.Now().Add(Timeout), done: done})
+		r.d.add(&commit{rows: r, refence: true, deadline: time.Now().Add(Timeout), done: done})
 	})
 	if err == nil && exclusive {
 		r.settled.Store(true)
@@ -57,14 +65,14 @@ func (r *dbRows) acquire(ctx context.Context) error {
 var nameSeed = maphash.MakeSeed()
 
 func (r *dbRows) versionOf(k Key) *atomic.Uint64 {
-	written := &r.lane.written
+	written := &r.written
 	return &written[(maphash.String(nameSeed, k.Name)+maphash.String(nameSeed, k.Sub))%uint64(len(written))]
 }
 
 // local reports whether the local replica has everything that was committed for k.
 func (r *dbRows) local(k Key) bool {
 	fence := r.fence.Load()
-	return fence != 0 && r.settled.Load() && hooks.Reached(r.d.db, r.lane.group) >= max(fence, r.versionOf(k).Load())
+	return fence != 0 && r.settled.Load() && hooks.Reached(r.d.db, r.group()) >= max(fence, r.versionOf(k).Load())
 }
 
 func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err error) {

@@ -16,9 +16,10 @@
 //	expiry                   the ExpireAfter for which all records have a due row
 //	map/ID  Name=key, Sub    an element of a place.Map: see elements.go
 //	garbage Name=key, Sub    the family of a place.Map whose rows are to be deleted
-//	receipt Name=hash, Sub   the outcome of a call: see receipts.go
+//	receipt At, Name, Sub    the outcome of a call: see receipts.go
 //	outbox                   posts and jobs, with the families posted and dead: see Queued
 //	inbox                    the posts that took effect: see inbox.go
+//	journal, split           what has changed while the shard is split, and where it went: see Split
 //
 // A singleton or a child of a tree is a shard with one key. The table banyan_place_schemas has the history of each
 // stored type.

@@ -122,7 +122,7 @@ func TestMigrationOfLargeSharedRow(t *testing.T) {
 		declare(t, d, Kind{Name: "order", Shards: 64})
 		h := hold(declare(t, d, Kind{Name: "order:draft", Shards: 64}), 1)
 		key := "k"
-		for GroupOf(ShardOf(key, 64), 64) != GroupOf(ShardOf("draft:"+key, 64), 64) {
+		for ShardOf(key, 8) != ShardOf("draft:"+key, 8) {
 			key += "k"
 		}
 		r := record(strings.Repeat("x", 3<<20))

@@ -115,8 +115,8 @@ func openStore(t *testing.T, d *db.DB) *DB {
 
 func declare(t *testing.T, d *DB, k Kind) *Space {
 	t.Helper()
-	k.Saved, k.Check = true, func(int) error { return nil }
-	s, err := d.Entities(t.Context(), k)
+	k.Saved, k.Check = true, func(int, bool) error { return nil }
+	s, _, err := d.Entities(t.Context(), k)
 	must(t, err)
 	return s
 }

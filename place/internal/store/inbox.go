@@ -56,10 +56,13 @@ func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, err
 	return found || d.Seq < st.floor, err
 }
 
-// Arrived reports whether a post that its sender still has took effect in a shard. Any node may ask.
-func (d *DB) Arrived(ctx context.Context, to Address, post Delivery) (found bool, err error) {
+// Arrived reports whether a post that its sender still has took effect at its receiver. Any node may ask.
+func (d *DB) Arrived(ctx context.Context, i Item, post Delivery) (found bool, err error) {
 	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
-		_, found, err = d.shards.Lookup(tx, shardID{to.Space, to.Slot}.key(post.key()))
+		id, err := d.locate(tx, Address{i.ToSpace, i.ToSlot}, i.Key)
+		if err == nil {
+			_, found, err = d.shards.Lookup(tx, id.key(post.key()))
+		}
 		return err
 	})
 	return found, err

@@ -18,14 +18,14 @@ type Stored struct {
 	Err      error
 }
 
-// Shards returns the recorded number of shards of a kind, or 0.
-func (d *DB) Shards(ctx context.Context, kind string) (n int, err error) {
+// Shards returns the numbers of shards that a kind may be declared with, the current one last. That is 0 for a new kind.
+func (d *DB) Shards(ctx context.Context, kind string) (n []int, err error) {
 	if err := d.openKinds(ctx); err != nil {
-		return 0, err
+		return nil, err
 	}
 	err = d.db.View(ctx, func(tx *db.Tx) error {
 		row, err := d.kinds.Get(tx, kind)
-		n = row.Shards
+		n = row.counts()
 		return err
 	})
 	return n, err

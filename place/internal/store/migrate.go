@@ -52,7 +52,14 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 			err = hooks.ResolvePrepared(ctx, s.d.db)
 		}
 		if err == nil {
-			err = s.d.db.Update(ctx, func(tx *db.Tx) error { return s.d.kinds.Put(tx, s.name, kindRow{s.shards, true, true}) })
+			err = s.d.db.Update(ctx, func(tx *db.Tx) error {
+				row, err := s.d.kinds.Get(tx, s.name)
+				if err != nil {
+					return err
+				}
+				row.InDB, row.Migrated = true, true
+				return s.d.kinds.Put(tx, s.name, row)
+			})
 		}
 		if err == nil {
 			log.Info("entity migration finished", "kind", s.name, "rows", moved)

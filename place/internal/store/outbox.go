@@ -36,6 +36,9 @@ type Item struct {
 	Data   []byte
 	Due    int64 // 0: at once
 
+	// Stream is that of a ready post which a split has taken out of the shard that gave it its number.
+	Stream string `etf:",omitempty"`
+
 	// Of an item that has failed.
 	Attempts int    `etf:",omitempty"`
 	Error    string `etf:",omitempty"`
@@ -139,19 +142,22 @@ type Address struct {
 func (id shardID) address() Address { return Address{id.space, id.slot} }
 
 // Address returns the name of the shard.
-func (s *Shard) Address() Address { return s.space.shardID(s.number).address() }
+func (s *Shard) Address() Address { return s.id().address() }
 
-// Address returns the name of the shard of a key, or of a single process.
-func (s *Space) Address(key string) Address {
-	if s.shards == 0 {
-		return s.shardID(0).address()
-	}
-	return s.shardID(ShardOf(key, s.shards)).address()
-}
+// Address returns the name of a shard.
+func (s *Space) Address(p Part) Address { return s.partID(p).address() }
 
-// Post writes an item for the holder of a shard to pick up. Items are picked up in the order of their times.
+// Stream names the posts of the shard in the inboxes of their receivers.
+func (a Address) Stream() string { return fmt.Sprintf("%s/%d", a.Space, a.Slot) }
+
+// Post writes an item for the holder of a shard, or of its successor, to pick up. Items are picked up in the order of
+// their times.
 func (d *DB) Post(tx *db.Tx, to Address, at int64, i Item) error {
-	return d.write(tx, shardID{to.Space, to.Slot}, []Row{Queued{i, Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
+	id, err := d.locate(tx, to, i.owner(to.Space))
+	if err != nil {
+		return err
+	}
+	return d.write(tx, id, []Row{Queued{i, Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
 }
 
 // Posted returns, for each shard that has items to pick up, the time of the first.

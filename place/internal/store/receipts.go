@@ -20,10 +20,11 @@ type Receipt struct {
 	Outcome []byte
 }
 
-// receiptKey has a hash of the entity's key, which must not remain after a deletion.
+// receiptKey has a hash of the entity's key, which must not remain after a deletion, and its bucket, by which a
+// split finds its shard.
 func (e *Entry) receiptKey(id string) Key {
 	sum := sha256.Sum256([]byte(e.key))
-	return Key{Family: familyReceipt, Name: base64.RawURLEncoding.EncodeToString(sum[:15]), Sub: id}
+	return Key{Family: familyReceipt, At: int64(BucketOf(e.key)), Name: base64.RawURLEncoding.EncodeToString(sum[:15]), Sub: id}
 }
 
 func (r Receipt) encode() []byte {

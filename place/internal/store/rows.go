@@ -43,6 +43,10 @@ const (
 	familyDue    = "due"
 	familyExpiry = "expiry"
 
+	// See Split.
+	familyJournal = "journal"
+	familySplit   = "split"
+
 	familyTable   = "map/" // and the id of the table
 	familyGarbage = "garbage"
 
@@ -61,6 +65,8 @@ type Row struct {
 	Delete bool
 }
 
+func (r Row) size() int { return rowOverhead + len(r.Key.Name) + len(r.Key.Sub) + len(r.Value) }
+
 // Buckets is the number of buckets that keys are hashed to, and so the highest number of shards.
 const Buckets = dbhook.Slots
 
@@ -73,8 +79,24 @@ func ShardOf(key string, n int) int { return BucketOf(key) * n / Buckets }
 // firstBucket returns the lowest bucket of one of n shards.
 func firstBucket(shard, n int) int { return (shard*Buckets + n - 1) / n }
 
-// GroupOf returns a number that the shards in one Raft group share. It is a hint for placement only.
-func GroupOf(shard, n int) int { return firstBucket(shard, n) * dbhook.Groups / Buckets }
+// Part is one of the shards of a kind that has Of shards.
+type Part struct{ Number, Of int }
+
+// PartOf returns the part of a key.
+func PartOf(key string, of int) Part { return Part{ShardOf(key, of), of} }
+
+// Follows reports whether p can result from splitting the shards of a kind that has n.
+func (p Part) Follows(n int) bool {
+	return p.Of > n && p.Of <= Buckets && p.Of%n == 0 && p.Number >= 0 && p.Number < p.Of
+}
+
+// Successors returns the parts that have the keys of p when the number of shards is a multiple of p.Of.
+func (p Part) Successors(into int) (list []Part) {
+	for i := range into / p.Of {
+		list = append(list, Part{p.Number*(into/p.Of) + i, into})
+	}
+	return list
+}
 
 func hash(key string) uint64 {
 	h := fnv.New64a()
@@ -85,15 +107,27 @@ func hash(key string) uint64 {
 // shardID names a shard in the database.
 type shardID struct {
 	space string
-	slot  int
+	slot  int // plus Buckets times the number of shards, if that has been raised
 }
+
+// bucket is the slot of the database.
+func (id shardID) bucket() int { return id.slot % Buckets }
+
+const entitySpace = "entities/"
 
 // entityShard places a shard in the slot of one of its own buckets. Neighboring shards therefore share a Raft group,
 // and a node that holds a range of shards commits to few groups.
 func entityShard(kind string, shard, n int) shardID {
 	first := firstBucket(shard, n)
 	span := firstBucket(shard+1, n) - first
-	return shardID{"entities/" + kind, first + int(hash(kind)%uint64(span))}
+	return shardID{entitySpace + kind, first + int(hash(kind)%uint64(span))}
+}
+
+// raisedShard is entityShard for a shard that a split has created.
+func raisedShard(kind string, p Part) shardID {
+	id := entityShard(kind, p.Number, p.Of)
+	id.slot += p.Of * Buckets
+	return id
 }
 
 func processShard(name string) shardID { return shardID{"process/" + name, BucketOf(name)} }

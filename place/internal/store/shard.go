@@ -14,9 +14,9 @@ import (
 
 // Shard is a part of a Space in the hands of the holder of one token.
 type Shard struct {
-	space  *Space
-	number int
-	token  uint64
+	space *Space
+	part  Part
+	token uint64
 
 	mu sync.Mutex
 	// rows is set once the shard uses the table of shards. It must not be used before simpleOps has dropped to 0.
@@ -35,10 +35,15 @@ type Shard struct {
 
 // Shard returns a shard without any I/O. It is acquired by its first operation. A single process has shard 0.
 func (s *Space) Shard(number int, token uint64) *Shard {
-	return &Shard{space: s, number: number, token: token, slots: make(chan struct{}, simpleSaves)}
+	return s.ShardFor(Part{number, s.shards}, token)
 }
 
-func (s *Shard) id() shardID { return s.space.shardID(s.number) }
+// ShardFor is Shard for a part that a split may have created.
+func (s *Space) ShardFor(part Part, token uint64) *Shard {
+	return &Shard{space: s, part: part, token: token, slots: make(chan struct{}, simpleSaves)}
+}
+
+func (s *Shard) id() shardID { return s.space.partID(s.part) }
 
 // enter returns the shard's rows. If it has none yet, the caller uses the Simple store and then calls leave.
 func (s *Shard) enter(ctx context.Context) (Rows, error) {
@@ -59,7 +64,7 @@ func (s *Shard) enter(ctx context.Context) (Rows, error) {
 		return nil, nil
 	}
 	if s.rows == nil {
-		s.rows = space.d.rows(space.shardID(s.number), s.token, space.Indexed)
+		s.rows = space.d.rows(s.id(), s.token, space.Indexed)
 	}
 	if s.simpleOps > 0 && s.drained == nil {
 		s.drained = make(chan struct{})

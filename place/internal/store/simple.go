@@ -209,7 +209,7 @@ func (s *Shard) Hints(ctx context.Context) (list []Wake, err error) {
 	err = space.d.db.View(ctx, func(tx *db.Tx) error {
 		list = nil
 		for _, prefix := range hintPrefixes(space.name) {
-			within := db.Within(hintBound(prefix, s.number, space.shards), hintBound(prefix, s.number+1, space.shards))
+			within := db.Within(hintBound(prefix, s.part.Number, s.part.Of), hintBound(prefix, s.part.Number+1, s.part.Of))
 			for row, err := range space.d.hints.All(tx, within) {
 				if err != nil {
 					return err

@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,15 +17,19 @@ func init() { banyan.RegisterType[kindRow]("#{}") }
 // kindRow is what the cluster remembers of a kind of entities.
 type kindRow struct {
 	Shards   int
-	InDB     bool // its states are, or were, in the database
-	Migrated bool // the table banyan_place has no rows that the kind needs, and never will
+	Raised   []int `etf:",omitempty"` // the numbers that Shards has been raised to
+	InDB     bool  // its states are, or were, in the database
+	Migrated bool  // the table banyan_place has no rows that the kind needs, and never will
 }
+
+// counts are the numbers of shards that a node may declare, the current one last.
+func (r kindRow) counts() []int { return append([]int{r.Shards}, r.Raised...) }
 
 // Space is the storage of one kind of entities, or of one singleton or child of a tree.
 type Space struct {
 	d      *DB
 	name   string
-	shards int           // 0: a single process
+	shards int           // that the kind began with; 0: a single process
 	expire time.Duration // 0: never
 	simple Simple        // the user's store; nil: the database
 
@@ -52,13 +57,14 @@ type Kind struct {
 	Expire time.Duration
 	// Check decides whether Shards may be recorded. It is called unless the number is recorded already; recorded is
 	// 0 if the kind is new.
-	Check func(recorded int) error
+	Check func(recorded int, raised bool) error
 }
 
-// Entities records the kind's number of shards and returns its storage, which is nil unless k.Saved.
-func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
+// Entities records the kind's number of shards. It returns its storage, which is nil unless k.Saved, and the number
+// that the kind began with.
+func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err error) {
 	if err := d.openKinds(ctx); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	s := &Space{d: d, name: k.Name, shards: k.Shards, expire: k.Expire, simple: k.Simple, migrated: newEvent()}
 	inDB := k.Saved && k.Simple == nil
@@ -68,12 +74,12 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
 		err = d.openHints(ctx)
 	}
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	row, err := s.record(ctx, k, inDB)
-	switch {
+	switch s.shards = row.Shards; {
 	case err != nil || !k.Saved:
-		return nil, err
+		return nil, s.shards, err
 	case inDB && row.Migrated:
 		s.migrated.fire()
 	case inDB:
@@ -85,7 +91,7 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, err error) {
 			return err == nil && row.Migrated
 		})
 	}
-	return s, nil
+	return s, s.shards, nil
 }
 
 // record checks and writes the kind's row.
@@ -95,9 +101,12 @@ func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err
 		if row, err = d.kinds.Get(tx, k.Name); err != nil {
 			return err
 		}
-		if row.Shards != k.Shards {
-			if err := k.Check(row.Shards); err != nil || row.InDB { // stored rows depend on the number
+		if !slices.Contains(row.counts(), k.Shards) {
+			if err := k.Check(row.counts()[len(row.Raised)], len(row.Raised) > 0); err != nil {
 				return err
+			}
+			if row.Shards = k.Shards; row.InDB { // stored rows depend on the number, so it is not recorded
+				return nil
 			}
 		} else if row.InDB || !inDB {
 			return nil
@@ -110,7 +119,7 @@ func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err
 			}
 			row.Migrated = len(left) == 0
 		}
-		row.Shards, row.InDB = k.Shards, inDB
+		row.InDB = inDB
 		return d.kinds.Put(tx, k.Name, row)
 	})
 	return row, err
@@ -130,11 +139,26 @@ func (s *Space) Migrated() <-chan struct{} { return s.migrated.c }
 // Indexed reports whether Migrated is closed: then Shard.Due knows every wake-up.
 func (s *Space) Indexed() bool { return s.migrated.happened() }
 
-func (s *Space) shardID(shard int) shardID {
-	if s.shards == 0 {
+// InDB reports whether the rows are in the database.
+func (s *Space) InDB() bool { return s.simple == nil }
+
+// Group returns the Raft group of a shard's rows.
+func (s *Space) Group(p Part) uint64 { return hooks.Group(s.d.db, s.partID(p).bucket()) }
+
+// Holders returns the nodes that should have a replica of each Raft group, the leader first.
+func (s *Space) Holders() map[uint64][]string { return hooks.Holders(s.d.db) }
+
+// shardID is partID for a shard that the kind began with.
+func (s *Space) shardID(shard int) shardID { return s.partID(Part{shard, s.shards}) }
+
+func (s *Space) partID(p Part) shardID {
+	switch s.shards {
+	case 0:
 		return processShard(s.name)
+	case p.Of:
+		return entityShard(s.name, p.Number, p.Of)
 	}
-	return entityShard(s.name, shard, s.shards)
+	return raisedShard(s.name, p)
 }
 
 // simpleName is the name of a key in a Simple store.

@@ -131,6 +131,9 @@ func (p *process) Shard(group uint64) (twophase.Shard, error) { return &shard{p,
 // Stopped implements twophase.World.
 func (p *process) Stopped() error { return host.ErrStopped }
 
+// GroupOf implements twophase.World.
+func (p *process) GroupOf(key []byte) uint64 { return txn.GroupOf(key) }
+
 // Now implements twophase.World.
 func (p *process) Now() time.Time { return time.Unix(0, int64(p.s.now)) }
 

@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/twophase"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+// The groups of the default class split as nodes join. The leader of the meta group records the next level as its
+// target, splits every group, and records that the level is reached. Transactions do not depend on that row: a node
+// learns of a split from its own replica, from the row, or from the group's answer to a transaction that was routed
+// by an older layout.
+
+func init() { banyan.RegisterType[layoutRow]("#{}") }
+
+var layoutTable = systemTable[string, layoutRow]("layout", 61)
+
+const layoutKey = "disk"
+
+// layoutRow says that all groups have Level, or are on their way to Target.
+type layoutRow struct{ Level, Target uint8 }
+
+// knownLayout is the layout as far as this process knows it. The zero value has no splits.
+type knownLayout struct{ now atomic.Pointer[txn.Layout] }
+
+var unsplit = new(txn.Layout)
+
+func (k *knownLayout) get() *txn.Layout {
+	if l := k.now.Load(); l != nil {
+		return l
+	}
+	return unsplit
+}
+
+func (k *knownLayout) learn(group uint64, level uint8) {
+	for level > 0 {
+		k.now.CompareAndSwap(nil, unsplit)
+		if old := k.now.Load(); k.now.CompareAndSwap(old, old.With(group, level)) {
+			return
+		}
+	}
+}
+
+// learnAll learns that all groups have a level.
+func (k *knownLayout) learnAll(level uint8) {
+	for _, g := range txn.Uniform(level).Groups(txn.Disk) {
+		k.learn(g, level)
+	}
+}
+
+func (k *knownLayout) learnFrom(out txn.Outcome) {
+	if group, level, ok := out.Level(); ok {
+		k.learn(group, level)
+	}
+}
+
+// layout returns the layout by which the transaction routes all its keys.
+func (tx *Tx) layout() *txn.Layout {
+	if tx.routing == nil {
+		tx.routing = tx.db.layout.get()
+	}
+	return tx.routing
+}
+
+// errSplitting is returned by operations that need the list of all groups while that is changing.
+var errSplitting = fmt.Errorf("%w: groups are being split", ErrNoQuorum)
+
+// settleLayout makes the process's layout complete as of tx, or fails with errSplitting.
+func (tx *Tx) settleLayout() error {
+	if tx.db.member == nil { // it has all replicas
+		return nil
+	}
+	row, err := layoutTable.Get(tx, layoutKey)
+	if err == nil && row.Target > row.Level {
+		err = errSplitting
+	}
+	tx.db.layout.learnAll(row.Level)
+	return err
+}
+
+// levelFor returns the level that gives each of so many nodes at least one and a half groups to lead, on average.
+func levelFor(nodes int) (level uint8) {
+	for level < txn.MaxLevel && 2*txn.Groups<<level < 3*nodes {
+		level++
+	}
+	return level
+}
+
+// splitWork is the number under which groups are split once at a time; see member.once.
+const splitWork = ^uint64(0) - 3
+
+// grow splits all groups if the nodes need more. Only the leader of the meta group calls it.
+func (m *member) grow(r *roster) {
+	if r.layout.Target <= r.layout.Level && (levelFor(m.heard(r.rows)) <= r.layout.Level || r.version < txn.VersionSplits) {
+		return
+	}
+	m.once(splitWork, func(ctx context.Context) {
+		began, level := time.Now(), r.layout.Level+1
+		if err := m.db.splitAll(ctx, level); err == nil {
+			m.node.Logger().Info("db: groups split", "groups", txn.Groups<<level, "took", time.Since(began))
+		} else if m.ctx.Err() == nil {
+			m.node.Logger().Warn("db: splitting groups failed, retrying", "groups", txn.Groups<<level, "error", err)
+			_ = m.db.rest(m.ctx, time.Second) // an error ends the wait
+		}
+	})
+}
+
+// splitAll brings all groups from the level before to the given one. It continues the work of an earlier call.
+func (d *DB) splitAll(ctx context.Context, level uint8) error {
+	record := func(want layoutRow) error {
+		return d.Update(ctx, func(tx *Tx) error {
+			row, err := layoutTable.Get(tx, layoutKey)
+			if err != nil || row.Level >= level || row == want {
+				return err
+			}
+			return layoutTable.Put(tx, layoutKey, want)
+		})
+	}
+	if err := record(layoutRow{level - 1, level}); err != nil {
+		return err
+	}
+	for _, g := range txn.Uniform(level - 1).Groups(txn.Disk) {
+		if err := d.split(ctx, g, level); err != nil {
+			return fmt.Errorf("group %d: %w", g, err)
+		}
+	}
+	return record(layoutRow{level, level})
+}
+
+// split brings one group from the level before to the given one.
+func (d *DB) split(ctx context.Context, group uint64, level uint8) error {
+	for attempt := 0; d.layout.get().Level(group) < level; attempt++ {
+		c := d.txns()
+		out, err := c.Split(ctx, group, level-1)
+		switch {
+		case errors.Is(err, twophase.ErrEnded):
+			return errors.Join(err, d.beginSession(c))
+		case err != nil:
+			return err
+		case out.Verdict == txn.Committed:
+			d.layout.learn(group, level)
+		default:
+			d.layout.learnFrom(out)
+			if err := d.pause(ctx, attempt); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,154 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+func init() {
+	banyan.RegisterCall[removeCall]("banyan_db_remove")
+	banyan.RegisterCall[checkRemoveCall]("banyan_db_check_remove")
+	banyan.RegisterError("db.needed", ErrNeeded)
+}
+
+// ErrNeeded is returned when a node cannot be removed, because a group would have no quorum without it.
+var ErrNeeded = errors.New("the database has no quorum without the node")
+
+// Remove takes a node out of the database from outside. One that is reachable leaves as by [DB.Leave], and is waited
+// for. One that is silent is gone at once: its replicas are replaced, and its directory can never be used again.
+//
+// Remove fails with ErrNoNode, or with ErrNeeded. In that case start the missing nodes, or use [DB.Recover] if they are
+// lost for good.
+func (d *DB) Remove(ctx context.Context, node banyan.Atom) error {
+	m := d.member
+	if m == nil {
+		return fmt.Errorf("db: %s: %w", node, ErrNoNode)
+	}
+	if node == m.node.Name() {
+		return d.Leave(ctx)
+	}
+	number, err := m.removable(ctx, node)
+	switch {
+	case err != nil:
+		return err
+	case m.hears(number):
+		_, err := banyan.Call(m.node.Context(ctx), banyan.At[*rpcServer](rpcName, node), removeCall{node}, banyan.Timeout(time.Hour))
+		return err
+	}
+	return d.Update(ctx, func(tx *Tx) error { return setState(tx, number, placement.Gone) })
+}
+
+// electionWait is how long a group may be without a leader before a removal is refused for that.
+const electionWait = 3 * time.Second
+
+// removable returns the number of a node that the database can do without.
+func (m *member) removable(ctx context.Context, node banyan.Atom) (number uint64, err error) {
+	var rows []nodeRow
+	err = m.db.View(ctx, func(tx *Tx) (err error) {
+		rows, err = nodesOf(tx)
+		return err
+	})
+	others := 0
+	for _, r := range rows {
+		if r.name == node && r.state != placement.Gone {
+			number = r.number
+		} else if r.state == placement.Up {
+			others++
+		}
+	}
+	switch {
+	case err != nil:
+		return 0, err
+	case number == 0:
+		return 0, fmt.Errorf("db: %s: %w", node, ErrNoNode)
+	case others == 0:
+		return 0, errors.New("db: this is the last node of the database: it cannot leave")
+	}
+	for began := time.Now(); ; {
+		groups, err := m.allGroups(ctx)
+		if err != nil {
+			return 0, err
+		}
+		if err = m.needs(number, groups); err == nil {
+			return number, nil
+		}
+		if time.Since(began) > electionWait || m.db.rest(ctx, 5*tick) != nil {
+			return 0, fmt.Errorf("db: remove %s: %w: %w", node, ErrNeeded, err)
+		}
+	}
+}
+
+// needs returns why the groups cannot do without a node.
+func (m *member) needs(node uint64, groups map[uint64]ledGroup) error {
+	r, stuck := m.roster(), 0
+	for _, number := range slices.Sorted(maps.Keys(groups)) {
+		g := groups[number]
+		switch {
+		case txn.ClassOf(number).Copies() == 1 && !m.hears(node): // it has asked for no more than one disk gives
+		case len(g.Voters) == 0 && txn.ClassOf(number).InRAM(): // it begins again
+		case len(g.Voters) == 0:
+			stuck++
+		case !slices.Contains(g.Voters, node):
+		case !m.hears(node):
+			if g.spareWithout(func(n uint64) bool { return n == node }) < 0 {
+				stuck++
+			}
+		default: // it votes until others have taken over
+			nodes := slices.DeleteFunc(m.places(r, number), func(n placement.Node) bool { return n.ID == node })
+			want := placement.Of(number, r.rule(number), nodes, 0, g.Voters).Voters
+			if spare(want, m.hears) < 0 || slices.ContainsFunc(want, func(n uint64) bool { return !m.hears(n) && !slices.Contains(g.Voters, n) }) {
+				stuck++
+			}
+		}
+	}
+	if stuck == 0 {
+		return nil
+	}
+	_, silent := m.otherNodes()
+	return fmt.Errorf("%d of %d groups depend on it or on nodes that are not reachable %v: start those, or, if they are lost for good, "+
+		"run \"banyan db remove\" for them, or \"banyan db recover\" if that is refused", stuck, len(groups), silent)
+}
+
+// removeCall is DB.Remove on another node.
+type removeCall struct{ Node banyan.Atom }
+
+// Call implements banyan.Query.
+func (q removeCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
+	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Hour)
+		defer cancel()
+		return true, d.m.db.Remove(ctx, q.Node)
+	})
+}
+
+// Remove is DB.Remove, by way of the node.
+func (i Inspector) Remove(ctx context.Context, node banyan.Atom) error {
+	_, err := banyan.Call(ctx, i.server(), removeCall{node})
+	return err
+}
+
+type checkRemoveCall struct{ Node banyan.Atom }
+
+// Call implements banyan.Query.
+func (q checkRemoveCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
+	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
+		_, err := d.m.removable(ctx, q.Node)
+		return true, err
+	})
+}
+
+// CanRemove returns the error with which Remove would be refused now. It changes nothing.
+func (i Inspector) CanRemove(ctx context.Context, node banyan.Atom) error {
+	_, err := banyan.Call(ctx, i.server(), checkRemoveCall{node})
+	return err
+}

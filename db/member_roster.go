@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+func init() { banyan.RegisterType[profileRow]("#{}") }
+
+var profilesTable = systemTable[uint64, profileRow]("profiles", 60)
+
+// profileRow is what the process of a node says about itself for the placement of replicas. RAM names the process, as
+// in buildRow. Released builds write none.
+type profileRow struct {
+	RAM    uint64
+	Zone   string
+	Copies int
+	Phase  phase
+}
+
+// phase is how far a process is with stopping gracefully. It stays in the row until the node starts again.
+type phase int
+
+const (
+	serving  phase = iota
+	stopping       // it hands over its votes, and may still be saving
+	stopped        // it has saved everything
+)
+
+// roster is what the local replica of the meta group says about the nodes. It is not modified.
+type roster struct {
+	at       uint64 // the index that it was read at; 0: unknown
+	rows     []nodeRow
+	profiles map[uint64]profileRow // of the processes that rows name
+	version  int
+	layout   layoutRow
+
+	// modern says that all nodes that are up have a profile. Until then, replicas are placed and heartbeats are sent as
+	// released builds do it, because leaders that disagreed would undo each other's changes.
+	modern  bool
+	copies  int                        // of the default class
+	homes   map[uint64]uint64          // of its groups; nil unless modern
+	holders func() map[uint64][]string // computes dbhook.API.Holders once
+}
+
+func newRoster(at uint64) *roster {
+	r := &roster{at: at, profiles: map[uint64]profileRow{}, copies: txn.Disk.Copies()}
+	r.holders = sync.OnceValue(func() map[uint64][]string {
+		names, all := map[uint64]string{}, map[uint64][]string{}
+		for _, n := range r.rows {
+			names[n.number] = string(n.name)
+		}
+		for g := range r.homes {
+			w := placement.Of(g, r.rule(g), r.nodes(g), 0, nil)
+			for _, node := range append(w.Voters, w.Learners...) {
+				all[g] = append(all[g], names[node])
+			}
+		}
+		return all
+	})
+	return r
+}
+
+// roster returns the current roster. It is empty without a replica of the meta group.
+func (m *member) roster() *roster {
+	old, at := m.lastRoster.Load(), m.db.state().Reached(txn.MetaGroup)
+	if old != nil && old.at == at && at != 0 {
+		return old
+	}
+	r := newRoster(at)
+	err := m.db.locally(func(v view) (err error) {
+		r.rows, err = nodesIn(m.ctx, v)
+		return errors.Join(err,
+			profilesTable.inView(m.ctx, v, func(p Row[uint64, profileRow], _ uint64) { r.profiles[p.Key] = p.Value }),
+			versionTable.inView(m.ctx, v, func(p Row[string, versionRow], _ uint64) { r.version = p.Value.Now }),
+			layoutTable.inView(m.ctx, v, func(p Row[string, layoutRow], _ uint64) { r.layout = p.Value }))
+	})
+	if err != nil {
+		m.node.Logger().Error("db: the table of nodes", "error", err)
+		return newRoster(0)
+	}
+	for _, n := range r.rows {
+		if n.number == m.number && n.state >= placement.Leaving {
+			m.beginLeaving()
+		}
+		if n.state == placement.Gone {
+			m.peers.forget(n.number)
+		} else {
+			m.peers.read(n.number, n.name)
+		}
+	}
+	m.db.layout.learnAll(r.layout.Level)
+	r.derive(old)
+	m.lastRoster.Store(r)
+	return r
+}
+
+// derive sets the fields that follow from the rows.
+func (r *roster) derive(old *roster) {
+	r.modern = len(r.rows) > 0
+	copies := r.copies
+	for _, n := range r.rows {
+		p := r.profiles[n.number]
+		if p.RAM != n.ram {
+			delete(r.profiles, n.number)
+			r.modern = r.modern && (n.state == placement.Gone || n.state == placement.Dead)
+		} else if n.state == placement.Up {
+			copies = max(copies, p.Copies)
+		}
+	}
+	if !r.modern {
+		return
+	}
+	r.copies = copies
+	if old != nil && old.modern && old.layout.Level == r.layout.Level && slices.Equal(old.rows, r.rows) {
+		r.homes = old.homes
+	} else {
+		r.homes = placement.Homes(r.groups(), r.nodes(txn.Disk.Groups()[0]))
+	}
+}
+
+// groups are those of the default class, without splits that are under way.
+func (r *roster) groups() []uint64 { return txn.Uniform(r.layout.Level).Groups(txn.Disk) }
+
+// rule says how many replicas a group shall have.
+func (r *roster) rule(group uint64) placement.Rule {
+	c := txn.ClassOf(group)
+	switch {
+	case c == txn.Meta:
+		return placement.Rule{Copies: max(placement.Meta.Copies, r.copies), All: true}
+	case c == txn.Disk:
+		return placement.Rule{Copies: r.copies}
+	case c.Copies() == txn.Everywhere:
+		return placement.Rule{Copies: 3, All: true}
+	}
+	return placement.Rule{Copies: c.Copies()}
+}
+
+// nodes are the places for a group's replicas. A node whose process has not reported yet cannot have a group in
+// memory, and its zone is not known.
+func (r *roster) nodes(group uint64) (list []placement.Node) {
+	for _, row := range r.rows {
+		n := placement.Node{ID: row.number, Store: row.store, State: row.state}
+		if txn.ClassOf(group).InRAM() {
+			n.Store = row.ram
+		}
+		if row.ram == 0 && (txn.ClassOf(group).InRAM() || r.modern && group != txn.MetaGroup && row.number != founder) {
+			continue
+		}
+		if p := r.profiles[n.ID]; r.modern {
+			n.Zone, n.Ends, n.Done, n.Home = p.Zone, p.Phase >= stopping, p.Phase == stopped, r.homes[group] == n.ID
+		}
+		list = append(list, n)
+	}
+	return list
+}
+
+// defaultCopies is how many copies of the default class to expect. More than three are expected only as far as there
+// are nodes to vote.
+func (r *roster) defaultCopies() int {
+	return max(txn.Disk.Copies(), placement.Rule{Copies: r.copies}.Voters(r.serving()))
+}
+
+// serving counts the nodes that are members and are not stopping.
+func (r *roster) serving() (n int) {
+	for _, row := range r.rows {
+		if (row.state == placement.Up || row.state == placement.Dead) && r.profiles[row.number].Phase == serving {
+			n++
+		}
+	}
+	return n
+}
+
+// localNodes are the nodes as this node's own replica of the meta group has them: perhaps not the newest.
+func (m *member) localNodes() []nodeRow { return m.roster().rows }
+
+// places is roster.nodes with what only this node knows.
+func (m *member) places(r *roster, group uint64) []placement.Node {
+	nodes := r.nodes(group)
+	for i, n := range nodes {
+		nodes[i].Silent = n.ID != m.number && m.health.silence(n.ID) >= silentTicks
+		if !r.modern && r.serving() <= 2 { // as released builds do it
+			nodes[i].Ends = n.ID == m.number && m.phase() != serving
+		}
+	}
+	return nodes
+}
+
+// profile is this process's row.
+func (m *member) profile() profileRow {
+	return profileRow{RAM: m.db.ram.log().ID(), Zone: m.options.Zone, Copies: m.options.Copies, Phase: m.phase()}
+}
+
+func (m *member) tellProfile(tx *Tx) error {
+	have, err := profilesTable.Get(tx, m.number)
+	if mine := m.profile(); err == nil && have != mine {
+		err = profilesTable.Put(tx, m.number, mine)
+	}
+	return err
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+)
+
+// locality says where the rows of a kind's shards are. The zero value is for a kind that has none in the database.
+type locality struct {
+	group func(shard int) uint64 // by the index among the tree's children
+	// holders are the usable nodes that should have a replica of each Raft group, its leader first.
+	holders map[uint64][]banyan.Atom
+	// degraded says that a node which should have replicas is missing. It may soon be back, or be replaced.
+	degraded bool
+}
+
+// The costs of a shard on a node. Moving one shard to its leader outweighs moving another one away from a replica.
+const (
+	costLeader  = 0
+	costReplica = 3
+	costRemote  = 4
+)
+
+func (l locality) groupOf(shard int) uint64 {
+	if l.group == nil {
+		return 0
+	}
+	return l.group(shard)
+}
+
+func (l locality) cost(group uint64, node banyan.Atom) int {
+	switch slices.Index(l.holders[group], node) {
+	case 0:
+		return costLeader
+	case -1:
+		return costRemote
+	}
+	return costReplica
+}
+
+// count counts shards by their group.
+func (l locality) count(shards []int) map[uint64]int {
+	count := map[uint64]int{}
+	for _, shard := range shards {
+		count[l.groupOf(shard)]++
+	}
+	return count
+}
+
+// locality looks up where the rows of the tree's shards are.
+func (pl *treePlanner) locality(see *sight) (l locality) {
+	if pl.local.shards == nil || pl.local.shards[0].space == nil || !pl.local.shards[0].space.InDB() {
+		return l
+	}
+	space := pl.local.shards[0].space
+	l.group = func(shard int) uint64 { return space.Group(pl.state.children[shard].part) }
+	usable := map[banyan.Atom]bool{}
+	for _, m := range see.members {
+		usable[m.Name] = m.Usable()
+	}
+	l.holders = map[uint64][]banyan.Atom{}
+	for group, nodes := range space.Holders() {
+		for _, name := range nodes {
+			if node := banyan.Atom(name); !usable[node] {
+				l.degraded = true
+			} else if see.agents[node] != 0 {
+				l.holders[group] = append(l.holders[group], node)
+			}
+		}
+	}
+	return l
+}
+
+// swaps returns pairs of moves that bring shards closer to their rows, and leave each node as many as it has. held has
+// the nodes that may take shards.
+func (l locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
+	cells := map[banyan.Atom]map[uint64][]int{}
+	for node, shards := range held {
+		cells[node] = map[uint64][]int{}
+		for _, shard := range shards {
+			cells[node][l.groupOf(shard)] = append(cells[node][l.groupOf(shard)], shard)
+		}
+	}
+	take := func(from banyan.Atom, group uint64, to banyan.Atom) {
+		list := cells[from][group]
+		moves = append(moves, shardMove{list[0], to})
+		if cells[from][group] = list[1:]; len(list) == 1 {
+			delete(cells[from], group)
+		}
+	}
+	for _, from := range slices.Sorted(maps.Keys(cells)) {
+		for _, group := range slices.Sorted(maps.Keys(cells[from])) {
+			for _, to := range l.holders[group] {
+				gain := l.cost(group, from) - l.cost(group, to)
+				loss := func(g uint64) int { return l.cost(g, from) - l.cost(g, to) }
+				for gain > 0 && len(cells[from][group]) > 0 && len(cells[to]) > 0 && len(moves) < balanceMoves {
+					back := slices.MinFunc(slices.Sorted(maps.Keys(cells[to])), func(a, b uint64) int { return cmp.Compare(loss(a), loss(b)) })
+					if loss(back) >= gain {
+						break
+					}
+					take(from, group, to)
+					take(to, back, from)
+				}
+			}
+		}
+	}
+	return moves
+}
+
+// gather permutes the nodes that were planned for shards, so that shards go to the leader of their group, or else to a
+// replica, and each node has shards of few groups. Its commits then share transactions, and need no other node to
+// begin. How many shards a node gets does not change.
+func (s *treeState) gather(l locality, lost map[*childState]bool, list []*childState, nodes []banyan.Atom) {
+	type cell struct {
+		group uint64
+		node  banyan.Atom
+	}
+	group, held := map[*childState]uint64{}, map[cell]int{}
+	for i, c := range s.children {
+		if group[c] = l.groupOf(i); s.placed(c) && !lost[c] {
+			held[cell{group[c], c.row.Node}]++
+		}
+	}
+	var free []int
+	quota := map[banyan.Atom]int{}
+	for i, c := range list {
+		if nodes[i] != "" && nodes[i] != c.row.Node && c.row.To == "" && len(c.failed)+len(c.unknown) == 0 {
+			free = append(free, i)
+			quota[nodes[i]]++
+		}
+	}
+	names := slices.Sorted(maps.Keys(quota))
+	for _, limit := range []int{costLeader, costReplica, costRemote} {
+		free = slices.DeleteFunc(free, func(i int) bool {
+			g := group[list[i]]
+			node := slices.MinFunc(names, func(a, b banyan.Atom) int {
+				return cmp.Or(cmp.Compare(l.cost(g, a), l.cost(g, b)), cmp.Compare(held[cell{g, b}], held[cell{g, a}]))
+			})
+			if l.cost(g, node) > limit {
+				return false
+			}
+			nodes[i] = node
+			held[cell{g, node}]++
+			if quota[node]--; quota[node] == 0 {
+				names = slices.DeleteFunc(names, func(n banyan.Atom) bool { return n == node })
+			}
+			return true
+		})
+	}
+}
+
+// cheapest returns the shard that is best moved from one node to another.
+func (l locality) cheapest(held map[banyan.Atom][]int, from, to banyan.Atom) int {
+	giver, taker := l.count(held[from]), l.count(held[to])
+	return slices.MaxFunc(held[from], func(a, b int) int {
+		ga, gb := l.groupOf(a), l.groupOf(b)
+		return cmp.Or(cmp.Compare(l.cost(ga, from)-l.cost(ga, to), l.cost(gb, from)-l.cost(gb, to)),
+			cmp.Compare(taker[ga], taker[gb]), cmp.Compare(giver[gb], giver[ga]), cmp.Compare(a, b))
+	})
+}
