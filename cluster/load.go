@@ -17,8 +17,9 @@ const (
 	loadEvery = time.Second
 	// loadAtLeast is how often it reports it all the same.
 	loadAtLeast = 10 * time.Second
-	// perMember slows both down, by one and by ten times this for each member: all of them hear each report.
-	perMember = 10 * time.Millisecond
+	// perMember slows the looks down, and restPerMember the unchanged reports, because all members hear each report. An
+	// idle cluster of any size then spreads the same number.
+	perMember, restPerMember = 10 * time.Millisecond, 3 * time.Second
 	// turnsPart is the part of a processor's time that counting turns may take: one in so many. It looks at every process.
 	turnsPart = 500
 )
@@ -95,11 +96,12 @@ func (l Load) differs(old Load) bool {
 func (c *Cluster) loadLoop() {
 	m := newMeter(c.node)
 	var sent Load
+	heard := 0 // members at the last report: new ones have not had it
 	for seq, n := uint32(1), 1; c.sleep(loadEvery+time.Duration(n)*perMember, nil); {
 		now := time.Now()
 		l := m.read(now)
-		if sent.At.IsZero() || l.differs(sent) || now.Sub(sent.At) >= loadAtLeast+10*time.Duration(n)*perMember {
-			sent = l
+		if sent.At.IsZero() || l.differs(sent) || n > heard || now.Sub(sent.At) >= max(loadAtLeast, time.Duration(n)*restPerMember) {
+			sent, heard = l, n
 			c.g.Report(encodeLoad(c.node.Name(), c.id.Instance, seq, l))
 			seq++
 		}

@@ -26,6 +26,7 @@ func init() {
 		CanSplit:        func(d *DB) bool { return d.version() >= txn.VersionSplits },
 		Group:           func(d *DB, slot int) uint64 { return d.layout.get().GroupOfSlot(uint16(slot)) },
 		GroupIn:         func(tx *Tx, slot int) uint64 { return tx.layout().GroupOfSlot(uint16(slot)) },
+		Glance:          glance,
 		Holders:         groupHolders,
 		SetStopping:     setStopping,
 		CaughtUp:        caughtUp,
@@ -87,6 +88,30 @@ func reached(d *DB, group uint64) uint64 {
 		return store.Reached(group)
 	}
 	return 0
+}
+
+func glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) error) error {
+	if !d.users.enter() {
+		return ErrClosed
+	}
+	defer d.users.leave()
+	tx := &Tx{db: d, ctx: ctx, readOnly: true, stale: true}
+	defer tx.end()
+	wanted := map[uint64]bool{}
+	for _, g := range tx.layout().Groups(txn.Disk) {
+		_, wanted[g] = d.replica(g)
+	}
+	for _, slot := range slots {
+		wanted[tx.layout().GroupOfSlot(uint16(slot))] = true
+	}
+	tx.only = func(group uint64) bool { return wanted[group] }
+	err := fn(tx)
+	for _, p := range tx.sorted() {
+		if err == nil { // writes the rows of transactions whose coordinator has failed, for the next call
+			_, err = tx.seen(p)
+		}
+	}
+	return err
 }
 
 func groupHolders(d *DB) map[uint64][]string {

@@ -94,12 +94,16 @@ func levelFor(nodes int) (level uint8) {
 	return level
 }
 
+// splitAfter is how long no node must have joined or restarted before groups split. New nodes create their tables first.
+const splitAfter = 10 * time.Second
+
 // splitWork is the number under which groups are split once at a time; see member.once.
 const splitWork = ^uint64(0) - 3
 
 // grow splits all groups if the nodes need more. Only the leader of the meta group calls it.
 func (m *member) grow(r *roster) {
-	if r.layout.Target <= r.layout.Level && (levelFor(m.heard(r.rows)) <= r.layout.Level || r.version < txn.VersionSplits) {
+	wanted := levelFor(m.heard(r.rows)) > r.layout.Level && r.version >= txn.VersionSplits && time.Since(r.since) >= splitAfter
+	if !wanted && r.layout.Target <= r.layout.Level {
 		return
 	}
 	m.once(splitWork, func(ctx context.Context) {

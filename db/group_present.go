@@ -47,6 +47,7 @@ func (m *member) led() (a presentAnswer) {
 }
 
 // present asks all nodes how many replicas each group has. Of those that nobody leads it says nothing.
+// On the way it learns who leads.
 func (m *member) present(ctx context.Context) map[uint64]int {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -58,6 +59,11 @@ func (m *member) present(ctx context.Context) map[uint64]int {
 		} else {
 			answers[i], _ = callPeer(ctx, m, numbers[i], presentCall{m.cluster}) // what it leads is not known
 		}
+		for _, g := range answers[i].Groups {
+			if s, ok := m.db.shards[g].(*spread); ok {
+				s.learn(numbers[i])
+			}
+		}
 		return nil // the others are asked all the same
 	})
 	all := map[uint64]int{}
@@ -67,4 +73,15 @@ func (m *member) present(ctx context.Context) map[uint64]int {
 		}
 	}
 	return all
+}
+
+// findWork is the number under which leaders are looked for once at a time; see member.once.
+const findWork = ^uint64(0) - 5
+
+// findLeaders asks all nodes what they lead, in the background. The larger the cluster, the less often it does.
+func (m *member) findLeaders() {
+	m.once(findWork, func(ctx context.Context) {
+		m.present(ctx)
+		_ = m.db.rest(ctx, time.Duration(len(m.peers.all()))*10*time.Millisecond) // an error ends the pause
+	})
 }

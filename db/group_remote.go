@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -137,21 +136,14 @@ func (s *spread) guess() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.turn++
-	s.misses++
-	if s.misses > 2*len(all) && s.misses%2 == 0 { // the replicas may not be where they should be yet
-		everybody := s.m.peers.all()
-		if everybody = slices.DeleteFunc(everybody, func(n uint64) bool { return !s.m.hears(n) }); len(everybody) > 0 {
-			return everybody[s.turn/2%len(everybody)]
-		}
+	if s.misses++; s.misses > 1 { // the replicas may not be where they should be yet
+		s.m.findLeaders()
 	}
 	if len(all) < 2 { // little is known: ask everybody
 		all = s.m.peers.all()
 	}
 	if len(all) == 0 {
 		return 0
-	}
-	if s.misses > 2*len(all) {
-		return all[s.turn/2%len(all)]
 	}
 	return all[s.turn%len(all)]
 }

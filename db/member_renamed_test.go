@@ -8,7 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
 )
 
 // TestAllComeBackUnderOtherNames: three nodes are closed, and their folders are served by nodes of other names, as

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
@@ -38,6 +39,7 @@ const (
 type roster struct {
 	at       uint64 // the index that it was read at; 0: unknown
 	rows     []nodeRow
+	since    time.Time             // rows have been the same
 	profiles map[uint64]profileRow // of the processes that rows name
 	version  int
 	layout   layoutRow
@@ -104,6 +106,9 @@ func (m *member) roster() *roster {
 
 // derive sets the fields that follow from the rows.
 func (r *roster) derive(old *roster) {
+	if r.since = time.Now(); old != nil && slices.Equal(old.rows, r.rows) {
+		r.since = old.since
+	}
 	r.modern = len(r.rows) > 0
 	copies := r.copies
 	for _, n := range r.rows {

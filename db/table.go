@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"reflect"
+	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/etf"
@@ -249,6 +250,9 @@ func (t *Table[K, V]) each(tx *Tx, r Range[K], backward bool, yield func(key, va
 		ranges = []txn.Scan{{From: t.at(*r.From)}}
 	} else {
 		ranges = t.ranges(tx.layout())
+	}
+	if tx.only != nil {
+		ranges = slices.DeleteFunc(ranges, func(s txn.Scan) bool { return !tx.only(tx.layout().GroupOf(s.From)) })
 	}
 	for i := range ranges {
 		s := &ranges[i]

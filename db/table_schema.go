@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
@@ -197,13 +199,22 @@ func (d *DB) defineAfter(ctx context.Context, name string, want definition, firs
 				continue
 			}
 		}
+		if err == errContended { // all nodes are creating it, and each attempt involves all groups
+			if d.rest(ctx, rand.N(100*time.Millisecond<<min(attempt, 4))) == nil {
+				continue
+			}
+			err = fmt.Errorf("%w: %w", ErrConflict, ctx.Err())
+		}
 		if !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) || d.pause(ctx, attempt) != nil {
 			return ref, err
 		}
 	}
 }
 
+var errContended = errors.New("another transaction is in the way")
+
 func (d *DB) defineOnce(ctx context.Context, name string, want definition, first func(*Tx) error) (ref tableRef, err error) {
+	tries := 0
 	err = d.Update(ctx, func(tx *Tx) error {
 		if err := first(tx); err != nil {
 			return err
@@ -222,6 +233,9 @@ func (d *DB) defineOnce(ctx context.Context, name string, want definition, first
 		}
 		if err := tx.made(want.class()); err != nil {
 			return err
+		}
+		if tries++; tries > 2 {
+			return errContended
 		}
 		want.ID = firstTable
 		if b, ok, err := tx.get(nextKey()); err != nil {

@@ -16,12 +16,13 @@ type Tx struct {
 	done     bool
 	start    uint64 // when it was first tried: of two that are in each other's way the older one goes first
 
-	routing *txn.Layout      // see layout
-	parts   map[uint64]*part // by group
-	stale   bool             // it reads what is here, whether anybody vouches for it or not
-	fresh   bool             // it reads the newest state, though it is checked when it commits
-	still   []uint64         // groups that writers are held up in while their views are opened
-	narrow  bool             // its ranges lie in one slot each
+	routing *txn.Layout             // see layout
+	parts   map[uint64]*part        // by group
+	stale   bool                    // it reads what is here, whether anybody vouches for it or not
+	fresh   bool                    // it reads the newest state, though it is checked when it commits
+	still   []uint64                // groups that writers are held up in while their views are opened
+	narrow  bool                    // its ranges lie in one slot each
+	only    func(group uint64) bool // the groups that its ranges cover; nil: all
 	after   []func()
 
 	version uint64 // of what it has written, for after

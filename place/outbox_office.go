@@ -4,6 +4,7 @@ package place
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -35,6 +36,7 @@ type office struct {
 	mu       sync.Mutex
 	couriers map[store.Address]*courier
 	waiting  map[store.Address]int64 // the oldest item that a shard has not picked up, as of the last poll
+	postedTo map[store.Address]bool  // from outside, since the last poll
 	lastTime int64
 
 	delivered, ran, failures atomic.Uint64
@@ -51,7 +53,7 @@ const (
 
 func newOffice(p *Placer) *office {
 	o := &office{p: p, receivers: map[string]*declaration{}, jobs: map[string]*jobType{}, kick: make(chan struct{}, 1),
-		couriers: map[store.Address]*courier{}}
+		couriers: map[store.Address]*courier{}, postedTo: map[store.Address]bool{}}
 	o.life, o.cancel = context.WithCancel(context.Background())
 	return o
 }
@@ -119,6 +121,7 @@ func (o *office) nextTime() int64 {
 func (o *office) stalled(at store.Address) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.postedTo[at] = true
 	first, ok := o.waiting[at]
 	return ok && time.Since(time.UnixMicro(first)) > maxPostedAge
 }
@@ -183,28 +186,21 @@ func (o *office) run() {
 func (o *office) poll() {
 	ctx, cancel := context.WithTimeout(o.life, store.Timeout)
 	defer cancel()
-	if waiting, err := o.p.store.Posted(ctx); err == nil {
-		o.mu.Lock()
-		o.waiting = waiting
-		o.mu.Unlock()
-		for at := range waiting {
-			o.notifyHere(at)
-		}
+	o.mu.Lock()
+	shards := slices.AppendSeq(slices.Collect(maps.Keys(o.couriers)), maps.Keys(o.postedTo))
+	clear(o.postedTo)
+	o.mu.Unlock()
+	backlog, err := o.p.store.Backlog(ctx, shards, maxDeadCount)
+	if err != nil {
+		return
 	}
-	n, size := 0, 0
-	for after := (store.Letter{}); n < maxDeadCount && size < 16<<20; {
-		page, err := o.p.store.Letters(ctx, after, maxDeadCount-n)
-		if err != nil {
-			return
-		}
-		if len(page) == 0 {
-			break
-		}
-		for _, after = range page {
-			n, size = n+1, size+len(after.Data)
-		}
+	o.mu.Lock()
+	o.waiting = backlog.Posted
+	o.mu.Unlock()
+	for at := range backlog.Posted {
+		o.notifyHere(at)
 	}
-	o.dead.Store(int64(n))
+	o.dead.Store(int64(backlog.Dead))
 }
 
 // OutboxStats describes the posts and jobs of a node.
@@ -215,7 +211,8 @@ type OutboxStats struct {
 	Oldest time.Duration
 	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either that failed.
 	Delivered, Ran, Failures uint64
-	// DeadLetters is the number in the whole cluster as of a few seconds ago. Counting stops at 1,000.
+	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of. In a
+	// service of up to five nodes these are all. Counting stops at 1,000.
 	DeadLetters int
 }
 

@@ -42,9 +42,10 @@ type Service struct {
 	DB      *db.DB
 	Placer  *place.Placer
 
-	ready  atomic.Bool
-	routes http.Handler  // of HTTP; set before ready
-	ending chan struct{} // closed when the service is told to end: see Events
+	admission admission
+	ready     atomic.Bool
+	routes    http.Handler  // of HTTP; set before ready
+	ending    chan struct{} // closed when the service is told to end: see Events
 }
 
 // Option is what Main takes besides placed processes.
@@ -244,6 +245,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return s.brokenOff(ctx, err)
 	}
 	s.watchOutbox(monitor)
+	s.watchLoad(ctx, monitor)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, observer.Options{Title: name, Storage: storage.New(s.Node)})
 		if err != nil {
@@ -390,6 +392,12 @@ func (s *Service) handler() http.Handler {
 			Answer(w, nil, errStarting)
 			return
 		}
+		if !s.admission.enter() {
+			w.Header().Set("Retry-After", "1")
+			Answer(w, nil, errOverloaded)
+			return
+		}
+		defer s.admission.leave()
 		s.routes.ServeHTTP(w, r)
 	})
 	return mux

@@ -17,6 +17,10 @@ import (
 
 // startBanyan starts three nodes. Each is a voter of the database, hosts entities and serves HTTP.
 func startBanyan(ctx context.Context, d *deployment) error {
+	return startNodes(ctx, d, replicas, replicas)
+}
+
+func startNodes(ctx context.Context, d *deployment, count, copies int) error {
 	cookie := filepath.Join(d.dir, "cookie")
 	if err := os.WriteFile(cookie, []byte(rand.Text()), 0o600); err != nil {
 		return err
@@ -26,13 +30,13 @@ func startBanyan(ctx context.Context, d *deployment) error {
 		return err
 	}
 	var nodes []string
-	for i := range replicas {
+	for i := range count {
 		nodes = append(nodes, fmt.Sprintf("node%d@127.0.0.1", i+1))
 	}
 	for _, node := range nodes {
 		err := d.startHTTPServer(node, nil, banyanNodeCommand, "-node", node, "-nodes", strings.Join(nodes, ","),
 			"-data", filepath.Join(d.dir, "data"), "-meet", filepath.Join(d.dir, "meet"),
-			"-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort), "-drain", "0")
+			"-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort), "-drain", "0", "-copies", strconv.Itoa(copies))
 		if err != nil {
 			return err
 		}

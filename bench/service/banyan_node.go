@@ -3,9 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -25,6 +28,30 @@ type increment struct{ By int64 }
 func (m increment) Call(c *counter, _ *banyan.Self) (int64, error) {
 	c.Value += m.By
 	return c.Value, nil
+}
+
+// create is the first increment of a key, after which its process exits.
+type create struct{}
+
+func (create) Call(c *counter, self *banyan.Self) (int64, error) {
+	c.Value = 1
+	self.Stop(banyan.ErrNormal)
+	return c.Value, nil
+}
+
+// eachKey calls f concurrently for the keys of a row in a range.
+func eachKey(row string, from, to int, f func(key string) error) error {
+	errs := make([]error, 1000)
+	var work sync.WaitGroup
+	for i := range errs {
+		work.Go(func() {
+			for key := from + i; key < to && errs[i] == nil; key += len(errs) {
+				errs[i] = f(keyName(row, key))
+			}
+		})
+	}
+	work.Wait()
+	return cmp.Or(errs...)
 }
 
 type transfer struct{ To string }
@@ -51,6 +78,7 @@ func (read) ReadOnly() bool { return true }
 // runBanyanNode is the main function of a node process. args are the flags of package service.
 func runBanyanNode(args []string) error {
 	banyan.RegisterCall[increment]("increment")
+	banyan.RegisterCall[create]("create")
 	banyan.RegisterCall[read]("read")
 	banyan.RegisterCall[transfer]("transfer")
 	banyan.RegisterCast[credit]("credit")
@@ -78,6 +106,23 @@ func runBanyanNode(args []string) error {
 		})
 		mux.HandleFunc("GET /shards", func(w http.ResponseWriter, r *http.Request) {
 			service.Answer(w, s.Placer.Entities(r.Context(), 0)[0].Shards, nil)
+		})
+		mux.HandleFunc("POST /fill/{row}/{from}/{to}", func(w http.ResponseWriter, r *http.Request) {
+			from, _ := strconv.Atoi(r.PathValue("from")) // the benchmark itself is the client
+			to, _ := strconv.Atoi(r.PathValue("to"))
+			service.Answer(w, nil, eachKey(r.PathValue("row"), from, to, func(key string) error {
+				node, err := counters.Where(r.Context(), key)
+				if node == s.Node.Name() {
+					_, err = banyan.Call(r.Context(), counters.Of(key), create{}, banyan.Timeout(time.Minute))
+				}
+				return err
+			}))
+		})
+		mux.HandleFunc("GET /probe", func(w http.ResponseWriter, r *http.Request) {
+			service.Answer(w, nil, eachKey("probe", 0, 2000, func(key string) error {
+				_, err := banyan.Call(r.Context(), counters.Of(key), read{})
+				return err
+			}))
 		})
 		addProfileRoutes(mux)
 		return mux

@@ -29,7 +29,12 @@ type ledger struct {
 type tally struct{ sent, acknowledged atomic.Int64 }
 
 func newLedger(w workload) *ledger {
-	return &ledger{workload: w, existing: make([]tally, w.keys), created: map[int]*tally{}}
+	l := &ledger{workload: w, existing: make([]tally, w.keys), created: map[int]*tally{}}
+	for i := 0; w.filled && i < w.keys; i++ {
+		l.existing[i].sent.Store(1)
+		l.existing[i].acknowledged.Store(1)
+	}
+	return l
 }
 
 // pick returns the key for the next request.
@@ -42,9 +47,11 @@ func (l *ledger) pick() int {
 
 // name returns the key as the service sees it. Rows do not share keys. Keys are scrambled, like user IDs or UUIDs,
 // so that neither side gets to append in key order.
-func (l *ledger) name(key int) string {
+func (l *ledger) name(key int) string { return keyName(l.workload.name, key) }
+
+func keyName(row string, key int) string {
 	const odd = 0x9e3779b97f4a7c15 // multiplication by an odd number is a bijection
-	return l.workload.name + "-" + strconv.FormatUint(uint64(key)*odd, 36)
+	return row + "-" + strconv.FormatUint(uint64(key)*odd, 36)
 }
 
 func (l *ledger) tally(key int) *tally {
@@ -95,6 +102,10 @@ func (l *ledger) audit(ctx context.Context, readers *load) (acknowledged, counte
 	keys := len(l.existing) + len(l.created)
 	var sum atomic.Int64
 	readers.each(ctx, keys, func(c *client, key int) error {
+		if l.workload.filled && l.existing[key].sent.Load() == 1 { // the load has not touched it
+			sum.Add(1)
+			return nil
+		}
 		value, err := l.checkedValue(c, opRead, key)
 		sum.Add(value)
 		if err != nil {

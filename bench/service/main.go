@@ -6,6 +6,8 @@
 //	go run -C bench ./service                       # all rows, about 5 minutes
 //	go run -C bench ./service -only hot -rounds 1   # one row
 //	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
+//	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
+//	go run -C bench ./service -nodes 3 -stored 500000,5000000    # and by the number of stored entities
 //
 // It starts and stops all servers itself. Progress goes to standard error and the table to standard output. The exit
 // status is 1 if a request fails, a reply is wrong or a final count is wrong. bench/README.md describes the method.
@@ -36,6 +38,8 @@ type config struct {
 	duration   time.Duration // measured time per row, side and round
 	workloads  []workload
 	sides      []side
+	scales     []scale // run instead of the rows
+	copies     int
 	profileDir string // empty if profiling is off
 }
 
@@ -69,6 +73,9 @@ func run(args []string) error {
 		}
 		fmt.Fprintln(os.Stderr, "writing CPU profiles to", cfg.profileDir)
 	}
+	if cfg.scales != nil {
+		return runScales(ctx, cfg)
+	}
 	results, err := runRounds(ctx, cfg)
 	if ctx.Err() != nil {
 		err = errors.New("interrupted")
@@ -84,7 +91,16 @@ func parseFlags(args []string) (cfg config, err error) {
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
 	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")
+	nodes := flags.String("nodes", "", "compare clusters of these `sizes`, with commas, instead of running the rows")
+	stored := flags.String("stored", "0", "with -nodes: write to so many stored `entities`, with commas; 0 is 1,000 awake ones")
+	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies")
 	_ = flags.Parse(args) // exits on error
+	if *nodes != "" {
+		*sides = "banyan"
+		if cfg.scales, err = parseScales(*nodes, *stored); err != nil {
+			return cfg, err
+		}
+	}
 	switch {
 	case flags.NArg() > 0:
 		return cfg, fmt.Errorf("unexpected argument %q", flags.Arg(0))

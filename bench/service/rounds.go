@@ -82,7 +82,9 @@ func measure(
 	defer bulk.close()
 	next := func(c *client) error { return keys.request(c, w.op, keys.pick()) }
 
-	bulk.each(ctx, w.keys, func(c *client, key int) error { return keys.request(c, opIncrement, key) })
+	if !w.filled {
+		bulk.each(ctx, w.keys, func(c *client, key int) error { return keys.request(c, opIncrement, key) })
+	}
 	settle := func() {}
 	if w.op == opTransfer {
 		bulk.each(ctx, receivers, func(c *client, i int) error { _, err := c.do(opIncrement, receiverKey(i)); return err })

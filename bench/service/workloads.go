@@ -28,19 +28,20 @@ type workload struct {
 	op      operation
 	keys    int // number of existing keys to choose from uniformly; 0 means a new key for every request
 	clients int
+	filled  bool // each key has been incremented once already
 }
 
 // workloads run in this order. The rows that use a new key for every request come last, because they leave many
 // entities behind.
 var workloads = []workload{
-	{"increment-1", opIncrement, 1000, 1},
-	{"increment-16", opIncrement, 1000, 16},
-	{"increment-64", opIncrement, 1000, 64},
-	{"increment-256", opIncrement, 1000, 256},
-	{"hot-key", opIncrement, 1, 64},
-	{"read-existing", opRead, 1000, 64},
-	{"once-64", opOnce, 1000, 64},
-	{"transfer-64", opTransfer, 1000, 64},
-	{"first-write", opIncrement, 0, 64},
-	{"read-absent", opRead, 0, 64},
+	{name: "increment-1", op: opIncrement, keys: 1000, clients: 1},
+	{name: "increment-16", op: opIncrement, keys: 1000, clients: 16},
+	{name: "increment-64", op: opIncrement, keys: 1000, clients: 64},
+	{name: "increment-256", op: opIncrement, keys: 1000, clients: 256},
+	{name: "hot-key", op: opIncrement, keys: 1, clients: 64},
+	{name: "read-existing", op: opRead, keys: 1000, clients: 64},
+	{name: "once-64", op: opOnce, keys: 1000, clients: 64},
+	{name: "transfer-64", op: opTransfer, keys: 1000, clients: 64},
+	{name: "first-write", op: opIncrement, keys: 0, clients: 64},
+	{name: "read-absent", op: opRead, keys: 0, clients: 64},
 }

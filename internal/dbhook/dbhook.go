@@ -22,6 +22,9 @@ type API[DB, Tx any] struct {
 	GroupIn func(tx Tx, slot int) uint64
 	// Reached returns the version of a transaction that the local replica of a group has applied, or 0.
 	Reached func(d DB, group uint64) uint64
+	// Glance is DB.View for periodic checks. It reads the local replicas as they are, which wakes no group. Its ranges
+	// skip the groups that have no replica here, except those of the given slots.
+	Glance func(ctx context.Context, d DB, slots []int, fn func(Tx) error) error
 	// Holders returns the nodes that should have a replica of each group, the one that should lead it first. It is
 	// empty while that is not known.
 	Holders func(DB) map[uint64][]string

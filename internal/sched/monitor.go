@@ -13,6 +13,7 @@ import (
 const (
 	tick        = time.Millisecond
 	quietTicks  = 10                    // ticks without any turn after which the monitor sleeps
+	longSleep   = tick / 2              // after which the next one begins at the first quiet tick: turns are rare
 	rescue      = 10                    // ticks after which even a CPU-bound turn is replaced, times (1 + lost/tokens) squared
 	rescueExtra = 2                     // likewise for what ran on the extra token: it was quick before
 	abandoned   = 1000                  // ticks after which a turn loses its token though nobody waits for one
@@ -29,14 +30,18 @@ func (s *Scheduler) monitor() {
 	}
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
-	quiet, punctual := quietTicks, 0
+	quiet, linger, punctual := quietTicks, quietTicks, 0
 	last := s.refresh()
 	for {
-		if quiet >= quietTicks {
+		if quiet >= linger {
 			if s.sleep() {
 				return
 			}
-			quiet, last = 0, s.refresh()
+			now := s.refresh()
+			if linger = quietTicks; time.Duration(now-last) > longSleep {
+				linger = 1
+			}
+			quiet, last = 0, now
 		}
 		timer.Reset(tick)
 		<-timer.C

@@ -118,10 +118,15 @@ func (d *DB) openHints(ctx context.Context) (err error) {
 	return err
 }
 
+// createTime is for creating the tables, which involves all groups while a new cluster is moving their replicas.
+const createTime = time.Minute
+
 func (d *DB) openStates(ctx context.Context) (err error) {
 	if d.shards != nil {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, createTime)
+	defer cancel()
 	if err := errors.Join(d.openKinds(ctx), d.openHints(ctx)); err != nil {
 		return err
 	}

@@ -160,22 +160,43 @@ func (d *DB) Post(tx *db.Tx, to Address, at int64, i Item) error {
 	return d.write(tx, id, []Row{Queued{i, Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
 }
 
-// Posted returns, for each shard that has items to pick up, the time of the first.
-func (d *DB) Posted(ctx context.Context) (first map[Address]int64, err error) {
-	err = d.db.View(ctx, func(tx *db.Tx) error {
-		first = map[Address]int64{}
-		from, end := sharedRange(familyPosted)
-		for {
+// Backlog is what waits in shards for somebody to act.
+type Backlog struct {
+	Posted map[Address]int64 // for each shard that has items to pick up, the time of the first
+	Dead   int
+}
+
+// Backlog covers the given shards, and all that have a replica on this node. It may be slightly out of date. It stops
+// counting dead letters at maxDead, or after 16 MiB.
+func (d *DB) Backlog(ctx context.Context, shards []Address, maxDead int) (b Backlog, err error) {
+	var slots []int
+	for _, at := range shards {
+		slots = append(slots, shardID{at.Space, at.Slot}.bucket())
+	}
+	b.Posted = map[Address]int64{}
+	err = hooks.Glance(ctx, d.db, slots, func(tx *db.Tx) error {
+		for from, end := sharedRange(familyPosted); ; {
 			page, err := readPage(tx, d.shards, from, end, 1)
-			if err != nil || len(page) == 0 {
+			if err != nil {
 				return err
 			}
+			if len(page) == 0 {
+				break
+			}
 			k := page[0].Key
-			first[Address{k.Family, k.Slot}] = k.At
+			b.Posted[Address{k.Family, k.Slot}] = k.At
 			from = rowKey{Space: k.Space, Slot: k.Slot, Family: k.Family + "\x00", At: math.MinInt64}
 		}
+		size := 0
+		for row, err := range d.shards.All(tx, db.Within(sharedRange(familyDead))) {
+			if err != nil || b.Dead == maxDead || size > 16<<20 {
+				return err
+			}
+			b.Dead, size = b.Dead+1, size+len(row.Value)
+		}
+		return nil
 	})
-	return first, err
+	return b, err
 }
 
 // Letter is a dead letter and the shard that has it.

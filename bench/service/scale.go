@@ -1,0 +1,205 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"text/tabwriter"
+	"time"
+)
+
+// A scale is a cluster size and an amount of data. Scales are compared with each other, not with PostgreSQL.
+type scale struct{ nodes, stored int }
+
+// scaleResult is one round of one scale.
+type scaleResult struct {
+	idle    float64 // CPU per node, in percent of a core
+	load    measurement
+	rss     float64 // MiB per node after the load
+	restart time.Duration
+}
+
+const (
+	clientsPerNode = 64
+	idleWindow     = 15 * time.Second
+)
+
+// runScales measures all scales in turns, and prints the medians.
+func runScales(ctx context.Context, cfg config) error {
+	all := make([][]scaleResult, len(cfg.scales))
+	for round := 1; round <= cfg.rounds; round++ {
+		for i, s := range cfg.scales {
+			r, err := s.run(ctx, cfg)
+			if err != nil {
+				return fmt.Errorf("%d nodes: %w", s.nodes, err)
+			}
+			fmt.Fprintf(os.Stderr, "round %d/%d  %d nodes  idle %.2f %%  %v\n", round, cfg.rounds, s.nodes, r.idle, r.load)
+			all[i] = append(all[i], r)
+		}
+	}
+	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(out, "nodes\tstored\tidle CPU % per node\treq/s\tCPU µs/req\tRSS MiB per node\trestart of all, s")
+	for i, s := range cfg.scales {
+		middle := func(of func(scaleResult) float64) float64 {
+			var values []float64
+			for _, r := range all[i] {
+				values = append(values, of(r))
+			}
+			slices.Sort(values)
+			return values[len(values)/2]
+		}
+		fmt.Fprintf(out, "%d\t%d\t%.2f\t%.0f\t%.0f\t%.0f\t%.1f\n", s.nodes, s.stored,
+			middle(func(r scaleResult) float64 { return r.idle }),
+			middle(func(r scaleResult) float64 { return r.load.rate }),
+			middle(func(r scaleResult) float64 { return r.load.cpuMicros }),
+			middle(func(r scaleResult) float64 { return r.rss }),
+			middle(func(r scaleResult) float64 { return r.restart.Seconds() }))
+	}
+	return out.Flush()
+}
+
+func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
+	d, err := newDeployment("scale")
+	if err != nil {
+		return r, err
+	}
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%w%s", err, d.logTails())
+		}
+		err = errors.Join(err, d.close())
+	}()
+	if err := startNodes(ctx, d, s.nodes, cfg.copies); err != nil {
+		return r, err
+	}
+	if err := settle(ctx, d); err != nil {
+		return r, err
+	}
+	before := d.cpuTime()
+	if err := pause(ctx, idleWindow); err != nil {
+		return r, err
+	}
+	r.idle = 100 * (d.cpuTime() - before).Seconds() / idleWindow.Seconds() / float64(s.nodes)
+
+	w := workload{name: "scale", op: opIncrement, keys: 1000, clients: clientsPerNode * s.nodes}
+	if s.stored > 0 {
+		w.keys, w.filled = s.stored, true
+		if err := fill(ctx, d, w); err != nil {
+			return r, err
+		}
+		if _, err := d.restart(ctx); err != nil { // the load begins with cold caches, and no entity awake
+			return r, err
+		}
+		if err := settle(ctx, d); err != nil {
+			return r, err
+		}
+	}
+	var profile string
+	if cfg.profileDir != "" {
+		profile = fmt.Sprintf("%s/nodes%d", cfg.profileDir, s.nodes)
+	}
+	if r.load, err = measure(ctx, d, w, cfg.duration, profile); err != nil || r.load.failures.count > 0 {
+		return r, errors.Join(err, r.load.failures.first)
+	}
+	for _, p := range d.processes {
+		r.rss += residentMiB(p.cmd.Process.Pid) / float64(s.nodes)
+	}
+	r.restart, err = d.restart(ctx)
+	return r, err
+}
+
+// settle waits until replicas and shards have stopped moving, which shows in the CPU time.
+func settle(ctx context.Context, d *deployment) error {
+	const window = 3 * time.Second
+	for last, began := time.Duration(0), time.Now(); time.Since(began) < startTimeout; {
+		before := d.cpuTime()
+		if err := pause(ctx, window); err != nil {
+			return err
+		}
+		used := d.cpuTime() - before
+		if used >= last*9/10 && last > 0 && used < time.Duration(len(d.processes))*window/12 && time.Since(began) > 5*window {
+			return nil
+		}
+		last = used
+	}
+	return errors.New("the cluster does not become idle")
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+// fill has each node increment those keys of a workload that it holds.
+func fill(ctx context.Context, d *deployment, w workload) error {
+	const step = 20_000
+	for from := 0; from < w.keys; from += step {
+		errs := make([]error, len(d.addrs))
+		var nodes sync.WaitGroup
+		for i, addr := range d.addrs {
+			path := fmt.Sprintf("/fill/%s/%d/%d", w.name, from, min(from+step, w.keys))
+			nodes.Go(func() { _, errs[i] = control(ctx, http.MethodPost, addr, path) })
+		}
+		if nodes.Wait(); errors.Join(errs...) != nil {
+			return errors.Join(errs...)
+		}
+	}
+	return nil
+}
+
+// restart kills all servers, starts them again, and returns how long they took to be ready and to have their shards.
+func (d *deployment) restart(ctx context.Context) (time.Duration, error) {
+	stopAll(d.processes...)
+	stopped, began := d.processes, time.Now()
+	d.processes = nil
+	for _, p := range stopped {
+		if err := d.start(p.command); err != nil {
+			return 0, err
+		}
+	}
+	if err := d.waitReady(ctx); err != nil {
+		return 0, err
+	}
+	err := d.waitFor(ctx, "a reply for every shard", func(ctx context.Context) error {
+		_, err := control(ctx, http.MethodGet, d.addrs[0], "/probe")
+		return err
+	})
+	return time.Since(began), err
+}
+
+// residentMiB returns 0 where the system does not report it.
+func residentMiB(pid int) float64 {
+	statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
+	if fields := strings.Fields(string(statm)); len(fields) > 1 {
+		pages, _ := strconv.Atoi(fields[1])
+		return float64(pages*os.Getpagesize()) / (1 << 20)
+	}
+	return 0
+}
+
+// parseScales returns every combination of two lists of numbers with commas.
+func parseScales(nodes, stored string) (list []scale, err error) {
+	for n := range strings.SplitSeq(nodes, ",") {
+		for s := range strings.SplitSeq(stored, ",") {
+			size, bad := strconv.Atoi(n)
+			keys, worse := strconv.Atoi(s)
+			if bad != nil || worse != nil || size < 1 || keys < 0 {
+				return nil, fmt.Errorf("invalid -nodes %q or -stored %q: want numbers with commas", nodes, stored)
+			}
+			list = append(list, scale{size, keys})
+		}
+	}
+	return list, nil
+}
