@@ -34,7 +34,7 @@ func (c *Cluster) listen() error {
 	c.mu.Unlock()
 	c.run(func() {
 		defer layer.Beat(0)
-		for c.sleep(listenEvery, nil) {
+		for c.sleep(listenEvery-time.Duration(time.Now().UnixNano())%listenEvery, nil) {
 			c.look()
 		}
 	})

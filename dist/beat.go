@@ -35,8 +35,9 @@ type LinkInfo struct {
 }
 
 const (
-	// beatLinks is with how many links beats become slower, to half: a node with many has many to send.
-	beatLinks = 64
+	// beatLinks is with how many links beats become slower, to half, so that an idle node sends about as many in a
+	// cluster of any size.
+	beatLinks = 4
 	// maxBeat bounds what a peer may promise.
 	maxBeat = time.Minute
 	// beatSlack is by what part of a beat a tick may come early.
@@ -44,8 +45,8 @@ const (
 )
 
 // Beat makes this node show life on each link to another Banyan node: when it has sent nothing for that long it sends a tick. The peers are
-// told, so that they can see in Links when it fails to. Erlang nodes get no more ticks than before. A node with more than 64 links
-// takes twice as long, with more than 128 four times, and so on. Zero ends it; before Open it is an error.
+// told, so that they can see in Links when it fails to. Erlang nodes get no more ticks than before. A node with more than 4 links
+// takes twice as long, with more than 9 four times, and so on. Zero ends it; before Open it is an error.
 //
 // It costs a packet of 4 bytes and its acknowledgement per link and beat, where nothing else is sent.
 func (t *Transport) Beat(every time.Duration) error {
