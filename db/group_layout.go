@@ -94,7 +94,7 @@ func levelFor(nodes int) (level uint8) {
 	return level
 }
 
-// splitAfter is how long no node must have joined or restarted before groups split. New nodes create their tables first.
+// splitAfter is how long no node must have joined before groups split. New nodes create their tables first.
 const splitAfter = 10 * time.Second
 
 // splitWork is the number under which groups are split once at a time; see member.once.
@@ -141,20 +141,33 @@ func (d *DB) splitAll(ctx context.Context, level uint8) error {
 
 // split brings one group from the level before to the given one.
 func (d *DB) split(ctx context.Context, group uint64, level uint8) error {
-	for attempt := 0; d.layout.get().Level(group) < level; attempt++ {
+	for attempt := 0; ; attempt++ {
 		c := d.txns()
 		out, err := c.Split(ctx, group, level-1)
-		switch {
+		switch _, has, _ := out.Level(); {
 		case errors.Is(err, twophase.ErrEnded):
 			return errors.Join(err, d.beginSession(c))
 		case err != nil:
 			return err
-		case out.Verdict == txn.Committed:
+		case out.Verdict == txn.Committed || has >= level:
 			d.layout.learn(group, level)
-		default:
-			d.layout.learnFrom(out)
-			if err := d.pause(ctx, attempt); err != nil {
-				return err
+			return nil
+		}
+		if err := d.pause(ctx, attempt); err != nil {
+			return err
+		}
+	}
+}
+
+// repeatSplits has a group that was recovered from an old replica split as often as it had before.
+func (d *DB) repeatSplits(ctx context.Context, group uint64) error {
+	st, _ := d.host().Status(group)
+	for level := st.Conf.Level + 1; level <= txn.MaxLevel; level++ {
+		for _, g := range txn.Uniform(level - 1).Groups(txn.Disk) {
+			if (g == group || txn.Machine{}.Covers(group, st.Conf.Level, g)) && d.layout.get().Level(g) >= level {
+				if err := d.split(ctx, g, level); err != nil {
+					return fmt.Errorf("db: split group %d again: %w", g, err)
+				}
 			}
 		}
 	}

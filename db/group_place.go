@@ -46,7 +46,7 @@ func (m *member) tend(ctx context.Context) {
 	var nextUpgrade time.Time
 	t := time.NewTimer(tick)
 	defer t.Stop()
-	leads := map[uint64]*leadership{}
+	leads, lost := map[uint64]*leadership{}, strays{}
 	var awake <-chan struct{} // nil unless it rests
 	stalled := false
 	for n := 0; ; n++ {
@@ -64,7 +64,7 @@ func (m *member) tend(ctx context.Context) {
 			m.node.Logger().Error("db: a write to the disk hangs; other nodes take over until it ends", "folder", m.db.dir)
 		}
 		if n%placeEvery == 0 || awake != nil {
-			homes := m.place(r, leads)
+			homes := m.place(r, leads, lost)
 			k.look(r.rows, homes)
 			b.look(r.rows)
 			if now := time.Now(); !now.Before(nextUpgrade) {
@@ -102,11 +102,10 @@ func (l *leadership) mayHandOver(now time.Time) bool {
 }
 
 // place takes the next step of each group that is led here. It gives back the rows of groups, as it has read them.
-func (m *member) place(r *roster, known map[uint64]*leadership) map[uint64]homeRow {
-	var leads []host.Status
-	for _, e := range m.db.engines() {
-		leads = append(leads, slices.DeleteFunc(e.statuses(), func(st host.Status) bool { return !st.Leading })...)
-	}
+func (m *member) place(r *roster, known map[uint64]*leadership, lost strays) map[uint64]homeRow {
+	replicas := m.db.replicasHere()
+	lost.look(m, replicas)
+	leads := slices.DeleteFunc(replicas, func(st host.Status) bool { return !st.Leading })
 	homes := m.homes() // after leads: whatever those have as members was written down here before
 	for g := range known {
 		if !slices.ContainsFunc(leads, func(st host.Status) bool { return st.Group == g }) {
@@ -158,7 +157,7 @@ func (m *member) once(group uint64, f func(ctx context.Context)) {
 
 // placeGroup takes the next step of a group that is led here. It reports whether that is a change of its members that could have waited, which it begins only if it may.
 func (m *member) placeGroup(st host.Status, home homeRow, r *roster, l *leadership, may bool) bool {
-	if st.Conf.Joint() || txn.ClassOf(st.Group) == txn.Disk && st.Conf.Level > r.layout.Level { // its home is not known yet
+	if st.Conf.Joint() {
 		return false
 	}
 	group, settled := st.Group, time.Since(l.since) >= stayFor

@@ -73,6 +73,8 @@ type ledGroup struct {
 	Learners    []uint64
 	Alive       []uint64 // the voters that it hears
 	CatchUps    []CatchUp
+	Replicas    []uint64 // the ids of its members; all others below Next have been removed
+	Next        uint64
 }
 
 // leadsCall asks a node for the groups that it leads.
@@ -88,7 +90,10 @@ func (m *member) leads() (list []ledGroup) {
 		if !st.Leading {
 			continue
 		}
-		g, lost := ledGroup{Group: st.Group, Term: st.Term, Leader: m.number, Voters: votersOf(st.Conf)}, m.watch.absent(st.Group)
+		g, lost := ledGroup{Group: st.Group, Term: st.Term, Leader: m.number, Next: st.Conf.Next, Voters: votersOf(st.Conf)}, m.watch.absent(st.Group)
+		for _, r := range st.Conf.Members {
+			g.Replicas = append(g.Replicas, r.Replica)
+		}
 		for _, p := range st.Progress {
 			r, _ := st.Conf.Member(p.Replica)
 			if !st.Conf.Voter(p.Replica) {

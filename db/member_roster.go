@@ -39,7 +39,7 @@ const (
 type roster struct {
 	at       uint64 // the index that it was read at; 0: unknown
 	rows     []nodeRow
-	since    time.Time             // rows have been the same
+	since    time.Time             // no node has joined
 	profiles map[uint64]profileRow // of the processes that rows name
 	version  int
 	layout   layoutRow
@@ -106,7 +106,7 @@ func (m *member) roster() *roster {
 
 // derive sets the fields that follow from the rows.
 func (r *roster) derive(old *roster) {
-	if r.since = time.Now(); old != nil && slices.Equal(old.rows, r.rows) {
+	if r.since = time.Now(); old != nil && len(old.rows) == len(r.rows) {
 		r.since = old.since
 	}
 	r.modern = len(r.rows) > 0
@@ -124,15 +124,15 @@ func (r *roster) derive(old *roster) {
 		return
 	}
 	r.copies = copies
-	if old != nil && old.modern && old.layout.Level == r.layout.Level && slices.Equal(old.rows, r.rows) {
+	if old != nil && old.modern && old.layout.Target == r.layout.Target && slices.Equal(old.rows, r.rows) {
 		r.homes = old.homes
 	} else {
 		r.homes = placement.Homes(r.groups(), r.nodes(txn.Disk.Groups()[0]))
 	}
 }
 
-// groups are those of the default class, without splits that are under way.
-func (r *roster) groups() []uint64 { return txn.Uniform(r.layout.Level).Groups(txn.Disk) }
+// groups are those of the default class, after the splits that are under way.
+func (r *roster) groups() []uint64 { return txn.Uniform(r.layout.Target).Groups(txn.Disk) }
 
 // rule says how many replicas a group shall have.
 func (r *roster) rule(group uint64) placement.Rule {

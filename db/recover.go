@@ -86,6 +86,10 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 		}
 		st, ok := d.engineOf(s.group).host().Status(s.group)
 		if ok && !s.majority() && d.engineOf(s.group) == &d.engine {
+			if i := slices.IndexFunc(others, func(g GroupStatus) bool { return txn.Machine{}.Covers(s.group, st.Conf.Level, g.Group) }); i >= 0 {
+				return r, fmt.Errorf("db: this node has missed the split of group %d from group %d, and another node has not: recover there first",
+					others[i].Group, s.group)
+			}
 			r.Groups = append(r.Groups, RecoveredGroup{Group: s.group, Last: st.Last.Index, Tables: m.tablesIn(s.group)})
 		}
 	}
@@ -131,6 +135,10 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 			return nil
 		})
 		if err == nil || !errors.Is(err, ErrNoQuorum) {
+			m.roster() // learns the layout
+			for i := 0; i < len(r.Groups) && err == nil; i++ {
+				err = d.repeatSplits(ctx, r.Groups[i].Group)
+			}
 			r.Done = err == nil
 			return r, err
 		}

@@ -78,7 +78,7 @@ func audit(ctx context.Context, n *nodes, s *shoppers) error {
 
 func (b *books) readLogs(n *nodes) error {
 	b.receipts, b.expired = map[order][]string{}, map[order]bool{}
-	for i := range nodeCount {
+	for i := range n.procs {
 		text, err := os.ReadFile(n.logFile(i))
 		if err != nil {
 			return err
@@ -152,7 +152,7 @@ func (b *books) check(s *shoppers) error {
 func checkDeadLetters(ctx context.Context, n *nodes) error {
 	node, err := banyan.Start("audit@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{
 		CookieFile: n.cookieFile(), Listen: "127.0.0.1:0",
-		Names: &dist.EPMD{Port: n.ports[nodeCount], Listen: "127.0.0.1"},
+		Names: &dist.EPMD{Port: n.ports[maxNodes], Listen: "127.0.0.1"},
 	})))
 	if err != nil {
 		return err

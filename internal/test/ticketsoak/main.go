@@ -33,6 +33,9 @@ type config struct {
 
 var allFaults = []string{"kill", "killall", "pause", "partition", "drain"}
 
+// changes can be given to -faults as well.
+var changes = []string{"grow", "reshard"}
+
 func main() {
 	var c config
 	flag.DurationVar(&c.duration, "for", 10*time.Minute, "duration of the phase with random faults")
@@ -40,11 +43,11 @@ func main() {
 	flag.IntVar(&c.failovers, "failovers", 3, "number of kills in the phase without retries")
 	flag.IntVar(&c.clients, "clients", 16, "number of concurrent clients")
 	flag.Uint64Var(&c.seed, "seed", 0, "seed for the schedule of faults; 0 picks one")
-	faults := flag.String("faults", strings.Join(allFaults, ","), "comma-separated faults to inject")
+	faults := flag.String("faults", strings.Join(allFaults, ","), "comma-separated faults to inject; also grow and reshard")
 	flag.Parse()
 	c.seed, c.faults = cmp.Or(c.seed, rand.Uint64N(1e9)+1), strings.Split(*faults, ",")
 	for _, f := range c.faults {
-		if !slices.Contains(allFaults, f) {
+		if !slices.Contains(allFaults, f) && !slices.Contains(changes, f) {
 			log.Fatalf("invalid fault %q: use %s", f, strings.Join(allFaults, ", "))
 		}
 	}
@@ -81,6 +84,12 @@ func run(ctx context.Context, c config) (err error) {
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the example: %w\n%s", err, out)
 	}
+	if slices.Contains(c.faults, "reshard") {
+		build := exec.CommandContext(ctx, "go", "build", "-o", dir, "github.com/banyan-go/banyan/cmd/banyan")
+		if out, err := build.CombinedOutput(); err != nil {
+			return fmt.Errorf("build the command: %w\n%s", err, out)
+		}
+	}
 	n, err := newNodes(program, dir, c)
 	if err != nil {
 		return err
@@ -90,13 +99,21 @@ func run(ctx context.Context, c config) (err error) {
 		return err
 	}
 	log.Printf("started seed=%d dir=%s", c.seed, dir)
-	s := newShoppers(n.addrs)
+	s := newShoppers([nodeCount]string(n.addrs[:]))
 	if err := s.fund(ctx); err != nil {
 		return err
 	}
 	failed := failovers(ctx, c, n, s) // the audit is still of interest after a client error
 	if err := faults(ctx, c, n, s); err != nil {
 		return errors.Join(failed, err)
+	}
+	if slices.Contains(c.faults, "reshard") {
+		var report string
+		failed = errors.Join(failed, eventually(ctx, time.Second, func() (err error) {
+			report, err = n.awaitShards(ctx, time.Minute)
+			return err
+		}))
+		log.Printf("nodes=%d %s", len(n.procs), report)
 	}
 	if err := errors.Join(failed, audit(ctx, n, s)); err != nil {
 		return err
@@ -142,7 +159,7 @@ func faults(ctx context.Context, c config, n *nodes, s *shoppers) (err error) {
 		}
 		// From 125 ms to 16 s: both shorter and longer than failure detection and leases take.
 		length := min(125*time.Millisecond<<random.IntN(8), c.duration/4)
-		fault, victim := round[0], random.IntN(nodeCount)
+		fault, victim := round[0], random.IntN(len(n.procs))
 		sleep(ctx, time.Duration(500+random.IntN(2500))*time.Millisecond)
 		log.Printf("%s node=%s for=%v %v", fault, name(victim), length, l)
 		counts[fault]++

@@ -7,21 +7,25 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/freeport"
 )
 
-const nodeCount = 3
+// The cluster begins with nodeCount nodes, which get the requests. The fault "grow" adds more.
+const nodeCount, maxNodes = 3, 7
 
 func name(node int) string     { return string(rune('a' + node)) }
 func fullName(node int) string { return name(node) + "@127.0.0.1" }
@@ -31,10 +35,11 @@ type nodes struct {
 	program, dir string
 	hold         time.Duration
 	partitions   bool
-	ports        [nodeCount + 1]int // for HTTP, and last for the port mapper
-	locks        []io.Closer        // reserve the ports
-	addrs        [nodeCount]string
-	procs        [nodeCount]*process // nil: it was stopped on purpose
+	shards       int               // of each kind, as last asked for
+	ports        [maxNodes + 1]int // for HTTP, and last for the port mapper
+	locks        []io.Closer       // reserve the ports
+	addrs        [maxNodes]string
+	procs        []*process // nil: it was stopped on purpose
 }
 
 type process struct {
@@ -44,7 +49,8 @@ type process struct {
 }
 
 func newNodes(program, dir string, c config) (*nodes, error) {
-	n := &nodes{program: program, dir: dir, hold: c.hold, partitions: slices.Contains(c.faults, "partition")}
+	n := &nodes{program: program, dir: dir, hold: c.hold, shards: 64, procs: make([]*process, nodeCount),
+		partitions: slices.Contains(c.faults, "partition")}
 	if n.partitions {
 		if err := setUpNetwork(); err != nil {
 			return nil, err
@@ -74,7 +80,7 @@ func (n *nodes) start(i int) error {
 	defer out.Close()
 	cmd := exec.Command(n.program, "-node", fullName(i), "-nodes", fullName(0)+","+fullName(1)+","+fullName(2),
 		"-http", n.addrs[i], "-meet", filepath.Join(n.dir, "meet"), "-data", filepath.Join(n.dir, "data"),
-		"-cookie-file", n.cookieFile(), "-epmd", strconv.Itoa(n.ports[nodeCount]), "-no-shared-memory")
+		"-cookie-file", n.cookieFile(), "-epmd", strconv.Itoa(n.ports[maxNodes]), "-no-shared-memory")
 	cmd.Env = append(os.Environ(), "TICKETS_HOLD="+n.hold.String())
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -129,8 +135,33 @@ func (n *nodes) inject(fault string, i int) error {
 		return partition(i, n.ports[i])
 	case "drain":
 		return n.drain(i)
+	case "grow":
+		if len(n.procs) < maxNodes {
+			n.procs = append(n.procs, nil)
+		}
+	case "reshard":
+		n.reshard()
 	}
 	return nil
+}
+
+// reshard asks for twice as many shards, up to 512, and does not wait: the next faults hit the splits.
+func (n *nodes) reshard() {
+	n.shards = min(2*n.shards, 512)
+	out, _ := n.awaitShards(context.Background(), time.Second) // it is refused while an earlier one is under way
+	log.Printf("reshard shards=%d: %s", n.shards, out)
+}
+
+// awaitShards runs "banyan entity reshard" for all kinds, and returns the last line for each.
+func (n *nodes) awaitShards(ctx context.Context, limit time.Duration) (report string, err error) {
+	for _, kind := range []string{"event", "wallet"} {
+		out, failed := exec.CommandContext(ctx, filepath.Join(n.dir, "banyan"), "entity", "reshard", kind, strconv.Itoa(n.shards),
+			"--node", fullName(0), "--cookie-file", n.cookieFile(), "--epmd-port", strconv.Itoa(n.ports[maxNodes]),
+			"--timeout", limit.String()).Output()
+		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
+		report, err = report+lines[len(lines)-1]+"; ", errors.Join(err, failed)
+	}
+	return report, err
 }
 
 func (n *nodes) drain(i int) error {
@@ -189,7 +220,7 @@ func (n *nodes) restore(ctx context.Context) error {
 		if crash = n.crashed(); crash != nil {
 			return nil
 		}
-		for i, addr := range n.addrs {
+		for i, addr := range n.addrs[:len(n.procs)] {
 			if r := send(ctx, client, addr, "GET /health/ready", ""); r.status != http.StatusOK {
 				return fmt.Errorf("node %s is not ready: %v", name(i), r)
 			}
