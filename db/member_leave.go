@@ -50,6 +50,11 @@ func (d *DB) Leave(ctx context.Context) error {
 		return err
 	}
 	m.left.Store(true)
+	if k := d.keeper.Load(); k != nil {
+		if err := k.Resign(ctx); err != nil {
+			m.node.Logger().Debug("db: could not give up the lease; it will expire", "error", err)
+		}
+	}
 	if err := m.emptied(ctx, 0); err != nil {
 		return err
 	}

@@ -74,6 +74,20 @@ func (m *member) removable(ctx context.Context, node banyan.Atom) (number uint64
 	case others == 0:
 		return 0, errors.New("db: this is the last node of the database: it cannot leave")
 	}
+	running, missing := 0, []banyan.Atom(nil)
+	for _, r := range rows {
+		switch {
+		case r.number == number || r.state != placement.Up:
+		case m.hears(r.number):
+			running++
+		default:
+			missing = append(missing, r.name)
+		}
+	}
+	if m.hears(number) && running < 3 && running <= len(missing) {
+		return 0, fmt.Errorf("db: remove %s: %w: only %d of the other %d nodes are running: start %v, or run \"banyan db remove\" "+
+			"for those first", node, ErrNeeded, running, others, missing)
+	}
 	for began := time.Now(); ; {
 		groups, err := m.allGroups(ctx)
 		if err != nil {

@@ -30,8 +30,6 @@ func TestZoneLoss(t *testing.T) {
 		l := newLedger(p)
 		p.until(time.Minute, "sixteen groups with five voters", p.caughtUp(1, 5))
 		for i := range 3 {
-			// Replicas move for a moment after a split or a restart. This test is about a settled placement.
-			time.Sleep(5 * time.Second) //lint:sleep virtual time
 			survivor := p.names[(2*i+2)%6]
 			p.until(time.Minute, "no critical zone", func() bool {
 				r, err := At(banyan.Atom(survivor)).Resilience(p.sim.Node(survivor).Context(t.Context()))
@@ -95,7 +93,9 @@ func TestJoinOverSlowLink(t *testing.T) {
 		p.until(time.Minute, "three voters in the meta group", p.settled("3+0", "3+0"))
 		stop()
 		wg.Wait()
-		t.Logf("caught up in %v, during %d transfers", time.Since(began), l.transfers)
+		if took := time.Since(began); took > 70*time.Second { // virtual time; the link needs 40 s
+			t.Errorf("caught up in %v, during %d transfers: the link was not used well", took, l.transfers)
+		}
 		l.verify()
 
 		blobs, err = NewTable[int, []byte](t.Context(), joined, "blobs")

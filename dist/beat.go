@@ -72,7 +72,7 @@ func (t *Transport) beating() time.Duration {
 	for n := t.stats.links.Load(); n > beatLinks; n /= 2 {
 		every *= 2
 	}
-	return every
+	return min(every, maxBeat)
 }
 
 // linksLocked adds the live links to a list. Call with mu held.

@@ -134,8 +134,14 @@ func (p *Placer) unknownKind(name string) error {
 		known = append(known, k.d.name)
 	}
 	slices.Sort(known)
-	return fmt.Errorf("place: unknown kind %q (%s declares %q): %w", name, p.node.Name(), known, ErrNotStarted)
+	return unknownKindError(fmt.Sprintf("place: unknown kind %q: %s declares %q", name, p.node.Name(), known))
 }
+
+// unknownKindError is an ErrNotStarted without its advice, which would mislead after a typo.
+type unknownKindError string
+
+func (e unknownKindError) Error() string { return string(e) }
+func (unknownKindError) Unwrap() error   { return ErrNotStarted }
 
 // kindWith gives the kind of entities whose shards a tree has; nil: it has others.
 func (p *Placer) kindWith(t *Supervisor) *entityKind {

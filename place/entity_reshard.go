@@ -77,7 +77,9 @@ func (m reshardRequest) Call(pl *treePlanner, self *banyan.Self) (ShardCount, er
 		err = fmt.Errorf("it is being raised to %d: wait for that", count.Target)
 	case m.Shards < count.Now:
 		err = fmt.Errorf("it has %d, and the number cannot be lowered", count.Now)
-	case m.Shards%count.Now != 0 || m.Shards > store.Buckets:
+	case m.Shards > store.Buckets:
+		err = fmt.Errorf("the limit is %d", store.Buckets)
+	case m.Shards%count.Now != 0:
 		err = fmt.Errorf("it has %d: use a multiple of that, up to %d", count.Now, store.Buckets)
 	default:
 		err = aside(self, func(ctx context.Context) error { return pl.p.store.Raise(ctx, pl.store.tree, m.Shards) })

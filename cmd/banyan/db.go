@@ -52,7 +52,10 @@ func dbStatusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status", Short: "Show the nodes of the database, or the groups that a node has a replica of", Args: cobra.NoArgs,
 		Long: `Status lists the nodes of the database. Below them it says how many more of them may fail, whether a zone may, and
-how far replicas are with catching up.`,
+how far replicas are with catching up.
+
+LEADS, VOTES and LEARNS count the Raft groups in which a node is the leader, a voter, or a replica without a vote. One
+group holds the database's own tables. A node that is "gone" has been removed. Add "-o wide" for the zones.`,
 		Example: "  banyan db status --node shop@127.0.0.1\n  banyan db status --node shop@127.0.0.1 --groups",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {

@@ -63,7 +63,7 @@ func printResilience(out io.Writer, r db.Resilience, nodes []dbNode) {
 	}
 	for _, n := range nodes {
 		if n.Stopped && n.State != "up" && n.State != "leaving" {
-			fmt.Fprintf(out, "%s was stopped gracefully. If it is not coming back, run \"banyan db remove\".\n", printable(n.Name))
+			fmt.Fprintf(out, "%[1]s was stopped gracefully. If it is not coming back, run \"banyan db remove %[1]s\".\n", printable(n.Name))
 		}
 		waiting := 0
 		for _, c := range n.CatchUps {

@@ -43,7 +43,9 @@ and repeated. For a node that is not running, use "banyan db remove".`,
 
 func decommission(ctx context.Context, node banyan.Atom, dry bool, report func(done string)) error {
 	member, database := cluster.At(node), db.At(node)
-	if _, err := member.Info(ctx); err != nil {
+	if _, err := member.Info(ctx); errors.Is(err, banyan.ErrNoConnection) {
+		return fmt.Errorf(`%w; for a node that is not running, use "banyan db remove"`, err)
+	} else if err != nil {
 		return err
 	}
 	err := database.CanRemove(ctx, node)

@@ -246,6 +246,9 @@ func (c *Core) Applied(a *Apply) {
 	last := a.entries[len(a.entries)-1]
 	r.applied = state.Applied{Index: last.GetIndex(), Term: last.GetTerm()}
 	if a.conf != nil {
+		if len(a.conf.Members) < len(r.conf.Members) {
+			r.shrankAt = c.ticks
+		}
 		r.conf = *a.conf
 		if r.paused { // a snapshot is being installed, and raft has its configuration already, which is newer: these changes are in it
 			a.changes = nil

@@ -29,7 +29,7 @@ func TestChunkOfAnotherSnapshotIsRefused(t *testing.T) {
 		switch {
 		case m == nil:
 		case m.Kind == host.KindChunkOK && m.Seq == 2:
-			refused = m.Refused
+			refused = refused || m.Refused
 		case to != behind || forged:
 		case m.Kind == host.KindChunk:
 			m.Last = false // the rest never comes

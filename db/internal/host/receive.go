@@ -24,6 +24,10 @@ func (c *Core) Receive(f *Frame) bool {
 	return true
 }
 
+// goneTicks is how long a removed replica is left in place. Members that do not know yet that the removal is committed
+// need its vote. A group that still has a leader after two election timeouts has spread the news to a quorum.
+const goneTicks = 22
+
 func (c *Core) receive(node uint64, m *Message) {
 	switch m.Kind {
 	case KindPong:
@@ -51,7 +55,9 @@ func (c *Core) receive(node uint64, m *Message) {
 	}
 	r.contacts[m.From] = node
 	if _, ok := r.conf.Member(m.From); !ok && m.From < r.conf.Next {
-		c.reply(node, m, KindGone) // ids are never used twice: it was removed
+		if r.lead != 0 && c.ticks-r.shrankAt >= goneTicks {
+			c.reply(node, m, KindGone) // ids are never used twice: it was removed
+		}
 		return
 	}
 	if r.quiet && m.Kind != KindQuiet && !late(r, m) {

@@ -34,7 +34,7 @@ func TestRemovedForGood(t *testing.T) {
 			t.Error(r.Err)
 		}
 	})
-	c.settle()
+	c.ticks(50)
 	for _, node := range []int{1, 3} {
 		if st, there := c.cores[node-1].Status(1); there {
 			t.Fatalf("the replica of node %d is still there: %+v", node, st)
@@ -45,5 +45,38 @@ func TestRemovedForGood(t *testing.T) {
 	c.ticks(60)
 	if st, _ := core.Status(1); !st.Leading {
 		t.Errorf("nobody leads: %+v", st)
+	}
+}
+
+// The leader applies a removal and fails before the others learn that it is committed. They need the vote of the
+// removed replica to elect a leader.
+func TestRemovedReplicaVotesUntilRemovalIsKnown(t *testing.T) {
+	tr := newQuietThree(t)
+	lead := tr.leader(1)
+	removed, left := lead%3+1, (lead+1)%3+1
+	applied := func() bool {
+		st, _ := tr.cores[lead-1].Status(1)
+		return len(st.Conf.Members) == 2 && !st.Conf.Joint()
+	}
+	tr.lost = func(from, to uint64, m *host.Message) bool {
+		st, _ := tr.cores[left-1].Status(1)
+		return m != nil && from == lead && to == left && m.Raft.GetCommit() > st.Applied.Index &&
+			m.Raft.GetCommit() == st.Last.Index && len(m.Raft.GetEntries()) == 0 && (applied() || st.Conf.Joint())
+	}
+	tr.cores[lead-1].Change(1, host.Change{Remove: []uint64{removed}}, func(host.Result) {})
+	tr.ticks(5)
+	if st, _ := tr.cores[left-1].Status(1); !applied() || len(st.Conf.Members) != 3 {
+		t.Fatalf("the leader has applied the removal: %v; the other member has %+v", applied(), st.Conf)
+	}
+	tr.cores[lead-1].Receive(&host.Frame{From: removed, To: lead, Store: tr.logs[removed-1].ID(), Boot: tr.logs[removed-1].Boot(),
+		Messages: []host.Message{{Kind: host.KindWake, Group: 1, From: removed, To: lead}}})
+	tr.settle()
+	if st, ok := tr.cores[removed-1].Status(1); !ok || st.Refused != "" {
+		t.Fatalf("the removed replica is gone while a member needs its vote: %+v", st)
+	}
+	tr.lost = nil
+	tr.ticks(60)
+	if st, ok := tr.cores[removed-1].Status(1); ok {
+		t.Errorf("the removed replica stays: %+v", st)
 	}
 }

@@ -12,8 +12,11 @@ import (
 const (
 	// A stream has at most window chunks under way, and sends none while windowBytes are.
 	window, windowBytes = 4, 256 << 10
-	// resendTicks without an answer repeat the chunks under way. The wait then doubles, up to giveUpTicks.
-	resendTicks, giveUpTicks = 10, 300
+	// The chunks under way are repeated after a timeout between these bounds. It follows how long acknowledgements take,
+	// so that duplicates do not fill a slow link.
+	minResendTicks, maxResendTicks = 10, 140
+	// giveUpTicks without progress fail a transfer.
+	giveUpTicks = 300
 	// patientTicks is how long the other node of a transfer may be silent, as on a congested link.
 	patientTicks = 50
 )
@@ -32,6 +35,8 @@ type outgoing struct {
 	size    uint64    // of the whole snapshot, estimated
 	all     bool      // the last one was sent
 	stalled int       // ticks since one was taken
+	resent  int       // stalled at the last repeat
+	timeout int       // ticks until the next repeat
 }
 
 func (o *outgoing) close() {
@@ -49,7 +54,7 @@ func (c *Core) offer(r *replica, m *pb.Message) {
 		}
 	}
 	c.seq++
-	c.waiting = append(c.waiting, &outgoing{r: r, to: m.GetTo(), msg: m, stream: c.seq})
+	c.waiting = append(c.waiting, &outgoing{r: r, to: m.GetTo(), msg: m, stream: c.seq, timeout: minResendTicks})
 }
 
 // end takes a stream off the list and tells raft how it went.
@@ -146,7 +151,8 @@ func (c *Core) chunkTaken(r *replica, m *Message) {
 			for ; o.taken < m.Seq; o.taken++ {
 				o.bytes, o.unacked = o.bytes+uint64(len(o.unacked[0].Data)), o.unacked[1:]
 			}
-			o.stalled = 0
+			o.timeout = min(max(minResendTicks, 4*o.stalled, o.timeout*7/8), maxResendTicks)
+			o.stalled, o.resent = 0, 0
 		}
 		return
 	}
@@ -159,10 +165,11 @@ func (c *Core) tickStreams() {
 			o.stalled++
 		}
 		to, member := o.r.conf.Member(o.to)
-		switch waits := o.stalled / resendTicks; {
+		switch {
 		case !o.r.leading || c.groups[o.r.group] != o.r || !member, o.stalled > giveUpTicks, c.Silent(to.Node) > patientTicks:
 			c.end(o, false)
-		case waits > 0 && o.stalled%resendTicks == 0 && waits&(waits-1) == 0:
+		case o.stalled-o.resent >= o.timeout:
+			o.resent, o.timeout = o.stalled, min(2*o.timeout, maxResendTicks)
 			for _, m := range o.unacked {
 				c.sendChunk(o, m)
 			}

@@ -79,6 +79,8 @@ type Keeper struct {
 	until  atomic.Int64
 	life   atomic.Pointer[lease.Life] // nil: not admitted
 	lapses atomic.Pointer[func()]
+
+	resigned atomic.Bool // it is not admitted again
 }
 
 // New makes a keeper from what its folder has; Start starts it, and Stop must be called in the end.
@@ -269,6 +271,20 @@ func (k *Keeper) Receive(from uint64, data []byte) error {
 		k.publish()
 	}
 	return nil
+}
+
+// Resign gives up the lease for good and records that, so that the others do not take the node for failed.
+func (k *Keeper) Resign(ctx context.Context) error {
+	k.resigned.Store(true)
+	life := k.life.Swap(nil)
+	k.mu.Lock()
+	k.publish()
+	k.mu.Unlock()
+	k.lapse()
+	if life == nil {
+		return nil
+	}
+	return k.cfg.Book.End(ctx, *life, Left, "it was removed")
 }
 
 // Stop ends the lease, and says so in the book, if that is quick. It waits for what the keeper has begun.

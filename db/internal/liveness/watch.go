@@ -112,7 +112,7 @@ func (k *Keeper) propose(p lease.Proposal) {
 func (k *Keeper) live() {
 	for said := ""; ; {
 		// Without a page the node knows no voters: it could send no heartbeat, and would be declared down for that.
-		if page := k.page.Load(); k.life.Load() == nil && page != nil && !page.gone(k.cfg.Node) {
+		if page := k.page.Load(); k.life.Load() == nil && page != nil && !page.gone(k.cfg.Node) && !k.resigned.Load() {
 			life, err := k.cfg.Book.Admit(k.ctx, k.cfg.Node, k.cfg.Name, k.proof.row, page.Conf.Version)
 			switch {
 			case err == nil:
