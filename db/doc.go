@@ -60,8 +60,8 @@
 // none has one; any other node joins when it is started. A folder that Open has filled can be the beginning, too. Two databases are never merged: a node with the folder of
 // another one is refused.
 //
-// Rows are replicated by groups: one for what the database knows of itself, and eight which share the rows of tables. With three nodes each has three voters, and
-// one node may be lost without anything else being lost or stopping for longer than an election; with five the first group has five. Two nodes have
+// Rows are replicated by Raft groups: one for the database's own tables, and eight for the rows of the others, which split as nodes join. With three nodes
+// each has three voters, and one node may fail. With five nodes the first group has five, and the others [Options.Copies]: see docs/scaling.md. Two nodes have
 // one voter and a learner, because two voters would stop when either of them does: if the voter is lost for good, so is what the learner had not got yet, and people must decide
 // (see [DB.Recover]). Replicas are added, moved and replaced by the leaders of the groups, one at a time, throttled. A group that one node uses most is led
 // there, which saves its transactions a way over the network and back; the leaders of others are spread over the nodes. A node may be stopped

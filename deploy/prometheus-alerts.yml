@@ -78,7 +78,7 @@ groups:
           summary: "{{ $labels.instance }}: processes crash again and again"
           description: "\"banyan events\" lists the crashes with their reasons."
       - alert: BanyanDeadLetters
-        # Each node reports the count of the whole cluster.
+        # Several nodes report the same dead letter.
         expr: max without (instance, pod) (banyan_dead_letters) > 0
         labels: { severity: warning }
         annotations:
