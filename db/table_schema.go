@@ -192,15 +192,21 @@ func (d *DB) define(ctx context.Context, name string, want definition) (ref tabl
 func (d *DB) defineAfter(ctx context.Context, name string, want definition, first func(*Tx) error) (ref tableRef, err error) {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
-	for attempt := 0; ; attempt++ {
-		ref, err = d.defineOnce(ctx, name, want, first)
+	var turn time.Time // before which it only looks whether another node has created the table
+	for attempt, contended := 0, 0; ; attempt++ {
+		mayCreate := !time.Now().Before(turn)
+		ref, err = d.defineOnce(ctx, name, want, first, mayCreate)
 		if errors.Is(err, errUnmade) && ctx.Err() == nil {
 			if err = d.makeGroups(ctx, want.class()); err == nil {
 				continue
 			}
 		}
 		if err == errContended { // all nodes are creating it, and each attempt involves all groups
-			if d.rest(ctx, rand.N(100*time.Millisecond<<min(attempt, 4))) == nil {
+			if mayCreate {
+				turn = time.Now().Add(rand.N(time.Duration(d.nodeCount()) * contendedWait << min(contended, 4)))
+				contended++
+			}
+			if d.rest(ctx, min(time.Until(turn), contendedWait)) == nil {
 				continue
 			}
 			err = fmt.Errorf("%w: %w", ErrConflict, ctx.Err())
@@ -213,7 +219,17 @@ func (d *DB) defineAfter(ctx context.Context, name string, want definition, firs
 
 var errContended = errors.New("another transaction is in the way")
 
-func (d *DB) defineOnce(ctx context.Context, name string, want definition, first func(*Tx) error) (ref tableRef, err error) {
+// contendedWait, times the number of nodes, is the first backoff of nodes that create a table at the same time.
+const contendedWait = 50 * time.Millisecond
+
+func (d *DB) nodeCount() int {
+	if d.member == nil {
+		return 1
+	}
+	return max(len(d.member.roster().rows), 1)
+}
+
+func (d *DB) defineOnce(ctx context.Context, name string, want definition, first func(*Tx) error, mayCreate bool) (ref tableRef, err error) {
 	tries := 0
 	err = d.Update(ctx, func(tx *Tx) error {
 		if err := first(tx); err != nil {
@@ -234,7 +250,7 @@ func (d *DB) defineOnce(ctx context.Context, name string, want definition, first
 		if err := tx.made(want.class()); err != nil {
 			return err
 		}
-		if tries++; tries > 2 {
+		if tries++; tries > 1 || !mayCreate {
 			return errContended
 		}
 		want.ID = firstTable

@@ -15,8 +15,8 @@ import (
 
 const requestTimeout = 15 * time.Second
 
-// A client sends one request at a time over one HTTP/1.1 connection, and never retries. It avoids http.Transport,
-// whose goroutines would take CPU time from the servers.
+// A client sends one request at a time over one HTTP/1.1 connection. It repeats only what an overloaded node has
+// refused. It avoids http.Transport, whose goroutines would take CPU time from the servers.
 type client struct {
 	addr   string
 	conn   net.Conn // nil until the first request, and after a connection error
@@ -27,6 +27,10 @@ type client struct {
 // do sends a request and returns the counter value in the reply.
 func (c *client) do(op operation, key string) (int64, error) {
 	status, body, err := c.roundTrip(op, key)
+	for began := time.Now(); err == nil && overloaded(status, body) && time.Since(began) < requestTimeout; {
+		time.Sleep(time.Second) // as Retry-After asks
+		status, body, err = c.roundTrip(op, key)
+	}
 	if err != nil {
 		c.close()
 		return 0, err
@@ -35,6 +39,10 @@ func (c *client) do(op operation, key string) (int64, error) {
 		return 0, fmt.Errorf("status %d: %.300s", status, body)
 	}
 	return strconv.ParseInt(string(body), 10, 64)
+}
+
+func overloaded(status int, body []byte) bool {
+	return status == http.StatusServiceUnavailable && bytes.Contains(body, []byte("overloaded"))
 }
 
 func (c *client) roundTrip(op operation, key string) (status int, body []byte, err error) {
