@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -41,7 +42,7 @@ func (create) Call(c *counter, self *banyan.Self) (int64, error) {
 
 // eachKey calls f concurrently for the keys of a row in a range.
 func eachKey(row string, from, to int, f func(key string) error) error {
-	errs := make([]error, 1000)
+	errs := make([]error, 256)
 	var work sync.WaitGroup
 	for i := range errs {
 		work.Go(func() {
@@ -110,13 +111,16 @@ func runBanyanNode(args []string) error {
 		mux.HandleFunc("POST /fill/{row}/{from}/{to}", func(w http.ResponseWriter, r *http.Request) {
 			from, _ := strconv.Atoi(r.PathValue("from")) // the benchmark itself is the client
 			to, _ := strconv.Atoi(r.PathValue("to"))
-			service.Answer(w, nil, eachKey(r.PathValue("row"), from, to, func(key string) error {
+			var created atomic.Int64
+			err := eachKey(r.PathValue("row"), from, to, func(key string) error {
 				node, err := counters.Where(r.Context(), key)
 				if node == s.Node.Name() {
 					_, err = banyan.Call(r.Context(), counters.Of(key), create{}, banyan.Timeout(time.Minute))
+					created.Add(1)
 				}
 				return err
-			}))
+			})
+			service.Answer(w, created.Load(), err)
 		})
 		mux.HandleFunc("GET /probe", func(w http.ResponseWriter, r *http.Request) {
 			service.Answer(w, nil, eachKey("probe", 0, 2000, func(key string) error {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"text/tabwriter"
 	"time"
 )
@@ -142,21 +143,38 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// fill has each node increment those keys of a workload that it holds.
-func fill(ctx context.Context, d *deployment, w workload) error {
-	const step = 20_000
-	for from := 0; from < w.keys; from += step {
-		errs := make([]error, len(d.addrs))
-		var nodes sync.WaitGroup
-		for i, addr := range d.addrs {
-			path := fmt.Sprintf("/fill/%s/%d/%d", w.name, from, min(from+step, w.keys))
-			nodes.Go(func() { _, errs[i] = control(ctx, http.MethodPost, addr, path) })
-		}
-		if nodes.Wait(); errors.Join(errs...) != nil {
-			return errors.Join(errs...)
+// fill has each node create those keys of a workload that it holds. It repeats a step during which shards have moved.
+func fill(ctx context.Context, d *deployment, w workload) (err error) {
+	const step, attempts = 10_000, 5
+	for from := 0; from < w.keys && err == nil; from += step {
+		for range attempts {
+			if err = fillRange(ctx, d, w, from, min(from+step, w.keys)); err == nil {
+				break
+			}
+			fmt.Fprintln(os.Stderr, "fill:", err)
+			err = errors.Join(err, pause(ctx, 3*time.Second))
 		}
 	}
-	return nil
+	return err
+}
+
+func fillRange(ctx context.Context, d *deployment, w workload, from, to int) error {
+	errs := make([]error, len(d.addrs))
+	var created atomic.Int64
+	var nodes sync.WaitGroup
+	for i, addr := range d.addrs {
+		nodes.Go(func() {
+			var body []byte
+			body, errs[i] = control(ctx, http.MethodPost, addr, fmt.Sprintf("/fill/%s/%d/%d", w.name, from, to))
+			n, _ := strconv.ParseInt(strings.TrimSpace(string(body)), 10, 64) // 0 after an error
+			created.Add(n)
+		})
+	}
+	nodes.Wait()
+	if err := errors.Join(errs...); err != nil || int(created.Load()) == to-from {
+		return err
+	}
+	return fmt.Errorf("%d of %d keys were created", created.Load(), to-from)
 }
 
 // restart kills all servers, starts them again, and returns how long they took to be ready and to have their shards.

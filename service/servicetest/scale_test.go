@@ -250,7 +250,7 @@ func TestReshardUnderLoad(t *testing.T) {
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 1)
 		c.Pass(10 * time.Second)
-		for shards, want := range map[int]string{16: "cannot be lowered", 48: "a multiple", 8192: "up to 4096"} {
+		for shards, want := range map[int]string{16: "cannot be lowered", 48: "a multiple", 8192: "limit is 4096"} {
 			if _, err := place.At(name(0)).Reshard(c.On(0), "account", shards); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%d shards: got %v, want %q", shards, err, want)
 			}
