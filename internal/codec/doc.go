@@ -11,6 +11,7 @@
 //   - kept.go holds the fields that a build does not know, and carry.go follows them through a change of the value.
 //   - legacy.go reads and writes the Erlang terms of earlier releases.
 //   - table.go is the content of a place.Map.
+//   - json_write.go and json_read.go convert a state to editable JSON and back; the other json_*.go files serve them.
 //   - [Tracker] combines these for one state: load, capture the changes of a turn, roll back.
 //   - [Schema] describes a type, and [Type.Check] compares it with those of earlier builds.
 package codec
