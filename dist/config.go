@@ -47,6 +47,8 @@ type Config struct {
 	// Listen is the address to accept links at, host:port. Default 127.0.0.1:0. Without TLS, what passes is neither
 	// encrypted nor protected from change, so leave loopback only within a network that you trust, or with TLS.
 	Listen string
+	// NoListen opens no port and registers no name. The node can connect to others, but they cannot connect to it.
+	NoListen bool
 	// TLS encrypts all links and makes both sides prove who they are. Default nil: none.
 	TLS *TLS
 	// TickTime is Erlang's net_ticktime: a peer that is silent for it, give or take a quarter, is taken for dead. All

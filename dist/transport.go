@@ -132,6 +132,23 @@ func (t *Transport) start(ctx context.Context, port port) error {
 	t.admission = newAdmission(&t.cfg, cookie, other)
 	t.nobody = banyan.PID{Node: t.name, Creation: port.Creation()}
 	t.pending = make(chan struct{}, t.cfg.MaxPending)
+	if !t.cfg.NoListen {
+		if err := t.listen(ctx, cookie); err != nil {
+			return err
+		}
+	}
+	t.open = true
+	if keys != nil {
+		t.wg.Go(t.remind)
+	}
+	for _, node := range t.cfg.Keep {
+		t.keepLocked(node)
+	}
+	return nil
+}
+
+// listen opens the node's port and registers its name. With mu held.
+func (t *Transport) listen(ctx context.Context, cookie string) (err error) {
 	if t.listener, err = t.cfg.Network.Listen(t.cfg.Listen); err != nil {
 		return fmt.Errorf("dist: listening at %s: %w", t.cfg.Listen, err)
 	}
@@ -144,18 +161,11 @@ func (t *Transport) start(ctx context.Context, port port) error {
 		t.listener.Close()
 		return fmt.Errorf("dist: making %s known: %w", t.name, err)
 	}
-	t.open = true
 	if weak := weakCookie(cookie, t.listener.Addr()); weak != "" {
-		port.Logger().Warn(weak, "characters", len(cookie))
+		t.port.Logger().Warn(weak, "characters", len(cookie))
 	}
 	t.wg.Add(1)
 	go t.accept()
-	if keys != nil {
-		t.wg.Go(t.remind)
-	}
-	for _, node := range t.cfg.Keep {
-		t.keepLocked(node)
-	}
 	return nil
 }
 

@@ -46,6 +46,7 @@ type activation struct {
 	// sources are the nodes to ask for casts that an earlier holder left, if it is no entity.
 	sources []banyan.Atom
 	purpose purpose
+	watched *watchedKeys // nil unless it is an entity
 	// admitted says that a leaving shard has started it for the calls that wait.
 	admitted bool
 
@@ -79,13 +80,14 @@ const (
 	stopped
 )
 
-// purpose is why an entity is activated.
+// purpose is why an entity is activated. Those from forDelete on carry out a deletion.
 type purpose uint8
 
 const (
 	forMessage  purpose = iota
 	forReminder         // starts a process only if a reminder is due
 	forDelete           // starts no process
+	forReplace          // likewise
 	forPrune            // runs the constructor to compare its state with the stored one
 )
 

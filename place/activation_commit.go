@@ -457,6 +457,7 @@ func (a *activation) committed(r batch, err error) {
 	}
 	failed, failures := a.failed, a.failures
 	a.mu.Unlock()
+	a.watched.changed(a.key)
 	if err == nil && len(r.Items) > 0 {
 		a.tenure.outbox.committed(r.Items, r.parcels, nil)
 	}

@@ -78,7 +78,10 @@ func (a *activation) load(ctx context.Context) error {
 	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
 		a.tenure.store.Sweep()
 	}
-	return entry.Reindex(ctx, r, a.purpose == forReminder && !a.reminderDue())
+	if err := a.completeIndexes(ctx); err != nil {
+		return err
+	}
+	return entry.Reindex(ctx, a.record, a.purpose == forReminder && !a.reminderDue())
 }
 
 func (a *activation) expired(r store.Record) bool {
@@ -88,16 +91,28 @@ func (a *activation) expired(r store.Record) bool {
 
 // erase deletes the record while there is no process.
 func (a *activation) erase() error {
-	result := make(chan error, 1)
 	changes := store.Changes{Receipts: erasedCalls(a.durable.Calls)}
 	a.tenure.outbox.expireSoon(changes.Receipts)
-	a.entry.SaveWith(store.Record{}, changes, func(err error) { result <- err })
-	if err := <-result; err != nil {
+	if err := a.saveWithoutProcess(store.Record{}, changes); err != nil {
 		return fmt.Errorf("place: %s: delete state: %w", a.name, err)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.durable.Record, a.staged.Record, a.erased = store.Record{}, store.Record{}, false
+	a.erased = false
+	return nil
+}
+
+// saveWithoutProcess replaces the loaded record before the first turn.
+func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) error {
+	result := make(chan error, 1)
+	a.entry.SaveWith(r, changes, func(err error) { result <- err })
+	err := <-result
+	if a.watched.changed(a.key); err != nil {
+		return err
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.record, a.durable.Record, a.staged.Record = r, r, r
 	return nil
 }
 
@@ -274,7 +289,8 @@ func (a *activation) complete() error {
 func (a *activation) target() codec.Target {
 	to := codec.Target{Limit: math.MaxInt, Legacy: !a.format.db.Upgraded(), RowSize: a.entry.ElementSize}
 	if len(a.d.stores) == 0 {
-		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders) - a.itemsSize - a.record.Calls.Size()
+		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders) - a.itemsSize - a.record.Calls.Size() -
+			len(a.d.indexes)*store.IndexEntrySize
 	}
 	return to
 }
@@ -291,6 +307,12 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	changed = a.dirty && a.turn > 1
 	reminded := !sameReminders(a.reminders, r.Reminders)
 	if force := changed || reminded; force || !a.readOnly {
+		var index []store.IndexEntry
+		if a.kind != nil {
+			if index, err = a.d.indexEntries(a.state); err != nil && (force || a.saved.changed()) {
+				return false, refusedChange{err}
+			}
+		}
 		c, differs, err := a.saved.capture(a.target(), force)
 		if _, fields := a.saved.(*fieldState); err != nil && fields || errors.Is(err, ErrStateTooLarge) {
 			err = refusedChange{err}
@@ -299,7 +321,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 			return false, unsavable(err)
 		}
 		if changed = changed || differs; differs || force {
-			r.Version, r.Data, r.Tables, a.changes.Elements = c.version, c.Data, c.Tables, c.Rows
+			r.Version, r.Data, r.Tables, r.Index, a.changes.Elements = c.version, c.Data, c.Tables, index, c.Rows
 			a.format.noteSize(a.name, a.saved, len(c.Data))
 		}
 	}

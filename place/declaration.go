@@ -33,6 +33,7 @@ type declaration struct {
 	// Of Entities and Singleton.
 	deliver deliverer
 	where   func(ctx context.Context, key string) (banyan.Atom, error)
+	resolve func(ctx context.Context, key string) (banyan.PID, error)
 
 	// Of Jobs only; 0 is the default.
 	jobTimeout  time.Duration
@@ -41,6 +42,7 @@ type declaration struct {
 	// Of Entities only.
 	idle, expire time.Duration
 	shards       int
+	indexes      []*index
 
 	isShard bool // of the children of the tree behind Entities
 

@@ -21,8 +21,8 @@ var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMov
 
 // ignoredOptions lists the options that each sort of declaration ignores.
 var ignoredOptions = map[string][]string{
-	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "JobTimeout", "Concurrency"},
-	"a child of a tree": {"Shards", "Idle", "ExpireAfter"},
+	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index", "JobTimeout", "Concurrency"},
+	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index"},
 	"entities":          {"Count", "Prefer", "Takeover", "Near", "Priority", "JobTimeout", "Concurrency"},
 }
 

@@ -63,6 +63,12 @@ func ExpireAfter(d time.Duration) Option {
 // stopped between two turns; casts that it has not handled are dropped. The constructor is not called, so Delete also
 // removes a state that cannot be read. Deleting a key that does not exist is not an error.
 func (k *Kind[S]) Delete(ctx context.Context, key string) error {
+	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
+		if _, err := ask(ctx, c, deleteQuery{Kind: k.d.name, Key: key}, leaveTime); err != nil {
+			return fmt.Errorf("place: delete %s: %w", k.entityName(key), err)
+		}
+		return nil
+	}
 	_, err := k.delete(ctx, deleteEntity{Key: key})
 	return err
 }
@@ -156,9 +162,11 @@ type deleteEntity struct {
 
 func (deleteEntity) Idempotent() bool { return true }
 
+// deletion is a request that needs the entity to be stopped: to delete, prune or replace its state.
 type deletion struct {
-	purpose purpose
-	reply   banyan.Later[bool]
+	purpose     purpose
+	reply       banyan.Later[bool]
+	replacement *replaceEntity // for forReplace
 }
 
 func (m deleteEntity) Call(s *shard, self *banyan.Self) (bool, error) {
@@ -166,7 +174,7 @@ func (m deleteEntity) Call(s *shard, self *banyan.Self) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	d := deletion{forDelete, banyan.Defer[bool](self)}
+	d := deletion{purpose: forDelete, reply: banyan.Defer[bool](self)}
 	if m.IfPristine {
 		d.purpose = forPrune
 	}
@@ -190,7 +198,7 @@ func (m listPrunable) Call(s *shard, self *banyan.Self) (keyPage, error) {
 	case space == nil || len(s.kind.d.stores) > 0:
 		return keyPage{}, errors.New("the kind is not saved in the database")
 	case !space.Indexed():
-		return keyPage{}, errors.New(`the kind has not been migrated yet: run "banyan db upgrade", and wait for "entity migration finished" in the log`)
+		return keyPage{}, errNotMigrated
 	}
 	answerAside(self, func(ctx context.Context) (page keyPage, err error) {
 		page.Keys, page.Last, err = s.tenure.store.Keys(ctx, m.After, func(r store.Record, _ int64) bool { return len(r.Reminders) == 0 })

@@ -50,6 +50,13 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	}
 	kind := &Kind[S]{k}
 	d.deliver, d.where = delivererOf(func(key string) banyan.Dest[S] { return kind.Of(key) }), k.Where
+	d.resolve = func(ctx context.Context, key string) (banyan.PID, error) {
+		ref, err := kind.Of(key).Resolve(ctx)
+		return ref.PID(), err
+	}
+	for _, x := range d.indexes {
+		x.kinds = append(x.kinds, k)
+	}
 	return kind
 }
 
@@ -93,6 +100,9 @@ func (k *entityKind) Move(ctx context.Context, shard int, to banyan.Atom) error 
 // Where is the node that has a key's shard, as far as the node of ctx has heard: an entity that is awake runs
 // there. It starts nothing. ErrNowhere if no node has it.
 func (k *entityKind) Where(ctx context.Context, key string) (banyan.Atom, error) {
+	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
+		return clientKind{c, k.d}.holder(ctx, key)
+	}
 	c, err := k.shardOn(ctx, key)
 	if err != nil {
 		return "", err
@@ -161,7 +171,14 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	}
 	l, err := e.kind.on(n)
 	if err != nil {
-		return nil, err
+		c := clientOf(n)
+		if c == nil {
+			return nil, err
+		}
+		if err := checkKey(e.kind.d.name, e.key); err != nil {
+			return nil, err
+		}
+		return tryFromClient[S](ctx, c, clientTarget{e.kind.d, e.key}, a)
 	}
 	p, known, tries := l.p, &l.known, len(a.Tried)
 	if tries > 0 {

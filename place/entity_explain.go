@@ -32,6 +32,10 @@ type EntityInfo struct {
 	Queue     int        // of them, how many wait
 	Remind    time.Time  // when it is reminded of something next; zero: never, or it is not known
 	Nodes     []Candidate
+
+	// LastError is why it last crashed or failed to start on the node that has its shard, or "".
+	LastError   string
+	LastErrorAt time.Time
 }
 
 // Entity says where the entity of a key is, and why there.
@@ -79,7 +83,7 @@ func (k *entityKind) describe(ctx context.Context, key string) (EntityInfo, erro
 		return i, nil
 	}
 	i.State, i.PID, i.Started, i.Messages, i.Queue = s.State, s.PID, micro(s.Started), s.Messages, s.Queue
-	i.Remind = micro(s.Remind)
+	i.Remind, i.LastError, i.LastErrorAt = micro(s.Remind), s.LastError, micro(s.LastErrorAt)
 	return i, nil
 }
 
@@ -165,11 +169,14 @@ type entityState struct {
 	Started, Remind int64 // microseconds of Unix time; 0: none
 	Messages        uint64
 	Queue           int
+	LastError       string
+	LastErrorAt     int64
 }
 
 // Call looks.
 func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	r.State = "it sleeps"
+	r.LastError, r.LastErrorAt = s.local.errors.of(m.Key)
 	switch e := s.entities[m.Key]; {
 	case e == nil:
 	case e.a == nil && e.err != nil:

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -23,6 +24,9 @@ type localKind struct {
 	known    knownEntities
 	figures  kindFigures
 	dueSlots chan struct{} // see dueStarts
+	indexes  []string      // their ids
+	watched  sync.Map      // store.Part to *watchedKeys, for the shards that run here
+	errors   lastErrors
 
 	// Keys for which kind:key is also the name of another declared process: whole keys, and prefixes of keys.
 	sharedKeys, sharedPrefixes []string
@@ -43,6 +47,10 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	}
 	l := &localKind{p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
+	if l.indexes, err = p.checkIndexes(k); err != nil {
+		return err
+	}
+	kind.Indexes = l.indexes
 	kind.Check = func(recorded int, raised bool) error {
 		if raised {
 			return wrongShards(d, recorded)

@@ -159,6 +159,12 @@ func (t *ticket) Explain(err error) error {
 // resendOnly is the ticket of a call that has no effect.
 var resendOnly = &ticket{}
 
+// caller is a node in the stamps of its calls.
+type caller struct {
+	id    uint64
+	lanes [callLanes]callLane
+}
+
 // callLane numbers a node's calls to a part of all destinations, so that a slow call keeps few others remembered.
 type callLane struct {
 	mu   sync.Mutex
@@ -245,8 +251,9 @@ func stampCall(ctx context.Context, r receiver, query any, key string, deadline 
 		}
 		return t, nil
 	}
-	t := &ticket{lane: &to.p.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes]}
-	t.sort, t.caller, t.ttl = stampNumbered, to.p.callerID, time.Until(deadline)+clockSkew
+	from := to.caller()
+	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes]}
+	t.sort, t.caller, t.ttl = stampNumbered, from.id, time.Until(deadline)+clockSkew
 	t.seq, t.window = t.lane.begin()
 	return t, nil
 }

@@ -33,8 +33,8 @@ type Placer struct {
 	kinds    map[*entityKind]*localKind
 	formats  []*format
 	office   *office
-	callerID uint64 // names this node in the stamps of its calls
-	lanes    [callLanes]callLane
+	caller   caller
+	watching subscriptions
 	placed   sync.Map // banyan.PID to *activation
 	losses   losses
 	strict   func(error)                 // see turn.Strict; nil outside tests
@@ -70,7 +70,7 @@ type Placer struct {
 func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) (*Placer, error) {
 	p := &Placer{node: c.Node(), cluster: c, db: d, slots: map[*declaration]*slot{}, trees: map[*Supervisor]*localTree{}, kinds: map[*entityKind]*localKind{},
 		closed: make(chan struct{}), late: make(chan lateNote, maxLate), store: store.Open(ctx, d)}
-	p.office, p.callerID = newOffice(p), rand.Uint64()
+	p.office, p.caller.id = newOffice(p), rand.Uint64()
 	placed = p.office.takeJobs(placed)
 	fail := func(err error) (*Placer, error) {
 		p.office.close()
@@ -126,14 +126,16 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if p.names, err = db.StartNames(d, p.node); err != nil {
 		return fail(err)
 	}
+	p.life, p.cancel = context.WithCancel(context.Background())
+	p.watching.life = p.node.Context(p.life)
 	if _, there := placers.LoadOrStore(p.node, p); there { // not reached: StartNames has refused
 		p.names.Close()
+		p.cancel()
 		return fail(errors.New("it was called before; give it all at once"))
 	}
 	for k, l := range p.kinds {
 		k.last.Store(l)
 	}
-	p.life, p.cancel = context.WithCancel(context.Background())
 	items := []supervisor.Item{supervisor.Intensity(100, time.Minute), supervisor.Worker(string(serverName),
 		func(context.Context, *banyan.Self) (*remoteServer, error) { return &remoteServer{p}, nil },
 		supervisor.With(banyan.Name(serverName)))}

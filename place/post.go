@@ -105,6 +105,9 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 	if t, err = r.locate(ctx); err != nil {
 		return t, item, err
 	}
+	if t.c != nil {
+		return t, item, fmt.Errorf("%w: a client cannot post: call the receiver with place.Once", errors.ErrUnsupported)
+	}
 	if err := t.checkRows("a post"); err != nil {
 		return t, item, err
 	}

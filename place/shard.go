@@ -33,6 +33,7 @@ type shard struct {
 	collecting bool // casts that an earlier holder left are being fetched; nothing starts before them
 	leaving    *departure
 	wakeups    *wakeups
+	watched    *watchedKeys
 }
 
 // entity is what a shard remembers of a key. A sleeping key has none, unless casts or a backoff wait for it.
@@ -131,15 +132,21 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 	}
 	child := p.trees[k.shards].child(t.name[len(k.d.name)+1:])
 	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, part: child.part, entities: map[string]*entity{}}
-	s.wakeups = newWakeups(s)
+	s.wakeups, s.watched = newWakeups(s), &watchedKeys{}
+	s.local.watched.Store(s.part, s.watched)
 	s.local.figures.shards.Add(1)
 	self.Go(func(ctx context.Context) error {
 		s.wakeups.run(ctx)
 		s.local.figures.shards.Add(-1)
+		s.local.watched.CompareAndDelete(s.part, s.watched)
+		s.watched.close()
 		return nil
 	})
 	if s.local.space != nil && len(k.d.stores) == 0 {
 		self.Go(s.wakeups.indexExpiry)
+	}
+	if len(s.local.indexes) > 0 {
+		self.Go(s.wakeups.backfill)
 	}
 	if sources := child.sources(); len(sources) > 0 {
 		if sources[len(sources)-1] != p.node.Name() {
@@ -293,13 +300,20 @@ func (s *shard) start(e *entity, why purpose) {
 	}
 	a := s.tenure.activate(s.kind.d, s.local.format, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
 	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
-	a.admitted = s.leaving != nil
+	a.admitted, a.watched = s.leaving != nil, s.watched
+	var replacement *replaceEntity
+	if why == forReplace {
+		replacement = e.deletions[0].replacement
+	}
 	e.a, e.ready, e.began, e.retries = a, false, time.Now(), nil
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
 		err := a.load(ctx)
-		if err == nil && (why == forDelete || why == forReminder && !a.reminderDue()) {
+		if err == nil && why == forReplace {
+			err = a.replace(ctx, *replacement)
+		}
+		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue()) {
 			err = banyan.ErrNormal
 		}
 		if err == nil {
@@ -351,9 +365,12 @@ func (s *shard) stopped(e *entity) {
 		e.woken = false
 		s.wakeups.set(e.key, at, indexed)
 	}
+	if a.purpose < forDelete && a.reason != errStartAborted {
+		s.local.errors.note(e.key, a)
+	}
 	switch {
 	case a.reason == errStartAborted || !s.tenure.valid():
-	case a.purpose == forDelete || a.purpose == forPrune:
+	case a.purpose >= forDelete:
 		s.deleted(e, a)
 	case !a.started && (a.reason != banyan.ErrNormal || !a.pid.IsZero()):
 		s.failedToStart(e, a.reason)
@@ -379,7 +396,7 @@ func (s *shard) deleted(e *entity, a *activation) {
 	switch {
 	case a.failed != nil:
 		_ = reply.Fail(a.failed) // the caller may have given up
-	case a.purpose == forDelete && a.reason != banyan.ErrNormal, a.purpose == forPrune && a.entry == nil:
+	case a.purpose != forPrune && a.reason != banyan.ErrNormal, a.purpose == forPrune && a.entry == nil:
 		_ = reply.Fail(a.reason)
 	default: // a key whose constructor fails is not pruned
 		e.err, e.failures = nil, 0

@@ -40,8 +40,20 @@ var _ banyan.Via[int] = (*Single[int])(nil)
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
+	s.d.resolve = func(ctx context.Context, _ string) (banyan.PID, error) {
+		return banyan.Call(ctx, s, pidQuery[S]{})
+	}
+	banyan.RegisterCall[pidQuery[S]]("%banyan_pid")
 	return s
 }
+
+// pidQuery is how a member finds a singleton for a client: its own reference has only a name.
+type pidQuery[S any] struct{}
+
+func (pidQuery[S]) Idempotent() bool { return true }
+func (pidQuery[S]) ReadOnly() bool   { return true }
+
+func (pidQuery[S]) Call(_ S, self *banyan.Self) (banyan.PID, error) { return self.PID(), nil }
 
 // slot returns the part of ctx's node in the singleton.
 func (s *Single[S]) slot(ctx context.Context) (*slot, error) {
@@ -84,6 +96,9 @@ func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 func (s *Single[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
 	slot, err := s.slot(ctx)
 	if err != nil {
+		if c := clientOf(banyan.NodeOf(ctx)); c != nil {
+			return tryFromClient[S](ctx, c, clientTarget{d: s.d}, a)
+		}
 		return nil, err
 	}
 	if len(a.Tried) == 0 { // mostly it is where it was; if not, nobody gets the message, and it is looked for

@@ -36,11 +36,13 @@ type captured struct {
 
 // snapshotState is a state that encodes itself. Neither side keeps bytes that the other may write to.
 type snapshotState struct {
-	state interface {
-		Snapshotter
-		Restorer
-	}
-	last snapshot
+	state snapshotter
+	last  snapshot
+}
+
+type snapshotter interface {
+	Snapshotter
+	Restorer
 }
 
 type snapshot struct {

@@ -20,7 +20,8 @@ type receiver interface {
 
 // target is a receiver as the node of a sender knows it.
 type target struct {
-	p     *Placer
+	p     *Placer // nil on a client
+	c     *client // nil on a member
 	d     *declaration
 	space *store.Space // nil if the state is not saved
 	key   string       // "" for a singleton
@@ -34,23 +35,43 @@ func (e *Entity[S]) locate(ctx context.Context) (target, error) {
 	}
 	l, err := e.kind.on(n)
 	if err != nil {
-		return target{}, err
+		return onClient(ctx, e.kind.d, e.key, err)
 	}
-	return target{l.p, e.kind.d, l.space, e.key, l.tree.shardOf(e.key).part}, nil
+	return target{l.p, nil, e.kind.d, l.space, e.key, l.tree.shardOf(e.key).part}, nil
 }
 
 func (s *Single[S]) locate(ctx context.Context) (target, error) {
 	slot, err := s.slot(ctx)
 	if err != nil {
-		return target{}, err
+		return onClient(ctx, s.d, "", err)
 	}
-	return target{slot.p, s.d, slot.space, "", store.Part{}}, nil
+	return target{slot.p, nil, s.d, slot.space, "", store.Part{}}, nil
+}
+
+// onClient returns the target if the node of ctx is a client, and otherwise err.
+func onClient(ctx context.Context, d *declaration, key string, err error) (target, error) {
+	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
+		return target{c: c, d: d, key: key}, nil
+	}
+	return target{}, err
+}
+
+func (t target) caller() *caller {
+	if t.c != nil {
+		return &t.c.caller
+	}
+	return &t.p.caller
 }
 
 func (t target) name() string { return receiverName(t.d.name, t.key) }
 
 // hasRows reports whether a process can commit receipts, posts and jobs with its state.
-func (t target) hasRows() bool { return t.d.inRows() && t.p.store.Upgraded() }
+func (t target) hasRows() bool {
+	if t.c != nil {
+		return t.d.inRows() && t.c.upgraded.Load()
+	}
+	return t.d.inRows() && t.p.store.Upgraded()
+}
 
 func (d *declaration) inRows() bool { return d.saving.gated() && len(d.stores) == 0 }
 

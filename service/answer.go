@@ -27,7 +27,7 @@ type Problem struct {
 //	400  the idempotency key is invalid: see [Once]
 //	422  the process has answered with an error, the key was used for another message, or the state is too large
 //	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done.
-//	     If an outbox is full, the response has a Retry-After header
+//	     If an outbox is full or an index is being built, the response has a Retry-After header
 //	500  the program is wrong: a type is not registered, the destination takes no key, or JSON cannot have the value
 //
 // A handler of HTTP calls it last:
@@ -43,7 +43,7 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 		if status == http.StatusBadRequest {
 			body = Problem{Error: invalidKeyText}
 		}
-		if status == http.StatusServiceUnavailable && errors.Is(err, place.ErrOutboxFull) {
+		if status == http.StatusServiceUnavailable && (errors.Is(err, place.ErrOutboxFull) || errors.Is(err, place.ErrIndexIncomplete)) {
 			w.Header().Set("Retry-After", "1")
 		}
 	}
@@ -83,7 +83,7 @@ func outcome(err error) (status int, maybe bool) {
 			return http.StatusServiceUnavailable, true
 		}
 	}
-	if repeatable || errors.Is(err, place.ErrOutboxFull) {
+	if repeatable || errors.Is(err, place.ErrOutboxFull) || errors.Is(err, place.ErrIndexIncomplete) {
 		return http.StatusServiceUnavailable, false
 	}
 	return http.StatusUnprocessableEntity, false

@@ -61,7 +61,7 @@ func TestSafeNamesWhoIsNotReached(t *testing.T) {
 		t.Fatal(err)
 	}
 	cookie := flags[slices.Index(flags, "--cookie-file")+1]
-	cfg := dist.Config{CookieFile: cookie, Names: caller{&dist.EPMD{Port: port}}} // no port mapper knows it
+	cfg := dist.Config{CookieFile: cookie, NoListen: true, Names: &dist.EPMD{Port: port}} // no port mapper knows it
 	unlisted, err := banyan.Start("unlisted@127.0.0.1", banyan.WithTransport(dist.New(cfg)))
 	if err != nil {
 		t.Fatal(err)

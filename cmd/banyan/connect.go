@@ -130,14 +130,6 @@ func fullName(name string) (banyan.Atom, error) {
 	return banyan.Atom(name), nil
 }
 
-// caller finds nodes, and is found by nobody: it needs no port mapper of its own host.
-type caller struct{ dist.Names }
-
-// Register does nothing.
-func (caller) Register(context.Context, string, uint16, bool) (uint32, func(), error) {
-	return 0, func() {}, nil
-}
-
 // with makes a hidden node that lives for one command, and does something with its context.
 func (k *connection) with(ctx context.Context, do func(ctx context.Context) error) error {
 	if err := k.check(); err != nil {
@@ -145,7 +137,7 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	}
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil)) // the error says what went wrong
 	host := "127.0.0.1"
-	cfg := dist.Config{CookieFile: k.cookieFile, CookieGroup: k.cookieGroup, Names: caller{&dist.EPMD{Port: k.epmdPort}}}
+	cfg := dist.Config{CookieFile: k.cookieFile, CookieGroup: k.cookieGroup, NoListen: true, Names: &dist.EPMD{Port: k.epmdPort}}
 	if k.tls != "" {
 		// Any certificate of the cluster's authority will do, ours and theirs: that both know the cookie is proved besides.
 		cfg.TLS = &dist.TLS{OptFile: k.tls, SkipNames: true}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -66,6 +67,21 @@ func (c *Cluster) Add() int {
 	}
 	c.Pass(settleTime)
 	return node
+}
+
+// Dial returns the context of a new client, like that of service.Dial. Its node has the given name, such as "cli@sim",
+// under which [Cluster.Sim] can cut it off.
+func (c *Cluster) Dial(name string) context.Context {
+	c.t.Helper()
+	var members []banyan.Atom
+	for _, member := range c.names {
+		members = append(members, banyan.Atom(member))
+	}
+	node := c.Sim.Start(name)
+	if err := placehook.Dial(c.t.Context(), node, members); err != nil {
+		c.t.Fatalf("servicetest: dial: %v", err)
+	}
+	return node.Context(c.t.Context())
 }
 
 // Stop drains a node and stops it gracefully, as SIGTERM does. It stays down until [Cluster.Restart] or

@@ -339,6 +339,9 @@ func (r *dbRows) checkFence(tx *db.Tx, trusted bool) (rewritten bool, err error)
 	case len(value) == 9 && value[8] == journalMark:
 		r.journal.Store(true)
 	}
+	if err := r.forgetIndexes(tx); err != nil {
+		return false, err
+	}
 	return true, r.d.shards.Put(tx, key, fenceValue(r.token, r.journal.Load()))
 }
 

@@ -29,7 +29,9 @@ type dbRows struct {
 
 	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
 	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
-	fence atomic.Uint64
+	fence   atomic.Uint64
+	indexes []string // that the holder maintains
+
 	// exclusive reports whether the holder is the only writer: a migration also writes.
 	exclusive func() bool
 	// settled is set once a commit that began after exclusive turned true has been applied.

@@ -16,6 +16,8 @@
 //	expiry                   the ExpireAfter for which all records have a due row
 //	map/ID  Name=key, Sub    an element of a place.Map: see elements.go
 //	garbage Name=key, Sub    the family of a place.Map whose rows are to be deleted
+//	index/ID Name, Sub=key   a key that an index lists under a value: see index.go
+//	indexes                  the indexes that are complete in the shard
 //	receipt At, Name, Sub    the outcome of a call: see receipts.go
 //	outbox                   posts and jobs, with the families posted and dead: see Queued
 //	inbox                    the posts that took effect: see inbox.go

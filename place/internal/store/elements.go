@@ -28,7 +28,9 @@ type Element = codec.Row
 const MaxCommit = 4<<20 - 4<<10
 
 // Size bounds the stored size of a record.
-func (r Record) Size() int { return len(r.Data) + RemindersSize(r.Reminders) + r.Calls.Size() }
+func (r Record) Size() int {
+	return len(r.Data) + RemindersSize(r.Reminders) + r.Calls.Size() + len(r.Index)*IndexEntrySize
+}
 
 // RemindersSize bounds the stored size of reminders.
 func RemindersSize(list []Reminder) (n int) {

@@ -20,6 +20,9 @@ type Entry struct {
 	tables []uint64
 	// written lists the new tables whose rows are complete, until a save that refers to them succeeds.
 	written []uint64
+	// listed has the index entries that the key may have rows for. Unless unsettled is set, it has them.
+	listed    []IndexEntry
+	unsettled bool
 }
 
 // Load reads the record of a key. In the table of shards it writes nothing.
@@ -67,7 +70,7 @@ func (e *Entry) loadRows(ctx context.Context, rows Rows) (r Record, err error) {
 		r, wake, err = decodeRecord(value)
 	}
 	if err == nil {
-		e.rows, e.indexed, e.tables = rows, []int64{wake}, r.Tables
+		e.rows, e.indexed, e.tables, e.listed = rows, []int64{wake}, r.Tables, r.Index
 	}
 	return r, err
 }
@@ -144,12 +147,13 @@ func (e *Entry) saveRows(r Record, changes Changes, done func(error)) {
 			e.tables = append(slices.Clip(e.tables), id)
 		}
 	}
-	e.commit(append(writes, elements...), changes, func(err error) {
+	e.commit(append(e.indexWrites(writes, r), elements...), changes, func(err error) {
 		if err == nil && e.written != nil {
 			e.shard.release(e.key)
 		}
 		if err == nil {
 			e.indexed, e.tables, e.written = append(e.indexed[:0], wake), r.Tables, nil
+			e.listed, e.unsettled = r.Index, false
 		}
 		if garbage {
 			e.shard.Sweep()

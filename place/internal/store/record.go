@@ -22,9 +22,10 @@ type Record struct {
 	Version   int
 	Data      []byte
 	Reminders []Reminder
-	Changed   int64    // when Data last changed; 0 in a Simple store
-	Tables    []uint64 // the ids of the tables that Data refers to; none in a Simple store
-	Calls     Calls    // none in a Simple store
+	Changed   int64        // when Data last changed; 0 in a Simple store
+	Tables    []uint64     // the ids of the tables that Data refers to; none in a Simple store
+	Calls     Calls        // none in a Simple store
+	Index     []IndexEntry // likewise
 }
 
 // Reminder has the fields of place.Reminder.
@@ -68,6 +69,7 @@ type recordRow struct {
 	Wake      int64    // the time of the key's due row
 	Tables    []uint64 `etf:",omitempty"`
 	Calls     []byte   `etf:",omitempty"`
+	Index     []byte   `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
@@ -76,10 +78,14 @@ func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	if err = etf.Unmarshal(value, &row); err == nil {
 		calls, err = decodeCalls(row.Calls)
 	}
+	var index []IndexEntry
+	if err == nil {
+		index, err = decodeIndex(row.Index)
+	}
 	if err != nil {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
-	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls}, row.Wake, nil
+	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -92,7 +98,8 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	state := Row{Key: stateKey(key), Delete: !r.Exists}
 	if r.Exists {
 		var err error
-		if state.Value, err = etf.Marshal(recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode()}); err != nil {
+		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index)}
+		if state.Value, err = etf.Marshal(row); err != nil {
 			return nil, err
 		}
 	}

@@ -50,6 +50,10 @@ const (
 	familyTable   = "map/" // and the id of the table
 	familyGarbage = "garbage"
 
+	// See index.go.
+	familyIndex   = "index/" // and the id of the index
+	familyIndexes = "indexes"
+
 	familyReceipt = "receipt"
 	familyInbox   = "inbox"
 	familyOutbox  = "outbox"

@@ -64,7 +64,8 @@ func (s *Shard) enter(ctx context.Context) (Rows, error) {
 		return nil, nil
 	}
 	if s.rows == nil {
-		s.rows = space.d.rows(s.id(), s.token, space.Indexed)
+		rows := space.d.rows(s.id(), s.token, space.Indexed)
+		s.rows, rows.indexes = rows, space.indexes
 	}
 	if s.simpleOps > 0 && s.drained == nil {
 		s.drained = make(chan struct{})

@@ -33,6 +33,8 @@ type Space struct {
 	expire time.Duration // 0: never
 	simple Simple        // the user's store; nil: the database
 
+	indexes []string // the ids of those that this build declares, in order
+
 	migrated event // never fires for a single process or a user's store
 }
 
@@ -50,11 +52,12 @@ func (d *DB) Process(ctx context.Context, name string, simple Simple) (*Space, e
 
 // Kind is the declaration of a kind of entities.
 type Kind struct {
-	Name   string
-	Shards int
-	Saved  bool
-	Simple Simple // nil: the database
-	Expire time.Duration
+	Name    string
+	Shards  int
+	Saved   bool
+	Simple  Simple // nil: the database
+	Expire  time.Duration
+	Indexes []string
 	// Check decides whether Shards may be recorded. It is called unless the number is recorded already; recorded is
 	// 0 if the kind is new.
 	Check func(recorded int, raised bool) error
@@ -66,7 +69,7 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err err
 	if err := d.openKinds(ctx); err != nil {
 		return nil, 0, err
 	}
-	s := &Space{d: d, name: k.Name, shards: k.Shards, expire: k.Expire, simple: k.Simple, migrated: newEvent()}
+	s := &Space{d: d, name: k.Name, shards: k.Shards, expire: k.Expire, simple: k.Simple, indexes: k.Indexes, migrated: newEvent()}
 	inDB := k.Saved && k.Simple == nil
 	if inDB {
 		err = d.openStates(ctx)

@@ -279,8 +279,10 @@ func journalKeys(journal []Row) (keys []Key, err error) {
 func (sp *Split) route(row Row) ([]shardID, Row) {
 	one := func(bucket int) []shardID { return sp.next[bucket*sp.into/Buckets%len(sp.next):][:1] }
 	switch family := row.Key.Family; {
-	case family == familyInbox || family == familyExpiry:
+	case family == familyInbox || family == familyExpiry || family == familyIndexes:
 		return sp.next, row
+	case strings.HasPrefix(family, familyIndex):
+		return one(BucketOf(row.Key.Sub)), row
 	case family == familyReceipt:
 		return one(int(row.Key.At)), row
 	case family != familyOutbox && family != familyPosted:
@@ -369,14 +371,23 @@ func (sp *Split) writeIn(tx *db.Tx, rows []addressedRow) error {
 func (d *DB) locate(tx *db.Tx, at Address, key string) (shardID, error) {
 	id := shardID{at.Space, at.Slot}
 	for kind, entities := strings.CutPrefix(id.space, entitySpace); entities; {
-		value, split, err := d.shards.Lookup(tx, id.key(Key{Family: familySplit}))
-		if err != nil || !split {
+		into, err := d.splitInto(tx, id)
+		if err != nil || into == 0 {
 			return id, err
 		}
-		if len(value) != 8 || binary.BigEndian.Uint64(value) > Buckets || int(binary.BigEndian.Uint64(value)) <= id.slot/Buckets {
-			return id, fmt.Errorf("%s: the redirect of a split shard is damaged: restore a backup", id.space)
-		}
-		id = raisedShard(kind, PartOf(key, int(binary.BigEndian.Uint64(value))))
+		id = raisedShard(kind, PartOf(key, into))
 	}
 	return id, nil
+}
+
+// splitInto returns the number of shards for which a shard has been split, or 0.
+func (d *DB) splitInto(tx *db.Tx, id shardID) (int, error) {
+	value, split, err := d.shards.Lookup(tx, id.key(Key{Family: familySplit}))
+	if err != nil || !split {
+		return 0, err
+	}
+	if len(value) != 8 || binary.BigEndian.Uint64(value) > Buckets || int(binary.BigEndian.Uint64(value)) <= id.slot/Buckets {
+		return 0, fmt.Errorf("%s: the redirect of a split shard is damaged: restore a backup", id.space)
+	}
+	return int(binary.BigEndian.Uint64(value)), nil
 }

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package placehook gives packages service and servicetest what package place does not export.
+package placehook
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Dial makes a node a client of the cluster of the given members, until the node stops. It returns when one of them has
+// answered. Dial is set when package place is initialized.
+var Dial func(ctx context.Context, node *banyan.Node, members []banyan.Atom) error

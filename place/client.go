@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// client is a node that is no member. It asks any member for the process of a key, and then sends to that directly,
+// with the same stamps as a member. Members also read for it.
+//
+// Members end their connections to a node that has lost its lease. A client does not learn of that, so while it is in
+// use it pings the nodes that it is connected to, and disconnects from one that does not answer.
+type client struct {
+	node     *banyan.Node
+	seeds    []banyan.Atom
+	caller   caller
+	watching subscriptions
+	upgraded atomic.Bool  // see store.DB.Upgraded
+	used     atomic.Int64 // when, in nanoseconds of Unix time
+
+	mu      sync.Mutex
+	members []banyan.Atom // the seeds and those that a member has named; the first is asked first
+	// known has the processes that were found while the node had the connections of version.
+	known   map[clientTarget]banyan.PID
+	version uint64
+}
+
+type clientTarget struct {
+	d   *declaration
+	key string
+}
+
+const (
+	pingEvery   = 500 * time.Millisecond
+	pingTimeout = 1500 * time.Millisecond
+	// pingFor is how long after its last use a client keeps pinging.
+	pingFor = 2 * watchPoll
+
+	connectTime = time.Second
+	// memberTime is how long a client waits for one member to find a process, before it asks the next.
+	memberTime = 2 * time.Second
+	// clientReadTime limits a read whose context has no deadline.
+	clientReadTime = 2 * patience
+)
+
+var clients sync.Map // *banyan.Node to *client
+
+func init() {
+	placehook.Dial = dial
+	banyan.RegisterCall[pingQuery]("") // these may get fields
+	banyan.RegisterCall[resolveQuery]("")
+}
+
+// clientOf returns nil unless the node is a client.
+func clientOf(n *banyan.Node) *client {
+	c, _ := clients.Load(n)
+	found, _ := c.(*client)
+	return found
+}
+
+func dial(ctx context.Context, node *banyan.Node, members []banyan.Atom) error {
+	c := &client{node: node, seeds: members, members: slices.Clone(members)}
+	c.caller.id = rand.Uint64()
+	rand.Shuffle(len(members), func(i, j int) { c.members[i], c.members[j] = c.members[j], c.members[i] })
+	info, err := ask(node.Context(ctx), c, pingQuery{}, memberTime)
+	if err != nil {
+		return err
+	}
+	c.learn(info)
+	life, cancel := context.WithCancel(node.Context(context.Background()))
+	c.watching.life = life
+	var work sync.WaitGroup
+	work.Go(func() { c.ping(life) })
+	clients.Store(node, c)
+	node.AtStop(func(context.Context) {
+		clients.Delete(node)
+		cancel()
+		work.Wait()
+	})
+	return nil
+}
+
+type pingQuery struct{}
+
+type memberInfo struct {
+	Members  []banyan.Atom
+	Upgraded bool
+}
+
+func (pingQuery) Call(s *remoteServer, _ *banyan.Self) (memberInfo, error) {
+	info := memberInfo{Upgraded: s.p.store.Upgraded()}
+	for m := range s.p.cluster.Members() {
+		if m.Usable() {
+			info.Members = append(info.Members, m.Name)
+		}
+	}
+	return info, nil
+}
+
+func (c *client) learn(info memberInfo) {
+	if info.Upgraded {
+		c.upgraded.Store(true)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(info.Members) > len(c.members)/2 { // else that member may be the one that is cut off
+		c.members = slices.DeleteFunc(c.members, func(n banyan.Atom) bool {
+			return !slices.Contains(info.Members, n) && !slices.Contains(c.seeds, n)
+		})
+	}
+	for _, n := range info.Members {
+		if !slices.Contains(c.members, n) {
+			c.members = append(c.members, n)
+		}
+	}
+}
+
+func (c *client) ping(ctx context.Context) {
+	for sleep(ctx, pingEvery) {
+		if time.Since(time.Unix(0, c.used.Load())) > pingFor {
+			continue
+		}
+		var pings sync.WaitGroup
+		for _, n := range c.node.Nodes() {
+			pings.Go(func() {
+				began := time.Now()
+				info, err := banyan.Call(ctx, At(n).at, pingQuery{}, banyan.Timeout(pingTimeout))
+				if err == nil {
+					c.learn(info)
+				} else if errors.Is(err, banyan.ErrTimeout) && time.Since(began) < 2*pingTimeout { // else this process was paused
+					c.node.Disconnect(n)
+				}
+			})
+		}
+		pings.Wait()
+	}
+}
+
+// ask sends a query to one member after another, until one answers or ctx is done. Each gets the given time.
+func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client, m Q, each time.Duration) (r R, err error) {
+	c.used.Store(time.Now().UnixNano())
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, max(each, clientReadTime))
+		defer cancel()
+	}
+	var last error
+	for failures, undeclared := 1, 0; ; failures++ {
+		c.mu.Lock()
+		member, members := c.members[0], len(c.members)
+		c.mu.Unlock()
+		if err = c.connect(ctx, member); err == nil {
+			r, err = banyan.Call(ctx, At(member).at, m, banyan.Timeout(each))
+			if errors.Is(err, ErrNotStarted) || errors.Is(err, banyan.ErrNotUnderstood) { // another build may know it
+				if undeclared++; undeclared >= members {
+					return r, err
+				}
+			} else if err == nil || !isUnavailable(err) && !errors.Is(err, banyan.ErrDied) {
+				return r, err
+			}
+		}
+		if last == nil || ctx.Err() == nil {
+			last = fmt.Errorf("%s: %s", member, guard.ErrorText(err))
+		}
+		c.skip(member)
+		if ctx.Err() != nil || failures%members == 0 && !sleep(ctx, backoff(failures/members, 4*firstPause, scanRetry)) {
+			return r, fmt.Errorf("no member of the cluster has answered (%w): %w: %w", last, banyan.ErrNotDelivered, timeoutOf(ctx))
+		}
+	}
+}
+
+func timeoutOf(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return banyan.ErrTimeout
+	}
+	return ctx.Err()
+}
+
+func (c *client) connect(ctx context.Context, node banyan.Atom) error {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	return c.node.Connect(ctx, node)
+}
+
+// skip puts a member last.
+func (c *client) skip(member banyan.Atom) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := slices.Index(c.members, member); i >= 0 {
+		c.members = append(slices.Delete(c.members, i, i+1), member)
+	}
+}
+
+// tryFromClient is Try of an entity, or with an empty key of a singleton.
+func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a banyan.Attempt) (banyan.Trial[S], error) {
+	c.used.Store(time.Now().UnixNano())
+	if pid, ok := c.recall(to); ok && len(a.Tried) == 0 && !a.Cast { // nobody reports that a cast found no process
+		return trialOf[S](c.node, pid)
+	}
+	w := search{try: a, before: pauses(len(a.Tried))}
+	defer w.end()
+	ctx = w.bound(ctx)
+	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows()}
+	for tries := len(a.Tried); ; tries++ {
+		if tries > 0 && !sleep(ctx, pause(tries)) {
+			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), ErrNowhere, timeoutOf(ctx))}
+		}
+		pid, err := ask(ctx, c, m, memberTime)
+		if err != nil {
+			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), banyan.ErrNotDelivered, err)}
+		}
+		if c.connect(ctx, pid.Node) == nil {
+			c.remember(to, pid)
+			return trialOf[S](c.node, pid)
+		}
+	}
+}
+
+func (c *client) recall(to clientTarget) (banyan.PID, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	pid, ok := c.known[to]
+	return pid, ok && c.version == c.node.NodesVersion()
+}
+
+func (c *client) remember(to clientTarget, pid banyan.PID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if version := c.node.NodesVersion(); c.known == nil || c.version != version || len(c.known) >= maxKnown {
+		c.known, c.version = map[clientTarget]banyan.PID{}, version
+	}
+	c.known[to] = pid
+}
+
+// resolveQuery asks a member for the process of an entity, which it starts, or with an empty key of a singleton.
+type resolveQuery struct {
+	Name, Key string
+	Stamped   bool // the client may resend calls
+}
+
+func (m resolveQuery) Call(s *remoteServer, self *banyan.Self) (banyan.PID, error) {
+	var d *declaration
+	if k := s.p.kindNamed(m.Name); k != nil && m.Key != "" {
+		d = k.d
+	}
+	for single := range s.p.slots {
+		if single.name == m.Name && single.resolve != nil && m.Key == "" {
+			d = single
+		}
+	}
+	switch {
+	case d == nil:
+		return banyan.PID{}, s.p.unknownKind(m.Name)
+	case m.Stamped && !d.inRows():
+		return banyan.PID{}, fmt.Errorf("%w: the client declares it as saved in the database, and %s does not: use the same declaration",
+			errors.ErrUnsupported, s.p.node.Name())
+	}
+	answerAside(self, func(ctx context.Context) (banyan.PID, error) {
+		pid, err := d.resolve(ctx, m.Key)
+		if errors.Is(err, banyan.ErrTimeout) {
+			return pid, unavailable(err)
+		} else if err != nil { // a constructor has failed, and would on any member
+			return pid, errors.New(guard.ErrorText(err))
+		}
+		return pid, nil
+	})
+	return banyan.PID{}, nil
+}
+
+// clientKind is the reader of a client.
+type clientKind struct {
+	*client
+	d *declaration
+}
+
+func (k clientKind) peek(ctx context.Context, key string) (storedState, error) {
+	return ask(ctx, k.client, peekQuery{k.d.name, key}, patience)
+}
+
+func (k clientKind) list(ctx context.Context, q store.Query) (store.Page, error) {
+	return ask(ctx, k.client, pageQuery{k.d.name, q}, patience)
+}
+
+func (k clientKind) count(ctx context.Context) (int, error) {
+	m := newCountQuery(ctx, k.d.name)
+	return ask(ctx, k.client, m, m.Within)
+}
+
+func (k clientKind) decode(ctx context.Context, stored storedState) (decodedState, error) {
+	return decodeState(ctx, k.d, nil, stored)
+}
+
+func (k clientKind) holder(ctx context.Context, key string) (banyan.Atom, error) {
+	node, err := ask(ctx, k.client, holderQuery{k.d.name, key}, memberTime)
+	if err == nil {
+		err = k.connect(ctx, node)
+	}
+	return node, err
+}
+
+func (k clientKind) subscriptions() *subscriptions { return &k.watching }

@@ -1,0 +1,253 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // these may get fields
+	banyan.RegisterCall[getQuery]("")
+	banyan.RegisterCall[setQuery]("")
+	banyan.RegisterCall[replaceEntity]("")
+	banyan.RegisterError("place.changed", ErrChanged)
+	banyan.RegisterError("place.invalid_state", ErrInvalidState)
+}
+
+// StoredEntity is what is committed for a key, for tools.
+type StoredEntity struct {
+	// Version identifies the state, for [Remote.Set]. It is "" if nothing is stored.
+	Version string
+	JSON    []byte
+	// Problem says why JSON is not the whole state, or not in the form that Set takes. It is usually "".
+	Problem string
+	Changed time.Time
+
+	Reminders []Scheduled
+	// Outbox has up to 100 of the posts and jobs that the entity has committed and that are still waiting.
+	Outbox []Scheduled
+}
+
+// Scheduled is a reminder, a post or a job.
+type Scheduled struct {
+	Name    string    // of a reminder, followed by its schedule; of a job; or the receiver of a post
+	Message string    // its registered name; "" for a job
+	JSON    string    // the message or the job's argument, for people; cut off after 4 KiB
+	Due     time.Time // zero: at once
+}
+
+// Get returns the committed state of an entity as JSON, with its reminders and its outbox. It starts no process.
+func (r Remote) Get(ctx context.Context, kind, key string) (StoredEntity, error) {
+	e, err := banyan.Call(ctx, r.at, getQuery{kind, key, true})
+	return e, notStarted(err)
+}
+
+// State is [Remote.Get] without the outbox, which is the more expensive part.
+func (r Remote) State(ctx context.Context, kind, key string) (StoredEntity, error) {
+	e, err := banyan.Call(ctx, r.at, getQuery{kind, key, false})
+	return e, notStarted(err)
+}
+
+type getQuery struct {
+	Kind, Key string
+	Outbox    bool
+}
+
+const maxShownItems = 100
+
+func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (e StoredEntity, err error) {
+		if err := checkKey(m.Kind, m.Key); err != nil {
+			return e, err
+		}
+		r, elements, err := l.record(ctx, m.Key)
+		if err != nil {
+			return e, err
+		}
+		e, _ = l.show(ctx, r, elements)
+		for _, reminder := range r.Reminders {
+			name := strings.Replace(reminder.Name, scheduleMark, ", ", 1)
+			e.Reminders = append(e.Reminders, Scheduled{name, reminder.Message, shortJSON(reminder.Data), micro(reminder.At)})
+		}
+		if !m.Outbox {
+			return e, nil
+		}
+		items, err := l.space.Outbox(ctx, m.Key, maxShownItems)
+		for _, i := range items {
+			item := Scheduled{Name: i.Name, JSON: shortJSON(i.Data), Due: micro(i.Due)}
+			if i.To != "" {
+				item.Name, item.Message = receiverName(i.To, i.Key), i.Name
+			}
+			e.Outbox = append(e.Outbox, item)
+		}
+		return e, err
+	})
+}
+
+func shortJSON(data []byte) string { return fmt.Sprintf("%.4096s", codec.JSON(data)) }
+
+// show returns the state of a record as JSON, and decoded if that is possible.
+func (l *localKind) show(ctx context.Context, r store.Record, elements []store.Element) (StoredEntity, *decodedState) {
+	if !r.Exists {
+		return StoredEntity{}, nil
+	}
+	e := StoredEntity{Changed: micro(r.Changed)}
+	stored, err := expand(r, elements)
+	var state decodedState
+	if err == nil {
+		state, err = l.decode(ctx, stored)
+	}
+	if err == nil {
+		e.JSON, err = state.toJSON(stored)
+	}
+	if err != nil {
+		if e.JSON = codec.JSON(stored.Data); e.JSON == nil {
+			e.JSON = snapshotJSON(r.Version, r.Data)
+		}
+		e.Version, e.Problem = versionOf(e.JSON), err.Error()
+		return e, nil
+	}
+	if fields, ok := state.saved.(*fieldState); ok && fields.HasUnknown() {
+		e.Problem = "it has fields that this build does not know; they are not shown, and setting the state keeps them"
+	}
+	e.Version = versionOf(e.JSON)
+	return e, &state
+}
+
+// versionOf is a hash of the state, so setting a state again after an unknown outcome is recognized.
+func versionOf(json []byte) string {
+	sum := sha256.Sum256(json)
+	return hex.EncodeToString(sum[:8])
+}
+
+// AnyVersion makes [Remote.Set] replace whatever is stored.
+const AnyVersion = "*"
+
+// Set replaces the state of an entity if it has the given version: that of [Remote.Get], "" for a key that must not
+// exist, or [AnyVersion]. It returns the new version. It succeeds without a write if the state is the given one already.
+//
+// The node that has the key checks the JSON against the state's type, stops the entity between two turns, commits the
+// state with its index rows, and logs that. Reminders, the outbox and receipts stay. The errors are [ErrInvalidState]
+// and [ErrChanged].
+func (r Remote) Set(ctx context.Context, kind, key string, json []byte, version string) (string, error) {
+	m := setQuery{kind, replaceEntity{Key: key, JSON: json, Version: version}}
+	if n := banyan.NodeOf(ctx); n != nil {
+		m.Replace.By = n.Name()
+	}
+	version, err := banyan.Call(ctx, r.at, m)
+	return version, notStarted(err)
+}
+
+type setQuery struct {
+	Kind    string
+	Replace replaceEntity
+}
+
+func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (string, error) {
+		if err := errors.Join(l.checkReadable(), checkKey(m.Kind, m.Replace.Key)); err != nil {
+			return "", err
+		}
+		_, json, err := l.parse(ctx, m.Replace.JSON) // before the entity is stopped for nothing
+		if err == nil {
+			_, err = banyan.Call(ctx, l.shardOf(m.Replace.Key), m.Replace, banyan.Timeout(leaveTime))
+		}
+		if errors.Is(err, banyan.ErrNotUnderstood) {
+			err = errors.New("the node of the key runs an older build: finish the update first")
+		}
+		return versionOf(json), err
+	})
+}
+
+// parse returns the state that JSON describes, and the JSON that Get would return for it.
+func (l *localKind) parse(ctx context.Context, json []byte) (state decodedState, canonical []byte, err error) {
+	if state, err = l.decode(ctx, storedState{}); err != nil {
+		return state, nil, err
+	}
+	stored, err := state.fromJSON(json)
+	if err == nil {
+		canonical, err = state.toJSON(stored)
+	}
+	if err == nil {
+		_, err = l.kind.d.indexEntries(state.value)
+	}
+	if err != nil {
+		return state, nil, fmt.Errorf("%w: %w", ErrInvalidState, err)
+	}
+	return state, canonical, nil
+}
+
+// replaceEntity asks a shard to set the state of a key.
+type replaceEntity struct {
+	Key     string
+	JSON    []byte
+	Version string
+	By      banyan.Atom
+}
+
+func (m replaceEntity) Call(s *shard, self *banyan.Self) (bool, error) {
+	e, err := s.requested(m.Key)
+	if err != nil {
+		return false, err
+	}
+	e.deletions = append(e.deletions, deletion{forReplace, banyan.Defer[bool](self), &m})
+	s.advance(e)
+	return false, nil
+}
+
+// replace commits a new state in place of the loaded one, while there is no process.
+func (a *activation) replace(ctx context.Context, m replaceEntity) error {
+	next, json, err := a.kind.parse(ctx, m.JSON)
+	if err != nil {
+		return err
+	}
+	was, old := a.kind.show(ctx, a.record, a.elements)
+	switch {
+	case old != nil && bytes.Equal(was.JSON, json):
+		return nil
+	case m.Version == AnyVersion || m.Version == was.Version:
+	case was.Version == "":
+		return fmt.Errorf("%w: %s does not exist", ErrChanged, a.name)
+	case m.Version == "":
+		return fmt.Errorf("%w: %s exists, with version %s", ErrChanged, a.name, was.Version)
+	default:
+		return fmt.Errorf("%w: %s has version %s, not %s", ErrChanged, a.name, was.Version, m.Version)
+	}
+	state := next
+	if _, fields := next.saved.(*fieldState); fields && old != nil { // its tracker keeps the fields of other builds
+		state = *old
+	}
+	if err = state.saved.begin(); err != nil {
+		return unsavable(err)
+	}
+	reflect.ValueOf(state.value).Elem().Set(reflect.ValueOf(next.value).Elem())
+	a.reminders = a.record.Reminders
+	c, _, err := state.saved.capture(a.target(), true)
+	if err != nil {
+		return unsavable(err)
+	}
+	r := a.record
+	r.Exists, r.Version, r.Data, r.Tables, r.Changed = true, c.version, c.Data, c.Tables, time.Now().UnixMicro()
+	if r.Index, err = a.d.indexEntries(state.value); err != nil {
+		return err
+	}
+	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
+	if err := a.saveWithoutProcess(r, store.Changes{Elements: c.Rows}); err != nil {
+		log.Warn("entity state may have been set by an operator", "error", err)
+		return fmt.Errorf("place: %s: the state may or may not have been set; repeat the request: %w", a.name, err)
+	}
+	log.Info("entity state set by an operator")
+	return nil
+}

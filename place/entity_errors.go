@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+)
+
+// lastErrors remembers why the entities of a kind have lately failed on this node, for operators.
+type lastErrors struct {
+	mu         sync.Mutex
+	young, old map[string]lastError
+}
+
+type lastError struct {
+	text string
+	at   int64
+}
+
+const maxLastErrors = 1024 // in each of the two maps
+
+// note records the failure of an activation that has stopped, if it had one.
+func (l *lastErrors) note(key string, a *activation) {
+	err := cmp.Or(a.failed, a.reason)
+	if !banyan.Abnormal(err) {
+		return
+	}
+	e := lastError{fmt.Sprintf("%.1000s", guard.ErrorText(err)), time.Now().UnixMicro()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.young == nil || len(l.young) >= maxLastErrors {
+		l.young, l.old = map[string]lastError{}, l.young
+	}
+	l.young[key] = e
+}
+
+func (l *lastErrors) of(key string) (text string, at int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := cmp.Or(l.young[key], l.old[key])
+	return e.text, e.at
+}

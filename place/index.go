@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// KeyIndex finds the keys of a kind by a value of their state. It is an [Option] of [Entities].
+type KeyIndex[V cmp.Ordered] struct{ x *index }
+
+// Hit is an entity that an index lists.
+type Hit[V cmp.Ordered] struct {
+	Key   string `json:"key"`
+	Value V      `json:"value"`
+}
+
+// index is a KeyIndex without its types.
+type index struct {
+	name string
+	// id names its rows. It has the sort of value, so that changing that builds a new index.
+	id       string
+	state    reflect.Type
+	evaluate func(state any) (value string, listed bool) //lint:any of the type state
+	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
+	kinds []*entityKind
+}
+
+const (
+	maxIndexes   = 16
+	maxIndexName = 64
+)
+
+// Index declares an index of a kind of entities. Pass it to [Entities], and query it by its methods:
+//
+//	var inDebt = place.Index("debt", func(w *Wallet) (int64, bool) { return w.Cents, w.Cents < 0 })
+//	var wallets = place.Entities("wallet", NewWallet, place.Transactional(), inDebt)
+//
+// of returns the value of a state, and whether to list it at all. It runs in every turn that may change the state, and
+// its result commits with the state. It must depend on saved fields only, and must not change them. If it panics, or
+// returns NaN or a string of more than 512 bytes, the turn fails.
+//
+// An index that is added to stored entities is built in the background. Until then its queries fail with
+// [ErrIndexIncomplete]. If you change what of returns for a state, give the index a new name.
+func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
+	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
+	x.evaluate = func(state any) (string, bool) { //lint:any as in index
+		v, listed := of(state.(S))
+		if !listed {
+			return "", false
+		}
+		if isNaN(v) {
+			panic("the value is NaN")
+		}
+		return encodeOrdered(v), true
+	}
+	return &KeyIndex[V]{x}
+}
+
+func isNaN[V cmp.Ordered](v V) bool {
+	r := reflect.ValueOf(v)
+	return r.CanFloat() && math.IsNaN(r.Float())
+}
+
+func (k *KeyIndex[V]) apply(d *declaration) {
+	if d.indexes = append(d.indexes, k.x); !slices.Contains(d.given, "Index") {
+		d.given = append(d.given, "Index")
+	}
+}
+
+// Lookup yields the entities whose value is v, in the order of their keys.
+func (k *KeyIndex[V]) Lookup(ctx context.Context, v V) iter.Seq2[Hit[V], error] {
+	value := encodeOrdered(v)
+	return k.query(ctx, store.Query{From: store.Position{Name: value}, To: value + "\x00", Bounded: true})
+}
+
+// Range yields the entities whose value is at least from and less than to, ordered by value and then by key. Like
+// [Kind.Keys] it reads a page at a time, so an entity whose value changes meanwhile may be seen twice or not at all. An
+// error ends the sequence.
+func (k *KeyIndex[V]) Range(ctx context.Context, from, to V) iter.Seq2[Hit[V], error] {
+	return k.query(ctx, store.Query{From: store.Position{Name: encodeOrdered(from)}, To: encodeOrdered(to), Bounded: true})
+}
+
+// From is [KeyIndex.Range] without an upper bound.
+func (k *KeyIndex[V]) From(ctx context.Context, from V) iter.Seq2[Hit[V], error] {
+	return k.query(ctx, store.Query{From: store.Position{Name: encodeOrdered(from)}})
+}
+
+func (k *KeyIndex[V]) query(ctx context.Context, q store.Query) iter.Seq2[Hit[V], error] {
+	q.Index = k.x.id
+	return func(yield func(Hit[V], error) bool) {
+		r, err := k.x.reader(ctx)
+		if err == nil {
+			err = listAll(ctx, r, q, func(p store.Position) bool { return yield(Hit[V]{p.Sub, decodeOrdered[V](p.Name)}, nil) })
+		}
+		if err != nil {
+			yield(Hit[V]{}, fmt.Errorf("place: index %q: %w", k.x.name, err))
+		}
+	}
+}
+
+// reader returns that of the kind which has the index on the node of ctx.
+func (x *index) reader(ctx context.Context) (r reader, err error) {
+	err = errors.New("no kind has it: pass it to place.Entities")
+	for _, k := range x.kinds {
+		if r, err = k.reader(ctx); !errors.Is(err, ErrNotStarted) {
+			break
+		}
+	}
+	return r, err
+}
+
+// sortOf names the encoding of V.
+func sortOf[V cmp.Ordered]() string {
+	switch v := reflect.ValueOf(*new(V)); {
+	case v.CanInt():
+		return "int"
+	case v.CanUint():
+		return "uint"
+	case v.CanFloat():
+		return "float"
+	}
+	return "string"
+}
+
+const signBit = 1 << 63
+
+// encodeOrdered returns bytes that compare as the values do. Stored rows depend on it.
+func encodeOrdered[V cmp.Ordered](value V) string {
+	var bits uint64
+	switch v := reflect.ValueOf(value); {
+	case v.CanInt():
+		bits = uint64(v.Int()) ^ signBit
+	case v.CanUint():
+		bits = v.Uint()
+	case v.CanFloat() && v.Float() < 0:
+		bits = ^math.Float64bits(v.Float())
+	case v.CanFloat():
+		bits = math.Float64bits(v.Float()) | signBit // -0 is 0
+	default:
+		return v.String()
+	}
+	return string(binary.BigEndian.AppendUint64(nil, bits))
+}
+
+func decodeOrdered[V cmp.Ordered](encoded string) (value V) {
+	var b [8]byte
+	copy(b[:], encoded)
+	switch v, bits := reflect.ValueOf(&value).Elem(), binary.BigEndian.Uint64(b[:]); {
+	case v.CanInt():
+		v.SetInt(int64(bits ^ signBit))
+	case v.CanUint():
+		v.SetUint(bits)
+	case v.CanFloat() && bits&signBit == 0:
+		v.SetFloat(math.Float64frombits(^bits))
+	case v.CanFloat():
+		v.SetFloat(math.Float64frombits(bits ^ signBit))
+	default:
+		v.SetString(encoded)
+	}
+	return value
+}
+
+// checkIndexes refuses indexes that cannot work, and returns the ids of the others in order.
+func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
+	d := k.d
+	for i, x := range d.indexes {
+		switch {
+		case x.name == "" || len(x.name) > maxIndexName || strings.Contains(x.name, "\x00"):
+			err = fmt.Errorf("invalid name: use 1 to %d bytes of text", maxIndexName)
+		case i >= maxIndexes:
+			err = fmt.Errorf("a kind can have %d indexes", maxIndexes)
+		case slices.ContainsFunc(d.indexes[:i], func(o *index) bool { return o.name == x.name }):
+			err = errors.New("the kind has another index of that name")
+		case slices.ContainsFunc(x.kinds, func(o *entityKind) bool { return o.d.name != d.name }):
+			err = errors.New("it was passed to two kinds: declare one for each")
+		case x.state != d.state:
+			err = fmt.Errorf("its function takes a %v, but the state is a %v", x.state, d.state)
+		case d.checkReadable() != nil:
+			err = d.checkReadable()
+		case !p.store.Upgraded():
+			err = errors.New(`it needs database version 2: update all nodes without it, and run "banyan db upgrade"`)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("index %q: %w", x.name, err)
+		}
+		ids = append(ids, x.id)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// indexEntries evaluates the indexes on a state.
+func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err error) { //lint:any the user's state
+	for _, x := range d.indexes {
+		e := store.IndexEntry{Index: x.id}
+		if p := guard.Call(func() { e.Value, e.Listed = x.evaluate(state) }); p != nil {
+			return nil, fmt.Errorf("the function of index %q failed: %v", x.name, p.Value)
+		}
+		if len(e.Value) > store.MaxIndexValue {
+			return nil, fmt.Errorf("the value for index %q has %d bytes, and the limit is %d: index a prefix or a hash",
+				x.name, len(e.Value), store.MaxIndexValue)
+		}
+		entries = append(entries, e)
+	}
+	return entries, nil
+}
+
+// completeIndexes saves the entries that the loaded record lacks. A state that cannot be indexed still starts, so that
+// a message can correct it.
+func (a *activation) completeIndexes(ctx context.Context) error {
+	r := a.record
+	if a.kind == nil || !r.Exists || r.Evaluated(a.kind.indexes) {
+		return nil
+	}
+	stored, err := expand(r, a.elements)
+	var decoded decodedState
+	if err == nil {
+		decoded, err = a.kind.decode(ctx, stored)
+	}
+	if err == nil {
+		r.Index, err = a.d.indexEntries(decoded.value)
+	}
+	if err != nil {
+		a.tenure.p.node.Logger().Error("entity cannot be indexed", "name", a.name, "error", err,
+			"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
+		return nil
+	}
+	if err := a.saveWithoutProcess(r, store.Changes{}); err != nil {
+		return fmt.Errorf("place: %s: save index entries: %w", a.name, err)
+	}
+	return nil
+}
+
+const (
+	firstBackfillPause = 50 * time.Millisecond
+	lastBackfillPause  = time.Minute
+)
+
+// backfill loads the records that lack entries of the kind's indexes, until none does.
+func (w *wakeups) backfill(ctx context.Context) error {
+	l := w.s.local
+	select {
+	case <-l.space.Migrated():
+	case <-ctx.Done():
+		return nil
+	}
+	for pass := 1; ; pass++ {
+		missing, err := w.s.tenure.store.Backfill(ctx, func(keys []string) { w.wake(ctx, keys) })
+		if missing == 0 && err == nil || !sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {
+			return nil
+		}
+	}
+}
+
+// IndexStatus says how far an index has been built.
+type IndexStatus struct {
+	Name string
+	// Missing is the number of Shards in which it is not complete. Both are 0 once it is.
+	Missing, Shards int
+}
+
+func init() {
+	banyan.RegisterType[IndexStatus]("#{}")
+	banyan.RegisterCall[indexQuery]("") // it may get fields
+}
+
+// Indexes returns the indexes of a kind that the node has declared.
+func (r Remote) Indexes(ctx context.Context, kind string) ([]IndexStatus, error) {
+	list, err := banyan.Call(ctx, r.at, indexQuery{kind})
+	return list, notStarted(err)
+}
+
+type indexQuery struct{ Kind string }
+
+func (m indexQuery) Call(s *remoteServer, self *banyan.Self) ([]IndexStatus, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (list []IndexStatus, err error) {
+		for _, x := range l.kind.d.indexes {
+			page, err := l.list(ctx, store.Query{Index: x.id, Bounded: true})
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, IndexStatus{x.name, page.Incomplete, page.Shards})
+		}
+		return list, nil
+	})
+}

@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/banyan-go/banyan/db"
+)
+
+// Any node reads committed rows without holding their shard. Each read of a shard is one view, in which it also checks
+// that the shard has not been split. The space must be Indexed.
+
+// Peek returns the record of a key and the rows of its tables, as of one moment.
+func (s *Space) Peek(ctx context.Context, key string) (r Record, elements []Element, err error) {
+	d := s.d
+	err = s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) error {
+		r, elements = Record{}, nil
+		value, ok, err := d.shards.Lookup(tx, id.key(stateKey(key)))
+		if err != nil || !ok {
+			return err
+		}
+		if r, _, err = decodeRecord(value); err != nil {
+			return err
+		}
+		for _, table := range r.Tables {
+			for row, err := range d.shards.All(tx, id.from(Key{Family: tableFamily(table), Name: key})) {
+				if err != nil {
+					return err
+				}
+				elements = append(elements, Element{Table: table, Key: row.Key.Sub, Value: row.Value})
+			}
+		}
+		return nil
+	})
+	return r, elements, err
+}
+
+// maxOutboxScan bounds the rows that Outbox looks at.
+const maxOutboxScan = 20_000
+
+// Outbox returns up to limit of the posts and jobs that the entity of a key has committed and that are still waiting.
+func (s *Space) Outbox(ctx context.Context, key string, limit int) (items []Item, err error) {
+	err = s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) error {
+		items = nil
+		scanned := 0
+		for row, err := range s.d.shards.All(tx, id.from(FirstReady)) {
+			if scanned++; err != nil || len(items) == limit || scanned > maxOutboxScan {
+				return err
+			}
+			if q, err := decodeItem(Row{Value: row.Value}); err == nil && q.From == s.simpleName(key) {
+				items = append(items, q.Item)
+			}
+		}
+		return nil
+	})
+	return items, err
+}
+
+// viewShardOf runs read in a view of the shard that has the rows of a key.
+func (s *Space) viewShardOf(ctx context.Context, key string, read func(*db.Tx, shardID) error) error {
+	for of := s.shards; of != 0; {
+		id := s.partID(PartOf(key, of))
+		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
+			hooks.Narrow(tx)
+			if of, err = s.d.splitInto(tx, id); err != nil || of != 0 {
+				return err
+			}
+			return read(tx, id)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// from is the range of the rows of a family from k on.
+func (id shardID) from(k Key) db.Range[rowKey] {
+	first := id.key(k)
+	return db.Within(first, rowKey{Space: first.Space, Slot: first.Slot, Family: first.Family + "\x00", At: math.MinInt64})
+}
+
+// Position is a row of a listing. In that of the keys Name is the key. In an index Name is the value, and Sub the key.
+type Position struct{ Name, Sub string }
+
+func (p Position) compare(q Position) int {
+	return cmp.Or(strings.Compare(p.Name, q.Name), strings.Compare(p.Sub, q.Sub))
+}
+
+// Query asks for a page of keys or of an index. It travels as a map, so it may gain fields.
+type Query struct {
+	Index string // "": the keys
+	From  Position
+	// To is the first Name that is not wanted, if Bounded.
+	To      string
+	Bounded bool
+	Limit   int // a page may be shorter
+}
+
+// Page is the answer to a Query.
+type Page struct {
+	Rows []Position
+	// More says that the listing continues at Next.
+	More bool
+	Next Position
+	// Incomplete is in how many of the Shards the index is not complete. If there are any, the page has no rows.
+	Incomplete, Shards int
+}
+
+// MaxPage limits the rows of a Page.
+const MaxPage = 8192
+
+// List returns a page of rows in order. It reads a few rows from every shard and merges them, as far as no shard can have
+// further ones in between. So a page costs the same at any number of keys, and a listing has no state but its position.
+func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
+	q.Limit = min(max(q.Limit, 1), MaxPage)
+	each := min(q.Limit, 2*q.Limit/s.shards+8)
+	parts, err := readShards(ctx, s, func(tx *db.Tx, id shardID) (Page, error) { return s.d.listShard(tx, id, q, each) })
+	if err != nil {
+		return page, err
+	}
+	for _, part := range parts {
+		page.Rows, page.Incomplete = append(page.Rows, part.Rows...), page.Incomplete+part.Incomplete
+		if part.More && (!page.More || part.Next.compare(page.Next) < 0) {
+			page.More, page.Next = true, part.Next
+		}
+	}
+	if page.Incomplete > 0 {
+		return Page{Incomplete: page.Incomplete, Shards: len(parts)}, nil
+	}
+	if page.More {
+		page.Rows = slices.DeleteFunc(page.Rows, func(p Position) bool { return p.compare(page.Next) >= 0 })
+	}
+	if slices.SortFunc(page.Rows, Position.compare); len(page.Rows) > q.Limit {
+		page.Rows, page.More, page.Next = page.Rows[:q.Limit], true, page.Rows[q.Limit]
+	}
+	return page, nil
+}
+
+func (d *DB) listShard(tx *db.Tx, id shardID, q Query, limit int) (page Page, err error) {
+	family := familyState
+	if q.Index != "" {
+		if complete, err := d.indexComplete(tx, id, q.Index); err != nil || !complete {
+			return Page{Incomplete: 1}, err
+		}
+		family = familyIndex + q.Index
+	}
+	rows := id.from(Key{Family: family, Name: q.From.Name, Sub: q.From.Sub})
+	if q.Bounded {
+		if q.From.compare(Position{Name: q.To}) >= 0 {
+			return page, nil
+		}
+		rows.To = new(id.key(Key{Family: family, Name: q.To}))
+	}
+	for row, err := range d.shards.All(tx, rows) {
+		if err != nil {
+			return page, err
+		}
+		at := Position{row.Key.Name, row.Key.Sub}
+		if len(page.Rows) == limit {
+			page.More, page.Next = true, at
+			break
+		}
+		page.Rows = append(page.Rows, at)
+	}
+	return page, nil
+}
+
+// indexComplete is also true of a shard without records, whose holder may not have started yet.
+func (d *DB) indexComplete(tx *db.Tx, id shardID, index string) (bool, error) {
+	value, _, err := d.shards.Lookup(tx, id.key(completeKey))
+	if err != nil || slices.Contains(completeIndexes(value), index) {
+		return err == nil, err
+	}
+	for _, err := range d.shards.All(tx, id.from(stateKey(""))) {
+		return false, err
+	}
+	return true, nil
+}
+
+// readers is the number of views that one read has open at a time.
+const readers = 8
+
+// shardsPerView keeps a view short when its group has no replica on this node.
+const shardsPerView = 64
+
+// readShards returns the results of read for all current shards, in no order. read may run more than once for a shard.
+func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, shardID) (T, error)) (results []T, err error) {
+	var mu sync.Mutex
+	for todo := s.firstParts(); len(todo) > 0 && err == nil; {
+		groups := map[uint64][]Part{}
+		for _, p := range todo {
+			groups[s.Group(p)] = append(groups[s.Group(p)], p)
+		}
+		var batches [][]Part
+		for _, parts := range groups {
+			batches = slices.AppendSeq(batches, slices.Chunk(parts, shardsPerView))
+		}
+		todo = nil
+		err = inParallel(batches, func(parts []Part) error {
+			var found []T
+			var successors []Part
+			err := s.d.db.View(ctx, func(tx *db.Tx) error {
+				hooks.Narrow(tx)
+				found, successors = nil, nil
+				for _, p := range parts {
+					into, err := s.d.splitInto(tx, s.partID(p))
+					if err == nil && into != 0 {
+						successors = append(successors, p.Successors(into)...)
+					} else if err == nil {
+						var result T
+						result, err = read(tx, s.partID(p))
+						found = append(found, result)
+					}
+					if err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+			mu.Lock()
+			defer mu.Unlock()
+			results, todo = append(results, found...), append(todo, successors...)
+			return err
+		})
+	}
+	return results, err
+}
+
+func (s *Space) firstParts() []Part { return Part{0, 1}.Successors(s.shards) }
+
+// inParallel returns the first error, after which it begins no more work.
+func inParallel[T any](list []T, f func(T) error) (first error) {
+	var mu sync.Mutex
+	var work sync.WaitGroup
+	next := func(err error) (x T, ok bool) {
+		mu.Lock()
+		defer mu.Unlock()
+		if first = cmp.Or(first, err); first != nil || len(list) == 0 {
+			return x, false
+		}
+		x, list = list[0], list[1:]
+		return x, true
+	}
+	for range min(readers, len(list)) {
+		work.Go(func() {
+			for x, ok := next(nil); ok; {
+				x, ok = next(f(x))
+			}
+		})
+	}
+	work.Wait()
+	return first
+}
+
+// Count returns the number of records. It reads them all, a page at a time.
+func (s *Space) Count(ctx context.Context) (total int, err error) {
+	var mu sync.Mutex
+	err = inParallel(s.firstParts(), func(p Part) error {
+		n, err := s.countPart(ctx, p)
+		mu.Lock()
+		defer mu.Unlock()
+		total += n
+		return err
+	})
+	return total, err
+}
+
+func (s *Space) countPart(ctx context.Context, p Part) (n int, err error) {
+	into := 0
+	for page := (Page{More: true}); page.More && into == 0; n += len(page.Rows) {
+		q := Query{From: page.Next}
+		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
+			hooks.Narrow(tx)
+			if into, err = s.d.splitInto(tx, s.partID(p)); err == nil && into == 0 {
+				page, err = s.d.listShard(tx, s.partID(p), q, MaxPage)
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	if into == 0 {
+		return n, nil
+	}
+	n = 0
+	for _, successor := range p.Successors(into) {
+		part, failed := s.countPart(ctx, successor)
+		if n, err = n+part, errors.Join(err, failed); err != nil {
+			break
+		}
+	}
+	return n, err
+}

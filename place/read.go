@@ -1,0 +1,263 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Peek returns the committed state of an entity. It starts no process and writes nothing, and it sees every turn that
+// was acknowledged before it began. found is false if nothing is stored for the key.
+//
+// The constructor is not called: fields that are not stored are zero. The caller owns the result. Peek, like Keys,
+// Count, Watch and indexes, needs a kind that is saved in the database and whose state is a pointer.
+func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, err error) {
+	r, err := k.reader(ctx)
+	if err == nil {
+		err = checkKey(k.d.name, key)
+	}
+	var stored storedState
+	if err == nil {
+		stored, err = r.peek(ctx, key)
+	}
+	var decoded decodedState
+	if err == nil && stored.Exists {
+		decoded, err = r.decode(ctx, stored)
+	}
+	if err != nil {
+		return state, false, fmt.Errorf("place: peek %s: %w", k.entityName(key), err)
+	}
+	state, _ = decoded.value.(S)
+	return state, stored.Exists, nil
+}
+
+// Keys yields the stored keys that begin with prefix, in order. It starts no process, and reads a page at a time: a key
+// that exists throughout is seen once, and one that is created or deleted meanwhile may or may not be. An error ends the
+// sequence.
+func (k *Kind[S]) Keys(ctx context.Context, prefix string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		r, err := k.reader(ctx)
+		if err == nil {
+			err = listAll(ctx, r, keysQuery(prefix, ""), func(p store.Position) bool { return yield(p.Name, nil) })
+		}
+		if err != nil {
+			yield("", fmt.Errorf("place: keys of %q: %w", k.d.name, err))
+		}
+	}
+}
+
+func keysQuery(prefix, after string) store.Query {
+	q := store.Query{From: store.Position{Name: prefix}, To: prefix + "\xff", Bounded: true} // no key has that byte
+	if after != "" {
+		q.From.Name = max(prefix, after+"\x00")
+	}
+	return q
+}
+
+// Count returns the number of stored entities. It reads all their rows, so its time grows with their number.
+func (k *Kind[S]) Count(ctx context.Context) (n int, err error) {
+	r, err := k.reader(ctx)
+	if err == nil {
+		n, err = r.count(ctx)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("place: count %q: %w", k.d.name, err)
+	}
+	return n, nil
+}
+
+// reader reads the committed states of a kind: a *localKind on a member, and a clientKind elsewhere.
+type reader interface {
+	lister
+	peek(ctx context.Context, key string) (storedState, error)
+	count(ctx context.Context) (int, error)
+	decode(ctx context.Context, stored storedState) (decodedState, error)
+	// holder returns the node of a key's shard.
+	holder(ctx context.Context, key string) (banyan.Atom, error)
+	subscriptions() *subscriptions
+}
+
+type lister interface {
+	list(ctx context.Context, q store.Query) (store.Page, error)
+}
+
+func (k *entityKind) reader(ctx context.Context) (reader, error) {
+	n := banyan.NodeOf(ctx)
+	if n == nil {
+		return nil, banyan.ErrNoNode
+	}
+	if err := k.d.checkReadable(); err != nil {
+		return nil, err
+	}
+	if c := clientOf(n); c != nil {
+		return clientKind{c, k.d}, nil
+	}
+	l, err := k.on(n)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (d *declaration) checkReadable() error {
+	switch {
+	case d.saving == unsaved:
+		return fmt.Errorf("%w: the kind is not saved: declare it with place.Transactional", errors.ErrUnsupported)
+	case len(d.stores) > 0:
+		return fmt.Errorf("%w: the kind is saved in a place.Store, and not in the database", errors.ErrUnsupported)
+	case d.state.Kind() != reflect.Pointer:
+		return fmt.Errorf("%w: the constructor returns a %v: return a pointer", errors.ErrUnsupported, d.state)
+	}
+	return nil
+}
+
+const (
+	firstPage = 256
+	// indexGrace is how long a query waits for an index, which is incomplete for a moment while a new shard starts.
+	indexGrace = 500 * time.Millisecond
+)
+
+// listAll calls yield for the rows of all pages, until that returns false.
+func listAll(ctx context.Context, r lister, q store.Query, yield func(store.Position) bool) error {
+	q.Limit = firstPage
+	for waited := time.Duration(0); ; {
+		page, err := r.list(ctx, q)
+		switch {
+		case err != nil:
+			return err
+		case page.Incomplete > 0 && waited < indexGrace && sleep(ctx, indexGrace/5):
+			waited += indexGrace / 5
+			continue
+		case page.Incomplete > 0:
+			return fmt.Errorf("%w: %d of %d shards are done", ErrIndexIncomplete, page.Shards-page.Incomplete, page.Shards)
+		}
+		for _, row := range page.Rows {
+			if !yield(row) {
+				return nil
+			}
+		}
+		if !page.More {
+			return nil
+		}
+		q.From, q.Limit = page.Next, min(8*q.Limit, store.MaxPage)
+	}
+}
+
+// storedState is a state with the elements of its maps. It travels as a map, so it may gain fields.
+type storedState struct {
+	Exists  bool
+	Version int
+	Data    []byte
+}
+
+func expand(r store.Record, elements []store.Element) (storedState, error) {
+	data, err := codec.Expand(r.Data, elements)
+	return storedState{r.Exists, r.Version, data}, err
+}
+
+// decodedState is a state that no constructor has made.
+type decodedState struct {
+	value any //lint:any of the declaration's type
+	saved savedState
+}
+
+// decodeState reads stored, if that exists, into a zero value. f is nil on a client, which does not know the history of
+// the type.
+func decodeState(ctx context.Context, d *declaration, f *format, stored storedState) (s decodedState, err error) {
+	ptr := reflect.New(d.state.Elem())
+	s.value = ptr.Convert(d.state).Interface()
+	if f == nil {
+		s.saved, err = openWithoutHistory(s.value)
+	} else {
+		s.saved, err = f.open(s.value, func(op func(context.Context) error) error { return op(ctx) })
+	}
+	if err == nil && stored.Exists {
+		_, err = s.saved.load(stored.Version, stored.Data)
+	}
+	if err != nil {
+		if _, restores := s.value.(Restorer); restores && strings.Contains(err.Error(), "panic") {
+			err = fmt.Errorf("%w (here Restore is called on a zero value, without the constructor)", err)
+		}
+		return s, fmt.Errorf("the stored state cannot be read: %w", err)
+	}
+	return s, nil
+}
+
+func openWithoutHistory(state any) (savedState, error) { //lint:any the user's state
+	if own, ok := state.(snapshotter); ok {
+		return &snapshotState{state: own}, nil
+	}
+	v := reflect.ValueOf(state)
+	t, err := codec.StateType(v.Type())
+	if err != nil {
+		return nil, err
+	}
+	restorer, _ := state.(Restorer)
+	return &fieldState{t.New(v, nil, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
+}
+
+var errNotMigrated = errors.New(`the kind has not been migrated yet: run "banyan db upgrade", and wait for "entity migration finished" in the log`)
+
+func (l *localKind) checkReadable() error {
+	if err := l.kind.d.checkReadable(); err != nil || l.space.Indexed() {
+		return err
+	}
+	return errNotMigrated
+}
+
+// record returns the stored record of a key, unless that has expired.
+func (l *localKind) record(ctx context.Context, key string) (store.Record, []store.Element, error) {
+	if err := l.checkReadable(); err != nil {
+		return store.Record{}, nil, err
+	}
+	r, elements, err := l.space.Peek(ctx, key)
+	if at := r.Expires(l.kind.d.expire); at != 0 && at <= time.Now().UnixMicro() {
+		return store.Record{}, nil, err
+	}
+	return r, elements, err
+}
+
+func (l *localKind) peek(ctx context.Context, key string) (storedState, error) {
+	r, elements, err := l.record(ctx, key)
+	if err != nil {
+		return storedState{}, err
+	}
+	return expand(r, elements)
+}
+
+func (l *localKind) list(ctx context.Context, q store.Query) (store.Page, error) {
+	if err := l.checkReadable(); err != nil {
+		return store.Page{}, err
+	}
+	return l.space.List(ctx, q)
+}
+
+func (l *localKind) count(ctx context.Context) (int, error) {
+	if err := l.checkReadable(); err != nil {
+		return 0, err
+	}
+	return l.space.Count(ctx)
+}
+
+func (l *localKind) decode(ctx context.Context, stored storedState) (decodedState, error) {
+	return decodeState(ctx, l.kind.d, l.format, stored)
+}
+
+func (l *localKind) holder(_ context.Context, key string) (banyan.Atom, error) {
+	if node, ok := l.shardOf(key).whereIs(); ok && l.p.reaches(node) {
+		return node, nil
+	}
+	return "", ErrNowhere
+}
+
+func (l *localKind) subscriptions() *subscriptions { return &l.p.watching }

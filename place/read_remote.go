@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A member reads on behalf of clients and tools. All of these messages may get fields.
+
+func init() {
+	banyan.RegisterCall[peekQuery]("")
+	banyan.RegisterCall[pageQuery]("")
+	banyan.RegisterCall[countQuery]("")
+	banyan.RegisterCall[holderQuery]("")
+	banyan.RegisterError("place.index_incomplete", ErrIndexIncomplete)
+}
+
+// answerFor answers the call being served with the result of f for a kind of this node.
+func answerFor[R any](s *remoteServer, self *banyan.Self, kind string, f func(context.Context, *localKind) (R, error)) (none R, _ error) {
+	k := s.p.kindNamed(kind)
+	if k == nil {
+		return none, s.p.unknownKind(kind)
+	}
+	answerAside(self, func(ctx context.Context) (R, error) {
+		r, err := f(ctx, s.p.kinds[k])
+		return r, unavailable(err)
+	})
+	return none, nil
+}
+
+// unavailable turns the errors that another member may not have into ErrNowhere, which survives the way to the caller.
+func unavailable(err error) error {
+	if err != nil && !errors.Is(err, ErrNowhere) && isUnavailable(err) {
+		return unavailableError(guard.ErrorText(err))
+	}
+	return err
+}
+
+// isUnavailable reports whether the same request may succeed a moment later, or on another node.
+func isUnavailable(err error) bool {
+	return isTemporary(err) && !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, banyan.ErrNotRegistered)
+}
+
+type unavailableError string
+
+func (e unavailableError) Error() string { return string(e) }
+func (unavailableError) Unwrap() error   { return ErrNowhere }
+
+type peekQuery struct{ Kind, Key string }
+
+func (m peekQuery) Call(s *remoteServer, self *banyan.Self) (storedState, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (storedState, error) { return l.peek(ctx, m.Key) })
+}
+
+type pageQuery struct {
+	Kind  string
+	Query store.Query
+}
+
+func (m pageQuery) Call(s *remoteServer, self *banyan.Self) (store.Page, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (store.Page, error) { return l.list(ctx, m.Query) })
+}
+
+type countQuery struct {
+	Kind   string
+	Within time.Duration // after which nobody waits
+}
+
+// countTime limits a count for another node if its context has no deadline.
+const countTime = 10 * time.Minute
+
+func newCountQuery(ctx context.Context, kind string) countQuery {
+	if deadline, ok := ctx.Deadline(); ok {
+		return countQuery{kind, time.Until(deadline)}
+	}
+	return countQuery{kind, countTime}
+}
+
+func (m countQuery) Call(s *remoteServer, self *banyan.Self) (int, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (int, error) {
+		ctx, cancel := context.WithTimeout(ctx, m.Within)
+		defer cancel()
+		return l.count(ctx)
+	})
+}
+
+type holderQuery struct{ Kind, Key string }
+
+func (m holderQuery) Call(s *remoteServer, self *banyan.Self) (banyan.Atom, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (banyan.Atom, error) { return l.holder(ctx, m.Key) })
+}
+
+// Keys is [Kind.Keys] for a kind that the node has declared. It begins behind the key after, unless that is "".
+func (r Remote) Keys(ctx context.Context, kind, prefix, after string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		err := listAll(ctx, remoteKind{r, kind}, keysQuery(prefix, after), func(p store.Position) bool { return yield(p.Name, nil) })
+		if err != nil {
+			yield("", fmt.Errorf("place: keys of %q: %w", kind, err))
+		}
+	}
+}
+
+type remoteKind struct {
+	Remote
+	name string
+}
+
+func (r remoteKind) list(ctx context.Context, q store.Query) (store.Page, error) {
+	page, err := banyan.Call(ctx, r.at, pageQuery{r.name, q})
+	return page, notStarted(err)
+}
+
+// Count is [Kind.Count] for a kind that the node has declared.
+func (r Remote) Count(ctx context.Context, kind string) (int, error) {
+	m := newCountQuery(ctx, kind)
+	n, err := banyan.Call(ctx, r.at, m, banyan.Timeout(m.Within))
+	return n, notStarted(err)
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/placehook"
+)
+
+// DialOptions says how to reach a service. An empty field is taken from the variable of the flag that it is named after,
+// such as BANYAN_NODES.
+type DialOptions struct {
+	// Nodes names some nodes of the service, such as "shop@10.0.0.1". One must be running. It names the others.
+	Nodes []string
+	// CookieFile has the cluster's secret. The default is ~/.erlang.cookie.
+	CookieFile string
+	// CookieGroup allows that file to be readable by its group.
+	CookieGroup bool
+	// TLS is the file of certificates, if the service has one.
+	TLS string
+	// EPMDPort is the port of the nodes' port mappers. The default is 4369.
+	EPMDPort int
+}
+
+// Client calls the entities and singletons of a service from a program that is not one of its nodes.
+type Client struct{ node *banyan.Node }
+
+// Dial connects to a service. The client has no database, no directory and no open port. It fails over between the
+// nodes, and its calls have the same guarantees as theirs.
+//
+//	c, err := service.Dial(ctx, service.DialOptions{Nodes: []string{"shop@10.0.0.1", "shop@10.0.0.2"}})
+//	if err != nil {
+//		return err
+//	}
+//	defer c.Close()
+//	left, err := banyan.Call(c.Context(ctx), wallets.Of("ann"), Charge{100}, place.Once(id))
+//
+// The program imports the declarations and messages of the service. It can call, cast, delete, peek, list, query
+// indexes and watch, but not post. It has the cookie, and so the same rights as a node. ctx limits only the dial.
+func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("service: dial: %w", err)
+		}
+	}()
+	if err := o.readEnvironment(); err != nil {
+		return nil, err
+	}
+	var members []banyan.Atom
+	for _, name := range o.Nodes {
+		if i := strings.IndexByte(name, '@'); i <= 0 || i == len(name)-1 {
+			return nil, fmt.Errorf("invalid node name %q: want name@host", name)
+		}
+		members = append(members, banyan.Atom(name))
+	}
+	if len(members) == 0 {
+		return nil, errors.New("no node is named: set DialOptions.Nodes or BANYAN_NODES")
+	}
+	host := "127.0.0.1"
+	links := dist.Config{CookieFile: o.CookieFile, CookieGroup: o.CookieGroup, NoListen: true,
+		Names: &dist.EPMD{Port: o.EPMDPort}}
+	if o.TLS != "" {
+		links.TLS = &dist.TLS{OptFile: o.TLS}
+		own, err := links.TLS.Host()
+		if err != nil {
+			return nil, err
+		}
+		host = cmp.Or(own, host)
+	}
+	name := fmt.Sprintf("client_%s@%s", strings.ToLower(rand.Text()[:12]), host)
+	node, err := banyan.Start(name, banyan.WithTransport(dist.New(links)), banyan.WithLogger(slog.Default()))
+	if err != nil {
+		return nil, err
+	}
+	c = &Client{node}
+	if err := placehook.Dial(ctx, node, members); err != nil {
+		return nil, errors.Join(err, c.Close())
+	}
+	return c, nil
+}
+
+func (o *DialOptions) readEnvironment() (err error) {
+	if len(o.Nodes) == 0 {
+		o.Nodes = strings.FieldsFunc(os.Getenv(variable("nodes")), func(r rune) bool { return r == ',' || r == ' ' })
+	}
+	o.CookieFile, o.TLS = cmp.Or(o.CookieFile, os.Getenv(variable("cookie-file"))), cmp.Or(o.TLS, os.Getenv(variable("tls")))
+	if text := os.Getenv(variable("cookie-group")); text != "" && !o.CookieGroup {
+		if o.CookieGroup, err = strconv.ParseBool(text); err != nil {
+			return fmt.Errorf("%s=%s: want true or false", variable("cookie-group"), text)
+		}
+	}
+	if text := os.Getenv(variable("epmd")); text != "" && o.EPMDPort == 0 {
+		if o.EPMDPort, err = strconv.Atoi(text); err != nil {
+			return fmt.Errorf("%s=%s: want a port", variable("epmd"), text)
+		}
+	}
+	return nil
+}
+
+// Context returns ctx for calls through the client. It suits http.Server.BaseContext.
+func (c *Client) Context(ctx context.Context) context.Context { return c.node.Context(ctx) }
+
+// Close ends the client's connections. Calls and watches that are in progress fail.
+func (c *Client) Close() error { return c.node.Stop(context.Background()) }

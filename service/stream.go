@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"net/http"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
+)
+
+// Stream serves a sequence of states as server-sent events, which a page reads with EventSource. Each event has a state
+// as JSON. The sequence is read in another goroutine, and must end when the context of the request is done:
+//
+//	service.Stream(w, r, wallets.Watch(r.Context(), key))
+//
+// The id of an event is a hash of its data, so a browser that reconnects, to any node, gets the current state unless it
+// has that already. A state that equals the last one is not sent. An idle stream has a comment every 15 seconds.
+//
+// If the sequence fails, Stream sends an event of the type "problem" with a [Problem]. It then returns, as it does when
+// the service stops or the reader takes nothing for 10 seconds, and the browser reconnects after a second. An error
+// before the first state is an ordinary [Answer], unless it is temporary.
+//
+// Use [Events] for messages that must not be skipped when they repeat.
+func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T, error]) {
+	ctx, cancel := context.WithCancel(r.Context())
+	type next struct {
+		data []byte
+		err  error
+	}
+	states := make(chan next)
+	defer cancel()
+	go func() { // exits with the request
+		defer close(states)
+		send := func(n next) bool {
+			select {
+			case states <- n:
+				return n.err == nil
+			case <-ctx.Done():
+				return false
+			}
+		}
+		if p := guard.Call(func() { // net/http recovers only in the handler's own goroutine
+			for state, err := range sequence {
+				var data []byte
+				if err == nil {
+					if data, err = json.Marshal(state); err != nil {
+						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", errors.ErrUnsupported, err)
+					}
+				}
+				if !send(next{data, err}) {
+					return
+				}
+			}
+		}); p != nil {
+			send(next{err: fmt.Errorf("the stream panicked: %v", p.Value)})
+		}
+	}()
+
+	out := eventWriter{w: w}
+	ending, _ := ctx.Value(endingKey{}).(chan struct{})
+	last := r.Header.Get("Last-Event-ID")
+	quiet := time.NewTicker(quietTime)
+	defer quiet.Stop()
+	for ok := true; ok; {
+		select {
+		case n, more := <-states:
+			switch id := fmt.Sprintf("%.8x", sha256.Sum256(n.data)); {
+			case !more:
+				out.write("")
+				return
+			case n.err != nil:
+				out.fail(n.err)
+				return
+			case id == last:
+				ok = out.write("")
+			default:
+				ok, last = out.write("id: "+id+"\ndata: "+string(n.data)+"\n\n"), id
+			}
+		case <-quiet.C:
+			ok = out.write(":\n\n")
+		case <-ending:
+			out.write("")
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// eventWriter sends the header of a stream with its first write.
+type eventWriter struct {
+	w     http.ResponseWriter
+	begun bool
+}
+
+// write reports whether the reader is still there.
+func (e *eventWriter) write(text string) bool {
+	if !e.begun {
+		e.w.Header().Set("Content-Type", "text/event-stream")
+		e.w.Header().Set("Cache-Control", "no-store")
+		e.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+		e.begun, text = true, "retry: 1000\n\n"+text
+	}
+	out := http.NewResponseController(e.w)
+	_ = out.SetWriteDeadline(time.Now().Add(writeTime)) // not every writer has one
+	_, err := fmt.Fprint(e.w, text)
+	return err == nil && out.Flush() == nil
+}
+
+// fail reports an error. EventSource does not reconnect after any status but 200.
+func (e *eventWriter) fail(err error) {
+	if status, _ := outcome(err); !e.begun && status != http.StatusServiceUnavailable {
+		Answer(e.w, nil, err)
+		return
+	}
+	data, _ := json.Marshal(Problem{Error: err.Error()}) // text cannot fail
+	e.write("event: problem\ndata: " + string(data) + "\n\n")
+}
