@@ -37,6 +37,7 @@ var rooms = []room{
 	{"task", []string{""}, behaviours},
 	{"ets", []string{""}, "tables inside one node need the runtime and nothing else"},
 	{"pg", []string{"", "etf"}, middle},
+	{"pubsub", []string{"", "etf"}, "topics need the runtime and the term format, so that entities and services can use them"},
 	{"rpc", []string{"", "etf", "dist"}, middle},
 	{"erlio", []string{"", "etf"}, middle},
 	{"global", []string{"", "etf", "dist"}, middle},

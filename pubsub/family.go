@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pubsub
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/typereg"
+)
+
+var (
+	// ErrLagged is the last value of a subscription that has missed messages because the subscriber, or its node, fell
+	// too far behind. Subscribe again, and then reload the state that the messages describe.
+	ErrLagged = errors.New("subscriber fell behind and missed messages")
+	// ErrLimit is returned for a request that exceeds one of the limits in the package documentation.
+	ErrLimit = errors.New("limit exceeded")
+)
+
+// The limits. The package documentation and docs/pubsub.md list them.
+const (
+	maxName    = 255 // bytes in a family name, a topic or a member ID
+	maxMessage = 1 << 20
+	maxMeta    = 4 << 10
+	maxTopics  = 100_000 // with subscribers on one node
+	maxMembers = 100_000 // joined on one node
+
+	maxUnread      = 4096 // messages that a subscriber may be behind
+	maxUnreadBytes = 8 << 20
+	maxQueueBytes  = 32 << 20 // of messages that wait for one other node
+)
+
+// key identifies a topic in the cluster.
+type key struct {
+	Family string
+	Topic  string
+}
+
+// wrap names the operation and the topic in an error.
+func (k key) wrap(op string, err error) error {
+	return fmt.Errorf("pubsub: %s %s %.255q: %w", op, k.Family, k.Topic, err)
+}
+
+func checkSize(what string, size, limit int) error {
+	if size > limit {
+		return fmt.Errorf("%w: %s has %d bytes, the maximum is %d", ErrLimit, what, size, limit)
+	}
+	return nil
+}
+
+// declare checks the name of a family and makes T known to the wire format.
+func declare[T any](fn, name string) {
+	if name == "" || len(name) > maxName {
+		panic(fmt.Sprintf("pubsub: %s(%q): the name must have 1 to %d bytes", fn, name, maxName))
+	}
+	t := reflect.TypeFor[T]()
+	typereg.Imply(t)
+	if err := etf.Check(t); err != nil {
+		panic(fmt.Sprintf("pubsub: %s(%q): %v cannot be encoded: %v", fn, name, t, err))
+	}
+}
+
+func encode[T any](what string, v T, limit int) ([]byte, error) {
+	data, err := etf.Marshal(&v)
+	if err != nil {
+		return nil, fmt.Errorf("encode %s: %w", what, err)
+	}
+	return data, checkSize("the encoded "+what, len(data), limit)
+}
+
+// decode returns a value that shares no memory with data. A banyan.Ref in it is bound to node.
+func decode[T any](node *banyan.Node, data []byte) (T, error) {
+	var v, zero T
+	d := etf.Decoder{Env: node}
+	d.Reset(data, nil, etf.DefaultLimits())
+	err := d.Version()
+	if err == nil {
+		err = d.Into(&v)
+	}
+	if err != nil {
+		return zero, fmt.Errorf("decode as %v: %w", reflect.TypeFor[T](), err)
+	}
+	return v, nil
+}

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pubsub
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"sync"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Topics is a family of topics whose messages have type T. It holds no state: one value serves all nodes of a program,
+// and may be used concurrently.
+type Topics[T any] struct{ name string }
+
+// NewTopics declares a family of topics. The name identifies the family in the cluster. T and the structs in it need no
+// registration, except for the types of values in interfaces: see [banyan.RegisterType].
+//
+// It panics if the name is empty or longer than 255 bytes, or if T cannot be encoded. Call it at start-up.
+func NewTopics[T any](name string) *Topics[T] {
+	declare[T]("NewTopics", name)
+	return &Topics[T]{name}
+}
+
+// Publish sends msg to the subscribers of a topic on all connected nodes. It does not wait for subscribers or other
+// nodes, and a topic without subscribers is not an error. The caller may modify msg afterwards.
+//
+// In a handler, pass self as ctx. The message is then treated like a [banyan.Cast]: a place.Transactional entity holds
+// it until the turn commits, and discards it otherwise.
+//
+// If it returns an error, nothing was published: [ErrLimit], an encoding error, [banyan.ErrNoNode],
+// [banyan.ErrNodeStopped], or an error of banyan.Cast such as [banyan.ErrMailboxFull] if this node is overloaded.
+func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
+	k := key{f.name, topic}
+	b, err := brokerFor(ctx, k)
+	if err != nil {
+		return k.wrap("publish to", err)
+	}
+	data, err := encode("message", msg, maxMessage)
+	if err == nil {
+		err = banyan.Cast(ctx, b.ref, message{k, data})
+	}
+	if err != nil {
+		return k.wrap("publish to", err)
+	}
+	return nil
+}
+
+// Subscribe subscribes to a topic until ctx is done or the subscription is closed. It returns when all connected nodes
+// know of the subscription, so it covers every message that is published afterwards. It waits at most one second for a
+// node that does not respond, and misses what that node publishes until the node has caught up. Messages that
+// were in transit at the time of the call may be delivered too.
+//
+// It returns [ErrLimit], [banyan.ErrNoNode], [banyan.ErrNodeStopped] or the error of ctx.
+func (f *Topics[T]) Subscribe(ctx context.Context, topic string) (*Subscription[T], error) {
+	k := key{f.name, topic}
+	b, err := brokerFor(ctx, k)
+	if err != nil {
+		return nil, k.wrap("subscribe to", err)
+	}
+	c, err := b.subscribe(k)
+	if err != nil {
+		return nil, k.wrap("subscribe to", err)
+	}
+	id := c.topic.entry.ID
+	if err := b.await(ctx, func(p *peer) bool { return p.adds[id] != nil || p.inFlight[id] }); err != nil {
+		c.close()
+		return nil, k.wrap("subscribe to", err)
+	}
+	return &Subscription[T]{ctx, c, context.AfterFunc(ctx, c.close)}, nil
+}
+
+// Subscription receives the messages of one topic. It buffers them from the moment that [Topics.Subscribe] returns.
+type Subscription[T any] struct {
+	ctx    context.Context
+	cursor *cursor
+	stop   func() bool
+}
+
+// All yields the messages, and blocks while there are none. Each is a copy that the caller owns. Leaving the loop
+// closes the subscription, so All can be used once.
+//
+// The loop finishes without an error when the context of Subscribe is done or Close is called. Otherwise its last value
+// is an error: [ErrLagged], [banyan.ErrNodeStopped], or that of a message that cannot be decoded as a T.
+func (s *Subscription[T]) All() iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		defer s.Close()
+		for s.ctx.Err() == nil {
+			var msg T
+			data, err := s.cursor.read()
+			if data != nil {
+				msg, err = decode[T](s.cursor.broker.node, data)
+			}
+			if err != nil {
+				s.Close()
+				yield(msg, s.cursor.topic.entry.Key.wrap("receive from", err))
+				return
+			}
+			if data == nil || !yield(msg, nil) {
+				return
+			}
+		}
+	}
+}
+
+// Close unsubscribes and discards the buffered messages. It does not block, and may be called from any goroutine, more
+// than once.
+func (s *Subscription[T]) Close() {
+	s.stop()
+	s.cursor.close()
+}
+
+// message is a published message: a cast to the local broker, and an element of a batch.
+type message struct {
+	Key  key
+	Data []byte
+}
+
+func (m message) size() int {
+	return itemOverhead + len(m.Key.Family) + len(m.Key.Topic) + len(m.Data)
+}
+
+// Cast delivers the message on this node, and queues it for the nodes that have subscribers or may have them.
+func (m message) Cast(b *broker, _ *banyan.Self) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if t := b.topics[m.Key]; t != nil {
+		t.append(m.Data)
+	}
+	for _, p := range b.peers {
+		if !p.synced || p.topics[m.Key] > 0 {
+			p.enqueue(m)
+		}
+	}
+	return nil
+}
+
+// topic is the log of the messages that a local subscriber has yet to read. All subscribers share it, so a message is
+// stored once however many there are.
+type topic struct {
+	entry *entry
+
+	mu          sync.Mutex
+	subscribers int
+	first       uint64 // the position of log[0]
+	log         []record
+	bytes       int
+	changed     signal
+}
+
+type record struct {
+	data   []byte // nil marks a gap: another node has dropped messages
+	unread int    // subscribers that have yet to read it
+}
+
+func (t *topic) append(data []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.log = append(t.log, record{data, t.subscribers})
+	t.bytes += len(data)
+	t.trim()
+	t.changed.notify()
+}
+
+// trim removes the records that all have read, and those beyond the limits. With mu held.
+func (t *topic) trim() {
+	for len(t.log) > 0 && (t.log[0].unread == 0 || len(t.log) > maxUnread || t.bytes > maxUnreadBytes) {
+		t.bytes -= len(t.log[0].data)
+		t.log[0] = record{}
+		t.log = t.log[1:]
+		t.first++
+	}
+}
+
+// cursor is the position of one subscriber in the log of its topic.
+type cursor struct {
+	broker *broker
+	topic  *topic
+	next   uint64        // guarded by topic.mu
+	closed chan struct{} // closed with topic.mu held
+}
+
+func (b *broker) subscribe(k key) (*cursor, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t := b.topics[k]
+	if t == nil {
+		if len(b.topics) >= maxTopics {
+			return nil, fmt.Errorf("%w: this node has subscribers on %d topics", ErrLimit, maxTopics)
+		}
+		t = &topic{entry: &entry{Key: k}}
+		b.topics[k] = t
+		b.announce(t.entry)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.subscribers++
+	return &cursor{b, t, t.first + uint64(len(t.log)), make(chan struct{})}, nil
+}
+
+// read waits for the next message. It returns nil and no error once the cursor is closed.
+func (c *cursor) read() ([]byte, error) {
+	for {
+		data, changed, err := c.poll()
+		if changed == nil {
+			return data, err
+		}
+		select {
+		case <-changed:
+		case <-c.closed:
+		case <-c.broker.done:
+			if data, changed, err = c.poll(); changed != nil {
+				err = c.broker.exitError()
+			}
+			return data, err
+		}
+	}
+}
+
+// poll is read, except that it returns a channel to wait on instead of waiting.
+func (c *cursor) poll() (data []byte, changed <-chan struct{}, err error) {
+	t := c.topic
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case c.isClosed():
+		return nil, nil, nil
+	case c.next < t.first:
+		return nil, nil, fmt.Errorf("%w: more than %d messages or %d MiB were unread; subscribe again",
+			ErrLagged, maxUnread, maxUnreadBytes>>20)
+	case c.next == t.first+uint64(len(t.log)):
+		return nil, t.changed.wait(), nil
+	}
+	r := &t.log[c.next-t.first]
+	if data = r.data; data == nil {
+		return nil, nil, fmt.Errorf("%w: this node did not keep up with a publishing node; subscribe again", ErrLagged)
+	}
+	r.unread--
+	c.next++
+	t.trim()
+	return data, nil, nil
+}
+
+func (c *cursor) isClosed() bool {
+	select {
+	case <-c.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+func (c *cursor) close() {
+	b, t := c.broker, c.topic
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if c.isClosed() {
+		return
+	}
+	close(c.closed)
+	for i := int(max(c.next, t.first) - t.first); i < len(t.log); i++ {
+		t.log[i].unread--
+	}
+	t.trim()
+	if t.subscribers--; t.subscribers == 0 {
+		delete(b.topics, t.entry.Key)
+		b.withdraw(t.entry)
+	}
+}
