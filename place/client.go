@@ -40,8 +40,9 @@ type client struct {
 }
 
 type clientTarget struct {
-	d   *declaration
-	key string
+	d     *declaration
+	key   string
+	shard bool // the process of the key's shard, and not its own
 }
 
 const (
@@ -63,6 +64,7 @@ func init() {
 	placehook.Dial = dial
 	banyan.RegisterCall[pingQuery]("") // these may get fields
 	banyan.RegisterCall[resolveQuery]("")
+	banyan.RegisterCall[pidQuery[*shard]]("%banyan_pid")
 }
 
 // clientOf returns nil unless the node is a client.
@@ -173,6 +175,11 @@ func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client
 				return r, err
 			}
 		}
+		select {
+		case <-c.node.Done():
+			return r, fmt.Errorf("the client is closed: %w", banyan.ErrNodeStopped)
+		default:
+		}
 		if last == nil || ctx.Err() == nil {
 			last = fmt.Errorf("%s: %s", member, guard.ErrorText(err))
 		}
@@ -214,7 +221,7 @@ func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a ban
 	w := search{try: a, before: pauses(len(a.Tried))}
 	defer w.end()
 	ctx = w.bound(ctx)
-	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows()}
+	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows(), Shard: to.shard}
 	for tries := len(a.Tried); ; tries++ {
 		if tries > 0 && !sleep(ctx, pause(tries)) {
 			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), ErrNowhere, timeoutOf(ctx))}
@@ -250,6 +257,7 @@ func (c *client) remember(to clientTarget, pid banyan.PID) {
 type resolveQuery struct {
 	Name, Key string
 	Stamped   bool // the client may resend calls
+	Shard     bool // it asks for the key's shard instead
 }
 
 func (m resolveQuery) Call(s *remoteServer, self *banyan.Self) (banyan.PID, error) {
@@ -258,7 +266,7 @@ func (m resolveQuery) Call(s *remoteServer, self *banyan.Self) (banyan.PID, erro
 		d = k.d
 	}
 	for single := range s.p.slots {
-		if single.name == m.Name && single.resolve != nil && m.Key == "" {
+		if single.name == m.Name && single.resolve != nil && m.Key == "" && !m.Shard {
 			d = single
 		}
 	}
@@ -269,16 +277,36 @@ func (m resolveQuery) Call(s *remoteServer, self *banyan.Self) (banyan.PID, erro
 		return banyan.PID{}, fmt.Errorf("%w: the client declares it as saved in the database, and %s does not: use the same declaration",
 			errors.ErrUnsupported, s.p.node.Name())
 	}
-	answerAside(self, func(ctx context.Context) (banyan.PID, error) {
-		pid, err := d.resolve(ctx, m.Key)
-		if errors.Is(err, banyan.ErrTimeout) {
-			return pid, unavailable(err)
-		} else if err != nil { // a constructor has failed, and would on any member
-			return pid, errors.New(guard.ErrorText(err))
+	resolve := d.resolve
+	if m.Shard {
+		resolve = func(ctx context.Context, key string) (banyan.PID, error) {
+			return banyan.Call(ctx, s.p.kinds[s.p.kindNamed(m.Name)].shardOf(key), pidQuery[*shard]{})
 		}
-		return pid, nil
+	}
+	answerAside(self, func(ctx context.Context) (banyan.PID, error) {
+		pid, err := resolve(ctx, m.Key)
+		return pid, unavailable(err)
 	})
 	return banyan.PID{}, nil
+}
+
+// clientShard is the shard of a key as a client's destination. A member that forwarded a deletion could stall, and
+// deliver it after the client has repeated it.
+type clientShard struct {
+	c  *client
+	to clientTarget
+}
+
+func (s clientShard) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[*shard], error) {
+	return tryFromClient[*shard](ctx, s.c, s.to, a)
+}
+
+func (s clientShard) Resolve(ctx context.Context) (banyan.Ref[*shard], error) {
+	t, err := s.Try(ctx, banyan.Attempt{})
+	if err != nil {
+		return banyan.Ref[*shard]{}, err
+	}
+	return t.Target(), nil
 }
 
 // clientKind is the reader of a client.

@@ -63,12 +63,6 @@ func ExpireAfter(d time.Duration) Option {
 // stopped between two turns; casts that it has not handled are dropped. The constructor is not called, so Delete also
 // removes a state that cannot be read. Deleting a key that does not exist is not an error.
 func (k *Kind[S]) Delete(ctx context.Context, key string) error {
-	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
-		if _, err := ask(ctx, c, deleteQuery{Kind: k.d.name, Key: key}, leaveTime); err != nil {
-			return fmt.Errorf("place: delete %s: %w", k.entityName(key), err)
-		}
-		return nil
-	}
 	_, err := k.delete(ctx, deleteEntity{Key: key})
 	return err
 }
@@ -83,6 +77,8 @@ func (k *entityKind) delete(ctx context.Context, m deleteEntity) (deleted bool, 
 	shard, err := k.shardOn(ctx, m.Key)
 	if err == nil {
 		deleted, err = banyan.Call(ctx, shard, m)
+	} else if c := clientOf(banyan.NodeOf(ctx)); c != nil {
+		deleted, err = banyan.Call(ctx, clientShard{c, clientTarget{k.d, m.Key, true}}, m)
 	}
 	if errors.Is(err, banyan.ErrNotUnderstood) {
 		err = fmt.Errorf("its node runs an older build; finish the update first: %w", err)

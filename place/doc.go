@@ -54,6 +54,11 @@
 // its shard. [Remind], [RemindEvery] and [RemindCron] store messages for later. [Delete], [Kind.Delete] and
 // [ExpireAfter] remove an entity. docs/entities.md is the guide.
 //
+// # Find and watch
+//
+// [Kind.Peek], [Kind.Keys], [Kind.Count] and [Kind.Watch] read committed states from any node, and start no process.
+// [Index] finds keys by a value of their state. See docs/queries.md.
+//
 // # State
 //
 // With [Transactional], each message is a transaction: its replies and casts leave when its changes are durable, and

@@ -178,7 +178,7 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		if err := checkKey(e.kind.d.name, e.key); err != nil {
 			return nil, err
 		}
-		return tryFromClient[S](ctx, c, clientTarget{e.kind.d, e.key}, a)
+		return tryFromClient[S](ctx, c, clientTarget{d: e.kind.d, key: e.key}, a)
 	}
 	p, known, tries := l.p, &l.known, len(a.Tried)
 	if tries > 0 {

@@ -121,6 +121,8 @@ func (l *localKind) show(ctx context.Context, r store.Record, elements []store.E
 	}
 	if fields, ok := state.saved.(*fieldState); ok && fields.HasUnknown() {
 		e.Problem = "it has fields that this build does not know; they are not shown, and setting the state keeps them"
+	} else if ok && state.partial {
+		e.Problem = "an earlier build stored it; fields that it lacks are shown as zero, and not with the constructor's values"
 	}
 	e.Version = versionOf(e.JSON)
 	return e, &state

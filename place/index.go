@@ -54,8 +54,8 @@ const (
 // its result commits with the state. It must depend on saved fields only, and must not change them. If it panics, or
 // returns NaN or a string of more than 512 bytes, the turn fails.
 //
-// An index that is added to stored entities is built in the background. Until then its queries fail with
-// [ErrIndexIncomplete]. If you change what of returns for a state, give the index a new name.
+// The kind must be [Transactional] or [Saved]. An index that is added to stored entities is built in the background,
+// from the states that [Kind.Peek] returns. Until then its queries fail with [ErrIndexIncomplete]. If you change what of returns for a state, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
 	x.evaluate = func(state any) (string, bool) { //lint:any as in index
@@ -192,6 +192,8 @@ func (p *Placer) checkIndexes(k *entityKind) (ids []string, err error) {
 			err = fmt.Errorf("its function takes a %v, but the state is a %v", x.state, d.state)
 		case d.checkReadable() != nil:
 			err = d.checkReadable()
+		case !d.saving.gated():
+			err = errors.New("it needs place.Transactional or place.Saved, so that a turn which cannot be indexed fails")
 		case !p.store.Upgraded():
 			err = errors.New(`it needs database version 2: update all nodes without it, and run "banyan db upgrade"`)
 		}

@@ -169,6 +169,8 @@ func expand(r store.Record, elements []store.Element) (storedState, error) {
 type decodedState struct {
 	value any //lint:any of the declaration's type
 	saved savedState
+	// partial says that the stored data lacks a field of this build, to which a constructor may give a value.
+	partial bool
 }
 
 // decodeState reads stored, if that exists, into a zero value. f is nil on a client, which does not know the history of
@@ -182,7 +184,7 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 		s.saved, err = f.open(s.value, func(op func(context.Context) error) error { return op(ctx) })
 	}
 	if err == nil && stored.Exists {
-		_, err = s.saved.load(stored.Version, stored.Data)
+		s.partial, err = s.saved.load(stored.Version, stored.Data)
 	}
 	if err != nil {
 		if _, restores := s.value.(Restorer); restores && strings.Contains(err.Error(), "panic") {

@@ -52,7 +52,7 @@ func (s *shard) leave() {
 		})
 	}
 	for _, e := range s.entities {
-		if e.a != nil && e.a.purpose != forDelete {
+		if e.a != nil && e.a.purpose != forDelete && e.a.purpose != forReplace {
 			e.a.stop(time.Now().Add(saveTime))
 		}
 	}

@@ -47,7 +47,7 @@ func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S,
 	return s
 }
 
-// pidQuery is how a member finds a singleton for a client: its own reference has only a name.
+// pidQuery is how a member finds a singleton or a shard for a client: its own reference has only a name.
 type pidQuery[S any] struct{}
 
 func (pidQuery[S]) Idempotent() bool { return true }

@@ -34,6 +34,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 		if _, err := fmt.Fprint(w, text); err != nil || out.Flush() != nil {
 			return
 		}
+		_ = out.SetWriteDeadline(time.Time{}) // HTTP/2 resets an idle stream at its deadline
 		select {
 		case v, more := <-news:
 			if !more {

@@ -111,6 +111,7 @@ func (e *eventWriter) write(text string) bool {
 	out := http.NewResponseController(e.w)
 	_ = out.SetWriteDeadline(time.Now().Add(writeTime)) // not every writer has one
 	_, err := fmt.Fprint(e.w, text)
+	defer out.SetWriteDeadline(time.Time{}) // HTTP/2 resets an idle stream at its deadline
 	return err == nil && out.Flush() == nil
 }
 

@@ -109,8 +109,7 @@ func (m schedule) Call(_ *patron, self *banyan.Self) (bool, error) {
 func init() {
 	banyan.RegisterCall[visit]("%patron_visit")
 	banyan.RegisterCall[schedule]("%patron_schedule")
-	banyan.RegisterCast[fine]("%patron_fine")
-	place.RegisterReminder[fine]("%patron_overdue")
+	place.RegisterReminder[fine]("%patron_fine")
 }
 
 func (b patronBuild) visit(t *testing.T, ctx context.Context, key string, m visit) int64 {

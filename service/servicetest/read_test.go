@@ -168,6 +168,32 @@ func TestIndexIsBackfilledThroughUpdateAndRollback(t *testing.T) {
 	}, old.Kind)
 }
 
+// census queries from a handler.
+type census struct{}
+
+var censusOf patronBuild
+
+func (census) Call(_ *patron, self *banyan.Self) ([3]int, error) {
+	n, counted := censusOf.Count(self)
+	keys, listed := gather(censusOf.Keys(self, ""))
+	hits, found := gather(censusOf.city.Lookup(self, "Oslo"))
+	_, _, peeked := censusOf.Peek(self, place.Key(self))
+	return [3]int{n, len(keys), len(hits)}, errors.Join(counted, listed, found, peeked)
+}
+
+func init() { banyan.RegisterCall[census]("%patron_census") }
+
+func TestReadsWorkInAHandler(t *testing.T) {
+	b := declarePatrons(2)
+	censusOf = b
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		b.enroll(t, c.On(0), 10)
+		if got, err := banyan.Call(c.On(0), b.Of("a0"), census{}); got != [3]int{10, 10, 5} || err != nil {
+			t.Errorf("got %v, %v", got, err)
+		}
+	}, b.Kind)
+}
+
 func TestIndexFunctionThatFailsRefusesTheTurn(t *testing.T) {
 	b := declarePatrons(2)
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
@@ -190,6 +216,7 @@ func TestInvalidIndexIsRefusedAtStart(t *testing.T) {
 		for want, opts := range map[string][]place.Option{
 			"another index of that name": {place.Transactional(), place.Index("a", of), place.Index("a", of)},
 			"invalid name":               {place.Transactional(), place.Index("", of)},
+			"needs place.Transactional":  {place.SavedOnMove(), place.Index("a", of)},
 			"is not saved":               {place.Index("a", of)},
 			"but the state is":           {place.Transactional(), place.Index("a", func(*card) (int, bool) { return 0, true })},
 		} {

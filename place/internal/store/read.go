@@ -193,6 +193,8 @@ const shardsPerView = 64
 
 // readShards returns the results of read for all current shards, in no order. read may run more than once for a shard.
 func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, shardID) (T, error)) (results []T, err error) {
+	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
+	defer cancel()
 	var mu sync.Mutex
 	for todo := s.firstParts(); len(todo) > 0 && err == nil; {
 		groups := map[uint64][]Part{}
@@ -262,6 +264,8 @@ func inParallel[T any](list []T, f func(T) error) (first error) {
 
 // Count returns the number of records. It reads them all, a page at a time.
 func (s *Space) Count(ctx context.Context) (total int, err error) {
+	ctx, cancel := context.WithCancel(ctx) // as in readShards
+	defer cancel()
 	var mu sync.Mutex
 	err = inParallel(s.firstParts(), func(p Part) error {
 		n, err := s.countPart(ctx, p)
