@@ -7,7 +7,7 @@
 //	banyan db        the database: its nodes, tables and rows; backup, restore, upgrade, recovery
 //	banyan dead      list, retry and discard dead letters
 //	banyan demo      a real job on three nodes of this machine that survives kill -9
-//	banyan entity    the processes that there are for keys
+//	banyan entity    inspect, edit, export and import entities
 //	banyan events    what has happened: alarms, crashes, links
 //	banyan groups    process groups, and which nodes have their members
 //	banyan links     the links between the nodes: how fast, how busy

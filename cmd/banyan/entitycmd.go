@@ -23,17 +23,21 @@ import (
 func entityCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "entity",
-		Short: "See the processes that there are for keys: users, carts, devices",
+		Short: "Inspect, edit, export and import entities",
 		Long: `Entity is about processes of which the cluster has one for every key, as for each user or device. They are awake while somebody
 needs them. Asking about one wakes nobody.
 
 It asks a running node, over a link of its own for which it needs the cluster's cookie. Any node answers that takes part.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or has no such kind, 4 not reached or no answer in time, 5 denied, 6 some nodes are missing.`,
+Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or has no such kind or stored key, 4 not reached or no answer in time, 5 denied, 6 some nodes are missing.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return usage("entity wants ls, get, delete, prune or reshard") },
+		RunE: func(*cobra.Command, []string) error {
+			return usage("entity wants ls, get, keys, state, set, export, import, indexes, delete, prune or reshard")
+		},
 	}
 	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand(), entityReshardCommand())
+	c.AddCommand(entityKeysCommand(), entityStateCommand(), entitySetCommand(), entityExportCommand(),
+		entityImportCommand(), entityIndexesCommand())
 	return strict(c)
 }
 
@@ -175,7 +179,9 @@ func entityGetCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "get KIND/KEY", Short: "Say where the entity of a key is, how it is, and why there", Args: cobra.RangeArgs(1, 2),
 		Long: `Get says where the entity of a key is, how it is, and how the nodes compare as places for it. It wakes nobody. The kind ends at the first
-slash; where it has a slash itself, give kind and key as two arguments.`,
+slash; where it has a slash itself, give kind and key as two arguments.
+
+To print the stored state, use "banyan entity state".`,
 		Example: "  banyan entity get cart/user-42 --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			kind, key, err := entityArgs(args)

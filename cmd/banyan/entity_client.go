@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+const (
+	firstRetryDelay = 50 * time.Millisecond
+	lastRetryDelay  = time.Second
+	keysPerRequest  = 4096
+)
+
+var errInterrupted = errors.New("interrupted")
+
+// kindClient makes the requests of one command for the stored entities of a kind. It is safe for concurrent use.
+type kindClient struct {
+	kind    string
+	nodes   []banyan.Atom
+	timeout time.Duration // of one request, including its retries
+	log     *progressLog
+
+	current  atomic.Int64 // an index of nodes
+	answered atomic.Bool  // a node has replied, so a connection error is not a mistake in the flags
+}
+
+// requestFlags adds the flags of a command that uses withKind.
+func (k *connection) requestFlags(c *cobra.Command) {
+	k.flags(c, time.Minute)
+	c.PersistentFlags().Lookup("timeout").Usage = "time limit for each request, including its retries (BANYAN_TIMEOUT)"
+}
+
+// withKind is like ask, but --timeout applies to each request instead of the whole command.
+func (k *connection) withKind(c *cobra.Command, kind string, do func(context.Context, *kindClient) error) error {
+	nodes, err := k.asked()
+	if err != nil {
+		return err
+	}
+	return k.with(c.Context(), func(ctx context.Context) error {
+		client := &kindClient{kind: kind, nodes: nodes, timeout: k.timeout, log: newProgressLog(c.ErrOrStderr())}
+		client.current.Store(int64(slices.Index(nodes, reached(ctx, nodes))))
+		return do(banyan.NodeOf(ctx).Context(c.Context()), client)
+	})
+}
+
+// request runs an idempotent request. After a temporary error it retries on the next node, with exponential backoff.
+func (c *kindClient) request(parent context.Context, do func(context.Context, place.Remote) error) error {
+	ctx, cancel := context.WithTimeout(parent, c.timeout)
+	defer cancel()
+	for delay := firstRetryDelay; ; delay = min(2*delay, lastRetryDelay) {
+		i := c.current.Load()
+		node := c.nodes[i]
+		err := do(ctx, place.At(node))
+		if err == nil || errors.Is(err, place.ErrNowhere) {
+			c.answered.Store(true)
+		}
+		if err != nil && ctx.Err() == nil && c.answered.Load() && isRetryable(err) {
+			c.current.CompareAndSwap(i, (i+1)%int64(len(c.nodes)))
+			c.log.periodic(fmt.Sprintf("retrying after an error from %s: %v", node, cause(err)))
+			select {
+			case <-time.After(delay):
+				continue
+			case <-ctx.Done():
+			}
+		}
+		switch {
+		case err == nil:
+			return nil
+		case parent.Err() != nil:
+			return errInterrupted
+		case errors.Is(err, place.ErrNowhere):
+			return coded{exitUnreachable, fmt.Errorf(`kind %q is unavailable: %w (see "banyan db status" and --timeout)`,
+				c.kind, cause(err))}
+		case errors.Is(err, banyan.ErrNotUnderstood):
+			return fmt.Errorf("%s runs a build without this command: update all nodes first (%w)", node, cause(err))
+		}
+		return entityError(node, err)
+	}
+}
+
+func isRetryable(err error) bool {
+	temporary := []error{place.ErrNowhere, banyan.ErrNoConnection, banyan.ErrNoProcess, banyan.ErrDied, banyan.ErrTimeout,
+		banyan.ErrNodeStopped, banyan.ErrShutdown, banyan.ErrMailboxFull, banyan.ErrNodeBusy, banyan.ErrLinkFull}
+	return slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) })
+}
+
+// keys yields up to limit keys in order, or all if limit is 0. It reads them in batches, so the time that the caller
+// takes does not count against the timeout.
+func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for after, done := "", 0; limit == 0 || done < limit; {
+			want := keysPerRequest
+			if limit > 0 {
+				want = min(want, limit-done)
+			}
+			var batch []string
+			err := c.request(ctx, func(ctx context.Context, at place.Remote) error {
+				for key, err := range at.Keys(ctx, c.kind, prefix, after) {
+					if err != nil {
+						return cmp.Or(errors.Unwrap(err), err) // the other commands do not repeat the operation either
+					}
+					if batch, after = append(batch, key), key; len(batch) == want {
+						break
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				yield("", err)
+				return
+			}
+			for _, key := range batch {
+				if !yield(key, nil) {
+					return
+				}
+			}
+			if done += len(batch); len(batch) < want {
+				return
+			}
+		}
+	}
+}
