@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -47,7 +46,7 @@ func (m Open) Call(a *Auction, self *banyan.Self) (State, error) {
 		return a.state(), ErrOpen
 	}
 	a.Ends = time.Now().Add(m.For)
-	return a.state(), errors.Join(place.Remind(self, "close", a.Ends, Close{}), a.tell(self))
+	return a.state(), place.Remind(self, "close", a.Ends, Close{})
 }
 
 // Bid offers more than the last one.
@@ -57,7 +56,7 @@ type Bid struct {
 }
 
 // Call takes it, or says why not. The answer goes out when the bid is saved.
-func (m Bid) Call(a *Auction, self *banyan.Self) (State, error) {
+func (m Bid) Call(a *Auction, _ *banyan.Self) (State, error) {
 	switch {
 	case a.Ends.IsZero():
 		return a.state(), ErrUnknown
@@ -67,7 +66,7 @@ func (m Bid) Call(a *Auction, self *banyan.Self) (State, error) {
 		return a.state(), fmt.Errorf("bid more than %d", a.Price)
 	}
 	a.Price, a.Bidder, a.Bids = m.Amount, m.Bidder, a.Bids+1
-	return a.state(), a.tell(self)
+	return a.state(), nil
 }
 
 // Look asks how an auction stands.
@@ -91,9 +90,9 @@ func (Look) Call(a *Auction, _ *banyan.Self) (State, error) {
 type Close struct{}
 
 // Cast does it.
-func (Close) Cast(a *Auction, self *banyan.Self) error {
+func (Close) Cast(a *Auction, _ *banyan.Self) error {
 	a.Closed = true
-	return a.tell(self)
+	return nil
 }
 
 // State is how an auction stands, for those who ask and those who watch.
@@ -108,23 +107,10 @@ type State struct {
 
 func (a *Auction) state() State { return State{a.item, a.Ends, a.Closed, a.Price, a.Bidder, a.Bids} }
 
-// tell sends the state to all watchers, on all nodes. The casts leave when the turn has been committed.
-func (a *Auction) tell(self *banyan.Self) error {
-	watchers, err := watching(a.item).ResolveAll(self)
-	for _, w := range watchers {
-		_ = banyan.Cast(banyan.NoWait(self), w, News{a.state()}) // a watcher that misses it polls again soon
-	}
-	return err
-}
-
-// watching is the group of those who watch an item.
-func watching(item string) pg.Group[*Watcher] { return pg.In[*Watcher](pg.Default, "auction "+item) }
-
 func init() {
 	banyan.RegisterCall[Open]("%auction_open")
 	banyan.RegisterCall[Bid]("%auction_bid")
 	banyan.RegisterCall[Look]("%auction_look")
-	banyan.RegisterCast[News]("%auction_news")
 	place.RegisterReminder[Close]("auction_close") // stored reminders have this name, so it stays
 	banyan.RegisterError("auction_unknown", ErrUnknown)
 	banyan.RegisterError("auction_closed", ErrClosed)

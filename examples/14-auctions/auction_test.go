@@ -52,9 +52,6 @@ func TestAuctionSurvivesItsNode(t *testing.T) {
 // Who watches sees each bid, at whatever node it was made, and the end.
 func TestWatch(t *testing.T) {
 	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
-		if w := c.Do(0, routes, "POST", "/auction/vase/open?seconds=60"); w.Code != http.StatusOK {
-			t.Fatal(w.Code, w.Body)
-		}
 		ctx, leave := context.WithCancel(c.On(0))
 		out := httptest.NewRecorder()
 		ended := make(chan struct{})
@@ -62,6 +59,10 @@ func TestWatch(t *testing.T) {
 			defer close(ended)
 			routes(c.Service(0)).ServeHTTP(out, httptest.NewRequestWithContext(ctx, "GET", "/auction/vase/events", nil))
 		}()
+		c.Pass(time.Second) // no event is sent before the auction opens
+		if w := c.Do(0, routes, "POST", "/auction/vase/open?seconds=60"); w.Code != http.StatusOK {
+			t.Fatal(w.Code, w.Body)
+		}
 		c.Pass(time.Second)
 		for _, amount := range []string{"5", "7"} {
 			if w := c.Do(1, routes, "POST", "/auction/vase/bid?bidder=ann&amount="+amount); w.Code != http.StatusOK {
@@ -79,7 +80,7 @@ func TestWatch(t *testing.T) {
 			}
 		}
 		for i, want := range []string{`"price":0`, `"price":5`, `"price":7`, `"closed":true`} {
-			if len(seen) != 4 || !strings.Contains(seen[i], want) {
+			if len(seen) != 4 || !strings.Contains(seen[i], want) || !strings.Contains(seen[i], `"item":"vase"`) {
 				t.Fatalf("want %s as number %d of 4:\n%s", want, i+1, strings.Join(seen, "\n"))
 			}
 		}

@@ -35,7 +35,7 @@ var page []byte
 
 func main() { service.Main("auctions", auctions, service.HTTP(routes)) }
 
-func routes(s *service.Service) http.Handler {
+func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(page) })
 	mux.HandleFunc("POST /auction/{item}/open", func(w http.ResponseWriter, r *http.Request) {
@@ -54,8 +54,27 @@ func routes(s *service.Service) http.Handler {
 		state, err := banyan.Call(r.Context(), auctions.Of(r.PathValue("item")), Look{})
 		service.Answer(w, state, err)
 	})
-	mux.HandleFunc("GET /auction/{item}/events", func(w http.ResponseWriter, r *http.Request) { watch(s, w, r) })
+	mux.HandleFunc("GET /auction/{item}/events", watch)
 	return mux
+}
+
+// watch streams the state of an auction until the browser disconnects.
+func watch(w http.ResponseWriter, r *http.Request) {
+	item := r.PathValue("item")
+	service.Stream(w, r, func(yield func(State, error) bool) {
+		for a, err := range auctions.Watch(r.Context(), item) {
+			var s State
+			if a != nil {
+				s = a.state()
+				s.Item = item // it is not stored, and Watch does not call the constructor
+			} else if err == nil {
+				continue // the auction has not been opened yet
+			}
+			if !yield(s, err) {
+				return
+			}
+		}
+	})
 }
 
 // number is a form's value from 1 to a billion.
