@@ -56,8 +56,7 @@ func (m Paid) Cast(e *Event, self *banyan.Self) error {
 
 // Cast returns a payment that came too late.
 func (m Refund) Cast(w *Wallet, self *banyan.Self) error {
-	w.Cents += m.Cents
-	return place.Post(self, events.Of(m.Event), Unpaid(m))
+	return errors.Join(w.refund(self, m.Cents), place.Post(self, events.Of(m.Event), Unpaid(m)))
 }
 
 // Cast settles an order for which the wallet has paid nothing.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -18,19 +17,20 @@ var (
 	wallets = place.Entities("wallet", newWallet, place.Transactional(), place.Shards(64), place.Idle(5*time.Minute))
 )
 
-// Event sells numbered seats at one price. A seat is free, held or sold.
+// Event sells numbered seats at one price. A seat is free, held or sold. Its JSON is what clients see.
 type Event struct {
-	Seats     int // 0 until the event is created
-	Price     int64
-	Held      place.Map[int, int64]  // order ID by seat
-	Sold      place.Map[int, string] // wallet by seat
-	Pending   int                    // orders that are not settled, including those whose hold has expired
-	LastOrder int64
+	Seats     int                    `json:"-"` // 0 until the event is created
+	Price     int64                  `json:"-"`
+	LastOrder int64                  `json:"-"`
+	Held      place.Map[int, int64]  `json:"-"`       // order ID by seat
+	Sold      place.Map[int, string] `json:"sold"`    // wallet by seat
+	Pending   int                    `json:"pending"` // unsettled orders, including those whose hold has expired
 }
 
 // Wallet is a balance that is never negative.
 type Wallet struct {
 	Cents int64 `json:"cents"`
+	Open  bool  `json:"-"` // false before the first deposit, and after erasure
 }
 
 func newEvent(context.Context, *banyan.Self) (*Event, error)   { return &Event{}, nil }
@@ -68,8 +68,7 @@ const (
 
 // The errors of events and wallets.
 var (
-	ErrNoEvent    = errors.New("the event does not exist")
-	ErrNoSeat     = errors.New("the seat does not exist")
+	ErrNotFound   = errors.New("does not exist")
 	ErrTaken      = errors.New("the seat is taken")
 	ErrExists     = errors.New("the event exists with other values")
 	ErrWalletFull = errors.New("the balance would exceed its limit")
@@ -78,17 +77,15 @@ var (
 // These names are stored in posts and replies, so they must not change.
 func init() {
 	banyan.RegisterCall[Create]("%event_create")
-	banyan.RegisterCall[GetSales]("%event_sales")
 	banyan.RegisterCall[Buy]("%event_buy")
 	banyan.RegisterCast[Paid]("%event_paid")
 	banyan.RegisterCast[Unpaid]("%event_unpaid")
 	banyan.RegisterCast[Expire]("%event_expire")
 	banyan.RegisterCall[Deposit]("%wallet_deposit")
-	banyan.RegisterCall[GetBalance]("%wallet_balance")
+	banyan.RegisterCall[Erase]("%wallet_erase")
 	banyan.RegisterCast[Charge]("%wallet_charge")
 	banyan.RegisterCast[Refund]("%wallet_refund")
-	banyan.RegisterError("tickets_no_event", ErrNoEvent)
-	banyan.RegisterError("tickets_no_seat", ErrNoSeat)
+	banyan.RegisterError("tickets_not_found", ErrNotFound)
 	banyan.RegisterError("tickets_taken", ErrTaken)
 	banyan.RegisterError("tickets_exists", ErrExists)
 	banyan.RegisterError("tickets_wallet_full", ErrWalletFull)
@@ -115,33 +112,13 @@ func (e *Event) checkSeat(seat int) error {
 	_, sold := e.Sold.Get(seat)
 	switch {
 	case e.Seats == 0:
-		return ErrNoEvent
+		return fmt.Errorf("the event %w", ErrNotFound)
 	case seat < 0 || seat >= e.Seats:
-		return fmt.Errorf("%w: use a number from 0 to %d", ErrNoSeat, e.Seats-1)
+		return fmt.Errorf("the seat %w: use a number from 0 to %d", ErrNotFound, e.Seats-1)
 	case held || sold:
 		return ErrTaken
 	}
 	return nil
-}
-
-// Sales is what an event has sold. While Pending is 0, the wallets have paid for exactly these seats.
-type Sales struct {
-	Sold    map[int]string `json:"sold"`
-	Pending int            `json:"pending"`
-}
-
-// GetSales reads an event.
-type GetSales struct{}
-
-// ReadOnly promises that the state does not change.
-func (GetSales) ReadOnly() bool { return true }
-
-// Call returns a copy of the sold seats.
-func (GetSales) Call(e *Event, _ *banyan.Self) (Sales, error) {
-	if e.Seats == 0 {
-		return Sales{}, ErrNoEvent
-	}
-	return Sales{maps.Collect(e.Sold.All()), e.Pending}, nil
 }
 
 // Deposit adds to a balance.
@@ -153,14 +130,26 @@ func (m Deposit) Call(w *Wallet, _ *banyan.Self) (Wallet, error) {
 		return Wallet{}, fmt.Errorf("%w of %d cents", ErrWalletFull, int64(maxBalance))
 	}
 	w.Cents += m.Cents
+	w.Open = true
 	return *w, nil
 }
 
-// GetBalance reads a wallet. One that was never used has 0 cents.
-type GetBalance struct{}
+// Erase deletes a wallet.
+type Erase struct{}
 
-// ReadOnly promises that the state does not change.
-func (GetBalance) ReadOnly() bool { return true }
+// Call returns the last balance. Its payout commits together with the deletion.
+func (Erase) Call(w *Wallet, self *banyan.Self) (Wallet, error) {
+	if w.Cents == 0 {
+		return *w, place.Delete(self)
+	}
+	return *w, errors.Join(payouts.Add(self, Payout{place.Key(self), w.Cents}), place.Delete(self))
+}
 
-// Call returns the balance.
-func (GetBalance) Call(w *Wallet, _ *banyan.Self) (Wallet, error) { return *w, nil }
+// refund pays out instead if the wallet has been erased, because any change would store it again.
+func (w *Wallet) refund(self *banyan.Self, cents int64) error {
+	if !w.Open && cents > 0 {
+		return payouts.Add(self, Payout{place.Key(self), cents})
+	}
+	w.Cents += cents
+	return nil
+}

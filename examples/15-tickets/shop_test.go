@@ -50,9 +50,9 @@ func (m *fakeMailer) count() (attempts, distinct int) {
 }
 
 // shop returns the parts of the service with a fake mailer and another hold time.
-func shop(m Mailer, hold time.Duration) []any { //lint:any the arguments of service.Main
+func shop(m *fakeMailer, hold time.Duration) []any { //lint:any the arguments of service.Main
 	return append(slices.Clone(parts),
-		service.Provide(func(context.Context, *service.Service) (Mailer, error) { return m, nil }),
+		service.Provide(func(context.Context, *service.Service) (Mailer, error) { return m.Send, nil }),
 		service.Provide(func(context.Context, *service.Service) (HoldTime, error) { return HoldTime(hold), nil }))
 }
 
@@ -100,7 +100,7 @@ func TestContract(t *testing.T) {
 		play(t, c, []exchange{
 			{"PUT /events/gala?seats=10&price=30", "p", 200, ""},
 			{"GET /events/gala", "g", 200, `{"sold":{},"pending":0}`},
-			{"GET /wallets/ann", "g", 200, `{"cents":0}`},
+			{"GET /wallets/ann", "g", 404, "wallet does not exist"},
 			{"POST /wallets/ann/deposit?cents=50", "d", 200, `{"cents":50}`},
 			{"POST /wallets/ann/deposit?cents=50", "d", 200, `{"cents":50}`},
 			{"POST /wallets/ann/deposit?cents=51", "d", 422, "another message"},
@@ -122,7 +122,7 @@ func TestContract(t *testing.T) {
 		play(t, c, []exchange{
 			{"GET /events/gala", "g", 200, `{"sold":{"7":"ann"},"pending":0}`},
 			{"GET /wallets/ann", "g", 200, `{"cents":20}`},
-			{"GET /wallets/bob", "", 200, `{"cents":0}`},
+			{"GET /wallets/bob", "", 404, "wallet does not exist"},
 		})
 		if attempts, distinct := mailer.count(); attempts != 3 || distinct != 1 {
 			t.Errorf("%d attempts at a receipt with %d ids, want 3 with 1", attempts, distinct)
@@ -157,7 +157,12 @@ func TestInvalidRequests(t *testing.T) {
 			{"POST /wallets/ann/deposit?cents=1", long, 400, "invalid idempotency key"},
 			{"POST /wallets/rich/deposit?cents=1", "", 422, "limit"},
 			{"GET /wallets/" + long, "", 400, "invalid wallet"},
-			{"GET /wallets/ann", "", 200, `{"cents":0}`},
+			{"DELETE /wallets/" + long, "", 400, "invalid wallet"},
+			{"GET /events/%ff/live", "", 400, "invalid event"},
+			{"GET /events/%ff/viewers", "", 400, "invalid event"},
+			{"GET /events/none/live", "", 404, "event does not exist"},
+			{"GET /events/none/viewers", "", 404, "event does not exist"},
+			{"GET /wallets/ann", "", 404, "wallet does not exist"},
 			{"GET /events/gala", "", 200, `{"sold":{},"pending":0}`},
 		})
 	}, parts...)
@@ -178,7 +183,7 @@ func TestOnlySafeRepeatsGet503(t *testing.T) {
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(tc.method, "/", nil)
 		r.Header.Set("Idempotency-Key", tc.key)
-		handle(func(*http.Request) (int, error) { return 0, tc.err })(w, r)
+		handle(func(*request) (int, error) { return 0, tc.err })(w, r)
 		if w.Code != tc.want {
 			t.Errorf("%s with key %q and error %q: status %d, want %d", tc.method, tc.key, tc.err, w.Code, tc.want)
 		}

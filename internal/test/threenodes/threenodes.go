@@ -111,9 +111,12 @@ func (n *Nodes) Ready() {
 	}
 }
 
+// URL returns the address of a path on a node.
+func (n *Nodes) URL(i int, path string) string { return "http://" + n.addrs[i] + path }
+
 // Do sends a request to a node, once, and reads its answer; 0: there was none. It may be called from any goroutine.
 func (n *Nodes) Do(i int, method, path string, into any) (status int) {
-	r, err := http.NewRequest(method, "http://"+n.addrs[i]+path, strings.NewReader(""))
+	r, err := http.NewRequest(method, n.URL(i, path), strings.NewReader(""))
 	if err != nil {
 		n.t.Error(err)
 		return 0

@@ -153,7 +153,11 @@ func (l *load) read(ctx context.Context, wallet string) error {
 
 func (l *load) balance(ctx context.Context, wallet string) (int64, error) {
 	var w struct{ Cents int64 }
-	err := l.do(ctx, "GET /wallets/"+wallet, "").decode(&w)
+	r := l.do(ctx, "GET /wallets/"+wallet, "")
+	if r.status == http.StatusNotFound { // before its first deposit; the audit detects a wallet that was lost
+		return 0, nil
+	}
+	err := r.decode(&w)
 	return w.Cents, err
 }
 
