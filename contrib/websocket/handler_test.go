@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package websocket_test
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
+)
+
+// watchWallet sends the state of a wallet as JSON, and again after each change. It sends null while there is none.
+func watchWallet(w http.ResponseWriter, r *http.Request) {
+	conn, err := websocket.Accept(w, r, nil) // rejects pages of other origins
+	if err != nil {
+		return // Accept has written the response
+	}
+	defer conn.CloseNow()
+	ctx := conn.CloseRead(r.Context()) // done when the client disconnects
+	for wallet, err := range wallets.Watch(ctx, r.PathValue("wallet")) {
+		if err != nil {
+			_ = conn.Close(websocket.StatusTryAgainLater, "watch failed") // the client may have disconnected
+			return
+		}
+		write, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err = wsjson.Write(write, conn, wallet)
+		cancel()
+		if err != nil {
+			return
+		}
+	}
+}
