@@ -23,7 +23,8 @@ const (
 	Viewer
 	// Inspector sees what processes and tables hold, logs and profiles, too.
 	Inspector
-	// Operator ends, suspends and resumes processes, drains nodes, and moves placed processes.
+	// Operator ends, suspends and resumes processes, drains nodes, and moves placed processes. It also sees the
+	// stored state of entities, and retries and discards dead letters.
 	Operator
 )
 

@@ -16,12 +16,13 @@ import (
 // move is done by a Storage: it knows placed processes.
 const move introspect.Action = "move"
 
-// deed is what somebody wants to be done, to a process, a node or a placed process.
+// deed is what somebody wants to be done, to a process, a node, a placed process or a dead letter.
 type deed struct {
 	Do     introspect.Action
 	PID    banyan.PID
 	Node   banyan.Atom // of drain and undrain; of move: where to
 	Placed string      // the name of a placed process
+	Letter string      // the ID of a dead letter
 }
 
 // confirmation is the page between a button and what it does.
@@ -34,11 +35,15 @@ type confirmation struct {
 }
 
 // Danger tells whether something ends that does not come back by the opposite button.
-func (c confirmation) Danger() bool { return c.Do == introspect.Exit || c.Do == introspect.Kill }
+func (c confirmation) Danger() bool {
+	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard
+}
 
 // Back is the page that the button was on.
 func (c confirmation) Back() string {
 	switch {
+	case c.Letter != "":
+		return "dead-letters"
 	case c.Placed != "":
 		return "groups"
 	case c.Node != "":
@@ -65,6 +70,10 @@ func deedOf(get func(string) string) (d deed, err error) {
 		if d.Placed, d.Node = get("placed"), banyan.Atom(get("node")); d.Placed == "" {
 			return d, errNoDeed
 		}
+	case retry, discard:
+		if d.Letter = get("letter"); d.Letter == "" {
+			return d, errNoDeed
+		}
 	default:
 		return d, errNoDeed
 	}
@@ -76,6 +85,8 @@ func loadAct(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, er
 	switch {
 	case err != nil:
 		return nil, err
+	case d.Letter != "":
+		return o.confirmLetter(ctx, d)
 	case d.Placed != "":
 		return o.confirmMove(ctx, d)
 	case d.Node != "":

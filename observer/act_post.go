@@ -52,6 +52,8 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 
 func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
 	switch {
+	case d.Letter != "":
+		return o.resolveLetter(ctx, d, v)
 	case d.Do == move:
 		if o.opts.Storage == nil {
 			return errNoDeed

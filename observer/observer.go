@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -26,7 +27,7 @@ type Options struct {
 	Prefix string
 	// Through are the nodes that are asked, the first one that answers. The own one by default.
 	Through []banyan.Atom
-	// Storage shows databases and placed processes, see package introspect/storage.
+	// Storage shows databases, placed processes and entities, see package introspect/storage.
 	Storage introspect.Storage
 	// Local is what may do who comes from this machine while there are no Users: Viewer by default.
 	Local Role
@@ -61,6 +62,7 @@ type Observer struct {
 	profiles profiles
 	rankings rankings
 	view     introspect.View
+	entities entityview.Source // nil unless the Storage provides one
 }
 
 // New makes the handler for a server of one's own.
@@ -70,6 +72,7 @@ func New(node *banyan.Node, o Options) *Observer {
 		o.Title = string(node.Name())
 	}
 	v := &Observer{node: node, opts: o, view: introspect.Through(o.Through...), mux: http.NewServeMux()}
+	v.entities = entityview.Of(o.Storage)
 	v.routes()
 	return v
 }

@@ -43,6 +43,7 @@ var pages = []page{
 	{path: "processes", menu: "Processes", load: loadProcesses},
 	{path: "tables", menu: "Tables", load: loadTables},
 	{path: "database", menu: "Database", load: loadDatabase},
+	{path: "entities", menu: "Entities", load: loadEntities},
 	{path: "groups", menu: "Groups, pools, names", load: loadGroups},
 	{path: "events", menu: "Alarms and events", load: loadEvents},
 	{path: "logs", menu: "Logs", needs: Inspector, load: loadLogs},
@@ -50,6 +51,9 @@ var pages = []page{
 	{path: "process", load: loadProcess},
 	{path: "table", needs: Inspector, load: loadTable},
 	{path: "rows", needs: Inspector, load: loadRows},
+	{path: "keys", needs: Inspector, load: loadKeys},
+	{path: "entity", needs: Inspector, load: loadEntity},
+	{path: "dead-letters", needs: Inspector, load: loadDeadLetters},
 	{path: "profile", needs: Inspector, load: loadProfile},
 	{path: "act", needs: Operator, load: loadAct},
 }
@@ -89,7 +93,7 @@ func (o *Observer) routes() {
 	}
 	var menu []page
 	for _, p := range list {
-		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) {
+		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" || o.entities != nil) {
 			menu = append(menu, p)
 		}
 	}
@@ -192,6 +196,8 @@ func (p page) pause(q url.Values) time.Duration {
 		return every / 4
 	case p.path == "act", p.path == "table", p.path == "rows", q.Has("stack"):
 		return 0
+	case p.path == "keys", p.path == "entity", p.path == "entities" && q.Has("hot"): // too expensive to repeat
+		return 0
 	}
 	return every
 }
@@ -275,6 +281,8 @@ func troubleOf(err error) (t trouble, code int) {
 	switch {
 	case errors.Is(err, introspect.ErrNoProcess):
 		return trouble{What: "This process has ended", Why: "Its supervisor may have started it again: look for its name among the processes."}, http.StatusNotFound
+	case errors.Is(err, errPlaceRows):
+		return errPlaceRows, http.StatusForbidden
 	case errors.As(err, &t):
 		return t, http.StatusNotFound
 	}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
@@ -77,10 +78,19 @@ type databaseRows struct {
 	Rows              []introspect.Row
 }
 
-func loadRows(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
+// placeTables begins the names of the tables in which package place stores states, reminders and the outbox.
+const placeTables = "banyan_place"
+
+var errPlaceRows = trouble{What: "These rows need the operator role", Link: "database", Text: "See all tables",
+	Why: "The tables of package place hold the stored state of entities."}
+
+func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	v := databaseRows{Table: q.Get("table"), From: q.Get("from")}
 	if o.opts.Storage == nil {
 		return nil, trouble{What: "There is no database to see", Why: "This observer was started without Options.Storage."}
+	}
+	if who.role < Operator && strings.HasPrefix(v.Table, placeTables) {
+		return nil, errPlaceRows
 	}
 	var err error
 	if v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.view.Via(), v.Table, v.From, maxRows); err != nil {

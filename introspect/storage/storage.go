@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/place"
 )
@@ -20,10 +21,13 @@ import (
 const silent = 3 * time.Second
 
 // Storage asks databases and placers. It implements introspect.Storage.
-type Storage struct{ node *banyan.Node }
+type Storage struct {
+	node *banyan.Node
+	entityProvider
+}
 
 // New is a Storage that asks from a node.
-func New(node *banyan.Node) *Storage { return &Storage{node} }
+func New(node *banyan.Node) *Storage { return &Storage{node, entityview.Provide(entitySource{node})} }
 
 var (
 	_ introspect.Storage        = (*Storage)(nil)

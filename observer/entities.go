@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package observer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"sync"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/introspect"
+)
+
+// The entity pages are the list of kinds (this file), the keys of a kind, one entity, and the dead letters. Their load
+// functions remove what the visitor's role may not see, so that HTML and JSON cannot differ. The cache is per role.
+
+// entitiesPage lists the kinds of entities.
+type entitiesPage struct {
+	Kinds []entityKind
+	// HotSkipped is set if hot keys were not measured because too many entities are running.
+	HotSkipped bool
+	// DeadLetters is counted up to maxLetters. It is negative if unknown.
+	DeadLetters int
+	Silent      []introspect.Failure
+}
+
+type entityKind struct {
+	Name       string
+	Nodes      []kindOnNode
+	Hot        []hotKey
+	Indexes    []entityview.Index
+	IndexError string
+}
+
+type kindOnNode struct {
+	Node                  banyan.Atom
+	Shards, Awake         int
+	Starts, Failed, Moves uint64
+}
+
+type hotKey struct {
+	introspect.HotEntity
+	Node banyan.Atom
+}
+
+const (
+	maxHotKeys = 5 // of each kind
+	// maxAutoHot is the number of running entities on a node above which hot keys are measured only on request. A
+	// measurement scans all processes twice.
+	maxAutoHot = 20_000
+)
+
+var errNoEntities = trouble{What: "Entities are not available",
+	Why: "Set Options.Storage to storage.New(node), from package introspect/storage."}
+
+// MoreDeadLetters reports whether the count has reached its limit.
+func (v entitiesPage) MoreDeadLetters() bool { return v.DeadLetters >= maxLetters }
+
+// via is the node that the entity pages ask.
+func (o *Observer) via() string { return string(o.view.Via()) }
+
+func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
+	s, ok := o.opts.Storage.(introspect.EntityStorage)
+	if !ok || o.entities == nil {
+		return nil, errNoEntities
+	}
+	var v entitiesPage
+	list, silent, err := s.AllEntities(ctx, o.view.Via(), 0)
+	if err == nil && who.role >= Inspector {
+		if v.HotSkipped = !q.Has("hot") && mostRunning(list) > maxAutoHot; !v.HotSkipped {
+			list, silent, err = s.AllEntities(ctx, o.view.Via(), maxHotKeys)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	v.Kinds, v.Silent = byKind(list), silent
+
+	// The rest is read from the database. A shorter timeout keeps the page useful without a quorum.
+	ctx, cancel := context.WithTimeout(ctx, introspect.Patience)
+	defer cancel()
+	var wg sync.WaitGroup
+	for i := range v.Kinds {
+		wg.Go(func() {
+			k := &v.Kinds[i]
+			var err error
+			if k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name); err == nil {
+				return
+			}
+			if k.IndexError = "The reason needs the inspector role."; who.role >= Inspector {
+				k.IndexError = reason(err)
+			}
+		})
+	}
+	letters, err := o.entities.DeadLetters(ctx, o.via(), maxLetters)
+	if v.DeadLetters = len(letters); err != nil {
+		v.DeadLetters = -1
+	}
+	wg.Wait()
+	return v, nil
+}
+
+// mostRunning returns the highest number of running entities on one node.
+func mostRunning(list []introspect.EntityKind) (most int) {
+	running := map[banyan.Atom]int{}
+	for _, k := range list {
+		running[k.Node] += k.Awake
+		most = max(most, running[k.Node])
+	}
+	return most
+}
+
+// byKind merges the statistics of all nodes, which are sorted by kind.
+func byKind(list []introspect.EntityKind) (kinds []entityKind) {
+	for _, f := range list {
+		if len(kinds) == 0 || kinds[len(kinds)-1].Name != f.Name {
+			kinds = append(kinds, entityKind{Name: f.Name})
+		}
+		k := &kinds[len(kinds)-1]
+		k.Nodes = append(k.Nodes, kindOnNode{f.Node, f.Shards, f.Awake, f.Starts, f.Failed, f.Moves})
+		for _, h := range f.Hottest {
+			k.Hot = append(k.Hot, hotKey{h, f.Node})
+		}
+		slices.SortStableFunc(k.Hot, func(a, b hotKey) int {
+			return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue))
+		})
+		k.Hot = k.Hot[:min(len(k.Hot), maxHotKeys)]
+	}
+	return kinds
+}
+
+// kindError turns the error for an unknown kind into a page with status 404.
+func kindError(kind string, err error) error {
+	if !errors.Is(err, entityview.ErrUnknownKind) {
+		return err
+	}
+	return trouble{What: "There is no such kind", Link: "entities", Text: "See all kinds",
+		Why: fmt.Sprintf("No reachable node declares the kind %.100q.", kind)}
+}
