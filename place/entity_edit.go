@@ -36,7 +36,8 @@ type StoredEntity struct {
 	Changed time.Time
 
 	Reminders []Scheduled
-	// Outbox has up to 100 of the posts and jobs that the entity has committed and that are still waiting.
+	// Outbox has up to 100 of the posts and jobs that the entity has committed and that are still waiting. Only
+	// the first 20,000 of its shard are searched.
 	Outbox []Scheduled
 }
 
@@ -163,7 +164,14 @@ func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 			return "", err
 		}
 		_, json, err := l.parse(ctx, m.Replace.JSON) // before the entity is stopped for nothing
+		needed := true
 		if err == nil {
+			if r, elements, failed := l.record(ctx, m.Replace.Key); failed == nil { // likewise; the holder decides again
+				was, old := l.show(ctx, r, elements)
+				needed, err = m.Replace.compare(l.kind.entityName(m.Replace.Key), was, old != nil && bytes.Equal(was.JSON, json))
+			}
+		}
+		if err == nil && needed {
 			_, err = banyan.Call(ctx, l.shardOf(m.Replace.Key), m.Replace, banyan.Timeout(leaveTime))
 		}
 		if errors.Is(err, banyan.ErrNotUnderstood) {
@@ -209,6 +217,19 @@ func (m replaceEntity) Call(s *shard, self *banyan.Self) (bool, error) {
 	return false, nil
 }
 
+// compare reports whether the stored state is to be replaced. equal says that it is the new one already.
+func (m replaceEntity) compare(name string, stored StoredEntity, equal bool) (needed bool, err error) {
+	switch {
+	case equal || m.Version == AnyVersion || m.Version == stored.Version:
+		return !equal, nil
+	case stored.Version == "":
+		return false, fmt.Errorf("%w: %s does not exist", ErrChanged, name)
+	case m.Version == "":
+		return false, fmt.Errorf("%w: %s exists, with version %s", ErrChanged, name, stored.Version)
+	}
+	return false, fmt.Errorf("%w: %s has version %s, not %s", ErrChanged, name, stored.Version, m.Version)
+}
+
 // replace commits a new state in place of the loaded one, while there is no process.
 func (a *activation) replace(ctx context.Context, m replaceEntity) error {
 	next, json, err := a.kind.parse(ctx, m.JSON)
@@ -216,16 +237,8 @@ func (a *activation) replace(ctx context.Context, m replaceEntity) error {
 		return err
 	}
 	was, old := a.kind.show(ctx, a.record, a.elements)
-	switch {
-	case old != nil && bytes.Equal(was.JSON, json):
-		return nil
-	case m.Version == AnyVersion || m.Version == was.Version:
-	case was.Version == "":
-		return fmt.Errorf("%w: %s does not exist", ErrChanged, a.name)
-	case m.Version == "":
-		return fmt.Errorf("%w: %s exists, with version %s", ErrChanged, a.name, was.Version)
-	default:
-		return fmt.Errorf("%w: %s has version %s, not %s", ErrChanged, a.name, was.Version, m.Version)
+	if needed, err := m.compare(a.name, was, old != nil && bytes.Equal(was.JSON, json)); err != nil || !needed {
+		return err
 	}
 	state := next
 	if _, fields := next.saved.(*fieldState); fields && old != nil { // its tracker keeps the fields of other builds

@@ -48,7 +48,7 @@ func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, erro
 
 func checkKey(kind, key string) error {
 	if key == "" || len(key) > maxKey || !utf8.ValidString(key) {
-		return fmt.Errorf("place: %s: the key %.210q is empty, no UTF-8, or longer than %d bytes", kind, key, maxKey)
+		return fmt.Errorf("place: %s: %w %.210q: use 1 to %d bytes of UTF-8", kind, ErrInvalidEntityKey, key, maxKey)
 	}
 	return nil
 }

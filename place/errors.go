@@ -29,6 +29,8 @@ var (
 	ErrKeyReused = errors.New("the idempotency key was used for another message")
 	// ErrInvalidKey is the error of a call whose key of [Once] is too long.
 	ErrInvalidKey = errors.New("invalid idempotency key")
+	// ErrInvalidEntityKey is returned for a key of an entity that is empty, is not UTF-8, or exceeds 200 bytes.
+	ErrInvalidEntityKey = errors.New("invalid key")
 	// ErrOutboxFull is the error of a post or a job while too many earlier ones are waiting. Try again later.
 	ErrOutboxFull = errors.New("the outbox is full")
 	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not declare

@@ -21,6 +21,7 @@ func init() {
 	banyan.RegisterCall[pageQuery]("")
 	banyan.RegisterCall[countQuery]("")
 	banyan.RegisterCall[holderQuery]("")
+	banyan.RegisterError("place.invalid_entity_key", ErrInvalidEntityKey)
 	banyan.RegisterError("place.index_incomplete", ErrIndexIncomplete)
 }
 

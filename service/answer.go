@@ -24,7 +24,8 @@ type Problem struct {
 
 // Answer writes what a call has given as JSON, or what it has failed with:
 //
-//	400  the idempotency key is invalid: see [Once]
+//	400  the key of the entity is invalid, or the idempotency key: see [Once]
+//	4xx  as declared with [Error]
 //	422  the process has answered with an error, the key was used for another message, or the state is too large
 //	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done.
 //	     If an outbox is full or an index is being built, the response has a Retry-After header
@@ -40,13 +41,17 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 		var maybe bool
 		status, maybe = outcome(err)
 		body = Problem{err.Error(), maybe}
-		if status == http.StatusBadRequest {
+		if status == http.StatusBadRequest && errors.Is(err, place.ErrInvalidKey) {
 			body = Problem{Error: invalidKeyText}
 		}
 		if status == http.StatusServiceUnavailable && (errors.Is(err, place.ErrOutboxFull) || errors.Is(err, place.ErrIndexIncomplete)) {
 			w.Header().Set("Retry-After", "1")
 		}
 	}
+	writeJSON(w, status, body)
+}
+
+func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JSON can have
 	var text bytes.Buffer
 	out := json.NewEncoder(&text)
 	out.SetEscapeHTML(false) // it is no page
@@ -65,12 +70,15 @@ func outcome(err error) (status int, maybe bool) {
 	_, exited := errors.AsType[*banyan.ProcessError](err) // its reason may be the fault of another message
 	_, repeatable := errors.AsType[*turn.Temporary](err)
 	mistake := errors.Is(err, banyan.ErrNotRegistered) || errors.Is(err, errors.ErrUnsupported) && !exited
+	declared, _ := errors.AsType[*statusError](err)
 	switch {
+	case !exited && declared != nil:
+		return declared.status, false
 	case errors.Is(err, banyan.ErrReplyLost):
 		return http.StatusInternalServerError, true
 	case mistake && (repeatable || errors.Is(err, banyan.ErrNotDelivered)):
 		return http.StatusInternalServerError, false
-	case !exited && errors.Is(err, place.ErrInvalidKey):
+	case !exited && (errors.Is(err, place.ErrInvalidKey) || errors.Is(err, place.ErrInvalidEntityKey)):
 		return http.StatusBadRequest, false
 	case !exited && (errors.Is(err, place.ErrKeyReused) || errors.Is(err, place.ErrStateTooLarge)):
 		return http.StatusUnprocessableEntity, false

@@ -63,10 +63,10 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 		}
 	}()
 
-	out := eventWriter{w: w}
+	out, began := eventWriter{w: w}, time.Now()
 	ending, _ := ctx.Value(endingKey{}).(chan struct{})
 	last := r.Header.Get("Last-Event-ID")
-	quiet := time.NewTicker(quietTime)
+	quiet := time.NewTicker(time.Second) // then the header is sent, if no state has come
 	defer quiet.Stop()
 	for ok := true; ok; {
 		select {
@@ -84,7 +84,11 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 				ok, last = out.write("id: "+id+"\ndata: "+string(n.data)+"\n\n"), id
 			}
 		case <-quiet.C:
-			ok = out.write(":\n\n")
+			if quiet.Reset(quietTime); time.Since(began) >= quietTime {
+				ok = out.write(":\n\n")
+			} else {
+				ok = out.write("")
+			}
 		case <-ending:
 			out.write("")
 			return

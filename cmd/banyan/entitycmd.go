@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -181,7 +182,8 @@ func entityGetCommand() *cobra.Command {
 		Long: `Get says where the entity of a key is, how it is, and how the nodes compare as places for it. It wakes nobody. The kind ends at the first
 slash; where it has a slash itself, give kind and key as two arguments.
 
-To print the stored state, use "banyan entity state".`,
+For a kind that is saved in the database, the last line has the stored state as JSON, as does "stored" with -o json.
+"banyan entity state" prints only that, in the form that "banyan entity set" reads.`,
 		Example: "  banyan entity get cart/user-42 --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			kind, key, err := entityArgs(args)
@@ -193,7 +195,8 @@ To print the stored state, use "banyan entity state".`,
 				if err != nil {
 					return entityError(node, err)
 				}
-				return printEntity(i, c.OutOrStdout(), f)
+				stored, _ := place.At(node).State(ctx, kind, key) // empty for an older build, and for a kind that is not saved
+				return printEntity(i, stored, c.OutOrStdout(), f)
 			})
 		},
 	}
@@ -228,13 +231,18 @@ type entityJSON struct {
 	Queue    int             `json:"queue"`
 	Remind   *time.Time      `json:"remind,omitempty"` // when it is reminded of something next
 	Nodes    []candidateJSON `json:"nodes"`
+
+	Version   string          `json:"version,omitempty"` // of the stored state
+	Stored    json.RawMessage `json:"stored,omitempty"`
+	LastError string          `json:"last_error,omitempty"`
 }
 
-func printEntity(i place.EntityInfo, out io.Writer, f format) error {
+func printEntity(i place.EntityInfo, stored place.StoredEntity, out io.Writer, f format) error {
 	nodes := candidateTable(place.Explanation{Name: i.Kind + "/" + i.Key, Token: i.Token, State: i.State, Nodes: i.Nodes})
 	if f.name != "table" && f.name != "wide" {
 		j := entityJSON{Kind: i.Kind, Key: i.Key, Shard: i.Shard, Node: string(i.Node), Token: fmt.Sprint(i.Token), State: i.State, PID: pidText(i.PID),
-			Started: timeJSON(i.Started), Messages: i.Messages, Queue: i.Queue, Remind: timeJSON(i.Remind), Nodes: nodes.list}
+			Started: timeJSON(i.Started), Messages: i.Messages, Queue: i.Queue, Remind: timeJSON(i.Remind), Nodes: nodes.list,
+			Version: stored.Version, Stored: stored.JSON, LastError: i.LastError}
 		return rows[entityJSON]{list: []entityJSON{j}, name: func(e entityJSON) string { return e.Node }}.print(out, f)
 	}
 	lines := []string{fmt.Sprintf("%s/%s: %s", i.Kind, i.Key, i.State)}
@@ -251,7 +259,11 @@ func printEntity(i place.EntityInfo, out io.Writer, f format) error {
 		_, _ = fmt.Fprintln(out, printable(l)) // print tells
 	}
 	_, _ = fmt.Fprintln(out) // likewise
-	return nodes.print(out, f)
+	if err := nodes.print(out, f); err != nil || stored.Version == "" {
+		return err
+	}
+	_, err := fmt.Fprintf(out, "\nstored, version %s: %s\n", stored.Version, printable(string(stored.JSON)))
+	return err
 }
 
 // timeJSON is a time, or nothing.

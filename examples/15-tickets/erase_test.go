@@ -17,16 +17,22 @@ import (
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
+type payout struct {
+	Wallet string
+	Cents  int64
+}
+
 // fakeBank pays once for each id.
 type fakeBank struct {
 	mu   sync.Mutex
-	paid map[string]Payout
+	paid map[string]payout
 }
 
 func (b *fakeBank) provide() service.Option {
 	b.reset()
 	return service.Provide(func(context.Context, *service.Service) (Bank, error) {
-		return func(_ context.Context, id string, p Payout) error {
+		return func(_ context.Context, id string, o Order) error {
+			p := payout{o.Wallet, o.Cents}
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.paid[id] = p
@@ -38,14 +44,14 @@ func (b *fakeBank) provide() service.Option {
 func (b *fakeBank) reset() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.paid = map[string]Payout{}
+	b.paid = map[string]payout{}
 }
 
 // expect returns an error unless the payouts, smallest first, are as given.
-func (b *fakeBank) expect(want ...Payout) error {
+func (b *fakeBank) expect(want ...payout) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	got := slices.SortedFunc(maps.Values(b.paid), func(p, q Payout) int { return int(p.Cents - q.Cents) })
+	got := slices.SortedFunc(maps.Values(b.paid), func(p, q payout) int { return int(p.Cents - q.Cents) })
 	if !slices.Equal(got, want) {
 		return fmt.Errorf("payouts %v, want %v", got, want)
 	}
@@ -84,7 +90,7 @@ func TestListAndErase(t *testing.T) {
 			{"DELETE /wallets/ann", "e", 200, `{"cents":50}`}, // a late repeat spares the new wallet
 			{"GET /wallets", "", 200, `["ann"]`},
 		})
-		if err := bank.expect(Payout{"ann", 50}); err != nil {
+		if err := bank.expect(payout{"ann", 50}); err != nil {
 			t.Error(err)
 		}
 	}, append(shop(&fakeMailer{}, time.Minute), bank.provide())...)
@@ -105,10 +111,10 @@ func TestEraseDuringPurchase(t *testing.T) {
 		name    string
 		hold    time.Duration
 		sales   string
-		payouts []Payout
+		payouts []payout
 	}{
-		{"sold", time.Minute, `{"sold":{"7":"ann"},"pending":0}`, []Payout{{"ann", 20}}},
-		{"refunded", 200 * time.Millisecond, `{"sold":{},"pending":0}`, []Payout{{"ann", 20}, {"ann", 30}}},
+		{"sold", time.Minute, `{"sold":{"7":"ann"},"pending":0}`, []payout{{"ann", 20}}},
+		{"refunded", 200 * time.Millisecond, `{"sold":{},"pending":0}`, []payout{{"ann", 20}, {"ann", 30}}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			bank := &fakeBank{}
@@ -148,6 +154,6 @@ func TestErasureSurvivesEveryCrash(t *testing.T) {
 		send(c, "POST /wallets/ann/deposit?cents=50", "deposit")
 		send(c, "DELETE /wallets/ann", "erase")
 	}, func(c *servicetest.Cluster) error {
-		return errors.Join(bank.expect(Payout{"ann", 50}), expect(c, "GET /wallets", "", 200, `[]`))
+		return errors.Join(bank.expect(payout{"ann", 50}), expect(c, "GET /wallets", "", 200, `[]`))
 	}, append(shop(&fakeMailer{}, time.Minute), bank.provide())...)
 }

@@ -11,14 +11,8 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-// A purchase takes one of three paths. Each arrow is a post, which commits with the turn that sends it and takes
-// effect exactly once, so no handler checks for duplicates.
-//
-//	Buy -> Charge -> Paid                        sold
-//	Buy -> Charge -> Unpaid                      the wallet cannot pay
-//	Buy -> Charge -> Paid -> Refund -> Unpaid    Expire arrived before Paid
-//
-// Only the last step of a path decrements Pending.
+// Each step of a purchase is a post, which commits with the turn that sends it and takes effect exactly once, so no
+// handler checks for duplicates. Only the last step decrements Pending. docs/money.md lists the three paths.
 
 // Call holds the seat and asks the wallet to pay.
 func (m Buy) Call(e *Event, self *banyan.Self) (Order, error) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
 )
 
 var (
@@ -45,14 +46,19 @@ type Order struct {
 	Cents  int64  `json:"cents"`
 }
 
-// Buy starts a purchase.
-type Buy struct {
-	Seat   int
-	Wallet string
-}
-
-// The posts of a purchase. Each carries the whole order, so neither side has to look it up.
+// The messages. The posts of a purchase carry the whole order, so neither side has to look it up.
 type (
+	Create struct { // puts an event on sale
+		Seats int   `json:"seats"`
+		Price int64 `json:"price"`
+	}
+	Buy struct { // starts a purchase
+		Seat   int
+		Wallet string
+	}
+	Deposit struct{ Cents int64 } // adds to a balance
+	Erase   struct{}              // deletes a wallet
+
 	Charge Order // to the wallet
 	Refund Order // to the wallet
 	Paid   Order // to the event
@@ -66,15 +72,15 @@ const (
 	maxBalance = 1000 * maxCents   // exact in a float64, and far enough below an overflow for refunds
 )
 
-// The errors of events and wallets.
+// The errors of the shop. Like the names of messages, theirs are stored in replies and posts, and must not change.
 var (
-	ErrNotFound   = errors.New("does not exist")
-	ErrTaken      = errors.New("the seat is taken")
-	ErrExists     = errors.New("the event exists with other values")
-	ErrWalletFull = errors.New("the balance would exceed its limit")
+	ErrInvalid    = service.Error("tickets_invalid", 400, "invalid")
+	ErrNotFound   = service.Error("tickets_not_found", 404, "does not exist")
+	ErrExists     = service.Error("tickets_exists", 409, "the event exists with other values")
+	ErrTaken      = service.Error("tickets_taken", 422, "the seat is taken")
+	ErrWalletFull = service.Error("tickets_wallet_full", 422, "the balance would exceed its limit")
 )
 
-// These names are stored in posts and replies, so they must not change.
 func init() {
 	banyan.RegisterCall[Create]("%event_create")
 	banyan.RegisterCall[Buy]("%event_buy")
@@ -85,16 +91,6 @@ func init() {
 	banyan.RegisterCall[Erase]("%wallet_erase")
 	banyan.RegisterCast[Charge]("%wallet_charge")
 	banyan.RegisterCast[Refund]("%wallet_refund")
-	banyan.RegisterError("tickets_not_found", ErrNotFound)
-	banyan.RegisterError("tickets_taken", ErrTaken)
-	banyan.RegisterError("tickets_exists", ErrExists)
-	banyan.RegisterError("tickets_wallet_full", ErrWalletFull)
-}
-
-// Create puts an event on sale.
-type Create struct {
-	Seats int   `json:"seats"`
-	Price int64 `json:"price"`
 }
 
 // Call accepts a repeat with the same values, which changes nothing.
@@ -121,9 +117,6 @@ func (e *Event) checkSeat(seat int) error {
 	return nil
 }
 
-// Deposit adds to a balance.
-type Deposit struct{ Cents int64 }
-
 // Call returns the new balance.
 func (m Deposit) Call(w *Wallet, _ *banyan.Self) (Wallet, error) {
 	if m.Cents > maxBalance-w.Cents {
@@ -134,21 +127,17 @@ func (m Deposit) Call(w *Wallet, _ *banyan.Self) (Wallet, error) {
 	return *w, nil
 }
 
-// Erase deletes a wallet.
-type Erase struct{}
-
 // Call returns the last balance. Its payout commits together with the deletion.
 func (Erase) Call(w *Wallet, self *banyan.Self) (Wallet, error) {
-	if w.Cents == 0 {
-		return *w, place.Delete(self)
-	}
-	return *w, errors.Join(payouts.Add(self, Payout{place.Key(self), w.Cents}), place.Delete(self))
+	last := *w
+	*w = Wallet{}
+	return last, errors.Join(w.refund(self, last.Cents), place.Delete(self))
 }
 
 // refund pays out instead if the wallet has been erased, because any change would store it again.
 func (w *Wallet) refund(self *banyan.Self, cents int64) error {
 	if !w.Open && cents > 0 {
-		return payouts.Add(self, Payout{place.Key(self), cents})
+		return payouts.Add(self, Order{Wallet: place.Key(self), Cents: cents})
 	}
 	w.Cents += cents
 	return nil

@@ -141,53 +141,31 @@ func TestInvalidRequests(t *testing.T) {
 			{"PUT /events/gala?seats=1000001&price=1", "", 400, "invalid seats"},
 			{"PUT /events/gala?seats=1&price=-1", "", 400, "invalid price"},
 			{"PUT /events/gala?seats=1", "", 400, "invalid price"},
-			{"PUT /events/" + long + "?seats=1&price=1", "", 400, "invalid event"},
+			{"PUT /events/" + long + "?seats=1&price=1", "", 400, "event: invalid key"},
 			{"GET /events/gala", "", 404, "event does not exist"},
-			{"GET /events/%ff", "", 400, "invalid event"},
+			{"GET /events/%ff", "", 400, "event: invalid key"},
 			{"POST /events/gala/seats/0/buy?wallet=ann", "", 404, "event does not exist"},
 			{"PUT /events/gala?seats=10&price=0", "", 200, ""},
 			{"POST /events/gala/seats/10/buy?wallet=ann", "k", 404, "from 0 to 9"},
 			{"POST /events/gala/seats/-1/buy?wallet=ann", "", 400, "invalid seat"},
 			{"POST /events/gala/seats/x/buy?wallet=ann", "", 400, "invalid seat"},
-			{"POST /events/gala/seats/0/buy", "", 400, "invalid wallet"},
-			{"POST /events/gala/seats/0/buy?wallet=%ff", "", 400, "invalid wallet"},
+			{"POST /events/gala/seats/0/buy", "", 400, "wallet: invalid key"},
+			{"POST /events/gala/seats/0/buy?wallet=%ff", "", 400, "wallet: invalid key"},
 			{"POST /wallets/ann/deposit?cents=-5", "", 400, "invalid cents"},
 			{"POST /wallets/ann/deposit?cents=9223372036854775807", "", 400, "invalid cents"},
 			{"POST /wallets/ann/deposit?cents=9223372036854775808", "", 400, "invalid cents"},
 			{"POST /wallets/ann/deposit?cents=1", long, 400, "invalid idempotency key"},
 			{"POST /wallets/rich/deposit?cents=1", "", 422, "limit"},
-			{"GET /wallets/" + long, "", 400, "invalid wallet"},
-			{"DELETE /wallets/" + long, "", 400, "invalid wallet"},
-			{"GET /events/%ff/live", "", 400, "invalid event"},
-			{"GET /events/%ff/viewers", "", 400, "invalid event"},
+			{"GET /wallets/" + long, "", 400, "wallet: invalid key"},
+			{"DELETE /wallets/" + long, "", 400, "wallet: invalid key"},
+			{"GET /events/%ff/live", "", 400, "event: invalid key"},
+			{"GET /events/%ff/viewers", "", 400, "event: invalid key"},
 			{"GET /events/none/live", "", 404, "event does not exist"},
 			{"GET /events/none/viewers", "", 404, "event does not exist"},
 			{"GET /wallets/ann", "", 404, "wallet does not exist"},
 			{"GET /events/gala", "", 200, `{"sold":{},"pending":0}`},
 		})
 	}, parts...)
-}
-
-func TestOnlySafeRepeatsGet503(t *testing.T) {
-	for _, tc := range []struct {
-		method, key string
-		err         error
-		want        int
-	}{
-		{"POST", "k", banyan.ErrTimeout, 503},
-		{"POST", "", banyan.ErrTimeout, 504},
-		{"POST", "", banyan.ErrNotDelivered, 503},
-		{"POST", "", place.ErrOutboxFull, 503},
-		{"PUT", "", banyan.ErrTimeout, 503},
-		{"GET", "", banyan.ErrTimeout, 503},
-	} {
-		w, r := httptest.NewRecorder(), httptest.NewRequest(tc.method, "/", nil)
-		r.Header.Set("Idempotency-Key", tc.key)
-		handle(func(*request) (int, error) { return 0, tc.err })(w, r)
-		if w.Code != tc.want {
-			t.Errorf("%s with key %q and error %q: status %d, want %d", tc.method, tc.key, tc.err, w.Code, tc.want)
-		}
-	}
 }
 
 // stall keeps a wallet busy, so that a charge has to wait.

@@ -210,7 +210,7 @@ func TestStreamSendsStatesWithIDs(t *testing.T) {
 		if w := stream(2, "/ann", id, func() {}); w.Body.String() != "retry: 1000\n\n" {
 			t.Errorf("a reader that has the state gets %q", w.Body)
 		}
-		if w := stream(2, "/", "", func() {}); w.Code != http.StatusUnprocessableEntity {
+		if w := stream(2, "/", "", func() {}); w.Code != http.StatusBadRequest {
 			t.Errorf("an invalid key: %d %q", w.Code, w.Body)
 		}
 		w = stream(0, "/ann", id, func() {

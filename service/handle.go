@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Handle returns a handler that calls f and writes its result as [Answer] does, with one difference. If a POST or PATCH
+// without an Idempotency-Key may have taken effect, the status is 504. So 503 always means that the request is safe to
+// send again.
+//
+//	mux.Handle("POST /carts/{user}", service.Handle(func(r *http.Request) (int, error) {
+//		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1}, service.Once(r))
+//	}))
+func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		value, err := f(r)
+		key, _ := idempotencyKey(r.Header)
+		if err != nil && key == "" && (r.Method == http.MethodPost || r.Method == http.MethodPatch) {
+			if status, maybe := outcome(err); status == http.StatusServiceUnavailable && maybe {
+				writeJSON(w, http.StatusGatewayTimeout, Problem{err.Error(), true})
+				return
+			}
+		}
+		Answer(w, value, err)
+	}
+}
+
+// Error declares an error for which [Answer] responds with a status from 400 to 499, also if it is wrapped. It is
+// registered under the name, as by banyan.RegisterError, so a handler on any node can return it. Call Error when the
+// program starts:
+//
+//	var ErrNoSuchSeat = service.Error("shop_no_such_seat", http.StatusNotFound, "the seat does not exist")
+func Error(name string, status int, text string) error {
+	if status < 400 || status > 499 {
+		panic(fmt.Sprintf("service.Error(%q): invalid status %d: use 400 to 499", name, status))
+	}
+	err := &statusError{status, text}
+	banyan.RegisterError(name, err)
+	return err
+}
+
+type statusError struct {
+	status int
+	text   string
+}
+
+func (e *statusError) Error() string { return e.text }
