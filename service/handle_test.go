@@ -29,7 +29,7 @@ func TestHandleGives503OnlyToSafeRepeats(t *testing.T) {
 		{"GET", "", place.ErrIndexIncomplete, 503},
 		{"GET", "", place.ErrInvalidEntityKey, 400},
 		{"POST", "", fmt.Errorf("seat 7: %w", errNoSeat), 404},
-		{"POST", "", &banyan.ProcessError{Reason: errNoSeat}, 504}, // another message may have caused that exit
+		{"POST", "", &banyan.ProcessError{Reason: errNoSeat, Delivered: true}, 504}, // another message may have caused that exit
 	} {
 		w, r := httptest.NewRecorder(), httptest.NewRequest(tc.method, "/", nil)
 		r.Header.Set("Idempotency-Key", tc.key)

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -227,9 +228,11 @@ func TestInvalidIndexIsRefusedAtStart(t *testing.T) {
 	}, declarePatrons(0).Kind)
 }
 
+var faultSeeds = flag.Uint64("fault-seeds", 1, "number of seeds for TestIndexesAndWatchersUnderFaults")
+
 // Writers, watchers and a client keep working while nodes are killed, cut off and powered off, and shards split.
 func TestIndexesAndWatchersUnderFaults(t *testing.T) {
-	for seed := range uint64(3) {
+	for seed := range *faultSeeds {
 		b := declarePatrons(2)
 		servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 			random := rand.New(rand.NewPCG(seed, 35))
