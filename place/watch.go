@@ -7,7 +7,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"runtime"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -56,10 +59,13 @@ const (
 
 	// Two reads are apart by perWatcher for each watcher, within these bounds, so that waking the watchers of a hot key
 	// leaves most of the CPU to its writers.
-	perWatcher     = 7 * time.Microsecond
+	perWatcher     = 11 * time.Microsecond
 	minWatchPause  = 2 * time.Millisecond
-	maxWatchPause  = 25 * time.Millisecond
+	maxWatchPause  = 35 * time.Millisecond
 	lastListenWait = time.Second
+
+	// wakeBatch is how many watchers are woken at a time, so that other goroutines do not queue behind all of them.
+	wakeBatch = 32
 )
 
 type watchedID struct {
@@ -83,47 +89,60 @@ type subscription struct {
 	work   sync.WaitGroup
 	joined chan struct{} // has room for one
 
+	current atomic.Pointer[version]
+
 	// Guarded by subscriptions.mu.
-	watchers int
-	// fresh is closed when a read that has yet to begin is published. New watchers wait for it.
-	fresh   chan struct{}
-	current *version
+	watchers []*watcher
+	reads    uint64 // that have begun
 }
 
 // version is a published state, or the error that ends the subscription.
 type version struct {
 	state any //lint:any of the declaration's type; nil if nothing is stored
 	err   error
-	next  chan struct{} // closed when there is a later one
+}
+
+// watcher waits on one channel of its own, and takes no lock. That keeps waking thousands of them cheap.
+type watcher struct {
+	wake     chan struct{} // has room for one
+	canceled atomic.Bool
+	after    uint64 // the reads that had begun when it joined; it gets the result of a later one
+	index    int    // in subscription.watchers
+}
+
+func (w *watcher) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
 }
 
 // watch calls yield until that returns false, or until there is an error.
 func (all *subscriptions) watch(ctx context.Context, r reader, id watchedID, yield func(*version) bool) error {
-	s, wake := all.join(r, id)
-	defer all.leave(s)
-	for {
-		select {
-		case <-wake:
-		case <-ctx.Done():
+	s, w := all.join(r, id)
+	defer all.leave(s, w)
+	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { w.canceled.Store(true); w.signal() })()
+	for last := (*version)(nil); ; {
+		if <-w.wake; w.canceled.Load() {
 			return context.Cause(ctx)
 		}
-		all.mu.Lock()
-		v := s.current
-		all.mu.Unlock()
-		if v.err != nil || !yield(v) {
-			return v.err
+		if v := s.current.Load(); v != last {
+			if last = v; v.err != nil || !yield(v) {
+				return v.err
+			}
 		}
-		wake = v.next
 	}
 }
 
-func (all *subscriptions) join(r reader, id watchedID) (*subscription, <-chan struct{}) {
+func (all *subscriptions) join(r reader, id watchedID) (*subscription, *watcher) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	s := all.keys[id]
 	if s == nil {
 		ctx, cancel := context.WithCancel(all.life)
-		s = &subscription{watchedID: id, r: r, cancel: cancel, joined: make(chan struct{}, 1), fresh: make(chan struct{})}
+		s = &subscription{watchedID: id, r: r, cancel: cancel, joined: make(chan struct{}, 1)}
 		if all.keys == nil {
 			all.keys = map[watchedID]*subscription{}
 		}
@@ -132,18 +151,21 @@ func (all *subscriptions) join(r reader, id watchedID) (*subscription, <-chan st
 		s.work.Go(func() { s.listen(ctx, changed) })
 		s.work.Go(func() { all.fail(s, all.run(ctx, s, changed)) })
 	}
-	s.watchers++
+	w := &watcher{wake: make(chan struct{}, 1), after: s.reads, index: len(s.watchers)}
+	s.watchers = append(s.watchers, w)
 	select {
 	case s.joined <- struct{}{}:
 	default:
 	}
-	return s, s.fresh
+	return s, w
 }
 
-func (all *subscriptions) leave(s *subscription) {
+func (all *subscriptions) leave(s *subscription, w *watcher) {
 	all.mu.Lock()
-	s.watchers--
-	last := s.watchers == 0
+	n := len(s.watchers) - 1
+	s.watchers[n].index, s.watchers[w.index] = w.index, s.watchers[n]
+	s.watchers = slices.Delete(s.watchers, n, n+1)
+	last := n == 0
 	if last && all.keys[s.watchedID] == s {
 		delete(all.keys, s.watchedID)
 	}
@@ -160,27 +182,21 @@ func (all *subscriptions) fail(s *subscription, err error) {
 		err = fmt.Errorf("the node is stopping: %w", banyan.ErrNotDelivered)
 	}
 	s.cancel()
+	s.current.Store(&version{err: err})
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if all.keys[s.watchedID] == s {
 		delete(all.keys, s.watchedID)
 	}
-	s.publish(&version{err: err})
-	close(s.fresh)
-}
-
-// publish is called with subscriptions.mu held. It returns without waiting for any watcher.
-func (s *subscription) publish(v *version) {
-	v.next = make(chan struct{})
-	old := s.current
-	if s.current = v; old != nil {
-		close(old.next)
+	for _, w := range s.watchers {
+		w.signal()
 	}
 }
 
 // run returns why the subscription ends.
 func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-chan struct{}) error {
 	var last *storedState
+	var due []*watcher
 	for {
 		select {
 		case <-changed:
@@ -189,8 +205,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 			return ctx.Err()
 		}
 		all.mu.Lock()
-		fresh, watchers := s.fresh, s.watchers
-		s.fresh = make(chan struct{})
+		s.reads++
 		all.mu.Unlock()
 		began := time.Now()
 		stored, err := s.read(ctx)
@@ -199,16 +214,26 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		if err == nil && differs && stored.Exists {
 			decoded, err = s.r.decode(ctx, stored)
 		}
-		all.mu.Lock()
-		if last = &stored; err != nil || differs {
-			s.publish(&version{state: decoded.value, err: err})
-		}
-		all.mu.Unlock()
-		if close(fresh); err != nil {
+		if last = &stored; err != nil {
 			return err
 		}
-		pause := min(max(time.Duration(watchers)*perWatcher, minWatchPause), maxWatchPause)
-		sleep(ctx, pause-time.Since(began))
+		if differs {
+			s.current.Store(&version{state: decoded.value})
+		}
+		due = due[:0]
+		all.mu.Lock()
+		for _, w := range s.watchers {
+			if w.after == s.reads-1 || differs && w.after < s.reads {
+				due = append(due, w)
+			}
+		}
+		all.mu.Unlock()
+		for i, w := range due {
+			if w.signal(); i%wakeBatch == wakeBatch-1 {
+				runtime.Gosched()
+			}
+		}
+		sleep(ctx, min(max(time.Duration(len(due))*perWatcher, minWatchPause), maxWatchPause)-time.Since(began))
 	}
 }
 

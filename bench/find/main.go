@@ -14,6 +14,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/pprof"
 	"slices"
 	"strings"
 	"sync"
@@ -53,9 +54,17 @@ func main() {
 	writers := flag.Int("writers", 16, "number of concurrent writers to the watched key")
 	keys := flag.Int("keys", 1_000_000, "number of keys, compared with a tenth of it; 0 skips this part")
 	observer := flag.String("observer", "", "keep the keys, and serve the observer at this `address` until interrupted")
+	profile := flag.String("cpuprofile", "", "write a CPU profile to `file`")
 	flag.Parse()
+	if *profile != "" {
+		f, err := os.Create(*profile)
+		if err := errors.Join(err, pprof.StartCPUProfile(f)); err != nil {
+			log.Fatal(err)
+		}
+		defer pprof.StopCPUProfile()
+	}
 	banyan.RegisterCall[deposit]("%deposit")
-	slog.SetLogLoggerLevel(slog.LevelError)
+	slog.SetDefault(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})))
 	var err error
 	if *watchers > 0 {
 		err = withNodes(3, nil, func(nodes []context.Context) error { return measureWatch(nodes, *watchers, *writers) })
