@@ -74,11 +74,15 @@ func clientOf(n *banyan.Node) *client {
 	return found
 }
 
-func dial(ctx context.Context, node *banyan.Node, members []banyan.Atom) error {
+func dial(ctx context.Context, names []string) error {
+	node, members := banyan.NodeOf(ctx), []banyan.Atom(nil)
+	for _, name := range names {
+		members = append(members, banyan.Atom(name))
+	}
 	c := &client{node: node, seeds: members, members: slices.Clone(members)}
 	c.caller.id = rand.Uint64()
 	rand.Shuffle(len(members), func(i, j int) { c.members[i], c.members[j] = c.members[j], c.members[i] })
-	info, err := ask(node.Context(ctx), c, pingQuery{}, memberTime)
+	info, err := ask(ctx, c, pingQuery{}, memberTime)
 	if err != nil {
 		return err
 	}

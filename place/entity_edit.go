@@ -139,7 +139,8 @@ func versionOf(json []byte) string {
 const AnyVersion = "*"
 
 // Set replaces the state of an entity if it has the given version: that of [Remote.Get], "" for a key that must not
-// exist, or [AnyVersion]. It returns the new version. It succeeds without a write if the state is the given one already.
+// exist, or [AnyVersion]. It returns the new version. It succeeds without a write if the state is the given one
+// already.
 //
 // The node that has the key checks the JSON against the state's type, stops the entity between two turns, commits the
 // state with its index rows, and logs that. Reminders, the outbox and receipts stay. The errors are [ErrInvalidState]

@@ -33,8 +33,8 @@ var (
 	ErrInvalidEntityKey = errors.New("invalid key")
 	// ErrOutboxFull is the error of a post or a job while too many earlier ones are waiting. Try again later.
 	ErrOutboxFull = errors.New("the outbox is full")
-	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not declare
-	// it has shards of the kind. Its text has the progress.
+	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not
+	// declare it has shards of the kind. Its text has the progress.
 	ErrIndexIncomplete = errors.New("the index is not complete yet")
 	// ErrChanged is returned by [Remote.Set] if the entity does not have the expected version.
 	ErrChanged = errors.New("the stored state is not the expected one")

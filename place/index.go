@@ -55,7 +55,8 @@ const (
 // returns NaN or a string of more than 512 bytes, the turn fails.
 //
 // The kind must be [Transactional] or [Saved]. An index that is added to stored entities is built in the background,
-// from the states that [Kind.Peek] returns. Until then its queries fail with [ErrIndexIncomplete]. If you change what of returns for a state, give the index a new name.
+// from the states that [Kind.Peek] returns. Until then its queries fail with [ErrIndexIncomplete]. If you change what
+// of returns for a state, give the index a new name.
 func Index[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *KeyIndex[V] {
 	x := &index{name: name, id: name + ":" + sortOf[V](), state: reflect.TypeFor[S]()}
 	x.evaluate = func(state any) (string, bool) { //lint:any as in index

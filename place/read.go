@@ -42,8 +42,8 @@ func (k *Kind[S]) Peek(ctx context.Context, key string) (state S, found bool, er
 }
 
 // Keys yields the stored keys that begin with prefix, in order. It starts no process, and reads a page at a time: a key
-// that exists throughout is seen once, and one that is created or deleted meanwhile may or may not be. An error ends the
-// sequence.
+// that exists throughout is seen once, and one that is created or deleted meanwhile may or may not be. An error ends
+// the sequence.
 func (k *Kind[S]) Keys(ctx context.Context, prefix string) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		r, err := k.reader(ctx)

@@ -119,10 +119,3 @@ func (r remoteKind) list(ctx context.Context, q store.Query) (store.Page, error)
 	page, err := banyan.Call(ctx, r.at, pageQuery{r.name, q})
 	return page, notStarted(err)
 }
-
-// Count is [Kind.Count] for a kind that the node has declared.
-func (r Remote) Count(ctx context.Context, kind string) (int, error) {
-	m := newCountQuery(ctx, kind)
-	n, err := banyan.Call(ctx, r.at, m, banyan.Timeout(m.Within))
-	return n, notStarted(err)
-}

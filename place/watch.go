@@ -18,7 +18,7 @@ import (
 
 // All watchers of a key on one node share a subscription. It has two goroutines:
 //
-//   - listen asks the node of the key's shard to answer when the key may have changed: see watch_shard.go. Every answer,
+//   - listen asks the node of the key's shard to answer when the key may have changed: see watch_shard.go. Each answer,
 //     and every failure, causes a read.
 //   - run reads the committed state from the database, and publishes it if it differs from the last.
 //

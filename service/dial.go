@@ -18,8 +18,8 @@ import (
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-// DialOptions says how to reach a service. An empty field is taken from the variable of the flag that it is named after,
-// such as BANYAN_NODES.
+// DialOptions says how to reach a service. An empty field is taken from the variable of the flag that it is named
+// after, such as BANYAN_NODES.
 type DialOptions struct {
 	// Nodes names some nodes of the service, such as "shop@10.0.0.1". One must be running. It names the others.
 	Nodes []string
@@ -57,14 +57,12 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 	if err := o.readEnvironment(); err != nil {
 		return nil, err
 	}
-	var members []banyan.Atom
 	for _, name := range o.Nodes {
 		if i := strings.IndexByte(name, '@'); i <= 0 || i == len(name)-1 {
 			return nil, fmt.Errorf("invalid node name %q: want name@host", name)
 		}
-		members = append(members, banyan.Atom(name))
 	}
-	if len(members) == 0 {
+	if len(o.Nodes) == 0 {
 		return nil, errors.New("no node is named: set DialOptions.Nodes or BANYAN_NODES")
 	}
 	host := "127.0.0.1"
@@ -84,7 +82,7 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 		return nil, err
 	}
 	c = &Client{node}
-	if err := placehook.Dial(ctx, node, members); err != nil {
+	if err := placehook.Dial(node.Context(ctx), o.Nodes); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil

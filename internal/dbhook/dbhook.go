@@ -15,7 +15,7 @@ type API[DB, Tx any] struct {
 	SeedTokens func(context.Context, DB) error
 	// Narrow declares that each range of a transaction lies in the slot of its first key.
 	Narrow func(Tx)
-	// CanSplit reports whether the database's version allows groups and shards to split, as far as the local replica knows.
+	// CanSplit reports whether the database's version allows groups and shards to split, as far as this node knows.
 	CanSplit func(DB) bool
 	// Group returns the Raft group of a slot as far as this node knows, and GroupIn as a transaction assumes it.
 	Group   func(d DB, slot int) uint64

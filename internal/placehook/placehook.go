@@ -2,12 +2,8 @@
 
 package placehook
 
-import (
-	"context"
+import "context"
 
-	"github.com/banyan-go/banyan"
-)
-
-// Dial makes a node a client of the cluster of the given members, until the node stops. It returns when one of them has
-// answered. Dial is set when package place is initialized.
-var Dial func(ctx context.Context, node *banyan.Node, members []banyan.Atom) error
+// Dial makes the node of ctx a client of the cluster of the given members, until the node stops. It returns when one of
+// them has answered. Dial is set when package place is initialized.
+var Dial func(ctx context.Context, members []string) error

@@ -73,15 +73,11 @@ func (c *Cluster) Add() int {
 // under which [Cluster.Sim] can cut it off.
 func (c *Cluster) Dial(name string) context.Context {
 	c.t.Helper()
-	var members []banyan.Atom
-	for _, member := range c.names {
-		members = append(members, banyan.Atom(member))
-	}
-	node := c.Sim.Start(name)
-	if err := placehook.Dial(c.t.Context(), node, members); err != nil {
+	ctx := c.Sim.Start(name).Context(c.t.Context())
+	if err := placehook.Dial(ctx, c.names); err != nil {
 		c.t.Fatalf("servicetest: dial: %v", err)
 	}
-	return node.Context(c.t.Context())
+	return ctx
 }
 
 // Stop drains a node and stops it gracefully, as SIGTERM does. It stays down until [Cluster.Restart] or

@@ -109,7 +109,8 @@ func (c *Core) Rest(ticks int) {
 	}
 }
 
-// PeerDown tells that a node is known to be dead before its silence shows: the groups led from there look for a leader at once.
+// PeerDown tells that a node is known to be dead before its silence shows: the groups led from there look for a leader
+// at once.
 func (c *Core) PeerDown(node uint64) {
 	if c.err != nil {
 		return

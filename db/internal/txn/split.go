@@ -19,7 +19,8 @@ import (
 // Each transaction names the level that it assumes. If the group has another one, the transaction conflicts, and the
 // outcome reports the actual level.
 
-// LevelKey is the key of a group's level. It has the form of a row whose version is the level, and is absent at level 0.
+// LevelKey is the key of a group's level. It has the form of a row whose version is the level, and is absent at level
+// 0.
 func LevelKey(group uint64) []byte { return groupKey(group, letterLevel) }
 
 // LevelOf reads the level of a group.

@@ -18,7 +18,8 @@ type Stored struct {
 	Err      error
 }
 
-// Shards returns the numbers of shards that a kind may be declared with, the current one last. That is 0 for a new kind.
+// Shards returns the numbers of shards that a kind may be declared with, the current one last. That is 0 for a new
+// kind.
 func (d *DB) Shards(ctx context.Context, kind string) (n []int, err error) {
 	if err := d.openKinds(ctx); err != nil {
 		return nil, err

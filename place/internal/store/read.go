@@ -117,8 +117,9 @@ type Page struct {
 // MaxPage limits the rows of a Page.
 const MaxPage = 8192
 
-// List returns a page of rows in order. It reads a few rows from every shard and merges them, as far as no shard can have
-// further ones in between. So a page costs the same at any number of keys, and a listing has no state but its position.
+// List returns a page of rows in order. It reads a few rows from every shard and merges them, as far as no shard can
+// have further ones in between. So a page costs the same at any number of keys, and a listing has no state but its
+// position.
 func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	q.Limit = min(max(q.Limit, 1), MaxPage)
 	each := min(q.Limit, 2*q.Limit/s.shards+8)
