@@ -23,7 +23,7 @@ import (
 // with the same stamps as a member. Members also read for it.
 //
 // Members end their connections to a node that has lost its lease. A client does not learn of that, so while it is in
-// use it pings the nodes that it is connected to, and disconnects from one that does not answer.
+// use it pings all members, and disconnects from one that does not answer.
 type client struct {
 	node     *banyan.Node
 	seeds    []banyan.Atom
@@ -140,9 +140,16 @@ func (c *client) ping(ctx context.Context) {
 		if time.Since(time.Unix(0, c.used.Load())) > pingFor {
 			continue
 		}
+		c.mu.Lock()
+		nodes := slices.Concat(c.members, c.node.Nodes())
+		c.mu.Unlock()
+		slices.Sort(nodes)
 		var pings sync.WaitGroup
-		for _, n := range c.node.Nodes() {
+		for _, n := range slices.Compact(nodes) {
 			pings.Go(func() {
+				if c.connect(ctx, n) != nil { // ahead of a failure, which may also take the port mapper
+					return
+				}
 				began := time.Now()
 				info, err := banyan.Call(ctx, At(n).at, pingQuery{}, banyan.Timeout(pingTimeout))
 				if err == nil {
@@ -226,18 +233,20 @@ func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a ban
 	defer w.end()
 	ctx = w.bound(ctx)
 	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows(), Shard: to.shard}
+	why := ErrNowhere
 	for tries := len(a.Tried); ; tries++ {
 		if tries > 0 && !sleep(ctx, pause(tries)) {
-			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), ErrNowhere, timeoutOf(ctx))}
+			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), why, timeoutOf(ctx))}
 		}
 		pid, err := ask(ctx, c, m, memberTime)
 		if err != nil {
 			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), banyan.ErrNotDelivered, err)}
 		}
-		if c.connect(ctx, pid.Node) == nil {
+		if err = c.connect(ctx, pid.Node); err == nil {
 			c.remember(to, pid)
 			return trialOf[S](c.node, pid)
 		}
+		why = unavailableError("its node cannot be reached: " + guard.ErrorText(err))
 	}
 }
 

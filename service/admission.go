@@ -19,8 +19,8 @@ import (
 const (
 	// minAdmitted requests are always admitted, and need no measurements.
 	minAdmitted = 8
-	// A delay above maxDelay halves the limit, and one below half of that raises it by an eighth. A lease survives about
-	// a second, which four such delays in a row must not add up to.
+	// A delay above maxDelay halves the limit, and one below half of that raises it by an eighth. A lease survives
+	// about a second, which four such delays in a row must not add up to.
 	maxDelay      = 100 * time.Millisecond
 	probeInterval = 10 * time.Millisecond
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
@@ -82,10 +83,28 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 		return nil, err
 	}
 	c = &Client{node}
-	if err := placehook.Dial(node.Context(ctx), o.Nodes); err != nil {
+	if err = checkAdmission(ctx, node, o.Nodes); err == nil {
+		err = placehook.Dial(node.Context(ctx), o.Nodes)
+	}
+	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
+}
+
+// checkAdmission returns the error of a refusal that waiting does not cure, unless another node accepts the connection.
+func checkAdmission(ctx context.Context, node *banyan.Node, members []string) (refused error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, member := range members {
+		switch err := node.Connect(ctx, banyan.Atom(member)); {
+		case err == nil:
+			return nil
+		case errors.Is(err, dist.ErrCookie), errors.Is(err, dist.ErrTLS):
+			refused = fmt.Errorf("use the cookie and the certificates of the service: %w", err)
+		}
+	}
+	return refused
 }
 
 func (o *DialOptions) readEnvironment() (err error) {

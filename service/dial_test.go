@@ -75,13 +75,11 @@ func TestDial(t *testing.T) {
 		t.Errorf("got %v, %v", g, err)
 	}
 
-	short, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
 	for want, o := range map[string]DialOptions{
 		"cookie":         {Nodes: []string{"books@127.0.0.1"}, CookieFile: wrong},
 		"want name@host": {Nodes: []string{"books"}},
 	} {
-		if _, err := Dial(short, o); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Dial(ctx, o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -58,7 +58,7 @@ func TestEntityDeleteAndPrune(t *testing.T) {
 		{[]string{"delete", "tally", "absent\x1b[2J"}, 0, "deleted"},
 		{[]string{"delete", "tally"}, exitUsage, "KIND/KEY"},
 		{[]string{"delete", "other/kept"}, exitNotFound, "other"},
-		{[]string{"delete", "tally/" + strings.Repeat("x", 201)}, exitFailed, "longer"},
+		{[]string{"delete", "tally/" + strings.Repeat("x", 201)}, exitFailed, "1 to 200 bytes"},
 		{[]string{"prune", "other"}, exitNotFound, "other"},
 		{[]string{"prune", "tally"}, 0, "pruned 1"},
 		{[]string{"prune", "tally"}, 0, "pruned 0"},

@@ -79,7 +79,7 @@ func TestEntityCommands(t *testing.T) {
 		{[]string{"get", "clock/tower\x1b[2J"}, 0, "it is awake"},
 		{[]string{"get", "clock"}, exitUsage, "KIND/KEY"},
 		{[]string{"get", "watch/wall"}, exitNotFound, "watch"},
-		{[]string{"get", "clock/" + strings.Repeat("x", 201)}, exitFailed, "longer"},
+		{[]string{"get", "clock/" + strings.Repeat("x", 201)}, exitFailed, "1 to 200 bytes"},
 	} {
 		if out, code := ask(c.args...); code != c.code || !strings.Contains(out, c.says) || strings.Contains(out, "\x1b") {
 			t.Errorf("entity %q: %d\n%s", c.args, code, out)

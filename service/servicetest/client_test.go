@@ -83,6 +83,9 @@ func TestClientHasKeysCastsAndClearErrors(t *testing.T) {
 		if !errors.Is(err, banyan.ErrNotDelivered) || !strings.Contains(err.Error(), `declares ["patron"]`) {
 			t.Errorf("an unknown kind: %v", err)
 		}
+		if _, err := gather(declarePatrons(1).debt.Lookup(ctx, 1)); err == nil || !strings.Contains(err.Error(), "does not declare it") {
+			t.Errorf("an unknown index: %v", err)
+		}
 		if err := place.Post(ctx, b.Of("ann"), fine{1}); !errors.Is(err, errors.ErrUnsupported) {
 			t.Errorf("a post: %v", err)
 		}

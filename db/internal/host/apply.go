@@ -247,7 +247,7 @@ func (c *Core) Applied(a *Apply) {
 	r.applied = state.Applied{Index: last.GetIndex(), Term: last.GetTerm()}
 	if a.conf != nil {
 		if len(a.conf.Members) < len(r.conf.Members) {
-			r.shrankAt = c.ticks
+			r.removal = r.removal.then(c.ticks, r.applied.Index, r.conf, *a.conf)
 		}
 		r.conf = *a.conf
 		if r.paused { // a snapshot is being installed, and raft has its configuration already, which is newer: these changes are in it

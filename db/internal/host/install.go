@@ -166,6 +166,9 @@ func (c *Core) installed(r *replica, it *item, in *incoming, at raftlog.Mark) {
 		it.write.Hard = &h
 	}
 	it.then = func() {
+		if r.ending { // nobody may take it for a replica again
+			return
+		}
 		r.paused = false
 		c.answerReads(r)
 		c.touch(r)

@@ -24,10 +24,6 @@ func (c *Core) Receive(f *Frame) bool {
 	return true
 }
 
-// goneTicks is how long a removed replica is left in place. Members that do not know yet that the removal is committed
-// need its vote. A group that still has a leader after two election timeouts has spread the news to a quorum.
-const goneTicks = 22
-
 func (c *Core) receive(node uint64, m *Message) {
 	switch m.Kind {
 	case KindPong:
@@ -55,7 +51,7 @@ func (c *Core) receive(node uint64, m *Message) {
 	}
 	r.contacts[m.From] = node
 	if _, ok := r.conf.Member(m.From); !ok && m.From < r.conf.Next {
-		if r.lead != 0 && c.ticks-r.shrankAt >= goneTicks {
+		if r.lead != 0 && r.removal.known(c.ticks) {
 			c.reply(node, m, KindGone) // ids are never used twice: it was removed
 		}
 		return
@@ -202,6 +198,8 @@ func (c *Core) receiveRaft(r *replica, m *Message) {
 				r.idle = 0
 			}
 		}
+	case pb.MsgHeartbeatResp:
+		c.confirmRemoval(r, rm.GetFrom())
 	case pb.MsgVote:
 		if r.rn.BasicStatus().GetVote() == rm.GetFrom() {
 			r.elapsed = 0

@@ -47,7 +47,7 @@ type replica struct {
 	quiet            bool
 	idle             int // ticks without work
 	contacts         map[uint64]uint64
-	shrankAt         uint64 // the tick at which it last applied the removal of a member
+	removal          *removal // the last one, until the leader has confirmed it
 
 	waiters  map[uint64]func(Result) // proposals, by number
 	proposed []proposal              // not handed to raft yet

@@ -29,7 +29,7 @@ func (c *Core) Tick() {
 
 func (c *Core) tick(r *replica) {
 	if r.leading {
-		if c.hushes(r) {
+		if c.confirmRemoval(r, r.id); c.hushes(r) { // it may be the only voter
 			return // a heartbeat behind it would wake all whom it sends to sleep
 		}
 		_ = c.safely(func() error { r.rn.Tick(); return nil }) // the host has the error

@@ -57,11 +57,12 @@ var edits = []edit{
 		}
 	}
 	if c.flushing ||`},
-	{"host/maintain.go", `	limit := r.durable // R2
+	{"host/maintain.go", `	c.cutTo(r, min(to, r.durable)) // R2
 `, `	limit := r.durable
 	if isPlanted("CutTooFar") {
 		limit = r.applied.Index
 	}
+	c.cutTo(r, min(to, limit))
 `},
 	{"host/install.go", `	it.write.Installed = &at
 `, `	if !isPlanted("SnapshotKeepsLog") {
@@ -78,7 +79,7 @@ var edits = []edit{
 	{"host/core.go", `	if at.Index < log.Start().Index || at.Index > log.Last().Index {`, `	if at.Index < log.Start().Index || at.Index > log.Last().Index || isPlanted("KeepNote") {`},
 	{"host/receive.go", `m.ToStore != c.cfg.Log.ID() {`, `m.ToStore != c.cfg.Log.ID() && !isPlanted("TrustIdentity") {`},
 	{"host/receive.go", `m.Kind != KindChunk || m.ToStore == 0 {`, `m.Kind != KindChunk || m.ToStore == 0 && !isPlanted("TrustIdentity") {`},
-	{"host/tick.go", `	if p.up && p.origin != f.Origin {
+	{"host/peer.go", `	if p.up && p.origin != f.Origin {
 `, `	if p.up && p.origin != f.Origin && !isPlanted("HearTwins") {
 `},
 	{"host/apply.go", `	a.results = changes
