@@ -48,7 +48,7 @@ func (m *member) tend(ctx context.Context) {
 	defer t.Stop()
 	leads, lost := map[uint64]*leadership{}, strays{}
 	var awake <-chan struct{} // nil unless it rests
-	stalled := false
+	stalled, began := false, time.Now()
 	for n := 0; ; n++ {
 		select {
 		case <-t.C:
@@ -67,6 +67,9 @@ func (m *member) tend(ctx context.Context) {
 			homes := m.place(r, leads, lost)
 			k.look(r.rows, homes)
 			b.look(r.rows)
+			if r.modern && time.Since(began) > selfCheckAfter {
+				_ = m.caughtUp() // it remembers a success, so readiness does not depend on when the first probe comes
+			}
 			if now := time.Now(); !now.Before(nextUpgrade) {
 				nextUpgrade = now.Add(upgradeEvery)
 				m.upgrade(r.rows)
@@ -81,6 +84,9 @@ func (m *member) tend(ctx context.Context) {
 		t.Reset(every - time.Duration(time.Now().UnixNano())%every) // in step with the lease's heartbeats
 	}
 }
+
+// selfCheckAfter is when a node that has started knows the others well enough to judge its own replicas.
+const selfCheckAfter = 2 * time.Second
 
 // leadership is of a group that is led here.
 type leadership struct {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -205,6 +206,8 @@ func TestLargeTurnIsAtomic(t *testing.T) {
 		edit(t, c, 2, ledgers, func(s *ledger) { s.Orders.Set("first", purchase{}) })
 		c.Sim.Delay("n2@sim", "n0@sim", 5*time.Millisecond, 5*time.Millisecond)
 		c.Sim.Delay("n2@sim", "n1@sim", 5*time.Millisecond, 5*time.Millisecond)
+		sent := func() uint64 { return c.Sim.Node("n2@sim").Transport().(*dist.Transport).Stats().BytesOut }
+		before := sent()
 		var work sync.WaitGroup
 		work.Go(func() {
 			if err := turnOf(c.On(0), ledgers.Of("ann"), func(s *ledger, _ *banyan.Self) error {
@@ -217,7 +220,7 @@ func TestLargeTurnIsAtomic(t *testing.T) {
 				t.Error("the turn was acknowledged before the kill")
 			}
 		})
-		for mapRows(t, c) < 10 {
+		for sent()-before < 2<<20 { // a fifth of the rows, to two followers
 			c.Pass(5 * time.Millisecond)
 		}
 		c.Kill(2)

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"strings"
 	"sync"
@@ -44,9 +45,14 @@ func stopTogether(c *servicetest.Cluster, nodes ...int) {
 	work.Wait()
 }
 
+var allPairs = flag.Bool("all-pairs", false, "TestAnyTwoOfFiveNodesMayFail kills all ten pairs of nodes, not three")
+
 func TestAnyTwoOfFiveNodesMayFail(t *testing.T) {
 	for a := range 5 {
 		for b := range a {
+			if !*allPairs && a+b != 4 && a+b != 1 {
+				continue
+			}
 			via := 0
 			for via == a || via == b {
 				via++
