@@ -179,6 +179,7 @@ func (p *Self) declareDead(reason error) {
 		p.exit = reason
 	}
 	own := p.ownExit
+	killedInStart := p.killed && p.starting.Load() != nil // a start timeout writes its own record
 	rel := p.ext
 	p.ext = nil
 	outer := p.outer
@@ -216,7 +217,7 @@ func (p *Self) declareDead(reason error) {
 			n.names.release(name, p)
 		}
 	}
-	if mine && (p.stopped || own) && Abnormal(reason) && !isAnswer(reason) { // not for one that a link's end or a kill took along
+	if mine && !killedInStart && (p.stopped || own) && Abnormal(reason) && !isAnswer(reason) { // not for one that a link's end or a kill took along
 		p.reportCrash(rel, reason)
 	}
 	if rel != nil && rel.gate != nil {

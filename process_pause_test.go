@@ -83,3 +83,25 @@ func TestStartedInTimeLives(t *testing.T) {
 		alive(t, n, (<-spawned).PID())
 	})
 }
+
+// A constructor that fails while its start timeout is killing it is reported once.
+func TestStartFailsDuringTimeoutKill(t *testing.T) {
+	got := logged(t, func(t *testing.T, n *banyan.Node) {
+		at, resume := standing(t, "kill: begun, not yet dead")
+		fail := make(chan struct{})
+		go func() {
+			<-at
+			close(fail)
+			<-time.After(time.Second)
+			resume()
+		}()
+		start := func(context.Context, *banyan.Self) (*lab, error) { <-fail; return nil, errBoom }
+		if _, err := banyan.Spawn(n, start, banyan.StartTimeout(time.Second)); err == nil {
+			t.Error("the process started")
+		}
+		<-time.After(time.Minute)
+	})
+	if len(got) != 1 {
+		t.Errorf("got %d records, want 1: %v", len(got), got)
+	}
+}

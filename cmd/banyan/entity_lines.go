@@ -107,7 +107,7 @@ func checkJSONLines(first []byte) error {
 }
 
 var errIncompleteLine = errors.New("the object does not end on this line: the file is truncated or pretty-printed; " +
-	"convert a pretty-printed file with jq -c .")
+	"jq -c converts a pretty-printed file")
 
 // parseEntityLine uses tokens, because json.Unmarshal accepts repeated members and ignores the case of names.
 func parseEntityLine(text []byte) (key string, state []byte, _ error) {
