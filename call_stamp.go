@@ -6,11 +6,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
+	"time"
 
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // This file is the runtime's side of stamps: see package turn.
+
+func init() {
+	latency.Of = func(node any) *latency.Recorder { return &node.(*Node).latency } //lint:any see latency.Of
+}
 
 // callKey is the CallOption place.Once. callStamp is how callVia passes the stamp of an attempt to sendQuery.
 type (
@@ -45,6 +52,10 @@ func stampIn(opts []CallOption) (string, error) {
 
 // callStamped is callVia for a destination that stamps its calls.
 func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], s turn.Stamper, q Q, opts []CallOption, until int64) (r R, err error) {
+	if n.latency.Enabled() {
+		labels := latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: reflect.TypeFor[Q]().String()}
+		defer n.latency.Observe(labels, time.Now())
+	}
 	t, err := s.Stamp(ctx, q, onceIn(opts), n.sched.Time(until))
 	if err != nil {
 		return r, undeliveredOp("call", "", q, err)

@@ -15,6 +15,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -51,6 +52,7 @@ type Node struct {
 	deadLetters atomic.Uint64 // messages lost with a process, or refused from other nodes
 	lateCast    atomic.Pointer[func(PID, any)]
 	overflows   atomic.Uint64 // messages refused because a bound was reached
+	latency     latency.Recorder
 
 	goroutines group
 	atStop     []stopHook // guarded by procs.mu

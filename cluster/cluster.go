@@ -132,6 +132,7 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 	c.log, c.logs = queuedLogger(node.Logger())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.me = cfg.record()
+	c.attachDirectory()
 	c.me.name, c.me.instance, c.me.creation = node.Name(), cfg.random(), node.Creation()
 	c.me.inc = Incarnation(max(cfg.now().UnixNano(), 1)) // a machine without a battery begins in 1970, or before
 	c.core.proof = c.wantsProof()

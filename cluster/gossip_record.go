@@ -30,6 +30,7 @@ type record struct {
 	version  string
 	roles    []string
 	capacity uint32
+	port     uint16 // for connections between nodes, if it is fixed
 }
 
 const (
@@ -53,7 +54,11 @@ func (r record) encode() []byte {
 	for _, role := range r.roles {
 		b = appendText(b, role)
 	}
-	return binary.BigEndian.AppendUint32(b, r.capacity)
+	b = binary.BigEndian.AppendUint32(b, r.capacity)
+	if r.port != 0 {
+		b = binary.BigEndian.AppendUint16(b, r.port)
+	}
+	return b
 }
 
 func appendText(b []byte, s string) []byte { return append(append(b, byte(len(s))), s...) }
@@ -70,7 +75,7 @@ func decodeRecord(id gossip.ID, b []byte) (r record, err error) {
 		return r, errRecord
 	}
 	// A record may end after any field: who wrote it did not have the others yet, and they are zero. New fields are
-	// read behind capacity.
+	// read behind port.
 	b = b[fixed:]
 	text := func() (s string) {
 		ok := false
@@ -102,6 +107,9 @@ func decodeRecord(id gossip.ID, b []byte) (r record, err error) {
 		return r, errRecord
 	}
 	r.capacity = binary.BigEndian.Uint32(b)
+	if b = b[4:]; len(b) >= 2 {
+		r.port = binary.BigEndian.Uint16(b)
+	}
 	return r, nil
 }
 

@@ -133,7 +133,7 @@ func (c *Cluster) claimLoop() {
 			}
 			if again = true; !told[r.instance] && len(told) < maxLives {
 				told[r.instance] = true
-				c.log.Error("a second node of this node's name was started; it is refused", "node", string(r.name), "addr", r.addr)
+				c.log.Error("a second node of this node's name was started; it is refused", "member", string(r.name), "addr", r.addr)
 			}
 		}
 		if again {

@@ -226,7 +226,7 @@ func (m *member) placeGroup(st host.Status, home homeRow, r *roster, l *leadersh
 		log := m.node.Logger().With("group", group, "new", step.Add.ID, "promote", step.Promote, "demote", step.Demote, "remove", step.Remove)
 		switch {
 		case err == nil:
-			log.Info("db: a group's replicas change")
+			log.Debug("db: replicas of a group changed")
 		case errors.Is(err, host.ErrStopped), errors.Is(err, host.ErrNotLeader), errors.Is(err, host.ErrUnknown), errors.Is(err, host.ErrBusy), errors.Is(err, errUnmade), errors.Is(err, ErrClosed):
 			// who leads from now on works it out again
 		default:

@@ -116,3 +116,17 @@ tests:
         exp_samples:
           - { value: 1, labels: '{alertname="BanyanDeadLetters",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanPostWaiting",cluster="west"}' }
+  - name: a node that left gracefully, and an old backup
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x40' }
+      # A restart of two minutes, and later a departure for good.
+      - { series: 'banyan_db_nodes_absent{instance="a"}', values: '0 1 1 0+0x16 1+0x20' }
+      - { series: 'banyan_backup_age_seconds{instance="a"}', values: '45000+60x40' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 29m, exp_samples: [ { value: 0, labels: '{}' } ] }
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
+        eval_time: 35m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanNodeNotBack"}' }
+          - { value: 1, labels: '{alertname="BanyanBackupOld"}' }

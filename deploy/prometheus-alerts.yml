@@ -90,3 +90,18 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: a post has been waiting for {{ $value | humanizeDuration }}"
           description: "Its receiver is unavailable or keeps failing. Check \"banyan logs\" and \"banyan node ls\"."
+      - alert: BanyanNodeNotBack
+        # A node that stops gracefully is not unreachable, and service discovery drops its target.
+        expr: max without (instance, pod) (banyan_db_nodes_absent) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} nodes have left and not returned"
+          description: "\"banyan db status\" lists them. Start them, or run \"banyan db remove\" if they are gone for good."
+      - alert: BanyanBackupOld
+        # For the default -backup-every of 6h.
+        expr: min without (instance, pod) (banyan_backup_age_seconds) > 13 * 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "The newest backup is {{ $value | humanizeDuration }} old"
+          description: "Search the log for \"backup failed\"."

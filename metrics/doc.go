@@ -6,7 +6,8 @@
 //
 // or, in a registry that there is already, by [Collector]. deploy/ has a dashboard for Grafana and rules for alerts.
 //
-// Nothing is counted for it: a scrape reads the counters that processes have anyway, some milliseconds
-// for 100,000 processes. Labels are bounded: types of processes (the 50 most frequent, all others are one),
-// nodes, kinds of alarms; never a pid, a name or a key. Everything may be called from any goroutine.
+// Latency histograms are recorded from the first call of [Handler] or [Collector] on. For the rest, a scrape reads
+// counters that processes have anyway, which takes some milliseconds for 100,000 processes. Labels are bounded: types
+// of processes (the 50 most frequent), kinds, messages, routes, nodes and alarms; never a pid or a key. All functions
+// are safe for concurrent use.
 package metrics

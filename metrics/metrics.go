@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -39,6 +40,7 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 
 // Collector is for a registry of one's own.
 func Collector(node *banyan.Node, o Options) prometheus.Collector {
+	latency.Of(node).Enable()
 	return &collector{node: node, opts: o}
 }
 
@@ -86,7 +88,8 @@ var (
 	entityRuns  = desc("entity_starts_total", "Entities that were started or woken here, by kind, and those that could not be.", "kind", "how")
 	entityMoves = desc("entity_moves_total", "Parts of the keys that came from other nodes, by kind.", "kind")
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
-		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters}
+		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
+		tolerated, absentNodes, backupAge}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
@@ -116,6 +119,9 @@ type collector struct {
 // Describe lists the metrics.
 func (c *collector) Describe(out chan<- *prometheus.Desc) {
 	for _, d := range all {
+		out <- d
+	}
+	for _, d := range latencies {
 		out <- d
 	}
 }
@@ -159,6 +165,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 		ch <- h
 	}
 	c.links(out)
+	c.latencies(out)
+	c.backups(out)
 	askAll(ctx, out, c.members, c.database, c.entities, c.outbox)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}
@@ -325,6 +333,7 @@ func (c *collector) database(ctx context.Context, out sink) {
 	out.count(commits, c.commits(d.Groups))
 	out.gauge(behind, float64(most))
 	out.gauge(tolerated, float64(d.Tolerates()))
+	c.absent(ctx, out, d)
 }
 
 // knownGroups is how many groups there were at the last answer.

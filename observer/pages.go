@@ -44,6 +44,7 @@ var pages = []page{
 	{path: "tables", menu: "Tables", load: loadTables},
 	{path: "database", menu: "Database", load: loadDatabase},
 	{path: "entities", menu: "Entities", load: loadEntities},
+	{path: "latency", menu: "Latency", load: loadLatency},
 	{path: "groups", menu: "Groups, pools, names", load: loadGroups},
 	{path: "events", menu: "Alarms and events", load: loadEvents},
 	{path: "logs", menu: "Logs", needs: Inspector, load: loadLogs},
@@ -93,7 +94,7 @@ func (o *Observer) routes() {
 	}
 	var menu []page
 	for _, p := range list {
-		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" || o.entities != nil) {
+		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != "latency" || o.entities != nil) {
 			menu = append(menu, p)
 		}
 	}

@@ -23,7 +23,7 @@ var functions = template.FuncMap{
 	"clean": clean, "num": number, "rate": rate, "size": size, "wait": wait, "ago": ago, "age": age, "since": since, "recent": recent, "clock": clock, "time": timeOfDay,
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
-	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due,
+	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due, "ms": latencyText,
 }
 
 // beginning is the first part of a text that is too long for a row, as one with a stack; "" of one that is not.

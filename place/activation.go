@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
@@ -39,6 +40,7 @@ type activation struct {
 	kind   *localKind // nil unless it is an entity
 	key    string     // "" likewise
 	name   string     // for logs and errors
+	began  time.Time  // zero unless latencies are recorded
 	// onStopped is called once, on any goroutine, and must not block.
 	onStopped func()
 	// signal asks a process that has no gate to stop. Only children of trees can be without one.
@@ -170,6 +172,7 @@ func (a *activation) Ready(state any) error { //lint:any the user's state
 		if a.kind != nil {
 			a.kind.figures.starts.Add(1)
 			a.kind.figures.awake.Add(1)
+			a.tenure.p.latency.Observe(latency.Labels{Operation: latency.WakeUp, Name: a.d.name}, a.began)
 		}
 	}
 	a.mu.Unlock()

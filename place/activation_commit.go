@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -364,7 +365,11 @@ func (a *activation) advance() {
 	a.mu.Unlock()
 	if save {
 		a.tenure.p.step("before commit", a.name)
-		a.entry.SaveWith(next.Record, next.Changes, func(err error) { a.committed(next, err) })
+		began := a.tenure.p.latency.Start()
+		a.entry.SaveWith(next.Record, next.Changes, func(err error) {
+			a.tenure.p.latency.Observe(latency.Labels{Operation: latency.Commit, Name: a.d.name}, began)
+			a.committed(next, err)
+		})
 	}
 	switch {
 	case slices.ContainsFunc(ready, func(o output) bool { return o.cast != nil }):

@@ -367,7 +367,7 @@ func (r replayed) Send() {
 // temporary are the errors of a handler after which a repeat with the same key runs it again.
 var temporary = []error{banyan.ErrTimeout, banyan.ErrNoProcess, banyan.ErrNoConnection, banyan.ErrMailboxFull, banyan.ErrNodeBusy,
 	banyan.ErrNodeStopped, banyan.ErrShutdown, banyan.ErrKilled, context.Canceled, context.DeadlineExceeded, db.ErrNoQuorum,
-	db.ErrConflict, db.ErrUnknown, db.ErrClosed, ErrNowhere, ErrStale, ErrOutboxFull,
+	db.ErrConflict, db.ErrUnknown, db.ErrClosed, db.ErrDead, ErrNowhere, ErrStale, ErrOutboxFull,
 	banyan.ErrNotRegistered, errors.ErrUnsupported} // the next release may fix these
 
 func isTemporary(err error) bool {

@@ -232,7 +232,7 @@ func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftoverFunc
 			from = append(from, next)
 		}
 		if !done {
-			p.node.Logger().Warn("previous holder does not answer: starting without its queued casts", "name", t.name, "node", node)
+			p.node.Logger().Warn("previous holder does not answer: starting without its queued casts", "name", t.name, "holder", node)
 			if late != nil {
 				p.work.Go(func() { p.fetch(ctx, node, q, keepLeft, func(notes []leftNote) { late(ctx, notes) }) })
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
@@ -33,6 +34,7 @@ type Placer struct {
 	kinds    map[*entityKind]*localKind
 	formats  []*format
 	office   *office
+	latency  *latency.Recorder
 	caller   caller
 	watching subscriptions
 	placed   sync.Map // banyan.PID to *activation
@@ -70,7 +72,7 @@ type Placer struct {
 func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) (*Placer, error) {
 	p := &Placer{node: c.Node(), cluster: c, db: d, slots: map[*declaration]*slot{}, trees: map[*Supervisor]*localTree{}, kinds: map[*entityKind]*localKind{},
 		closed: make(chan struct{}), late: make(chan lateNote, maxLate), store: store.Open(ctx, d)}
-	p.office, p.caller.id = newOffice(p), rand.Uint64()
+	p.office, p.caller.id, p.latency = newOffice(p), rand.Uint64(), latency.Of(p.node)
 	placed = p.office.takeJobs(placed)
 	fail := func(err error) (*Placer, error) {
 		p.office.close()

@@ -218,7 +218,7 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 		t.kill() // if the slot's process ends by a panic
 		s.holds.Store(false)
 	}()
-	s.p.node.Logger().Info("place: it is here", "name", s.d.name, "token", token.Value())
+	s.p.node.Logger().Debug("singleton started", "name", s.d.name, "token", token.Value())
 	left, err := s.keep(self, t)
 	t.outbox.finish(context.WithoutCancel(self))
 	s.holds.Store(false)

@@ -140,7 +140,7 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 		}
 		if all += len(changes); len(changes) == 0 {
 			if all > 0 {
-				pl.p.node.Logger().Info("place: tree has a new plan", "tree", pl.store.tree, "changes", all)
+				pl.p.node.Logger().Debug("placement plan changed", "tree", pl.store.tree, "changes", all)
 			}
 			pl.warn(self)
 			pl.answer()

@@ -4,51 +4,88 @@ package service
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
+	"log/slog"
 	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
 
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
-// Problem is the body of an answer to what could not be done.
+// Problem is the body of a response with an error status.
 type Problem struct {
 	Error string `json:"error"`
-	// Maybe: it may have been done all the same, so who repeats it may do it twice.
+	// Maybe reports that the request may have taken effect, so a repeat without an idempotency key may apply it twice.
 	Maybe bool `json:"maybe"`
 }
 
-// Answer writes what a call has given as JSON, or what it has failed with:
+// Answer writes the result of a call as JSON, or a [Problem] for its error:
 //
 //	400  the key of the entity is invalid, or the idempotency key: see [Once]
+//	408  the request body has stalled
+//	413  the request body is too large
 //	4xx  as declared with [Error]
-//	422  the process has answered with an error, the key was used for another message, or the state is too large
-//	503  the runtime could not carry it out now. Problem.Maybe says whether it may have been done.
-//	     If an outbox is full or an index is being built, the response has a Retry-After header
-//	500  the program is wrong: a type is not registered, the destination takes no key, or JSON cannot have the value
+//	422  the handler returned an error, the key was used for another message, or the state is too large
+//	500  the program is wrong: a handler panicked, a type is not registered, or the value has no JSON form
+//	503  a node, a process or the database is unavailable. Problem.Maybe says whether the request may have taken effect
 //
-// A handler of HTTP calls it last:
+// Only the program's own errors are shown to the client. With 500 and 503 the body has a fixed phrase, and the error is
+// logged. An HTTP handler calls Answer last:
 //
 //	total, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
 //	service.Answer(w, total, err)
 func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON can have
-	status, body := http.StatusOK, value
 	if err != nil {
-		var maybe bool
-		status, maybe = outcome(err)
-		body = Problem{err.Error(), maybe}
-		if status == http.StatusBadRequest && errors.Is(err, place.ErrInvalidKey) {
-			body = Problem{Error: invalidKeyText}
-		}
-		if status == http.StatusServiceUnavailable && (errors.Is(err, place.ErrOutboxFull) || errors.Is(err, place.ErrIndexIncomplete)) {
-			w.Header().Set("Retry-After", "1")
-		}
+		writeProblem(w, outcomeOf(err), err)
+		return
 	}
-	writeJSON(w, status, body)
+	writeJSON(w, http.StatusOK, value)
+}
+
+func writeProblem(w http.ResponseWriter, o outcome, err error) {
+	if o.status == http.StatusServiceUnavailable &&
+		isAny(err, errStarting, errOverloaded, place.ErrOutboxFull, place.ErrIndexIncomplete) {
+		w.Header().Set("Retry-After", "1")
+	}
+	failures.log(o, err)
+	writeJSON(w, o.status, Problem{o.text, o.maybe})
+}
+
+// failureLog logs the errors that responses do not show, one per second for each public text. Answer has no context
+// from which to get a node, so the log is that of the service that the program started last.
+type failureLog struct {
+	logger atomic.Pointer[slog.Logger] // nil: the default
+
+	mu      sync.Mutex
+	last    map[string]time.Time
+	skipped map[string]int
+}
+
+var failures = failureLog{last: map[string]time.Time{}, skipped: map[string]int{}}
+
+func (f *failureLog) log(o outcome, err error) {
+	if o.status < http.StatusInternalServerError || isAny(err, errStarting, errOverloaded, context.Canceled) {
+		return
+	}
+	f.mu.Lock()
+	skipped := f.skipped[o.text]
+	if time.Since(f.last[o.text]).Abs() < time.Second {
+		f.skipped[o.text]++
+		f.mu.Unlock()
+		return
+	}
+	f.last[o.text], f.skipped[o.text] = time.Now(), 0
+	f.mu.Unlock()
+	level := slog.LevelWarn
+	if o.status == http.StatusInternalServerError {
+		level = slog.LevelError
+	}
+	cmp.Or(f.logger.Load(), slog.Default()).Log(context.Background(), level, "request failed",
+		"status", o.status, "error", err, "suppressed", skipped)
 }
 
 func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JSON can have
@@ -58,41 +95,10 @@ func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JS
 	if err := out.Encode(body); err != nil {
 		status = http.StatusInternalServerError
 		text.Reset()
-		_ = json.NewEncoder(&text).Encode(Problem{"the answer cannot be written: " + err.Error(), true}) // text always can
+		failures.log(outcome{status: status, text: internalError}, err)
+		_ = json.NewEncoder(&text).Encode(Problem{"the answer cannot be written: " + publicText(err), true}) // text always can
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(text.Bytes()) // who asked may have gone
-}
-
-// outcome is the status for an error, and whether what was asked for may have been done.
-func outcome(err error) (status int, maybe bool) {
-	_, exited := errors.AsType[*banyan.ProcessError](err) // its reason may be the fault of another message
-	_, repeatable := errors.AsType[*turn.Temporary](err)
-	mistake := errors.Is(err, banyan.ErrNotRegistered) || errors.Is(err, errors.ErrUnsupported) && !exited
-	declared, _ := errors.AsType[*statusError](err)
-	switch {
-	case !exited && declared != nil:
-		return declared.status, false
-	case errors.Is(err, banyan.ErrReplyLost):
-		return http.StatusInternalServerError, true
-	case mistake && (repeatable || errors.Is(err, banyan.ErrNotDelivered)):
-		return http.StatusInternalServerError, false
-	case !exited && (errors.Is(err, place.ErrInvalidKey) || errors.Is(err, place.ErrInvalidEntityKey)):
-		return http.StatusBadRequest, false
-	case !exited && (errors.Is(err, place.ErrKeyReused) || errors.Is(err, place.ErrStateTooLarge)):
-		return http.StatusUnprocessableEntity, false
-	case errors.Is(err, banyan.ErrNotDelivered):
-		return http.StatusServiceUnavailable, false
-	}
-	for _, e := range []error{banyan.ErrTimeout, banyan.ErrDied, banyan.ErrNoConnection, place.ErrStale,
-		db.ErrNoQuorum, db.ErrUnknown, context.DeadlineExceeded, context.Canceled} {
-		if errors.Is(err, e) {
-			return http.StatusServiceUnavailable, true
-		}
-	}
-	if repeatable || errors.Is(err, place.ErrOutboxFull) || errors.Is(err, place.ErrIndexIncomplete) {
-		return http.StatusServiceUnavailable, false
-	}
-	return http.StatusUnprocessableEntity, false
 }

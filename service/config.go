@@ -7,13 +7,17 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"math"
 	"net"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/servicehook"
 )
 
@@ -24,9 +28,22 @@ type config struct {
 	drain                                                                                      time.Duration
 	print, cookieGroup, noSharedMemory                                                         bool
 
-	zone                 string
-	copies, transferRate int
-	replaceAfter         time.Duration
+	port                            int
+	advertise, zone, roles, version string
+	copies, transferRate            int
+	replaceAfter                    time.Duration
+
+	admin, adminAuth string
+	limits           httpLimits
+	stopTimeout      time.Duration
+
+	logFormat, logLevel string
+	level               slog.Level // parsed from logLevel
+	stderr              io.Writer
+
+	backupDir   string
+	backupEvery time.Duration
+	backupKeep  int
 
 	checkState string // the backup to check instead of running the service
 
@@ -34,38 +51,59 @@ type config struct {
 	sources map[string]string // of settings that are not the default
 }
 
-// gossipPort is where nodes on different machines look for each other.
-const gossipPort = "7946"
+const defaultMaxBody = 32 << 20
 
 func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
-	c := &config{flags: flag.NewFlagSet(name, flag.ContinueOnError), sources: map[string]string{}}
+	c := &config{flags: flag.NewFlagSet(name, flag.ContinueOnError), sources: map[string]string{}, stderr: out}
 	f := c.flags
 	f.SetOutput(out)
-	f.StringVar(&c.node, "node", name+"@127.0.0.1", "this node's `name`")
 	var list []string
 	for _, n := range nodes {
 		list = append(list, string(n))
 	}
-	f.StringVar(&c.nodes, "nodes", strings.Join(list, ","), "the `names` of the nodes that create the database together, with commas; this one alone if it is not given")
-	f.StringVar(&c.meet, "meet", "", "a `folder` in which nodes of one machine find each other")
-	f.StringVar(&c.gossip, "gossip", "", "the `address` for gossip; port "+gossipPort+" of all addresses if nodes are on several machines")
-	f.StringVar(&c.data, "data", name+"-data", "a `folder` for the node's part of the database")
-	f.StringVar(&c.restore, "restore", "", "a `file` of \"banyan db backup\" that a new database begins with; one that has tables stays as it is")
-	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the `address` to answer HTTP at")
-	f.StringVar(&c.observer, "observer", "", "an `address` for the observer, which shows the cluster; none without it")
-	f.StringVar(&c.cookieFile, "cookie-file", "", "the `file` with the cluster's secret; Erlang's if it is not given")
-	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted, while the secret is changed")
-	f.BoolVar(&c.cookieGroup, "cookie-group", false, "the cookie's file may be readable by its group, as Kubernetes mounts secrets")
-	f.StringVar(&c.tls, "tls", "", "encrypt links: the `file` of certificates, as for Erlang's -ssl_dist_optfile")
-	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false,
-		"send large messages over TCP also to nodes of this machine")
+	f.StringVar(&c.node, "node", name+"@127.0.0.1", "this node's `name`")
+	f.StringVar(&c.nodes, "nodes", strings.Join(list, ","),
+		"comma-separated `names` of the nodes that create the database; by default this node alone")
+	f.StringVar(&c.meet, "meet", "", "a `directory` in which nodes on one machine find each other")
+	f.StringVar(&c.gossip, "gossip", "", "the listen `address` for gossip; :"+gossipPort+" unless the node is named by loopback")
+	f.IntVar(&c.port, "port", 0, "a fixed `port` for connections between nodes; no port mapper runs then, unless -epmd is set")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
-	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to give away what it has; 0 if all nodes end at once")
-	f.IntVar(&c.copies, "copies", servicehook.Copies, "on how many `nodes` the data is, as far as there are that many: 3, 5 or 7")
+	f.StringVar(&c.advertise, "advertise", "", "the `host` at which other nodes reach this one; by default the host in -node")
 	f.StringVar(&c.zone, "zone", "", "the node's failure `domain`; replicas are spread over the zones")
+	f.StringVar(&c.roles, "role", "", "comma-separated `roles` of this node, by which processes can be placed")
+	f.StringVar(&c.version, "version", "", "the `version` that this node reports; by default its VCS revision")
+
+	f.StringVar(&c.cookieFile, "cookie-file", "", "the `file` with the cluster's secret; by default ~/.erlang.cookie")
+	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted during a rotation")
+	f.BoolVar(&c.cookieGroup, "cookie-group", false, "allow the cookie file to be group-readable, as under Kubernetes and systemd")
+	f.StringVar(&c.tls, "tls", "", "encrypt connections between nodes: a `file` like that of Erlang's -ssl_dist_optfile")
+	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false, "use TCP for large messages also to nodes on this machine")
+
+	f.StringVar(&c.data, "data", name+"-data", "the `directory` for the node's part of the database")
+	f.IntVar(&c.copies, "copies", servicehook.Copies, "on how many `nodes` the data is, as far as there are that many: 3, 5 or 7")
 	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
 	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")
-	f.BoolVar(&c.print, "print-config", false, "show the settings and where they come from, and end")
+	f.StringVar(&c.restore, "restore", "", "a backup `file` to restore if the database is empty; - waits for \"banyan db restore\"")
+	f.StringVar(&c.backupDir, "backup-dir", "", "a `directory` for scheduled backups; without it there are none")
+	f.DurationVar(&c.backupEvery, "backup-every", 6*time.Hour, "the `time` between scheduled backups")
+	f.IntVar(&c.backupKeep, "backup-keep", 28, "the `number` of scheduled backups to keep")
+
+	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the listen `address` for requests")
+	f.Int64Var(&c.limits.maxBody, "http-max-body", defaultMaxBody, "the size limit of a request body in `bytes`; 0 for none")
+	f.DurationVar(&c.limits.readTimeout, "http-read-timeout", 30*time.Second,
+		"the `time` that a client may take for each 4 KiB of a request body; 0 for no limit")
+	f.DurationVar(&c.limits.idleTimeout, "http-idle-timeout", 2*time.Minute,
+		"the `time` after which an idle connection is closed; 0 for never")
+	f.DurationVar(&c.stopTimeout, "http-stop-timeout", 5*time.Second, "the `time` that requests get to finish after the drain")
+	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to hand over its work; 0 if all nodes stop at once")
+
+	f.StringVar(&c.admin, "admin", "", "a listen `address` for metrics, health, pprof and the observer")
+	f.StringVar(&c.adminAuth, "admin-auth", "", "a `file` with the users of -admin and -observer: NAME ROLE SECRET on each line")
+	f.StringVar(&c.observer, "observer", "", "a listen `address` for the observer alone")
+	f.StringVar(&c.logFormat, "log-format", "", "the `format` of the log, text or json; by default that of slog.Default")
+	f.StringVar(&c.logLevel, "log-level", "", "the lowest `level` to log: debug, info, warn or error; by default info")
+
+	f.BoolVar(&c.print, "print-config", false, "print the settings with their sources, and exit")
 	f.StringVar(&c.checkState, "check-state", "",
 		"list the states in a `file` of \"banyan db backup\" that this build could not start, and exit")
 	f.VisitAll(func(f *flag.Flag) {
@@ -75,7 +113,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 		switch f.Value.(flag.Getter).Get().(type) {
 		case time.Duration:
 			f.Value = explained{f.Value, "a time, like 25s"}
-		case int:
+		case int, int64:
 			f.Value = explained{f.Value, "a whole number"}
 		}
 	})
@@ -113,6 +151,9 @@ func variable(name string) string {
 	return "BANYAN_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
+// isServiceLink reports whether BANYAN_PORT was set by Kubernetes, for a Service that happens to be named banyan.
+func isServiceLink(value string) bool { return strings.Contains(value, "://") }
+
 // read takes the settings in: flags before variables.
 func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 	if err := c.flags.Parse(args); err != nil {
@@ -134,7 +175,7 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 	var errs []error
 	c.flags.VisitAll(func(f *flag.Flag) {
 		v, ok := lookup(variable(f.Name))
-		if !ok || c.sources[f.Name] != "" || !isSetting(f) {
+		if !ok || c.sources[f.Name] != "" || !isSetting(f) || f.Name == "port" && isServiceLink(v) {
 			return
 		}
 		c.sources[f.Name] = variable(f.Name)
@@ -161,7 +202,8 @@ func (c *config) check() error {
 	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" {
 		errs = append(errs, fmt.Errorf("-nodes does not name this node, %s: say which one it is by -node", c.node))
 	}
-	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"observer", c.observer}, {"gossip", c.gossip}} {
+	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"observer", c.observer}, {"gossip", c.gossip},
+		{"admin", c.admin}} {
 		_, port, err := net.SplitHostPort(a.address)
 		if err == nil {
 			_, err = net.LookupPort("tcp", port)
@@ -185,35 +227,67 @@ func (c *config) check() error {
 	if c.drain < 0 {
 		errs = append(errs, fmt.Errorf("-drain %v: time does not run backwards: give 0 or more", c.drain))
 	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, c.checkOperations()...)...)
+}
+
+func (c *config) checkOperations() (errs []error) {
+	require := func(ok bool, name, want string) {
+		if !ok {
+			errs = append(errs, fmt.Errorf("invalid -%s %q: use %s", name, c.flags.Lookup(name).Value, want))
+		}
+	}
+	require(c.port >= 0 && c.port <= math.MaxUint16, "port", "1 to 65535")
+	require(c.advertise == "" || validAdvertise(c.advertise), "advertise", "an IP address or a host name that other nodes can reach")
+	require(c.logFormat == "" || c.logFormat == "text" || c.logFormat == "json", "log-format", "text or json")
+	require(c.logLevel == "" || c.level.UnmarshalText([]byte(c.logLevel)) == nil, "log-level", "debug, info, warn or error")
+	require(c.limits.maxBody >= 0, "http-max-body", "0 or more")
+	require(c.limits.readTimeout >= 0, "http-read-timeout", "0 or more")
+	require(c.limits.idleTimeout >= 0, "http-idle-timeout", "0 or more")
+	require(c.stopTimeout >= 0, "http-stop-timeout", "0 or more")
+	require(c.backupEvery >= time.Second, "backup-every", "1s or more")
+	require(c.backupKeep >= 1, "backup-keep", "1 or more")
+	for _, name := range []string{"backup-every", "backup-keep"} {
+		if c.backupDir == "" && c.sources[name] != "" {
+			errs = append(errs, fmt.Errorf("%s has no effect without -backup-dir", c.sources[name]))
+		}
+	}
+	if err := (cluster.Config{Zone: c.zone, Roles: commaList(c.roles), Version: c.version}).Validate(); err != nil {
+		errs = append(errs, fmt.Errorf("invalid -zone, -role or -version: %w", err))
+	}
+	return errs
+}
+
+var hostName = regexp.MustCompile(`^[\w.-]+$`)
+
+// validAdvertise accepts a host, with or without the port for gossip.
+func validAdvertise(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		host, port = address, "0"
+	}
+	_, err = strconv.ParseUint(port, 10, 16)
+	ip := net.ParseIP(host)
+	return err == nil && (ip != nil && !ip.IsUnspecified() || ip == nil && hostName.MatchString(host))
+}
+
+func commaList(text string) (list []string) {
+	for item := range strings.SplitSeq(text, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			list = append(list, item)
+		}
+	}
+	return list
 }
 
 // members are the nodes that create the database together.
 func (c *config) members() (list []banyan.Atom) {
-	for n := range strings.SplitSeq(c.nodes, ",") {
-		if n = strings.TrimSpace(n); n != "" {
-			list = append(list, banyan.Atom(n))
-		}
+	for _, n := range commaList(c.nodes) {
+		list = append(list, banyan.Atom(n))
 	}
 	if list == nil {
 		list = []banyan.Atom{banyan.Atom(c.node)}
 	}
 	return list
-}
-
-// seeds are where the others gossip, if they are on machines of their own.
-func (c *config) seeds() (list []string) {
-	for _, n := range c.members() {
-		if _, host, _ := strings.Cut(string(n), "@"); !loopback(host) && n != banyan.Atom(c.node) {
-			list = append(list, net.JoinHostPort(host, gossipPort))
-		}
-	}
-	return list
-}
-
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // show prints all settings as flags, with their sources.
@@ -224,7 +298,7 @@ func (c *config) show(out io.Writer) {
 			source = "default"
 		}
 		if isSetting(f) {
-			fmt.Fprintf(out, "%-12s %-40q %s\n", f.Name, f.Value.String(), source)
+			fmt.Fprintf(out, "%-18s %-40q %s\n", f.Name, f.Value.String(), source)
 		}
 	})
 }

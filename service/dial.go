@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"strconv"
 	"strings"
@@ -30,6 +31,8 @@ type DialOptions struct {
 	CookieGroup bool
 	// TLS is the file of certificates, if the service has one.
 	TLS string
+	// Port is the fixed port of the nodes, if they have one. No port mapper is asked then, unless EPMDPort is set.
+	Port int
 	// EPMDPort is the port of the nodes' port mappers. The default is 4369.
 	EPMDPort int
 }
@@ -69,6 +72,11 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 	host := "127.0.0.1"
 	links := dist.Config{CookieFile: o.CookieFile, CookieGroup: o.CookieGroup, NoListen: true,
 		Names: &dist.EPMD{Port: o.EPMDPort}}
+	if o.Port < 0 || o.Port > math.MaxUint16 {
+		return nil, fmt.Errorf("invalid port %d: use 1 to 65535", o.Port)
+	} else if o.Port != 0 && o.EPMDPort == 0 {
+		links.Names = dist.FixedPort(o.Port)
+	}
 	if o.TLS != "" {
 		links.TLS = &dist.TLS{OptFile: o.TLS}
 		own, err := links.TLS.Host()
@@ -117,9 +125,11 @@ func (o *DialOptions) readEnvironment() (err error) {
 			return fmt.Errorf("%s=%s: want true or false", variable("cookie-group"), text)
 		}
 	}
-	if text := os.Getenv(variable("epmd")); text != "" && o.EPMDPort == 0 {
-		if o.EPMDPort, err = strconv.Atoi(text); err != nil {
-			return fmt.Errorf("%s=%s: want a port", variable("epmd"), text)
+	for flag, port := range map[string]*int{"epmd": &o.EPMDPort, "port": &o.Port} {
+		if text := os.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
+			if *port, err = strconv.Atoi(text); err != nil {
+				return fmt.Errorf("%s=%s: want a port", variable(flag), text)
+			}
 		}
 	}
 	return nil

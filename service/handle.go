@@ -21,8 +21,9 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 		value, err := f(r)
 		key, _ := idempotencyKey(r.Header)
 		if err != nil && key == "" && (r.Method == http.MethodPost || r.Method == http.MethodPatch) {
-			if status, maybe := outcome(err); status == http.StatusServiceUnavailable && maybe {
-				writeJSON(w, http.StatusGatewayTimeout, Problem{err.Error(), true})
+			if o := outcomeOf(err); o.status == http.StatusServiceUnavailable && o.maybe {
+				o.status = http.StatusGatewayTimeout
+				writeProblem(w, o, err)
 				return
 			}
 		}

@@ -115,7 +115,7 @@ func (in testInstance) Handler() http.Handler {
 	if in.parts.http == nil {
 		return nil
 	}
-	mux := in.s.handler()
+	mux := in.s.handler(httpLimits{maxBody: defaultMaxBody})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r.WithContext(in.s.requestContext(r.Context())))
 	})

@@ -77,7 +77,7 @@ func TestOnce(t *testing.T) {
 			{[]string{strings.Repeat("k", maxKey+1)}, one, 400, "Idempotency-Key"},
 			{[]string{`large`}, deposit{1, 5 << 20}, 422, "too large"},
 			{[]string{`busy`}, deposit{1, conflicted}, 503, `"maybe":false`},
-			{nil, deposit{1, conflicted}, 422, "overtaken"},
+			{nil, deposit{1, conflicted}, 503, "the database is busy"},
 			{[]string{strings.Repeat("k", maxKey)}, one, 200, "4"},
 		} {
 			r, w := httptest.NewRequest("POST", "/", nil), httptest.NewRecorder()
@@ -123,6 +123,6 @@ func TestAnswerForKeysAndLimits(t *testing.T) {
 		check(banyan.Nested(err), 503, true, "")
 	}
 	for _, err := range []error{banyan.ErrNoProcess, banyan.ErrMailboxFull, db.ErrConflict, place.ErrNowhere} {
-		check(banyan.Nested(err), 422, false, "")
+		check(banyan.Nested(err), 503, false, "")
 	}
 }

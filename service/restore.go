@@ -16,7 +16,7 @@ import (
 const restoreLook = 200 * time.Millisecond
 
 // restore makes the tables of a backup in a database that has none, before place makes its own. The first node of
-// -nodes does it, and the others wait: two would be in each other's way.
+// -nodes does it, and the others wait: two would be in each other's way. With -restore -, all wait for the command.
 func (s *Service) restore(ctx context.Context, c *config) error {
 	log, first := s.Node.Logger(), c.members()[0]
 	for told := false; ; told = true {
@@ -25,15 +25,19 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 		case err != nil && (ctx.Err() != nil || !errors.Is(err, db.ErrNoQuorum)):
 			return fmt.Errorf("-restore: %w", err)
 		case err == nil && there && told:
-			log.Info("the backup is restored", "by", first)
+			log.Info("the backup is restored")
 			return nil
 		case err == nil && there:
 			log.Warn("-restore: nothing is restored: the database has tables already", "file", c.restore)
 			return nil
+		case c.restore == "-":
+			if !told {
+				log.Info(`waiting for "banyan db restore"`)
+			}
 		case err == nil && first == s.Node.Name():
 			return s.restoreFile(ctx, c.restore)
 		case !told:
-			log.Info("waiting for the first node of -nodes to restore the backup", "node", first)
+			log.Info("waiting for the first node of -nodes to restore the backup", "first", first)
 		}
 		select {
 		case <-ctx.Done():

@@ -8,30 +8,15 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"log/slog"
-	"net"
 	"net/http"
 	"os"
-	"os/signal"
-	"path/filepath"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/dist/epmd"
-	"github.com/banyan-go/banyan/health"
-	"github.com/banyan-go/banyan/introspect/storage"
-	"github.com/banyan-go/banyan/observer"
-	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 // Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
@@ -64,6 +49,10 @@ type parts struct {
 	nodes   []banyan.Atom
 	node    []banyan.Option
 	signals []os.Signal
+
+	systemd     notifier
+	ownsProgram bool            // Main: -log-format and -log-level apply to slog.Default too
+	running     chan<- *Service // Open: receives the service when it is ready
 }
 
 // HTTP has the service answer requests by the handler that routes makes. Their contexts are for calls: r.Context()
@@ -93,7 +82,7 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 }
 
 // With adds options of the node, as banyan.WithWorkers. With a transport of its own the service takes no notice of
-// -cookie-file, -other-cookie-file, -cookie-group, -tls, -no-shared-memory and -epmd.
+// -cookie-file, -other-cookie-file, -cookie-group, -tls, -no-shared-memory, -port and -epmd.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }
@@ -108,7 +97,13 @@ func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes
 // Main runs a service until the program is told to end, and ends it. parts are placed processes (place.Singleton,
 // place.Entities, place.Tree) and Options.
 func Main(name string, parts ...any) { //lint:any place.Placed or Option
-	os.Exit(status(Run(context.Background(), name, os.Args[1:], parts...), os.Stderr))
+	p := standalone()
+	p.ownsProgram = true
+	os.Exit(status(launch(context.Background(), name, os.Args[1:], parts, p), os.Stderr))
+}
+
+func standalone() parts {
+	return parts{signals: []os.Signal{os.Interrupt, syscall.SIGTERM}, systemd: systemd()}
 }
 
 // errUsage: the command line or the environment is wrong.
@@ -129,7 +124,10 @@ func status(err error, out io.Writer) int {
 // Run is Main with a context that ends the service, and the arguments of the command line. It returns when the node has
 // drained and stopped.
 func Run(ctx context.Context, name string, args []string, list ...any) error { //lint:any place.Placed or Option
-	p := parts{signals: []os.Signal{os.Interrupt, syscall.SIGTERM}}
+	return launch(ctx, name, args, list, standalone())
+}
+
+func launch(ctx context.Context, name string, args []string, list []any, p parts) error { //lint:any see Run
 	if err := p.add(list); err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -167,268 +165,6 @@ func (p *parts) add(list []any) error { //lint:any place.Placed or Option
 		default:
 			return fmt.Errorf("a service is made of placed processes and Options, not of a %T", x)
 		}
-	}
-	return nil
-}
-
-// run starts all parts in order, and ends them in the reverse one.
-func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
-	end := func(f func() error) { err = errors.Join(err, f()) }
-	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}} {
-		if f.dir == "" {
-			continue
-		}
-		if err := os.MkdirAll(f.dir, 0o700); err != nil {
-			return fmt.Errorf("-%s needs a folder that this program may write to: %w", f.flag, err)
-		}
-	}
-	_, host, _ := strings.Cut(c.node, "@")
-	links := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
-		NoSharedMemory: c.noSharedMemory}
-	gossip := cluster.Config{Cluster: name, Listen: c.gossip, Version: build(), Zone: c.zone}
-	listen := "0.0.0.0" // others come from other machines
-	if loopback(host) {
-		listen = "127.0.0.1"
-	} else if gossip.Listen == "" {
-		gossip.Listen = net.JoinHostPort(listen, gossipPort)
-	}
-	links.Listen, links.Names = net.JoinHostPort(listen, "0"), &dist.EPMD{Port: c.epmd, Listen: listen}
-	if c.tls != "" {
-		links.TLS = &dist.TLS{OptFile: c.tls}
-	}
-	if c.meet != "" {
-		gossip.Discovery = append(gossip.Discovery, discover.Dir(c.meet))
-	}
-	if seeds := c.seeds(); len(seeds) > 0 {
-		gossip.Discovery = append(gossip.Discovery, discover.Static(seeds...))
-	}
-	s := &Service{ending: make(chan struct{})}
-	logger := slog.New(sysmon.KeepLog(slog.Default().Handler())) // for "banyan logs"
-	options := append([]banyan.Option{banyan.WithTransport(dist.New(links)), banyan.WithLogger(logger)}, p.node...)
-	if s.Node, err = banyan.Start(c.node, options...); err != nil {
-		return inUse(err, "node")
-	}
-	defer dependencies.Delete(s.Node)
-	defer end(func() error { return s.Node.Stop(context.Background()) })
-	served, shutdown, err := p.serve(s, c.http)
-	if err != nil {
-		return err
-	}
-	shutdown = sync.OnceValue(shutdown)
-	defer end(shutdown)
-	if _, err := pg.Start(s.Node, pg.Default); err != nil {
-		return err
-	}
-	monitor := sysmon.Start(s.Node) // ends with the node
-	if s.Cluster, err = cluster.Start(ctx, s.Node, gossip); err != nil {
-		return s.brokenOff(ctx, noMember(err))
-	}
-	ctx, over := s.life(ctx, c.drain, p.signals)
-	defer over()
-	data := db.Options{Dir: filepath.Join(c.data, c.node), Expect: c.members(), Copies: c.copies, Zone: c.zone,
-		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20}
-	if s.DB, err = db.Start(ctx, s.Node, data); err != nil {
-		return s.brokenOff(ctx, err)
-	}
-	defer end(s.DB.Close)
-	s.watchDisk(monitor)
-	s.watchReplicas(monitor)
-	s.watchConflicts(monitor)
-	if c.restore != "" {
-		if err := s.restore(ctx, c); err != nil {
-			return s.brokenOff(ctx, err)
-		}
-	}
-	in := p.newInstance(s)
-	defer end(in.stop)
-	if err := in.startProcesses(ctx); err != nil {
-		return s.brokenOff(ctx, err)
-	}
-	s.watchOutbox(monitor)
-	s.watchLoad(ctx, monitor)
-	if c.observer != "" {
-		o, err := observer.Start(s.Node, c.observer, observer.Options{Title: name, Storage: storage.New(s.Node)})
-		if err != nil {
-			return inUse(err, "observer")
-		}
-		defer end(o.Close)
-	}
-	if err := in.startServing(ctx); err != nil {
-		return s.brokenOff(ctx, err)
-	}
-	s.Node.Logger().Info("the service runs", "service", name, "http", c.http)
-	select {
-	case <-ctx.Done():
-		_ = shutdown() // before placed processes end; the deferred call gives its error
-		return nil
-	case <-s.decommissioned(ctx):
-		s.Node.Logger().Info("node is decommissioned, exiting", "data", data.Dir)
-		_ = shutdown() // likewise
-		return nil
-	case <-in.exited:
-		return nil // Wait gives the error
-	case err := <-served:
-		return fmt.Errorf("http: %w", err)
-	}
-}
-
-// inUse adds to an error which setting gives the name or address that cannot be had, and what to do if somebody else
-// has it.
-func inUse(err error, setting string) error {
-	switch {
-	case errors.Is(err, epmd.ErrNameTaken):
-		return fmt.Errorf("%w: a node of this name runs on this machine already. End it, or give this one another name by -%s", err, setting)
-	case setting == "node": // its errors name what they are about
-		return err
-	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%w: another program has it. End that, or choose another address by -%s", err, setting)
-	}
-	return fmt.Errorf("-%s: %w", setting, err)
-}
-
-// noMember adds to why the node does not get into its cluster which setting is to blame.
-func noMember(err error) error {
-	var listen *net.OpError
-	switch {
-	case errors.Is(err, cluster.ErrSecret):
-		return fmt.Errorf("all nodes of a cluster need the same cookie, and -cookie-file says where it is: %w", err)
-	case errors.As(err, &listen) && listen.Op == "listen":
-		return inUse(err, "gossip")
-	}
-	return err
-}
-
-// life gives a context that ends when the node has drained, since ctx has ended or a signal has come, and at once at a
-// second signal. over ends it: signals are the program's again then.
-func (s *Service) life(ctx context.Context, grace time.Duration, signals []os.Signal) (life context.Context, over func()) {
-	life, over = context.WithCancel(s.Node.Context(context.WithoutCancel(ctx)))
-	came := make(chan os.Signal, 2)
-	if len(signals) > 0 { // Notify takes none for all
-		signal.Notify(came, signals...)
-	}
-	go func() {
-		defer over()
-		defer signal.Stop(came)
-		select {
-		case <-life.Done():
-			return
-		case <-ctx.Done():
-		case <-came:
-		}
-		close(s.ending)
-		if s.ready.Load() { // nodes that stop together wait for each other, also without a drain
-			dbHooks.SetStopping(s.DB, true)
-		}
-		if grace == 0 || !s.ready.Load() || s.alone() { // nobody is there to take what it has: that ends in order, with its state
-			return
-		}
-		s.Node.Logger().Info("draining", "grace", grace)
-		bound, cancel := context.WithTimeout(life, grace)
-		defer cancel()
-		go func() {
-			select {
-			case <-came:
-				s.Node.Logger().Warn("a second signal: the node ends at once, and gives away nothing more")
-				cancel()
-			case <-bound.Done():
-			}
-		}()
-		if err := s.Cluster.Drain(bound); err != nil {
-			s.Node.Logger().Error("drained in part", "error", err)
-		}
-	}()
-	return life, over
-}
-
-// alone reports whether no other node could take what this one has.
-func (s *Service) alone() bool {
-	for m := range s.Cluster.Members() {
-		if m.Name != s.Node.Name() && m.Usable() {
-			return false
-		}
-	}
-	return true
-}
-
-// brokenOff is why a start has failed: nothing is wrong if the service was told to end meanwhile.
-func (s *Service) brokenOff(ctx context.Context, err error) error {
-	if ctx.Err() == nil {
-		return err
-	}
-	s.Node.Logger().Info("the service was told to end before all ran", "error", err)
-	return nil
-}
-
-// serve answers HTTP from the first moment on: until all runs, that it does not.
-func (p *parts) serve(s *Service, addr string) (served chan error, shutdown func() error, err error) {
-	if p.http == nil {
-		return nil, func() error { return nil }, nil
-	}
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		return nil, nil, inUse(err, "http")
-	}
-	server := &http.Server{Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second,
-		BaseContext: func(net.Listener) context.Context { return s.requestContext(context.Background()) }}
-	served = make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	return served, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
-		if err := server.Shutdown(ctx); err != nil {
-			return errors.Join(fmt.Errorf("http: requests were cut off: %w", err), server.Close())
-		}
-		return nil
-	}, nil
-}
-
-// handler serves the health endpoints, and the routes once the service is ready.
-func (s *Service) handler() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		if !s.ready.Load() {
-			w.Header().Set("Retry-After", "1")
-			Answer(w, nil, errStarting)
-			return
-		}
-		if !s.admission.enter() {
-			w.Header().Set("Retry-After", "1")
-			Answer(w, nil, errOverloaded)
-			return
-		}
-		defer s.admission.leave()
-		s.routes.ServeHTTP(w, r)
-	})
-	return mux
-}
-
-func (s *Service) healthOptions() health.Options {
-	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
-		func(context.Context) error {
-			if !s.ready.Load() {
-				return errStarting
-			}
-			return dbHooks.CaughtUp(s.DB)
-		}}}
-}
-
-// requestContext adds the node and the shutdown signal for Events to ctx.
-func (s *Service) requestContext(ctx context.Context) context.Context {
-	return context.WithValue(s.Node.Context(ctx), endingKey{}, s.ending)
-}
-
-// errStarting: the message was not delivered, and may be sent again.
-var errStarting = fmt.Errorf("the service is starting: %w", banyan.ErrNotDelivered)
-
-// Ready says why the service should get no work now; nil: it should.
-func (s *Service) Ready(ctx context.Context) error {
-	if !s.ready.Load() {
-		return errStarting
-	}
-	why := health.Ready(s.Node.Context(ctx), s.Node, s.healthOptions())
-	if len(why) > 0 {
-		return errors.New(strings.Join(why, "; "))
 	}
 	return nil
 }

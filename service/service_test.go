@@ -240,7 +240,10 @@ func TestStartInUse(t *testing.T) {
 		{"-http " + l.Addr().String(), "choose another address by -http"},
 		{"-observer " + l.Addr().String(), "choose another address by -observer"},
 		{"-gossip " + l.Addr().String(), "choose another address by -gossip"},
-		{"-data " + file, "-data needs a folder"},
+		{"-data " + file, "-data needs a directory"},
+		{"-admin " + l.Addr().String(), "choose another address by -admin"},
+		{"-port " + portOf(l.Addr().String()), "choose another address by -port"},
+		{"-admin-auth " + file, "no users"},
 	} {
 		if err := Run(t.Context(), "second", alone(t, strings.Fields(c.args)...), routes); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v", c.args, err)
@@ -306,8 +309,8 @@ func TestStateThatCannotBeSaved(t *testing.T) {
 	done := errors.New("done")
 	err := Run(t.Context(), "unsaved", alone(t), printers, Start(func(ctx context.Context, _ *Service) error {
 		_, err := banyan.Call(ctx, printers.Of("hall"), count{})
-		if status, maybe := outcome(err); status != http.StatusInternalServerError || maybe || !strings.Contains(err.Error(), "banyan.RegisterType[service.job]") {
-			t.Errorf("%d, maybe %v: %v", status, maybe, err)
+		if o := outcomeOf(err); o.status != http.StatusInternalServerError || o.maybe || !strings.Contains(err.Error(), "banyan.RegisterType[service.job]") {
+			t.Errorf("%+v: %v", o, err)
 		}
 		return done
 	}))
@@ -399,6 +402,16 @@ func TestConfig(t *testing.T) {
 		{[]string{"-http", "127.0.0.1:99999"}, nil, `-http "127.0.0.1:99999" is no address`},
 		{[]string{"-gossip", "7946"}, nil, `-gossip "7946" is no address`},
 		{[]string{"-epmd", "99999"}, nil, "-epmd 99999 is no port"},
+		{[]string{"-port", "70000"}, nil, "invalid -port"},
+		{nil, map[string]string{"BANYAN_PORT": "http"}, "want a whole number"},
+		{[]string{"-advertise", "0.0.0.0"}, nil, "invalid -advertise"},
+		{[]string{"-advertise", "$(POD_IP)"}, nil, "invalid -advertise"},
+		{[]string{"-log-format", "xml"}, nil, "use text or json"},
+		{[]string{"-log-level", "loud"}, nil, "use debug, info"},
+		{[]string{"-role", strings.Repeat("a,", 17)}, nil, "more than 16"},
+		{[]string{"-http-max-body", "1MB"}, nil, "want a whole number"},
+		{[]string{"-backup-every", "1h"}, nil, "no effect without -backup-dir"},
+		{[]string{"-backup-dir", "b", "-backup-keep", "0"}, nil, "use 1 or more"},
 		{[]string{"-node", "shop"}, nil, `"shop" is no node's name`},
 		{[]string{"-nodes", "a@10.0.0.1"}, nil, "say which one it is"},
 	} {
@@ -407,6 +420,10 @@ func TestConfig(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), bad.want) {
 			t.Errorf("%v %v: %v", bad.args, bad.env, err)
 		}
+	}
+	env = map[string]string{"BANYAN_PORT": "tcp://10.96.0.7:80"} // from a Kubernetes Service named banyan
+	if err := newConfig("shop", nil, io.Discard).read(nil, lookup); err != nil {
+		t.Error(err)
 	}
 	env = nil
 	if err := newConfig("shop", []banyan.Atom{"a@10.0.0.1"}, io.Discard).read(nil, lookup); err == nil || !strings.Contains(err.Error(), "say which one it is") {

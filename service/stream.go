@@ -6,12 +6,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"net/http"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -51,7 +51,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 				var data []byte
 				if err == nil {
 					if data, err = json.Marshal(state); err != nil {
-						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", errors.ErrUnsupported, err)
+						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", banyan.ErrReplyLost, err)
 					}
 				}
 				if !send(next{data, err}) {
@@ -59,7 +59,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 				}
 			}
 		}); p != nil {
-			send(next{err: fmt.Errorf("the stream panicked: %v", p.Value)})
+			send(next{err: fmt.Errorf("stream: %w", &banyan.PanicError{Value: p.Value, Stack: p.Stack})})
 		}
 	}()
 
@@ -121,10 +121,12 @@ func (e *eventWriter) write(text string) bool {
 
 // fail reports an error. EventSource does not reconnect after any status but 200.
 func (e *eventWriter) fail(err error) {
-	if status, _ := outcome(err); !e.begun && status != http.StatusServiceUnavailable {
-		Answer(e.w, nil, err)
+	o := outcomeOf(err)
+	if !e.begun && o.status != http.StatusServiceUnavailable {
+		writeProblem(e.w, o, err)
 		return
 	}
-	data, _ := json.Marshal(Problem{Error: err.Error()}) // text cannot fail
+	failures.log(o, err)
+	data, _ := json.Marshal(Problem{Error: o.text}) // text cannot fail
 	e.write("event: problem\ndata: " + string(data) + "\n\n")
 }

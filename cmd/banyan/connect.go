@@ -26,7 +26,7 @@ import (
 type connection struct {
 	node, cookieFile, tls string
 	cookieGroup           bool
-	epmdPort              int
+	epmdPort, port        int
 	timeout               time.Duration
 
 	unread map[string]error       // by flag: an environment variable that does not say what the flag wants
@@ -49,6 +49,7 @@ func (k *connection) flags(c *cobra.Command, timeout time.Duration) {
 	f.BoolVar(&k.cookieGroup, "cookie-group", fromEnv(k, "cookie-group", "BANYAN_COOKIE_GROUP", false, false, strconv.ParseBool), "the group of the cookie's file may read it, as of a secret in Kubernetes (BANYAN_COOKIE_GROUP)")
 	f.StringVar(&k.tls, "tls", os.Getenv("BANYAN_TLS"), "where links are encrypted: the file of certificates, as for Erlang's -ssl_dist_optfile (BANYAN_TLS)")
 	f.IntVar(&k.epmdPort, "epmd-port", fromEnv(k, "epmd-port", "BANYAN_EPMD_PORT", 0, unread, strconv.Atoi), "the port mapper's port (BANYAN_EPMD_PORT; default ERL_EPMD_PORT, else 4369)")
+	f.IntVar(&k.port, "port", fromEnv(k, "port", "BANYAN_PORT", 0, unread, parsePort), "the nodes' fixed port, if they run without a port mapper (BANYAN_PORT)")
 	f.DurationVar(&k.timeout, "timeout", fromEnv(k, "timeout", "BANYAN_TIMEOUT", timeout, unread, time.ParseDuration), "how long to wait for an answer (BANYAN_TIMEOUT)")
 }
 
@@ -70,6 +71,14 @@ func fromEnv[T any](k *connection, flag, env string, def, bad T, read func(strin
 	return v
 }
 
+// parsePort ignores the URL that Kubernetes puts into BANYAN_PORT if a Service is named banyan.
+func parsePort(text string) (int, error) {
+	if strings.Contains(text, "://") {
+		return 0, nil
+	}
+	return strconv.Atoi(text)
+}
+
 // check refuses values that are none.
 func (k *connection) check() error {
 	for _, flag := range slices.Sorted(maps.Keys(k.unread)) {
@@ -79,6 +88,9 @@ func (k *connection) check() error {
 	}
 	if k.epmdPort < 0 || k.epmdPort > 1<<16-1 {
 		return usage("--epmd-port %d: there is no such port", k.epmdPort)
+	}
+	if k.port < 0 || k.port > 1<<16-1 {
+		return usage("invalid --port %d: use 1 to 65535", k.port)
 	}
 	if k.timeout <= 0 {
 		return usage("--timeout %v: want more than nothing", k.timeout)
@@ -138,6 +150,9 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil)) // the error says what went wrong
 	host := "127.0.0.1"
 	cfg := dist.Config{CookieFile: k.cookieFile, CookieGroup: k.cookieGroup, NoListen: true, Names: &dist.EPMD{Port: k.epmdPort}}
+	if k.port != 0 && (k.epmdPort == 0 || k.given("port")) {
+		cfg.Names = dist.FixedPort(k.port)
+	}
 	if k.tls != "" {
 		// Any certificate of the cluster's authority will do, ours and theirs: that both know the cookie is proved besides.
 		cfg.TLS = &dist.TLS{OptFile: k.tls, SkipNames: true}

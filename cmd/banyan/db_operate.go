@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/wholefile"
 )
 
 // longTime is how long commands may take that move replicas, or all rows.
@@ -33,23 +34,34 @@ func dbDoes(c *cobra.Command, timeout time.Duration, do func(ctx context.Context
 func dbBackupCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "backup FILE", Short: "Write all tables to a file, as they are at one moment", Args: cobra.ExactArgs(1),
-		Long: `Backup writes all tables to a file, as they are at one moment, while the database is in use. The file gets its
-name when it is whole; - is the standard output.`,
+		Long: `Backup writes all tables to a file, as they are at one moment, while the database is in use. An existing file is
+replaced only by a complete backup; after a failure it is unchanged. - is the standard output.`,
 		Example: "  banyan db backup shop.backup --node shop@127.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
 		if args[0] == "-" {
 			return i.Backup(ctx, c.OutOrStdout())
 		}
-		part := args[0] + ".part"
-		f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600) // it has all rows
+		before, _ := os.Stat(args[0])
+		if before != nil && !before.Mode().IsRegular() {
+			return usage("%s is not a regular file: name a file, or use - for the standard output", args[0])
+		}
+		if err := wholefile.Write(args[0], func(w io.Writer) error { return i.Backup(ctx, w) }); err != nil {
+			if now, _ := os.Stat(args[0]); before != nil && now != nil && os.SameFile(before, now) {
+				return fmt.Errorf("backup failed, %s is unchanged: %w", args[0], err)
+			}
+			return err
+		}
+		written, err := os.Stat(args[0])
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(i.Backup(ctx, f), f.Sync(), f.Close()); err != nil {
-			return errors.Join(err, os.Remove(part))
+		verb := "wrote"
+		if before != nil {
+			verb = "replaced"
 		}
-		return os.Rename(part, args[0])
+		fmt.Fprintf(c.ErrOrStderr(), "%s %s: a complete backup of %d bytes\n", verb, args[0], written.Size())
+		return nil
 	})
 }
 
@@ -59,7 +71,7 @@ func dbRestoreCommand() *cobra.Command {
 		Long: `Restore makes the tables of a backup in a database of any number of nodes, which must have no tables of these names.
 They appear all at once, when the backup has proved to be whole; - is the standard input. Exit code 2: the file is no
 whole backup, or a table is there. Nothing is restored then. A service makes its tables when it starts: start it with an
-empty -data and with -restore FILE instead.`,
+empty -data and with -restore - first, or have it read the file with -restore FILE.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {

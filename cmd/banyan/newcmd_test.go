@@ -46,14 +46,15 @@ func TestNew(t *testing.T) {
 	if _, err := run("shop"); exitCode(err) != 1 {
 		t.Error("it writes into a folder that is there: ", err)
 	}
-	for _, f := range []string{"go.mod", "deploy/shop.service", "deploy/kubernetes.yaml", "Dockerfile"} {
+	for _, f := range []string{"go.mod", "deploy/shop.service", "deploy/kubernetes.yaml", "Dockerfile", ".dockerignore"} {
 		text, err := os.ReadFile(filepath.Join("shop", f))
 		if err != nil || bytes.Contains(text, []byte("<<")) || !bytes.Contains(text, []byte("shop")) {
 			t.Errorf("%s: %v\n%s", f, err, text)
 		}
 	}
-	settingsExist(t, "shop/deploy/kubernetes.yaml")
-	settingsExist(t, "shop/deploy/shop.service")
+	for _, f := range []string{"deploy/kubernetes.yaml", "deploy/shop.service", "Dockerfile"} {
+		t.Run(f, func(t *testing.T) { settingsExist(t, "shop/"+f) })
+	}
 	needs.Time(t)
 	for _, args := range [][]string{{"mod", "tidy"}, {"vet", "./..."}, {"test", "./..."}} {
 		cmd := exec.Command("go", args...)
@@ -81,7 +82,7 @@ func TestIsSource(t *testing.T) {
 	}
 }
 
-// settingsExist reads the flags and variables in a manifest, and has a service take them.
+// settingsExist reads the variables in a manifest, and has a service take them.
 func settingsExist(t *testing.T, manifest string) {
 	t.Helper()
 	text, err := os.ReadFile(manifest)
@@ -97,11 +98,8 @@ func settingsExist(t *testing.T, manifest string) {
 	os.Stdout = out
 	defer func() { os.Stdout = stdout }()
 	args := []string{"-print-config"}
-	for _, m := range regexp.MustCompile(`(?m)^\s+- (-[a-z-]+(?:=\S*)?)$`).FindAllStringSubmatch(string(text), -1) {
-		args = append(args, m[1])
-	}
-	variables := regexp.MustCompile(`\b(BANYAN_[A-Z_]+)=([^\s,]+)`).FindAllStringSubmatch(string(text), -1)
-	if len(args)+len(variables) < 4 {
+	variables := regexp.MustCompile(`\b(BANYAN_[A-Z_]+)(?:=|,?\s+value: ")([^\s,"]+)`).FindAllStringSubmatch(string(text), -1)
+	if len(variables) < 4 {
 		t.Errorf("%s has no settings", manifest)
 	}
 	for _, m := range variables {

@@ -6,6 +6,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/latency"
 )
 
 // Source reads the entities and dead letters of a cluster. No method starts an entity, and none takes longer with the
@@ -25,6 +27,8 @@ type Source interface {
 	RetryDeadLetter(ctx context.Context, via, id string) error
 	// DiscardDeadLetter deletes a dead letter.
 	DiscardDeadLetter(ctx context.Context, via, id string) error
+	// Latencies returns the recent latencies of all nodes, and the nodes that did not answer.
+	Latencies(ctx context.Context, via string) (reports []latency.Report, silent []string, err error)
 }
 
 var (

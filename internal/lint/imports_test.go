@@ -51,7 +51,7 @@ var rooms = []room{
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
 	{"observer", []string{"", "ets", "introspect", "sysmon"}, "pages are made of what package introspect tells"},
-	{"service", []string{"", "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "observer", "sysmon"}, "it starts what a service is made of"},
+	{"service", []string{"", "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon"}, "it starts what a service is made of"},
 	{"service/servicetest", []string{"", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"internal/test", []string{everything}, "what only tests and contributors run"},

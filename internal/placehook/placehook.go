@@ -2,8 +2,21 @@
 
 package placehook
 
-import "context"
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/internal/latency"
+)
 
 // Dial makes the node of ctx a client of the cluster of the given members, until the node stops. It returns when one of
 // them has answered. Dial is set when package place is initialized.
 var Dial func(ctx context.Context, members []string) error
+
+// Latencies asks the node via for the recent latencies of all members. It is set when package place is initialized.
+var Latencies func(ctx context.Context, via string) (LatencyReports, error)
+
+// LatencyReports are the recent latencies of several nodes.
+type LatencyReports struct {
+	Nodes  []latency.Report
+	Silent []string // nodes that did not answer, or run an older build
+}

@@ -5,6 +5,7 @@ package servicehook
 import (
 	"context"
 	"net/http"
+	"sync"
 )
 
 // Parts is the parsed arguments of service.Main.
@@ -41,3 +42,6 @@ var Parse any //lint:any a ParseFunc of the types of service
 
 // Copies is the default of db.Options.Copies in a service.
 const Copies = 5
+
+// NewestBackup holds, by *banyan.Node, the time.Time of the newest scheduled backup, for package metrics.
+var NewestBackup sync.Map

@@ -11,6 +11,8 @@ import (
 
 // Stamper is a destination whose calls may have stamps.
 type Stamper interface {
+	// Name returns the name of the kind or singleton.
+	Name() string
 	// Stamp returns the ticket of a call, or nil if it needs none. key is that of the option Once, or "".
 	Stamp(ctx context.Context, query any, key string, deadline time.Time) (Ticket, error) //lint:any the message
 }

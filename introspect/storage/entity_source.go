@@ -12,6 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -141,4 +143,12 @@ func (s entitySource) RetryDeadLetter(ctx context.Context, via, id string) error
 
 func (s entitySource) DiscardDeadLetter(ctx context.Context, via, id string) error {
 	return s.at(via).DiscardDeadLetter(s.node.Context(ctx), id)
+}
+
+func (s entitySource) Latencies(ctx context.Context, via string) ([]latency.Report, []string, error) {
+	all, err := placehook.Latencies(s.node.Context(ctx), cmp.Or(via, string(s.node.Name())))
+	if errors.Is(err, place.ErrNotStarted) {
+		return nil, nil, nil
+	}
+	return all.Nodes, all.Silent, err
 }

@@ -119,7 +119,7 @@ func reachedAt(ctx context.Context, n Network, advertise, listen, nodeHost strin
 	if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
 		return ip, port, nil
 	}
-	ip, err := n.Resolve(ctx, host)
+	ip, err := resolveOwn(ctx, n, host)
 	if err == nil && ip.IsUnspecified() {
 		err = errors.New("unspecified address")
 	}

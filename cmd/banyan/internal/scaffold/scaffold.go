@@ -55,7 +55,7 @@ func Write(dir string, p Project) (written []string, err error) {
 		if err := t.Execute(&out, p); err != nil {
 			return err
 		}
-		name := strings.TrimSuffix(strings.ReplaceAll(strings.TrimPrefix(path, "files/"), "NAME", p.Name), ".tmpl")
+		name := strings.NewReplacer("files/", "", "NAME", p.Name, "DOT", ".", ".tmpl", "").Replace(path)
 		to := filepath.Join(root, filepath.FromSlash(name))
 		if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 			return err

@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package cluster
+
+import (
+	"net"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+)
+
+// attachDirectory announces the node's fixed port, and lets its transport look up those of other nodes.
+func (c *Cluster) attachDirectory() {
+	if d, ok := clusterhook.Directories.Load(c.node); ok {
+		directory := d.(*clusterhook.Directory)
+		c.me.port = directory.Port
+		directory.Attach(c.addressOf)
+	}
+}
+
+func (c *Cluster) addressOf(node string) (e clusterhook.Entry, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	instances := c.core.names[banyan.Atom(node)]
+	if instances == nil {
+		return e, false
+	}
+	x := instances.first(true)
+	if x == nil {
+		return e, false
+	}
+	if e.Port = x.port; x.alive && !x.timedOut && !instances.ended(x) {
+		e.IP, _, _ = net.SplitHostPort(x.addr) // stays empty on an error
+	}
+	return e, true
+}

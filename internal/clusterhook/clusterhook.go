@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package clusterhook
+
+import "sync"
+
+// Directory connects the transport of a node to its gossip, which then takes the place of a port mapper.
+type Directory struct {
+	// Port is the fixed port that the node announces for connections; 0 if it has none.
+	Port uint16
+
+	mu     sync.Mutex
+	lookup func(node string) (Entry, bool)
+}
+
+// Entry is what gossip knows about the address of a node.
+type Entry struct {
+	IP   string // "" if gossip does not hear the node, which may have moved
+	Port uint16 // 0 if the node has no fixed port
+}
+
+// Directories holds a *Directory by *banyan.Node. It is read when cluster.Start runs.
+var Directories sync.Map
+
+// Attach is called by package cluster.
+func (d *Directory) Attach(lookup func(node string) (Entry, bool)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.lookup = lookup
+}
+
+// Lookup returns the entry of a node, or false if gossip has none.
+func (d *Directory) Lookup(node string) (Entry, bool) {
+	d.mu.Lock()
+	lookup := d.lookup
+	d.mu.Unlock()
+	if lookup == nil {
+		return Entry{}, false
+	}
+	return lookup(node)
+}

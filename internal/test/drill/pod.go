@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// pod is one incarnation of a pod, with an address of its own.
+type pod struct {
+	podObject
+	kubelet           *kubelet
+	netns, ip, volume string
+	terminate         func()
+	terminating       chan struct{}
+	kill              chan struct{}
+
+	ready, withdrawn atomic.Bool
+	held             atomic.Bool // its container is killed, and not restarted
+}
+
+func newPod(k *kubelet, object podObject, number int, volume string) *pod {
+	p := &pod{podObject: object, kubelet: k, netns: fmt.Sprint("pod", number), ip: fmt.Sprint("10.77.0.", number),
+		volume: volume, terminating: make(chan struct{}), kill: make(chan struct{}, 1)}
+	p.terminate = sync.OnceFunc(func() {
+		close(p.terminating)
+		time.AfterFunc(endpointDelay, func() { p.withdrawn.Store(true) })
+	})
+	return p
+}
+
+func (p *pod) fqdn() string { return p.Metadata.Name + "." + p.Spec.Subdomain + "." + clusterDomain }
+
+func (p *pod) url(portName string) string {
+	for _, port := range p.Spec.Containers[0].Ports {
+		if port.Name == portName {
+			return fmt.Sprintf("http://%s:%d", p.ip, port.ContainerPort)
+		}
+	}
+	panic("the manifest does not declare the port " + portName)
+}
+
+func (p *pod) metricsURL() string {
+	return "http://" + p.ip + ":" + p.Metadata.Annotations["prometheus.io/port"] + p.Metadata.Annotations["prometheus.io/path"]
+}
+
+func (p *pod) hold(on bool) {
+	if p.held.Store(on); on {
+		p.kill <- struct{}{}
+	}
+}
+
+// createSandbox makes the network and the files of the pod, and returns a program that runs its arguments in them.
+func (p *pod) createSandbox() string {
+	k, name, user := p.kubelet, p.Metadata.Name, p.Spec.SecurityContext
+	secret := must(get[struct{ Data map[string][]byte }](k.api, "secrets/shop"))
+	root := filepath.Join(k.work, "pods", p.netns)
+	for file, text := range map[string]string{
+		"secret/cookie":   string(secret.Data["cookie"]),
+		"etc/hosts":       fmt.Sprintf("127.0.0.1 localhost\n%s %s %s\n", p.ip, p.fqdn(), name),
+		"etc/resolv.conf": "search " + clusterDomain + " svc.cluster.local cluster.local\nnameserver " + gateway + "\noptions ndots:5\n",
+	} {
+		check(os.MkdirAll(filepath.Dir(filepath.Join(root, file)), 0o755))
+		check(os.WriteFile(filepath.Join(root, file), []byte(text), 0o644))
+	}
+	shell(root, fmt.Sprintf(`ns=%s ip=%s volume=%q group=%d
+		ip netns add $ns; ip link add $ns type veth peer name eth0 netns $ns; ip link set $ns master br0 up
+		ip -n $ns addr add $ip/16 dev eth0; ip -n $ns link set eth0 up; ip -n $ns link set lo up
+		ip netns exec $ns nft %q
+		mkdir -p data tmp proc usr/local/bin; ln ../../image/* usr/local/bin; chmod 1777 tmp; mount -t proc none proc
+		chgrp $group secret/cookie; chmod 440 secret/cookie
+		[ -d "$volume" ] || { mkdir -p "$volume"; mount -t tmpfs -o size=400m,gid=$group,mode=2770 none "$volume"; }
+		mount --bind "$volume" data`, p.netns, p.ip, p.volume, user.FSGroup, k.firewall))
+
+	env := append(imageEnv(k.work), "PATH=/usr/local/bin")
+	fields, expansions := map[string]string{"metadata.name": name, "status.podIP": p.ip}, []string{}
+	for _, v := range p.Spec.Containers[0].Env {
+		value := strings.NewReplacer(expansions...).Replace(v.Value) + fields[v.ValueFrom.FieldRef.FieldPath]
+		env, expansions = append(env, v.Name+"="+value), append(expansions, "$("+v.Name+")", value)
+	}
+	enter := filepath.Join(k.work, "exec", name)
+	script := fmt.Sprintf("#!/bin/sh\nexec env -i '%s' %s --net=/run/netns/%s --root='%s' --wd='%[4]s' -S %d -G %d \"$@\"\n",
+		strings.Join(env, "' '"), must(exec.LookPath("nsenter")), p.netns, root, user.RunAsUser, user.RunAsGroup)
+	syscall.ForkLock.RLock() // a child that inherits the open file would make it "text file busy"
+	defer syscall.ForkLock.RUnlock()
+	check(os.WriteFile(enter, []byte(script), 0o700))
+	return enter
+}
+
+// run restarts the container until the pod is deleted.
+func (p *pod) run() {
+	enter, k := p.createSandbox(), p.kubelet
+	for deleted := false; !deleted; {
+		if !p.held.Load() {
+			p.runContainer(enter)
+		}
+		select {
+		case <-p.terminating:
+			deleted = true
+		case <-time.After(time.Second):
+		}
+	}
+	shell("", "ip link del "+p.netns)
+	options := fmt.Sprintf(`{"gracePeriodSeconds":0,"preconditions":{"uid":%q}}`, p.Metadata.UID)
+	must(k.api.do("DELETE", namespace+"pods/"+p.Metadata.Name, options))
+}
+
+func (p *pod) runContainer(enter string) {
+	spec, log := p.Spec.Containers[0], p.kubelet.openLog(p.Metadata.Name)
+	defer log.Close()
+	cmd := exec.Command(enter, "shop")
+	cmd.Stdout, cmd.Stderr = log, log
+	check(cmd.Start())
+	exited, over := make(chan error, 1), make(chan struct{})
+	go func() { exited <- cmd.Wait() }()
+	var probes sync.WaitGroup
+	p.report(false)
+	probes.Go(func() { p.probe(spec.ReadinessProbe, over, p.report) })
+	probes.Go(func() {
+		p.probe(spec.LivenessProbe, over, func(alive bool) {
+			if !alive {
+				p.kubelet.fail(fmt.Errorf("%s failed its liveness probe", p.Metadata.Name))
+			}
+		})
+	})
+	defer p.report(false)
+	defer probes.Wait()
+	defer close(over)
+	select {
+	case err := <-exited:
+		p.kubelet.fail(fmt.Errorf("%s has exited: %v", p.Metadata.Name, err))
+	case <-p.kill:
+		check(cmd.Process.Kill())
+		<-exited
+	case <-p.terminating:
+		grace := time.AfterFunc(seconds(p.Spec.TerminationGracePeriodSeconds), func() { _ = cmd.Process.Kill() })
+		defer grace.Stop()
+		<-time.After(seconds(spec.Lifecycle.PreStop.Sleep.Seconds))
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited
+		if err := <-exited; err != nil {
+			p.kubelet.fail(fmt.Errorf("%s did not stop gracefully: %w", p.Metadata.Name, err))
+		}
+	}
+}
+
+func seconds(n int) time.Duration { return time.Duration(n) * time.Second }
+
+// probe calls changed after a first success, and when the failures in a row reach the threshold.
+func (p *pod) probe(spec probe, over <-chan struct{}, changed func(ok bool)) {
+	client := &http.Client{Timeout: seconds(spec.TimeoutSeconds), Transport: &http.Transport{DisableKeepAlives: true}}
+	for ok, failures := false, 0; ; {
+		select {
+		case <-over:
+			return
+		case <-time.After(seconds(spec.PeriodSeconds)):
+		}
+		if r, err := client.Get(p.url(spec.HTTPGet.Port) + spec.HTTPGet.Path); err == nil && r.Body.Close() == nil && r.StatusCode < 400 {
+			if failures = 0; !ok {
+				ok = true
+				changed(true)
+			}
+		} else if failures++; failures == spec.FailureThreshold {
+			ok = false
+			changed(false)
+		}
+	}
+}
+
+func (p *pod) report(ready bool) {
+	p.ready.Store(ready)
+	status := map[bool]string{true: "True", false: "False"}[ready]
+	patch := fmt.Sprintf(`{"status":{"phase":"Running","podIP":%q,"conditions":[{"type":"Ready","status":%q,"lastTransitionTime":%q}]}}`,
+		p.ip, status, time.Now().UTC().Format(time.RFC3339))
+	must(p.kubelet.api.do("PATCH", namespace+"pods/"+p.Metadata.Name+"/status", patch))
+}

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+)
+
+// manual is the text of docs/operations.md.
+type manual string
+
+// commands returns the first block of commands under a heading.
+func (m manual) commands(heading string) string {
+	_, section, _ := strings.Cut(string(m), "\n### "+heading+"\n")
+	section, _, _ = strings.Cut(section, "\n##")
+	_, block, ok := strings.Cut(section, "```sh\n")
+	if !ok {
+		log.Fatalf("the manual has no commands under %q", heading)
+	}
+	block, _, _ = strings.Cut(block, "```")
+	return block
+}
+
+// firewall returns nftables rules that open the ports in the manual's table.
+func (m manual) firewall() string {
+	rules := "iif lo accept; ct state established,related accept;"
+	for _, row := range regexp.MustCompile(`(?m)^\| (\d+) \| (TCP|TCP, UDP) \|`).FindAllStringSubmatch(string(m), -1) {
+		for protocol := range strings.SplitSeq(strings.ToLower(row[2]), ", ") {
+			rules += fmt.Sprintf(" %s dport %s accept;", protocol, row[1])
+		}
+	}
+	return "table inet pod { chain input { type filter hook input priority 0; policy drop; " + rules + " }; }"
+}
+
+// execShim stands in for the kubelet's part of "kubectl exec".
+const execShim = `kubectl() {
+  if [ "$1" != exec ]; then timeout 300 kubectl "$@"; return; fi
+  shift; if [ "$1" = -i ]; then shift; else local closed=1; fi
+  local pod=$1; shift 2
+  if [ "${closed-}" ]; then "../exec/$pod" "$@" </dev/null; else "../exec/$pod" "$@"; fi
+}
+`
+
+type operator struct {
+	work    string
+	manual  manual
+	kubelet *kubelet
+	load    *load
+}
+
+func (o *operator) run(script string) string {
+	return shell(filepath.Join(o.work, "shop"), execShim+script)
+}
+
+func (o *operator) follow(heading string) { o.run(o.manual.commands(heading)) }
+
+// step runs do under load. It then checks that every acknowledged write is there, and that a planned step has failed
+// no request.
+func (o *operator) step(name string, planned bool, do func()) {
+	began := time.Now()
+	o.load.take()
+	do()
+	took := time.Since(began).Round(time.Second)
+	<-time.After(2 * time.Second)
+	r := o.load.take()
+	lost := o.load.lost(o.load.acknowledged())
+	log.Printf("%-26s %6v requests=%d failed=%d slowest=%v lost=%d", name, took, r.requests, len(r.failures),
+		r.slowest.Round(time.Millisecond), lost)
+	if lost > 0 || r.requests == 0 || planned && len(r.failures) > 0 {
+		log.Fatalf("%s: %s", name, strings.Join(r.failures[:min(len(r.failures), 10)], "\n"))
+	}
+	check(o.kubelet.failure())
+}
+
+func (o *operator) planned(heading string) { o.step(heading, true, func() { o.follow(heading) }) }
+
+func (o *operator) awaitReady(pods int) {
+	await("ready pods", func() error { return unless(len(o.kubelet.endpoints()) == pods, "another number is ready") })
+}
+
+func (o *operator) awaitMetric(pod, line string) {
+	await(line, func() error {
+		_, body := request("GET", o.kubelet.pod(pod).metricsURL(), "")
+		return unless(strings.Contains(body, "\n"+line+"\n"), "no such line")
+	})
+}
+
+func drill(work string) {
+	m := manual(must(os.ReadFile("docs/operations.md")))
+	api := startControlPlane(work)
+	k := startKubelet(work, api, m.firewall())
+	o := &operator{work, m, k, startLoad(k.endpoints)}
+
+	o.planned("Start a cluster")
+	for _, name := range []string{"shop-0", "shop-1", "shop-2"} {
+		text := string(must(os.ReadFile(k.logFile(name))))
+		lines := strings.Count(text, `"level":"INFO"`)
+		log.Printf("%s has logged %d INFO lines and %d others", name, lines, strings.Count(text, "\n")-lines)
+		check(unless(lines <= 5, text))
+	}
+	o.planned("Grow to five nodes")
+	o.planned("Roll out a new version")
+	o.step("Recover from a crash", false, func() {
+		k.pod("shop-0").hold(true)
+		o.awaitReady(4)
+		o.awaitMetric("shop-1", "banyan_db_nodes_absent 1")
+		o.run("kubectl rollout restart statefulset/shop")
+		<-time.After(10 * time.Second)
+		check(unless(len(k.endpoints()) == 4, "the rollout has taken a second pod"))
+		k.pod("shop-0").hold(false)
+		o.follow("Recover from a crash")
+	})
+	o.step("Free a full disk", false, func() {
+		filler := filepath.Join(k.pod("shop-2").volume, "filler")
+		o.run(fmt.Sprintf("cat /dev/zero >%q || true", filler))
+		o.awaitReady(4)
+		o.awaitMetric("shop-2", `banyan_entity_shards{kind="cart"} 0`)
+		o.follow("Free a full disk")
+		check(os.Remove(filler))
+		o.awaitReady(5)
+	})
+	o.planned("Replace a disk")
+	o.planned("Shrink to three nodes")
+	o.awaitMetric("shop-0", "banyan_db_nodes_absent 0")
+	backedUp := o.load.acknowledged()
+	o.planned("Back up")
+
+	o.load.stop()
+	o.follow("Restore")
+	o.awaitReady(3)
+	lost := o.load.lost(backedUp)
+	log.Printf("%-26s writes=%d lost=%d", "Restore", len(backedUp), lost)
+	check(unless(lost == 0, "the backup lacks acknowledged writes"))
+	check(k.failure())
+}

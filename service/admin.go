@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/textfile"
+	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/metrics"
+	"github.com/banyan-go/banyan/observer"
+)
+
+const minSecret = 16
+
+// parseUsers parses the file of -admin-auth. Its errors never quote a line, which may be a secret.
+func parseUsers(text string) (users []observer.User, err error) {
+	roles := map[string]observer.Role{"viewer": observer.Viewer, "inspector": observer.Inspector, "operator": observer.Operator}
+	for i, line := range strings.Split(text, "\n") {
+		f := strings.Fields(line)
+		switch {
+		case len(f) == 0 || strings.HasPrefix(f[0], "#"):
+			continue
+		case len(f) != 3:
+			return nil, fmt.Errorf("line %d: want a name, a role and a secret, separated by spaces", i+1)
+		case roles[f[1]] == observer.Nobody:
+			return nil, fmt.Errorf("line %d: invalid role: use viewer, inspector or operator", i+1)
+		case len(f[2]) < minSecret:
+			return nil, fmt.Errorf("line %d: the secret is too short: use at least %d random characters", i+1, minSecret)
+		case slices.ContainsFunc(users, func(u observer.User) bool { return u.Secret == f[2] }):
+			return nil, fmt.Errorf("line %d: another user has the same secret", i+1)
+		}
+		users = append(users, observer.User{Name: f[0], Role: roles[f[1]], Secret: f[2]})
+	}
+	if len(users) == 0 {
+		return nil, fmt.Errorf("no users: add a line such as %q", "ann operator SECRET")
+	}
+	return users, nil
+}
+
+func (c *config) users() ([]observer.User, error) {
+	if c.adminAuth == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(c.adminAuth)
+	var users []observer.User
+	if err == nil {
+		users, err = parseUsers(textfile.Decode(text))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("-admin-auth %s: %w", c.adminAuth, err)
+	}
+	return users, nil
+}
+
+// adminHandler serves the address of -admin. Health needs no secret. Without users, metrics are open too, and the rest
+// answers only to this machine.
+func (s *Service) adminHandler(o observer.Options) http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
+	scrape := metrics.Handler(s.Node, metrics.Options{Storage: storage.New(s.Node)})
+	profiles := localOnly(http.HandlerFunc(serveProfile))
+	if len(o.Users) > 0 {
+		scrape = requireRole(o.Users, observer.Viewer, scrape)
+		profiles = requireRole(o.Users, observer.Inspector, http.HandlerFunc(serveProfile))
+	}
+	mux.Handle("/metrics", scrape)
+	mux.Handle("/debug/pprof/", profiles)
+	mux.Handle("/", observer.New(s.Node, o))
+	return mux
+}
+
+// requireRole takes a secret as a bearer token, or as the password of basic authentication.
+func requireRole(users []observer.User, least observer.Role, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, password, _ := r.BasicAuth()
+		scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+		if !strings.EqualFold(scheme, "Bearer") {
+			token = ""
+		}
+		given, role := sha256.Sum256([]byte(cmp.Or(password, token))), observer.Nobody
+		for _, u := range users {
+			if want := sha256.Sum256([]byte(u.Secret)); subtle.ConstantTimeCompare(given[:], want[:]) == 1 {
+				role = u.Role
+			}
+		}
+		switch {
+		case role == observer.Nobody:
+			w.Header().Set("WWW-Authenticate", `Basic realm="banyan"`)
+			http.Error(w, "send a secret from the file of -admin-auth, as a bearer token or a password", http.StatusUnauthorized)
+		case role < least:
+			http.Error(w, "this needs the role "+least.String(), http.StatusForbidden)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// localOnly refuses other machines, proxies, and host names that a web page could point at this machine.
+func localOnly(next http.Handler) http.Handler {
+	isLocal := func(address string) bool {
+		host, _, err := net.SplitHostPort(address)
+		return err == nil && loopback(host) || loopback(address)
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		proxied := r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip") != ""
+		if !isLocal(r.RemoteAddr) || !isLocal(r.Host) || proxied {
+			http.Error(w, "without -admin-auth, this answers only to localhost", http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}

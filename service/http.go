@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/introspect/storage"
+)
+
+const (
+	headerTimeout = 10 * time.Second
+	// handlerExitTime is how long a handler may take to return after its connection was closed at shutdown.
+	handlerExitTime = time.Second
+)
+
+// serve serves HTTP from the first moment on, so that probes are answered while the node starts. If the server fails,
+// its error is sent to failed.
+func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, failed chan<- error) (*http.Server, error) {
+	listener, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, inUse(err, flag)
+	}
+	server := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.readTimeout, headerTimeout), headerTimeout),
+		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(s.Node.Logger().Handler(), slog.LevelError),
+		BaseContext: func(net.Listener) context.Context { return s.requestContext(context.Background()) }}
+	go func() { // exits when the server is closed
+		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+			failed <- fmt.Errorf("%s: %w", flag, err)
+		}
+	}()
+	return server, nil
+}
+
+// stopper returns a function that waits for the requests in progress, and then closes the connections that are left.
+// A stalled client is not a failure of the service, but a handler that outlives its connection is.
+func (s *Service) stopper(server *http.Server, timeout time.Duration) func() error {
+	return sync.OnceValue(func() error {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		if server.Shutdown(ctx) == nil {
+			return nil
+		}
+		s.Node.Logger().Warn("closing connections that have not finished", "requests", s.admission.active.Load(), "after", timeout)
+		err := server.Close()
+		for began := time.Now(); s.admission.active.Load() > 0; <-time.After(10 * time.Millisecond) {
+			if time.Since(began) > handlerExitTime {
+				return fmt.Errorf("http: requests were cut off: %d handlers ignore their context", s.admission.active.Load())
+			}
+		}
+		return err
+	})
+}
+
+// handler serves the health endpoints, and the routes once the service is ready.
+func (s *Service) handler(l httpLimits) http.Handler {
+	mux, recorder := http.NewServeMux(), latency.Of(s.Node)
+	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if !s.ready.Load() {
+			Answer(w, nil, errStarting)
+			return
+		}
+		if !s.admission.enter() {
+			Answer(w, nil, errOverloaded)
+			return
+		}
+		defer s.admission.leave()
+		began := recorder.Start()
+		r.Pattern = "" // the program's mux sets its own
+		s.routes.ServeHTTP(w, r)
+		if r.Header.Get("Upgrade") == "" && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/event-stream") {
+			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
+		}
+	})
+	return withLimits(mux, l)
+}
+
+func withLimits(h http.Handler, l httpLimits) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Body != nil && r.Body != http.NoBody {
+			body := limitBody(w, r, l)
+			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
+			r.Body = body
+			defer func() {
+				if r.MultipartForm != nil { // the server sees only the original request
+					_ = r.MultipartForm.RemoveAll()
+				}
+			}()
+		}
+		h.ServeHTTP(w, r)
+	})
+}
+
+func (s *Service) healthOptions() health.Options {
+	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
+		func(context.Context) error {
+			if !s.ready.Load() {
+				return errStarting
+			}
+			return dbHooks.CaughtUp(s.DB)
+		}}}
+}
+
+// requestContext adds the node and the shutdown signal for Events to ctx.
+func (s *Service) requestContext(ctx context.Context) context.Context {
+	return context.WithValue(s.Node.Context(ctx), endingKey{}, s.ending)
+}
+
+// errStarting: the message was not delivered, and may be sent again.
+var errStarting = fmt.Errorf("the service is starting: %w", banyan.ErrNotDelivered)
+
+// Ready returns nil if the node should get work, and otherwise the reason. It is what /health/ready reports.
+func (s *Service) Ready(ctx context.Context) error {
+	if !s.ready.Load() {
+		return errStarting
+	}
+	why := health.Ready(s.Node.Context(ctx), s.Node, s.healthOptions())
+	if len(why) > 0 {
+		return errors.New(strings.Join(why, "; "))
+	}
+	return nil
+}

@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/cluster/discover"
+	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+)
+
+// gossipPort is where nodes on different machines look for each other.
+const gossipPort = "7946"
+
+func hostOf(node string) string {
+	_, host, _ := strings.Cut(node, "@")
+	return host
+}
+
+func loopback(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && ip.IsLoopback()
+}
+
+// listenHost is the loopback address in the node's name, or else the address for all interfaces and both IP versions.
+func (c *config) listenHost() string {
+	switch host := hostOf(c.node); {
+	case !loopback(host):
+		return "0.0.0.0"
+	case host == "localhost":
+		return "127.0.0.1"
+	default:
+		return host
+	}
+}
+
+func (c *config) transport(directory *clusterhook.Directory) *dist.Transport {
+	listen := c.listenHost()
+	mapper := &dist.EPMD{Port: c.epmd, Listen: listen}
+	t := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
+		NoSharedMemory: c.noSharedMemory, Listen: net.JoinHostPort(listen, strconv.Itoa(c.port)),
+		Names: names{directory, mapper, c.port == 0 || c.sources["epmd"] != "", hostOf(c.node)}}
+	if c.tls != "" {
+		t.TLS = &dist.TLS{OptFile: c.tls}
+	}
+	return dist.New(t)
+}
+
+// names finds the nodes that have a fixed port by gossip, and the others by their port mapper.
+type names struct {
+	directory *clusterhook.Directory
+	mapper    dist.Names
+	useMapper bool // this node registers with its port mapper, and expects strangers to do so
+	ownHost   string
+}
+
+func (n names) Register(ctx context.Context, name string, port uint16, hidden bool) (uint32, func(), error) {
+	if n.useMapper {
+		return n.mapper.Register(ctx, name, port, hidden)
+	}
+	return dist.FixedPort(port).Register(ctx, name, port, hidden)
+}
+
+func (n names) Lookup(ctx context.Context, host, name string) (string, error) {
+	switch e, known := n.directory.Lookup(name + "@" + host); {
+	case e.Port != 0 && loopback(host):
+		return dist.FixedPort(e.Port).Lookup(ctx, host, name)
+	case e.Port != 0: // gossip knows the address of a new pod before DNS does
+		return dist.FixedPort(e.Port).Lookup(ctx, cmp.Or(e.IP, host), name)
+	case known || n.useMapper:
+		return n.mapper.Lookup(ctx, host, name)
+	case host == n.ownHost:
+		return "", fmt.Errorf("the port of %s@%s is unknown until it joins the cluster", name, host)
+	}
+	return dist.FixedPort(n.directory.Port).Lookup(ctx, host, name)
+}
+
+func (c *config) membership(service string) cluster.Config {
+	m := cluster.Config{Cluster: service, Listen: c.gossip, Advertise: c.advertise, Zone: c.zone, Roles: commaList(c.roles),
+		Version: cmp.Or(c.version, build())}
+	if m.Listen == "" && !loopback(hostOf(c.node)) {
+		m.Listen = net.JoinHostPort(c.listenHost(), gossipPort)
+	}
+	if c.meet != "" {
+		m.Discovery = append(m.Discovery, discover.Dir(c.meet))
+	}
+	if seeds := c.seeds(); len(seeds) > 0 {
+		m.Discovery = append(m.Discovery, discover.Static(seeds...))
+	}
+	return m
+}
+
+// seeds returns the gossip addresses of the other nodes in -nodes: at the default port, and at this node's own.
+func (c *config) seeds() (list []string) {
+	_, ownPort, _ := net.SplitHostPort(c.gossip)
+	for _, n := range c.members() {
+		host := hostOf(string(n))
+		if string(n) == c.node {
+			continue
+		}
+		if !loopback(host) {
+			list = append(list, net.JoinHostPort(host, gossipPort))
+		}
+		if ownPort != "" && ownPort != "0" && host != hostOf(c.node) && (ownPort != gossipPort || loopback(host)) {
+			list = append(list, net.JoinHostPort(host, ownPort))
+		}
+	}
+	return list
+}
+
+// dnsTime is how long a node waits for its own DNS record. Resolvers commonly cache a missing name for 30 seconds.
+const dnsTime = time.Minute
+
+// join starts membership. It waits for the DNS record of this node if gossip needs it.
+func (s *Service) join(ctx context.Context, m cluster.Config) (err error) {
+	for began, first := time.Now(), true; ; first = false {
+		s.Cluster, err = cluster.Start(ctx, s.Node, m)
+		var listen *net.OpError
+		var lookup *net.DNSError
+		switch {
+		case errors.Is(err, cluster.ErrSecret):
+			return fmt.Errorf("all nodes of a cluster need the same cookie, and -cookie-file says where it is: %w", err)
+		case errors.As(err, &listen) && listen.Op == "listen":
+			return inUse(err, "gossip")
+		case !errors.As(err, &lookup):
+			return err
+		case time.Since(began) > dnsTime:
+			return fmt.Errorf("resolve this node's address: %w: correct -node, or set -advertise to its IP address", lookup)
+		case first:
+			s.Node.Logger().Warn("own name is not in DNS, waiting", "name", lookup.Name, "timeout", dnsTime,
+				"remedy", "set -advertise to this node's IP address")
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}

@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/signal"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/observer"
+	"github.com/banyan-go/banyan/pg"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+// run starts all parts in order, and stops them in reverse.
+func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
+	end := func(f func() error) { err = errors.Join(err, f()) }
+	users, err := c.users()
+	if err != nil {
+		return err
+	}
+	if err := c.makeDirectories(); err != nil {
+		return err
+	}
+	s := &Service{ending: make(chan struct{})}
+	ctx, stopWatching := s.watchSignals(ctx, c.drain, p.signals, p.systemd)
+	defer stopWatching()
+
+	directory := &clusterhook.Directory{Port: uint16(c.port)}
+	if s.Node, err = p.startNode(c, directory); err != nil {
+		return err
+	}
+	defer dependencies.Delete(s.Node)
+	clusterhook.Directories.Store(s.Node, directory)
+	defer clusterhook.Directories.Delete(s.Node)
+	defer failures.logger.CompareAndSwap(s.Node.Logger(), nil)
+	defer end(func() error { return s.Node.Stop(context.Background()) })
+	ctx = s.Node.Context(ctx)
+	c.warnOfOtherData(s.Node.Logger())
+	monitor := sysmon.Start(s.Node) // stops with the node
+
+	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users}
+	failed, stopHTTP := make(chan error, 2), func() error { return nil }
+	if c.admin != "" {
+		limits := httpLimits{maxBody: 1 << 20, readTimeout: headerTimeout, idleTimeout: time.Minute}
+		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, failed)
+		if err != nil {
+			return err
+		}
+		defer end(server.Close)
+	}
+	if p.http != nil {
+		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, failed)
+		if err != nil {
+			return err
+		}
+		stopHTTP = s.stopper(server, c.stopTimeout)
+		defer end(stopHTTP)
+	}
+
+	if _, err := pg.Start(s.Node, pg.Default); err != nil {
+		return err
+	}
+	_ = p.systemd.send("STATUS=waiting for the other nodes") // notifyWhenReady reports a failure
+	if err := s.join(ctx, c.membership(name)); err != nil {
+		return s.brokenOff(ctx, err)
+	}
+	data := db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
+		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20}
+	if s.DB, err = db.Start(ctx, s.Node, data); err != nil {
+		return s.brokenOff(ctx, err)
+	}
+	defer end(s.DB.Close)
+	s.watchDisk(monitor)
+	s.watchReplicas(monitor)
+	s.watchConflicts(monitor)
+	if c.restore != "" {
+		if err := s.restore(ctx, c); err != nil {
+			return s.brokenOff(ctx, err)
+		}
+	}
+	in := p.newInstance(s)
+	defer end(in.stop)
+	if err := in.startProcesses(ctx); err != nil {
+		return s.brokenOff(ctx, err)
+	}
+	s.watchOutbox(monitor)
+	s.watchLoad(ctx, monitor)
+	if c.observer != "" {
+		o, err := observer.Start(s.Node, c.observer, view)
+		if err != nil {
+			return inUse(err, "observer")
+		}
+		defer end(o.Close)
+	}
+	if err := in.startServing(ctx); err != nil {
+		return s.brokenOff(ctx, err)
+	}
+
+	tasks, stopTasks := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer stopTasks()
+	running.Go(func() { s.notifyWhenReady(tasks, p.systemd) })
+	running.Go(func() { s.drainWhileDiskFails(tasks) })
+	if c.backupDir != "" {
+		running.Go(func() { s.scheduleBackups(tasks, name, c, monitor) })
+	}
+	s.Node.Logger().LogAttrs(ctx, slog.LevelInfo, "service started", p.describe(name, c)...)
+	if p.running != nil {
+		p.running <- s
+	}
+	select {
+	case <-ctx.Done():
+	case <-s.decommissioned(ctx):
+		s.Node.Logger().Info("node is decommissioned, exiting", "data", data.Dir)
+	case <-in.exited:
+		return nil // Wait returns its error
+	case err := <-failed:
+		return err
+	}
+	_ = stopHTTP() // before placed processes stop; the deferred call returns its error
+	return nil
+}
+
+func (c *config) makeDirectories() error {
+	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}, {"backup-dir", c.backupDir}} {
+		if f.dir == "" {
+			continue
+		}
+		if err := os.MkdirAll(f.dir, 0o700); err != nil {
+			return fmt.Errorf("-%s needs a directory that this program may write to: %w", f.flag, err)
+		}
+	}
+	return nil
+}
+
+func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.Node, error) {
+	logger := c.logger()
+	if p.ownsProgram && c.logFormat+c.logLevel != "" {
+		slog.SetDefault(logger)
+	}
+	options := append([]banyan.Option{banyan.WithTransport(c.transport(directory)), banyan.WithLogger(logger)}, p.node...)
+	node, err := banyan.Start(c.node, options...)
+	var listen *net.OpError
+	switch {
+	case c.port != 0 && errors.As(err, &listen) && listen.Op == "listen":
+		return nil, inUse(err, "port")
+	case err != nil:
+		return nil, inUse(err, "node")
+	}
+	latency.Of(node).Enable()
+	failures.logger.Store(node.Logger())
+	return node, nil
+}
+
+func (p *parts) describe(name string, c *config) []slog.Attr {
+	attrs := []slog.Attr{slog.String("service", name)}
+	add := func(key, value string) {
+		if value != "" {
+			attrs = append(attrs, slog.String(key, value))
+		}
+	}
+	add("version", c.membership(name).Version)
+	if p.http != nil {
+		add("http", c.http)
+	}
+	add("admin", c.admin)
+	add("data", c.dataDir())
+	return attrs
+}
+
+// inUse adds the setting to an error about a name or an address, and the remedy if that is taken.
+func inUse(err error, setting string) error {
+	switch {
+	case errors.Is(err, epmd.ErrNameTaken):
+		return fmt.Errorf("%w: a node of this name runs on this machine already. Stop it, or give this one another name by -%s", err, setting)
+	case setting == "node": // its errors name what they are about
+		return err
+	case errors.Is(err, syscall.EADDRINUSE):
+		return fmt.Errorf("%w: another program has it. Stop that, or choose another address by -%s", err, setting)
+	}
+	return fmt.Errorf("-%s: %w", setting, err)
+}
+
+// watchSignals drains the node when parent is done or a signal arrives, and then cancels life. A second signal cancels
+// it at once. After stop, signals have their default effect again.
+func (s *Service) watchSignals(parent context.Context, grace time.Duration, signals []os.Signal, systemd notifier) (
+	life context.Context, stop func(),
+) {
+	life, stop = context.WithCancel(context.WithoutCancel(parent))
+	came := make(chan os.Signal, 2)
+	if len(signals) > 0 { // to Notify, none means all
+		signal.Notify(came, signals...)
+	}
+	go func() {
+		defer stop()
+		defer signal.Stop(came)
+		select {
+		case <-life.Done():
+			return
+		case <-parent.Done():
+		case <-came:
+		}
+		close(s.ending)
+		_ = systemd.send("STOPPING=1\nSTATUS=draining") // it sees the exit anyway
+		if s.ready.Load() {
+			s.drain(s.Node.Context(life), grace, came)
+		}
+	}()
+	return life, stop
+}
+
+func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan os.Signal) {
+	dbHooks.SetStopping(s.DB, true) // nodes that stop together wait for each other, also without a drain
+	if grace == 0 || s.alone() {
+		return
+	}
+	s.Node.Logger().Info("draining", "grace", grace)
+	ctx, cancel := context.WithTimeout(ctx, grace)
+	defer cancel()
+	go func() {
+		select {
+		case <-abort:
+			s.Node.Logger().Warn("second signal received, stopping without a complete drain")
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	if err := s.Cluster.Drain(ctx); err != nil {
+		s.Node.Logger().Error("drained in part", "error", err)
+	}
+}
+
+// alone reports whether no other node could take over this one's work.
+func (s *Service) alone() bool {
+	for m := range s.Cluster.Members() {
+		if m.Name != s.Node.Name() && m.Usable() {
+			return false
+		}
+	}
+	return true
+}
+
+// brokenOff returns the error of a failed start, or nil if the service was asked to stop meanwhile.
+func (s *Service) brokenOff(ctx context.Context, err error) error {
+	if ctx.Err() == nil {
+		return err
+	}
+	s.Node.Logger().Info("stopped during startup", "error", err)
+	return nil
+}
