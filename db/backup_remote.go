@@ -110,7 +110,7 @@ func (q backupCall) Call(d *rpcServer, self *banyan.Self) (pieceAnswer, error) {
 		a = pieceAnswer{ID: id, Data: make([]byte, pieceBytes)}
 		n, err := io.ReadFull(x.in, a.Data)
 		a.Data = a.Data[:n]
-		if a.End = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); a.End {
+		if a.End = err == io.EOF || err == io.ErrUnexpectedEOF; a.End { // an error of Backup may wrap these
 			err = nil
 		}
 		if a.End || err != nil {

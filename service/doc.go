@@ -25,6 +25,12 @@
 // Register what travels between nodes, as by banyan.RegisterCall: one node works without that, three do not.
 // docs/service.md has a whole program, docs/configuration.md all settings.
 //
+// # In production
+//
+// -port fixes the port between nodes, -admin serves metrics, pprof and the observer, and -backup-dir schedules backups.
+// Under systemd, a unit of Type=notify learns when the node is ready. [Open] starts a node in a program that has its own
+// server. docs/operations.md has the steps.
+//
 // # Check a build before you deploy it
 //
 //	shop -check-state shop.backup

@@ -11,7 +11,7 @@ import (
 )
 
 // copied are the pages whose code is copied from programs of this repository. Other pages show single calls.
-var copied = []string{"auctions", "calls", "erlang", "money", "nodes", "pubsub", "service", "state", "supervision", "tables", "testing"}
+var copied = []string{"auctions", "calls", "embedding", "erlang", "money", "nodes", "pubsub", "service", "state", "supervision", "tables", "testing"}
 
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 

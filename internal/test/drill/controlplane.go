@@ -19,7 +19,10 @@ import (
 	"strings"
 )
 
-const gateway = "10.77.0.1"
+const (
+	gateway = "10.77.0.1"
+	apiURL  = "https://" + gateway + ":6443"
+)
 
 // apiServer is a client of the control plane.
 type apiServer struct {
@@ -45,7 +48,7 @@ func startControlPlane(work string) *apiServer {
 	}
 	start("etcd --data-dir etcd/data")
 	start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address ` + gateway + `
-		--token-auth-file tokens.csv --authorization-mode RBAC --service-cluster-ip-range 10.96.0.0/16
+		--watch-cache=false --token-auth-file tokens.csv --authorization-mode RBAC --service-cluster-ip-range 10.96.0.0/16
 		--service-account-issuer https://kubernetes.default.svc --service-account-key-file accounts.key
 		--service-account-signing-key-file accounts.key`)
 	await("the API server", func() error {
@@ -58,7 +61,7 @@ func startControlPlane(work string) *apiServer {
 	})
 	check(os.Setenv("KUBECONFIG", filepath.Join(work, "kubeconfig")))
 	check(os.Setenv("KUBECACHEDIR", filepath.Join(work, "cache")))
-	shell(work, `kubectl config set-cluster drill --server https://127.0.0.1:6443 --certificate-authority certs/apiserver.crt
+	shell(work, `kubectl config set-cluster drill --server `+apiURL+` --certificate-authority certs/apiserver.crt
 		kubectl config set-credentials admin --token `+api.token+`
 		kubectl config set-context drill --cluster drill --user admin; kubectl config use-context drill
 		kubectl label namespace default pod-security.kubernetes.io/enforce=restricted`)
@@ -74,7 +77,7 @@ func startControlPlane(work string) *apiServer {
 const namespace = "/api/v1/namespaces/default/"
 
 func (a *apiServer) do(method, path, body string) ([]byte, error) {
-	r := must(http.NewRequest(method, "https://127.0.0.1:6443"+path, strings.NewReader(body)))
+	r := must(http.NewRequest(method, apiURL+path, strings.NewReader(body)))
 	r.Header.Set("Authorization", "Bearer "+a.token)
 	r.Header.Set("Content-Type", "application/json")
 	if method == "PATCH" {
