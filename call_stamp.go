@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/latency"
@@ -53,8 +54,9 @@ func stampIn(opts []CallOption) (string, error) {
 // callStamped is callVia for a destination that stamps its calls.
 func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], s turn.Stamper, q Q, opts []CallOption, until int64) (r R, err error) {
 	if n.latency.Enabled() {
-		labels := latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: reflect.TypeFor[Q]().String()}
-		defer n.latency.Observe(labels, time.Now())
+		if message := reflect.TypeFor[Q]().String(); !strings.HasPrefix(message, "place.") { // not those of the runtime
+			defer n.latency.Observe(latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: message}, time.Now())
+		}
 	}
 	t, err := s.Stamp(ctx, q, onceIn(opts), n.sched.Time(until))
 	if err != nil {

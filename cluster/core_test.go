@@ -321,7 +321,7 @@ func TestUntold(t *testing.T) {
 func TestRecordTravels(t *testing.T) {
 	id := gossip.ID{Name: "a@h", Instance: 7}
 	r := record{name: "a@h", instance: 7, inc: 3, over: 2, creation: 9, revision: 4, state: Draining, weight: 2.5, zone: "z", version: "v1", roles: []string{"io", ""},
-		capacity: 1000}
+		capacity: 1000, port: 4370}
 	got, err := decodeRecord(id, r.encode())
 	if err != nil || !reflect.DeepEqual(got, r) {
 		t.Fatal(got, err)

@@ -149,6 +149,9 @@ func (d *DB) freeze(ctx context.Context) (*Tx, error) {
 	if d.version() < txn.VersionHolds {
 		return nil, fmt.Errorf("%w: not all nodes can hold still for a moment yet: see Upgrade", ErrOldBuild)
 	}
+	if d.server != nil {
+		return &Tx{db: d, ctx: ctx, readOnly: true, long: true}, nil
+	}
 	for attempt := 0; ; attempt++ {
 		tx := &Tx{db: d, ctx: ctx, readOnly: true}
 		groups, err := d.madeGroups(ctx)

@@ -40,6 +40,7 @@ type DB struct {
 	shards map[uint64]shard // all groups that there may be; not changed once the database is open
 
 	member *member // nil of one that Open gave
+	server *server // nil unless an external engine has the rows
 	fs     vfs.FS
 	dir    string
 	lock   *disk.Lock   // of dir; nil in memory
@@ -285,7 +286,7 @@ func (d *DB) replica(group uint64) (*state.Store, bool) {
 
 // copyOf finds the copy of a table that has one.
 func (d *DB) copyOf(ref *tableRef) (*tableCopy, error) {
-	if ref.storage == Disk {
+	if ref.storage == Disk || d.server != nil {
 		return nil, nil
 	}
 	return d.engineOf(ref.class.Groups()[0]).copies.table(ref)
@@ -296,6 +297,9 @@ func (d *DB) shard(group uint64) (shard, error) {
 	if s := d.shards[group]; s != nil {
 		return s, nil
 	}
+	if d.server != nil {
+		return nil, nil // transactions use d.server instead
+	}
 	return nil, fmt.Errorf("db: there is no group %d", group)
 }
 
@@ -303,6 +307,10 @@ func (d *DB) shard(group uint64) (shard, error) {
 // twice is closing once.
 func (d *DB) Close() error {
 	d.closing.Do(func() {
+		if d.server != nil {
+			d.server.close()
+			return
+		}
 		if d.member != nil {
 			d.member.linger()
 			d.member.farewell()
@@ -351,12 +359,17 @@ func (d *DB) tellLeases() {
 
 // Done is closed when nothing goes any more, since the database was closed or its disk has failed: Err says which. When the disk works again, a full one has room again, the database goes
 // on by itself: then Done gives another channel, and Err is nil.
-func (d *DB) Done() <-chan struct{} { return d.host().Done() }
+func (d *DB) Done() <-chan struct{} {
+	if d.server != nil {
+		return d.closed
+	}
+	return d.host().Done()
+}
 
 // Err is nil as long as Done is open, and then ErrClosed, or ErrDead with what has failed.
 func (d *DB) Err() error {
 	select {
-	case <-d.host().Done():
+	case <-d.Done():
 		return d.stopped()
 	default:
 		return nil
@@ -392,7 +405,7 @@ func (d *DB) View(ctx context.Context, fn func(tx *Tx) error) error {
 		if err := d.again(ctx, tx, attempt, out); err != nil {
 			return err
 		}
-		if attempt >= holdAfter && d.version() >= txn.VersionHolds {
+		if attempt >= holdAfter && d.server == nil && d.version() >= txn.VersionHolds {
 			still = tx.groups()
 		}
 	}

@@ -47,6 +47,9 @@ const compactTimeout = 24 * time.Hour
 // [context.DeadlineExceeded] if a node ran out of time. Other errors include [ErrNoQuorum], [ErrDead] and [ErrClosed].
 // It is safe to call Compact again after any error.
 func (d *DB) Compact(ctx context.Context) error {
+	if s := d.server; s != nil {
+		return s.unsupported("compact", insteadOfCompact)
+	}
 	ctx, cancel := withCompactTimeout(ctx)
 	defer cancel()
 	if d.member == nil {
@@ -295,6 +298,9 @@ type compactCall struct{ Timeout time.Duration }
 // Call implements banyan.Query.
 func (q compactCall) Call(d *rpcServer, self *banyan.Self) ([]compactResult, error) {
 	return answerLater(d, self, d.m.cluster, func(ctx context.Context) ([]compactResult, error) {
+		if d.m.db.server != nil {
+			return nil, d.m.db.Compact(ctx)
+		}
 		ctx, cancel := context.WithTimeout(ctx, q.Timeout)
 		defer cancel()
 		return d.m.compactAll(ctx)

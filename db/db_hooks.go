@@ -5,6 +5,8 @@ package db
 import (
 	"context"
 	"encoding/binary"
+	"math"
+	"reflect"
 	"sync"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/external"
 )
 
 func init() {
@@ -31,9 +34,47 @@ func init() {
 		SetStopping:     setStopping,
 		CaughtUp:        caughtUp,
 		Removed:         removed,
+		FreeSpace:       freeSpace,
+		Unavailable:     unavailable,
+		Discovery:       func(d *DB) dbhook.Discovery { return d.server.leases },
+		Identity:        func(d *DB) uint64 { return d.server.rpc.cluster },
+		DecodeKey:       decodeKey,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
 	}
 	dbhook.InMemory = inMemory
+	dbhook.StartExternal = dbhook.StartFunc[*banyan.Node, external.Options, *DB](startExternal)
+}
+
+func freeSpace(d *DB) uint64 {
+	if d.fs != nil {
+		if usage, err := d.fs.GetDiskUsage(d.dir); err == nil && usage.TotalBytes > 0 {
+			return usage.AvailBytes
+		}
+	}
+	return math.MaxUint64
+}
+
+func unavailable(d *DB) error {
+	if d.server == nil {
+		return nil
+	}
+	return d.server.leases.trouble()
+}
+
+var keyCodecs sync.Map // reflect.Type to keyCodec
+
+func decodeKey(stored []byte, into any) bool { //lint:any a pointer to the key of a table
+	v := reflect.ValueOf(into).Elem()
+	codec, ok := keyCodecs.Load(v.Type())
+	if !ok {
+		made, err := keyCodecOf(v.Type())
+		if err != nil {
+			return false
+		}
+		codec, _ = keyCodecs.LoadOrStore(v.Type(), made)
+	}
+	rest, err := codec.(keyCodec).cut(stored, v)
+	return err == nil && len(rest) == 0
 }
 
 func inMemory() dbhook.StartFunc[*banyan.Node, Options, *DB] {
@@ -84,6 +125,9 @@ func seedTokens(ctx context.Context, d *DB) error {
 }
 
 func reached(d *DB, group uint64) uint64 {
+	if d.server != nil { // Dirty reads the newest row
+		return math.MaxUint64
+	}
 	if store, here := d.replica(group); here {
 		return store.Reached(group)
 	}
@@ -97,6 +141,9 @@ func glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) error) error {
 	defer d.users.leave()
 	tx := &Tx{db: d, ctx: ctx, readOnly: true, stale: true}
 	defer tx.end()
+	if d.server != nil {
+		return fn(tx)
+	}
 	wanted := map[uint64]bool{}
 	for _, g := range tx.layout().Groups(txn.Disk) {
 		_, wanted[g] = d.replica(g)
@@ -133,12 +180,15 @@ func setStopping(d *DB, on bool) {
 
 func caughtUp(d *DB) error {
 	if d.member == nil {
-		return nil
+		return unavailable(d)
 	}
 	return d.member.caughtUp()
 }
 
 func removed(d *DB) <-chan struct{} {
+	if d.server != nil {
+		return d.server.rpc.leaving.Done()
+	}
 	if d.member == nil {
 		return nil
 	}
@@ -146,6 +196,9 @@ func removed(d *DB) <-chan struct{} {
 }
 
 func resolvePrepared(ctx context.Context, d *DB) error {
+	if d.server != nil {
+		return nil
+	}
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	for _, group := range d.layout.get().Groups(txn.Disk) {

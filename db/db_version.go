@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -121,6 +122,9 @@ func (m *member) tellBuild(tx *Tx) error {
 func (d *DB) version() int { return d.versionHere().Now }
 
 func (d *DB) versionHere() versionRow {
+	if d.server != nil { // see checkVersion
+		return versionRow{Now: newestVersion}
+	}
 	all, _ := localTable(d, versionTable) // the first version is always safe
 	return all[versionKey]
 }
@@ -149,7 +153,11 @@ func (m *member) upgrade(rows []nodeRow) {
 	m.once(upgradeWork, func(ctx context.Context) {
 		_, err := m.db.advanceVersion(ctx)
 		if v := m.db.version(); err == nil && v > now.Now {
-			m.node.Logger().Info("db: a format is in use that all nodes can read; a build that cannot does not open their folders", "version", v)
+			level := slog.LevelInfo
+			if now.Founders > 0 { // a new database
+				level = slog.LevelDebug
+			}
+			m.node.Logger().Log(ctx, level, "database upgraded: older builds can no longer open it", "version", v)
 		}
 	})
 }
@@ -200,7 +208,7 @@ func (d *DB) upgradeTo(ctx context.Context, version int) error {
 		}
 		return versionTable.Put(tx, versionKey, versionRow{Now: version})
 	})
-	if err != nil || d.member != nil { // a member marks its directory when it sees the version
+	if err != nil || d.member != nil || d.server != nil { // a member marks its directory when it sees the version
 		return err
 	}
 	return d.markFormat(version)

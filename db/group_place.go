@@ -323,7 +323,7 @@ func (m *member) sayHowMany(rows []nodeRow) {
 		}
 	}
 	text := ""
-	if n == 2 {
+	if n == 2 && (len(rows) > 2 || expected(m.options) <= 2) { // otherwise a third founder is about to join
 		text = "db: two nodes: one votes and the other one learns, since two voters would stop when either of them does. A third node makes three voters"
 	}
 	m.mu.Lock()

@@ -60,7 +60,7 @@ func (d *DB) number() uint64 {
 // made makes a transaction depend on the groups of a class: errUnmade, if they are not there. Who writes and removes marks asks it, so that a group that begins anew
 // begins with the right ones.
 func (tx *Tx) made(c txn.Class) error {
-	if fromBirth(c) {
+	if fromBirth(c) || tx.db.server != nil {
 		return nil
 	}
 	for _, g := range c.Groups() {

@@ -302,6 +302,9 @@ type readingJoinCall struct {
 // Call implements banyan.Query.
 func (m readingJoinCall) Call(d *rpcServer, self *banyan.Self) (joinAnswer, error) {
 	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (a joinAnswer, err error) {
+		if d.m.db.server != nil {
+			return a, ErrOtherDatabase
+		}
 		if v := d.m.db.version(); m.Reads < v {
 			return a, fmt.Errorf("db: %w: %s reads version %d, and database %s has %d: update it", ErrOldBuild, m.Name, m.Reads, databaseName(d.m.cluster), v)
 		}

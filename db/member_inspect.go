@@ -48,7 +48,7 @@ func init() {
 
 // Status is the database as one of its nodes sees it.
 type Status struct {
-	// Database names it.
+	// Database names it. On PostgreSQL it describes the server, and there are no Groups.
 	Database string
 	// Node is the number of the node that was asked.
 	Node uint64
@@ -152,6 +152,9 @@ type statusCall struct{}
 func (statusCall) Call(d *rpcServer, self *banyan.Self) (Status, error) {
 	m := d.m
 	return answerLater(d, self, m.cluster, func(context.Context) (Status, error) {
+		if s := m.db.server; s != nil {
+			return s.status(), nil
+		}
 		st := Status{Database: databaseName(m.cluster), Node: m.number, BadFrames: m.badFrames.Load()}
 		roster, down := m.roster(), m.down()
 		rows := roster.rows

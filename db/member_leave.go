@@ -19,6 +19,9 @@ var ErrLeft = errors.New("the node has left the database")
 // it cannot say so then; its folder can be deleted after that. Of two nodes, the other one is left with all data; the last one cannot leave. When ctx ends first, the node goes on leaving; Leave may be called again.
 // It is refused with ErrNeeded if the other nodes would have no quorum.
 func (d *DB) Leave(ctx context.Context) error {
+	if s := d.server; s != nil {
+		return s.remove(s.rpc.node.Name())
+	}
 	m := d.member
 	if m == nil {
 		return errors.New("db: the database has one node, which cannot leave")

@@ -30,6 +30,9 @@ var ErrNeeded = errors.New("the database has no quorum without the node")
 // Remove fails with ErrNoNode, or with ErrNeeded. In that case start the missing nodes, or use [DB.Recover] if they are
 // lost for good.
 func (d *DB) Remove(ctx context.Context, node banyan.Atom) error {
+	if s := d.server; s != nil {
+		return s.remove(node)
+	}
 	m := d.member
 	if m == nil {
 		return fmt.Errorf("db: %s: %w", node, ErrNoNode)
@@ -156,6 +159,9 @@ type checkRemoveCall struct{ Node banyan.Atom }
 // Call implements banyan.Query.
 func (q checkRemoveCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
 	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
+		if d.m.db.server != nil {
+			return true, nil
+		}
 		_, err := d.m.removable(ctx, q.Node)
 		return true, err
 	})

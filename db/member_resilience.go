@@ -62,6 +62,9 @@ type resilienceCall struct{}
 
 // Call implements banyan.Query.
 func (resilienceCall) Call(d *rpcServer, self *banyan.Self) (Resilience, error) {
+	if s := d.m.db.server; s != nil {
+		return Resilience{}, s.unsupported("fault tolerance", "it is that of the server")
+	}
 	return answerLater(d, self, d.m.cluster, d.m.resilience)
 }
 

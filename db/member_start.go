@@ -468,6 +468,12 @@ func (m *member) stop() {
 		m.handOver()
 	default:
 	}
+	m.stopWork()
+	m.dropViews(0)
+}
+
+// stopWork stops the goroutines and processes.
+func (m *member) stopWork() {
 	m.starting.Lock()
 	m.cancel()
 	m.starting.Unlock()
@@ -476,5 +482,4 @@ func (m *member) stop() {
 		_ = supervisor.Stop(m.node.Context(context.Background()), t, banyan.ErrShutdown) // gone already with a node that was stopped
 	}
 	m.work.Wait()
-	m.dropViews(0)
 }

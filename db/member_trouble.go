@@ -28,6 +28,12 @@ type troubleCall struct{ All bool }
 // Call implements banyan.Query.
 func (q troubleCall) Call(d *rpcServer, self *banyan.Self) ([]Trouble, error) {
 	return answerLater(d, self, d.m.cluster, func(ctx context.Context) ([]Trouble, error) {
+		if s := d.m.db.server; s != nil {
+			if err := s.leases.trouble(); err != nil {
+				return []Trouble{{d.m.node.Name(), err.Error()}}, nil
+			}
+			return nil, nil
+		}
 		list := d.m.trouble()
 		if q.All {
 			list = append(list, d.m.troubles(ctx)...)

@@ -15,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
-	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
 var (
@@ -58,7 +57,7 @@ type NameHolder struct {
 type Names struct {
 	db    *DB
 	node  *banyan.Node
-	l     *liveness.Keeper
+	l     leaseHolder
 	guard banyan.Ref[*nameGuard]
 
 	mu   sync.Mutex
@@ -81,7 +80,7 @@ func StartNames(d *DB, node *banyan.Node) (*Names, error) {
 	if d.member != nil && d.member.node != node {
 		return nil, fmt.Errorf("db: names: the database is of node %s, not of %s", d.member.node.Name(), node.Name())
 	}
-	l, err := d.lease(string(node.Name()), node.Logger())
+	l, err := d.leaseOf(node)
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +237,7 @@ func (n *Names) WhereIs(name string) (NameHolder, bool) {
 	if !ok {
 		return NameHolder{}, false
 	}
-	if n.l.Page().Over(r.life()) {
+	if n.l.Over(r.life()) {
 		return NameHolder{}, false
 	}
 	return NameHolder{r.PID, r.token}, true
@@ -282,7 +281,7 @@ func (n *Names) lease(ctx context.Context) (life lease.Life, term uint64, err er
 	switch life, term, err = n.l.Wait(ctx); {
 	case errors.Is(err, liveness.ErrStopped):
 		err = ErrClosed
-	case err != nil:
+	case err != nil && !errors.Is(err, ErrNoQuorum):
 		err = fmt.Errorf("%w: %w", ErrNoQuorum, err)
 	}
 	return life, term, err
@@ -363,7 +362,7 @@ func (n *Names) release() {
 		}
 		retry.Stop()
 		n.free(n.ctx, "")
-		if st, ok := n.db.host().Status(txn.MetaGroup); ok && st.Leading {
+		if n.db.sweepsNames() {
 			n.sweep()
 		}
 	}
@@ -441,11 +440,7 @@ func (n *Names) takeFreeing(name string) (some map[uint64]string, others chan st
 
 // sweep removes the rows of lives that are over. They hold nothing; this only keeps the table small.
 func (n *Names) sweep() {
-	page := n.l.Page()
-	if page == nil {
-		return
-	}
-	names := n.db.names.of(page.Over)
+	names := n.db.names.of(n.l.Over)
 	for len(names) > 0 {
 		some := names[:min(batch, len(names))]
 		names = names[len(some):]

@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
+	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -16,6 +17,31 @@ func init() { banyan.RegisterCast[leaseNote]("banyan_db_lease") }
 
 // leaseServerName is the registered name of what takes in messages about leases.
 const leaseServerName = "banyan_db_lease"
+
+// leaseHolder is a node's lease, as Names needs it. liveness.Keeper documents the methods.
+type leaseHolder interface {
+	Wait(ctx context.Context) (lease.Life, uint64, error)
+	Term() uint64
+	Valid(term uint64) bool
+	OnLapse(f func()) bool
+	Over(lease.Life) bool
+}
+
+func (d *DB) leaseOf(node *banyan.Node) (leaseHolder, error) {
+	if d.server != nil {
+		return d.server.leases, nil
+	}
+	return d.lease(string(node.Name()), node.Logger())
+}
+
+// sweepsNames reports whether this node is the one that deletes the names of ended lives.
+func (d *DB) sweepsNames() bool {
+	if d.server != nil {
+		return d.server.leases.sweeps()
+	}
+	st, ok := d.host().Status(txn.MetaGroup)
+	return ok && st.Leading
+}
 
 // lease gives the database's leases, and starts them if need be: a database of one node has none until somebody wants a name.
 func (d *DB) lease(name string, log *slog.Logger) (*liveness.Keeper, error) {

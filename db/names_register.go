@@ -146,7 +146,11 @@ func (n *Names) writeTogether(list []*registration) {
 // of it may be under way, and write them after they were found to be free.
 func (n *Names) takeBackAfter(id TxID, list []*registration) {
 	n.db.later(func(ctx context.Context) error {
-		if c := n.db.txns(); c.Session == id.session { // an ended session commits nothing
+		if s := n.db.server; s != nil {
+			if _, err := s.settle(ctx, id); err != nil && !errors.Is(err, ErrUnknown) { // a forgotten session commits nothing
+				return err
+			}
+		} else if c := n.db.txns(); c.Session == id.session { // an ended session commits nothing
 			if err := c.Settle(ctx, twophase.ID{Seq: id.seq, Record: id.group}); err != nil {
 				return err
 			}

@@ -73,7 +73,7 @@ func raiseTokens(tx *Tx, now time.Time) error {
 // stepsOf is what holds for a transaction. One that writes takes what this node has applied: if that is old, it
 // conflicts, and is tried again.
 func stepsOf(tx *Tx) (tokenSteps, error) {
-	if tx.readOnly {
+	if tx.readOnly || tx.db.server != nil {
 		row, _, err := tokensTable.Lookup(tx, tokensKey)
 		return row.steps(tx.versionRead(tokensTable.at(tokensKey))), err
 	}

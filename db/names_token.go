@@ -8,12 +8,11 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db/internal/liveness"
 )
 
 // holding is one grant of a name, on the node that holds it.
 type holding struct {
-	l     *liveness.Keeper
+	l     leaseHolder
 	name  string
 	pid   banyan.PID
 	grant uint64

@@ -61,6 +61,9 @@ type RecoveredGroup struct {
 // Errors: ErrNotLost, if all groups here have a majority and no group is without a replica, or confirm names another
 // database; ErrRecovering.
 func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error) {
+	if s := d.server; s != nil {
+		return r, s.unsupported("recover", insteadOfRecover)
+	}
 	m := d.member
 	if m == nil {
 		return r, fmt.Errorf("db: a database of one node has no majority to lose: %w", ErrNotLost)
@@ -221,6 +224,9 @@ func (m *member) nowhere(others []GroupStatus) (list []RecoveredGroup, err error
 // them begin anew, on this node, with nothing: all rows that their tables had in them are lost, and the tables go on
 // with the rest. It is for after Recover, or Remove, of the nodes that are lost. Errors: as Recover.
 func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err error) {
+	if s := d.server; s != nil {
+		return r, s.unsupported("recover", insteadOfRecover)
+	}
 	m := d.member
 	if m == nil {
 		return r, fmt.Errorf("db: a database of one node has all of its groups: %w", ErrNotLost)

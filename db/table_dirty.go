@@ -36,6 +36,14 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 		return v, false, ErrClosed
 	default:
 	}
+	if s := t.db.server; s != nil {
+		r, err := s.dirty(ctx, t.at(k))
+		if err != nil || r.version == 0 {
+			return v, false, err
+		}
+		decoded, err := t.decode(r.key, r.value)
+		return decoded.Value, err == nil, err
+	}
 	if len(options) > 0 && t.lags(t.at(k), options) {
 		return t.viewed(ctx, k)
 	}

@@ -49,3 +49,10 @@ func (m *marks) doubt(key []byte) {
 	defer m.mu.Unlock()
 	delete(m.versions, markID{group, table})
 }
+
+// forget drops all that is remembered.
+func (m *marks) forget() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.versions = nil
+}

@@ -47,6 +47,10 @@ func (r *tableRef) ranges(l *txn.Layout) (list []txn.Scan) {
 		prefixes(txn.TableSlot(r.class, r.id), 0)
 		return list
 	}
+	if l.IsSingle() {
+		prefixes(r.class.Base(), txn.Slots-1)
+		return list
+	}
 	for _, g := range l.Groups(r.class) {
 		from, to := l.Slots(g)
 		prefixes(from, to-from)
@@ -196,6 +200,9 @@ func (d *DB) defineAfter(ctx context.Context, name string, want definition, firs
 	for attempt, contended := 0, 0; ; attempt++ {
 		mayCreate := !time.Now().Before(turn)
 		ref, err = d.defineOnce(ctx, name, want, first, mayCreate)
+		if err == nil && d.server != nil {
+			d.server.learnTable(ref)
+		}
 		if errors.Is(err, errUnmade) && ctx.Err() == nil {
 			if err = d.makeGroups(ctx, want.class()); err == nil {
 				continue
@@ -366,6 +373,12 @@ func (d *DB) Tables(ctx context.Context) (list []TableInfo, err error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if d.server != nil { // the server does the replication
+		for i := range list {
+			list[i].Storage, list[i].Copies, list[i].Present = Disk, 1, 1
+		}
+		return list, nil
 	}
 	var present map[uint64]int
 	if d.member != nil {

@@ -57,9 +57,14 @@ func (tx *Tx) lastly(err error, attempt int) error {
 
 // again clears what was in the way of a transaction, as far as it may, and waits, before it is tried once more; or says why it is not.
 func (d *DB) again(ctx context.Context, tx *Tx, attempt int, out txn.Outcome) error {
-	d.marks.doubt(out.Key)
-	d.layout.learnFrom(out)
-	err := d.txns().Again(ctx, tx.start, attempt, out)
+	var err error
+	if d.server == nil {
+		d.marks.doubt(out.Key)
+		d.layout.learnFrom(out)
+		err = d.txns().Again(ctx, tx.start, attempt, out)
+	} else if attempt > 0 {
+		err = d.pause(ctx, attempt-1)
+	}
 	if err == nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrNoQuorum) {
 		return err
 	}
@@ -114,6 +119,9 @@ func (tx *Tx) failed(err error) (txn.Outcome, error) {
 
 // commit carries out what the transaction wants to write.
 func (d *DB) commit(tx *Tx) (txn.Outcome, error) {
+	if d.server != nil {
+		return d.server.commit(tx, true)
+	}
 	parts := tx.sorted()
 	writes := 0
 	for _, p := range parts {
@@ -146,6 +154,12 @@ func (d *DB) commit(tx *Tx) (txn.Outcome, error) {
 // never will be. It can be asked of the last 1024 transactions of unknown outcome; of one before them the error is ErrUnknown,
 // and nothing is said of whether it is committed.
 func (d *DB) Outcome(ctx context.Context, id TxID) (committed bool, err error) {
+	if d.server != nil {
+		ctx, cancel := d.limit(ctx)
+		defer cancel()
+		version, err := d.server.settle(ctx, id)
+		return version != 0, err
+	}
 	c := d.txns()
 	switch {
 	case id.session == c.Session:

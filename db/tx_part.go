@@ -45,6 +45,13 @@ func (tx *Tx) open(p *part) error {
 	if p.view != nil {
 		return nil
 	}
+	if s := tx.db.server; s != nil {
+		v, err := s.open(tx)
+		if err == nil {
+			p.view = v
+		}
+		return err
+	}
 	here := true // a transaction that writes is checked when it commits
 	if tx.readOnly && !tx.stale || tx.fresh {
 		var err error

@@ -25,6 +25,9 @@ func (tx *Tx) seen(p *part) (txn.Outcome, error) {
 
 // validate finds out whether what was read in all groups was there at one moment.
 func (tx *Tx) validate() (txn.Outcome, error) {
+	if s := tx.db.server; s != nil {
+		return s.commit(tx, false)
+	}
 	out, err := tx.db.txns().Validate(tx.ctx, tx.coordinated())
 	return out, ofRead(err)
 }

@@ -238,10 +238,8 @@ func (c *call) decide(ctx context.Context) (handshake.Status, error) {
 // that is calling it. We do, since everybody can claim to be that node.) Call with mu held.
 func (c *call) yield(a *attempt, name banyan.Atom) handshake.Status {
 	if a.again == nil {
-		// A call through another node, or beside a link that is silent, comes when the straight way may be cut: our attempt may hang in
-		// it for long.
-		hangs := (viaOf(c.conn) != "" || a.renews != nil) && a.conn == nil
-		if (c.t.name > name || a.proving) && !hangs {
+		// An attempt without a connection may hang for long: the straight way is cut, or the peer has a new address.
+		if (c.t.name > name || a.proving) && a.conn != nil {
 			return handshake.StatusNOK
 		}
 		a.yield()

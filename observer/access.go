@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/proxy"
 )
 
 // Role says what somebody may do.
@@ -108,7 +110,7 @@ func (o *Observer) who(r *http.Request) (v visitor, why string) {
 	if !isLoopback(r.RemoteAddr) || !localAddr(r) {
 		return visitor{}, "This observer has no users, so it answers to its own machine only. Give it Options.Users or Options.Authenticate."
 	}
-	if r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip") != "" {
+	if proxy.Forwarded(r) {
 		return visitor{}, "This request came through a proxy, and this observer has no users. Give it Options.Users or Options.Authenticate."
 	}
 	if !localHost(r.Host) {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -16,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -374,7 +376,10 @@ func isTemporary(err error) bool {
 	if nested, ok := errors.AsType[*banyan.NestedError](err); ok && errors.Is(nested.Err, banyan.ErrNotDelivered) {
 		return true
 	}
-	return slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) })
+	remote, _ := errors.AsType[*banyan.RemoteError](err)
+	return slices.ContainsFunc(temporary, func(t error) bool {
+		return errors.Is(err, t) || remote != nil && strings.Contains(t.Error(), " ") && plaintext.Mentions(remote.Text, t.Error())
+	})
 }
 
 func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer to the reply

@@ -174,7 +174,9 @@ func (a *agent) handOver(ctx context.Context) error {
 			others, asked = a.p.takers(ctx), time.Now()
 		}
 		if here := a.tenures(); !slices.ContainsFunc(here, others.move) {
-			a.p.node.Logger().Info("place: children of trees end with this node: no other one can have them", "children", len(here))
+			if len(here) > 0 {
+				a.p.node.Logger().Info("place: children of trees end with this node: no other one can have them", "children", len(here))
+			}
 			return nil
 		}
 	}

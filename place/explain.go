@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
@@ -26,11 +25,6 @@ func init() {
 	banyan.RegisterError("place.outbox_full", ErrOutboxFull)
 	banyan.RegisterError("place.no_dead_letter", ErrNoDeadLetter)
 	banyan.RegisterError("place.inbox", errInbox)
-	// A handler may return these to a caller on another node, which must not take them for refusals.
-	banyan.RegisterError("place.stale", ErrStale)
-	banyan.RegisterError("db.unknown", db.ErrUnknown)
-	banyan.RegisterError("db.dead", db.ErrDead)
-	banyan.RegisterError("db.conflict", db.ErrConflict)
 }
 
 // Explanation says where a placed process is, and why.

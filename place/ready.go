@@ -3,10 +3,12 @@
 package place
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/db"
 )
 
 // Ready says why this node can run no placed processes at the moment, nil if it can. It is for a probe of readiness: a
@@ -28,6 +30,8 @@ func (p *Placer) Ready() error {
 		return errors.New("place: it is closed")
 	case state != cluster.Up:
 		return fmt.Errorf("place: the node is %s, and has %d singletons to give away", state, held)
+	case p.store.Unavailable() != nil:
+		return fmt.Errorf("place: the node has no lease: %w", cmp.Or(p.store.Unavailable(), db.ErrNoQuorum))
 	case !p.names.Held():
 		return errors.New("place: the node has no lease: no majority of the database's nodes hears it")
 	}

@@ -208,6 +208,9 @@ func (w *search) end() {
 }
 
 func (w *search) failed(err error) error {
+	if cause := w.at.placer().store.Unavailable(); cause != nil && errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("place: %q: %w: %w: %w", w.at.title(), ErrNowhere, banyan.ErrTimeout, cause)
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("place: %q: %w: %w", w.at.title(), ErrNowhere, banyan.ErrTimeout)
 	}

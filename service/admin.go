@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/proxy"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
@@ -112,8 +113,7 @@ func localOnly(next http.Handler) http.Handler {
 		return err == nil && loopback(host) || loopback(address)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		proxied := r.Header.Get("Forwarded")+r.Header.Get("X-Forwarded-For")+r.Header.Get("X-Real-Ip") != ""
-		if !isLocal(r.RemoteAddr) || !isLocal(r.Host) || proxied {
+		if !isLocal(r.RemoteAddr) || !isLocal(r.Host) || proxy.Forwarded(r) {
 			http.Error(w, "without -admin-auth, this answers only to localhost", http.StatusForbidden)
 			return
 		}

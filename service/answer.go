@@ -96,7 +96,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JS
 		status = http.StatusInternalServerError
 		text.Reset()
 		failures.log(outcome{status: status, text: internalError}, err)
-		_ = json.NewEncoder(&text).Encode(Problem{"the answer cannot be written: " + publicText(err), true}) // text always can
+		_ = json.NewEncoder(&text).Encode(Problem{internalError, true}) // text always can
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

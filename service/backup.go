@@ -25,7 +25,7 @@ const (
 	backupFailed sysmon.Kind = "backup failed"
 
 	backupStamp = "20060102T150405Z"
-	// backupPoll is how often the directory is read, and a failed backup is retried.
+	// backupPoll is how often the directory is read, and the first pause after a failure.
 	backupPoll = time.Minute
 	// abandonedAfter is how long a temporary file must have been unchanged before it is deleted.
 	abandonedAfter = time.Hour
@@ -41,12 +41,12 @@ type backupSchedule struct {
 	found       func(newest time.Time)
 	log         *slog.Logger
 
-	failure atomic.Pointer[string] // of the last attempt
+	failure atomic.Pointer[string]    // of the last attempt
+	began   atomic.Pointer[time.Time] // of the attempt under way
 }
 
 // scheduleBackups runs the schedule until ctx is done.
 func (s *Service) scheduleBackups(ctx context.Context, service string, c *config, m *sysmon.Monitor) {
-	servicehook.NewestBackup.Store(s.Node, time.Now())
 	defer servicehook.NewestBackup.Delete(s.Node)
 	b := &backupSchedule{dir: c.backupDir, prefix: url.PathEscape(service) + "-", every: c.backupEvery, keep: c.backupKeep,
 		write: s.DB.Backup, log: s.Node.Logger(), found: func(t time.Time) { servicehook.NewestBackup.Store(s.Node, t) }}
@@ -54,8 +54,15 @@ func (s *Service) scheduleBackups(ctx context.Context, service string, c *config
 	b.run(ctx)
 }
 
-func (b *backupSchedule) readings(time.Time) []sysmon.Reading {
-	if text := b.failure.Load(); text != nil {
+// limit bounds an attempt.
+func (b *backupSchedule) limit() time.Duration { return max(b.every, time.Hour) }
+
+func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
+	text := b.failure.Load()
+	if began := b.began.Load(); began != nil && now.Sub(*began) > b.limit() {
+		text = new(fmt.Sprintf("it has not finished after %v", b.limit()))
+	}
+	if text != nil {
 		return []sysmon.Reading{{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
 			Advice: "Check the free space and the permissions of -backup-dir. Earlier backups are kept."}}
 	}
@@ -63,25 +70,50 @@ func (b *backupSchedule) readings(time.Time) []sysmon.Reading {
 }
 
 func (b *backupSchedule) run(ctx context.Context) {
-	for wait := min(b.every, 10*time.Second); ; { // a new cluster cannot be backed up in its first moments
+	if taken, _, _ := b.scan(time.Now()); len(taken) > 0 { // step reports an error
+		b.found(taken[len(taken)-1])
+	} else {
+		b.found(time.Now())
+	}
+	// A new cluster cannot be backed up in its first moments.
+	for wait, failures := min(b.every, 10*time.Second), 0; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(wait + rand.N(min(b.every, backupPoll)/10)): // nodes that share the directory must not be in step
 		}
-		due, err := b.step(ctx)
+		b.began.Store(new(time.Now()))
+		attempt, cancel := context.WithTimeout(ctx, b.limit())
+		due, err := b.step(attempt)
+		cancel()
+		b.began.Store(nil)
 		if wait = min(due, backupPoll); err == nil {
 			b.failure.Store(nil)
+			failures = 0
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
 			b.log.Error("backup failed", "dir", b.dir, "error", err)
-			wait = min(b.every, backupPoll)
+			wait = min(b.every, backupPoll<<min(failures, 4))
+			failures++
 		}
 	}
 }
 
+// copy writes a backup through a pipe, so that a volume that hangs cannot keep the database from closing.
+func (b *backupSchedule) copy(ctx context.Context, file io.Writer) error {
+	r, w := io.Pipe()
+	defer r.Close()
+	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
+	go func() { w.CloseWithError(b.write(ctx, w)) }() // exits when the pipe is closed
+	_, err := io.Copy(file, r)
+	return err
+}
+
 // step writes a backup if one is due, and returns the time until the next.
 func (b *backupSchedule) step(ctx context.Context) (time.Duration, error) {
+	if err := os.MkdirAll(b.dir, 0o700); err != nil {
+		return 0, err
+	}
 	now := time.Now()
 	taken, busy, err := b.scan(now)
 	if err != nil {
@@ -97,7 +129,7 @@ func (b *backupSchedule) step(ctx context.Context) (time.Duration, error) {
 	if busy {
 		return b.every, nil
 	}
-	if err := wholefile.Write(b.file(now), func(w io.Writer) error { return b.write(ctx, w) }); err != nil {
+	if err := wholefile.Write(b.file(now), func(w io.Writer) error { return b.copy(ctx, w) }); err != nil {
 		return 0, err
 	}
 	b.found(now)

@@ -54,7 +54,7 @@ func TestBackupSchedule(t *testing.T) {
 		broken.Store(true)
 		check(10*time.Hour, b, 5, 1)
 		broken.Store(false)
-		check(2*time.Minute, b, 6, 0)
+		check(20*time.Minute, b, 6, 0)
 		check(30*time.Minute, start(), 6, 0) // another node, or a restart, finds that none is due
 	})
 }

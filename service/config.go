@@ -90,8 +90,8 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 
 	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the listen `address` for requests")
 	f.Int64Var(&c.limits.maxBody, "http-max-body", defaultMaxBody, "the size limit of a request body in `bytes`; 0 for none")
-	f.DurationVar(&c.limits.readTimeout, "http-read-timeout", 30*time.Second,
-		"the `time` that a client may take for each 4 KiB of a request body; 0 for no limit")
+	f.DurationVar(&c.limits.stallTimeout, "http-stall-timeout", 30*time.Second,
+		"the `time` that a client may stall while it sends a request or reads a response; 0 for no limit")
 	f.DurationVar(&c.limits.idleTimeout, "http-idle-timeout", 2*time.Minute,
 		"the `time` after which an idle connection is closed; 0 for never")
 	f.DurationVar(&c.stopTimeout, "http-stop-timeout", 5*time.Second, "the `time` that requests get to finish after the drain")
@@ -194,9 +194,12 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 
 func (c *config) check() error {
 	var errs []error
-	for _, n := range append(c.members(), banyan.Atom(c.node)) {
-		if name, host, ok := strings.Cut(string(n), "@"); !ok || name == "" || host == "" {
-			errs = append(errs, fmt.Errorf("%q is no node's name: it looks like shop@10.0.0.1", n))
+	names := append(c.members(), banyan.Atom(c.node))
+	slices.Sort(names)
+	for _, n := range slices.Compact(names) {
+		name, host, _ := strings.Cut(string(n), "@")
+		if name == "" || host == "" || strings.ContainsAny(string(n), `/\[]`) || strings.Count(host, ":") == 1 {
+			errs = append(errs, fmt.Errorf("%q is no node's name: it looks like shop@10.0.0.1 or shop@fd00::1, without a port", n))
 		}
 	}
 	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" {
@@ -237,11 +240,12 @@ func (c *config) checkOperations() (errs []error) {
 		}
 	}
 	require(c.port >= 0 && c.port <= math.MaxUint16, "port", "1 to 65535")
+	require(c.port != c.epmd || c.port == 0 || c.sources["epmd"] == "", "port", "another port than -epmd")
 	require(c.advertise == "" || validAdvertise(c.advertise), "advertise", "an IP address or a host name that other nodes can reach")
 	require(c.logFormat == "" || c.logFormat == "text" || c.logFormat == "json", "log-format", "text or json")
 	require(c.logLevel == "" || c.level.UnmarshalText([]byte(c.logLevel)) == nil, "log-level", "debug, info, warn or error")
 	require(c.limits.maxBody >= 0, "http-max-body", "0 or more")
-	require(c.limits.readTimeout >= 0, "http-read-timeout", "0 or more")
+	require(c.limits.stallTimeout >= 0, "http-stall-timeout", "0 or more")
 	require(c.limits.idleTimeout >= 0, "http-idle-timeout", "0 or more")
 	require(c.stopTimeout >= 0, "http-stop-timeout", "0 or more")
 	require(c.backupEvery >= time.Second, "backup-every", "1s or more")

@@ -22,8 +22,9 @@ func hasDatabase(dir string) bool {
 
 // warnOfOtherData warns if -data has a database that this node will not use although it was probably meant to: the
 // node was renamed, or got the volume of another one.
-func (c *config) warnOfOtherData(log *slog.Logger) {
+func (c *config) warnOfOtherData(log *slog.Logger) (warned bool) {
 	if hasDatabase(c.data) && strings.Contains(filepath.Base(c.data), "@") {
+		warned = true
 		log.Warn("data directory is that of one node, and is not used", "dir", c.data, "using", c.dataDir(),
 			"remedy", "stop this node and set -data to "+filepath.Dir(filepath.Clean(c.data)))
 	}
@@ -35,11 +36,14 @@ func (c *config) warnOfOtherData(log *slog.Logger) {
 		}
 		// Nodes of one machine may share -data.
 		member := slices.Contains(c.members(), banyan.Atom(owner))
-		if hostOf(owner) == hostOf(c.node) && (member || c.nodes != "" && hasDatabase(c.dataDir())) {
+		neighbor := hostOf(owner) == hostOf(c.node) || loopback(hostOf(owner)) && loopback(hostOf(c.node))
+		if neighbor && (member || c.nodes != "" && hasDatabase(c.dataDir())) {
 			continue
 		}
+		warned = true
 		log.Warn("data directory belongs to another node name, and is not used", "dir", filepath.Join(c.data, owner),
 			"owner", owner, "using", c.dataDir(), "remedy", "to use that data, stop this node and start it with -node "+owner+
 				"; to rename a node, restore a backup; if the data is obsolete, delete the directory")
 	}
+	return warned
 }

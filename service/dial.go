@@ -125,6 +125,9 @@ func (o *DialOptions) readEnvironment() (err error) {
 			return fmt.Errorf("%s=%s: want true or false", variable("cookie-group"), text)
 		}
 	}
+	if o.Port != 0 {
+		return nil
+	}
 	for flag, port := range map[string]*int{"epmd": &o.EPMDPort, "port": &o.Port} {
 		if text := os.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
 			if *port, err = strconv.Atoi(text); err != nil {

@@ -5,8 +5,10 @@ package service
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/cluster"
@@ -18,10 +20,18 @@ import (
 // notice until the next one fails.
 const diskFailed sysmon.Kind = "disk failed"
 
+const diskAdvice = "Repair the disk, or free 32 MiB on it. The node then resumes automatically."
+
 // watchDisk has the alarm set for as long as the disk does not work.
 func (s *Service) watchDisk(m *sysmon.Monitor) {
 	d := s.DB
-	m.AddSource(func(time.Time) []sysmon.Reading { return diskReadings(d.Err()) })
+	m.AddSource(func(time.Time) []sysmon.Reading {
+		if free := dbHooks.FreeSpace(d); free < diskEnough && d.Err() == nil {
+			return []sysmon.Reading{{Kind: diskFailed, On: "database", Over: free < diskLow,
+				Text: fmt.Sprintf("the disk is full: %d KiB are free", free>>10), Advice: diskAdvice}}
+		}
+		return diskReadings(d.Err())
+	})
 }
 
 // diskReadings says of a database's error what the monitor is to know.
@@ -36,40 +46,56 @@ func diskReadings(err error) []sysmon.Reading {
 	}
 	return []sysmon.Reading{{Kind: diskFailed, On: "database", Over: true,
 		Text:   "this node's part of the database has stopped: " + cause,
-		Advice: "Repair the disk, or free 32 MiB on it. The node then resumes automatically."}}
+		Advice: diskAdvice}}
 }
 
 // diskDrainTime bounds one attempt to hand over the work of a node whose disk has failed.
 const diskDrainTime = 30 * time.Second
 
+// A node drains with less free space than diskLow, while the database still writes to space that it has reserved. It
+// resumes with diskEnough, which is what a failed database needs to open again.
+const diskLow, diskEnough = 16 << 20, 32 << 20
+
 // drainWhileDiskFails takes the node out of service while its disk is full or broken, and back in afterwards. It leaves
 // a drain alone that an operator or a signal has begun.
 func (s *Service) drainWhileDiskFails(ctx context.Context) {
-	poll := time.NewTicker(500 * time.Millisecond)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() { // exits with ctx
+		select {
+		case <-s.ending:
+		case <-dbHooks.Removed(s.DB):
+		case <-ctx.Done():
+		}
+		cancel()
+	}()
+	var drains atomic.Int64
+	s.Cluster.OnDrain(func(context.Context) error { drains.Add(1); return nil })
+	own := int64(0) // the number of this function's drain, while that lasts
+	poll := time.NewTicker(time.Second)
 	defer poll.Stop()
-	for drained := false; ; {
+	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-s.ending:
-			return
-		case <-dbHooks.Removed(s.DB):
-			return
 		case <-poll.C:
 		}
-		switch failed := errors.Is(s.DB.Err(), db.ErrDead); {
-		case failed && !drained && s.Cluster.Self().State == cluster.Up && !s.alone():
-			drained = true
-			s.Node.Logger().Warn("disk is full or has failed, draining")
+		dead, free := errors.Is(s.DB.Err(), db.ErrDead), dbHooks.FreeSpace(s.DB)
+		switch {
+		case own == 0 && (dead || free < diskLow) && s.Cluster.Self().State == cluster.Up && !s.alone():
+			own = drains.Load() + 1
+			s.Node.Logger().Warn("disk is full or has failed, draining", "free_bytes", free)
 			bound, cancel := context.WithTimeout(ctx, diskDrainTime)
 			if err := s.Cluster.Quiesce(bound); err != nil && ctx.Err() == nil {
 				s.Node.Logger().Error("drained in part", "error", err)
 			}
 			cancel()
-		case !failed && drained && !s.stopping():
-			drained = false
+		case own != 0 && drains.Load() > own:
+			own = 0
+		case own != 0 && !dead && (free >= diskEnough || s.alone()) && !s.stopping(): // all disks may fill at once
+			own = 0
 			if s.Cluster.Undrain(ctx) == nil { // otherwise it has left
-				s.Node.Logger().Info("disk works again, back in service")
+				s.Node.Logger().Info("back in service", "free_bytes", free)
 			}
 		}
 	}

@@ -42,7 +42,8 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			}
 			data, err := json.Marshal(v)
 			if err != nil {
-				data, _ = json.Marshal(Problem{"the event cannot be written: " + err.Error(), true}) // text always can
+				failures.log(outcome{status: http.StatusInternalServerError, text: internalError}, err)
+				data, _ = json.Marshal(Problem{"the event cannot be written", true}) // text always can
 			}
 			text = "data: " + string(data) + "\n\n"
 		case <-silent.C:

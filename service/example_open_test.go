@@ -65,7 +65,7 @@ func serve(ctx context.Context, addr string) error {
 	stop, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	_ = server.Shutdown(stop) // first your server, then the node
-	endStreams()
+	endStreams()              // those that are still open
 	return errors.Join(err, node.Close())
 }
 

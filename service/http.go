@@ -26,39 +26,48 @@ const (
 	handlerExitTime = time.Second
 )
 
+// server is an HTTP server of the service.
+type server struct {
+	*http.Server
+	cancel context.CancelFunc // the contexts of all requests
+}
+
 // serve serves HTTP from the first moment on, so that probes are answered while the node starts. If the server fails,
 // its error is sent to failed.
-func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, failed chan<- error) (*http.Server, error) {
+func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, failed chan<- error) (server, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
-		return nil, inUse(err, flag)
+		return server{}, inUse(err, flag)
 	}
-	server := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.readTimeout, headerTimeout), headerTimeout),
+	base, cancel := context.WithCancel(context.Background())
+	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
 		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(s.Node.Logger().Handler(), slog.LevelError),
-		BaseContext: func(net.Listener) context.Context { return s.requestContext(context.Background()) }}
+		BaseContext: func(net.Listener) context.Context { return s.requestContext(base) }}
 	go func() { // exits when the server is closed
-		if err := server.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
+		if err := srv.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			failed <- fmt.Errorf("%s: %w", flag, err)
 		}
 	}()
-	return server, nil
+	return server{srv, cancel}, nil
 }
 
-// stopper returns a function that waits for the requests in progress, and then closes the connections that are left.
-// A stalled client is not a failure of the service, but a handler that outlives its connection is.
-func (s *Service) stopper(server *http.Server, timeout time.Duration) func() error {
+func (srv server) close() error {
+	srv.cancel()
+	return srv.Close()
+}
+
+// stopper returns a function that waits for the requests in progress, then cancels those that are left, as WebSockets
+// are, and closes their connections. That is not a failure of the service.
+func (s *Service) stopper(srv server, timeout time.Duration) func() error {
 	return sync.OnceValue(func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
-		if server.Shutdown(ctx) == nil {
-			return nil
+		if srv.Shutdown(ctx) != nil {
+			s.Node.Logger().Warn("closing connections that have not finished", "requests", s.admission.active.Load(), "after", timeout)
 		}
-		s.Node.Logger().Warn("closing connections that have not finished", "requests", s.admission.active.Load(), "after", timeout)
-		err := server.Close()
-		for began := time.Now(); s.admission.active.Load() > 0; <-time.After(10 * time.Millisecond) {
-			if time.Since(began) > handlerExitTime {
-				return fmt.Errorf("http: requests were cut off: %d handlers ignore their context", s.admission.active.Load())
-			}
+		err := srv.close()
+		for began := time.Now(); s.admission.active.Load() > 0 && time.Since(began) < handlerExitTime; {
+			<-time.After(10 * time.Millisecond)
 		}
 		return err
 	})
@@ -88,27 +97,16 @@ func (s *Service) handler(l httpLimits) http.Handler {
 	return withLimits(mux, l)
 }
 
-func withLimits(h http.Handler, l httpLimits) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Body != nil && r.Body != http.NoBody {
-			body := limitBody(w, r, l)
-			r = r.WithContext(context.WithValue(r.Context(), bodyKey{}, body))
-			r.Body = body
-			defer func() {
-				if r.MultipartForm != nil { // the server sees only the original request
-					_ = r.MultipartForm.RemoveAll()
-				}
-			}()
-		}
-		h.ServeHTTP(w, r)
-	})
-}
-
 func (s *Service) healthOptions() health.Options {
 	return health.Options{Cluster: true, Storage: storage.New(s.Node), Checks: []func(context.Context) error{
 		func(context.Context) error {
-			if !s.ready.Load() {
+			if what := s.waiting.Load(); !s.ready.Load() && what != nil {
+				return errors.New("the service is starting: it is waiting for " + *what)
+			} else if !s.ready.Load() {
 				return errStarting
+			}
+			if err := s.isolated.Load(); err != nil {
+				return *err
 			}
 			return dbHooks.CaughtUp(s.DB)
 		}}}

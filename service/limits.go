@@ -3,49 +3,171 @@
 package service
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
+	"sync"
 	"time"
 )
 
 // httpLimits bound what a client can make a server hold. Zero means no limit.
 type httpLimits struct {
-	maxBody     int64
-	readTimeout time.Duration // for the header, and for each readQuantum of the body
-	idleTimeout time.Duration
+	maxBody      int64
+	stallTimeout time.Duration // for the header, each readQuantum of the body, and each writeQuantum of the response
+	idleTimeout  time.Duration
 }
 
-// readQuantum is how much of a body must arrive within each read timeout.
-const readQuantum = 4 << 10
+const (
+	readQuantum  = 4 << 10
+	writeQuantum = 32 << 10
+)
 
 // errSlowBody is the error of reading a request body that has stalled.
 var errSlowBody = errors.New("the request body did not arrive in time")
 
-// Unlimited exempts a route from -http-max-body and -http-read-timeout, for large uploads and request streams. The
-// handler should then set its own limits. Responses are never limited, so [Stream] and [Events] do not need it.
+// Unlimited exempts a route from -http-max-body and -http-stall-timeout, for large uploads and request streams. The
+// handler should then set its own limits. A response may take any time as long as its client reads, so [Stream] and
+// [Events] do not need it.
 //
 //	mux.Handle("PUT /videos/{id}", service.Unlimited(upload))
 func Unlimited(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if b, ok := r.Context().Value(bodyKey{}).(*limitedBody); ok {
-			b.lift()
+		if x, ok := r.Context().Value(exchangeKey{}).(*exchange); ok {
+			x.lift()
 		}
 		h.ServeHTTP(w, r)
 	})
 }
 
-// bodyKey is the context key of a request's *limitedBody.
-type bodyKey struct{}
+type exchangeKey struct{}
 
-// limitedBody enforces httpLimits. The connection has a read deadline only until the end of the body: an expired one
-// would cancel the request, and with it a response stream. The time that the handler spends between reads is not counted.
+// exchange is a request and its response under httpLimits. The deadlines of the connection are renewed before each read
+// and write, so the time that the handler takes between them is not counted. There is no read deadline after the end of
+// the body: when one expires, the server cancels the request.
+type exchange struct {
+	http.ResponseWriter
+	conn *http.ResponseController
+
+	mu      sync.Mutex // a handler may leave a goroutine behind, as http.TimeoutHandler does
+	maxBody int64
+	// read and write are the timeouts. Each is 0 once it does not apply, or the handler has set a deadline of its own.
+	read, write time.Duration
+}
+
+func withLimits(h http.Handler, l httpLimits) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		x := &exchange{ResponseWriter: w, conn: http.NewResponseController(w), maxBody: l.maxBody, write: l.stallTimeout}
+		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+		if r.Body != nil && r.Body != http.NoBody {
+			x.read, r.Body = l.stallTimeout, &limitedBody{ReadCloser: r.Body, x: x, declared: r.ContentLength}
+		}
+		defer func() {
+			x.beforeWrite() // the server flushes
+			x.mu.Lock()
+			x.read, x.write = 0, 0 // the connection may serve another request
+			x.mu.Unlock()
+			if r.MultipartForm != nil { // the server sees only the original request
+				_ = r.MultipartForm.RemoveAll()
+			}
+		}()
+		h.ServeHTTP(x, r)
+	})
+}
+
+func (x *exchange) lift() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.read > 0 {
+		_ = x.conn.SetReadDeadline(time.Time{}) // a test's recorder has no deadlines
+	}
+	if x.write > 0 {
+		_ = x.conn.SetWriteDeadline(time.Time{})
+	}
+	x.maxBody, x.read, x.write = 0, 0, 0
+}
+
+// beforeWrite renews both deadlines, because the server reads the rest of the body before it sends the header.
+func (x *exchange) beforeWrite() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := time.Now()
+	if x.read > 0 {
+		_ = x.conn.SetReadDeadline(now.Add(x.read))
+	}
+	if x.write > 0 {
+		_ = x.conn.SetWriteDeadline(now.Add(x.read + x.write))
+	}
+}
+
+func (x *exchange) Write(p []byte) (n int, err error) {
+	for first := true; err == nil && (first || n < len(p)); first = false {
+		x.beforeWrite()
+		var written int
+		written, err = x.ResponseWriter.Write(p[n:min(n+writeQuantum, len(p))])
+		n += written
+	}
+	x.afterWrite()
+	return n, err
+}
+
+// afterWrite clears the read deadline, which must not expire while a response streams.
+func (x *exchange) afterWrite() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.read > 0 {
+		_ = x.conn.SetReadDeadline(time.Time{})
+	}
+}
+
+func (x *exchange) FlushError() error {
+	x.beforeWrite()
+	defer x.afterWrite()
+	return x.conn.Flush()
+}
+
+func (x *exchange) Flush() { _ = x.FlushError() }
+
+func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	x.lift()
+	return x.conn.Hijack()
+}
+
+func (x *exchange) SetReadDeadline(t time.Time) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.read = 0
+	return x.conn.SetReadDeadline(t)
+}
+
+func (x *exchange) SetWriteDeadline(t time.Time) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.write = 0
+	return x.conn.SetWriteDeadline(t)
+}
+
+// CloseNotify is for routers that assert http.CloseNotifier.
+func (x *exchange) CloseNotify() <-chan bool {
+	if n, ok := x.ResponseWriter.(interface{ CloseNotify() <-chan bool }); ok {
+		return n.CloseNotify()
+	}
+	return nil
+}
+
+func (x *exchange) WriteString(s string) (int, error) { return x.Write([]byte(s)) }
+
+func (x *exchange) ReadFrom(r io.Reader) (int64, error) { return io.Copy(struct{ io.Writer }{x}, r) }
+
+func (x *exchange) Unwrap() http.ResponseWriter { return x.ResponseWriter }
+
 type limitedBody struct {
 	io.ReadCloser
-	limits   httpLimits
-	conn     *http.ResponseController
+	x        *exchange
 	declared int64 // Content-Length, or -1
 
 	read   int64
@@ -53,35 +175,27 @@ type limitedBody struct {
 	err    error
 }
 
-func limitBody(w http.ResponseWriter, r *http.Request, l httpLimits) *limitedBody {
-	b := &limitedBody{ReadCloser: r.Body, limits: l, conn: http.NewResponseController(w), declared: r.ContentLength}
-	b.setDeadline(time.Now()) // the server reads a body that the handler ignores
-	return b
-}
-
-func (b *limitedBody) setDeadline(now time.Time) {
-	if b.limits.readTimeout > 0 {
-		_ = b.conn.SetReadDeadline(now.Add(b.limits.readTimeout - b.waited)) // a test's recorder has none
-	}
-}
-
-func (b *limitedBody) lift() {
-	if b.limits.readTimeout > 0 {
-		_ = b.conn.SetReadDeadline(time.Time{}) // likewise
-	}
-	b.limits = httpLimits{}
+// Close reads the rest of the body.
+func (b *limitedBody) Close() error {
+	b.x.beforeWrite()
+	defer b.x.afterWrite()
+	return b.ReadCloser.Close()
 }
 
 func (b *limitedBody) Read(p []byte) (n int, err error) {
-	limit := b.limits.maxBody
+	x, began := b.x, time.Now()
+	x.mu.Lock()
+	limit := x.maxBody
 	if b.err == nil && limit > 0 && b.declared > limit {
 		b.err = &http.MaxBytesError{Limit: limit}
 	}
+	if b.err == nil && x.read > 0 {
+		_ = x.conn.SetReadDeadline(began.Add(x.read - b.waited))
+	}
+	x.mu.Unlock()
 	if b.err != nil {
 		return 0, b.err
 	}
-	began := time.Now()
-	b.setDeadline(began)
 	n, err = b.ReadCloser.Read(p)
 	if b.waited += time.Since(began); (b.read+int64(n))/readQuantum > b.read/readQuantum {
 		b.waited = 0
@@ -90,10 +204,20 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 	case limit > 0 && b.read > limit:
 		n, err = n-int(b.read-limit), &http.MaxBytesError{Limit: limit}
 	case err == io.EOF:
-		b.lift()
+		x.endOfBody(time.Time{})
 	case errors.Is(err, os.ErrDeadlineExceeded):
+		x.endOfBody(began) // the server must not wait for the rest again
 		err = fmt.Errorf("%w: %w", errSlowBody, os.ErrDeadlineExceeded)
 	}
 	b.err = err
 	return n, err
+}
+
+func (x *exchange) endOfBody(deadline time.Time) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.read > 0 {
+		_ = x.conn.SetReadDeadline(deadline)
+		x.read = 0
+	}
 }

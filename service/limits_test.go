@@ -4,10 +4,12 @@ package service
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -28,13 +30,19 @@ func (l pipeListener) Close() error   { close(l); return nil }
 func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 func TestHTTPLimits(t *testing.T) {
-	limits := httpLimits{maxBody: 16 << 10, readTimeout: 30 * time.Second}
+	limits := httpLimits{maxBody: 16 << 10, stallTimeout: 30 * time.Second}
 	count := Handle(func(r *http.Request) (int64, error) { return io.Copy(io.Discard, r.Body) })
 	mux := http.NewServeMux()
 	mux.Handle("/count", count)
 	mux.Handle("/upload", Unlimited(count))
 	mux.HandleFunc("/ignore", func(w http.ResponseWriter, _ *http.Request) { Answer(w, 1, nil) })
 	mux.HandleFunc("/busy", func(w http.ResponseWriter, r *http.Request) { <-time.After(time.Hour); count(w, r) })
+	mux.HandleFunc("/late", func(w http.ResponseWriter, r *http.Request) {
+		<-time.After(time.Hour)
+		w.(http.Flusher).Flush()
+		<-time.After(time.Hour)
+		fmt.Fprint(w, "error: ", r.Context().Err())
+	})
 	mux.HandleFunc("/stream", func(w http.ResponseWriter, r *http.Request) {
 		news := make(chan int)
 		time.AfterFunc(time.Hour, func() { news <- 7; close(news) })
@@ -55,6 +63,7 @@ func TestHTTPLimits(t *testing.T) {
 		{"dripping", "/count", 100, 1, 10 * time.Second, false, 408, "did not arrive"},
 		{"stalled and ignored", "/ignore", 2, 10, 1000 * time.Hour, false, 200, "1"},
 		{"slow handler", "/busy", 2, 10, time.Second, false, 200, "20"},
+		{"ignored by a slow handler", "/late", 1, 10 << 10, 0, false, 200, "error: <nil>"},
 		{"unlimited", "/upload", 3, 32 << 10, time.Hour, true, 200, "98304"},
 		{"stream after a body", "/stream", 1, 10, 0, false, 200, "data: 7"},
 		{"stream", "/stream", 0, 0, 0, false, 200, "data: 7"},
@@ -98,4 +107,30 @@ func TestHTTPLimits(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestClientThatDoesNotReadIsDropped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		client, conn := net.Pipe()
+		defer client.Close()
+		written := make(chan error)
+		large := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			_, err := w.Write(make([]byte, 1<<20))
+			written <- err
+		})
+		listener, server := make(pipeListener, 1), &http.Server{Handler: withLimits(large, httpLimits{stallTimeout: time.Minute})}
+		listener <- conn
+		go server.Serve(listener)
+		defer server.Close()
+		fmt.Fprint(client, "GET / HTTP/1.1\r\nHost: shop\r\n\r\n")
+		for range 8 { // a slow reader is served
+			<-time.After(25 * time.Second)
+			if _, err := io.ReadFull(client, make([]byte, writeQuantum)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := <-written; !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Error(err)
+		}
+	})
 }

@@ -14,7 +14,7 @@ import (
 // logger returns the logger of the node. Without -log-format it writes through the program's default handler.
 func (c *config) logger() *slog.Logger {
 	h := slog.Default().Handler()
-	options := &slog.HandlerOptions{Level: c.level}
+	options := &slog.HandlerOptions{Level: c.level, ReplaceAttr: durationAsText}
 	switch out := log.Writer(); {
 	case c.logFormat == "json":
 		h = slog.NewJSONHandler(c.stderr, options)
@@ -43,4 +43,12 @@ func (l leveled) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (l leveled) WithGroup(name string) slog.Handler {
 	return leveled{l.Handler.WithGroup(name), l.level}
+}
+
+// durationAsText gives durations a unit in JSON too.
+func durationAsText(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindDuration {
+		return slog.String(a.Key, a.Value.String())
+	}
+	return a
 }

@@ -56,3 +56,9 @@ func (s *Service) notifyWhenReady(ctx context.Context, n notifier) {
 		}
 	}
 }
+
+// waitsFor records a phase of the start, for readiness and for systemd.
+func (s *Service) waitsFor(what string, n notifier) {
+	s.waiting.Store(&what)
+	_ = n.send("STATUS=waiting for " + what) // notifyWhenReady reports a failure
+}

@@ -123,6 +123,6 @@ func TestAnswerForKeysAndLimits(t *testing.T) {
 		check(banyan.Nested(err), 503, true, "")
 	}
 	for _, err := range []error{banyan.ErrNoProcess, banyan.ErrMailboxFull, db.ErrConflict, place.ErrNowhere} {
-		check(banyan.Nested(err), 503, false, "")
+		check(banyan.Nested(err), 503, err != db.ErrConflict, "")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -25,27 +26,33 @@ type outcome struct {
 	text   string
 }
 
-// cause is a class of errors with its public text.
-type cause struct {
-	text  string
-	maybe bool // unless the message is known not to have been delivered
-	errs  []error
-}
+// effect says whether a request that has failed may have taken effect, if its message may have been delivered.
+type effect uint8
 
-// unavailable lists the failures after which a request can succeed, those that may have had an effect first.
-var unavailable = []cause{
-	{"the database is unavailable", true, []error{db.ErrNoQuorum, db.ErrUnknown, db.ErrDead}},
-	{"the request timed out", true, []error{banyan.ErrTimeout, context.DeadlineExceeded}},
-	{"the request was canceled", true, []error{context.Canceled}},
-	{"a node or process failed", true, []error{banyan.ErrDied, banyan.ErrNoConnection, banyan.ErrKilled, place.ErrStale}},
-	{"the service is starting", false, []error{errStarting}},
-	{"the node is overloaded", false, []error{errOverloaded, banyan.ErrMailboxFull, banyan.ErrNodeBusy, banyan.ErrLinkFull,
+const (
+	none    effect = iota
+	partial        // a handler has passed the error on, and may have done something before
+	unknown
+)
+
+// unavailable lists the failures after which a request can succeed, by their public texts. The first match counts.
+var unavailable = []struct {
+	text   string
+	effect effect
+	errs   []error
+}{
+	{"the database is unavailable", unknown, []error{db.ErrNoQuorum, db.ErrUnknown, db.ErrDead}},
+	{"the request timed out", unknown, []error{banyan.ErrTimeout, context.DeadlineExceeded}},
+	{"the request was canceled", unknown, []error{context.Canceled}},
+	{processFailed, unknown, []error{banyan.ErrDied, banyan.ErrNoConnection, banyan.ErrKilled, place.ErrStale}},
+	{"the service is starting", none, []error{errStarting}},
+	{"the node is overloaded", partial, []error{errOverloaded, banyan.ErrMailboxFull, banyan.ErrNodeBusy, banyan.ErrLinkFull,
 		banyan.ErrTooManyProcesses}},
-	{"the database is busy", false, []error{db.ErrConflict}},
-	{"the database is unavailable", true, []error{db.ErrClosed, db.ErrRecovering}},
-	{"the outbox is full", false, []error{place.ErrOutboxFull}},
-	{"an index is being built", false, []error{place.ErrIndexIncomplete}},
-	{"the service is unavailable", false, []error{banyan.ErrNoProcess, banyan.ErrNodeStopped, banyan.ErrShutdown,
+	{"the database is busy", none, []error{db.ErrConflict}},
+	{"the database is unavailable", unknown, []error{db.ErrClosed, db.ErrRecovering}},
+	{"the outbox is full", none, []error{place.ErrOutboxFull}},
+	{"an index is being built", none, []error{place.ErrIndexIncomplete}},
+	{serviceUnavailable, partial, []error{banyan.ErrNoProcess, banyan.ErrNodeStopped, banyan.ErrShutdown,
 		banyan.ErrNotUnderstood, place.ErrNowhere, place.ErrNotStarted}},
 }
 
@@ -53,11 +60,18 @@ var unavailable = []cause{
 var defects = []error{banyan.ErrNotRegistered, banyan.ErrNoNode, banyan.ErrCallingSelf, db.ErrNoTable, db.ErrType,
 	db.ErrReadOnly, db.ErrTxDone}
 
-const internalError = "internal error"
+const (
+	internalError      = "internal error"
+	processFailed      = "a node or process failed"
+	serviceUnavailable = "the service is unavailable"
+)
 
+// isAny is errors.Is. It also recognizes the errors of which only the text has come from another node, unless that is a
+// single word, which a program's own error may well have.
 func isAny(err error, targets ...error) bool {
+	remote, _ := errors.AsType[*banyan.RemoteError](err)
 	for _, t := range targets {
-		if errors.Is(err, t) {
+		if errors.Is(err, t) || remote != nil && strings.Contains(t.Error(), " ") && plaintext.Mentions(remote.Text, t.Error()) {
 			return true
 		}
 	}
@@ -71,34 +85,41 @@ func has[E error](err error) bool {
 
 func outcomeOf(err error) outcome {
 	exit, exited := errors.AsType[*banyan.ProcessError](err) // its reason may be the fault of another message
-	if !exited {
-		if o, ok := refusal(err); ok {
-			return o
+	text, undelivered := err.Error(), errors.Is(err, banyan.ErrNotDelivered)
+	if !exited && !undelivered && !has[*statusError](err) {
+		// A call that the handler made has failed. Only the text says so on every node.
+		switch {
+		case plaintext.Mentions(text, "process died in the call: panic"):
+			return outcome{http.StatusInternalServerError, true, internalError}
+		case plaintext.Mentions(text, "process died in the call"), plaintext.Mentions(text, "connection lost in the call"),
+			plaintext.Mentions(text, "process died before the call"):
+			return outcome{http.StatusServiceUnavailable, true, processFailed}
 		}
 	}
-	undelivered := errors.Is(err, banyan.ErrNotDelivered)
+	if o, ok := refusal(err); ok && !exited {
+		return o
+	}
+	repeatable := has[*turn.Temporary](err)
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost), has[*banyan.PanicError](err) && !undelivered && (!exited || exit.Delivered):
 		return outcome{http.StatusInternalServerError, true, internalError}
 	case errors.Is(err, banyan.ErrNotRegistered) && (undelivered || !exited),
-		!exited && (isAny(err, defects...) || errors.Is(err, errors.ErrUnsupported) && (undelivered || has[*turn.Temporary](err))):
+		!exited && (isAny(err, defects...) || errors.Is(err, errors.ErrUnsupported) && (undelivered || repeatable)):
 		return outcome{http.StatusInternalServerError, false, internalError}
 	}
 	for _, c := range unavailable {
 		if isAny(err, c.errs...) {
-			return outcome{http.StatusServiceUnavailable, c.maybe && !undelivered, c.text}
+			maybe := !undelivered && (c.effect == unknown || c.effect == partial && !repeatable)
+			return outcome{http.StatusServiceUnavailable, maybe, c.text}
 		}
 	}
 	nested, _ := errors.AsType[*banyan.NestedError](err)
-	remote, _ := errors.AsType[*banyan.RemoteError](err)
 	switch {
-	case undelivered, has[*turn.Temporary](err), nested != nil && errors.Is(nested.Err, banyan.ErrNotDelivered):
-		return outcome{http.StatusServiceUnavailable, false, "the service is unavailable"}
-	case nested != nil && errors.Is(nested.Err, banyan.ErrDied):
-		return outcome{http.StatusServiceUnavailable, true, "a node or process failed"}
-	case remote != nil && strings.HasSuffix(remote.Text, context.DeadlineExceeded.Error()): // only its text crosses nodes
-		return outcome{http.StatusServiceUnavailable, true, "the request timed out"}
-	case has[*fs.PathError](err), remote != nil && pathError.MatchString(remote.Text):
+	case undelivered, repeatable:
+		return outcome{http.StatusServiceUnavailable, false, serviceUnavailable}
+	case nested != nil && errors.Is(nested.Err, banyan.ErrNotDelivered):
+		return outcome{http.StatusServiceUnavailable, true, serviceUnavailable}
+	case has[*fs.PathError](err), has[*banyan.RemoteError](err) && pathError.MatchString(text):
 		return outcome{http.StatusInternalServerError, true, internalError}
 	}
 	return outcome{http.StatusUnprocessableEntity, false, publicText(err)}

@@ -279,7 +279,7 @@ func FuzzParseUsers(f *testing.F) {
 func TestStalledClientDoesNotSpoilShutdown(t *testing.T) {
 	t.Parallel()
 	addr := free(t)
-	n := startNode(t, parts{}, alone(t, "-http", addr, "-http-read-timeout", "1h", "-http-stop-timeout", "10ms")...)
+	n := startNode(t, parts{}, alone(t, "-http", addr, "-http-stall-timeout", "1h", "-http-stop-timeout", "10ms")...)
 	n.ready()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -343,6 +343,7 @@ func TestDataOfAnotherNode(t *testing.T) {
 		{"lost+found", ".", "-node a@h", false},
 		{"a@h b@h", ".", "-node c@h -nodes a@h,b@h,c@h", false},
 		{"a@h d@h", ".", "-node a@h -nodes a@h,b@h,c@h", false},
+		{"b@127.0.0.2", ".", "-node a@127.0.0.1 -nodes a@127.0.0.1,b@127.0.0.2", false},
 		{"a@old", ".", "-node a@new", true},
 		{"a@h b@h", ".", "-node b@h", true},
 		{"shop@pod-1", ".", "-node shop@pod-0 -nodes shop@pod-0,shop@pod-1", true},

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"os/signal"
@@ -49,18 +50,20 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer failures.logger.CompareAndSwap(s.Node.Logger(), nil)
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	c.warnOfOtherData(s.Node.Logger())
+	if c.warnOfOtherData(s.Node.Logger()) {
+		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
+	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
-		limits := httpLimits{maxBody: 1 << 20, readTimeout: headerTimeout, idleTimeout: time.Minute}
+		limits := httpLimits{maxBody: 1 << 20, stallTimeout: headerTimeout, idleTimeout: time.Minute}
 		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, failed)
 		if err != nil {
 			return err
 		}
-		defer end(server.Close)
+		defer end(server.close)
 	}
 	if p.http != nil {
 		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, failed)
@@ -74,10 +77,11 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if _, err := pg.Start(s.Node, pg.Default); err != nil {
 		return err
 	}
-	_ = p.systemd.send("STATUS=waiting for the other nodes") // notifyWhenReady reports a failure
+	s.waitsFor("the other nodes", p.systemd)
 	if err := s.join(ctx, c.membership(name)); err != nil {
 		return s.brokenOff(ctx, err)
 	}
+	defer stopWatching() // processes that wait for ctx must see it done before the node stops
 	data := db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
 		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20}
 	if s.DB, err = db.Start(ctx, s.Node, data); err != nil {
@@ -87,11 +91,14 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.watchDisk(monitor)
 	s.watchReplicas(monitor)
 	s.watchConflicts(monitor)
+	s.watchGossip(monitor)
 	if c.restore != "" {
+		s.waitsFor("a backup to be restored", p.systemd)
 		if err := s.restore(ctx, c); err != nil {
 			return s.brokenOff(ctx, err)
 		}
 	}
+	s.waitsFor("its processes to start", p.systemd)
 	in := p.newInstance(s)
 	defer end(in.stop)
 	if err := in.startProcesses(ctx); err != nil {
@@ -101,7 +108,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	s.watchLoad(ctx, monitor)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, view)
-		if err != nil {
+		if errors.Is(err, observer.ErrOpen) {
+			return fmt.Errorf("-observer %s: other machines could reach this address: set -admin-auth, or listen on 127.0.0.1", c.observer)
+		} else if err != nil {
 			return inUse(err, "observer")
 		}
 		defer end(o.Close)
@@ -117,7 +126,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	running.Go(func() { s.notifyWhenReady(tasks, p.systemd) })
 	running.Go(func() { s.drainWhileDiskFails(tasks) })
 	if c.backupDir != "" {
-		running.Go(func() { s.scheduleBackups(tasks, name, c, monitor) })
+		go s.scheduleBackups(tasks, name, c, monitor) // exits with tasks, unless its volume hangs
 	}
 	s.Node.Logger().LogAttrs(ctx, slog.LevelInfo, "service started", p.describe(name, c)...)
 	if p.running != nil {
@@ -137,7 +146,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 }
 
 func (c *config) makeDirectories() error {
-	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}, {"backup-dir", c.backupDir}} {
+	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}} {
 		if f.dir == "" {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/signal"
 	"sync/atomic"
 	"syscall"
 
@@ -29,8 +30,10 @@ type Service struct {
 
 	admission admission
 	ready     atomic.Bool
-	routes    http.Handler  // of HTTP; set before ready
-	ending    chan struct{} // closed when the service is told to end: see Events
+	waiting   atomic.Pointer[string] // what the start is waiting for
+	isolated  atomic.Pointer[error]  // see watchGossip
+	routes    http.Handler           // of HTTP; set before ready
+	ending    chan struct{}          // closed when the service is told to end: see Events
 }
 
 // Option is what Main takes besides placed processes.
@@ -99,6 +102,7 @@ func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes
 func Main(name string, parts ...any) { //lint:any place.Placed or Option
 	p := standalone()
 	p.ownsProgram = true
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // losing the reader of the log must not kill the node
 	os.Exit(status(launch(context.Background(), name, os.Args[1:], parts, p), os.Stderr))
 }
 

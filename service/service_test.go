@@ -286,7 +286,7 @@ func TestAnswer(t *testing.T) {
 		{nil, fmt.Errorf("stock: %w", db.ErrNoQuorum), http.StatusServiceUnavailable, `"maybe":true`},
 		{nil, fmt.Errorf("x: %w", banyan.ErrReplyLost), http.StatusInternalServerError, `"maybe":true`},
 		{nil, fmt.Errorf("x: %w: %w", banyan.ErrNotRegistered, banyan.ErrNotDelivered), http.StatusInternalServerError, `"maybe":false`},
-		{math.NaN(), nil, http.StatusInternalServerError, "NaN"},
+		{math.NaN(), nil, http.StatusInternalServerError, internalError},
 	} {
 		w := httptest.NewRecorder()
 		Answer(w, c.value, c.err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -46,11 +47,15 @@ replaced only by a complete backup; after a failure it is unchanged. - is the st
 		if before != nil && !before.Mode().IsRegular() {
 			return usage("%s is not a regular file: name a file, or use - for the standard output", args[0])
 		}
-		if err := wholefile.Write(args[0], func(w io.Writer) error { return i.Backup(ctx, w) }); err != nil {
+		target, err := filepath.EvalSymlinks(args[0])
+		if err != nil {
+			target = args[0]
+		}
+		if err := wholefile.Write(target, func(w io.Writer) error { return i.Backup(ctx, w) }); err != nil {
 			if now, _ := os.Stat(args[0]); before != nil && now != nil && os.SameFile(before, now) {
 				return fmt.Errorf("backup failed, %s is unchanged: %w", args[0], err)
 			}
-			return err
+			return fmt.Errorf("back up to %s: %w", args[0], err)
 		}
 		written, err := os.Stat(args[0])
 		if err != nil {
@@ -86,7 +91,9 @@ empty -data and with -restore - first, or have it read the file with -restore FI
 		}
 		err := i.Restore(ctx, from)
 		if errors.Is(err, db.ErrExists) {
-			err = fmt.Errorf("%w: nothing is restored. A backup goes into a new database: start the service with an empty -data and with -restore FILE", err)
+			err = fmt.Errorf("%w: nothing is restored. A backup goes into a new database: start the service with an empty -data and with -restore FILE or -restore -", err)
+		} else if err == nil {
+			fmt.Fprintln(c.ErrOrStderr(), "restored the backup")
 		}
 		return err
 	})

@@ -245,7 +245,7 @@ func explain(node banyan.Atom, err error) error {
 	case code == exitUnreachable && (errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)):
 		return say("%s gave no answer in time: %w (--timeout gives it more)")
 	case code == exitUnreachable:
-		return say("%s is not reached: %w (is it running? is the port mapper's port right? see --epmd-port)")
+		return say("%s is not reached: %w (is it running? if it has a fixed port, give it by --port; otherwise is the port mapper's port right? see --epmd-port)")
 	case code == exitDenied && !errors.Is(err, ets.ErrAccess):
 		return say("%s does not let us in: %w (give the cluster's cookie by --cookie-file, and where links are encrypted its certificates by --tls)")
 	}

@@ -24,6 +24,11 @@ func JSON(data []byte) []byte {
 	if err != nil {
 		return nil
 	}
+	return ItemJSON(item)
+}
+
+// ItemJSON is JSON for the key or the value of a Row.
+func ItemJSON(item []byte) []byte {
 	r := reader{rest: item}
 	if out := r.json(nil, 0); !r.damaged && len(r.rest) == 0 && json.Valid(out) {
 		return out

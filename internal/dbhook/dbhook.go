@@ -36,6 +36,15 @@ type API[DB, Tx any] struct {
 	Removed func(DB) <-chan struct{}
 	// ResolvePrepared waits until the rows of all committed transactions over several groups have been written.
 	ResolvePrepared func(context.Context, DB) error
+	// FreeSpace returns the free bytes on the disk of the database, or the highest number if it has none.
+	FreeSpace func(DB) uint64
+	// Unavailable returns why a node on an external engine has no lease. Otherwise it returns nil.
+	Unavailable func(DB) error
+	// Discovery finds the nodes on an external engine, and Identity tells its data from that of all others.
+	Discovery func(DB) Discovery
+	Identity  func(DB) uint64
+	// DecodeKey decodes the stored key of a row into a pointer to the table's key type.
+	DecodeKey func(stored []byte, into any) bool //lint:any see above
 	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
 	Partition func(slot int) []byte
 }
@@ -53,3 +62,12 @@ type StartFunc[Node, Options, DB any] func(context.Context, Node, Options) (DB, 
 // InMemory is a function without arguments that returns a [StartFunc] on a new directory in memory. The directory keeps
 // its files after the database is closed. InMemory is set when package db is initialized.
 var InMemory any //lint:any a function of the types of db
+
+// StartExternal is a [StartFunc] that takes external.Options. It is set when package db is initialized.
+var StartExternal any //lint:any a function of the types of db
+
+// Discovery is a cluster.Discovery and a cluster.Announcer.
+type Discovery interface {
+	Discover(ctx context.Context, found func(addrs []string)) error
+	Announce(ctx context.Context, addr string) error
+}

@@ -257,6 +257,9 @@ func (k *Keeper) Wait(ctx context.Context) (lease.Life, uint64, error) {
 // Page is what this node knows of the book; nil before it knows anything.
 func (k *Keeper) Page() *Page { return k.page.Load() }
 
+// Over reports whether a life is over, as far as this node knows.
+func (k *Keeper) Over(l lease.Life) bool { return k.Page().Over(l) }
+
 // Receive takes a message of another node's Send. The error says that it is none.
 func (k *Keeper) Receive(from uint64, data []byte) error {
 	m, err := lease.Decode(from, k.cfg.Node, data)

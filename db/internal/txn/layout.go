@@ -62,7 +62,14 @@ func SlotsAt(group uint64, level uint8) (from, to uint16) {
 // of date, but is never wrong about a split that it has.
 type Layout struct {
 	levels [cells]uint8 // of the group that has the cell
+	single bool
 }
+
+// Single returns the layout of an external engine, in which the meta group has all rows.
+func Single() *Layout { return &Layout{single: true} }
+
+// IsSingle reports whether l is that of Single.
+func (l *Layout) IsSingle() bool { return l.single }
 
 // Uniform returns the layout in which all groups of class Disk have the given level.
 func Uniform(level uint8) *Layout {
@@ -107,6 +114,9 @@ func (l *Layout) Slots(group uint64) (from, to uint16) { return SlotsAt(group, l
 
 // GroupOfSlot returns the group that has a slot.
 func (l *Layout) GroupOfSlot(slot uint16) uint64 {
+	if l.single {
+		return MetaGroup
+	}
 	if Class(slot/Slots) != Disk {
 		return GroupOfSlot(slot)
 	}
@@ -124,6 +134,9 @@ func (l *Layout) GroupOf(key []byte) uint64 {
 
 // Groups lists the groups of a class in the order of their slots.
 func (l *Layout) Groups(c Class) (list []uint64) {
+	if l.single {
+		return []uint64{MetaGroup}
+	}
 	if c != Disk {
 		return c.Groups()
 	}

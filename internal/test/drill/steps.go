@@ -116,7 +116,7 @@ func drill(work string) {
 		k.pod("shop-0").hold(false)
 		o.follow("Recover from a crash")
 	})
-	o.step("Free a full disk", false, func() {
+	o.step("Free a full disk", true, func() {
 		filler := filepath.Join(k.pod("shop-2").volume, "filler")
 		o.run(fmt.Sprintf("cat /dev/zero >%q || true", filler))
 		o.awaitReady(4)

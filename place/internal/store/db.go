@@ -137,7 +137,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 	if _, err := d.confirmUpgraded(ctx); err != nil {
 		return err
 	}
-	d.shards, err = db.NewTable[rowKey, []byte](ctx, d.db, "banyan_place_shards",
+	d.shards, err = db.NewTable[rowKey, []byte](ctx, d.db, shardsTable,
 		db.PartitionBy("slot", func(k rowKey) []byte { return hooks.Partition(k.Slot & (Buckets - 1)) }))
 	if err == nil {
 		d.work.Go(d.runRounds)
@@ -190,3 +190,6 @@ func (d *DB) SetStopping(on bool) { hooks.SetStopping(d.db, on) }
 
 // Removed is closed when this node begins to leave the database.
 func (d *DB) Removed() <-chan struct{} { return hooks.Removed(d.db) }
+
+// Unavailable returns why an external database has cost this node its lease, or nil.
+func (d *DB) Unavailable() error { return hooks.Unavailable(d.db) }

@@ -1,0 +1,229 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/external"
+)
+
+// Every commit has a number in a session, and the server records the last one that it has applied. If the answer is
+// lost, Settle bars the number and reports whether it was applied. A session whose commit could not be settled is not
+// used again, so DB.Outcome can still ask.
+
+// serverSession belongs to one commit at a time.
+type serverSession struct {
+	id, seq, applied uint64
+	used             time.Time
+}
+
+// sessionPool has the idle sessions, the most recently used one last.
+type sessionPool struct {
+	mu   sync.Mutex
+	idle []*serverSession
+	// busy limits the commits under way, and with them the number of sessions.
+	busy chan struct{}
+}
+
+const maxCommits = 16
+
+func (p *sessionPool) take() *serverSession {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n := len(p.idle) - 1
+	if n < 0 || time.Since(p.idle[n].used.Round(0)) > external.SessionLife/2 {
+		p.idle = nil
+		return nil
+	}
+	s := p.idle[n]
+	p.idle = p.idle[:n]
+	return s
+}
+
+func (p *sessionPool) put(s *serverSession) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, s)
+}
+
+func (p *sessionPool) clear() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = nil
+}
+
+// maxCommitBytes is the limit of the embedded database, so that a program behaves alike on both.
+const maxCommitBytes = 4 << 20
+
+// commit checks what a transaction has read, and with write also applies its writes.
+func (s *server) commit(tx *Tx, write bool) (txn.Outcome, error) {
+	p := tx.parts[txn.MetaGroup]
+	if p == nil {
+		return txn.Outcome{Verdict: txn.Committed}, nil
+	}
+	if v, _ := p.view.(*serverView); v != nil && v.snapshot != nil {
+		if v.broken && tx.ctx.Err() == nil && write { // the function has ignored an error
+			return txn.Outcome{Verdict: txn.Conflict}, nil
+		}
+		return txn.Outcome{Verdict: txn.Committed}, nil
+	}
+	c := &external.Commit{}
+	if write {
+		if err := s.writes(tx, p, c); err != nil {
+			return txn.Outcome{}, err
+		}
+	}
+	p.checks(c)
+	out, err := s.send(tx.ctx, c)
+	switch {
+	case err != nil && (len(p.writes) == 0 || !write):
+		return txn.Outcome{}, ofRead(err)
+	case err != nil:
+		return txn.Outcome{}, err
+	case out.Verdict != external.Committed:
+		s.db.marks.forget()
+		return txn.Outcome{Verdict: txn.Conflict}, nil
+	}
+	for _, k := range c.Deletes {
+		s.leases.wrote(k.Table)
+	}
+	for _, put := range c.Puts {
+		s.leases.wrote(put.Table)
+	}
+	return txn.Outcome{Verdict: txn.Committed, Version: out.Version}, nil
+}
+
+func (s *server) writes(tx *Tx, p *part, c *external.Commit) error {
+	size := 0
+	for _, w := range p.writes {
+		k := externalKey(w.Key)
+		if size += len(w.Key) + len(w.Value); size > maxCommitBytes {
+			return fmt.Errorf("db: %w: it writes more than %d bytes", ErrTooLarge, maxCommitBytes)
+		}
+		switch {
+		case w.Clear:
+			c.Clears = append(c.Clears, externalRange(txn.Scan{From: w.Key, To: txn.After(w.Key), More: w.More}))
+			continue
+		case w.Delete:
+			c.Deletes = append(c.Deletes, k)
+			continue
+		case len(k.Bytes) > external.MaxKey:
+			return fmt.Errorf("db: %w: a key has %d bytes, and %s takes %d", ErrTooLarge, len(k.Bytes), s.engine.Name(), external.MaxKey)
+		case w.Add:
+			var err error
+			if w.Value, err = s.sum(tx, p, w); err != nil {
+				return err
+			}
+		}
+		put := external.Put{Key: k, Value: w.Value}
+		if show, ok := s.shows.Load(k.Table); ok {
+			put.Shown = show.(func(key, value []byte) external.Shown)(k.Bytes, w.Value)
+		}
+		c.Puts = append(c.Puts, put)
+	}
+	return nil
+}
+
+// sum turns an addition into a read and a write.
+func (s *server) sum(tx *Tx, p *part, w txn.Write) ([]byte, error) {
+	r, err := (&serverView{s: s}).get(tx.ctx, w.Key)
+	if err != nil {
+		return nil, err
+	}
+	if _, read := p.reads[string(w.Key)]; !read {
+		p.read(w.Key, r.version)
+	}
+	sum, err := txn.Sum(r.value, w.By)
+	if err != nil {
+		return nil, fmt.Errorf("db: add to the row with key %x: %w; convert the table with db.Convert", w.Key, err)
+	}
+	return sum, nil
+}
+
+// send commits, and repeats that as long as it is known not to have been applied.
+func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome, error) {
+	select {
+	case s.sessions.busy <- struct{}{}:
+		defer func() { <-s.sessions.busy }()
+	case <-ctx.Done():
+		return external.Outcome{}, s.backOff(ctx, 0, errors.New("earlier commits have not finished"))
+	}
+	session := s.sessions.take()
+	if session == nil {
+		session = &serverSession{used: time.Now()}
+		err := s.retry(ctx, func(ctx context.Context) (err error) {
+			session.id, err = s.engine.NewSession(ctx)
+			return err
+		})
+		if err != nil {
+			return external.Outcome{}, err
+		}
+	}
+	for attempt := 0; ; attempt++ {
+		session.seq++
+		c.Session, c.Seq, c.Applied = session.id, session.seq, session.applied
+		out, err := s.attempt(ctx, c)
+		switch {
+		case errors.Is(err, ErrUnknown):
+			return out, err
+		case out.Verdict == external.Forgotten:
+			s.sessions.clear()
+			s.leases.historyLost()
+			return out, nil
+		case out.Verdict == external.Committed:
+			session.applied, session.used = session.seq, time.Now()
+		case errors.Is(err, external.ErrRefused):
+			err = s.failure(err)
+		case err != nil:
+			if err = s.backOff(ctx, attempt, err); err == nil {
+				continue
+			}
+		}
+		s.sessions.put(session)
+		return out, err
+	}
+}
+
+// commitTime bounds one attempt at a commit. It may wait for locks, and for a standby.
+const commitTime = 10 * time.Second
+
+// attempt sends a commit once. An error other than an UnknownError means that it was not applied, and never will be.
+func (s *server) attempt(ctx context.Context, c *external.Commit) (external.Outcome, error) {
+	bound, cancel := context.WithTimeout(ctx, commitTime)
+	stop := context.AfterFunc(s.rpc.ctx, cancel)
+	out, err := s.engine.Commit(bound, c)
+	stop()
+	cancel()
+	if err == nil || errors.Is(err, external.ErrNotSent) || errors.Is(err, external.ErrRefused) {
+		return out, err
+	}
+	id := TxID{seq: c.Seq}
+	binary.BigEndian.PutUint64(id.session[8:], c.Session)
+	version, unsettled := s.settle(ctx, id)
+	switch {
+	case unsettled != nil:
+		return external.Outcome{}, &UnknownError{id, fmt.Errorf("%w: %s: %v", ErrUnknown, s.engine.Name(), err)}
+	case version == 0:
+		return external.Outcome{}, err
+	}
+	return external.Outcome{Verdict: external.Committed, Version: version}, nil
+}
+
+// settle returns the version of a transaction, or 0 if it was not applied and never will be.
+func (s *server) settle(ctx context.Context, id TxID) (version uint64, err error) {
+	err = s.retry(ctx, func(ctx context.Context) (err error) {
+		version, err = s.engine.Settle(ctx, binary.BigEndian.Uint64(id.session[8:]), id.seq)
+		return err
+	})
+	if errors.Is(err, external.ErrNoSession) {
+		err = fmt.Errorf("db: transaction %v: %w for good: %w", id, ErrUnknown, err)
+	}
+	return version, err
+}

@@ -1,0 +1,165 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package external
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+)
+
+// Engine is the storage of one service. Its methods are safe for concurrent use, and make one attempt each: package db
+// does the retrying.
+type Engine interface {
+	Reader
+	// Name describes the server for errors and status pages. It has no secrets.
+	Name() string
+	// Prepare creates or migrates the schema, and returns a number that identifies the stored data.
+	Prepare(ctx context.Context) (id uint64, err error)
+	// Snapshot begins a read of one moment between the call and its first read. It holds a connection until Close. A
+	// long one is for a backup, which cannot be repeated halfway.
+	Snapshot(ctx context.Context, long bool) (Snapshot, error)
+
+	// NewSession returns the id of a new sequence of commits.
+	NewSession(ctx context.Context) (uint64, error)
+	// Commit applies a transaction if its checks hold, in one serial order with all others. After an error that is not
+	// ErrNotSent or ErrRefused, it may have been applied, or may yet be.
+	Commit(ctx context.Context, c *Commit) (Outcome, error)
+	// Settle makes sure that a commit is not applied from now on. It returns its version, or 0 if it was not applied.
+	// It fails with ErrNoSession if the server has forgotten the session.
+	Settle(ctx context.Context, session, seq uint64) (version uint64, err error)
+
+	// NewLease returns the id of a new lease. Ids rise.
+	NewLease(ctx context.Context, l Lease) (uint64, error)
+	// Renew extends a lease if it exists, and returns all leases and a digest of the rows of some tables.
+	Renew(ctx context.Context, l Lease, tables []uint32) (Beat, error)
+	// Revoke deletes the leases that have expired, and the one with the given id. It also forgets old sessions.
+	Revoke(ctx context.Context, own uint64) error
+	// Leases returns all leases.
+	Leases(ctx context.Context) ([]Lease, error)
+
+	Close()
+}
+
+// Reader reads committed rows.
+type Reader interface {
+	// Get returns a row. Its Version is 0 if it does not exist.
+	Get(ctx context.Context, k Key) (Row, error)
+	// Scan returns the first rows of a range, or the last ones in falling order. It returns at most limit rows, stops
+	// after about maxBytes, and reports whether there may be more.
+	Scan(ctx context.Context, r Range, backward bool, limit, maxBytes int) (rows []Row, more bool, err error)
+}
+
+// Snapshot reads as of one moment. It belongs to one goroutine, and is of no use after an error.
+type Snapshot interface {
+	Reader
+	Close()
+}
+
+var (
+	// ErrNotSent marks the failure of a request that has not reached the server.
+	ErrNotSent = errors.New("not sent")
+	// ErrRefused marks an error of the server that a repetition does not cure. Nothing was changed.
+	ErrRefused = errors.New("refused")
+	// ErrNoSession is returned by Settle.
+	ErrNoSession = errors.New("the server has no record of the session")
+)
+
+// MaxKey is the length limit of Key.Bytes. It fits into a B-tree entry of PostgreSQL.
+const MaxKey = 2600
+
+// SessionLife is how long an engine remembers a session after its last use, at least.
+const SessionLife = 24 * time.Hour
+
+// Key identifies a row by Table and Bytes. Slot follows from them, and is the unit of locking.
+type Key struct {
+	Table uint32
+	Slot  uint16
+	Bytes []byte
+}
+
+// Row is a stored row. Every commit gives the rows that it writes a new version, which is higher than the versions that
+// it has checked.
+type Row struct {
+	Key
+	Version uint64
+	Value   []byte
+}
+
+// Range is the rows of a table from From up to, and without, To. A nil To means the end of the table.
+type Range struct {
+	Table    uint32
+	From, To []byte
+	// Slot has all rows of the range, unless it is Spread.
+	Slot   uint16
+	Spread bool
+}
+
+// Commit is an optimistic transaction. No key occurs twice in Puts and Deletes. Clears are applied first.
+type Commit struct {
+	// Seq rises within a Session, which has one commit under way at a time. Applied is the last Seq that was applied.
+	Session, Seq, Applied uint64
+
+	Reads  []Row // must have these versions; Value is not used
+	Counts []Count
+
+	Clears  []Range
+	Deletes []Key
+	Puts    []Put
+}
+
+// Count checks that a range has a number of rows.
+type Count struct {
+	Range
+	Rows int
+}
+
+// Put writes a row.
+type Put struct {
+	Key
+	Value []byte
+	Shown Shown
+}
+
+// Shown is a row as people query it. It is never read back, and must not fail a commit. The zero value shows nothing.
+type Shown struct {
+	Kind, Key string
+	Element   []byte // JSON: the key of an element of a place.Map; nil for a state
+	JSON      []byte // may be nil
+}
+
+// Outcome is the result of a commit.
+type Outcome struct {
+	Verdict Verdict
+	Version uint64 // if Committed
+}
+
+// Verdict says how a commit has ended.
+type Verdict uint8
+
+// The verdicts. Only with the first was anything written.
+const (
+	Committed Verdict = iota + 1
+	Conflict
+	// Forgotten means that the server does not have the session as the commit expects it. The server has lost
+	// acknowledged commits, as after a failover with asynchronous replication.
+	Forgotten
+)
+
+// Lease says that a node is alive.
+type Lease struct {
+	ID            uint64
+	Node, Address string        // Address is that of its gossip, or ""
+	Left          time.Duration // until it expires, by the server's clock; negative afterwards
+}
+
+// Beat is the result of a renewal.
+type Beat struct {
+	Renewed bool
+	Leases  []Lease
+	Digest  string // changes with every change to the tables
+}
+
+// Shows holds, by the name of a table, a func(key, value []byte) Shown.
+var Shows sync.Map
