@@ -330,9 +330,11 @@ func TestRecordTravels(t *testing.T) {
 		t.Fatal(got, err)
 	}
 	// Cut between two fields it is one of a version that did not have the others yet, cut anywhere else it is none.
-	whole := map[int]record{34: r, 36: r, 39: r, 44: r}
+	whole := map[int]record{34: r, 36: r, 39: r, 44: r, 48: r, 49: r}
 	for size, want := range whole {
-		want.capacity = 0
+		if want.port = 0; size < 48 {
+			want.capacity = 0
+		}
 		if size < 44 {
 			want.roles = nil
 		}

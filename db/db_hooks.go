@@ -38,6 +38,7 @@ func init() {
 		Unavailable:     unavailable,
 		Discovery:       func(d *DB) dbhook.Discovery { return d.server.leases },
 		Identity:        func(d *DB) uint64 { return d.server.rpc.cluster },
+		Oldest:          oldest,
 		DecodeKey:       decodeKey,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
 	}
@@ -55,10 +56,19 @@ func freeSpace(d *DB) uint64 {
 }
 
 func unavailable(d *DB) error {
-	if d.server == nil {
+	if d.server == nil || d.server.leases.ctx.Err() != nil {
 		return nil
 	}
 	return d.server.leases.trouble()
+}
+
+func oldest(d *DB) string {
+	for _, l := range d.server.leases.known() {
+		if l.Left > 0 {
+			return l.Node
+		}
+	}
+	return ""
 }
 
 var keyCodecs sync.Map // reflect.Type to keyCodec

@@ -62,6 +62,11 @@ func (p *sessionPool) clear() {
 // maxCommitBytes is the limit of the embedded database, so that a program behaves alike on both.
 const maxCommitBytes = 4 << 20
 
+// historyLost returns an error that is not retried: a retry would write what was computed from the lost commits.
+func (s *server) historyLost() error {
+	return fmt.Errorf("db: %w: %s has lost acknowledged commits", ErrStale, s.engine.Name())
+}
+
 // commit checks what a transaction has read, and with write also applies its writes.
 func (s *server) commit(tx *Tx, write bool) (txn.Outcome, error) {
 	p := tx.parts[txn.MetaGroup]
@@ -73,6 +78,9 @@ func (s *server) commit(tx *Tx, write bool) (txn.Outcome, error) {
 			return txn.Outcome{Verdict: txn.Conflict}, nil
 		}
 		return txn.Outcome{Verdict: txn.Committed}, nil
+	}
+	if write && s.leases.lost.Load() && tx.ctx.Value(retiring{}) == nil {
+		return txn.Outcome{}, s.historyLost()
 	}
 	c := &external.Commit{}
 	if write {
@@ -176,7 +184,7 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 		case out.Verdict == external.Forgotten:
 			s.sessions.clear()
 			s.leases.historyLost()
-			return out, nil
+			return out, s.historyLost()
 		case out.Verdict == external.Committed:
 			session.applied, session.used = session.seq, time.Now()
 		case errors.Is(err, external.ErrRefused):
@@ -201,7 +209,7 @@ func (s *server) attempt(ctx context.Context, c *external.Commit) (external.Outc
 	out, err := s.engine.Commit(bound, c)
 	stop()
 	cancel()
-	if err == nil || errors.Is(err, external.ErrNotSent) || errors.Is(err, external.ErrRefused) {
+	if err == nil || errors.Is(err, external.ErrNotApplied) || errors.Is(err, external.ErrRefused) {
 		return out, err
 	}
 	id := TxID{seq: c.Seq}

@@ -122,7 +122,11 @@ func (l *serverLeases) stop() {
 	}
 }
 
+// retiring marks the context of the only transaction that may commit between historyLost and the next life.
+type retiring struct{}
+
 func (l *serverLeases) retire(ctx context.Context, id uint64, state liveness.State, why string) error {
+	ctx = context.WithValue(ctx, retiring{}, true)
 	if err := (book{l.s.db}).End(ctx, lease.Life{Node: id, Inc: id}, state, why); err != nil {
 		return err
 	}

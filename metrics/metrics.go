@@ -316,6 +316,9 @@ func (c *collector) database(ctx context.Context, out sink) {
 		out.gauge(groups, float64(max(c.knownGroups(), 1)), "no answer")
 		return
 	}
+	if len(d.Groups) == 0 && len(d.Nodes) > 0 && c.knownGroups() == 0 {
+		return // the rows are on a server
+	}
 	usable, led, most := 0, 0, uint64(0)
 	for _, g := range d.Groups {
 		if g.Usable() {

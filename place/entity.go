@@ -224,6 +224,9 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	}
 	pid, err := wake.send(w.bound(ctx), shard)
 	if err != nil {
+		if cause := p.store.Unavailable(); cause != nil {
+			err = fmt.Errorf("%w: %w", err, cause)
+		}
 		return nil, turn.Verdict{Err: fmt.Errorf("place: %s does not start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
 	}
 	if wake.Urgent && !a.Cast { // the process may have been started for this call alone

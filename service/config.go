@@ -18,6 +18,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/servicehook"
 )
 
@@ -44,6 +45,10 @@ type config struct {
 	backupDir   string
 	backupEvery time.Duration
 	backupKeep  int
+
+	driver   *external.Driver // nil: there is no -postgres
+	postgres string
+	lease    time.Duration
 
 	checkState string // the backup to check instead of running the service
 
@@ -202,7 +207,7 @@ func (c *config) check() error {
 			errs = append(errs, fmt.Errorf("%q is no node's name: it looks like shop@10.0.0.1 or shop@fd00::1, without a port", n))
 		}
 	}
-	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" {
+	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" && c.postgres == "" {
 		errs = append(errs, fmt.Errorf("-nodes does not name this node, %s: say which one it is by -node", c.node))
 	}
 	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"observer", c.observer}, {"gossip", c.gossip},
@@ -230,7 +235,7 @@ func (c *config) check() error {
 	if c.drain < 0 {
 		errs = append(errs, fmt.Errorf("-drain %v: time does not run backwards: give 0 or more", c.drain))
 	}
-	return errors.Join(append(errs, c.checkOperations()...)...)
+	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver())...)
 }
 
 func (c *config) checkOperations() (errs []error) {
@@ -301,8 +306,12 @@ func (c *config) show(out io.Writer) {
 		if source == "" {
 			source = "default"
 		}
+		value := f.Value.String()
+		if f.Name == "postgres" && value != "" {
+			value = "(not shown)" // it may have a password
+		}
 		if isSetting(f) {
-			fmt.Fprintf(out, "%-18s %-40q %s\n", f.Name, f.Value.String(), source)
+			fmt.Fprintf(out, "%-18s %-40q %s\n", f.Name, value, source)
 		}
 	})
 }

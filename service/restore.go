@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 )
 
@@ -20,6 +21,9 @@ const restoreLook = 200 * time.Millisecond
 func (s *Service) restore(ctx context.Context, c *config) error {
 	log, first := s.Node.Logger(), c.members()[0]
 	for told := false; ; told = true {
+		if c.postgres != "" { // there are no founders
+			first = banyan.Atom(dbHooks.Oldest(s.DB))
+		}
 		there, err := s.hasTables(ctx)
 		switch {
 		case err != nil && (ctx.Err() != nil || !errors.Is(err, db.ErrNoQuorum)):
@@ -37,7 +41,7 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 		case err == nil && first == s.Node.Name():
 			return s.restoreFile(ctx, c.restore)
 		case !told:
-			log.Info("waiting for the first node of -nodes to restore the backup", "first", first)
+			log.Info("waiting for the first node to restore the backup", "first", first)
 		}
 		select {
 		case <-ctx.Done():

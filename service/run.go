@@ -50,7 +50,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer failures.logger.CompareAndSwap(s.Node.Logger(), nil)
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	if c.warnOfOtherData(s.Node.Logger()) {
+	if c.postgres == "" && c.warnOfOtherData(s.Node.Logger()) {
 		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
@@ -77,18 +77,18 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if _, err := pg.Start(s.Node, pg.Default); err != nil {
 		return err
 	}
-	s.waitsFor("the other nodes", p.systemd)
-	if err := s.join(ctx, c.membership(name)); err != nil {
+	if c.postgres != "" {
+		err = s.startExternal(ctx, name, c, p.systemd)
+	} else {
+		err = s.startEmbedded(ctx, name, c, p.systemd)
+	}
+	if err != nil {
 		return s.brokenOff(ctx, err)
 	}
 	defer stopWatching() // processes that wait for ctx must see it done before the node stops
-	data := db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
-		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20}
-	if s.DB, err = db.Start(ctx, s.Node, data); err != nil {
-		return s.brokenOff(ctx, err)
-	}
 	defer end(s.DB.Close)
 	s.watchDisk(monitor)
+	s.watchServer(monitor)
 	s.watchReplicas(monitor)
 	s.watchConflicts(monitor)
 	s.watchGossip(monitor)
@@ -135,7 +135,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	select {
 	case <-ctx.Done():
 	case <-s.decommissioned(ctx):
-		s.Node.Logger().Info("node is decommissioned, exiting", "data", data.Dir)
+		s.Node.Logger().Info("node is decommissioned, exiting")
 	case <-in.exited:
 		return nil // Wait returns its error
 	case err := <-failed:
@@ -145,7 +145,23 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	return nil
 }
 
+func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier) (err error) {
+	if c.driver == nil && os.Getenv(variable("postgres")) != "" {
+		s.Node.Logger().Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
+	}
+	s.waitsFor("the other nodes", n)
+	if err := s.join(ctx, c.membership(name)); err != nil {
+		return err
+	}
+	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
+		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20})
+	return err
+}
+
 func (c *config) makeDirectories() error {
+	if c.postgres != "" {
+		return nil
+	}
 	for _, f := range []struct{ flag, dir string }{{"data", c.data}, {"meet", c.meet}} {
 		if f.dir == "" {
 			continue
@@ -188,7 +204,9 @@ func (p *parts) describe(name string, c *config) []slog.Attr {
 		add("http", c.http)
 	}
 	add("admin", c.admin)
-	add("data", c.dataDir())
+	if c.postgres == "" {
+		add("data", c.dataDir())
+	}
 	return attrs
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -52,6 +53,8 @@ type parts struct {
 	nodes   []banyan.Atom
 	node    []banyan.Option
 	signals []os.Signal
+
+	driver *external.Driver // of postgres.Backend, or nil
 
 	systemd     notifier
 	ownsProgram bool            // Main: -log-format and -log-level apply to slog.Default too
@@ -136,6 +139,9 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	c := newConfig(name, p.nodes, os.Stderr)
+	if p.driver != nil {
+		c.addDriver(p.driver)
+	}
 	if err := c.read(args, os.LookupEnv); err != nil {
 		if errors.Is(err, flag.ErrHelp) {
 			return err

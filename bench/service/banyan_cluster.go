@@ -20,7 +20,7 @@ func startBanyan(ctx context.Context, d *deployment) error {
 	return startNodes(ctx, d, replicas, replicas)
 }
 
-func startNodes(ctx context.Context, d *deployment, count, copies int) error {
+func startNodes(ctx context.Context, d *deployment, count, copies int, env ...string) error {
 	cookie := filepath.Join(d.dir, "cookie")
 	if err := os.WriteFile(cookie, []byte(rand.Text()), 0o600); err != nil {
 		return err
@@ -34,7 +34,7 @@ func startNodes(ctx context.Context, d *deployment, count, copies int) error {
 		nodes = append(nodes, fmt.Sprintf("node%d@127.0.0.1", i+1))
 	}
 	for _, node := range nodes {
-		err := d.startHTTPServer(node, nil, banyanNodeCommand, "-node", node, "-nodes", strings.Join(nodes, ","),
+		err := d.startHTTPServer(node, env, banyanNodeCommand, "-node", node, "-nodes", strings.Join(nodes, ","),
 			"-data", filepath.Join(d.dir, "data"), "-meet", filepath.Join(d.dir, "meet"),
 			"-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort), "-drain", "0", "-copies", strconv.Itoa(copies))
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	backend "github.com/banyan-go/banyan/contrib/postgres"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -131,5 +132,5 @@ func runBanyanNode(args []string) error {
 		addProfileRoutes(mux)
 		return mux
 	}
-	return service.Run(context.Background(), "bench", args, counters, service.HTTP(routes))
+	return service.Run(context.Background(), "bench", args, counters, service.HTTP(routes), backend.Backend())
 }

@@ -6,6 +6,7 @@
 //	go run -C bench ./service                       # all rows, about 5 minutes
 //	go run -C bench ./service -only hot -rounds 1   # one row
 //	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
+//	go run -C bench ./service -on-postgres 3        # three nodes on postgres.Backend, against plain Go
 //	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
 //	go run -C bench ./service -nodes 3 -stored 500000,5000000    # and by the number of stored entities
 //
@@ -94,6 +95,7 @@ func parseFlags(args []string) (cfg config, err error) {
 	nodes := flags.String("nodes", "", "compare clusters of these `sizes`, with commas, instead of running the rows")
 	stored := flags.String("stored", "0", "with -nodes: write to so many stored `entities`, with commas; 0 is 1,000 awake ones")
 	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies")
+	onPostgres := flags.Int("on-postgres", 0, "run the Banyan side as so many `nodes` that store everything in PostgreSQL")
 	_ = flags.Parse(args) // exits on error
 	if *nodes != "" {
 		*sides = "banyan"
@@ -108,6 +110,8 @@ func parseFlags(args []string) (cfg config, err error) {
 		return cfg, errors.New("-rounds and -for must be positive")
 	case *sides != "banyan" && *sides != "postgres" && *sides != "both":
 		return cfg, fmt.Errorf("invalid -sides %q: want banyan, postgres or both", *sides)
+	case *onPostgres < 0 || *onPostgres > 0 && *nodes != "":
+		return cfg, errors.New("-on-postgres takes a positive number, and cannot be combined with -nodes")
 	case *sides == "postgres" && cfg.profileDir != "":
 		return cfg, errors.New("-cpuprofile profiles Banyan nodes: use -sides banyan or both")
 	}
@@ -128,7 +132,15 @@ func parseFlags(args []string) (cfg config, err error) {
 	}
 
 	if *sides != "postgres" {
-		cfg.sides = append(cfg.sides, side{name: "banyan", start: startBanyan, profiled: true})
+		s := side{name: "banyan", start: startBanyan, profiled: true}
+		if *onPostgres > 0 {
+			pg, err := findPostgres()
+			if err != nil {
+				return cfg, err
+			}
+			s.start = func(ctx context.Context, d *deployment) error { return pg.startBackend(ctx, d, *onPostgres) }
+		}
+		cfg.sides = append(cfg.sides, s)
 	}
 	if *sides != "banyan" {
 		pg, err := findPostgres()

@@ -31,25 +31,46 @@ var postgresSettings = []string{
 	"checkpoint_timeout=30min",
 }
 
-// start starts a primary, two streaming standbys and the application. One application process uses less CPU per
-// request than three, because it needs fewer connections.
+// start starts the servers and the application. One application process uses less CPU per request than three, because
+// it needs fewer connections.
 func (pg *postgres) start(ctx context.Context, d *deployment) error {
-	password := rand.Text()
-	if err := pg.initPrimary(ctx, d, password); err != nil {
-		return err
-	}
-	port, err := pg.startServer(d, "primary")
+	url, err := pg.startServers(ctx, d)
 	if err != nil {
 		return err
 	}
-	url := fmt.Sprintf("postgres://bench:%s@127.0.0.1:%d/postgres?sslmode=disable", password, port)
+	if err := d.startHTTPServer("app", []string{databaseURLVariable + "=" + url}, postgresAppCommand); err != nil {
+		return err
+	}
+	return d.waitReady(ctx)
+}
+
+// startBackend starts the same servers, and Banyan nodes that store everything in them.
+func (pg *postgres) startBackend(ctx context.Context, d *deployment, nodes int) error {
+	url, err := pg.startServers(ctx, d)
+	if err != nil {
+		return err
+	}
+	return startNodes(ctx, d, nodes, replicas, "BANYAN_POSTGRES="+url)
+}
+
+// startServers starts a primary and two streaming standbys.
+func (pg *postgres) startServers(ctx context.Context, d *deployment) (url string, err error) {
+	password := rand.Text()
+	if err := pg.initPrimary(ctx, d, password); err != nil {
+		return "", err
+	}
+	port, err := pg.startServer(d, "primary")
+	if err != nil {
+		return "", err
+	}
+	url = fmt.Sprintf("postgres://bench:%s@127.0.0.1:%d/postgres?sslmode=disable", password, port)
 	var conn *pgx.Conn
 	err = d.waitFor(ctx, "the primary", func(ctx context.Context) (err error) {
 		conn, err = pgx.Connect(ctx, url)
 		return err
 	})
 	if err != nil {
-		return err
+		return "", err
 	}
 	defer conn.Close(ctx)
 
@@ -59,25 +80,18 @@ func (pg *postgres) start(ctx context.Context, d *deployment) error {
 			"--pgdata="+name, "--write-recovery-conf", "--checkpoint=fast")
 		backup.env = []string{"PGPASSWORD=" + password}
 		if err := d.run(ctx, backup); err != nil {
-			return err
+			return "", err
 		}
 		if _, err := pg.startServer(d, name); err != nil {
-			return err
+			return "", err
 		}
 	}
 	err = d.waitFor(ctx, "the standbys", func(ctx context.Context) error { return checkQuorum(ctx, conn) })
 	if err != nil {
-		return err
+		return "", err
 	}
-	if _, err := conn.Exec(ctx, schemaSQL); err != nil {
-		return fmt.Errorf("create table: %w", err)
-	}
-
-	env := []string{databaseURLVariable + "=" + url}
-	if err := d.startHTTPServer("app", env, postgresAppCommand); err != nil {
-		return err
-	}
-	return d.waitReady(ctx)
+	_, err = conn.Exec(ctx, schemaSQL)
+	return url, err
 }
 
 // initPrimary creates the primary's data directory.

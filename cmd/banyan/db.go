@@ -41,6 +41,9 @@ func explainDB(node banyan.Atom, err error) error {
 	if !errors.Is(err, db.ErrNoQuorum) {
 		return explain(node, err)
 	}
+	if strings.Contains(err.Error(), " is unavailable: ") { // a server
+		return coded{exitCode(err), fmt.Errorf("%s answers: %w", node, cause(err))}
+	}
 	const advice = "db status shows who is missing; get and scan read without a majority by --stale"
 	return coded{exitCode(err), fmt.Errorf("%s answers: %w (%s)", node, cause(err), advice)}
 }
@@ -70,6 +73,11 @@ group holds the database's own tables. A node that is "gone" has been removed. A
 					return dbGroupTable(st).print(c.OutOrStdout(), f)
 				}
 				table := dbNodeTable(st)
+				if len(st.Groups) == 0 && strings.Contains(st.Database, " ") { // on a server
+					table.narrow, table.head = 4, []string{"NAME", "NUMBER", "STATE", "DATABASE"}
+					table.cols = func(n dbNode) []string { return []string{n.Name, fmt.Sprint(n.Number), n.State, n.Database} }
+					return table.print(c.OutOrStdout(), f)
+				}
 				r, err := i.Resilience(ctx)
 				if err != nil || len(st.Nodes) == 1 { // an older build, or no cluster
 					return table.print(c.OutOrStdout(), f)

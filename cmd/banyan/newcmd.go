@@ -18,6 +18,7 @@ import (
 // newCommand writes a new service.
 func newCommand() *cobra.Command {
 	source := ""
+	var postgres bool
 	c := &cobra.Command{
 		Use:   "new NAME",
 		Short: "Write a small service to begin with",
@@ -44,7 +45,7 @@ Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
 				return usage("--source %s: there is no source of Banyan: want the folder of a clone", source)
 			}
 			version := regexp.MustCompile(`^go(\d+\.\d+)`).FindStringSubmatch(runtime.Version())
-			p := scaffold.Project{Name: args[0], Source: dir, Go: "1.26"}
+			p := scaffold.Project{Name: args[0], Source: dir, Go: "1.26", Postgres: postgres}
 			if version != nil {
 				p.Go = version[1]
 			}
@@ -58,11 +59,16 @@ Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
 			for _, f := range written {
 				fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(args[0], f))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "\nNext: cd %s && go mod tidy && go test ./... && go run .\n", args[0])
+			run := "go run ."
+			if postgres {
+				run += " -postgres postgres://USER:PASSWORD@localhost/DATABASE"
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "\nNext: cd %s && go mod tidy && go test ./... && %s\n", args[0], run)
 			return nil
 		},
 	}
 	c.Flags().StringVar(&source, "source", "", "a `folder` with Banyan's source; by default the one that this command was built from")
+	c.Flags().BoolVar(&postgres, "postgres", false, "store everything in PostgreSQL, and deploy without volumes")
 	return strict(c)
 }
 

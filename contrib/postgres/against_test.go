@@ -42,10 +42,7 @@ func TestAgainstPlain(t *testing.T) {
 		t.Skip("it needs -turns 5")
 	}
 	const many, total = 256, 5000
-	s := pgtest.New(t)
-	s.Stop()
-	s.Careful = true
-	s.Start()
+	s := pgtest.New(t, "fsync=on")
 	ctx := t.Context()
 	pool, err := pgxpool.New(ctx, s.URL+"&pool_max_conns=32")
 	if err != nil {

@@ -3,9 +3,9 @@
 package postgres
 
 import (
-	"bytes"
 	"encoding/json"
 
+	"github.com/banyan-go/banyan/contrib/postgres/internal/jsonb"
 	"github.com/banyan-go/banyan/internal/codec"
 )
 
@@ -16,7 +16,7 @@ func readable(data []byte) []byte {
 	if !json.Valid(data) {
 		out = codec.JSON(data)
 	}
-	if bytes.Contains(out, []byte(`\u0000`)) { // jsonb has no such character
+	if !jsonb.Accepts(out) {
 		return nil
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -33,41 +34,68 @@ func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) 
 		return nil, fmt.Errorf("postgres: %q: a table's name has a to z, 0 to 9 and _, and no digit in front", table)
 	}
 	t := pgx.Identifier{table}.Sanitize()
-	_, err := pool.Exec(ctx, `CREATE TABLE IF NOT EXISTS `+t+` (
-		name text PRIMARY KEY,
-		token bigint NOT NULL,
-		saved boolean NOT NULL DEFAULT false,
-		version integer NOT NULL DEFAULT 0,
-		data bytea,
-		state jsonb,
-		reminders jsonb,
-		changed timestamptz NOT NULL DEFAULT now())`)
-	var e *pgconn.PgError
-	if errors.As(err, &e) && e.Code == "23505" { // another node has created it at the same moment
-		err = nil
-	}
-	if err != nil {
+	if err := createTable(ctx, pool, t); err != nil {
 		return nil, fmt.Errorf("postgres: table %s: %w", table, err)
 	}
 	return &Store{pool: pool,
-		load: `INSERT INTO ` + t + ` AS t (name, token) VALUES ($1, $2)
-			ON CONFLICT (name) DO UPDATE SET token = excluded.token WHERE t.token <= excluded.token
-			RETURNING saved, version, data, reminders`,
-		save: `UPDATE ` + t + ` SET saved = true, version = $3, data = $4, state = $5, reminders = $6, changed = now()
-			WHERE name = $1 AND token = $2`}, nil
+		load: `INSERT INTO ` + t + ` AS t (name, token, seq) VALUES ($1, $2, $3)
+			ON CONFLICT (name) DO UPDATE SET token = excluded.token, seq = greatest(t.seq, excluded.seq) WHERE t.token <= excluded.token
+			RETURNING seq, saved, version, data, reminders`,
+		save: `UPDATE ` + t + ` SET saved = true, seq = $3, version = $4, data = $5, state = $6, reminders = $7, changed = now()
+			WHERE name = $1 AND token = $2 AND seq <= $3`}, nil
+}
+
+// createTable also adds the column seq to a table of an earlier release, whose builds can go on using it.
+func createTable(ctx context.Context, pool *pgxpool.Pool, table string) (err error) {
+	for range 5 { // another node may do the same
+		_, err = pool.Exec(ctx, `SELECT seq FROM `+table+` LIMIT 0`)
+		switch e, _ := errors.AsType[*pgconn.PgError](err); {
+		case e != nil && e.Code == "42703": // undefined column
+			_, err = pool.Exec(ctx, `ALTER TABLE `+table+` ADD COLUMN IF NOT EXISTS seq bigint NOT NULL DEFAULT 0`)
+		case e != nil && e.Code == "42P01": // undefined table
+			_, err = pool.Exec(ctx, `CREATE TABLE IF NOT EXISTS `+table+` (
+				name text PRIMARY KEY,
+				token bigint NOT NULL,
+				saved boolean NOT NULL DEFAULT false,
+				version integer NOT NULL DEFAULT 0,
+				data bytea,
+				state jsonb,
+				reminders jsonb,
+				changed timestamptz NOT NULL DEFAULT now(),
+				seq bigint NOT NULL DEFAULT 0)`)
+		default:
+			return err
+		}
+		if err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// lastSeq numbers the loads and saves of this program, and is at least the seq of every row that it has loaded. All
+// activations of a key on one node have the same token, so the token cannot order their statements. A save applies only
+// if no statement with a higher number has, so one that was given up and arrives late changes nothing.
+var lastSeq atomic.Int64
+
+func raiseSeq(to int64) {
+	for old := lastSeq.Load(); old < to && !lastSeq.CompareAndSwap(old, to); {
+		old = lastSeq.Load()
+	}
 }
 
 // Load gives what was saved last, and shuts out lower tokens: see place.Store.
 func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.State, error) {
 	var (
+		seq       int64
 		saved     bool
 		state     place.State
 		reminders []byte
 	)
 	err := again(ctx, func() error {
-		return s.pool.QueryRow(ctx, s.load, name, int64(token)).Scan(&saved, &state.Version, &state.Data, &reminders)
+		return s.pool.QueryRow(ctx, s.load, name, int64(token), lastSeq.Add(1)).Scan(&seq, &saved, &state.Version, &state.Data, &reminders)
 	})
-	switch {
+	switch raiseSeq(seq); {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, place.ErrStale
 	case err != nil:
@@ -92,12 +120,19 @@ func (s *Store) Save(ctx context.Context, name string, token uint64, state place
 			return fmt.Errorf("postgres: save %q: %w", name, err)
 		}
 	}
-	shown := readable(state.Data)
+	seq := lastSeq.Add(1)
 	var done pgconn.CommandTag
-	err := again(ctx, func() (err error) {
-		done, err = s.pool.Exec(ctx, s.save, name, int64(token), state.Version, state.Data, shown, reminders)
-		return err
-	})
+	save := func(shown []byte) error {
+		return again(ctx, func() (err error) {
+			done, err = s.pool.Exec(ctx, s.save, name, int64(token), seq, state.Version, state.Data, shown, reminders)
+			return err
+		})
+	}
+	shown := readable(state.Data)
+	err := save(shown)
+	if err != nil && shown != nil && !away(err) { // the server's encoding, or a limit, may rule out the JSON
+		err = save(nil)
+	}
 	switch {
 	case err != nil:
 		return fmt.Errorf("postgres: save %q: %w", name, err)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -83,13 +84,61 @@ func TestStore(t *testing.T) {
 		})
 	}
 	for range 2 {
-		s.Stop()
-		s.Start()
+		s.Crash()
+		must(s.Start())
 	}
 	work.Wait()
 	for i := range 8 {
 		if got, err := store.Load(ctx, fmt.Sprint("cart:", i), 2); err != nil || got == nil || got.Version != 299 {
 			t.Errorf("%+v %v", got, err)
+		}
+	}
+}
+
+func openStore(t *testing.T, url string) *Store {
+	pool, err := pgxpool.New(t.Context(), url)
+	check(t, err)
+	t.Cleanup(pool.Close)
+	store, err := New(t.Context(), pool, "carts")
+	check(t, err)
+	return store
+}
+
+func TestLateSaveChangesNothing(t *testing.T) {
+	t.Parallel()
+	r := newRelay(t, pgtest.New(t).Port)
+	store := openStore(t, r.url)
+	load := func() *place.State {
+		state, err := store.Load(t.Context(), "ann", 1)
+		check(t, err)
+		return state
+	}
+	load()
+	deliver := r.intercept("ann", "balance 101", false)
+	check(t, store.Save(t.Context(), "ann", 1, place.State{Data: []byte("balance 101")}))
+	load() // the next activation on this node has the same token
+	check(t, store.Save(t.Context(), "ann", 1, place.State{Data: []byte("balance 5100")}))
+	check(t, deliver())
+	if got := string(load().Data); got != "balance 5100" {
+		t.Error(got)
+	}
+}
+
+func TestReleasedTable(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	query(t, s.Postgres, `CREATE TABLE carts (name text PRIMARY KEY, token bigint NOT NULL, saved boolean NOT NULL DEFAULT false,
+		version integer NOT NULL DEFAULT 0, data bytea, state jsonb, reminders jsonb, changed timestamptz NOT NULL DEFAULT now());
+		INSERT INTO carts (name, token, saved, version, data) VALUES ('ann', 7, true, 2, 'tea')`)
+	store := openStore(t, s.URL)
+	if got, err := store.Load(t.Context(), "ann", 7); err != nil || got.Version != 2 || string(got.Data) != "tea" {
+		t.Fatal(got, err)
+	}
+	// JSON that Go accepts and PostgreSQL does not.
+	for _, data := range []string{`"\ud83d"`, `"\u0000"`, "\"caf\xe9\"", "1e999999", strings.Repeat("[", 9000) + strings.Repeat("]", 9000)} {
+		check(t, store.Save(t.Context(), "ann", 7, place.State{Data: []byte(data)}))
+		if got, err := store.Load(t.Context(), "ann", 7); err != nil || string(got.Data) != data {
+			t.Errorf("%.20q: %v", data, err)
 		}
 	}
 }

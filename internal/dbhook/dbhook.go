@@ -43,6 +43,8 @@ type API[DB, Tx any] struct {
 	// Discovery finds the nodes on an external engine, and Identity tells its data from that of all others.
 	Discovery func(DB) Discovery
 	Identity  func(DB) uint64
+	// Oldest returns the node with the oldest lease on an external engine, or "" while that is not known.
+	Oldest func(DB) string
 	// DecodeKey decodes the stored key of a row into a pointer to the table's key type.
 	DecodeKey func(stored []byte, into any) bool //lint:any see above
 	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.

@@ -24,7 +24,7 @@ type Engine interface {
 	// NewSession returns the id of a new sequence of commits.
 	NewSession(ctx context.Context) (uint64, error)
 	// Commit applies a transaction if its checks hold, in one serial order with all others. After an error that is not
-	// ErrNotSent or ErrRefused, it may have been applied, or may yet be.
+	// ErrNotApplied or ErrRefused, it may have been applied, or may yet be.
 	Commit(ctx context.Context, c *Commit) (Outcome, error)
 	// Settle makes sure that a commit is not applied from now on. It returns its version, or 0 if it was not applied.
 	// It fails with ErrNoSession if the server has forgotten the session.
@@ -58,8 +58,8 @@ type Snapshot interface {
 }
 
 var (
-	// ErrNotSent marks the failure of a request that has not reached the server.
-	ErrNotSent = errors.New("not sent")
+	// ErrNotApplied marks the failure of a request that has changed nothing, and may be repeated.
+	ErrNotApplied = errors.New("not applied")
 	// ErrRefused marks an error of the server that a repetition does not cure. Nothing was changed.
 	ErrRefused = errors.New("refused")
 	// ErrNoSession is returned by Settle.
@@ -104,7 +104,7 @@ type Commit struct {
 	Reads  []Row // must have these versions; Value is not used
 	Counts []Count
 
-	Clears  []Range
+	Clears  []Range // whole tables
 	Deletes []Key
 	Puts    []Put
 }

@@ -10,8 +10,8 @@ type Driver struct {
 	Open func(url, service string) (Engine, error)
 }
 
-// DefaultLease is the default of Options.Lease.
-const DefaultLease = 5 * time.Second
+// DefaultLease is the default of Options.Lease. Failover then ends within the default timeout of a call.
+const DefaultLease = 3 * time.Second
 
 // Options configure a node on an engine.
 type Options struct {

@@ -45,3 +45,6 @@ const Copies = 5
 
 // NewestBackup holds, by *banyan.Node, the time.Time of the newest scheduled backup, for package metrics.
 var NewestBackup sync.Map
+
+// WithDriver is a func(external.Driver) service.Option, set when package service is initialized.
+var WithDriver any //lint:any a function of the types of service

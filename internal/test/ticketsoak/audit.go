@@ -12,6 +12,7 @@ import (
 	"log"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -76,6 +77,8 @@ func audit(ctx context.Context, n *nodes, s *shoppers) error {
 	return errors.Join(err, b.check(s), checkDeadLetters(ctx, n), n.crashed())
 }
 
+var nodeAttribute = regexp.MustCompile(` node=\S+`)
+
 func (b *books) readLogs(n *nodes) error {
 	b.receipts, b.expired = map[order][]string{}, map[order]bool{}
 	for i := range n.procs {
@@ -86,6 +89,7 @@ func (b *books) readLogs(n *nodes) error {
 		for line := range strings.Lines(string(text)) {
 			var o order
 			var id string
+			line = nodeAttribute.ReplaceAllString(line, "")
 			if _, rest, ok := strings.Cut(line, `msg="receipt sent" `); ok {
 				_, err = fmt.Sscanf(rest, "id=%s event=%s order=%d seat=%d wallet=%s cents=%d",
 					&id, &o.Event, &o.ID, &o.Seat, &o.Wallet, &o.Cents)
@@ -159,7 +163,7 @@ func checkDeadLetters(ctx context.Context, n *nodes) error {
 	}
 	defer func() { _ = node.Stop(context.Background()) }()
 	var errs []error
-	for letter, err := range place.At(banyan.Atom(fullName(0))).DeadLetters(node.Context(ctx)) {
+	for letter, err := range place.At(banyan.Atom(n.fullName(0))).DeadLetters(node.Context(ctx)) {
 		if err == nil {
 			err = fmt.Errorf("dead letter: %+v", letter)
 		}

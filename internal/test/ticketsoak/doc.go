@@ -6,6 +6,8 @@
 //
 //	go run ./internal/test/ticketsoak                                     ten minutes
 //	go run ./internal/test/ticketsoak -for 2m -faults kill,pause,drain    without root
+//	go run ./internal/test/ticketsoak -store postgres                     contrib/postgres/tickets; from the root
+//	go run ./internal/test/ticketsoak -store cockroach                    with cockroach in PATH
 //
 // # Phases
 //
@@ -20,6 +22,14 @@
 //	pause      SIGSTOP for one node
 //	partition  all that one node sends to the others is dropped, while clients still reach it
 //	drain      SIGTERM for one node, which must exit with status 0
+//
+// On PostgreSQL, which has a synchronous standby, and on three nodes of CockroachDB there are more:
+//
+//	replace    SIGKILL for all nodes, which come back under new names
+//	loss       one node cannot reach the database, and the others lose a fifth of their packets
+//	restart    the primary crashes or shuts down, in turns
+//	promote    the primary crashes, the standby is promoted, and the primary becomes its standby
+//	dbkill     SIGKILL for a node of CockroachDB
 //
 // # Audit
 //

@@ -29,6 +29,15 @@ type config struct {
 	failovers int
 	clients   int
 	seed      uint64
+	store     string // a key of storeFaults; "" is "embedded"
+	nodes     int    // at the start, if more than nodeCount
+	idle      bool
+}
+
+func (c config) onServer() bool { return storeFaults[c.store] != nil }
+
+func (c config) needsFirewall() bool {
+	return slices.Contains(c.faults, "partition") || slices.Contains(c.faults, "loss")
 }
 
 var allFaults = []string{"kill", "killall", "pause", "partition", "drain"}
@@ -43,12 +52,20 @@ func main() {
 	flag.IntVar(&c.failovers, "failovers", 3, "number of kills in the phase without retries")
 	flag.IntVar(&c.clients, "clients", 16, "number of concurrent clients")
 	flag.Uint64Var(&c.seed, "seed", 0, "seed for the schedule of faults; 0 picks one")
-	faults := flag.String("faults", strings.Join(allFaults, ","), "comma-separated faults to inject; also grow and reshard")
+	flag.StringVar(&c.store, "store", "embedded", "the database: embedded, postgres or cockroach")
+	flag.IntVar(&c.nodes, "nodes", nodeCount, "number of nodes at the start, 3 to 20")
+	flag.BoolVar(&c.idle, "idle", false, "with -store postgres: first report what idle nodes cost the server")
+	faults := flag.String("faults", "", "comma-separated faults to inject; by default all of the store except grow and reshard")
 	flag.Parse()
-	c.seed, c.faults = cmp.Or(c.seed, rand.Uint64N(1e9)+1), strings.Split(*faults, ",")
+	added, ok := storeFaults[c.store]
+	if !ok || c.nodes < nodeCount || c.nodes > maxNodes || c.idle && c.store != "postgres" {
+		log.Fatal("invalid -store, -nodes or -idle: see -help")
+	}
+	known := slices.Concat(allFaults, added)
+	c.seed, c.faults = cmp.Or(c.seed, rand.Uint64N(1e9)+1), strings.Split(cmp.Or(*faults, strings.Join(known, ",")), ",")
 	for _, f := range c.faults {
-		if !slices.Contains(allFaults, f) && !slices.Contains(changes, f) {
-			log.Fatalf("invalid fault %q: use %s", f, strings.Join(allFaults, ", "))
+		if !slices.Contains(known, f) && !slices.Contains(changes, f) {
+			log.Fatalf("invalid fault %q: use %s", f, strings.Join(known, ", "))
 		}
 	}
 	if c.clients < 1 || flag.NArg() > 0 {
@@ -56,7 +73,7 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
-	if slices.Contains(c.faults, "partition") && !isolated() {
+	if c.needsFirewall() && !isolated() {
 		err = runIsolated(ctx)
 	} else {
 		err = run(ctx, c)
@@ -81,6 +98,9 @@ func run(ctx context.Context, c config) (err error) {
 	}()
 	program := filepath.Join(dir, "tickets")
 	build := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/banyan-go/banyan/examples/15-tickets")
+	if c.onServer() {
+		build = exec.CommandContext(ctx, "go", "build", "-C", "contrib/postgres", "-o", program, "./tickets")
+	}
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the example: %w\n%s", err, out)
 	}
@@ -95,6 +115,11 @@ func run(ctx context.Context, c config) (err error) {
 		return err
 	}
 	defer n.close()
+	if c.onServer() {
+		if n.store, err = newStore(c.store); err != nil {
+			return err
+		}
+	}
 	if err := n.restore(ctx); err != nil {
 		return err
 	}
@@ -102,6 +127,11 @@ func run(ctx context.Context, c config) (err error) {
 	s := newShoppers([nodeCount]string(n.addrs[:]))
 	if err := s.fund(ctx); err != nil {
 		return err
+	}
+	if c.idle {
+		if err := n.store.reportIdle(ctx, len(n.procs)); err != nil {
+			return err
+		}
 	}
 	failed := failovers(ctx, c, n, s) // the audit is still of interest after a client error
 	if err := faults(ctx, c, n, s); err != nil {

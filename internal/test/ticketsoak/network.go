@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strings"
 	"syscall"
 )
 
@@ -65,4 +66,11 @@ func network(program string, args ...string) error {
 		return fmt.Errorf("%s %q: %w: %s", program, args, err, out)
 	}
 	return nil
+}
+
+// losePackets drops all that one node sends to the database, and a fifth of the other packets to and from it.
+func losePackets(node int, ports []int) error {
+	set := "{" + strings.ReplaceAll(strings.Trim(fmt.Sprint(ports), "[]"), " ", ",") + "}"
+	return network("nft", fmt.Sprintf("%s meta skgid %d tcp dport %s drop; %[1]s tcp dport %[3]s %s; %[1]s tcp sport %[3]s %[4]s",
+		"add rule inet soak out", firstGroup+node, set, "numgen random mod 5 == 0 drop"))
 }

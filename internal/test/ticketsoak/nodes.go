@@ -15,26 +15,31 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
 
-// The cluster begins with nodeCount nodes, which get the requests. The fault "grow" adds more.
-const nodeCount, maxNodes = 3, 7
+// The first nodeCount nodes get the requests. The fault "grow" adds nodes up to grownNodes.
+const nodeCount, grownNodes, maxNodes = 3, 7, 20
 
-func name(node int) string     { return string(rune('a' + node)) }
-func fullName(node int) string { return name(node) + "@127.0.0.1" }
+func name(node int) string { return string(rune('a' + node)) }
+
+func (n *nodes) fullName(node int) string {
+	return name(node) + strings.Repeat("x", n.replaced) + "@127.0.0.1"
+}
 
 // nodes are the processes of the shop.
 type nodes struct {
 	program, dir string
 	hold         time.Duration
 	partitions   bool
+	store        *store            // nil for the embedded database
+	replaced     int               // how often all nodes got new names
 	shards       int               // of each kind, as last asked for
 	ports        [maxNodes + 1]int // for HTTP, and last for the port mapper
 	locks        []io.Closer       // reserve the ports
@@ -49,8 +54,8 @@ type process struct {
 }
 
 func newNodes(program, dir string, c config) (*nodes, error) {
-	n := &nodes{program: program, dir: dir, hold: c.hold, shards: 64, procs: make([]*process, nodeCount),
-		partitions: slices.Contains(c.faults, "partition")}
+	n := &nodes{program: program, dir: dir, hold: c.hold, shards: 64, procs: make([]*process, max(c.nodes, nodeCount)),
+		partitions: c.needsFirewall()}
 	if n.partitions {
 		if err := setUpNetwork(); err != nil {
 			return nil, err
@@ -78,10 +83,13 @@ func (n *nodes) start(i int) error {
 		return err
 	}
 	defer out.Close()
-	cmd := exec.Command(n.program, "-node", fullName(i), "-nodes", fullName(0)+","+fullName(1)+","+fullName(2),
+	cmd := exec.Command(n.program, "-node", n.fullName(i), "-nodes", n.fullName(0)+","+n.fullName(1)+","+n.fullName(2),
 		"-http", n.addrs[i], "-meet", filepath.Join(n.dir, "meet"), "-data", filepath.Join(n.dir, "data"),
 		"-cookie-file", n.cookieFile(), "-epmd", strconv.Itoa(n.ports[maxNodes]), "-no-shared-memory")
 	cmd.Env = append(os.Environ(), "TICKETS_HOLD="+n.hold.String())
+	if n.store != nil {
+		cmd.Env = append(cmd.Env, "BANYAN_POSTGRES="+sqlserver.URL("postgres", n.store.ports...))
+	}
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if n.partitions {
@@ -115,6 +123,9 @@ func (n *nodes) killAll() {
 
 func (n *nodes) close() {
 	n.killAll()
+	if n.store != nil {
+		_ = n.store.site.Close()
+	}
 	for _, lock := range n.locks {
 		_ = lock.Close()
 	}
@@ -136,11 +147,16 @@ func (n *nodes) inject(fault string, i int) error {
 	case "drain":
 		return n.drain(i)
 	case "grow":
-		if len(n.procs) < maxNodes {
+		if len(n.procs) < grownNodes {
 			n.procs = append(n.procs, nil)
 		}
 	case "reshard":
 		n.reshard()
+	case "replace":
+		n.killAll()
+		n.replaced++
+	default:
+		return n.store.inject(fault, i)
 	}
 	return nil
 }
@@ -156,7 +172,7 @@ func (n *nodes) reshard() {
 func (n *nodes) awaitShards(ctx context.Context, limit time.Duration) (report string, err error) {
 	for _, kind := range []string{"event", "wallet"} {
 		out, failed := exec.CommandContext(ctx, filepath.Join(n.dir, "banyan"), "entity", "reshard", kind, strconv.Itoa(n.shards),
-			"--node", fullName(0), "--cookie-file", n.cookieFile(), "--epmd-port", strconv.Itoa(n.ports[maxNodes]),
+			"--node", n.fullName(0), "--cookie-file", n.cookieFile(), "--epmd-port", strconv.Itoa(n.ports[maxNodes]),
 			"--timeout", limit.String()).Output()
 		lines := strings.Split(strings.TrimSpace(string(out)), "\n")
 		report, err = report+lines[len(lines)-1]+"; ", errors.Join(err, failed)
@@ -200,6 +216,9 @@ func (n *nodes) restore(ctx context.Context) error {
 	err := n.crashed()
 	if err == nil && n.partitions {
 		err = heal()
+	}
+	if err == nil && n.store != nil {
+		err = n.store.restore()
 	}
 	for i, p := range n.procs {
 		switch {

@@ -23,6 +23,8 @@ type Project struct {
 	Name   string // of the service, its folder and its module
 	Source string // a folder with Banyan's source; "": the module is fetched
 	Go     string // the version for go.mod
+
+	Postgres bool // the service stores everything in PostgreSQL
 }
 
 var validName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,37}[a-z0-9])?$`)
@@ -54,6 +56,9 @@ func Write(dir string, p Project) (written []string, err error) {
 		var out bytes.Buffer
 		if err := t.Execute(&out, p); err != nil {
 			return err
+		}
+		if len(bytes.TrimSpace(out.Bytes())) == 0 { // the file is for another kind of project
+			return nil
 		}
 		name := strings.NewReplacer("files/", "", "NAME", p.Name, "DOT", ".", ".tmpl", "").Replace(path)
 		to := filepath.Join(root, filepath.FromSlash(name))

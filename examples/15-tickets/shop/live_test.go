@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package shop
 
 import (
 	"context"
@@ -52,7 +52,7 @@ func TestLiveMatchesGet(t *testing.T) {
 		if len(got) < 2 || got[0] != before || got[len(got)-1] != after || after != `{"sold":{"7":"ann"},"pending":0}` {
 			t.Errorf("events %q, want from %s to %s", got, before, after)
 		}
-	}, parts...)
+	}, Parts...)
 }
 
 func TestViewerCount(t *testing.T) {
@@ -75,5 +75,5 @@ func TestViewerCount(t *testing.T) {
 		if got := counts(); !slices.Equal(got, want) {
 			t.Errorf("events %q, want %q", got, want)
 		}
-	}, parts...)
+	}, Parts...)
 }

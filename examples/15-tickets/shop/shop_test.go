@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package shop
 
 import (
 	"context"
@@ -50,7 +50,7 @@ func (m *fakeMailer) count() (attempts, distinct int) {
 
 // shop returns the parts of the service with a fake mailer and another hold time.
 func shop(m *fakeMailer, hold time.Duration) []any { //lint:any the arguments of service.Main
-	return append(slices.Clone(parts),
+	return append(slices.Clone(Parts),
 		service.Provide(func(context.Context, *service.Service) (Mailer, error) { return m.Send, nil }),
 		service.Provide(func(context.Context, *service.Service) (HoldTime, error) { return HoldTime(hold), nil }))
 }
@@ -164,7 +164,7 @@ func TestInvalidRequests(t *testing.T) {
 			{"GET /wallets/ann", "", 404, "wallet does not exist"},
 			{"GET /events/gala", "", 200, `{"sold":{},"pending":0}`},
 		})
-	}, parts...)
+	}, Parts...)
 }
 
 // stall keeps a wallet busy, so that a charge has to wait.

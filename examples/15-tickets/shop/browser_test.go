@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package main
+package shop
 
 import (
 	"flag"
@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/test/chromium"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/threenodes"
+	"github.com/banyan-go/banyan/service"
 )
 
 var screenshot = flag.String("screenshot", "", "write a PNG of the seat map to this `file`")
@@ -20,7 +21,7 @@ var screenshot = flag.String("screenshot", "", "write a PNG of the seat map to t
 // TestMain lets the test binary run as a node of the shop.
 func TestMain(m *testing.M) {
 	if os.Getenv("TICKETS_NODE") != "" {
-		main()
+		service.Main("tickets", Parts...)
 		return
 	}
 	os.Exit(m.Run())

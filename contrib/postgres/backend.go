@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/service"
+)
+
+// Backend lets a service keep everything in PostgreSQL, and nothing on its nodes:
+//
+//	service.Main("shop", carts, service.HTTP(routes), postgres.Backend())
+//
+// It adds the settings -postgres and -postgres-lease. Without -postgres or BANYAN_POSTGRES, and in package servicetest,
+// the service uses the embedded database. docs/postgres.md is the guide.
+func Backend() service.Option {
+	return servicehook.WithDriver.(func(external.Driver) service.Option)(external.Driver{Open: engine.Open})
+}

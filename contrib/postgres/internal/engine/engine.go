@@ -1,0 +1,158 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/banyan-go/banyan/internal/external"
+)
+
+// Engine is the tables of one service.
+type Engine struct {
+	name, service string
+	prefix        string // of all tables
+	dialect       dialect
+
+	// Leases have connections of their own, so that no load delays a renewal.
+	pool, leasePool *pgxpool.Pool
+	snapshots       chan struct{} // leaves connections of pool for commits
+	lastReset       atomic.Int64
+	closing         sync.WaitGroup // snapshots
+}
+
+var _ external.Engine = (*Engine)(nil)
+
+const (
+	defaultConnections = 6
+	leaseConnections   = 2
+	connectTime        = 2 * time.Second
+	idleTime           = 30 * time.Second
+)
+
+var (
+	validPrefix = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,46}$`)
+	notInPrefix = regexp.MustCompile(`[^a-z0-9_]`)
+)
+
+// Open parses a connection URL. It does not connect.
+func Open(url, service string) (external.Engine, error) {
+	config, err := pgxpool.ParseConfig(url)
+	if err != nil { // its text may quote the password
+		return nil, errors.New("invalid connection URL: want postgres://USER:PASSWORD@HOST:5432/DATABASE, with special characters " +
+			"in the password percent-encoded, valid parameters, and certificate files that exist")
+	}
+	c := config.ConnConfig
+	prefix := cmp.Or(c.RuntimeParams["banyan_prefix"], "banyan_"+notInPrefix.ReplaceAllString(strings.ToLower(service), "_"))
+	delete(c.RuntimeParams, "banyan_prefix")
+	if !validPrefix.MatchString(prefix) {
+		return nil, fmt.Errorf("invalid table prefix %q: set banyan_prefix in the URL to at most 47 of a to z, 0 to 9 and _", prefix)
+	}
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], prefix)
+	c.RuntimeParams["client_encoding"] = "UTF8"
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTime)
+	c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite // a standby would serve stale rows
+	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
+	config.MaxConnIdleTime, config.HealthCheckPeriod = min(config.MaxConnIdleTime, idleTime), idleTime/3
+	if !strings.Contains(url, "pool_max_conns") {
+		config.MaxConns = defaultConnections
+	} else if config.MaxConns < 2 {
+		return nil, errors.New("invalid pool_max_conns: use 2 or more")
+	}
+	e := &Engine{service: service, prefix: prefix, snapshots: make(chan struct{}, config.MaxConns*2/3),
+		name: fmt.Sprintf("PostgreSQL at %s/%s", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), cmp.Or(c.Database, c.User))}
+	leases := config.Copy()
+	leases.MaxConns, leases.MinConns, leases.MinIdleConns = leaseConnections, 0, 0
+	if e.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
+		return nil, err
+	}
+	if e.leasePool, err = pgxpool.NewWithConfig(context.Background(), leases); err != nil {
+		e.pool.Close()
+		return nil, err
+	}
+	return e, nil
+}
+
+// Name implements external.Engine.
+func (e *Engine) Name() string { return e.name }
+
+// Close implements external.Engine.
+func (e *Engine) Close() {
+	e.closing.Wait()
+	e.pool.Close()
+	e.leasePool.Close()
+}
+
+// named replaces each @ in a statement with the prefix of the tables.
+func (e *Engine) named(sql string) string { return strings.ReplaceAll(sql, "@", e.prefix+"_") }
+
+// query sends statements in one round trip, and returns the results of those that have columns.
+func (e *Engine) query(ctx context.Context, pool *pgxpool.Pool, sql string) ([]table, error) {
+	conn, err := acquire(ctx, pool)
+	if err != nil {
+		return nil, err
+	}
+	results, err := run(ctx, conn, sql)
+	e.release(conn, err)
+	return results, err
+}
+
+func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	conn, err := pool.Acquire(ctx)
+	if err != nil {
+		if isRefusal(code(err)) {
+			return nil, marked{err, external.ErrRefused}
+		}
+		return nil, marked{err, external.ErrNotApplied}
+	}
+	return conn, nil
+}
+
+// table is the rows of a result, as text. NULL is nil.
+type table [][][]byte
+
+func run(ctx context.Context, conn *pgxpool.Conn, sql string) (tables []table, err error) {
+	results := conn.Conn().PgConn().Exec(ctx, sql)
+	for results.NextResult() {
+		reader := results.ResultReader()
+		hasColumns := len(reader.FieldDescriptions()) > 0
+		if rows := reader.Read().Rows; hasColumns {
+			tables = append(tables, rows)
+		}
+	}
+	return tables, classify(results.Close())
+}
+
+// release returns a connection to its pool. One that has broken suggests that the idle ones are dead too.
+func (e *Engine) release(conn *pgxpool.Conn, err error) {
+	pg := conn.Conn().PgConn()
+	if !pg.IsClosed() && pg.TxStatus() != 'I' {
+		ctx, cancel := context.WithTimeout(context.Background(), connectTime)
+		_, _ = run(ctx, conn, "ROLLBACK") // if it fails, the connection is closed
+		cancel()
+	}
+	broken := code(err) == readOnlyTransaction || err != nil && !errors.Is(err, context.Canceled) && pg.IsClosed()
+	if pg.IsClosed() {
+		conn.Hijack() // the pool would count it until the server has confirmed its end
+	} else {
+		conn.Release()
+	}
+	now, last := time.Now().UnixNano(), e.lastReset.Load()
+	if broken && now-last > int64(time.Second) && e.lastReset.CompareAndSwap(last, now) {
+		e.pool.Reset()
+		e.leasePool.Reset()
+	}
+}

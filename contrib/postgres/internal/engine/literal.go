@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/banyan-go/banyan/contrib/postgres/internal/jsonb"
+	"github.com/banyan-go/banyan/internal/external"
+)
+
+func bytea(b []byte) string { return "decode('" + hex.EncodeToString(b) + "','hex')" }
+
+func text(s string) string { return "convert_from(" + bytea(textBytes(s)) + ",'UTF8')" }
+
+// textBytes replaces what a text column cannot hold.
+func textBytes(s string) []byte {
+	return []byte(strings.ReplaceAll(strings.ToValidUTF8(s, "\ufffd"), "\x00", "\ufffd"))
+}
+
+// shownColumns returns the columns kind, name, element and state of a row. nil is NULL.
+func shownColumns(s external.Shown) (columns [4][]byte) {
+	if s.Kind == "" || len(s.Kind) > external.MaxKey/2 || s.Element != nil && !jsonb.Accepts(s.Element) {
+		return columns
+	}
+	if columns = [4][]byte{textBytes(s.Kind), textBytes(s.Key), s.Element, nil}; jsonb.Accepts(s.JSON) {
+		columns[3] = s.JSON
+	}
+	return columns
+}
+
+func within(r external.Range) string {
+	condition := fmt.Sprintf("table_id = %d AND key >= %s", r.Table, bytea(r.From))
+	if r.To != nil {
+		condition += " AND key < " + bytea(r.To)
+	}
+	return condition
+}
+
+// array builds an array literal of numbers, or of bytes in hexadecimal.
+type array []byte
+
+func (a *array) number(n int64) { *a = append(strconv.AppendInt(*a, n, 10), ',') }
+
+func (a *array) bytes(b []byte) {
+	if len(b) == 0 {
+		*a = append(*a, `""`...)
+	}
+	*a = append(hex.AppendEncode(*a, b), ',')
+}
+
+func (a *array) nullable(b []byte) {
+	if b == nil {
+		*a = append(*a, "NULL,"...)
+	} else {
+		a.bytes(b)
+	}
+}
+
+func (a array) appendTo(sql []byte) []byte {
+	return append(append(append(sql, "'{"...), a[:max(len(a)-1, 0)]...), "}'"...)
+}
+
+// fields reads the columns of a result row in turn, and remembers whether one was invalid.
+type fields struct {
+	columns [][]byte
+	invalid bool
+}
+
+func (f *fields) next() (column []byte) {
+	if len(f.columns) == 0 {
+		f.invalid = true
+		return nil
+	}
+	column, f.columns = f.columns[0], f.columns[1:]
+	return column
+}
+
+func (f *fields) number() int64 {
+	n, err := strconv.ParseInt(string(f.next()), 10, 64)
+	f.invalid = f.invalid || err != nil
+	return n
+}
+
+func (f *fields) bytes() []byte {
+	b, err := hex.AppendDecode(nil, f.next())
+	f.invalid = f.invalid || err != nil
+	return b
+}
+
+// single returns the only number in the only row of the last result.
+func single(results []table, err error) (int64, error) {
+	if err != nil {
+		return 0, err
+	}
+	if len(results) == 0 || len(results[len(results)-1]) != 1 {
+		return 0, errResult
+	}
+	f := fields{columns: results[len(results)-1][0]}
+	if n := f.number(); !f.invalid {
+		return n, nil
+	}
+	return 0, errResult
+}

@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/banyan-go/banyan/internal/external"
+)
+
+// reader reads rows by way of query.
+type reader struct {
+	rows  string // the name of the table
+	query func(ctx context.Context, sql string) ([]table, error)
+}
+
+func (e *Engine) newest() reader {
+	return reader{e.prefix + "_rows", func(ctx context.Context, sql string) ([]table, error) { return e.query(ctx, e.pool, sql) }}
+}
+
+// Get implements external.Reader.
+func (e *Engine) Get(ctx context.Context, k external.Key) (external.Row, error) {
+	return e.newest().Get(ctx, k)
+}
+
+// Scan implements external.Reader.
+func (e *Engine) Scan(ctx context.Context, r external.Range, backward bool, limit, maxBytes int) ([]external.Row, bool, error) {
+	return e.newest().Scan(ctx, r, backward, limit, maxBytes)
+}
+
+func (r reader) one(ctx context.Context, sql string) (table, error) {
+	results, err := r.query(ctx, sql)
+	if err == nil && len(results) != 1 {
+		err = errResult
+	}
+	if err != nil {
+		return nil, err
+	}
+	return results[0], nil
+}
+
+func (r reader) Get(ctx context.Context, k external.Key) (external.Row, error) {
+	row := external.Row{Key: k}
+	found, err := r.one(ctx, fmt.Sprintf("SELECT version, encode(value, 'hex') FROM %s WHERE table_id = %d AND key = %s",
+		r.rows, k.Table, bytea(k.Bytes)))
+	if err != nil || len(found) == 0 {
+		return row, err
+	}
+	f := fields{columns: found[0]}
+	if row.Version, row.Value = uint64(f.number()), f.bytes(); f.invalid {
+		return row, errResult
+	}
+	return row, nil
+}
+
+const maxPage = 4096
+
+func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limit, maxBytes int) (rows []external.Row, more bool, err error) {
+	order, limit := "key", min(limit, maxPage)
+	if backward {
+		order = "key DESC"
+	}
+	// A value is NULL if those before it fill the page.
+	found, err := r.one(ctx, fmt.Sprintf(`SELECT encode(key, 'hex'), slot, version,
+		CASE WHEN sum(length(value)) OVER (ORDER BY %[3]s) - length(value) <= %[5]d THEN encode(value, 'hex') END
+		FROM (SELECT key, slot, version, value FROM %[1]s WHERE %[2]s ORDER BY %[3]s LIMIT %[4]d) page ORDER BY %[3]s`,
+		r.rows, within(in), order, limit+1, maxBytes))
+	for _, columns := range found {
+		if len(rows) == limit || columns[len(columns)-1] == nil {
+			return rows, true, nil
+		}
+		f := fields{columns: columns}
+		row := external.Row{Key: external.Key{Table: in.Table, Bytes: f.bytes(), Slot: uint16(f.number())}}
+		if row.Version, row.Value = uint64(f.number()), f.bytes(); f.invalid {
+			return nil, false, errResult
+		}
+		rows = append(rows, row)
+	}
+	return rows, false, err
+}
+
+// snapshot is a read-only transaction. It begins with its first read, in the same round trip.
+type snapshot struct {
+	reader
+	e     *Engine
+	conn  *pgxpool.Conn
+	begin string // "" once it has been sent
+	err   error
+}
+
+// Snapshot implements external.Engine.
+func (e *Engine) Snapshot(ctx context.Context, long bool) (external.Snapshot, error) {
+	select {
+	case e.snapshots <- struct{}{}:
+	case <-ctx.Done():
+		return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
+	}
+	conn, err := acquire(ctx, e.pool)
+	if err != nil {
+		<-e.snapshots
+		return nil, err
+	}
+	s := &snapshot{e: e, conn: conn, begin: e.dialect.beginRead + ";"}
+	s.reader = reader{e.prefix + "_rows", s.query}
+	if long { // find a dead connection while that can be repeated
+		s.begin = e.dialect.beginBackup + ";"
+		if _, err := s.query(ctx, "SELECT 1"); err != nil {
+			s.Close()
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+func (s *snapshot) query(ctx context.Context, sql string) (results []table, err error) {
+	if s.err == nil {
+		results, s.err = run(ctx, s.conn, s.begin+sql)
+		s.begin = ""
+	}
+	return results, s.err
+}
+
+// Close does not wait for the server.
+func (s *snapshot) Close() {
+	s.e.closing.Go(func() {
+		s.e.release(s.conn, s.err)
+		<-s.e.snapshots
+	})
+}

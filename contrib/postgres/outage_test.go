@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/sqlserver"
+)
+
+func deposit(t *testing.T, c *conformance.Cluster, node int, cents, want int64) {
+	t.Helper()
+	if got, err := banyan.Call(c.On(node), c.Bank.Accounts.Of("ann"), conformance.Deposit{Cents: cents}); got != want || err != nil {
+		t.Fatalf("balance %d, want %d: %v", got, want, err)
+	}
+}
+
+func query(t *testing.T, s *sqlserver.Postgres, sql string) string {
+	t.Helper()
+	out, err := s.Query(sql)
+	check(t, err)
+	return out
+}
+
+func TestShortOutageIsAPause(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	c := conformance.Start(t, at(s.URL), 2, "-postgres-lease", "2m")
+	deposit(t, c, 0, 5, 5)
+	const leases = "SELECT id FROM banyan_bank_leases ORDER BY id"
+	before := query(t, s.Postgres, leases)
+	s.Crash()
+	started := make(chan error)
+	go func() { started <- s.Start() }()
+	deposit(t, c, 1, 5, 10)
+	check(t, <-started)
+	if after := query(t, s.Postgres, leases); after != before {
+		t.Errorf("leases %q, were %q", after, before)
+	}
+}
+
+func TestLongOutage(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	c := conformance.Start(t, at(s.URL), 3, "-postgres-lease", "1s", "-log-level", "error")
+	deposit(t, c, 0, 5, 5)
+	s.Crash()
+	name := fmt.Sprint("PostgreSQL at 127.0.0.1:", s.Port)
+	for i, n := range c.Nodes {
+		conformance.Eventually(t, func() error {
+			ctx, cancel := context.WithTimeout(c.On(i), 300*time.Millisecond)
+			defer cancel()
+			_, failed := banyan.Call(ctx, c.Bank.Accounts.Of("ann"), conformance.Deposit{})
+			if ready := n.Ready(t.Context()); !strings.Contains(fmt.Sprint(ready), name) || !strings.Contains(fmt.Sprint(failed), name) {
+				return fmt.Errorf("readiness: %v; call: %v", ready, failed)
+			}
+			return nil
+		})
+	}
+	check(t, s.Start())
+	c.StartAll() // waits until they are ready
+	deposit(t, c, 1, 5, 10)
+
+	c.Stop(0)
+	c.Stop(2)
+	deposit(t, c, 1, 5, 15) // the last node needs no other
+}
+
+func TestUnknownOutcomesAreResolved(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	r := newRelay(t, s.Port)
+	c := conformance.Start(t, at(r.url), 1, "-postgres-lease", "1m")
+	deposit(t, c, 0, 1, 1)
+	d := c.Nodes[0].DB
+	counters, err := db.NewTable[string, int](c.On(0), d, "counters")
+	check(t, err)
+	const key, keyInHex = "marked", "6d61726b6564"
+	add := func(tx *db.Tx) error { return db.Add(tx, counters, key, 1) }
+
+	deliver := r.intercept("_commit_1(", keyInHex, true) // the commit is applied, and its answer is lost
+	check(t, d.Update(c.On(0), add))
+	check(t, deliver())
+	deliver = r.intercept("_commit_1(", keyInHex, false) // the commit arrives after it was given up and repeated
+	check(t, d.Update(c.On(0), add))
+	check(t, d.Update(c.On(0), add))
+	check(t, deliver())
+	if n, _, err := counters.Dirty(c.On(0), key); n != 3 || err != nil {
+		t.Errorf("counted %d of 3: %v", n, err)
+	}
+}
+
+func TestLostCommitsAreNoticed(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	standby, err := s.Standby()
+	check(t, err)
+	c := conformance.Start(t, at(sqlserver.URL("postgres", s.Port, standby.Port)), 1, "-postgres-lease", "1m", "-log-level", "error")
+	deposit(t, c, 0, 5, 5)
+	conformance.Eventually(t, func() error {
+		if out, err := standby.Query("SELECT state->>'Balance' FROM banyan_bank_entities WHERE key = 'ann'"); out != "5" {
+			return errors.Join(errors.New("the standby is behind"), err)
+		}
+		return nil
+	})
+	standby.Stop()
+	deposit(t, c, 0, 100, 105) // asynchronous replication loses this
+	s.Crash()
+	check(t, errors.Join(standby.Start(), standby.Promote()))
+	deposit(t, c, 0, 1, 6) // the entity must not go on from its memory
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"bytes"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/sqlserver"
+	"github.com/banyan-go/banyan/service"
+)
+
+func TestTables(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	c := conformance.Start(t, at(s.URL), 5) // all create the schema at once
+	other := conformance.Start(t, fresh(s.URL), 1)
+	deposit(t, c, 0, 5, 5)
+	deposit(t, other, 0, 7, 7)
+	_, err := banyan.Call(c.On(1), c.Bank.Accounts.Of("ann"), conformance.Describe{Name: "Ann\x00\xff", City: "Oslo"})
+	check(t, err)
+	for sql, want := range map[string]string{
+		"SELECT count(*) FROM banyan_bank_schema": "1",
+		"SELECT count(*) FROM banyan_bank_leases": "5",
+		"SELECT key, state->'Balance', state->'Owner'->>'City' FROM banyan_bank_entities WHERE kind = 'account'": "ann|5|Oslo",
+		"SELECT key, value FROM banyan_bank_elements":                                                            "ann|[1, 2]",
+	} {
+		if got := query(t, s.Postgres, sql); got != want {
+			t.Errorf("%s: got %q, want %q", sql, got, want)
+		}
+	}
+	c.StopAll()
+
+	query(t, s.Postgres, "INSERT INTO banyan_bank_schema VALUES (2, 2, 'bank', 1)")
+	for _, test := range []struct{ service, url, want string }{
+		{"bank", s.URL, "run a newer build"},
+		{"shop", s.URL + "&banyan_prefix=banyan_bank", `belong to the service "bank"`},
+		{"bank", s.URL + "&banyan_prefix=x%3Bdrop", "invalid table prefix"},
+		{"bank", sqlserver.URL("absent", s.Port), `"absent" does not exist`},
+		{"bank", "postgres://ann:sec ret@:x/", "invalid connection URL"},
+		{"bank", "", "is empty"},
+	} {
+		node, err := service.Open(t.Context(), test.service, append(conformance.NodeArgs(t), "-postgres", test.url), Backend())
+		if text := fmt.Sprint(err); !strings.Contains(text, test.want) || strings.Contains(text, "sec ret") {
+			t.Errorf("%s: got %v, want %q", test.url, err, test.want)
+		}
+		if err == nil {
+			check(t, node.Close())
+		}
+	}
+}
+
+var writeSample = flag.Bool("write-sample", false, "write the sample of a new schema version")
+
+// TestSample opens the tables of each schema version.
+func TestSample(t *testing.T) {
+	t.Parallel()
+	const sample = "testdata/schema-1.sql"
+	if _, err := os.Stat(sample); *writeSample && err != nil {
+		s := pgtest.New(t)
+		c := conformance.Start(t, at(s.URL), 1)
+		c.Fill()
+		c.Verify()
+		c.StopAll()
+		dump, err := exec.Command(sqlserver.Program("pg_dump"), "--no-owner", s.URL).Output()
+		check(t, err)
+		var kept []byte
+		for line := range bytes.Lines(dump) { // without what only newer versions of psql know
+			if !bytes.HasPrefix(line, []byte(`\restrict`)) && !bytes.HasPrefix(line, []byte(`\unrestrict`)) {
+				kept = append(kept, line...)
+			}
+		}
+		check(t, os.WriteFile(sample, kept, 0o644))
+	}
+	s := pgtest.New(t)
+	if out, err := exec.Command(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-f", sample, s.URL).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	conformance.Start(t, at(s.URL), 2).Verify()
+}

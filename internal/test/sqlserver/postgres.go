@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build linux
+
+package sqlserver
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// Program returns the path of one of PostgreSQL's programs. Debian keeps them out of PATH.
+func Program(name string) string {
+	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
+		return found[len(found)-1]
+	}
+	return name
+}
+
+// Postgres is a server with the superuser test, who needs no password.
+type Postgres struct {
+	Port int
+	// Settings, such as "fsync=off", apply from the next Start on.
+	Settings []string
+
+	site    *Site
+	process *process
+}
+
+// URL returns the connection URL of a database on the first of the ports that has a primary.
+func URL(database string, ports ...int) string {
+	var hosts []string
+	for _, port := range ports {
+		hosts = append(hosts, fmt.Sprint("127.0.0.1:", port))
+	}
+	return fmt.Sprintf("postgres://test@%s/%s?sslmode=disable", strings.Join(hosts, ","), database)
+}
+
+// Postgres creates and starts a server.
+func (s *Site) Postgres(settings ...string) (*Postgres, error) {
+	port, err := s.port()
+	if err != nil {
+		return nil, err
+	}
+	p := &Postgres{Port: port, Settings: settings, site: s}
+	if _, err := s.run(Program("initdb"), "-D", p.dir(), "-U", "test", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"); err != nil {
+		return nil, err
+	}
+	return p, p.Start()
+}
+
+func (p *Postgres) dir() string { return filepath.Join(p.site.dir, fmt.Sprint("postgres", p.Port)) }
+
+// Start starts the server again, and waits until it answers.
+func (p *Postgres) Start() (err error) {
+	args := []string{"-D", p.dir(), "-p", strconv.Itoa(p.Port), "-h", "127.0.0.1", "-k", ""}
+	for _, setting := range p.Settings {
+		args = append(args, "-c", setting)
+	}
+	p.process, err = p.site.start(p.site.command(Program("postgres"), args...), syscall.SIGQUIT, func() error {
+		_, err := p.Query("SELECT 1")
+		return err
+	})
+	return err
+}
+
+// Crash stops the server without a checkpoint.
+func (p *Postgres) Crash() { p.process.stop(syscall.SIGQUIT) }
+
+// Stop is a fast shutdown.
+func (p *Postgres) Stop() { p.process.stop(syscall.SIGINT) }
+
+// Query runs SQL, and returns the rows as lines of columns that are separated by |.
+func (p *Postgres) Query(sql string) (string, error) {
+	out, err := p.site.run(Program("psql"), "-XAtq", URL("postgres", p.Port), "-c", sql)
+	return strings.TrimSpace(out), err
+}
+
+// Standby starts a streaming standby of p.
+func (p *Postgres) Standby() (*Postgres, error) {
+	port, err := p.site.port()
+	if err != nil {
+		return nil, err
+	}
+	standby := &Postgres{Port: port, Settings: slices.Clone(p.Settings), site: p.site}
+	return standby, standby.Follow(p)
+}
+
+// Follow replaces the data of a stopped server with a copy of the primary's, and starts it as a standby.
+func (p *Postgres) Follow(primary *Postgres) error {
+	if err := os.RemoveAll(p.dir()); err != nil {
+		return err
+	}
+	if _, err := p.site.run(Program("pg_basebackup"), "-d", URL("postgres", primary.Port), "-D", p.dir(), "-R", "-c", "fast", "--no-sync"); err != nil {
+		return err
+	}
+	return p.Start()
+}
+
+// Promote makes a standby the primary.
+func (p *Postgres) Promote() error {
+	_, err := p.Query("SELECT pg_promote()")
+	return err
+}
+
+// Bouncer starts PgBouncer in transaction mode before p, and returns its port.
+func (p *Postgres) Bouncer() (port int, err error) {
+	if port, err = p.site.port(); err != nil {
+		return 0, err
+	}
+	config := filepath.Join(p.site.dir, fmt.Sprint("pgbouncer", port))
+	err = os.WriteFile(config, fmt.Appendf(nil, "[databases]\n* = host=127.0.0.1 port=%d user=test\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"+
+		"listen_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 10\n", p.Port, port), 0o644)
+	if err != nil {
+		return 0, err
+	}
+	_, err = p.site.start(p.site.command(Bouncer(), config), syscall.SIGKILL, listens(port))
+	return port, err
+}
+
+// Bouncer returns the path of PgBouncer.
+func Bouncer() string {
+	if path, err := exec.LookPath("pgbouncer"); err == nil {
+		return path
+	}
+	return "/usr/sbin/pgbouncer"
+}

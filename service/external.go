@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+func init() {
+	servicehook.WithDriver = func(d external.Driver) Option { return option(func(p *parts) { p.driver = &d }) }
+}
+
+// addDriver adds the settings of postgres.Backend.
+func (c *config) addDriver(d *external.Driver) {
+	c.driver = d
+	c.flags.StringVar(&c.postgres, "postgres", "",
+		"the `URL` of a PostgreSQL database that stores everything, in place of -data [BANYAN_POSTGRES]")
+	c.flags.DurationVar(&c.lease, "postgres-lease", external.DefaultLease,
+		"the longest outage of PostgreSQL that a node rides out; failover takes about this `time` [BANYAN_POSTGRES_LEASE]")
+}
+
+func (c *config) checkDriver() error {
+	switch {
+	case c.driver == nil:
+		return nil
+	case c.postgres == "" && c.sources["postgres"] != "": // an unset variable in a template must not select another database
+		return fmt.Errorf("%s is empty: give a URL, or leave it out to use the embedded database", c.sources["postgres"])
+	case c.lease < time.Second || c.lease > 10*time.Minute:
+		return fmt.Errorf("invalid -postgres-lease %v: use 1s to 10m", c.lease)
+	case c.postgres == "":
+		return nil
+	}
+	engine, err := c.driver.Open(c.postgres, c.flags.Name())
+	if err != nil {
+		return fmt.Errorf("%s: %w", c.sources["postgres"], err)
+	}
+	engine.Close()
+	return nil
+}
+
+// startExternal connects to the database, and then joins the nodes that have a lease in it.
+func (s *Service) startExternal(ctx context.Context, name string, c *config, n notifier) error {
+	engine, err := c.driver.Open(c.postgres, name)
+	if err != nil {
+		return err
+	}
+	s.waitsFor(engine.Name(), n)
+	start := dbhook.StartExternal.(dbhook.StartFunc[*banyan.Node, external.Options, *db.DB])
+	if s.DB, err = start(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease}); err != nil {
+		return err
+	}
+	s.waitsFor("the other nodes", n)
+	m := c.membership(name)
+	// Nodes on different databases must never share a cluster: each would grant the same places.
+	m.Cluster = fmt.Sprintf("%s/%016x", name, dbHooks.Identity(s.DB))
+	m.Discovery = []cluster.Discovery{dbHooks.Discovery(s.DB)}
+	if err := s.join(ctx, m); err != nil {
+		return errors.Join(err, s.DB.Close())
+	}
+	return nil
+}
+
+const databaseUnavailable sysmon.Kind = "database is unavailable"
+
+func (s *Service) watchServer(m *sysmon.Monitor) {
+	m.AddSource(func(time.Time) []sysmon.Reading {
+		if err := dbHooks.Unavailable(s.DB); err != nil {
+			return []sysmon.Reading{{Kind: databaseUnavailable, On: "database", Over: true, Text: err.Error(),
+				Advice: "Check the server and the network to it. The node resumes automatically."}}
+		}
+		return nil
+	})
+}
