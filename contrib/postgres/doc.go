@@ -1,30 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package postgres keeps the states of placed processes in PostgreSQL, where a team has its data already:
+// Package postgres stores a Banyan service in PostgreSQL. docs/postgres.md is the guide.
+//
+// # Everything
+//
+// With [Backend] and a URL in BANYAN_POSTGRES, nodes need no disks:
+//
+//	service.Main("shop", carts, service.HTTP(routes), postgres.Backend())
+//
+// # Only the states
+//
+// A [Store] keeps the states of a kind in one table, while tokens and placement stay in the embedded database:
 //
 //	pool, err := pgxpool.New(ctx, url)
 //	store, err := postgres.New(ctx, pool, "carts")
 //	var carts = place.Entities("cart", NewCart, place.Transactional(store))
 //
-// There is one row for each process. Its column state is JSON, to be queried; what is read again is in the column
-// data. The holder's token stands beside it, and is compared in the statement that writes, so who has lost the
-// place writes nothing. The tokens, and who runs where, stay in Banyan's own database.
+// The table has a row for each process. The column data is read back, and the column state is JSON for queries. It costs
+// one statement when a process starts, and one for each message that changes the state. [New] adds the column seq to a
+// table of an earlier release, whose builds can still use it.
 //
 // # Concurrency
 //
-// A Store may be used from any goroutine.
+// A Store is safe for concurrent use.
 //
 // # Guarantees
 //
-// What Save has returned for is committed. A connection that is lost in the middle is no error: the statement is
-// repeated until it is known to be carried out, which changes nothing more, or its context ends.
+// A state is committed when Save returns nil. A statement whose connection is lost is repeated until its context is
+// done. A statement of an earlier holder, or one that arrives after a later one, changes nothing.
 //
 // # Not guaranteed
 //
-// Servers that speak PostgreSQL's protocol, as CockroachDB, should do: the statements are plain. That is from their
-// documentation, and was not tried.
-//
-// # Costs
-//
-// A statement when a process starts, and one for each message that has changed it.
+// A failover with asynchronous replication can lose committed states. Store is not tested on CockroachDB.
 package postgres

@@ -79,14 +79,20 @@ AS $$
 DECLARE
 	new_version bigint;
 	found_rows bigint;
+	unused text;
 BEGIN
 	IF current_setting('synchronous_commit') = 'off' THEN
 		PERFORM set_config('synchronous_commit', 'on', true);
 	END IF;
-	PERFORM CASE WHEN l.exclusive = 1 THEN pg_advisory_xact_lock(l.id) ELSE pg_advisory_xact_lock_shared(l.id) END
-		FROM unnest(lock_id, lock_exclusive) l(id, exclusive);
+	FOR i IN 1 .. cardinality(lock_id) LOOP -- an assignment costs less than PERFORM
+		IF lock_exclusive[i] = 1 THEN
+			unused := pg_advisory_xact_lock(lock_id[i])::text;
+		ELSE
+			unused := pg_advisory_xact_lock_shared(lock_id[i])::text;
+		END IF;
+	END LOOP;
 
-	IF EXISTS (SELECT FROM unnest(read_table, read_key, read_version) r(t, k, v)
+	IF EXISTS (SELECT FROM (SELECT unnest(read_table) t, unnest(read_key) k, unnest(read_version) v) r
 		WHERE r.v <> coalesce((SELECT version FROM @rows WHERE table_id = r.t AND key = decode(r.k, 'hex')), 0)) THEN
 		RETURN coalesce((SELECT 0 FROM @sessions WHERE id = session_id AND applied = last_seq), -1);
 	END IF;
@@ -121,8 +127,8 @@ BEGIN
 		SELECT p.t, decode(p.k, 'hex'), p.s, new_version, decode(p.v, 'hex'),
 			convert_from(decode(p.kind, 'hex'), 'UTF8'), convert_from(decode(p.name, 'hex'), 'UTF8'),
 			convert_from(decode(p.element, 'hex'), 'UTF8')::jsonb, convert_from(decode(p.state, 'hex'), 'UTF8')::jsonb
-		FROM unnest(put_table, put_key, put_slot, put_value, put_kind, put_name, put_element, put_state)
-			p(t, k, s, v, kind, name, element, state)
+		FROM (SELECT unnest(put_table) t, unnest(put_key) k, unnest(put_slot) s, unnest(put_value) v,
+			unnest(put_kind) kind, unnest(put_name) AS name, unnest(put_element) element, unnest(put_state) state) p
 		ON CONFLICT (table_id, key) DO UPDATE SET version = excluded.version, value = excluded.value, state = excluded.state;
 	RETURN new_version;
 END $$`
