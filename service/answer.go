@@ -31,7 +31,7 @@ type Problem struct {
 //	4xx  as declared with [Error]
 //	422  the handler returned an error, the key was used for another message, or the state is too large
 //	500  the program is wrong: a handler panicked, a type is not registered, or the value has no JSON form
-//	503  a node, a process or the database is unavailable. Problem.Maybe says whether the request may have taken effect
+//	503  a node, a process or the database is unavailable. Problem.Maybe says if the request may have taken effect
 //
 // Only the program's own errors are shown to the client. With 500 and 503 the body has a fixed phrase, and the error is
 // logged. An HTTP handler calls Answer last:

@@ -28,8 +28,8 @@
 // # In production
 //
 // -port fixes the port between nodes, -admin serves metrics, pprof and the observer, and -backup-dir schedules backups.
-// Under systemd, a unit of Type=notify learns when the node is ready. [Open] starts a node in a program that has its own
-// server. docs/operations.md has the steps.
+// Under systemd, a unit of Type=notify learns when the node is ready. [Open] starts a node in a program that has its
+// own server. docs/operations.md has the steps.
 //
 // # Check a build before you deploy it
 //

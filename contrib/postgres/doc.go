@@ -16,7 +16,7 @@
 //	store, err := postgres.New(ctx, pool, "carts")
 //	var carts = place.Entities("cart", NewCart, place.Transactional(store))
 //
-// The table has a row for each process. The column data is read back, and the column state is JSON for queries. It costs
+// There is a row for each process. The column data is read back, and the column state is JSON for queries. It costs
 // one statement when a process starts, and one for each message that changes the state. [New] adds the column seq to a
 // table of an earlier release, whose builds can still use it.
 //

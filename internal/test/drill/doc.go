@@ -6,8 +6,8 @@
 // the kubelet, the cluster's DNS and the load balancer: each pod is a chroot with the image's files, in a network
 // namespace whose firewall opens only the documented ports, and DNS records follow pods with a delay.
 //
-// It needs Linux, root, iproute2, nftables and util-linux, and etcd, kube-apiserver, kube-controller-manager and kubectl
-// in PATH. Everything runs in new network, mount and PID namespaces. From the root of the repository:
+// It needs Linux, root, iproute2, nftables and util-linux, and etcd, kube-apiserver, kube-controller-manager and
+// kubectl in PATH. Everything runs in new network, mount and PID namespaces. From the root of the repository:
 //
 //	go run ./internal/test/drill
 package main

@@ -39,8 +39,8 @@ func firstSchema(storage string) []string {
 	}
 }
 
-// On PostgreSQL a commit is a function, whose plans each connection caches. It runs at READ COMMITTED under the locks of
-// locks.go, because SERIALIZABLE would abort commits that merely share an index page.
+// On PostgreSQL a commit is a function, whose plans each connection caches. It runs at READ COMMITTED under the locks
+// of locks.go, because SERIALIZABLE would abort commits that merely share an index page.
 var postgreSQL = dialect{
 	now:         "clock_timestamp()",
 	secondsLeft: "extract(epoch FROM expires - clock_timestamp())",

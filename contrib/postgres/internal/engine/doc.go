@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package engine implements external.Engine on PostgreSQL and CockroachDB. dialect.go has all that differs between them.
+// Package engine implements external.Engine on PostgreSQL and CockroachDB. dialect.go has their differences.
 //
 // Every request is one message of the simple query protocol. The server reads it whole before it runs any of it, and
 // commits without waiting for the client again. So a client that stalls cannot hold a lock, and nothing depends on the

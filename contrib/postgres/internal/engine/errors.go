@@ -43,7 +43,7 @@ func isRefusal(code string) bool {
 	return code == diskFull || len(code) == 5 && slices.Contains([]string{"0A", "22", "23", "28", "3D", "3F", "42", "54"}, code[:2])
 }
 
-// classify marks the errors after which the transaction is known to have been rolled back. All others may have come after
+// classify marks the errors after which the transaction is known to have been rolled back. Others may have come after
 // the commit: a lost connection, any FATAL such as a shutdown during the wait for a standby, an error of PgBouncer, and
 // CockroachDB's 40003.
 func classify(err error) error {
