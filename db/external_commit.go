@@ -28,6 +28,7 @@ type serverSession struct {
 type sessionPool struct {
 	mu   sync.Mutex
 	idle []*serverSession
+	last serverSession // as of the last commit that was acknowledged
 	// busy limits the commits under way, and with them the number of sessions.
 	busy chan struct{}
 }
@@ -56,7 +57,23 @@ func (p *sessionPool) put(s *serverSession) {
 func (p *sessionPool) clear() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.idle = nil
+	p.idle, p.last = nil, serverSession{}
+}
+
+func (p *sessionPool) committed(s *serverSession) {
+	s.applied, s.used = s.seq, time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last = *s
+}
+
+func (p *sessionPool) witnessFor(s *serverSession) external.Witness {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.last.id == s.id || time.Since(p.last.used.Round(0)) > external.SessionLife/2 {
+		return external.Witness{}
+	}
+	return external.Witness{Session: p.last.id, Seq: p.last.applied}
 }
 
 // maxCommitBytes is the limit of the embedded database, so that a program behaves alike on both.
@@ -145,9 +162,7 @@ func (s *server) sum(tx *Tx, p *part, w txn.Write) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, read := p.reads[string(w.Key)]; !read {
-		p.read(w.Key, r.version)
-	}
+	p.read(w.Key, r.version)
 	sum, err := txn.Sum(r.value, w.By)
 	if err != nil {
 		return nil, fmt.Errorf("db: add to the row with key %x: %w; convert the table with db.Convert", w.Key, err)
@@ -176,7 +191,7 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 	}
 	for attempt := 0; ; attempt++ {
 		session.seq++
-		c.Session, c.Seq, c.Applied = session.id, session.seq, session.applied
+		c.Session, c.Seq, c.Applied, c.Witness = session.id, session.seq, session.applied, s.sessions.witnessFor(session)
 		out, err := s.attempt(ctx, c)
 		switch {
 		case errors.Is(err, ErrUnknown):
@@ -186,7 +201,7 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 			s.leases.historyLost()
 			return out, s.historyLost()
 		case out.Verdict == external.Committed:
-			session.applied, session.used = session.seq, time.Now()
+			s.sessions.committed(session)
 		case errors.Is(err, external.ErrRefused):
 			err = s.failure(err)
 		case err != nil:

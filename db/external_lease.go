@@ -42,6 +42,8 @@ type serverLeases struct {
 	moved   chan struct{} // the life has been extended or replaced; likewise
 	loading chan struct{} // has room for the one load that runs
 
+	warned time.Time // when revoke last logged; used by keep only
+
 	life   atomic.Pointer[heldLife] // nil: there is none
 	lapses atomic.Pointer[func()]
 	page   atomic.Pointer[map[uint64]liveness.Row]
@@ -102,6 +104,7 @@ func (l *serverLeases) start(ctx context.Context) error {
 	l.work.Go(l.expire)
 	l.work.Go(l.follow)
 	l.work.Go(l.announce)
+	l.work.Go(l.forgetSessions)
 	if _, _, err := l.Wait(ctx); err != nil {
 		return errors.Join(err, l.trouble())
 	}
@@ -258,7 +261,11 @@ func (l *serverLeases) revoke(leases []external.Lease) (next time.Duration) {
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, l.every)
 	defer cancel()
-	if l.s.engine.Revoke(ctx, 0) != nil {
+	if err := l.s.engine.Revoke(ctx, 0); err != nil {
+		if errors.Is(err, external.ErrRefused) && time.Since(l.warned) > time.Minute {
+			l.warned = time.Now()
+			l.s.rpc.node.Logger().Error("cannot revoke expired leases, so nothing fails over", "error", l.s.failure(err))
+		}
 		return l.every
 	}
 	return 10 * time.Millisecond // the next renewal shows what is gone

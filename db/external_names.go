@@ -93,6 +93,9 @@ func (l *serverLeases) follow() {
 	}
 }
 
+// loadingNames marks the context of the view of load.
+type loadingNames struct{}
+
 // load replaces the copy, and reports the lives that have ended.
 func (l *serverLeases) load(ctx context.Context) error {
 	select {
@@ -104,7 +107,7 @@ func (l *serverLeases) load(ctx context.Context) error {
 	d := l.s.db
 	var lives map[uint64]liveness.Row
 	var names map[string]cachedName
-	err := d.View(ctx, func(tx *Tx) error {
+	err := d.View(context.WithValue(ctx, loadingNames{}, true), func(tx *Tx) error {
 		lives, names = map[uint64]liveness.Row{}, map[string]cachedName{}
 		steps, err := stepsOf(tx)
 		if err != nil {
@@ -175,6 +178,20 @@ func (l *serverLeases) bury(ctx context.Context) error {
 		}))
 	}
 	return errors.Join(errs...)
+}
+
+// forgetSessions deletes old sessions every hour, on one node.
+func (l *serverLeases) forgetSessions() {
+	for l.s.db.rest(l.ctx, time.Hour) == nil {
+		for more := l.sweeps(); more; {
+			if err := l.s.retry(l.ctx, func(ctx context.Context) (err error) {
+				more, err = l.s.engine.Sweep(ctx)
+				return err
+			}); err != nil && l.ctx.Err() == nil {
+				l.s.rpc.node.Logger().Warn("cannot delete old sessions", "error", err)
+			}
+		}
+	}
 }
 
 // sweeps reports whether this node deletes the names of ended lives. The oldest one does.

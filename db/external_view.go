@@ -50,8 +50,14 @@ func (s *server) open(tx *Tx) (view, error) {
 	if !tx.readOnly || tx.stale {
 		return v, nil
 	}
+	purpose := external.ForView
+	if tx.long {
+		purpose = external.ForBackup
+	} else if tx.ctx.Value(loadingNames{}) != nil {
+		purpose = external.ForLease
+	}
 	return v, s.retry(tx.ctx, func(ctx context.Context) (err error) {
-		v.snapshot, err = s.engine.Snapshot(ctx, tx.long)
+		v.snapshot, err = s.engine.Snapshot(ctx, purpose)
 		return err
 	})
 }

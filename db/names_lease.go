@@ -5,6 +5,7 @@ package db
 import (
 	"context"
 	"log/slog"
+	"slices"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
@@ -174,6 +175,9 @@ func (d *DB) Lives(ctx context.Context) (list []Life, err error) {
 		for r, err := range livesTable.All(tx, Range[uint64]{}) {
 			if err != nil {
 				return err
+			}
+			if d.server != nil { // each life has a row, in the order of their starts
+				list = slices.DeleteFunc(list, func(l Life) bool { return string(l.Node) == r.Value.Name })
 			}
 			list = append(list, Life{banyan.Atom(r.Value.Name), r.Value.Inc, r.Value.State != liveness.Up, r.Value.State == liveness.Left, r.Value.Why, r.Key})
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -104,7 +105,14 @@ func (p *part) entry(k txn.Kind) *txn.Entry {
 	return e
 }
 
+// noVersion is a version that no row has.
+const noVersion = math.MaxInt64
+
+// read records a condition of the commit. A row that was seen in two versions makes it fail.
 func (p *part) read(key []byte, version uint64) {
+	if before, ok := p.reads[string(key)]; ok && before != version {
+		version = noVersion
+	}
 	if p.reads == nil {
 		p.reads = map[string]uint64{}
 	}

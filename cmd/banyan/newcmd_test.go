@@ -55,7 +55,20 @@ func TestNew(t *testing.T) {
 	for _, f := range []string{"deploy/kubernetes.yaml", "deploy/shop.service", "Dockerfile"} {
 		t.Run(f, func(t *testing.T) { settingsExist(t, "shop/"+f) })
 	}
+	if out, err := run("store", "--postgres"); err != nil || strings.Contains(out, "rollout-policy") {
+		t.Fatal(out, err)
+	}
+	manifest, err := os.ReadFile("store/deploy/kubernetes.yaml")
+	if text := string(manifest); !strings.Contains(text, "kind: Deployment") || !strings.Contains(text, "BANYAN_POSTGRES") ||
+		strings.Contains(text, "/data") || strings.Contains(text, "BANYAN_NODES") {
+		t.Errorf("%v\n%s", err, text)
+	}
 	needs.Time(t)
+	vet := exec.Command("go", "vet", "-mod=mod", "./...")
+	vet.Dir = "store"
+	if out, err := vet.CombinedOutput(); err != nil {
+		t.Errorf("with --postgres: %v\n%s", err, out)
+	}
 	for _, args := range [][]string{{"mod", "tidy"}, {"vet", "./..."}, {"test", "./..."}} {
 		cmd := exec.Command("go", args...)
 		cmd.Dir = "shop"

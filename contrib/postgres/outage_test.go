@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
@@ -117,4 +119,62 @@ func TestLostCommitsAreNoticed(t *testing.T) {
 	s.Crash()
 	check(t, errors.Join(standby.Start(), standby.Promote()))
 	deposit(t, c, 0, 1, 6) // the entity must not go on from its memory
+}
+
+func TestEngine(t *testing.T) {
+	t.Parallel()
+	s, ctx := pgtest.New(t, "synchronous_commit=local"), t.Context()
+	e, err := engine.Open(s.URL+"&pool_max_conns=2", "bank")
+	check(t, err)
+	defer e.Close()
+	query(t, s.Postgres, "CREATE TABLE banyan_bank_entities ()")
+	if _, err := e.Prepare(ctx); !errors.Is(err, external.ErrRefused) {
+		t.Errorf("a name that is taken: %v", err)
+	}
+	query(t, s.Postgres, "DROP TABLE banyan_bank_entities")
+	_, err = e.Prepare(ctx)
+	check(t, err)
+	session, err := e.NewSession(ctx)
+	check(t, err)
+	if out, err := e.Commit(ctx, &external.Commit{Session: session, Seq: 1, Witness: external.Witness{Session: 2, Seq: 1}}); out.Verdict != external.Forgotten {
+		t.Errorf("a commit whose witness is lost: %v, %v", out, err)
+	}
+
+	backup, err := e.Snapshot(ctx, external.ForBackup) // takes the only connection for views
+	check(t, err)
+	names, err := e.Snapshot(ctx, external.ForLease)
+	check(t, err)
+	backup.Close()
+	names.Close()
+
+	query(t, s.Postgres, "INSERT INTO banyan_bank_sessions SELECT 2*i, 0, 0, 0, now() - interval '2 days' FROM generate_series(1, 1500) i")
+	for more := true; more; {
+		more, err = e.Sweep(ctx)
+		check(t, err)
+	}
+	if got := query(t, s.Postgres, "SELECT count(*) FROM banyan_bank_sessions"); got != "1" {
+		t.Errorf("%s sessions after the sweep", got)
+	}
+
+	s.Stop()
+	s.Settings = append(s.Settings, "synchronous_standby_names=absent")
+	check(t, s.Start())
+	conformance.Eventually(t, func() error {
+		_, err := e.Get(ctx, external.Key{})
+		return err
+	})
+	result := make(chan error)
+	go func() {
+		_, err := e.Commit(ctx, &external.Commit{Session: session, Seq: 2})
+		result <- err
+	}()
+	conformance.Eventually(t, func() error {
+		if query(t, s.Postgres, "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "" {
+			return errors.New("the commit does not wait for the standby")
+		}
+		return nil
+	})
+	if err := <-result; err == nil || errors.Is(err, external.ErrNotApplied) || errors.Is(err, external.ErrRefused) {
+		t.Errorf("a commit that no standby has must have an unknown outcome: %v", err)
+	}
 }

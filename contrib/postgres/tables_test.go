@@ -30,8 +30,8 @@ func TestTables(t *testing.T) {
 	for sql, want := range map[string]string{
 		"SELECT count(*) FROM banyan_bank_schema": "1",
 		"SELECT count(*) FROM banyan_bank_leases": "5",
-		"SELECT key, state->'Balance', state->'Owner'->>'City' FROM banyan_bank_entities WHERE kind = 'account'": "ann|5|Oslo",
-		"SELECT key, value FROM banyan_bank_elements":                                                            "ann|[1, 2]",
+		"SELECT key, state->'Balance', state->'Owner'->>'City', state->>'From' FROM banyan_bank_entities WHERE kind = 'account'": "ann|5|Oslo|7f000001",
+		"SELECT key, value FROM banyan_bank_elements": "ann|[1, 2]",
 	} {
 		if got := query(t, s.Postgres, sql); got != want {
 			t.Errorf("%s: got %q, want %q", sql, got, want)

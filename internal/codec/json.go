@@ -92,6 +92,10 @@ func (r *reader) taggedJSON(b []byte, depth int) []byte {
 		}
 		text, _ := json.Marshal(etf.JSONValue(term)) // the caller checks the result
 		return append(b, text...)
+	case tagBinary:
+		if r.isString() {
+			return strconv.AppendQuote(b, hex.EncodeToString(r.bytes()))
+		}
 	case tagJSON:
 		if ahead := *r; json.Valid(ahead.bytes()) {
 			return append(b, r.bytes()...)
@@ -102,7 +106,7 @@ func (r *reader) taggedJSON(b []byte, depth int) []byte {
 
 func appendJSONString(b, data []byte) []byte {
 	s := string(data)
-	if !utf8.ValidString(s) {
+	if !utf8.ValidString(s) || bytes.IndexByte(data, 0) >= 0 { // jsonb has no NUL
 		s = hex.EncodeToString(data)
 	}
 	text, _ := json.Marshal(s) // a string cannot fail

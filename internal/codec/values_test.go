@@ -233,7 +233,7 @@ func TestFormat(t *testing.T) {
 	equal(t, hex.EncodeToString(d.data), "d9d9f7a5"+"614e21"+"624174d9ba00850102183c006158"+"634d6170a26161f46162f5"+
 		"6441646472d9ba104401020304"+"654576656e74d81b826470616964a16543656e747305")
 	equal(t, string(JSON(d.data)), `{"N":-2,"At":"1970-01-01T00:01:01.000000002+00:01","Map":{"a":false,"b":true},`+
-		`"Addr":"\u0001\u0002\u0003\u0004","Event":["paid",{"Cents":5}]}`)
+		`"Addr":"01020304","Event":["paid",{"Cents":5}]}`)
 }
 
 type deps struct {

@@ -17,9 +17,8 @@ type Engine interface {
 	Name() string
 	// Prepare creates or migrates the schema, and returns a number that identifies the stored data.
 	Prepare(ctx context.Context) (id uint64, err error)
-	// Snapshot begins a read of one moment between the call and its first read. It holds a connection until Close. A
-	// long one is for a backup, which cannot be repeated halfway.
-	Snapshot(ctx context.Context, long bool) (Snapshot, error)
+	// Snapshot begins a read of one moment between the call and its first read. It holds a connection until Close.
+	Snapshot(ctx context.Context, p Purpose) (Snapshot, error)
 
 	// NewSession returns the id of a new sequence of commits.
 	NewSession(ctx context.Context) (uint64, error)
@@ -34,13 +33,25 @@ type Engine interface {
 	NewLease(ctx context.Context, l Lease) (uint64, error)
 	// Renew extends a lease if it exists, and returns all leases and a digest of the rows of some tables.
 	Renew(ctx context.Context, l Lease, tables []uint32) (Beat, error)
-	// Revoke deletes the leases that have expired, and the one with the given id. It also forgets old sessions.
+	// Revoke deletes the leases that have expired, and the one with the given id.
 	Revoke(ctx context.Context, own uint64) error
+	// Sweep forgets some of the sessions that are older than SessionLife, and reports whether there may be more.
+	Sweep(ctx context.Context) (more bool, err error)
 	// Leases returns all leases.
 	Leases(ctx context.Context) ([]Lease, error)
 
 	Close()
 }
+
+// Purpose is what a snapshot is for.
+type Purpose uint8
+
+// The purposes.
+const (
+	ForView   Purpose = iota
+	ForBackup         // is long, and cannot be repeated halfway
+	ForLease          // must not wait for the others; one at a time
+)
 
 // Reader reads committed rows.
 type Reader interface {
@@ -100,6 +111,8 @@ type Range struct {
 type Commit struct {
 	// Seq rises within a Session, which has one commit under way at a time. Applied is the last Seq that was applied.
 	Session, Seq, Applied uint64
+	// Witness is the node's last acknowledged commit if that was in another session. The server must still have it.
+	Witness Witness
 
 	Reads  []Row // must have these versions; Value is not used
 	Counts []Count
@@ -108,6 +121,9 @@ type Commit struct {
 	Deletes []Key
 	Puts    []Put
 }
+
+// Witness identifies a commit. The zero value is none.
+type Witness struct{ Session, Seq uint64 }
 
 // Count checks that a range has a number of rows.
 type Count struct {

@@ -5,6 +5,7 @@ package conformance
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -28,6 +29,7 @@ type Account struct {
 	Balance int64
 	Owner   struct{ Name, City string }
 	Opened  time.Time
+	From    netip.Addr
 	Notes   place.Map[string, []int64]
 }
 
@@ -73,6 +75,7 @@ type Describe struct{ Name, City string }
 // Call implements banyan.Query.
 func (m Describe) Call(a *Account, _ *banyan.Self) (bool, error) {
 	a.Owner.Name, a.Owner.City, a.Opened = m.Name, m.City, time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)
+	a.From = netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	a.Notes.Set(m.Name, []int64{1, 2})
 	return true, nil
 }

@@ -23,7 +23,8 @@ func Run(t *testing.T, b Backend) {
 	for _, test := range []struct {
 		name string
 		run  func(*testing.T, *Cluster)
-	}{{"tables", testTables}, {"schema", testSchema}, {"serializable", testSerializable}, {"names", testNames}} {
+	}{{"tables", testTables}, {"schema", testSchema}, {"serializable", testSerializable}, {"reread", testReread},
+		{"names", testNames}} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c) })
 	}
 
@@ -83,14 +84,17 @@ func (c *Cluster) Fill() {
 	c.t.Helper()
 	of := c.Bank.Accounts.Of
 	Check(c.t, together(accounts, func(i int) error {
+		_, err := banyan.Call(c.On(i), of(account(i)), Deposit{int64(100 + i)}, place.Once("opening"))
+		return err
+	}))
+	Check(c.t, together(accounts, func(i int) error {
 		ctx := c.On(i)
-		_, deposited := banyan.Call(ctx, of(account(i)), Deposit{int64(100 + i)}, place.Once("opening"))
 		_, described := banyan.Call(ctx, of(account(i)), Describe{account(i), city(i)})
 		_, moved := banyan.Call(ctx, of(account(i)), transfer{account(i + 1), 10})
 		if _, err := banyan.Call(ctx, of(account(i)), transfer{account(i + 1), 1000}); !errors.Is(err, errFunds) {
 			return fmt.Errorf("an overdraft: %v", err)
 		}
-		return errors.Join(deposited, described, moved)
+		return errors.Join(described, moved)
 	}))
 	notes := c.notes()
 	Check(c.t, c.Nodes[0].DB.Update(c.On(0), func(tx *db.Tx) error { // a row and a post commit together

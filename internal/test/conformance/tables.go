@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/banyan-go/banyan"
@@ -135,6 +136,22 @@ func testSerializable(t *testing.T, c *Cluster) {
 		keys, err3 := keysOf(taken[0].All(tx, db.Range[int]{}))
 		return errors.Join(err1, err2, err3, equal("credits", even, workers/2*rounds), equal("counter", counted, workers*rounds),
 			equal("seats", len(keys), seats))
+	}))
+}
+
+// testReread changes a row between two reads of one transaction.
+func testReread(t *testing.T, c *Cluster) {
+	table, d, ctx := openOnAll[int, int](t, c, "reread")[0], c.Nodes[0].DB, c.On(0)
+	interfere := sync.OnceValue(func() error { return d.Update(ctx, func(tx *db.Tx) error { return table.Put(tx, 1, 150) }) })
+	Check(t, d.Update(ctx, func(tx *db.Tx) error {
+		first, err := table.Get(tx, 1)
+		err = errors.Join(err, interfere())
+		_, again := table.Get(tx, 1)
+		return errors.Join(err, again, table.Put(tx, 1, first+1))
+	}))
+	Check(t, d.View(ctx, func(tx *db.Tx) error {
+		got, err := table.Get(tx, 1)
+		return errors.Join(err, equal("value", got, 151))
 	}))
 }
 

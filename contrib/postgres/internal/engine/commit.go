@@ -5,6 +5,7 @@ package engine
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 
 	"github.com/banyan-go/banyan/internal/external"
 )
@@ -15,11 +16,21 @@ const (
 	resultForgotten = -1
 )
 
-// NewSession implements external.Engine.
+// NewSession implements external.Engine. Ids are random, because a sequence may go back in a failover.
 func (e *Engine) NewSession(ctx context.Context) (uint64, error) {
-	id, err := single(e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(
-		"INSERT INTO @sessions (id, seq, applied, version, used) VALUES (nextval('@versions'), 0, 0, 0, now()) RETURNING id")))
+	id := rand.Int64() | 1
+	_, err := e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(fmt.Sprintf(
+		"INSERT INTO @sessions (id, seq, applied, version, used) VALUES (%d, 0, 0, 0, now())", id)))
 	return uint64(id), err
+}
+
+// Sweep implements external.Engine.
+func (e *Engine) Sweep(ctx context.Context) (bool, error) {
+	const batch = 1000
+	results, err := e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(fmt.Sprintf(
+		"DELETE FROM @sessions WHERE id IN (SELECT id FROM @sessions WHERE used < %s LIMIT %d) RETURNING id",
+		e.after(-external.SessionLife), batch)))
+	return err == nil && len(results) > 0 && len(results[len(results)-1]) == batch, err
 }
 
 // Commit implements external.Engine.

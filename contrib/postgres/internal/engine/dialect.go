@@ -17,6 +17,7 @@ type dialect struct {
 	beginRead, beginBackup string
 	beforeWrite            string // precedes the statements of a request that writes
 	migrations             []migration
+	stepwise               bool // nodes may repeat each other's statements of a migration
 	// migrate returns the requests that apply the statements of a migration, and record that.
 	migrate func(lock int64, record string, statements []string) []string
 	commit  func(prefix string, c *external.Commit) string
@@ -59,13 +60,14 @@ var postgreSQL = dialect{
 
 const (
 	readCommitted = "SET TRANSACTION ISOLATION LEVEL READ COMMITTED;"
-	// durable overrides a default of the server or the role that would acknowledge a commit before it is on disk.
-	durable = "set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') = 'off'"
+	// durable overrides a default of the server or the role that would acknowledge a commit too early.
+	durable = "set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') IN ('off', 'local')"
 )
 
 // commitFunction has its version in its name, because builds of two versions may run side by side. The settings keep a
 // plan that was made for an empty table from scanning a full one.
 const commitFunction = `CREATE FUNCTION @commit_1(session_id bigint, this_seq bigint, last_seq bigint,
+	witness_id bigint, witness_seq bigint,
 	lock_id bigint[], lock_exclusive integer[],
 	read_table bigint[], read_key text[], read_version bigint[],
 	count_table bigint[], count_from text[], count_to text[], count_rows bigint[],
@@ -81,8 +83,13 @@ DECLARE
 	found_rows bigint;
 	unused text;
 BEGIN
-	IF current_setting('synchronous_commit') = 'off' THEN
+	IF current_setting('synchronous_commit') IN ('off', 'local') THEN
 		PERFORM set_config('synchronous_commit', 'on', true);
+	END IF;
+	IF witness_id <> 0 THEN
+		IF NOT EXISTS (SELECT FROM @sessions WHERE id = witness_id AND applied >= witness_seq) THEN
+			RETURN -1;
+		END IF;
 	END IF;
 	FOR i IN 1 .. cardinality(lock_id) LOOP -- an assignment costs less than PERFORM
 		IF lock_exclusive[i] = 1 THEN
@@ -173,7 +180,7 @@ func callCommitFunction(prefix string, c *external.Commit) string {
 			puts[4+i].nullable(column)
 		}
 	}
-	sql := fmt.Appendf(nil, "%sSELECT %s_commit_1(%d,%d,%d", readCommitted, prefix, c.Session, c.Seq, c.Applied)
+	sql := fmt.Appendf(nil, "%sSELECT %s_commit_1(%d,%d,%d,%d,%d", readCommitted, prefix, c.Session, c.Seq, c.Applied, c.Witness.Session, c.Witness.Seq)
 	for _, a := range slices.Concat(locks[:], reads[:], counts[:], removals[:], puts[:]) {
 		sql = a.appendTo(append(sql, ','))
 	}
@@ -189,13 +196,15 @@ var cockroachDB = dialect{
 	// commit that was acknowledged before.
 	beginBackup: "SELECT pg_sleep(0.6); BEGIN AS OF SYSTEM TIME '-1us'",
 	migrations:  []migration{{1, firstSchema("")}},
+	stepwise:    true,
 	migrate: func(_ int64, record string, statements []string) []string {
 		return slices.Concat([]string{schemaTable}, statements, []string{record})
 	},
 	commit: guardedStatements,
 }
 
-// guardedStatements advances the session if the checks hold, and writes if the session has advanced.
+// guardedStatements advances the session if the checks hold, and writes if the session has advanced. It needs no
+// witness, because CockroachDB replicates synchronously.
 func guardedStatements(prefix string, c *external.Commit) string {
 	rows, sessions := prefix+"_rows", prefix+"_sessions"
 	key := func(k external.Key) string { return fmt.Sprintf("(%d,%s)", k.Table, bytea(k.Bytes)) }

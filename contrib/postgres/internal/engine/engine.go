@@ -65,6 +65,7 @@ func Open(url, service string) (external.Engine, error) {
 	c.RuntimeParams["client_encoding"] = "UTF8"
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTime)
 	c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite // a standby would serve stale rows
+	c.OnNotice = noteCanceledWait
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	config.MaxConnIdleTime, config.HealthCheckPeriod = min(config.MaxConnIdleTime, idleTime), idleTime/3
 	if !strings.Contains(url, "pool_max_conns") {
@@ -106,7 +107,7 @@ func (e *Engine) query(ctx context.Context, pool *pgxpool.Pool, sql string) ([]t
 		return nil, err
 	}
 	results, err := run(ctx, conn, sql)
-	e.release(conn, err)
+	e.release(pool, conn, err)
 	return results, err
 }
 
@@ -133,18 +134,34 @@ func run(ctx context.Context, conn *pgxpool.Conn, sql string) (tables []table, e
 			tables = append(tables, rows)
 		}
 	}
-	return tables, classify(results.Close())
+	err = classify(results.Close())
+	if data := conn.Conn().PgConn().CustomData(); data[canceledWait] != nil {
+		delete(data, canceledWait)
+		return nil, errors.New("the wait for a synchronous standby was canceled")
+	}
+	return tables, err
 }
 
-// release returns a connection to its pool. One that has broken suggests that the idle ones are dead too.
-func (e *Engine) release(conn *pgxpool.Conn, err error) {
+// canceledWait marks a connection whose commit PostgreSQL has acknowledged with a warning that no standby has it.
+const canceledWait = "canceled wait"
+
+func noteCanceledWait(conn *pgconn.PgConn, n *pgconn.Notice) {
+	if n.Routine == "SyncRepWaitForLSN" {
+		conn.CustomData()[canceledWait] = true
+	}
+}
+
+// release returns a connection to its pool. One that has broken suggests that the idle ones are dead too. A
+// timeout does so only for a lease, because callers choose the others.
+func (e *Engine) release(pool *pgxpool.Pool, conn *pgxpool.Conn, err error) {
 	pg := conn.Conn().PgConn()
 	if !pg.IsClosed() && pg.TxStatus() != 'I' {
 		ctx, cancel := context.WithTimeout(context.Background(), connectTime)
 		_, _ = run(ctx, conn, "ROLLBACK") // if it fails, the connection is closed
 		cancel()
 	}
-	broken := code(err) == readOnlyTransaction || err != nil && !errors.Is(err, context.Canceled) && pg.IsClosed()
+	givenUp := errors.Is(err, context.Canceled) || pool == e.pool && errors.Is(err, context.DeadlineExceeded)
+	broken := code(err) == readOnlyTransaction || err != nil && !givenUp && pg.IsClosed()
 	if pg.IsClosed() {
 		conn.Hijack() // the pool would count it until the server has confirmed its end
 	} else {
@@ -152,7 +169,8 @@ func (e *Engine) release(conn *pgxpool.Conn, err error) {
 	}
 	now, last := time.Now().UnixNano(), e.lastReset.Load()
 	if broken && now-last > int64(time.Second) && e.lastReset.CompareAndSwap(last, now) {
-		e.pool.Reset()
-		e.leasePool.Reset()
+		if e.pool.Reset(); pool == e.leasePool {
+			pool.Reset()
+		}
 	}
 }

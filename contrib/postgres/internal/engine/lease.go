@@ -50,9 +50,10 @@ func leasesOf(rows table) (list []external.Lease, err error) {
 
 // Renew implements external.Engine. Versions rise, so every change to a table changes its count or its sum.
 func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (b external.Beat, err error) {
-	results, err := e.write(ctx, fmt.Sprintf(`UPDATE @leases SET expires = %s, address = %s WHERE id = %d RETURNING id; %s;
+	results, err := e.write(ctx, fmt.Sprintf(`UPDATE @leases SET expires = %s, address = %s WHERE id = %d AND node = %s RETURNING id; %s;
 		SELECT table_id, count(*), sum(version) FROM @rows WHERE table_id IN (%s) GROUP BY table_id ORDER BY table_id`,
-		e.after(l.Left), text(l.Address), l.ID, e.listLeases(), strings.ReplaceAll(strings.Trim(fmt.Sprint(tables), "[]"), " ", ",")))
+		e.after(l.Left), text(l.Address), l.ID, text(l.Node), e.listLeases(),
+		strings.ReplaceAll(strings.Trim(fmt.Sprint(tables), "[]"), " ", ",")))
 	if err != nil {
 		return b, err
 	}
@@ -67,8 +68,7 @@ func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (
 
 // Revoke implements external.Engine.
 func (e *Engine) Revoke(ctx context.Context, own uint64) error {
-	_, err := e.write(ctx, fmt.Sprintf("DELETE FROM @leases WHERE id = %d OR expires < %s; DELETE FROM @sessions WHERE used < %s",
-		own, e.dialect.now, e.after(-external.SessionLife)))
+	_, err := e.write(ctx, fmt.Sprintf("DELETE FROM @leases WHERE id = %d OR expires < %s", own, e.dialect.now))
 	return err
 }
 

@@ -87,26 +87,29 @@ func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limi
 type snapshot struct {
 	reader
 	e     *Engine
+	pool  *pgxpool.Pool
 	conn  *pgxpool.Conn
 	begin string // "" once it has been sent
 	err   error
 }
 
 // Snapshot implements external.Engine.
-func (e *Engine) Snapshot(ctx context.Context, long bool) (external.Snapshot, error) {
-	select {
-	case e.snapshots <- struct{}{}:
-	case <-ctx.Done():
-		return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
+func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.Snapshot, err error) {
+	s := &snapshot{e: e, pool: e.leasePool, begin: e.dialect.beginRead + ";"}
+	if p != external.ForLease {
+		select {
+		case e.snapshots <- struct{}{}:
+			s.pool = e.pool
+		case <-ctx.Done():
+			return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
+		}
 	}
-	conn, err := acquire(ctx, e.pool)
-	if err != nil {
-		<-e.snapshots
+	if s.conn, err = acquire(ctx, s.pool); err != nil {
+		s.leave()
 		return nil, err
 	}
-	s := &snapshot{e: e, conn: conn, begin: e.dialect.beginRead + ";"}
 	s.reader = reader{e.prefix + "_rows", s.query}
-	if long { // find a dead connection while that can be repeated
+	if p == external.ForBackup { // find a dead connection while that can be repeated
 		s.begin = e.dialect.beginBackup + ";"
 		if _, err := s.query(ctx, "SELECT 1"); err != nil {
 			s.Close()
@@ -127,7 +130,13 @@ func (s *snapshot) query(ctx context.Context, sql string) (results []table, err 
 // Close does not wait for the server.
 func (s *snapshot) Close() {
 	s.e.closing.Go(func() {
-		s.e.release(s.conn, s.err)
-		<-s.e.snapshots
+		s.e.release(s.pool, s.conn, s.err)
+		s.leave()
 	})
+}
+
+func (s *snapshot) leave() {
+	if s.pool == s.e.pool {
+		<-s.e.snapshots
+	}
 }

@@ -87,14 +87,11 @@ func (e *Engine) migrate(ctx context.Context, version int) error {
 	record := fmt.Sprintf("INSERT INTO @schema (version, needs, service, id) VALUES (%d, %d, %s, %d)",
 		version, m.needs, text(e.service), rand.Int64()|1)
 	for _, sql := range e.dialect.migrate(lockBase(e.prefix), record, m.statements) {
-		switch _, err := e.query(ctx, e.pool, e.named(sql)); code(err) {
-		case uniqueViolation:
+		switch _, err := e.query(ctx, e.pool, e.named(sql)); {
+		case code(err) == uniqueViolation:
 			return nil // another node has recorded it
-		case duplicateTable:
-		default:
-			if err != nil {
-				return err
-			}
+		case err != nil && (code(err) != duplicateTable || !e.dialect.stepwise):
+			return err
 		}
 	}
 	return nil
