@@ -111,7 +111,7 @@ type Range struct {
 type Commit struct {
 	// Seq rises within a Session, which has one commit under way at a time. Applied is the last Seq that was applied.
 	Session, Seq, Applied uint64
-	// Witness is the node's last acknowledged commit if that was in another session. The server must still have it.
+	// Witness is the node's last acknowledged commit if Session did not make it. The server must still have it.
 	Witness Witness
 
 	Reads  []Row // must have these versions; Value is not used
