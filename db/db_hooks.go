@@ -22,7 +22,8 @@ func init() {
 	dbhook.Hooks = dbhook.API[*DB, *Tx]{
 		Upgraded:        func(d *DB) bool { return d.version() >= txn.VersionShards },
 		ConfirmUpgraded: confirmUpgraded,
-		SeedTokens:      seedTokens,
+		SeedTokens:      func(ctx context.Context, d *DB) error { return seedTokens(ctx, d, false) },
+		RaiseTokens:     func(ctx context.Context, d *DB) error { return seedTokens(ctx, d, true) },
 		Narrow:          func(tx *Tx) { tx.narrow = true },
 		Reached:         reached,
 		ResolvePrepared: resolvePrepared,
@@ -120,10 +121,10 @@ func confirmUpgraded(ctx context.Context, d *DB) (bool, error) {
 	}
 }
 
-func seedTokens(ctx context.Context, d *DB) error {
+func seedTokens(ctx context.Context, d *DB, again bool) error {
 	return d.Update(ctx, func(tx *Tx) error {
 		_, seeded, err := tokensTable.Lookup(tx, tokensKey)
-		if err != nil || seeded {
+		if err != nil || seeded && !again {
 			return err
 		}
 		_, _, old, err := versions(tx, txn.VersionHolds)

@@ -63,7 +63,7 @@ func TestTokensOfNewDatabaseAreHigher(t *testing.T) {
 			p := newParty(t, 3, Options{})
 			p.opts.Expect = sims(p.names)
 			p.start(p.names...)
-			if err := seedTokens(t.Context(), p.dbs["n1@sim"]); err != nil {
+			if err := seedTokens(t.Context(), p.dbs["n1@sim"], false); err != nil {
 				t.Fatal(err)
 			}
 			names, pid := p.strict(p.names...)["n2@sim"], waiter(t, p.sim.Node("n2@sim"))
@@ -83,7 +83,7 @@ func TestTokensOfNewDatabaseAreHigher(t *testing.T) {
 				return add
 			}
 			before := offset()
-			if err := seedTokens(t.Context(), p.dbs["n3@sim"]); err != nil || offset() != before {
+			if err := seedTokens(t.Context(), p.dbs["n3@sim"], false); err != nil || offset() != before {
 				t.Errorf("seeding again changed the offset from %d to %d, error %v", before, offset(), err)
 			}
 		})

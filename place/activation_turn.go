@@ -58,6 +58,9 @@ func (a *activation) load(ctx context.Context) error {
 		return nil
 	}
 	entry, r, err := a.tenure.store.Load(ctx, a.key)
+	if errors.Is(err, ErrStale) && len(a.d.stores) > 0 && a.tenure.valid() {
+		a.tenure.renewTokens(a.d)
+	}
 	if err != nil {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}

@@ -50,6 +50,7 @@ type Placer struct {
 	tree     supervisor.Ref
 	links    atomic.Pointer[links]
 	dials    sync.Map        // banyan.Atom: nodes to which a link is being made
+	renewed  sync.Map        // the names that renewTokens has given up
 	holders  sync.Map        // banyan.Atom to banyan.PID: of each other node, one that held a place
 	fences   []func()        // each ends one thing that the node or the database tells: most are of package doc's "At most one"
 	life     context.Context // until Close

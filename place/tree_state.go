@@ -238,7 +238,7 @@ func (s *treeState) place(see *sight, lost map[*childState]bool, stopping bool) 
 	for i, c := range list {
 		if c.nowhere = nodes[i] == ""; !c.nowhere {
 			// The planner's token rises across a restore and a new database, where the rows go back.
-			row := treeRow{Node: nodes[i], Agent: see.agents[nodes[i]], Token: max(c.row.Token+1, s.head.Token), Round: s.head.Round}
+			row := treeRow{Node: nodes[i], Agent: see.agents[nodes[i]], Token: max(c.row.Token+1, s.head.Token, see.agents[nodes[i]]), Round: s.head.Round}
 			if !lost[c] {
 				row.From = c.row.Node
 			}

@@ -13,6 +13,8 @@ type API[DB, Tx any] struct {
 	ConfirmUpgraded func(context.Context, DB) (bool, error)
 	// SeedTokens makes the fencing tokens of a new database higher than those of any database created before it.
 	SeedTokens func(context.Context, DB) error
+	// RaiseTokens is SeedTokens for a database that may have been seeded before.
+	RaiseTokens func(context.Context, DB) error
 	// Narrow declares that each range of a transaction lies in the slot of its first key.
 	Narrow func(Tx)
 	// CanSplit reports whether the database's version allows groups and shards to split, as far as this node knows.

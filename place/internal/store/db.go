@@ -96,6 +96,9 @@ func Open(ctx context.Context, d *db.DB) *DB {
 	return s
 }
 
+// RaiseTokens makes the tokens of names that are registered from now on exceed those of any earlier database.
+func (d *DB) RaiseTokens(ctx context.Context) error { return hooks.RaiseTokens(ctx, d.db) }
+
 // Close fails the commits that are under way and stops all goroutines.
 func (d *DB) Close() {
 	d.mu.Lock()

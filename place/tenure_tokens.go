@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import "context"
+
+// renewTokens is called when a user's Store refuses a valid token. The store then has the tokens of an earlier database,
+// which that of today does not exceed. So the tokens are raised to the clock, and the node gives up its name to get a new
+// one. It does that once for each name, because a store that is ahead of the clock would go on refusing.
+func (t *tenure) renewTokens(d *declaration) {
+	p, name := t.p, d.key()
+	if t.tree != nil {
+		name = agentKey(p.node.Name())
+	}
+	if _, done := p.renewed.LoadOrStore(name, true); done {
+		return
+	}
+	p.node.Logger().Warn("a store has the tokens of an earlier database, raising tokens", "name", t.name)
+	p.work.Go(func() {
+		ctx, cancel := context.WithTimeout(p.node.Context(p.life), patience)
+		defer cancel()
+		err := p.store.RaiseTokens(ctx)
+		if err == nil {
+			err = p.names.Unregister(ctx, name)
+		}
+		if err != nil {
+			p.renewed.Delete(name)
+		}
+	})
+}
