@@ -4,9 +4,9 @@ package place
 
 import "context"
 
-// renewTokens is called when a user's Store refuses a valid token. The store then has the tokens of an earlier database,
-// which that of today does not exceed. So the tokens are raised to the clock, and the node gives up its name to get a new
-// one. It does that once for each name, because a store that is ahead of the clock would go on refusing.
+// renewTokens is called when a Store refuses a valid token, because it has higher ones of an earlier database. It
+// raises the tokens to the clock, and gives up the node's name to get a new token. It does so once for each name,
+// because a store that is ahead of the clock would go on refusing.
 func (t *tenure) renewTokens(d *declaration) {
 	p, name := t.p, d.key()
 	if t.tree != nil {
