@@ -3,11 +3,14 @@
 package postgres
 
 import (
+	"errors"
 	"flag"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/internal/test/needs"
@@ -54,6 +57,25 @@ func TestConformanceOnCockroachDB(t *testing.T) {
 	c, err := pgtest.Site(t).Cockroach()
 	check(t, err)
 	b := fresh(sqlserver.URL("postgres", c.Ports[:]...))
+	t.Run("concurrent migrations", func(t *testing.T) {
+		for round := range 120 {
+			var ids [3]uint64
+			var errs [3]error
+			var nodes sync.WaitGroup
+			for i := range ids {
+				e, err := engine.Open(fmt.Sprint(sqlserver.URL("postgres", c.Ports[:]...), "&banyan_prefix=race", round), "bank")
+				check(t, err)
+				nodes.Go(func() {
+					defer e.Close()
+					ids[i], errs[i] = e.Prepare(t.Context())
+				})
+			}
+			nodes.Wait()
+			if err := errors.Join(errs[:]...); err != nil || ids[0] != ids[1] || ids[0] != ids[2] {
+				t.Fatalf("round %d: the nodes see the databases %v: %v", round, ids, err)
+			}
+		}
+	})
 	t.Run("suite", func(t *testing.T) { conformance.Run(t, b) })
 	t.Run("in", func(t *testing.T) { conformance.Move(t, conformance.Backend{}, b) })
 	t.Run("out", func(t *testing.T) { conformance.Move(t, b, conformance.Backend{}) })

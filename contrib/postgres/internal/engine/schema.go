@@ -87,7 +87,12 @@ func (e *Engine) migrate(ctx context.Context, version int) error {
 	record := fmt.Sprintf("INSERT INTO @schema (version, needs, service, id) VALUES (%d, %d, %s, %d)",
 		version, m.needs, text(e.service), rand.Int64()|1)
 	for _, sql := range e.dialect.migrate(lockBase(e.prefix), record, m.statements) {
-		switch _, err := e.query(ctx, e.pool, e.named(sql)); {
+		_, err := e.query(ctx, e.pool, e.named(sql))
+		if e.dialect.stepwise {
+			// On CockroachDB 19.2, a connection that lost a race to create a table may see a table of its own.
+			e.pool.Reset()
+		}
+		switch {
 		case code(err) == uniqueViolation:
 			return nil // another node has recorded it
 		case err != nil && (code(err) != duplicateTable || !e.dialect.stepwise):
