@@ -7,6 +7,7 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -58,6 +59,30 @@ func (g *gathering) next(from caller) (int, error) {
 // answer in time is an error in its place; nobody waits for the connection to another. When the loop is left early the calls still in
 // flight are given up.
 func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts ...CallOption) iter.Seq[Reply[R]] {
+	if carry.Users.Load() != 0 {
+		if i := senderInterceptor(ctx, to, callRecord[S, R, Q]()); i != nil {
+			return interceptCallAll[S, R](ctx, i, to, q, opts)
+		}
+	}
+	return callAllNow[S, R](ctx, to, q, opts)
+}
+
+// interceptCallAll makes one step of all calls. Only a refusal is yielded.
+func interceptCallAll[S, R any, Q Query[S, R]](ctx context.Context, i Interceptor, to Many[S], q Q, opts []CallOption) iter.Seq[Reply[R]] {
+	return func(yield func(Reply[R]) bool) {
+		ran := false
+		err := around(ctx, i, Step{Kind: "call", Message: q}, func(ctx context.Context) error {
+			ran = true
+			callAllNow[S, R](ctx, to, q, opts)(yield)
+			return nil
+		})
+		if !ran {
+			yield(Reply[R]{Err: err})
+		}
+	}
+}
+
+func callAllNow[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts []CallOption) iter.Seq[Reply[R]] {
 	return func(yield func(Reply[R]) bool) {
 		refs, err := to.ResolveAll(ctx)
 		if err != nil {
@@ -132,11 +157,7 @@ func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts
 			default:
 				r := Reply[R]{From: refs[i].PID()}
 				c := calls[i]
-				if r.Err = c.outcome(ctx, from); r.Err == nil {
-					r.Value = takeReply[R](c)
-				} else {
-					r.Err = c.failed(refs[i].h, r.Err)
-				}
+				r.Value, r.Err = resultOf[R](c, c.outcome(ctx, from))
 				calls[i] = nil
 				inFlight--
 				c.release(from)
@@ -150,42 +171,11 @@ func CallAll[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts
 
 // startCall sends one call of several; nil if it could not be sent. With asks the callee is to tell its load.
 func startCall[Q any](ctx context.Context, h *handle, rec *record, q Q, from caller, g *gathering, i int, opts []CallOption, asks bool) (*call, uint32, error) {
-	if h == nil {
-		return nil, 0, undeliveredOp("call", "zero Ref", q, ErrNoProcess)
-	}
-	if rec.err != nil {
-		return nil, 0, undeliveredOp("call", h.String(), q, rec.err)
-	}
-	if rec.nilable && isNil(q) {
-		return nil, 0, undeliveredOp("call", h.String(), q, errNilMessage)
-	}
-	if err := from.over(ctx); err != nil {
-		return nil, 0, undeliveredOp("call", h.String(), q, err)
-	}
-	if err := from.flush(); err != nil {
-		return nil, 0, undeliveredOp("call", h.String(), q, err)
-	}
-	c := h.node.calls.get(h.node)
-	c.by, c.gather, c.index = from.self, g, i
-	gen := c.begin(rec, h.node.deadlineOf(ctx, from, opts))
-	c.asks, c.load = asks, Load{}
-	err := putMessage(&c.query, &rec.msg, q)
-	if err == nil {
-		if h.proc != nil {
-			err = c.sendLocal(h.proc, from, gen)
-		} else {
-			err = c.sendRemote(ctx, h, from, gen)
-		}
-	}
-	if err != nil {
-		c.end(gen, callGone, nil)
-		c.release(from)
-		return nil, 0, undeliveredOp("call", h.String(), q, err)
-	}
-	if !c.CommitPark() {
+	c, gen, err := sendQuery(ctx, h, rec, q, from, opts, sending{asks: asks, gather: g, index: i})
+	if err == nil && !c.CommitPark() {
 		g.arrived(i, nil)
 	}
-	return c, gen, nil
+	return c, gen, err
 }
 
 // abandonAll gives up the calls that are left.
@@ -202,7 +192,6 @@ func abandonAll(calls []*call, gens []uint32, from caller) {
 			c.forsake()
 		}
 		c.orphan.Store(true) // who ended it may not have told us yet
-		c.unwatch()
 	}
 }
 

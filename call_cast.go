@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/clone"
 )
 
@@ -17,6 +18,16 @@ import (
 // handles is held back for moments. A note that finds the mailbox full on another node is dropped and counted there.
 // The note is copied if somebody could still change it.
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
+	if carry.Users.Load() != 0 {
+		if i := senderInterceptor(ctx, to, castRecord[S, M]()); i != nil {
+			return interceptCast(ctx, i, to, m)
+		}
+	}
+	return castNow(ctx, to, m)
+}
+
+// castNow is Cast inside the interceptor.
+func castNow[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	if anyGate.Load() {
 		from := callerOf(ctx)
 		if g := from.holder(); g != nil {
@@ -47,20 +58,35 @@ func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	if rec.nilable && isNil(m) {
 		return undeliveredOp("cast", h.String(), m, errNilMessage)
 	}
+	carried, err := carriedBy(ctx, rec)
+	if err != nil {
+		return undeliveredOp("cast", h.String(), m, err)
+	}
 	if h.proc == nil {
-		if note := m; castScalar(ctx, h, rec, unsafe.Pointer(&note)) {
-			return nil
-		}
 		box := new(M) // not &m: that would put every local message on the heap
 		*box = m
-		if err := castRemote(ctx, h, rec, box); err != nil {
+		if err := castRemote(ctx, h, rec, box, carried); err != nil {
 			return undeliveredOp("cast", h.String(), m, err)
 		}
 		return nil
 	}
 	e := envelope{rec: rec}
-	if err := putMessage(&e, &rec.msg, m); err != nil {
+	var typed *record
+	if rec.server == foreignType {
+		if tell, ok := any(m).(Tell); ok { //lint:any to test the type of M
+			typed, e.ptr, err = h.proc.typed(tell, false)
+		}
+	}
+	if typed != nil {
+		e.rec, e.size = typed, uint32(min(typed.msg.plan.Size(e.ptr), 1<<31))
+	} else if err == nil {
+		err = putMessage(&e, &rec.msg, m)
+	}
+	if err != nil {
 		return undeliveredOp("cast", h.String(), m, err)
+	}
+	if a := h.proc.annotate(e.rec, carried); a != (annotation{}) {
+		e = e.rec.annotate(e, a)
 	}
 	if err := h.proc.deliver(ctx, callerOf(ctx), &e); err != nil {
 		return undeliveredOp("cast", h.String(), m, err)
@@ -80,7 +106,7 @@ func (p *Self) deliver(ctx context.Context, from caller, e *envelope) error {
 	if wake && p.plain == nil {
 		p.node.sched.Ready(&p.Task, from.co)
 	} else if wake {
-		p.plain.WakeBy(from.co)
+		p.plain.Wake()
 	}
 	if crowded && !noWait(ctx) {
 		p.waitRoom(from)
@@ -96,7 +122,16 @@ func runCast[S any, M Note[S]](p *Self, e *envelope) {
 	} else {
 		m = *(*M)(e.ptr)
 	}
-	if err := m.Cast(stateOf[S](p), p); err != nil {
+	var err error
+	switch {
+	case e.ptr != nil && e.word[1] == hasAnnotation:
+		err = observeCast[S](p, m, (*annotatedCast[M])(e.ptr).annotation)
+	case p.node.observers.Load() != 0 && p.observes(e.rec): // of a timer, for one
+		err = observeCast[S](p, m, annotation{})
+	default:
+		err = m.Cast(stateOf[S](p), p)
+	}
+	if err != nil {
 		p.stopped, p.stopWhy = true, err
 	}
 }

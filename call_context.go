@@ -5,6 +5,8 @@ package banyan
 import (
 	"context"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/carry"
 )
 
 // turnContext is what Self needs to be a context of its turn, made when Done or AfterFunc is first used. It is a real
@@ -79,8 +81,10 @@ func (p *Self) Err() error {
 	return nil
 }
 
-// Value finds the process in contexts that derive from it.
-func (p *Self) Value(key any) any {
+// Value returns the values that the current message has carried (see [Carry]), and those of an [Interceptor].
+func (p *Self) Value(key any) any { return p.value(key, true) }
+
+func (p *Self) value(key any, scoped bool) any { //lint:any of context.Context
 	if key == (callerKey{}) {
 		return p
 	}
@@ -89,10 +93,14 @@ func (p *Self) Value(key any) any {
 	}
 	p.mu.Lock()
 	var t *turnContext
+	var scope context.Context
 	if p.ext != nil {
-		t = p.ext.turn
+		t, scope = p.ext.turn, p.ext.scope
 	}
 	p.mu.Unlock()
+	if scoped && scope != nil {
+		return scope.Value(key)
+	}
 	if t == nil {
 		return nil
 	}
@@ -205,9 +213,10 @@ func (p *Self) life() *lifeContext {
 }
 
 // Go starts a goroutine that belongs to the process: a panic or an error in it ends the process with that reason, and
-// nothing else. Its ctx is the process's lifetime.
+// nothing else. Its ctx is the process's lifetime, with the values that the current message has carried.
 func (p *Self) Go(fn func(ctx context.Context) error) {
-	ctx := p.life()
+	carried, _ := carry.From(p) // too large only if an interceptor has made it so
+	ctx := carried.Into(p.life())
 	p.node.goroutines.start(func() {
 		ok := false
 		defer func() {

@@ -53,7 +53,6 @@ func (p *callPool) put(c *call) {
 		s.free = append(s.free, c)
 	} else {
 		c.orphan.Store(true)
-		c.unwatch()
 	}
 	s.mu.Unlock()
 }
@@ -71,6 +70,10 @@ type sweeper struct {
 	mu   sync.Mutex
 	all  []*call
 	past uint64 // how often those were used that are forgotten
+
+	probing  atomic.Bool // a server may be waiting in a call
+	nextLook int64       // for cycles; the sweeper's own
+
 	kick chan struct{}
 	stop chan struct{}
 	done chan struct{}
@@ -119,13 +122,6 @@ func (s *sweeper) run(n *Node) {
 		}
 		select {
 		case <-s.stop:
-			s.mu.Lock()
-			for _, c := range s.all {
-				if w := c.watch.Load(); w != nil {
-					w.stop()
-				}
-			}
-			s.mu.Unlock()
 			return
 		case <-s.kick:
 			continue
@@ -164,6 +160,9 @@ func (s *sweeper) sweep(now int64) {
 	clear(s.all[len(live):])
 	s.all = live
 	s.mu.Unlock()
+	if look := s.lookForCycles(now); look != 0 {
+		earliest = min(earliest, look)
+	}
 	s.hurry(earliest)
 }
 

@@ -199,7 +199,7 @@ func castVia[S any, M Note[S]](ctx context.Context, via Via[S], m M) (last error
 			return viaFailed("cast", m, last, err)
 		}
 		ref := t.Target()
-		last = Cast(ctx, ref, m)
+		last = castNow(ctx, ref, m)
 		t.End(last, Load{})
 		if last == nil || !another(ctx, ref, last, m) {
 			return last
@@ -265,13 +265,8 @@ func callHedged[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], first 
 			continue
 		}
 		c, to := calls[i], trials[i].Target()
-		last = c.outcome(ctx, from)
+		r, last = resultOf[R](c, c.outcome(ctx, from))
 		load := c.told()
-		if last == nil {
-			r = takeReply[R](c)
-		} else {
-			last = c.failed(to.h, last)
-		}
 		calls[i] = nil
 		c.release(from)
 		trials[i].End(last, load)

@@ -99,9 +99,6 @@ func (w *waiter) wait(c caller) {
 		<-w.ch
 		c.self.plain.resume()
 	default:
-		if c.node != nil {
-			c.node.sched.ReturnThread()
-		}
 		<-w.ch
 	}
 }

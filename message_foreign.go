@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Foreign is the state of servers whose Go type nobody here knows: Erlang's gen_servers, and servers that take terms
@@ -15,6 +17,7 @@ type Foreign interface{}
 
 // Ask is a call with any term, gen_server:call(Dest, Term). The reply is decoded into R by the rules of the wire; with R
 // any it is the term as it came, {error, Reason} too. With any other R a reply {error, Reason} is an error.
+// A Go server gets the term as the message type that it has registered for it, on this node as on any other.
 type Ask[R any] struct {
 	// Term is the request: any value that can be sent.
 	Term any
@@ -33,6 +36,9 @@ func (a Ask[R]) Call(s Foreign, self *Self) (R, error) {
 		return zero, err
 	}
 	r, ok := v.(R)
+	if terms := typereg.Terms.Load(); !ok && terms != nil {
+		ok = terms.Into(v, &r, self.node) == nil
+	}
 	if !ok {
 		return zero, fmt.Errorf("%w: the reply is a %T, the caller wants a %v", ErrNotUnderstood, v, reflect.TypeFor[R]())
 	}

@@ -12,14 +12,11 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/readmostly"
-	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // wireName is how a message type is known on the wire.
 type wireName struct {
-	layout *scalar.Layout // of a cast that is a scalar record, else nil
-
 	tag    Atom // "": a map with __struct__
 	strct  string
 	fields int
@@ -140,9 +137,6 @@ func register(r *record, name string) {
 	}
 	defer wire.registrations.Add(1)
 	w := &wireName{fields: typereg.Fields(t)}
-	if r.kind == kindCast && t.Size() <= maxScalarSize {
-		w.layout = scalar.Of(t)
-	}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
 	if form == typereg.Struct {
@@ -209,7 +203,7 @@ func RegisterError(code string, err error) {
 
 // builtin are the codes of the errors above that a call can end with on another node.
 var builtin = []codedError{
-	{"banyan.mailbox_full", ErrMailboxFull}, {"banyan.node_busy", ErrNodeBusy},
+	{"banyan.mailbox_full", ErrMailboxFull}, {"banyan.node_busy", ErrNodeBusy}, {"banyan.call_cycle", ErrCallCycle},
 	{"banyan.not_understood", ErrNotUnderstood}, {"banyan.not_delivered", ErrNotDelivered},
 	{"banyan.name_taken", ErrNameTaken}, {"banyan.not_registered", ErrNotRegistered},
 	{"banyan.node_stopped", ErrNodeStopped}, {"banyan.calling_self", ErrCallingSelf},

@@ -23,9 +23,11 @@ type record struct {
 	msg      payload
 	reply    payload // calls only
 	replyKey unsafe.Pointer
-	name     string // the message type, for logs and errors
-	err      error  // the types cannot be messages
-	nilable  bool   // a message may be nil, which nobody can handle
+	name     string                              // the message type, for logs and errors
+	err      error                               // the types cannot be messages
+	nilable  bool                                // a message may be nil, which nobody can handle
+	own      bool                                // see isOwnMessage
+	annotate func(envelope, annotation) envelope // casts only
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
 
@@ -36,7 +38,6 @@ type record struct {
 	// For transports, which know messages as pointers in an any.
 	newMsg, newReply func() any
 	msgPtr, replyPtr func(any) unsafe.Pointer
-	newMsgs          func(n int) unsafe.Pointer // an array of n; casts only
 }
 
 var errNilMessage = errors.New("the message is nil")
@@ -226,8 +227,8 @@ func castRecord[S any, M Note[S]]() *record {
 		return r
 	}
 	r := newRecord[S, M](k, kindCast)
-	r.run = runCast[S, M]
-	r.newMsgs = func(n int) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(make([]M, n))) }
+	r.run, r.annotate = runCast[S, M], annotateCast[M]
+
 	return addRecord(r)
 }
 
@@ -239,7 +240,7 @@ func newRecord[S, M any](k unsafe.Pointer, kind recordKind) *record {
 	r.msgPtr = pointerTo[M]
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
-	r.asType.r = r
+	r.asType.r, r.own = r, isOwnMessage(t)
 	if r.server == foreignType { // Ask and Tell stand for the term in them
 		r.wire.Store(&wireName{})
 	}

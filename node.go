@@ -14,6 +14,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/sched"
@@ -51,8 +52,12 @@ type Node struct {
 	unhandled   atomic.Uint64 // messages to servers without Info
 	deadLetters atomic.Uint64 // messages lost with a process, or refused from other nodes
 	lateCast    atomic.Pointer[func(PID, any)]
+	dropped     atomic.Uint64 // see Stats.DroppedCasts
 	overflows   atomic.Uint64 // messages refused because a bound was reached
 	latency     latency.Recorder
+
+	observers atomic.Int32 // the interceptor and the traces
+	traces    traceTable
 
 	goroutines group
 	atStop     []stopHook // guarded by procs.mu
@@ -72,6 +77,7 @@ type config struct {
 	callTimeout  time.Duration
 	workers      int
 	grace        time.Duration
+	interceptor  Interceptor
 }
 
 // Option changes how a node starts.
@@ -119,6 +125,10 @@ func Start(name string, opts ...Option) (*Node, error) {
 		n.logger = slog.Default()
 	}
 	n.logger = guardedLogger(n.logger)
+	if c.interceptor != nil {
+		n.observers.Add(1)
+		carry.Users.Add(1)
+	}
 	n.procs.n = n
 	n.goroutines.init()
 	n.sweeper.init()
@@ -211,6 +221,8 @@ type Stats struct {
 	Unhandled   uint64 // messages to servers without Info
 	DeadLetters uint64 // messages lost with a process, or refused from other nodes
 	Overflows   uint64 // messages refused because a mailbox or the budget was full
+	// DroppedCasts counts those of Overflows that came from other nodes, and whose senders got no error.
+	DroppedCasts uint64
 }
 
 // Stats reads the node's counters.
@@ -219,7 +231,7 @@ func (n *Node) Stats() Stats {
 	stuck := len(n.zombies.m)
 	n.zombies.mu.Unlock()
 	return Stats{n.procs.count(), stuck, n.queuedBytes.Load(), n.expired.Load(), n.late.Load(), n.unhandled.Load(),
-		n.deadLetters.Load(), n.overflows.Load()}
+		n.deadLetters.Load(), n.overflows.Load(), n.dropped.Load()}
 }
 
 // ProcessInfo is what is known of one process.

@@ -8,7 +8,6 @@ import (
 	"reflect"
 	"runtime/debug"
 
-	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/sched"
@@ -137,11 +136,10 @@ func (p *Self) finish() {
 	}
 }
 
-// outlives reports whether code of the user's may run between the handler and the process's end. Where the process
-// cannot be told from others it is assumed.
+// outlives reports whether code of the user's may run between the handler and the process's end.
 func (p *Self) outlives() bool {
 	_, cleans := p.state.(Terminator)
-	return cleans || p.hooks != 0 || !goid.Supported
+	return cleans || p.hooks != 0
 }
 
 // terminate calls the server's Terminate; a panic in it replaces the reason.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"sync/atomic"
 
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
 )
@@ -38,6 +39,8 @@ func init() {
 		},
 		Taken:     func(p *Self) bool { return p.cur.Load() == nil },
 		Once:      func(key string) any { return callOnce(key) }, //lint:any a CallOption
+		Handle:    (*Self).observeStored,
+		Intercept: interceptStored,
 		Deliver:   (*Self).deliverLeftover,
 		FromTimer: func(l Leftover) bool { return l.fired || !l.Due.IsZero() },
 	}
@@ -245,12 +248,16 @@ func holdCast[S any, M Note[S]](ctx context.Context, from caller, g gate, to Des
 	if err == nil {
 		err = putMessage(&e, &rec.msg, m)
 	}
+	var carried carry.Set
 	if err == nil {
-		ctx, copied := releaseContext(ctx, from, g), m
+		carried, err = carriedBy(ctx, rec)
+	}
+	if err == nil {
+		ctx, copied := carried.Into(releaseContext(ctx, from, g)), m
 		if e.ptr != nil {
 			copied = *(*M)(e.ptr)
 		}
-		err = g.Cast(func() error { return Cast(ctx, to, copied) }, int(e.size))
+		err = g.Cast(func() error { return castNow(ctx, to, copied) }, int(e.size))
 	}
 	if err != nil {
 		return undeliveredOp("cast", "", m, err)

@@ -114,7 +114,7 @@ func (p *Self) take(e *envelope, n int, force bool) error {
 // and others are ready, these go first: they may call the same process, which then handles all calls in one turn.
 func (p *Self) wake(co *sched.Coro, called bool) {
 	if p.plain != nil {
-		p.plain.WakeBy(co)
+		p.plain.Wake()
 		return
 	}
 	if called {

@@ -18,31 +18,19 @@ type plainProcess struct {
 	sched.Plain
 	g     atomic.Uintptr
 	fn    func(*Self) error
-	near  *sched.Seat // at the reader of the link that it has sent something over, and not waited since; the goroutine's
-	turns *Turns      // on whose reader it runs, nil: on a goroutine of its own; the goroutine's
-	pace  *Pace       // of the function it was started for
-	taken int64       // bytes of messages taken out of the save queue that are still charged to the mailbox; the goroutine's
+	turns *Turns // on whose reader it runs, nil: on a goroutine of its own; the goroutine's
+	pace  *Pace  // of the function it was started for
+	taken int64  // bytes of messages taken out of the save queue that are still charged to the mailbox; the goroutine's
 }
 
-// mine: where goroutines cannot be told apart, the process's own is trusted.
-func (pp *plainProcess) mine() bool { return !goid.Supported || pp.g.Load() == goid.ID() }
+func (pp *plainProcess) mine() bool { return pp.g.Load() == goid.ID() }
 
 // pause gives the token up before the goroutine blocks, resume takes one again.
 func (pp *plainProcess) pause() {
 	pp.leaveReader()
-	pp.near = nil
 	pp.Release()
 }
 func (pp *plainProcess) resume() { pp.Acquire() }
-
-// pauseNear is pause for who waits by Sleep then: at the reader of a link, if an answer may come from there. brief says
-// that the wait ends soon in any case.
-func (pp *plainProcess) pauseNear(brief bool) {
-	pp.leaveReader()
-	s := pp.near
-	pp.near = nil
-	pp.ReleaseAt(s, brief)
-}
 
 // Go starts a plain process: fn runs in a goroutine of its own and takes messages by Receive, in the order it likes. It
 // ends when fn returns, with that reason. Use it where the program is a sequence; a server costs a tenth.
@@ -178,16 +166,11 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 		if p.batch.Load() == 0 {
 			p.unchargeAll()
 		}
-		forever := ctx == context.Context(p)
-		if forever { // before anybody can call Wake
-			p.plain.pauseNear(false)
-		} else {
-			p.plain.pause()
-		}
+		p.plain.pause() // before anybody can call Wake
 		p.scheduled = false
 		p.mu.Unlock()
-		if forever {
-			p.plain.Sleep()
+		if ctx == context.Context(p) {
+			<-p.plain.Woken()
 		} else if err := p.sleep(ctx, &timer); err != nil {
 			return nil, err
 		}
@@ -363,7 +346,7 @@ func (p *Self) sleep(ctx context.Context, timer **time.Timer) error {
 		done = ctx.Done()
 	}
 	if done == nil && late == nil {
-		p.plain.Sleep()
+		<-p.plain.Woken()
 		return nil
 	}
 	var err error

@@ -34,6 +34,7 @@ type relations struct {
 	labels       *ownLabels        // nil: not made yet, or the name has changed
 	life         *lifeContext
 	turn         *turnContext
+	scope        context.Context // the values of the running handler, or nil
 
 	nodes     map[Atom]struct{} // whose loss it waits for, see MonitorNode
 	suspended *waiter           // of the server that waits for Resume, nil if it is not suspended

@@ -11,8 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/scalar"
-	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -20,8 +19,6 @@ import (
 type remoteTable struct {
 	nodes   atomic.Pointer[map[Atom]*remoteNode] // copy on write
 	version atomic.Uint64                        // changes after nodes, and what is known of them
-	// byCreation finds most links of pids without hashing a name. It has a part of nodes, and is written after it.
-	byCreation [16]atomic.Pointer[remoteNode]
 
 	mu     sync.Mutex       // guards the writing of nodes
 	wanted map[Atom]*wanted // guarded by mu; what waits for a link that is being made
@@ -32,14 +29,13 @@ type remoteTable struct {
 type remoteNode struct {
 	Peer
 	n        *Node
-	scalar   scalar.Link // the Peer, if it is one
 	name     Atom        // of the Peer
 	outsider PID         // of n
 	banyan   atomic.Bool // the peer said that it is one of us
 	newer    atomic.Bool // and of version 3 or later: it tells its load when asked, and hears that we drain
+	carrier  atomic.Bool // and of version 6 or later: it takes carried values, and follows probes for cycles
+	since    int64       // on the node's clock
 	forgets  atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
-
-	seat atomic.Pointer[sched.Seat] // at the link's reader, for who waits for what comes from there; nil: none
 
 	draining atomic.Bool // the peer said that it is about to leave
 
@@ -68,7 +64,6 @@ type pendingReply struct {
 	rec   *record
 	l     *remoteNode
 	watch watch // monitored there, if pid.Node is set
-	last  bool  // no other call waited for this node when it was taken; written by who has taken it
 }
 
 func (t *remoteTable) get(node Atom) *remoteNode {
@@ -76,14 +71,6 @@ func (t *remoteTable) get(node Atom) *remoteNode {
 		return (*m)[node]
 	}
 	return nil
-}
-
-// toPID is get for the node of a process. The link may have ended a moment ago.
-func (t *remoteTable) toPID(pid *PID) *remoteNode {
-	if l := t.byCreation[pid.Creation%uint32(len(t.byCreation))].Load(); l != nil && l.name == pid.Node {
-		return l
-	}
-	return t.get(pid.Node)
 }
 
 // of finds a link by its transport's side.
@@ -101,8 +88,7 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 	l := &remoteNode{Peer: peer, n: n, links: map[linkEnds]struct{}{}, monitors: map[Reference]*Self{},
 		watched: map[Reference]*Self{}, calls: map[Reference]*pendingReply{}, spawns: map[Reference]*spawning{},
 		full: map[PID]time.Time{}, told: map[PID]time.Time{}}
-	l.scalar, _ = peer.(scalar.Link)
-	l.name, l.outsider = peer.Node(), n.outsider()
+	l.name, l.outsider, l.since = peer.Node(), n.outsider(), n.sched.Exact()
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}
@@ -130,13 +116,6 @@ func (t *remoteTable) changeLocked(f func(map[Atom]*remoteNode)) {
 	}
 	f(m)
 	t.nodes.Store(&m)
-	var index [len(t.byCreation)]*remoteNode
-	for _, l := range m {
-		index[l.Creation()%uint32(len(index))] = l
-	}
-	for i, l := range index {
-		t.byCreation[i].Store(l)
-	}
 	t.version.Add(1)
 }
 
@@ -330,11 +309,15 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 		s.From = n.outsider()
 	}
 	l, err := n.link(ctx, from, s.To.Node, 0)
+	if err == nil && s.Body.Carried != "" {
+		var carried carry.Set
+		carried, err = l.carries(from, carry.Set(s.Body.Carried))
+		s.Body.Carried = string(carried)
+	}
 	if err == nil {
 		if l.isFull(s.To) {
 			err = ErrMailboxFull
 		} else {
-			from.near(l.seat.Load().Lasting())
 			err = l.send(ctx, from, s, 0)
 		}
 	}
@@ -358,7 +341,7 @@ func (n *Node) sendValue(ctx context.Context, from caller, op Op, to PID, name A
 func (n *Node) outsider() PID { return PID{Node: n.name, ID: 1, Creation: n.creation} }
 
 // castRemote sends a note to another node. m is a pointer to it.
-func castRemote(ctx context.Context, h *handle, rec *record, m any) error {
+func castRemote(ctx context.Context, h *handle, rec *record, m any, carried carry.Set) error {
 	if h.pid.Node == h.node.name {
 		return ErrNoProcess // of this node, and dead when the handle was made
 	}
@@ -368,7 +351,7 @@ func castRemote(ctx context.Context, h *handle, rec *record, m any) error {
 	from := callerOf(ctx)
 	s := signals.Get().(*Signal)
 	s.Op, s.To, s.Name = OpSend, h.pid, h.atom()
-	s.Body.Kind, s.Body.Value, s.Body.Typed = BodyCast, m, true
+	s.Body.Kind, s.Body.Value, s.Body.Typed, s.Body.Carried = BodyCast, m, true, string(carried)
 	if h.name != nil {
 		s.Op = OpSendName
 	}
@@ -421,6 +404,10 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	if l.isFull(h.pid) {
 		return ErrMailboxFull
 	}
+	carried, err := l.carries(from, c.note.carried)
+	if err != nil {
+		return err
+	}
 	ref := n.newRef()
 	pr := &pendingReply{c: c, gen: gen, rec: c.rec, l: l}
 	c.pending = pr
@@ -435,7 +422,6 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	if from.self != nil {
 		pid = from.self.pid
 		from.self.sent++
-		from.near(l.seat.Load())
 	}
 	if pr.watch.pid.Node != "" {
 		l.control(&Signal{Op: OpMonitor, From: pid, To: h.pid, Name: h.atom(), Ref: ref})
@@ -443,7 +429,8 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	value := reflect.NewAt(c.rec.msg.typ, c.queryPtr()).Interface()
 	s := signals.Get().(*Signal)
 	s.Op, s.From, s.To, s.Name = OpSend, pid, h.pid, h.atom()
-	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.newer.Load(), Stamp: c.stamp}
+	s.Body = Body{Kind: BodyCall, Value: value, Typed: true, Tag: ref, From: pid, Asks: c.asks && l.newer.Load(), Stamp: c.stamp,
+		Carried: string(carried)}
 	if system {
 		s.Body.Kind = BodySystem
 	}
@@ -482,13 +469,6 @@ func (t *remoteTable) pendingReply(ref Reference) (ReplyType, bool) {
 	return ReplyType{Type: pr.rec.reply.typ, Raw: pr.rec == callRecord[Foreign, any, Ask[any]](), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
 }
 
-// near notes for a plain process where an answer may soon come from.
-func (c caller) near(s *sched.Seat) {
-	if c.self != nil && c.self.plain != nil {
-		c.self.plain.near = s
-	}
-}
-
 // takeRef removes a call from the tables; only one gets it.
 func (t *remoteTable) takeRef(ref Reference) *pendingReply {
 	v, ok := t.calls.LoadAndDelete(ref)
@@ -499,7 +479,6 @@ func (t *remoteTable) takeRef(ref Reference) *pendingReply {
 	l := pr.l
 	l.mu.Lock()
 	delete(l.calls, ref)
-	pr.last = len(l.calls) == 0
 	l.mu.Unlock()
 	if pr.watch.pid.Node != "" {
 		l.control(&Signal{Op: OpDemonitor, From: l.n.outsider(), To: pr.watch.pid, Name: pr.watch.name, Ref: ref})

@@ -97,6 +97,7 @@ func (g *gathered) lost(q *Self, refused int, err error) {
 	n := q.node
 	if err != ErrNoProcess {
 		n.deadLetters.Add(uint64(refused))
+		n.dropped.Add(uint64(refused))
 		g.link.tellFull(q.pid)
 		return
 	}

@@ -23,6 +23,8 @@ func newKernel(_ context.Context, self *Self) (*kernel, error) {
 		RegisterCast[mailboxFull]("mailbox_full")
 		RegisterCast[draining]("draining")
 		RegisterCast[gaveUp]("gave_up")
+		RegisterCast[cycleProbe]("%cycle_probe")
+		RegisterCall[pollTrace]("%poll_trace")
 	})
 	return &kernel{self.Node()}, nil
 }
@@ -35,8 +37,9 @@ type hello struct {
 }
 
 // protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
-// say that they have given up; 5 since links may use shared memory.
-const protocolVersion = 5
+// say that they have given up; 5 since links may use shared memory;
+// 6 since messages carry values.
+const protocolVersion = 6
 
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }
@@ -52,6 +55,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 	}
 	m, ok := s.Body.Value.(*hello)
 	if ok {
+		l.carrier.Store(m.Version >= 6)
 		l.forgets.Store(m.Version >= 4)
 		l.newer.Store(m.Version >= 3)
 		l.banyan.Store(true)

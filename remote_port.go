@@ -9,6 +9,7 @@ import (
 	"reflect"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -100,9 +101,6 @@ func (p *Port) complete(rt ReplyType, value any, err error, co *sched.Coro) {
 	if pr == nil || !c.claim(rt.gen) {
 		p.n.late.Add(1)
 		return
-	}
-	if !pr.last && (c.by == nil || c.by.plain != nil) {
-		co = nil // what the caller does now must not keep the reader from other replies
 	}
 	if err == nil {
 		c.reply.ptr = rt.rec.replyPtr(value)
@@ -247,6 +245,9 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 		e.size = sizeOfAny(&b.Value)
 	} else {
 		e.size = uint32(min(e.rec.msg.plan.Size(e.ptr), 1<<31))
+		if a := q.annotate(e.rec, carry.Set(b.Carried)); a != (annotation{}) {
+			e = e.rec.annotate(e, a)
+		}
 	}
 	if t != nil && t.gather(l, q, &e, s.Op == OpSend) {
 		return
@@ -255,6 +256,7 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 		n.tellLate(s)
 	} else if err != nil {
 		n.deadLetters.Add(1)
+		n.dropped.Add(1)
 		l.tellFull(q.pid)
 	}
 }
@@ -311,6 +313,6 @@ func callFrom(l *remoteNode, b *Body, q *Self) envelope {
 		c.query.ptr = unsafe.Pointer(&Ask[any]{b.Value})
 	}
 	gen := c.begin(rec, 0)
-	c.asks, c.stamp = b.Asks, b.Stamp
-	return envelope{rec: rec, ptr: unsafe.Pointer(c), gen: gen, size: uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31))}
+	c.asks, c.stamp, c.note = b.Asks, b.Stamp, q.annotate(rec, carry.Set(b.Carried))
+	return envelope{rec: rec, ptr: unsafe.Pointer(c), gen: gen, size: uint32(min(rec.msg.plan.Size(c.query.ptr), 1<<31)) + uint32(len(b.Carried))}
 }

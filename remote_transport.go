@@ -124,7 +124,9 @@ type Body struct {
 	Asks bool
 	// Stamp, of a call, lets the server recognize a repeat. A transport passes it on unread. It is never set with Asks.
 	Stamp string
-	Load  Load
+	// Carried, of a call or cast, has the values of [Carry]. A transport passes it on unread.
+	Carried string
+	Load    Load
 }
 
 // SpawnRequest asks for a process on another node: a registered constructor, known to Erlang as {Module, Function, Args}.

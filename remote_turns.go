@@ -31,7 +31,6 @@ type Turns struct {
 	// remote is what the table of links said of peer when it was nodes.
 	remote *remoteNode
 	nodes  *map[Atom]*remoteNode
-	seated *remoteNode // has been told of the seat
 
 	gathered gathered
 
@@ -77,24 +76,19 @@ func (t *Turns) Deliver(peer Peer, s *Signal) {
 func (t *Turns) findLink(peer Peer) {
 	if m := t.p.n.remotes.nodes.Load(); m != t.nodes || peer != t.peer { // links have come or gone
 		t.peer, t.nodes, t.remote = peer, m, t.p.n.remotes.of(peer)
-		t.offerSeat(t.remote)
 	}
 }
 
 // Complete is Port's, but whom the last message makes ready waits for Run.
 func (t *Turns) Complete(rt ReplyType, value any, err error) {
 	t.handOver(t.coro())
-	t.offerSeat(rt.l)
 	t.p.complete(rt, value, err, t.coro())
 }
 
-// offerSeat lets those who wait for what the link brings do so at its reader.
-func (t *Turns) offerSeat(l *remoteNode) {
-	if l != nil && l != t.seated {
-		t.seated = l
-		l.seat.Store(t.g.Seat())
-	}
-}
+// DeliverCasts delivers none of the casts and returns 0, so the transport decodes them and calls Deliver for each.
+//
+// Deprecated: Call Deliver.
+func (t *Turns) DeliverCasts(peer Peer, s *Signal, fields [][]byte) int { return 0 }
 
 // Run runs the turn of the process that was made ready, if there is a processor for it, and perhaps of those that it wakes
 // in turn; else it leaves that to a worker. Functions run one after another; what they and their ends have to say to the peer
@@ -104,7 +98,6 @@ func (t *Turns) Run() bool {
 		return false
 	}
 	if len(t.functions) == 0 { // all were put there by this goroutine, and nobody took any since
-		t.g.GiveWay()
 		return true
 	}
 	t.g.Begin()
@@ -121,11 +114,7 @@ func (t *Turns) Run() bool {
 	pprof.SetGoroutineLabels(context.Background())
 	returned = true
 	t.flush() // in any case: a function that ended late has left it to us
-	if !t.g.End() {
-		return false
-	}
-	t.g.GiveWay()
-	return true
+	return t.g.End()
 }
 
 // add puts a process in line for Run.

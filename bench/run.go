@@ -27,6 +27,13 @@ func (w *world) run(ctx context.Context, t *test, c contender) (map[string]float
 	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	env := append(slices.Clone(w.env), envN+"="+strconv.Itoa(t.size(w.quick)), "BENCH_COOKIE="+w.cookie)
+	if t.tls {
+		options, err := writeTLSOptions(w.home)
+		if err != nil {
+			return nil, nil, err
+		}
+		env = append(env, envTLS+"="+options, "ERL_FLAGS=-proto_dist inet_tls -ssl_dist_optfile "+options)
+	}
 	if t.paired || t.named {
 		port, err := freePort()
 		if err != nil {

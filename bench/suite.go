@@ -6,8 +6,8 @@ import "slices"
 
 // suite is every test, in the order of the table.
 func suite() []*test {
-	return slices.Concat(idleTests(), pingPongTests(), fanInTests(), pairsTests(), ringTests(), callTests(), failureTests(),
-		skynetTests(), sliceTests(), blockingTests(), cpuTests(), remotePingPongTests(), remoteOneWayTests(),
+	return slices.Concat(orderTests(), idleTests(), pingPongTests(), fanInTests(), pairsTests(), ringTests(), callTests(),
+		failureTests(), skynetTests(), sliceTests(), blockingTests(), cpuTests(), remotePingPongTests(), remoteOneWayTests(),
 		remoteCallTests(), remoteBulkTests(), remoteKillTests(), restartTests(), etsTests(), dbTests())
 }
 

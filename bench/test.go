@@ -70,6 +70,7 @@ type test struct {
 
 	paired  bool     // two operating system processes
 	named   bool     // the client starts nodes with names, of its own
+	tls     bool     // the two are connected by TLS
 	kill    bool     // the server is killed when the client says so
 	erlArgs []string // for the Erlang emulator
 	fixed   bool     // n is not cut by -quick

@@ -59,6 +59,9 @@ func (r *receiver) term() (any, error) {
 func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	a, err := d.Atom()
+	if err == nil && a == carriedAtom && b.Carried == "" && d.Peek() == etf.KindBinary {
+		return r.carried(s)
+	}
 	if err != nil || a != genCall && a != loadCall && a != stampedCall && a != systemAtom || d.Peek() != etf.KindTuple {
 		return false, false, err
 	}
@@ -94,6 +97,25 @@ func (r *receiver) genCall(s *banyan.Signal) (handled, deliver bool, err error) 
 	}
 	deliver, err = r.request(s, true)
 	return true, deliver, err
+}
+
+// carried reads the values of a message, and the call or cast after them.
+func (r *receiver) carried(s *banyan.Signal) (handled, deliver bool, err error) {
+	d := &r.dec
+	values, err := d.Bytes()
+	if err != nil || len(values) == 0 || d.Peek() != etf.KindTuple {
+		return false, false, err
+	}
+	s.Body.Carried = string(values)
+	switch n, err := d.TupleHeader(); {
+	case err != nil || d.Peek() != etf.KindAtom:
+		return false, false, err
+	case n == 3:
+		return r.genCall(s)
+	case n == 2:
+		return r.genCast(s)
+	}
+	return false, false, nil
 }
 
 // genCast reads {'$gen_cast', Request} from the atom on.
@@ -150,7 +172,7 @@ func (r *receiver) answer(s *banyan.Signal, v any, err error) {
 // messageType looks at the beginning of a request: an atom, a tuple that begins with one, or a map with '__struct__'.
 func (r *receiver) messageType(s *banyan.Signal, isCall bool) (*banyan.MessageType, error) {
 	d := &r.dec
-	start, kind := d.Pos(), d.Peek()
+	kind := d.Peek()
 	if kind != etf.KindAtom && kind != etf.KindTuple && kind != etf.KindMap {
 		return nil, nil
 	}
@@ -178,11 +200,7 @@ func (r *receiver) messageType(s *banyan.Signal, isCall bool) (*banyan.MessageTy
 	if err != nil {
 		return nil, err
 	}
-	found := r.types.lookup(target, isCall, tag, arity)
-	if found != nil && !isCall {
-		r.tagged = tagged{start, d.Pos()}
-	}
-	return found, nil
+	return r.types.lookup(target, isCall, tag, arity), nil
 }
 
 // lastType is the type of the last message, and for what it was found. One message is much like the next; and what a server

@@ -17,10 +17,6 @@ type encoder struct {
 	enc   etf.Encoder
 	table etf.AtomTable
 	buf   []byte
-	again again
-
-	mayBorrow bool // the message may leave a gap
-	gap       gap  // that it has left
 }
 
 // keepEncoded is the largest buffer that goes back to a pool.
@@ -36,11 +32,7 @@ type encoderPool struct {
 }
 
 func newEncoderPool() *encoderPool {
-	return &encoderPool{pool: sync.Pool{New: func() any {
-		e := new(encoder)
-		e.enc.Gap = e.leaveGap
-		return e
-	}}}
+	return &encoderPool{pool: sync.Pool{New: func() any { return new(encoder) }}}
 }
 
 func (p *encoderPool) get() *encoder {
@@ -58,7 +50,6 @@ func (p *encoderPool) put(e *encoder) {
 		p.recycle(e.buf)
 		e.buf = nil
 	}
-	e.mayBorrow, e.gap = false, gap{}
 	e.enc.Reset(e.buf[:0], nil)
 	p.pool.Put(e)
 }
@@ -105,22 +96,11 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 	if plain {
 		e.enc.Version()
 	}
-	payload := control.Body
-	if !plain && forms == allForms && e.again.fits(s) {
-		e.enc.Reset(append(e.buf[:0], e.again.term...), table)
-		for _, a := range e.again.atoms {
-			table.Index(a)
-		}
-		ctl = len(e.again.term)
-	} else {
-		if payload, err = control.Encode(&e.enc, nobody, s, forms); err != nil {
-			return 0, err
-		}
-		ctl = len(e.enc.Bytes())
-		if !plain && forms == allForms {
-			e.again.note(s, e.enc.Bytes(), table.Atoms())
-		}
+	payload, err := control.Encode(&e.enc, nobody, s, forms)
+	if err != nil {
+		return 0, err
 	}
+	ctl = len(e.enc.Bytes())
 	if plain && payload != control.NoPayload && payload != control.Within {
 		e.enc.Version()
 	}
@@ -147,6 +127,11 @@ func (e *encoder) signal(nobody banyan.PID, s *banyan.Signal, plain, ours bool, 
 // body writes the message of a send as its kind wants it.
 func (e *encoder) body(s *banyan.Signal) error {
 	b, enc := &s.Body, &e.enc
+	if b.Carried != "" {
+		enc.Tuple(3)
+		enc.Atom(carriedAtom)
+		enc.String(b.Carried)
+	}
 	switch b.Kind {
 	case banyan.BodyTerm:
 	case banyan.BodyCall, banyan.BodySystem:
@@ -243,6 +228,8 @@ const (
 
 	// loadCall is genCall between Banyan nodes, where the reply is to tell the load.
 	loadCall banyan.Atom = "$banyan_call"
+	// carriedAtom begins {Atom, Values, Message} between Banyan nodes, where Message is a call or a cast.
+	carriedAtom banyan.Atom = "$banyan_carried"
 	// stampedCall is genCall between Banyan nodes, with {Stamp, From, Tag} in place of {From, Tag}.
 	stampedCall banyan.Atom = "$banyan_stamped"
 )

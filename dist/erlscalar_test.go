@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -70,9 +69,6 @@ func TestErlangScalarCasts(t *testing.T) {
 	banyan.RegisterCast[scalarKinds]("scalar_kinds")
 	banyan.RegisterCast[scalarBools]("scalar_bools")
 	banyan.RegisterCall[scalarSinkPID]("scalar_sink_pid")
-	if scalar.Of(reflect.TypeFor[scalarKinds]()) == nil {
-		t.Fatal("the record is not scalar")
-	}
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

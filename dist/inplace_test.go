@@ -81,3 +81,10 @@ func TestSilenceAfterASlowMessage(t *testing.T) {
 		t.Errorf("%v, after a silence of %d ns", err, silence)
 	}
 }
+
+// heldLink is a link that never writes.
+func heldLink() *link {
+	tr := New(Config{})
+	tr.cfg = tr.cfg.withDefaults()
+	return tr.newLink(holdConn{}, peerOf(rawSide("b@h", "")))
+}

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/goid"
 )
 
 // gatedConn writes only while its gate is open.
@@ -35,9 +34,6 @@ type stalledLink struct {
 }
 
 func stalled(t *testing.T, f func(l *stalledLink)) {
-	if !goid.Supported {
-		t.Skip("goroutines have lanes only where they can be told apart")
-	}
 	synctest.Test(t, func(t *testing.T) {
 		m, gate := newMemory(), make(chan struct{}, 1)
 		gate <- struct{}{}

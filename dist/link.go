@@ -35,11 +35,10 @@ type link struct {
 
 	halfClosed atomic.Bool // set by shutdown, which keeps writing for good
 
-	wake     chan struct{} // one token, for a writer that sleeps
-	direct   *direct       // nil: only the writer writes
-	spare    []byte        // for direct; owned by who has writing
-	borrower batch         // of writeBorrowed; likewise
-	rings    rings
+	wake   chan struct{} // one token, for a writer that sleeps
+	direct *direct       // nil: only the writer writes
+	spare  []byte        // for direct; owned by who has writing
+	rings  rings
 
 	lastRead, lastWrite atomic.Int64 // nanoseconds since born; written by reader and writer. See silence.go
 	atWork              atomic.Int64 // when somebody last found the reader at work
@@ -60,10 +59,6 @@ type link struct {
 
 	mu      sync.Mutex
 	q       queue         // guarded by mu
-	borrows skipper       // guarded by mu; of writeBorrowed
-	fast    bool          // guarded by mu; see piecesPerFastWrite
-	cork    cork          // guarded by mu
-	heads   castHeads     // guarded by mu
 	asleep  bool          // guarded by mu; the writer waits for wake
 	wroteAt int64         // guarded by mu; when the last write began, as lastWrite
 	alone   bool          // guarded by mu; a sender wrote last, and no message has come on its heels

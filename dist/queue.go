@@ -239,7 +239,6 @@ func (q *queue) reserve(n int) {
 // whole is not nil with the last piece of a message: what may be recycled once it is written.
 type piece struct {
 	head, data, whole []byte
-	of                *stream
 }
 
 // nextPiece takes a piece of the stream whose turn it is. ok is false if there is none, or if messages had to be framed
@@ -254,7 +253,6 @@ func (q *queue) nextPiece(buf []byte) (p piece, ok bool) {
 			continue
 		}
 		p = q.cutPiece(it, buf)
-		p.of = s
 		q.bulk -= len(p.data)
 		if it.left == 0 {
 			p.whole = it.data

@@ -177,14 +177,6 @@ func (rd *reader) frames(b []byte) (used int, err error) {
 		if n > len(b)-used-4 {
 			break
 		}
-		if rd.alike.together {
-			if n := rd.castsAlike(b[used:]); n > 0 {
-				if used += n; rd.l.drops(0) {
-					return used, net.ErrClosed
-				}
-				continue
-			}
-		}
 		used += 4 + n
 		rd.beforeFrame(used)
 		if err := rd.afterFrame(rd.frame(b[used-n : used])); err != nil {

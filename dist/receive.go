@@ -25,10 +25,7 @@ type receiver struct {
 	atoms  []etf.Atom
 	dec    etf.Decoder
 	msg    control.Message
-	again  control.Again
 	types  lastType
-	tagged tagged
-	alike  alike
 
 	untyped any // where one is read into; empty between
 
@@ -40,8 +37,7 @@ type receiver struct {
 
 	complained int64 // when an unreadable message was logged, on the link's clock; 0: never
 
-	stream streamMeter // of messages in fragments
-	paused bool        // turns are to run before the next frame is handled; see assembled
+	paused bool // turns are to run before the next frame is handled; see assembled
 }
 
 // maxUnfinished is how many messages of one peer may be in pieces at a time.
@@ -60,9 +56,6 @@ func newReceiver(l *link) *receiver {
 
 // frame handles one frame.
 func (r *receiver) frame(body []byte) error {
-	if r.castAlike(body) {
-		return nil
-	}
 	if len(body) > 0 && body[0] == frame.InRing {
 		return r.fromRing(body)
 	}
@@ -83,7 +76,10 @@ func (r *receiver) frame(body []byte) error {
 	case frame.Plain:
 		return r.message(nil, rest)
 	case frame.Whole:
-		return r.whole(body, rest)
+		if rest, err = r.header(rest); err != nil {
+			return err
+		}
+		return r.message(r.atoms, rest)
 	case frame.First:
 		if rest, err = r.header(rest); err != nil {
 			return err
@@ -96,7 +92,7 @@ func (r *receiver) frame(body []byte) error {
 	return r.assembled(whole)
 }
 
-// header reads the header of a first fragment into atoms, and gives what is behind it.
+// header reads the header of a message into atoms, and gives what is behind it.
 func (r *receiver) header(b []byte) (rest []byte, err error) {
 	var n int
 	if r.atoms, n, err = r.in.ParseHeader(b, r.atoms); err != nil {
@@ -119,9 +115,6 @@ func (r *receiver) fragments() bool { return !r.l.plain && r.l.flags.Has(handsha
 // assembled handles a message that came in pieces. Its buffer is given away to the binary that most of it is, if there is one:
 // whoever sends large messages is spared a copy of each. One that is much too large for the message is not.
 func (r *receiver) assembled(m *frame.Message) error {
-	if r.stream.add(r.l.now(), len(m.Data)) {
-		heapBallast.double()
-	}
 	// With a ring, one read brings several large messages. The reader runs the handler of a quick cast before it takes
 	// the next. A worker's thread may have to wait for a processor, and tens of megabytes would fill the mailbox.
 	r.paused = r.l.rings.in.Load() != nil
@@ -144,7 +137,7 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	if err := r.version(); err != nil {
 		return err
 	}
-	if err := r.again.Decode(d, r.ends, atoms, m); err != nil {
+	if err := control.Decode(d, r.ends, m); err != nil {
 		return err
 	}
 	s := &m.Signal

@@ -120,7 +120,7 @@ func (n *neighbour) whyNot() string { return n.link.t.Links()[0].WhyNotShared }
 
 func (n *neighbour) ringCount() int { return int(n.link.t.rings.n.Load()) }
 
-// Both nodes send messages of all sizes from several senders, borrowed and copied, while the rings come to be.
+// Both nodes send messages of all sizes from several senders while the rings come to be.
 func TestRingKeepsBytesAndOrder(t *testing.T) {
 	a, b := neighbours(t, nil, nil)
 	const senders, each = 3, 24
@@ -168,7 +168,7 @@ func TestRingCarriesTheBytes(t *testing.T) {
 	for size, inRing := range map[int]bool{minInRing - 1: false, frame.PieceSize: true, shm.SlotSize + 1: false} {
 		var b batch
 		p := piece{head: frame.AppendPieceHead(make([]byte, 4), false, 1, 1), data: make([]byte, size)}
-		b.addPiece(out, p, p.data)
+		b.addPiece(out, p)
 		if n := len(bytes.Join(b.buffers, nil)); (n < size) != inRing || (b.ringBytes == size) != inRing {
 			t.Errorf("of %d bytes, %d go over the connection and %d into the ring", size, n, b.ringBytes)
 		}
@@ -293,17 +293,17 @@ func TestOthersAreNotAskedForARing(t *testing.T) {
 // A batch waits until its pieces fit into the window. It must not if the peer has not been told of all in the ring.
 func TestBatchWaitsForTheRing(t *testing.T) {
 	rd, out, _ := ringReader(t)
-	l, never := rd.l, time.Now().Add(time.Hour)
+	l := rd.l
 	l.rings.out.Store(out)
 	for range narrowPace.window {
 		out.Put(nil)
 	}
 	b := batch{rest: []byte{0}, pieces: []piece{{data: make([]byte, frame.PieceSize)}}}
-	l.ringFor(&b, narrowPace.window, never)
+	l.ringFor(&b, narrowPace.window)
 
 	b.rest = nil
 	start := time.Now()
-	if l.ringFor(&b, narrowPace.window, start.Add(time.Millisecond)); time.Since(start) < time.Millisecond {
+	if l.ringFor(&b, narrowPace.window); time.Since(start) < ringPatience {
 		t.Error("it has not waited for its deadline")
 	}
 	var reader sync.WaitGroup
@@ -313,7 +313,7 @@ func TestBatchWaitsForTheRing(t *testing.T) {
 			l.rings.in.Load().Release()
 		}
 	})
-	l.ringFor(&b, narrowPace.window, never)
+	l.ringFor(&b, narrowPace.window)
 }
 
 // The link's own reader stands still. The writer alone finds out that the peer of its full ring has gone.

@@ -24,28 +24,28 @@ type pace struct {
 }
 
 var (
-	widePace = pace{8, shm.Slots}
+	widePace = pace{maxPiecesPerWrite, shm.Slots}
 	// narrowPace is for messages over keepEncoded. The peer puts them into new memory, which is many times slower.
 	narrowPace = pace{piecesPerWrite, 12}
 )
 
-// nextPace gives the pace of the next write. pieces is for a link without a ring. Call with mu held.
-func (l *link) nextPace(pieces int) pace {
+// nextPace gives the pace of the next write. Call with mu held.
+func (l *link) nextPace() pace {
 	switch {
 	case len(l.q.turn) == 0 || l.rings.out.Load() == nil:
-		return pace{pieces, shm.Slots}
+		return pace{piecesPerWrite, shm.Slots}
 	case len(l.q.turn[0].items[0].data) > keepEncoded:
 		return narrowPace
 	}
 	return widePace
 }
 
-// ringFor gives the ring for the pieces of b; nil if the link has none. It waits until they fit, or for the deadline;
-// the zero time stands for ringPatience. What does not fit then goes over the connection. It is for who has writing,
+// ringFor gives the ring for the pieces of b; nil if the link has none. It waits until they fit, or for
+// ringPatience. What does not fit then goes over the connection. It is for who has writing,
 // without mu.
 //
 // The small messages of b wait too, and lose no time by it: the peer would first have to take what is in the ring.
-func (l *link) ringFor(b *batch, window int, deadline time.Time) *shm.Writer {
+func (l *link) ringFor(b *batch, window int) *shm.Writer {
 	if len(b.pieces) == 0 {
 		return nil
 	}
@@ -59,19 +59,15 @@ func (l *link) ringFor(b *batch, window int, deadline time.Time) *shm.Writer {
 	if out == nil {
 		l.wantRing(bytes)
 	} else if len(b.rest) == 0 { // else the peer may not know of all that is in the ring
-		if deadline.IsZero() {
-			deadline = time.Now().Add(ringPatience)
-		}
-		out.Wait(window-slots, min(window-slots, window/2), deadline)
+		out.Wait(window-slots, min(window-slots, window/2), time.Now().Add(ringPatience))
 	}
 	return out
 }
 
-// addPiece lists a fragment for the write. Its bytes are the parts; they go into the ring if that takes them.
-func (b *batch) addPiece(ring *shm.Writer, p piece, parts ...[]byte) {
-	if ring == nil || len(p.data) < minInRing || !ring.Put(parts...) {
-		b.add(p.head)
-		b.add(parts...)
+// addPiece lists a fragment for the write. Its bytes go into the ring if that takes them.
+func (b *batch) addPiece(ring *shm.Writer, p piece) {
+	if ring == nil || len(p.data) < minInRing || !ring.Put(p.data) {
+		b.add(p.head, p.data)
 		return
 	}
 	at := len(b.inRing)

@@ -12,7 +12,7 @@ import (
 )
 
 // Send encodes s and puts it into the link's buffer; if the link lies idle it puts it onto the socket too. It never blocks
-// for longer than a copy, or a write that does not wait; with s.MayWait for borrowTime at most.
+// for longer than a copy, or a write that does not wait.
 //
 // Terms are encoded outside of the lock, against a table of the message's own; under it the header is made from that
 // table, so that headers leave in the order in which they changed the cache.
@@ -37,12 +37,11 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	e := l.t.encode.get()
 	defer l.t.encode.put(e)
-	e.mayBorrow = s.MayWait && s.Body.Typed && l.direct != nil
 	ctl, err := e.signal(l.t.nobody, s, l.plain, friend, l.forms)
 	if err == nil && friend && s.From.ID == outsider && len(e.enc.Bytes()) > frame.PieceSize {
 		l.bulkAt.Store(max(l.now(), 1))
 		if ownLane(s) { // the first for long: it says of whom it is
-			e.buf, e.gap = e.enc.Bytes(), gap{}
+			e.buf = e.enc.Bytes()
 			ctl, err = e.signal(l.t.nobody, s, l.plain, friend, l.forms)
 		}
 	}
@@ -58,18 +57,6 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		it.by = goroutineLane()
 	}
 	l.mu.Lock()
-	catchUp := false
-	if e.gap.bytes != nil {
-		due := l.q.cut && l.reason == nil && l.borrows.due()
-		if due && l.idle() {
-			l.writeBorrowed(lane(s), it, e)
-			return nil
-		}
-		catchUp = due
-		l.mu.Unlock()
-		e.gap.fill(data, 0)
-		l.mu.Lock()
-	}
 	if l.reason != nil {
 		l.mu.Unlock()
 		return banyan.ErrNoConnection
@@ -99,9 +86,6 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	if !s.Soon || len(l.q.small) > maxNow { // else Flush follows
 		l.startWrite()
-	}
-	if catchUp {
-		l.awaitWriter()
 	}
 	l.mu.Unlock()
 	l.t.stats.sent.Add(1)
@@ -163,6 +147,9 @@ func (l *link) lies() bool {
 	l.alone = true
 	return true
 }
+
+// idle reports whether no write is in progress and only small messages wait. Call with mu held.
+func (l *link) idle() bool { return !l.writing && l.q.smallOnly() }
 
 // muchSmall is how much may wait for a writer that does not come.
 const muchSmall = 64 << 10

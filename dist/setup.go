@@ -121,7 +121,6 @@ func (t *Transport) up(ctx context.Context, l, old *link) error {
 			return ctx.Err()
 		}
 	}
-	heapBallast.hold() // until down
 	t.mu.Lock()
 	t.announced = l
 	t.mu.Unlock()
@@ -152,7 +151,6 @@ func (t *Transport) down(l *link, reason error) {
 	t.relays.lost(l)
 	t.port.Down(l, reason)
 	t.stats.links.Add(^uint64(0))
-	heapBallast.release()
 	t.mu.Lock()
 	if n := t.nodes[l.peer]; n != nil && n.link == l {
 		n.link = nil

@@ -243,7 +243,7 @@ const apart = time.Minute
 
 // ownLane gives the sender of s a lane of its own, if it is a goroutine that is no process.
 func ownLane(s *banyan.Signal) bool {
-	if !goid.Supported || !lacksLane(s) {
+	if !lacksLane(s) {
 		return false
 	}
 	s.From.Serial = goroutineLane()

@@ -2,18 +2,14 @@
 
 package dist
 
-import (
-	"net"
-	"time"
-)
+import "net"
 
 // piecesPerWrite is how many fragments go into one write. What is being written is before every small message that
 // comes meanwhile, so it must be little; a write must not be tiny either.
 const piecesPerWrite = 4
 
-// piecesPerFastWrite takes its place for a borrowed message, if the link has taken the one before within borrowTime. A
-// mebibyte and its head go in two writes.
-const piecesPerFastWrite = 9
+// maxPiecesPerWrite is how many fragments go into one write if their bytes go through a ring.
+const maxPiecesPerWrite = 8
 
 // keepBuffer is the largest outgoing buffer, of two, that a link keeps when it has nothing to write.
 const keepBuffer = 256 << 10
@@ -26,9 +22,9 @@ type batch struct {
 	inRing    []byte // the frames of pieces that are in the ring
 	ringBytes int    // the size of these pieces
 
-	heads     [piecesPerFastWrite][]byte // buffers of the pieces' heads
-	buffers   net.Buffers                // all of that, for the connection
-	unwritten net.Buffers                // the end of buffers
+	heads     [maxPiecesPerWrite][]byte // buffers of the pieces' heads
+	buffers   net.Buffers               // all of that, for the connection
+	unwritten net.Buffers               // the end of buffers
 }
 
 // fill takes from the queue what is to be written next, but for its rest.
@@ -104,14 +100,14 @@ func (l *link) write() {
 		}
 		b.rest, whole = l.q.rest, l.q.whole
 		l.q.rest, l.q.whole = nil, nil
-		pace := l.nextPace(piecesPerWrite)
+		pace := l.nextPace()
 		b.fill(&l.q, pace.pieces)
 		mine = true
 		l.beginWrite()
 		b.add(b.rest, b.small)
-		ring := l.ringFor(&b, pace.window, time.Time{})
+		ring := l.ringFor(&b, pace.window)
 		for _, p := range b.pieces {
-			b.addPiece(ring, p, p.data)
+			b.addPiece(ring, p)
 		}
 		if err := l.put(&b); err != nil {
 			l.fail(err)

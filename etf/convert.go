@@ -61,3 +61,19 @@ func readOwn(data []byte, env any, read func(*Decoder) error) error {
 	}
 	return err
 }
+
+// genericTerm returns what a decoder that knows no Go types would read of v.
+func genericTerm(v any) (t any, err error) { //lint:any terms
+	err = copyInto(v, nil, func(d *Decoder) error {
+		t, err = d.Term()
+		return err
+	})
+	return t, err
+}
+
+func structName(t any) string { //lint:any a term
+	m, _ := t.(Map)
+	v, _ := m.Get(Atom("__struct__"))
+	name, _ := v.(Atom)
+	return string(name)
+}

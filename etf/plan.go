@@ -9,7 +9,6 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/readmostly"
-	"github.com/banyan-go/banyan/internal/scalar"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -32,11 +31,6 @@ type plan struct {
 	unnamed bool
 	// generation is the typereg.Generation in which the plan was compiled.
 	generation uint64
-
-	// scalar says that typ travels as its kind does, and may be a field of a scalar record.
-	scalar bool
-	// layout is that of a scalar record, nil for other types.
-	layout *scalar.Layout
 
 	// smallInt returns the value at p if it is an integer that fits a byte: lists of such are written as STRING.
 	// nil unless typ is an integer kind.
@@ -78,6 +72,7 @@ func init() {
 		_, err := planFor(t)
 		return err
 	})
+	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Generic: genericTerm, StructName: structName})
 }
 
 // planFor returns the plan of t, compiling it if need be.
@@ -161,7 +156,6 @@ func (c *compiler) fill(p *plan, as, path string) error {
 			return err
 		}
 	}
-	p.scalar = isScalar(t)
 	return c.byKind(p, path)
 }
 

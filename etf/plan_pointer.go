@@ -65,7 +65,7 @@ func (c *compiler) hooks(p *plan, path string) (bool, error) {
 			p.enc = func(*Encoder, unsafe.Pointer) error { e := failed; e.Path = ""; return &e }
 			p.dec = func(*Decoder, unsafe.Pointer) error { e := failed; e.Path = ""; return &e }
 		}
-		p.smallInt, p.layout = nil, nil
+		p.smallInt = nil
 	}
 	if marshals {
 		p.enc = func(e *Encoder, p unsafe.Pointer) error {

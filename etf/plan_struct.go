@@ -46,7 +46,6 @@ func (c *compiler) structAs(p *plan, path string, form typereg.Form, name string
 		s := &tuplePlan{name: Atom(name), fields: fields}
 		if form == typereg.Record {
 			s.tags = 1
-			p.layout = s.layout()
 		}
 		p.enc, p.dec = s.enc, s.dec
 	case typereg.Keyword:

@@ -12,14 +12,17 @@ import (
 // bagTable is what both kinds of bags have.
 type bagTable[K comparable, V any] struct {
 	BagReader[K, V]
-	write pass
+	write   pass
+	loading bool // see Table
 }
 
 // ReadOnly gives a handle that can only read.
 func (t bagTable[K, V]) ReadOnly() BagReader[K, V] { return t.BagReader }
 
 // rows is the bag as a table with one row per key.
-func (t bagTable[K, V]) rows() Table[K, objects[V]] { return Table[K, objects[V]]{t.r, t.write} }
+func (t bagTable[K, V]) rows() Table[K, objects[V]] {
+	return Table[K, objects[V]]{t.r, t.write, t.loading}
+}
 
 // change replaces the values of a key at one moment; f reports whether it changed anything.
 func (t bagTable[K, V]) change(op string, k K, f func(o objects[V]) (objects[V], bool)) error {

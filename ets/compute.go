@@ -105,7 +105,7 @@ func count[K comparable, V Number](t Table[K, V], k K, f func(V) V) (v V, err er
 		return v, t.void("add")
 	}
 	c := t.core
-	if c.capacity > 0 || c.check != nil || c.foreign || c.timed.Load() || c.ttl > 0 {
+	if c.capacity > 0 || c.check != nil || c.foreign || c.timed.Load() || c.ttl > 0 || k != k {
 		ttl := c.ttl
 		if ttl == 0 {
 			ttl = sameExpiry

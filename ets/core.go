@@ -126,6 +126,14 @@ func (c *core[K, V]) ownCounted(b *block[K, V]) {
 	}
 }
 
+// unordered reports whether the block of k is a hash table.
+func (c *core[K, V]) unordered(k K) bool {
+	b, _ := c.lock(k)
+	defer b.mu.Unlock()
+	_, is := b.rows.(*hashed[K, V])
+	return is
+}
+
 // put stores a row, with b locked. ErrFull if there is no room for a new one. held says that the write has the room of one
 // row for sure, because it gave one up or reserved it; put gives what is left of that.
 func (c *core[K, V]) put(b *block[K, V], k K, v V, ttl time.Duration, held bool) (left bool, err error) {

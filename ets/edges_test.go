@@ -5,6 +5,7 @@ package ets
 import (
 	"errors"
 	"math"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,7 +27,7 @@ func TestCounterLimitAtTheEndOfItsType(t *testing.T) {
 
 // A table without order cannot find the key NaN, so it could neither evict nor sweep that row.
 func TestRowThatCouldNeverLeaveIsRefused(t *testing.T) {
-	for _, opts := range [][]Option{{Cap(1), Evict()}, {TTL(time.Hour)}} {
+	for _, opts := range [][]Option{nil, {Cap(1), Evict()}, {TTL(time.Hour)}} {
 		s := newSet[float64, int](t, opts...)
 		if err := s.Insert(math.NaN(), 1); !errors.Is(err, banyan.ErrBadArgument) {
 			t.Error("NaN:", err)
@@ -79,5 +80,17 @@ func BenchmarkOwnerEnds(b *testing.B) {
 		if err := <-made; err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+// Earlier releases stored such rows, so their files may have them.
+func TestFileWithNaNKeyLoads(t *testing.T) {
+	old, path := newSet[float64, int](t).Table, filepath.Join(t.TempDir(), "table")
+	old.loading = true
+	if err := errors.Join(old.Insert(math.NaN(), 1), old.Insert(2, 2), old.Save(path)); err != nil {
+		t.Fatal(err)
+	}
+	if n, err := newSet[float64, int](t).Load(path); n != 2 || err != nil {
+		t.Errorf("loaded %d rows: %v", n, err)
 	}
 }

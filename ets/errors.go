@@ -32,5 +32,5 @@ func opError(op string, table banyan.Atom, err error) error {
 	return &banyan.OpError{Op: "ets " + op, To: string(table), Err: err}
 }
 
-// errNaNKey refuses a row that could never expire or be evicted: a table without order cannot find it again.
-var errNaNKey = fmt.Errorf("ets: %w: the key is NaN, so its row could never leave the table", banyan.ErrBadArgument)
+// errNaNKey refuses a row that a table without order could never find again.
+var errNaNKey = fmt.Errorf("ets: %w: the key is NaN, so its row could never be found or deleted", banyan.ErrBadArgument)

@@ -59,6 +59,7 @@ func (t Table[K, V]) Load(path string) (n int, err error) {
 	if !t.write.ok() {
 		return 0, t.void("load")
 	}
+	t.loading = true
 	n, err = load(path, t.info, t.Insert)
 	return n, fileError("load", t.info, err)
 }
@@ -74,13 +75,17 @@ func (r BagReader[K, V]) Save(path string) error {
 
 // Load inserts the values of a file that Save wrote, see Table.Load.
 func (t *Bag[K, V]) Load(path string) (n int, err error) {
-	n, err = load(path, t.r.info, func(k K, v V) error { _, err := t.Insert(k, v); return err })
+	loader := *t
+	loader.loading = true
+	n, err = load(path, t.r.info, func(k K, v V) error { _, err := loader.Insert(k, v); return err })
 	return n, fileError("load", t.r.info, err)
 }
 
 // Load inserts the values of a file that Save wrote, see Table.Load.
 func (t *DuplicateBag[K, V]) Load(path string) (n int, err error) {
-	n, err = load(path, t.r.info, t.Insert)
+	loader := *t
+	loader.loading = true
+	n, err = load(path, t.r.info, loader.Insert)
 	return n, fileError("load", t.r.info, err)
 }
 

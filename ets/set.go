@@ -62,7 +62,7 @@ func readerOf[K comparable, V any](c *core[K, V], i *info) Reader[K, V] {
 }
 
 func tableOfCore[K comparable, V any](c *core[K, V], i *info) Table[K, V] {
-	return Table[K, V]{readerOf(c, i), i.writePass()}
+	return Table[K, V]{readerOf(c, i), i.writePass(), false}
 }
 
 func setOf[K comparable, V any](c *core[K, V], i *info) *Set[K, V] {

@@ -10,6 +10,8 @@ import (
 type Table[K comparable, V any] struct {
 	Reader[K, V]
 	write pass
+	// loading lets NaN keys in, which files of earlier releases may have.
+	loading bool
 }
 
 // ReadOnly gives a handle that can only read.
@@ -18,8 +20,7 @@ func (t Table[K, V]) ReadOnly() Reader[K, V] { return t.Reader }
 func (t Table[K, V]) void(op string) error { return opError(op, t.info.name, ErrNoTable) }
 
 // Insert stores a row in place of the one with the same key, if any. ErrFull, ErrNoTable, or an error that names what in the
-// value cannot be copied. banyan.ErrBadArgument: the key is NaN, in a table without order, and the row may expire or be
-// evicted.
+// value cannot be copied. banyan.ErrBadArgument: the key is NaN, in a table without order.
 func (t Table[K, V]) Insert(k K, v V) error {
 	return t.insert(k, v, t.core.ttl)
 }
@@ -40,7 +41,7 @@ func (t Table[K, V]) insert(k K, v V, ttl time.Duration) (err error) {
 			return opError("insert", t.info.name, err)
 		}
 	}
-	if c.capacity > 0 || c.check != nil || ttl > 0 || c.foreign || c.timed.Load() {
+	if c.capacity > 0 || c.check != nil || ttl > 0 || c.foreign || c.timed.Load() || k != k {
 		return t.storing("insert", k, func(b *block[K, V], held bool) (bool, error) { return c.put(b, k, v, ttl, held) })
 	}
 	b, hash := c.lock(k)
@@ -57,6 +58,9 @@ func (t Table[K, V]) insert(k K, v V, ttl time.Duration) (err error) {
 // room is made and the write runs again; it has the room then.
 func (t Table[K, V]) storing(op string, k K, f func(b *block[K, V], held bool) (left bool, err error)) error {
 	c := t.core
+	if k != k && !t.loading && c.unordered(k) {
+		return opError(op, t.info.name, errNaNKey)
+	}
 	if c.capacity == 0 { // there always is room
 		return t.locked(k, func(b *block[K, V]) error {
 			_, err := f(b, false)

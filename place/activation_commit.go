@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -44,7 +45,8 @@ type commitState struct {
 
 	pending     []output // of the open turn
 	pendingSize int
-	queue       []output // of completed turns, in order
+	afterCommit commitWatcher // of the open turn, or nil; used only by the process's turns
+	queue       []output      // of completed turns, in order
 	queueSize   int
 	releasing   bool // a goroutine sends outputs that it took from queue
 	progress    news // that drain should look again
@@ -295,6 +297,21 @@ func (a *activation) rejectTurn(cause error) {
 	}
 }
 
+func init() {
+	carry.AfterCommit = func(ctx context.Context, f func(error)) {
+		if a, _ := hooks.Sender(ctx).(*activation); a != nil {
+			a.afterCommit = f
+		}
+	}
+}
+
+// commitWatcher waits in the queue like a reply.
+type commitWatcher func(error)
+
+func (w commitWatcher) Send()             { w(nil) }
+func (w commitWatcher) Replace(err error) { w(err) }
+func (w commitWatcher) Fail(reason error) { w(reason) }
+
 type replaced struct {
 	turn.Reply
 	err error
@@ -311,6 +328,10 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 	a.open = false
 	before := a.staged.seq
 	a.commit(next, a.changes, true, a.pending)
+	if a.afterCommit != nil && a.staged.seq != before {
+		a.queue = append(a.queue, output{reply: a.afterCommit, seq: a.staged.seq})
+	}
+	a.afterCommit = nil
 	a.changes, a.itemsSize = store.Changes{}, 0
 	if erases && a.phase < flushing {
 		a.erased = true

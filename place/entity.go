@@ -154,6 +154,9 @@ func (k *Kind[S]) Of(key string) *Entity[S] {
 	return &Entity[S]{kind: k.entityKind, key: key}
 }
 
+// String returns kind/key.
+func (e *Entity[S]) String() string { return e.kind.d.name + "/" + e.key }
+
 // Resolve starts the entity if it sleeps, and finds it for somebody who sends by himself.
 func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	t, err := e.Try(ctx, banyan.Attempt{Cast: true})
@@ -187,7 +190,7 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		}
 		e.at.Store(nil)
 		known.forget(e.key, a.Tried[tries-1])
-	} else if !a.Cast { // nobody tells that a cast found nobody
+	} else {
 		at := e.at.Load()
 		ok := at != nil && at.by == l && !at.gone.Load()
 		if !ok {
@@ -195,7 +198,7 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 				e.at.Store(at)
 			}
 		}
-		if ok && p.reaches(at.pid.Node) {
+		if ok && p.reaches(at.pid.Node) && (!a.Cast || at.takesCast()) {
 			return at.trial.(*trial[S]), nil
 		}
 	}
@@ -247,6 +250,12 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 	}
 	if !there || before.pid != pid || before.cast != now.cast {
 		known.put(now)
+	} else {
+		now = before
+	}
+	if a.Cast {
+		now.leaseCasts()
+		e.at.Store(now)
 	}
 	return now.trial.(*trial[S]), nil
 }

@@ -79,7 +79,7 @@ func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error)
 		}
 		e, _ = l.show(ctx, r, elements)
 		for _, reminder := range r.Reminders {
-			name := strings.Replace(reminder.Name, scheduleMark, ", ", 1)
+			name := strings.Replace(withoutValues(reminder.Name), scheduleMark, ", ", 1)
 			e.Reminders = append(e.Reminders, Scheduled{name, reminder.Message, shortJSON(reminder.Data), micro(reminder.At)})
 		}
 		if !m.Outbox {

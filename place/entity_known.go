@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan"
 )
@@ -26,6 +27,35 @@ type knownEntity struct {
 	pid    banyan.PID
 	cast   bool        // a note was sent there, and nobody tells whether it has come
 	gone   atomic.Bool // it was not found there
+
+	castsUntil atomic.Int64 // Unix nanoseconds; see leaseCasts
+	castsLeft  atomic.Int32
+}
+
+// Nobody tells a sender that its cast found the process gone. The entity's node forwards such casts, but only for
+// formerTime and only maxLate of them. So a process that the shard has named takes casts for a limited time and number.
+const (
+	maxCastLease   = formerTime / 2
+	castsPerLookup = 256
+)
+
+// leaseCasts notes that the shard has just named the process.
+func (e *knownEntity) leaseCasts() {
+	lease := maxCastLease
+	if idle := e.by.kind.d.idle; idle > 0 {
+		lease = min(lease, idle/2)
+	}
+	e.castsLeft.Store(castsPerLookup)
+	e.castsUntil.Store(time.Now().Add(lease).UnixNano())
+}
+
+// takesCast reports whether a cast may go to the process without asking the shard.
+func (e *knownEntity) takesCast() bool {
+	if left := time.Duration(e.castsUntil.Load() - time.Now().UnixNano()); left <= 0 || left > maxCastLease {
+		return false
+	}
+	node, ok := e.by.shardOf(e.key).whereIs()
+	return ok && node == e.pid.Node && e.castsLeft.Add(-1) >= 0
 }
 
 const (

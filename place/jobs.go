@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/guard"
 )
@@ -44,7 +45,10 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 		if err := decodeItem(data, reflect.ValueOf(&arg)); err != nil {
 			return err
 		}
-		return run(ctx, arg)
+		if carry.Users.Load() == 0 {
+			return run(ctx, arg)
+		}
+		return hooks.Intercept(ctx, true, "job", name, arg, func(ctx context.Context) error { return run(ctx, arg) })
 	}
 	if _, err := codec.ValueType(t.arg); err != nil || name == "" || run == nil {
 		panic(fmt.Sprintf("place: Jobs %q needs a name, a function, and an argument that can be saved: %v", name, err))
@@ -64,7 +68,14 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	if a == nil {
 		return fmt.Errorf("place: add job %q: call it from a handler of a placed process", j.d.name)
 	}
-	item, err := newItem(j.d.name, reflect.ValueOf(&arg).Elem(), opts)
+	if carry.Users.Load() == 0 {
+		return j.add(self, a, arg, opts)
+	}
+	return intercept(self, "job", j.d.name, arg, func(ctx context.Context) error { return j.add(ctx, a, arg, opts) })
+}
+
+func (j *Job[T]) add(ctx context.Context, a *activation, arg T, opts []PostOption) error {
+	item, err := newItem(ctx, j.d.name, reflect.ValueOf(&arg).Elem(), opts)
 	return a.enqueueItem("job", item, err)
 }
 
@@ -197,7 +208,7 @@ func (r *jobRunner) attempt(p *parcel) (stuck <-chan *guard.Panic) {
 }
 
 func (r *jobRunner) call(p *parcel, timeout time.Duration) (stuck <-chan *guard.Panic, _ error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(p.c.ctx, jobIDKey{}, p.ID), timeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(carry.Set(p.Carried).Into(p.c.ctx), jobIDKey{}, p.ID), timeout)
 	defer cancel()
 	var err error
 	returned := guard.Go(func() { err = r.t.run(ctx, p.Data) })

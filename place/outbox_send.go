@@ -126,7 +126,7 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		return lastUnreachedRetry
 	}
 	if to != nil {
-		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data},
+		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried},
 			backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -31,6 +32,18 @@ import (
 // Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too
 // many earlier posts and jobs have not been delivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
+	if carry.Users.Load() == 0 {
+		return post(ctx, to, m, opts)
+	}
+	return intercept(ctx, "post", fmt.Sprint(to), m, func(ctx context.Context) error { return post(ctx, to, m, opts) })
+}
+
+// intercept runs the storing of a message inside the interceptor.
+func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error { //lint:any of any type
+	return hooks.Intercept(ctx, false, kind, to, message, store)
+}
+
+func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) error {
 	receiver, item, err := newPost(ctx, to, m, opts)
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
 		return a.enqueueItem("post", item, err)
@@ -47,7 +60,14 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 // PostTx is [Post] as part of a transaction of the node's database: the message is sent if, and only if, tx commits.
 // The context of tx must be one of the node.
 func PostTx[S any, M banyan.Note[S]](tx *db.Tx, to banyan.Dest[S], m M, opts ...PostOption) error {
-	receiver, item, err := newPost(tx.Context(), to, m, opts)
+	if carry.Users.Load() == 0 {
+		return postTx(tx.Context(), tx, to, m, opts)
+	}
+	return intercept(tx.Context(), "post", fmt.Sprint(to), m, func(ctx context.Context) error { return postTx(ctx, tx, to, m, opts) })
+}
+
+func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.Dest[S], m M, opts []PostOption) error {
+	receiver, item, err := newPost(ctx, to, m, opts)
 	if err == nil {
 		err = receiver.p.postIn(tx, receiver, item)
 	}
@@ -65,8 +85,12 @@ func After(d time.Duration) PostOption { return PostOption{time.Now().Add(d)} }
 
 const maxItem = 1 << 20
 
-func newItem(name string, v reflect.Value, opts []PostOption) (store.Item, error) {
-	item := store.Item{ID: rand.Text(), Name: name}
+func newItem(ctx context.Context, name string, v reflect.Value, opts []PostOption) (store.Item, error) {
+	carried, err := carry.From(ctx)
+	item := store.Item{ID: rand.Text(), Name: name, Carried: string(carried)}
+	if err != nil {
+		return item, err
+	}
 	t, err := codec.ValueType(v.Type())
 	if err == nil {
 		item.Data, err = t.Marshal(v)
@@ -130,7 +154,7 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
 		return t, item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
-	item, err = newItem(name, v, opts)
+	item, err = newItem(ctx, name, v, opts)
 	shard := t.space.Address(t.part)
 	item.To, item.Key, item.Fields, item.ToSpace, item.ToSlot = t.d.name, t.key, fields, shard.Space, shard.Slot
 	return t, item, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -22,6 +23,7 @@ type postCall struct {
 	ID, Name   string
 	Fields     int
 	Data       []byte
+	Carried    string `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it.
@@ -57,7 +59,12 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		if err := decodeItem(m.Post.Data, reflect.ValueOf(l.Note)); err != nil {
 			return err
 		}
-		return l.Note.(banyan.Note[S]).Cast(state, self)
+		note := l.Note.(banyan.Note[S])
+		if carry.Users.Load() == 0 {
+			return note.Cast(state, self)
+		}
+		return hooks.Handle(self, "post", reflect.ValueOf(note).Elem().Interface(), carry.Set(m.Post.Carried),
+			func() error { return note.Cast(state, self) })
 	})
 }
 

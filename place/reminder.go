@@ -4,6 +4,7 @@ package place
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -12,12 +13,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // Reminder is a scheduled message as it is saved with the state of its entity.
 type Reminder struct {
-	Name    string // followed by its schedule, if it repeats
+	Name    string // followed by its schedule if it repeats, and by its carried values
 	At      int64  // microseconds of Unix time
 	Message string
 	Data    []byte
@@ -35,8 +37,10 @@ const (
 	// scheduleMark separates the name of a repeating reminder from its schedule. The schedule is part of the name so
 	// that stores and builds that know only the four fields of Reminder keep it.
 	scheduleMark = "\x1frepeat "
-	everyPrefix  = "every "
-	cronPrefix   = "cron "
+	// carriedMark precedes the carried values, at the end of the name.
+	carriedMark = "\x1fcarried "
+	everyPrefix = "every "
+	cronPrefix  = "cron "
 )
 
 // Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
@@ -79,6 +83,23 @@ func RemindCron(self *banyan.Self, name, schedule string, message any) error { /
 }
 
 func remind(self *banyan.Self, name, spec string, when time.Time, message any) error { //lint:any as for Remind
+	if carry.Users.Load() == 0 || message == nil {
+		return setReminder(self, self, name, spec, when, message)
+	}
+	return intercept(self, "reminder", titleOf(self), message, func(ctx context.Context) error {
+		return setReminder(ctx, self, name, spec, when, message)
+	})
+}
+
+// titleOf returns kind/key.
+func titleOf(self *banyan.Self) string {
+	if a := activationOf(self); a != nil {
+		return a.d.name + "/" + a.key
+	}
+	return ""
+}
+
+func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when time.Time, message any) error { //lint:any as for Remind
 	fail := func(err error) error { return fmt.Errorf("place: remind %q: %w", name, err) }
 	if a := activationOf(self); a == nil || a.key == "" || !a.d.saving.gated() {
 		return fail(ErrNoReminders)
@@ -87,8 +108,8 @@ func remind(self *banyan.Self, name, spec string, when time.Time, message any) e
 	if err != nil {
 		return fail(err)
 	}
-	if strings.Contains(name, scheduleMark) {
-		return fail(fmt.Errorf("a name must not contain %q", scheduleMark))
+	if strings.Contains(name, scheduleMark) || strings.Contains(name, carriedMark) {
+		return fail(fmt.Errorf("a name must not contain %q or %q", scheduleMark, carriedMark))
 	}
 	list := withoutReminder(a.reminders, name)
 	if message == nil {
@@ -107,6 +128,11 @@ func remind(self *banyan.Self, name, spec string, when time.Time, message any) e
 	}
 	if spec != "" {
 		name += scheduleMark + spec
+	}
+	if carried, err := carry.From(ctx); err != nil {
+		return fail(err)
+	} else if carried != "" && a.format.db.Upgraded() { // an earlier release would take them for part of the name
+		name += carriedMark + string(carried)
 	}
 	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: storedTime(when), Message: stored, Data: data})
 	return nil
@@ -131,8 +157,13 @@ func storedTime(t time.Time) int64 {
 
 // splitReminder returns the name that the user gave, and the schedule if there is one.
 func splitReminder(r store.Reminder) (name, spec string) {
-	name, spec, _ = strings.Cut(r.Name, scheduleMark)
+	name, spec, _ = strings.Cut(withoutValues(r.Name), scheduleMark)
 	return name, spec
+}
+
+func withoutValues(name string) string {
+	name, _, _ = strings.Cut(name, carriedMark)
+	return name
 }
 
 func indexOfReminder(list []store.Reminder, name string) int {
@@ -163,7 +194,7 @@ func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Rem
 		name, spec := splitReminder(r)
 		if i := indexOfReminder(list, name); i >= 0 && list[i].At <= r.At {
 			old := list[i]
-			if spec == "" || old.Name == r.Name && old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
+			if spec == "" || withoutValues(old.Name) == withoutValues(r.Name) && old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
 				continue
 			}
 			r.At = old.At // the new schedule begins with the stored time

@@ -6,10 +6,12 @@ import (
 	"bytes"
 	"fmt"
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -124,5 +126,12 @@ func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.
 	} else {
 		err = etf.Unmarshal(r.Data, message.Interface())
 	}
-	return func(state any, self *banyan.Self) error { return t.cast(message.Elem(), state, self) }, err //lint:any likewise
+	return func(state any, self *banyan.Self) error { //lint:any likewise
+		if carry.Users.Load() == 0 {
+			return t.cast(message.Elem(), state, self)
+		}
+		_, carried, _ := strings.Cut(r.Name, carriedMark)
+		return hooks.Handle(self, "reminder", message.Elem().Interface(), carry.Set(carried),
+			func() error { return t.cast(message.Elem(), state, self) })
+	}, err
 }

@@ -29,6 +29,8 @@ type departure struct {
 
 const (
 	firstStall = 50 * time.Millisecond
+	// longLastTurn: see queueBehindTurn.
+	longLastTurn = 300 * time.Millisecond
 	// admitTime is how long after the beginning entities are still started.
 	admitTime = replyGrace + 2*stopTime
 	// admittedTime is how long such an entity waits for its calls.
@@ -74,6 +76,7 @@ func (s *shard) stalled() {
 			for i := range e.waiting {
 				e.waiting[i].Urgent = true
 			}
+			s.queueBehindTurn(e)
 			if e.a == nil && len(e.deletions) > 0 && !s.collecting {
 				s.start(e, e.deletions[0].purpose)
 			} else {
@@ -82,6 +85,20 @@ func (s *shard) stalled() {
 		}
 	}
 	s.watchStall()
+}
+
+// queueBehindTurn lets callers wait in the mailbox of an entity whose last turn is taking long, instead of at the shard.
+// There a call cycle through them can be found. Otherwise their calls return undelivered when it stops, and are resent.
+func (s *shard) queueBehindTurn(e *entity) {
+	if e.a == nil || !e.ready || time.Since(s.leaving.began) < longLastTurn {
+		return
+	}
+	if phase, pid := e.a.status(); phase < flushing {
+		for _, w := range e.waiting {
+			_ = w.reply.Reply(pid) // the caller may have given up
+		}
+		e.waiting = nil
+	}
 }
 
 // inTurn reports whether an entity still has a process, as opposed to waiting for its last save.

@@ -83,6 +83,9 @@ func (s *Single[S]) placed() *declaration { return s.d }
 // Name is the name that it was declared with.
 func (s *Single[S]) Name() string { return s.d.name }
 
+// String returns the name.
+func (s *Single[S]) String() string { return s.d.name }
+
 // Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.
 func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 	t, err := s.Try(ctx, banyan.Attempt{})

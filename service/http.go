@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/introspect/storage"
 )
 
@@ -130,4 +131,15 @@ func (s *Service) Ready(ctx context.Context) error {
 		return errors.New(strings.Join(why, "; "))
 	}
 	return nil
+}
+
+func init() {
+	servicehook.Bundle = func(middleware func(*Service, http.Handler) http.Handler, options ...Option) Option {
+		return option(func(p *parts) {
+			p.middleware = middleware
+			for _, o := range options {
+				o.apply(p)
+			}
+		})
+	}
 }

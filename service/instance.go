@@ -73,6 +73,9 @@ func (in *instance) startServing(ctx context.Context) error {
 		if in.s.routes = in.parts.http(in.s); in.s.routes == nil {
 			return errors.New("the function given to HTTP has made no handler")
 		}
+		if wrap := in.parts.middleware; wrap != nil {
+			in.s.routes = wrap(in.s, in.s.routes)
+		}
 	}
 	in.s.ready.Store(true)
 	return nil

@@ -54,7 +54,8 @@ type parts struct {
 	node    []banyan.Option
 	signals []os.Signal
 
-	driver *external.Driver // of postgres.Backend, or nil
+	middleware func(*Service, http.Handler) http.Handler // of otel.Tracing, or nil
+	driver     *external.Driver                          // of postgres.Backend, or nil
 
 	systemd     notifier
 	ownsProgram bool            // Main: -log-format and -log-level apply to slog.Default too

@@ -19,6 +19,7 @@ const (
 	Crashing    Kind = "crashes repeatedly" // a child crashes again and again
 	HotProcess  Kind = "hot process"        // one process of many gets nearly all messages
 	Refused     Kind = "messages refused"   // a mailbox is full, or the node's budget
+	Dropped     Kind = "casts dropped"      // messages from other nodes were lost at a full mailbox
 	SlowNode    Kind = "slow node"          // goroutines wait long for a processor
 	Memory      Kind = "memory"             // the heap comes near Go's memory limit
 	BusyLink    Kind = "busy link"          // much waits to be written to a node
@@ -35,7 +36,7 @@ const (
 )
 
 // Kinds are all of them.
-var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, SlowNode, Memory, BusyLink, SilentLink, Flapping,
+var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, Dropped, SlowNode, Memory, BusyLink, SilentLink, Flapping,
 	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed, NearIntensity}
 
 // Alarm is something that needs a look. It lasts until it is cleared.

@@ -46,6 +46,7 @@ type gauges struct {
 type sums struct {
 	in, out, lost, traffic uint64
 	refused, dropped       uint64
+	droppedCasts           uint64
 	used                   time.Duration // of all processors
 	// collecting and all are seconds of processors as Go counts them: anew at the end of each garbage collection.
 	collecting, all float64
@@ -69,7 +70,7 @@ type peer struct {
 func newGauges(n *banyan.Node) *gauges {
 	st := n.Stats()
 	return &gauges{node: n, running: map[banyan.PID]run{}, links: map[banyan.Atom]*peer{}, at: time.Now(),
-		sums:        sums{refused: st.Overflows, dropped: st.DeadLetters + st.Late},
+		sums:        sums{refused: st.Overflows, dropped: st.DeadLetters + st.Late, droppedCasts: st.DroppedCasts},
 		crashed:     crashed{of: map[string]*repeats{}},
 		supervisors: supervisors{ended: map[string]time.Time{}, near: map[banyan.PID]warning{}},
 		runtime: []metrics.Sample{{Name: "/sched/latencies:seconds"}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/cpu/classes/total:cpu-seconds"},

@@ -110,6 +110,12 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 			Advice: "Sort the processes by queue: the longest one refuses."})
 	}
 	g.sums.refused = refused
+	if lost := st.DroppedCasts - g.sums.droppedCasts; lost > 0 {
+		list = append(list, Reading{Kind: Dropped, On: string(g.node.Name()), Over: true,
+			Text:   fmt.Sprintf("%d messages from other nodes were dropped at a full mailbox; their senders got no error", lost),
+			Advice: "The log entry \"mailbox full\" names the process. Use calls or posts for messages that must arrive."})
+	}
+	g.sums.droppedCasts = st.DroppedCasts
 	return list
 }
 

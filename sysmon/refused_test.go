@@ -5,10 +5,13 @@ package sysmon_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -46,6 +49,21 @@ func TestFullSubscriber(t *testing.T) {
 		expect(t, m, time.Minute)
 		if events := m.Recent(100); len(events) != 2 {
 			t.Errorf("%d events", len(events))
+		}
+	})
+}
+
+func TestDroppedCastRaisesAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim"))
+		pid := full(sim.Node("b@sim").Context(t.Context()), t, sim.Node("b@sim"))
+		m := sysmon.Start(sim.Node("b@sim"))
+		expect(t, m, 2*time.Second)
+		if err := banyan.Send(sim.Node("a@sim").Context(t.Context()), pid, "paper"); err != nil {
+			t.Fatal(err)
+		}
+		if kinds := after(m, time.Second); !slices.Contains(kinds, sysmon.Dropped) {
+			t.Errorf("alarms: %v", kinds)
 		}
 	})
 }

@@ -33,6 +33,6 @@ func root() *cobra.Command {
 	}
 	c.AddCommand(alarmsCommand(), callCommand(), eventsCommand(), logsCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
-		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), demoPlainCommand(), newCommand(), nodeCommand(), entityCommand(), pingCommand(), placeCommand(), tableCommand(), versionCommand())
+		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), demoPlainCommand(), newCommand(), nodeCommand(), entityCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand())
 	return strict(c)
 }

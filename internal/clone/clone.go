@@ -18,9 +18,10 @@ type Plan struct {
 	track bool // a pointer, slice, map or box that may reach itself: remembered while copying
 	walks bool // something below is tracked, or an interface, so that Copy needs a *walk
 
-	elem   *Plan   // of pointers, slices, arrays, maps
-	key    *Plan   // of maps
-	fields []field // of structs
+	elem    *Plan   // of pointers, slices, arrays, maps
+	key     *Plan   // of maps
+	fields  []field // of structs
+	pointer any     //lint:any of slices: a nil pointer to typ
 
 	runs  []run // the memory of a flat value, as what the garbage collector has to be told of
 	steps []run // the memory of a struct that is not flat

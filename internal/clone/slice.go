@@ -15,6 +15,7 @@ type header struct {
 
 // copySlice chooses the cheapest copy for the element type.
 func (p *Plan) copySlice() func(*walk, unsafe.Pointer, unsafe.Pointer) error {
+	p.pointer = reflect.Zero(reflect.PointerTo(p.typ)).Interface()
 	switch {
 	case p.elem.flat && !hasPointers(p.elem.typ):
 		return p.copyBytes
@@ -24,6 +25,13 @@ func (p *Plan) copySlice() func(*walk, unsafe.Pointer, unsafe.Pointer) error {
 		return p.copyFlatSlice
 	}
 	return p.copyDeepSlice
+}
+
+// sliceAt is reflect.NewAt(p.typ, at).Elem() without its map lookup of the pointer type.
+func (p *Plan) sliceAt(at unsafe.Pointer) reflect.Value {
+	v := p.pointer
+	(*[2]unsafe.Pointer)(unsafe.Pointer(&v))[1] = at
+	return reflect.ValueOf(v).Elem()
 }
 
 // copyBytes is one allocation and one memmove: the compiler leaves out the zeroing in this very form.
@@ -57,7 +65,10 @@ func (p *Plan) copyFlatSlice(_ *walk, dst, src unsafe.Pointer) error {
 		return p.copyEmpty(dst, from)
 	}
 	p.makeSlice(dst, from.len)
-	reflect.Copy(reflect.NewAt(p.typ, dst).Elem(), reflect.NewAt(p.typ, unsafe.Pointer(&from)).Elem())
+	if from.len <= 8 { // cheaper than reflect
+		return p.copyElems(nil, (*header)(dst).data, from.data, from.len)
+	}
+	reflect.Copy(p.sliceAt(dst), reflect.NewAt(p.typ, unsafe.Pointer(&from)).Elem())
 	return nil
 }
 
@@ -105,7 +116,7 @@ func (p *Plan) makeSlice(dst unsafe.Pointer, n int) {
 	case p.elem.class == iface:
 		*(*[]any)(dst) = make([]any, n)
 	default:
-		v := reflect.NewAt(p.typ, dst).Elem()
+		v := p.sliceAt(dst)
 		v.Grow(n)
 		(*header)(dst).len, (*header)(dst).cap = n, n
 	}

@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package goid tells whether two pieces of code run on the same goroutine, in about two nanoseconds.
+// Package goid identifies the current goroutine, and holds everything that depends on internals of the Go runtime.
 //
-// The runtime must know whether a *Self is used by the handler it was lent to or by a stray goroutine: only the first
-// may give the worker away. Go has no public goroutine number, so this reads the goroutine's own address, which is
-// unique while the goroutine lives and says nothing else. Where that is not written for an architecture, Supported is
-// false and callers take their slower path, which needs no identity.
+// The runtime must know whether a *Self is used by the handler that it was passed to or by another goroutine. Go has no
+// public goroutine ID, so on amd64 and arm64 ID reads the register that Go's assembler guide reserves for the current
+// goroutine.
+//
+// Go promises neither the layout of a goroutine's record nor that a goroutine may take another's place in iter.Pull. A
+// caller that runs its callee's turn needs both, so [Unlocked] is false except on Go versions for which they are tested.
+//
+// The build tag banyan_portable turns all of this off. ID then parses a stack trace, which takes microseconds.
 package goid

@@ -5,9 +5,6 @@ package goid
 import "testing"
 
 func TestIDTellsGoroutinesApart(t *testing.T) {
-	if !Supported {
-		t.Skip("not written for this architecture")
-	}
 	mine := ID()
 	if mine == 0 || mine != ID() {
 		t.Fatalf("ID is %x, then %x", mine, ID())

@@ -1,19 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build amd64 || arm64
+// Raise the version in this file and in locked_other.go once the tests of this package and of sched pass with it.
+
+//go:build (amd64 || arm64) && !banyan_portable && !go1.27
 
 package goid
 
-import "runtime"
+import (
+	"runtime"
+	"sync"
+)
 
-// word reads from what the runtime keeps of the current goroutine.
-func word(offset uintptr) uintptr
+// Tested reports whether this build may rely on internals of the Go runtime.
+const Tested = true
 
 // words is how much of that is looked at: less than there is in any version of Go.
 const words = 44
 
 // lockedAt is where the runtime keeps the thread that a goroutine is locked to; 0: it was not found.
-var lockedAt = findLocked()
+var lockedAt uintptr
+
+// Prepare must be called before Unlocked.
+var Prepare = sync.OnceFunc(func() { lockedAt = findLocked() })
 
 // Unlocked reports whether the current goroutine is surely not locked to its thread, by runtime.LockOSThread or
 // because C has called it. False where that cannot be told.

@@ -8,9 +8,10 @@ import (
 )
 
 func TestUnlockedTellsLockedGoroutines(t *testing.T) {
-	if !Supported {
-		t.Skip("not written for this architecture")
+	if !Tested {
+		t.Skip("this build does not read the runtime's records")
 	}
+	Prepare()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)

@@ -54,6 +54,7 @@ var rooms = []room{
 	{"service", []string{"", "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon"}, "it starts what a service is made of"},
 	{"service/servicetest", []string{"", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
+	{"test", nil, "the black-box tests of the root package"},
 	{"internal/test", []string{everything}, "what only tests and contributors run"},
 	{"internal/soak", nil, "a program that runs tests"},
 	{"internal/lint", nil, "it reads the code, it does not run it"},

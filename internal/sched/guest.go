@@ -22,9 +22,6 @@ type Guest struct {
 	state atomic.Int32 // see below
 	ticks atomic.Int32 // of the monitor, while it runs turns
 
-	seat   *Seat // for who waits for what the duty brings, and soon; there is another one
-	brings *Seat // who sits there is woken, and runs on next; nil: nobody. Owned by the goroutine
-
 	// Of a goroutine that has no duty, but waits, see Lend. The task is the one that it lends itself for.
 	lends bool
 	round int32 // counts how often it was lent; above the state, so that who comes late to replace a goroutine finds out
@@ -49,20 +46,16 @@ func (s *Scheduler) NewGuest(late func()) *Guest {
 	g := &Guest{late: late}
 	g.w.s, g.w.guest = s, g
 	g.co.w = &g.w
-	g.addSeats()
 	return g
 }
 
 // Coro is what to give to Ready so that the task becomes the guest's.
 func (g *Guest) Coro() *Coro { return &g.co }
 
-// Seat is where to wait for what the guest's duty brings soon.
-func (g *Guest) Seat() *Seat { return g.seat }
-
 // accept takes a task to be run by Run; false if it is not for a guest: there is one, its turns run long, or it only asks
 // for a token.
 func (g *Guest) accept(t *Task) bool {
-	if g.task != nil || g.brings != nil || t.class == long || t.plain {
+	if g.task != nil || t.class == long || t.plain {
 		return false
 	}
 	g.task = t
@@ -95,28 +88,6 @@ func (g *Guest) Run() (onDuty bool) {
 	g.turns()
 	returned = true
 	return g.ended()
-}
-
-// GiveWay runs on who sits at the guest, if the duty has woken him. It is called when there is nothing else to do.
-func (g *Guest) GiveWay() {
-	s := g.brings
-	if s == nil {
-		return
-	}
-	g.brings = nil
-	if goid.Unlocked() {
-		s.lend()
-	} else {
-		s.woken <- struct{}{}
-	}
-}
-
-// wakeBrought wakes who was to run next in the ordinary way.
-func (g *Guest) wakeBrought() {
-	if s := g.brings; s != nil {
-		g.brings = nil
-		s.woken <- struct{}{}
-	}
 }
 
 // take takes an idle token with t in its slot.
@@ -174,7 +145,6 @@ func (g *Guest) turns() {
 // Begin opens a series of Plains that the guest's goroutine runs itself, each after TakeIdle; End closes it. As in Run the
 // monitor relieves the goroutine if that lasts.
 func (g *Guest) Begin() {
-	g.wakeBrought() // the series may last
 	g.ticks.Store(0)
 	g.state.Store(inTurn)
 }
@@ -242,7 +212,6 @@ func (g *Guest) Close() {
 		g.task = nil
 		g.w.s.push(t)
 	}
-	g.wakeBrought()
 	if goid.Unlocked() {
 		g.endCoros()
 		return
@@ -261,8 +230,4 @@ func (g *Guest) endCoros() {
 		c.end()
 	}
 	g.w.idle = nil
-	if g.seat != nil {
-		g.seat.close()
-		g.seat.other.close()
-	}
 }

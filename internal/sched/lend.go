@@ -35,7 +35,7 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 	if p != nil {
 		s = p.s // the task may be of another node of this program
 	}
-	if s.glen.Load() > 0 || t.class == long || !canReplace || !goid.Unlocked() {
+	if s.glen.Load() > 0 || t.class == long || !goid.Unlocked() {
 		return false
 	}
 	var g *Guest

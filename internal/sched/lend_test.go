@@ -20,7 +20,7 @@ func (a *answer) Over() bool { return a.Load() }
 // inBubble runs f in virtual time, where the monitor's ticks come only when all are at rest, and looks at the
 // accounts afterwards.
 func inBubble(t *testing.T, f func(t *testing.T, s *Scheduler)) {
-	if !goid.Supported {
+	if !goid.Tested {
 		t.Skip("goroutines lend themselves only where they can be told apart")
 	}
 	synctest.Test(t, func(t *testing.T) {

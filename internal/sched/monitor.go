@@ -62,7 +62,6 @@ func (s *Scheduler) monitor() {
 		}
 		quiet = 0
 		s.checkTokens(samples)
-		s.checkSeats()
 	}
 }
 
@@ -109,7 +108,7 @@ func (s *Scheduler) allIdle() bool {
 		}
 		s.mu.Unlock()
 	}
-	return n >= len(s.tokens) && !s.lent.Load() && s.loans.Load() == 0
+	return n >= len(s.tokens) && !s.lent.Load()
 }
 
 func (s *Scheduler) onTimeAgain() {

@@ -16,8 +16,6 @@ type Plain struct {
 	s     *Scheduler
 	tok   atomic.Pointer[token] // nil: none, or lost to the monitor
 	woken chan struct{}         // one slot: filled with the token granted
-	seat  *Seat                 // where it waits in place of woken, nil: nowhere. Written before anybody can wake it
-	on    *Seat                 // of the guest that lent it the thread, if it has not waited since; the goroutine's
 	guest *Guest                // on whose goroutine it runs, nil if that is its own; the goroutine's
 
 	since int64 // when it was granted a token for which it had waited, else 0
@@ -34,17 +32,8 @@ func (p *Plain) Acquire() {
 	if p.tok.Load() != nil || p.takeIdle() {
 		return
 	}
-	p.returnThread()
 	p.s.push(&p.task)
 	<-p.woken
-}
-
-// returnThread lets the guest go on that has lent its thread: the goroutine may wait for anything now.
-func (p *Plain) returnThread() {
-	if s := p.on; s != nil {
-		p.on = nil
-		s.recall()
-	}
 }
 
 // Regain gets a token for a goroutine that may have come back from Lend without one.
@@ -58,77 +47,13 @@ func (p *Plain) Regain() {
 // Long reports whether the goroutine keeps its tokens for long.
 func (p *Plain) Long() bool { return Long(&p.task) }
 
-// ReleaseAt is Release for a goroutine that will wait by Sleep, for what the guest of that seat is likely to bring. nil:
-// nobody is known to. brief says that the wait ends soon in any case.
-func (p *Plain) ReleaseAt(s *Seat, brief bool) {
-	if on := p.on; on != nil && (brief || !on.brief) {
-		s = on
-	}
-	if s != nil && s.Reserve() {
-		p.seat = s
-		if p.on == s { // that guest goes on when the goroutine sits down
-			p.on = nil
-		}
-	}
-	p.Release()
-}
-
-// Sleep waits for Wake.
-func (p *Plain) Sleep() {
-	if p.seat == nil {
-		<-p.woken
-	} else {
-		p.sit()
-	}
-}
-
-func (p *Plain) sit() {
-	s := p.seat
-	s.Sit()
-	p.leaves(s)
-}
-
-// Stay is for who need not wait after ReleaseAt, and will not be woken.
-func (p *Plain) Stay() {
-	if s := p.seat; s != nil {
-		s.Rise()
-		p.leaves(s)
-	}
-	p.Acquire()
-}
-
-func (p *Plain) leaves(s *Seat) {
-	p.seat = nil
-	if s.state.Load() == lent {
-		p.on = s
-	}
-}
-
-// wakeUp ends the wait of a goroutine that has got its token.
-func (p *Plain) wakeUp() {
-	if s := p.seat; s != nil {
-		s.woken <- struct{}{}
-		return
-	}
-	p.woken <- struct{}{}
-}
-
-// WakeBy is Wake for who runs on that coroutine, nil for none: if it is a guest's, that may run the goroutine on.
-func (p *Plain) WakeBy(from *Coro) {
-	if s := p.seat; s != nil && s.mayBring(from) && p.task.class != long && p.takeIdle() {
-		s.g.brings = s
-		return
-	}
-	p.Wake()
-}
-
 // Woken is where a goroutine that has released its token waits for Wake.
 func (p *Plain) Woken() <-chan struct{} { return p.woken }
 
 // Wake gets a token for the goroutine, at once or in turn, and wakes it with that. From anywhere, once for each wait.
 func (p *Plain) Wake() {
 	if p.takeIdle() {
-		p.wakeUp()
+		p.woken <- struct{}{}
 		return
 	}
 	p.s.push(&p.task)
@@ -168,7 +93,6 @@ func (p *Plain) Leave() {
 
 // Release gives the token up; the goroutine may then block.
 func (p *Plain) Release() {
-	p.returnThread()
 	k := p.tok.Load()
 	if k == nil && !p.task.holding {
 		return // it came without one from Lend
@@ -283,5 +207,5 @@ func (p *Plain) grant(k *token) {
 	p.hold(k)
 	p.s.setLong(k, p.task.class == long)
 	p.since = p.s.refresh()
-	p.wakeUp()
+	p.woken <- struct{}{}
 }

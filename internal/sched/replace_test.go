@@ -2,17 +2,32 @@
 
 package sched
 
-import "testing"
+import (
+	"iter"
+	"testing"
 
-// Where the runtime does not let a goroutine take another's place, the program finds out and runs on.
-func TestTryReplace(t *testing.T) {
-	if !canReplace {
-		t.Error("this Go does not let a goroutine take the place of another that waits for a coroutine")
+	"github.com/banyan-go/banyan/internal/goid"
+)
+
+// Lend relies on this behaviour of iter.Pull, which Go does not promise: see package goid.
+func TestGoroutineReplacesAnother(t *testing.T) {
+	if !goid.Tested {
+		t.Skip("this build does not lend goroutines")
 	}
-	if tryReplace(func(*Coro) bool { panic("iter.Pull: wrong goroutine") }) {
-		t.Error("a panic was taken for success")
-	}
-	if tryReplace(func(*Coro) bool { return false }) {
-		t.Error("a coroutine that has ended was taken for success")
+	c := &Coro{}
+	runs, replaced := make(chan struct{}), make(chan struct{})
+	go func() {
+		c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) {
+			c.yield = yield
+			close(runs)
+			<-replaced
+			c.next() // returns to the replacement
+		})
+		c.enter()
+		close(replaced)
+	}()
+	<-runs
+	if !c.replace() || c.yield(struct{}{}) {
+		t.Error("the coroutine did not return to the goroutine that replaced its caller")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -37,9 +38,6 @@ type Scheduler struct {
 	withheld *token    // taken away while late
 	spare    []*worker // waiting for a token
 
-	loans   atomic.Int32                   // guests whose thread is lent
-	lenders [maxLoans]atomic.Pointer[Seat] // where; nil: nobody
-
 	lost atomic.Int32  // turns that go on without a token
 	live int           // workers that Close waits for: all but those; guarded by mu
 	done chan struct{} // closed when closed and live is 0
@@ -50,6 +48,7 @@ type Scheduler struct {
 
 // New starts a scheduler with that many tokens, from one to maxTokens. turn runs the tasks.
 func New(tokens int, turn Turn) *Scheduler {
+	goid.Prepare()
 	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{})}
 	for i := range min(max(tokens, 1), maxTokens) {
 		k := &token{id: i}

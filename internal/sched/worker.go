@@ -93,7 +93,7 @@ type Parker interface {
 
 // Mine reports whether the caller is the very goroutine that runs this coroutine. Where goroutines cannot be told apart
 // it is false.
-func (c *Coro) Mine() bool { return goid.Supported && c.g == goid.ID() }
+func (c *Coro) Mine() bool { return c.g == goid.ID() }
 
 // Runs reports whether the coroutine is in a turn of t. Only if Mine.
 func (c *Coro) Runs(t *Task) bool { return c.task == t }

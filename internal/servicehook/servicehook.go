@@ -48,3 +48,7 @@ var NewestBackup sync.Map
 
 // WithDriver is a func(external.Driver) service.Option, set when package service is initialized.
 var WithDriver any //lint:any a function of the types of service
+
+// Bundle joins a middleware for the program's routes and options into one option. It is a
+// func(func(*Service, http.Handler) http.Handler, ...Option) Option, set when package service is initialized.
+var Bundle any //lint:any a function of the types of service

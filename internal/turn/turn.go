@@ -5,6 +5,8 @@ package turn
 import (
 	"context"
 	"sync"
+
+	"github.com/banyan-go/banyan/internal/carry"
 )
 
 // Gate observes the turns of one server and holds its output. Methods run on the server's own turn unless their
@@ -104,6 +106,10 @@ type Runtime[P, O, L any] struct {
 	Taken func(P) bool
 	// Once returns the banyan.CallOption that carries an idempotency key.
 	Once func(key string) any //lint:any of a type of the runtime
+	// Handle runs the handler of a stored message with its carried values, inside the interceptor.
+	Handle func(self P, kind string, message any, carried carry.Set, handle func() error) error //lint:any of any type
+	// Intercept runs f inside the interceptor of the node of ctx, if there is one.
+	Intercept func(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error //lint:any likewise
 	// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.
 	FromTimer func(L) bool
 }

@@ -167,7 +167,7 @@ func (a *Assembler) reserve(s *sequence, n int) error {
 
 // grown is b with room for n bytes in all. Go cannot interrupt a copy, hence the pieces.
 func grown(b []byte, n int) []byte {
-	to := Uncleared(n)
+	to := slices.Grow([]byte(nil), n)
 	for len(b) > copyPiece {
 		to = append(to, b[:copyPiece]...)
 		b = b[copyPiece:]

@@ -38,9 +38,6 @@ type OutCache struct {
 	used   [slots]bool
 	next   [sets]uint8 // whom to replace
 	lately lately
-
-	// Taught is how many atoms were put into the cache. While it stays the same, so does what a header means.
-	Taught uint64
 }
 
 // lately is the last header that brought no atom, and what it refers to. One message is much like the next.
@@ -117,7 +114,6 @@ func (c *OutCache) place(a etf.Atom) (slot int, known bool) {
 	}
 	slot = base + int(c.next[set])%ways
 	c.next[set]++
-	c.Taught++
 	c.atoms[slot], c.used[slot] = a, true
 	return slot, false
 }
@@ -127,9 +123,6 @@ type InCache struct {
 	atoms  [slots]etf.Atom
 	used   [slots]bool
 	lately lately
-
-	// Learned is how many atoms the peer has put into the cache. While it stays the same, so does what a header means.
-	Learned uint64
 }
 
 // CopyTo makes to know what c knows. They share nothing, so each may be used by a goroutine of its own.
@@ -201,7 +194,6 @@ func (c *InCache) learn(b []byte, pos, lengthSize, slot int) (int, error) {
 	if n > len(b)-pos {
 		return 0, fmt.Errorf("%w: the header ends in an atom of %d bytes", ErrProtocol, n)
 	}
-	c.Learned++
 	text := b[pos : pos+n]
 	if !utf8.Valid(text) || (n > maxAtomChars && utf8.RuneCount(text) > maxAtomChars) {
 		return 0, fmt.Errorf("%w: %.40q is no atom", ErrProtocol, text)

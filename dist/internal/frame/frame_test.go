@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -194,25 +193,6 @@ func TestAssemblerReservesFreely(t *testing.T) {
 	}
 	if _, b := a.Pending(); b != 0 || a.ahead != 0 {
 		t.Errorf("%d bytes pending, %d ahead", b, a.ahead)
-	}
-}
-
-// It has the room that was asked for and can be written to.
-func TestUncleared(t *testing.T) {
-	for _, n := range []int{0, 1, 31, 100, 64 << 10, 3 << 20} {
-		b := Uncleared(n)
-		if len(b) != 0 || cap(b) < n {
-			t.Fatalf("%d: length %d, capacity %d", n, len(b), cap(b))
-		}
-		for i := range cap(b) {
-			b = append(b, byte(i))
-		}
-		runtime.GC()
-		for i, c := range b {
-			if c != byte(i) {
-				t.Fatalf("%d: byte %d is %d", n, i, c)
-			}
-		}
 	}
 }
 

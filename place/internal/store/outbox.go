@@ -36,6 +36,8 @@ type Item struct {
 	Data   []byte
 	Due    int64 // 0: at once
 
+	Carried string `etf:",omitempty"` // a carry.Set
+
 	// Stream is that of a ready post which a split has taken out of the shard that gave it its number.
 	Stream string `etf:",omitempty"`
 
@@ -47,7 +49,8 @@ type Item struct {
 
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
-	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error)
+	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
+		len(i.Carried)
 }
 
 // Queued is an item and the key of its row, which is one of four:

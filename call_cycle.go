@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A server that waits in a call handles nothing else, so calls in a cycle can only time out. When such a call has been
+// open for a while, a probe follows it to its callee, from there along the call that the callee waits in, and so on (the
+// edge chasing of Chandy, Misra and Haas). A probe that comes round fails the call at which it began. Only a call that is
+// still queued is failed, so it has had no effect. Of several such calls in a cycle, that of the lowest pid is.
+
+// ErrCallCycle is the error of a call to a server that is waiting, directly or through others, for the caller. Its text
+// names the processes. It is also ErrNotDelivered.
+var ErrCallCycle = errors.New("call cycle")
+
+const (
+	probeEvery = 100 * time.Millisecond
+	// probeCost stretches probeEvery on a node with many calls, so that looking at them takes about 1 % of a core.
+	probeCost = 2 * time.Microsecond
+	maxCycle  = 64
+)
+
+// cycleProbe is on its way to the callee of the last of Path.
+type cycleProbe struct {
+	Path []waitingCaller
+	To   PID
+	Name Atom      // in place of To
+	Call Reference // if the callee is on another node than the caller
+}
+
+type waitingCaller struct {
+	PID   PID
+	Gen   uint32 // of its call
+	Title string
+}
+
+// Cast continues a probe from another node.
+func (m cycleProbe) Cast(k *kernel, _ *Self) error {
+	callee := k.n.addressee(&Signal{To: m.To, Name: m.Name})
+	if callee != nil && len(m.Path) > 0 && callee.follow(m.Path, func(c *call, _ uint32) bool { return c.remote != nil && c.remote.tag == m.Call }) {
+		callee.probe(m.Path)
+	}
+	return nil
+}
+
+// probe follows the call that p waits in, and further calls on this node.
+func (p *Self) probe(path []waitingCaller) {
+	for len(path) <= maxCycle {
+		title := p.title()
+		p.mu.Lock()
+		c, _ := p.waiting.(*call)
+		if c == nil || c.Over() || p.plain != nil {
+			p.mu.Unlock()
+			return
+		}
+		to, ref, gen := c.to, c.ref, uint32(c.state.Load()>>callGen)
+		p.mu.Unlock()
+		path = append(slices.Clip(path), waitingCaller{p.pid, gen, title})
+		if to.proc == nil {
+			if l := to.node.remotes.get(to.pid.Node); l != nil && l.carrier.Load() {
+				m := &cycleProbe{Path: path, To: l.outsider, Name: to.atom(), Call: ref}
+				if to.name == nil {
+					m.To = to.pid
+				}
+				l.control(kernelSignal(l, m))
+			}
+			return
+		}
+		if p = to.proc; !p.follow(path, func(other *call, g uint32) bool { return other == c && g == gen }) {
+			return
+		}
+	}
+}
+
+// follow reports whether a probe goes on behind p, which the last of path has called. It fails the call that closes a cycle.
+func (p *Self) follow(path []waitingCaller, is func(c *call, gen uint32) bool) bool {
+	queued, gen, running := p.findCall(is)
+	first, last, n := path[0], path[len(path)-1], len(path)
+	switch {
+	case queued == nil: // unless it is running, it has been answered or deferred
+		return running && n > 1
+	case n == 1:
+		return true
+	case last != first:
+		return last.PID.String() > first.PID.String()
+	}
+	var names []string
+	for _, caller := range path[1:] {
+		names = append(names, caller.Title)
+	}
+	queued.fail(gen, undelivered(fmt.Errorf("%w: %s -> %s", ErrCallCycle, strings.Join(names, " -> "), names[0])), false, nil)
+	return false
+}
+
+// findCall looks for a call to a server that is waiting in a call of its own.
+func (p *Self) findCall(is func(c *call, gen uint32) bool) (queued *call, gen uint32, running bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, calling := p.waiting.(*call); !calling || p.plain != nil {
+		return nil, 0, false
+	}
+	if c := p.cur.Load(); c != nil && is(c, p.curGen) {
+		return nil, 0, true
+	}
+	lists := [3][]envelope{}
+	if p.firstState == firstFull {
+		lists[0] = []envelope{p.first}
+	}
+	if p.inner != nil {
+		lists[1] = p.inner.env[p.inner.pos:]
+	}
+	if p.outer != nil {
+		lists[2] = p.outer.env
+	}
+	for _, list := range lists {
+		for _, e := range list {
+			if e.rec != nil && e.rec.kind == kindCall && e.ptr != nil && is((*call)(e.ptr), e.gen) {
+				return (*call)(e.ptr), e.gen, false
+			}
+		}
+	}
+	return nil, 0, false
+}
+
+// watchForCycle has the sweeper look at a call that a server makes.
+func (c *call) watchForCycle(from caller) {
+	server := from.self
+	if from.co == nil || c.gather != nil {
+		server = nil
+	}
+	if c.server.Load() != server { // a store costs much more
+		c.server.Store(server)
+	}
+	if s := &c.node.sweeper; server != nil && !s.probing.Load() && !s.probing.Swap(true) {
+		s.hurry(c.node.sched.Now() + int64(probeEvery))
+	}
+}
+
+// dueForProbe counts a look at an open call. It is due after 1, 2, 4 and so on further looks. Sweeper only.
+func (c *call) dueForProbe(gen uint32) bool {
+	if c.lookedAt != gen {
+		c.lookedAt, c.looks = gen, 0
+		return false
+	}
+	c.looks++
+	return c.looks&(c.looks-1) == 0
+}
+
+// lookForCycles probes the calls that have been open since the last look, and returns the time of the next, or 0.
+func (s *sweeper) lookForCycles(now int64) int64 {
+	if !s.probing.Load() {
+		return 0
+	}
+	if now < s.nextLook {
+		return s.nextLook
+	}
+	s.probing.Store(false)
+	var due []*Self
+	s.mu.Lock()
+	s.nextLook = now + int64(max(probeEvery, time.Duration(len(s.all))*probeCost))
+	for _, c := range s.all {
+		if state, server := c.state.Load(), c.server.Load(); state&callOpen != 0 && server != nil {
+			if s.probing.Store(true); c.dueForProbe(uint32(state >> callGen)) {
+				due = append(due, server)
+			}
+		}
+	}
+	s.mu.Unlock()
+	for _, server := range due {
+		server.probe(nil)
+	}
+	if !s.probing.Load() {
+		return 0
+	}
+	return s.nextLook
+}

@@ -1,0 +1,162 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/carry"
+)
+
+// An Interceptor runs around the sending and around the handling of each of the program's calls, casts, posts, reminders
+// and jobs. Banyan's own messages and those of [Send] are not intercepted.
+//
+// To go on, it calls next once, on its own goroutine, with ctx or a context derived from it. The values of that context
+// are what a sender carries, and what a handler finds in self. To refuse, it returns an error without calling next: a
+// sender or caller gets the error, a cast is dropped and logged, and a post, reminder or job is retried. An error of next
+// cannot be hidden. If the interceptor fails after next has succeeded, a call, post, reminder or job fails with that error.
+//
+// A call that the runtime resends is sent once, and may be handled more than once.
+type Interceptor func(ctx context.Context, s Step, next func(context.Context) error) error
+
+// Step describes what an [Interceptor] runs around.
+type Step struct {
+	Handling bool   // false at the sender
+	Kind     string // "call", "cast", "post", "reminder" or "job"
+	// To names the receiver: kind/key for an entity, or else the name of the process or job, or a pid. It is "" if the
+	// sender has several receivers or a router.
+	To string
+	// Message is the message, or the argument of a job. It must not be changed, or kept after the interceptor returns.
+	Message any //lint:any a message of any type
+	// Queued is how long a call or cast has waited in the mailbox, or 0 if that is not known.
+	Queued time.Duration
+}
+
+// WithInterceptor adds an interceptor to the node. The first one is the outermost.
+func WithInterceptor(i Interceptor) Option {
+	return option(func(c *config) {
+		outer := c.interceptor
+		if c.interceptor = i; outer != nil {
+			c.interceptor = func(ctx context.Context, s Step, next func(context.Context) error) error {
+				return outer(ctx, s, func(ctx context.Context) error { return around(ctx, i, s, next) })
+			}
+		}
+	})
+}
+
+var (
+	errNextTwice   = errors.New("banyan: an interceptor has called next twice")
+	errNextSkipped = errors.New("banyan: an interceptor has returned nil without calling next")
+)
+
+// around runs f inside an interceptor, which may be nil.
+func around(ctx context.Context, i Interceptor, s Step, f func(context.Context) error) error {
+	if i == nil {
+		return f(ctx)
+	}
+	result, ran := errNextSkipped, false
+	err := i(ctx, s, func(ctx context.Context) error {
+		if ran {
+			return errNextTwice
+		}
+		ran = true
+		result = f(ctx)
+		return result
+	})
+	if err != nil {
+		return err
+	}
+	return result
+}
+
+// senderInterceptor returns the interceptor of the node that sends a message, or nil.
+func senderInterceptor(ctx context.Context, to any, rec *record) Interceptor { //lint:any a Dest or a Many
+	n := nodeOf(ctx)
+	if ref, ok := to.(interface{ handleOf() *handle }); ok && n == nil && ref.handleOf() != nil {
+		n = ref.handleOf().node
+	}
+	if n == nil || rec.own {
+		return nil
+	}
+	return n.cfg.interceptor
+}
+
+func (r Ref[S]) handleOf() *handle { return r.h }
+
+func titleOf(to any) string { //lint:any a Dest
+	if s, ok := to.(fmt.Stringer); ok {
+		return s.String()
+	}
+	return ""
+}
+
+func interceptCall[S, R any, Q Query[S, R]](ctx context.Context, i Interceptor, to Dest[S], q Q, opts []CallOption) (R, error) {
+	var r, zero R
+	err := around(ctx, i, Step{Kind: "call", To: titleOf(to), Message: q}, func(ctx context.Context) (err error) {
+		r, err = callNow[S, R](ctx, to, q, opts)
+		return err
+	})
+	if err != nil {
+		return zero, err
+	}
+	return r, nil
+}
+
+func interceptCast[S any, M Note[S]](ctx context.Context, i Interceptor, to Dest[S], m M) error {
+	return around(ctx, i, Step{Kind: "cast", To: titleOf(to), Message: m}, func(ctx context.Context) error { return castNow(ctx, to, m) })
+}
+
+// observe runs a handler with the values that its message has carried, inside the interceptor and the traces.
+func (p *Self) observe(kind string, message any, a annotation, handle func() error) (err error) { //lint:any see Step
+	n, s := p.node, Step{Handling: true, Kind: kind, Message: message}
+	if n.observers.Load() != 0 {
+		if s.To = p.title(); a.arrived != 0 {
+			s.Queued = time.Duration(n.sched.Exact() - a.arrived)
+		}
+		if done := n.traces.begin(p, s, a.carried); done != nil {
+			err = errors.New("the handler panicked")
+			defer func() { done(err) }()
+		}
+	}
+	return around(a.carried.Into(turnView{p}), n.cfg.interceptor, s, func(ctx context.Context) error { return p.inScope(ctx, handle) })
+}
+
+func observeCall[S, R any, Q Query[S, R]](p *Self, q Q, a annotation) (r R, err error) {
+	err = p.observe("call", q, a, func() (err error) {
+		r, err = q.Call(stateOf[S](p), p)
+		return err
+	})
+	return r, err
+}
+
+// observeCast returns only the handler's error, because that ends the process.
+func observeCast[S any, M Note[S]](p *Self, m M, a annotation) (result error) {
+	ran := false
+	err := p.observe("cast", m, a, func() error {
+		ran, result = true, m.Cast(stateOf[S](p), p)
+		return result
+	})
+	if !ran {
+		p.node.deadLetters.Add(1)
+		p.node.logger.Warn("interceptor refused a cast", "process", p.title(), "message", reflect.TypeOf(m).String(), "error", err)
+	}
+	return result
+}
+
+// observeStored is observe for the posts and reminders of package place.
+func (p *Self) observeStored(kind string, message any, carried carry.Set, handle func() error) error { //lint:any see Step
+	return p.observe(kind, message, annotation{carried: carried}, handle)
+}
+
+// interceptStored is around for what package place stores, and for jobs.
+func interceptStored(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error { //lint:any see Step
+	var i Interceptor
+	if n := nodeOf(ctx); n != nil {
+		i = n.cfg.interceptor
+	}
+	return around(ctx, i, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
+}

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package typereg
+
+import "sync/atomic"
+
+// TermCodec converts values by the rules of the wire.
+type TermCodec struct {
+	// Generic returns the term of v, without Go types of the program.
+	Generic func(v any) (any, error) //lint:any terms
+	// StructName returns the __struct__ of a map, or "".
+	StructName func(t any) string //lint:any a term
+	// Into stores v in what into points to, as if it had been sent. env is the receiving node.
+	Into func(v, into, env any) error //lint:any terms
+}
+
+// Terms is set by package etf. It is nil in a program that does not use terms.
+var Terms atomic.Pointer[TermCodec]

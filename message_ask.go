@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/typereg"
+)
+
+// A term that arrives from another node is decoded into the message type that its server has registered for it. This
+// file does the same for Ask and Tell to a server of this node, so the result does not depend on where the server runs.
+
+// termMessage is Ask or Tell.
+type termMessage interface{ term() any } //lint:any a term
+
+func (a Ask[R]) term() any { return a.Term } //lint:any a term
+func (t Tell) term() any   { return t.Term } //lint:any a term
+
+// typed converts m to the message that p has registered for its term. The record is nil if there is none.
+func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error) {
+	terms := typereg.Terms.Load()
+	if terms == nil || p.kind.server == nil {
+		return nil, nil, nil
+	}
+	t, err := terms.Generic(m.term())
+	if err != nil { // a value that cannot travel may still suit TermCall or TermCast
+		return nil, nil, nil
+	}
+	mt := p.kind.target.lookupTerm(isCall, t)
+	if mt == nil {
+		return nil, nil, nil
+	}
+	msg := mt.New()
+	if err := terms.Into(t, msg, p.node); err != nil {
+		return nil, nil, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
+	}
+	return mt.r, mt.r.msgPtr(msg), nil
+}
+
+func (t *Target) lookupTerm(isCall bool, message any) *MessageType { //lint:any a term
+	switch m := message.(type) {
+	case Atom:
+		return t.Lookup(isCall, m, 0)
+	case term.Tuple:
+		if len(m) > 0 {
+			if tag, ok := m[0].(Atom); ok {
+				return t.Lookup(isCall, tag, len(m)-1)
+			}
+		}
+	default:
+		if name := typereg.Terms.Load().StructName(m); name != "" {
+			return t.LookupStruct(isCall, name)
+		}
+	}
+	return nil
+}
+
+// askedResult is the result of an Ask that a typed handler has served, as if it had come from another node.
+func askedResult[R any](c *call, failure error) (r R, err error) {
+	var reply any //lint:any a term
+	if failure == nil {
+		reply = reflect.ValueOf(c.rec.replyAny(&c.reply)).Elem().Interface()
+	} else {
+		form, ok := typereg.Errors()
+		if !ok || c.state.Load()&callDone == 0 || reflect.TypeFor[R]() != anyPayload().typ {
+			return r, failure
+		}
+		reason := form.Term(failure)
+		if ofRuntime(reason) {
+			return r, failure
+		}
+		reply = term.Tuple{Atom("error"), reason}
+	}
+	if err := typereg.Terms.Load().Into(reply, &r, c.node); err != nil {
+		return r, errors.Join(ErrReplyLost, fmt.Errorf("the reply cannot be decoded: %w", err))
+	}
+	return r, nil
+}
+
+// ofRuntime reports whether the term of an error names one of this package's errors.
+func ofRuntime(reason any) bool { //lint:any a term
+	if t, ok := reason.(term.Tuple); ok && len(t) > 0 {
+		reason = t[0]
+	}
+	a, _ := reason.(Atom)
+	return strings.HasPrefix(string(a), "banyan.")
+}

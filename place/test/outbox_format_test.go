@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"flag"
+	"os"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+var writeOutboxSample = flag.String("write-outbox-sample", "", "file to which TestBackupHasReceiptsPostsAndDeadLetters writes its backup")
+
+// TestBackupHasReceiptsPostsAndDeadLetters restores a new backup, and a sample of the stored format. Both have a
+// receipt, the reply to a call in a record, an inbox, a post under way, a delayed post, a job and a dead letter.
+func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
+	var mailed atomic.Int64
+	mail := place.Jobs("mail", func(_ context.Context, m credit) error { mailed.Add(int64(m.Cents)); return nil })
+	var backup bytes.Buffer
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		ctx, ann := c.On(0), funds.Of("ann")
+		broken.Store("bad", "error")
+		defer broken.Delete("bad")
+		_, err := banyan.Call(ctx, ann, deposit{Cents: 5}, place.Once("a"))
+		must(t, errors.Join(err, place.Post(ctx, ann, credit{10, "later"}, place.After(20*time.Second)), place.Post(ctx, ann, credit{100, "bad"})))
+		must(t, turnOf(ctx, funds.Of("bob"), func(_ *fund, self *banyan.Self) error {
+			return errors.Join(place.Post(self, ann, credit{1000, "delivered"}), mail.Add(self, credit{Cents: 3}, place.After(20*time.Second)))
+		}))
+		c.Pass(2 * time.Second)
+		must(t, turnOf(ctx, funds.Of("bob"), func(_ *fund, self *banyan.Self) error { return place.Post(self, ann, credit{10000, "bad"}) }))
+		must(t, c.Service(0).DB.Backup(ctx, &backup))
+	}, funds, mail)
+	if *writeOutboxSample != "" {
+		must(t, os.WriteFile(*writeOutboxSample, backup.Bytes(), 0o644))
+	}
+	sample, err := os.ReadFile("../testdata/format-5-outbox.backup")
+	must(t, err)
+	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
+		synctest.Test(t, func(t *testing.T) {
+			mailed.Store(0)
+			s := restored(t, three, backup, funds, mail)
+			ctx := s.sim.Node(three[0]).Context(t.Context())
+			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
+			}
+			first, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
+			pass(40 * time.Second)
+			if got, _ := banyan.Call(ctx, funds.Of("ann"), readFund{}); got.Cents != 11115 || first.Cents != 5 || mailed.Load() != 3 || err != nil {
+				t.Errorf("%s: got %v, the reply %v, %d mailed, %v", name, got, first, mailed.Load(), err)
+			}
+		})
+	}
+}
