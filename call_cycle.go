@@ -5,6 +5,7 @@ package banyan
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -24,6 +25,7 @@ const (
 	// probeCost stretches probeEvery on a node with many calls, so that looking at them takes about 1 % of a core.
 	probeCost = 2 * time.Microsecond
 	maxCycle  = 64
+	maxProbes = 1000 // in one look: a probe to another node scans a mailbox there
 )
 
 // cycleProbe is on its way to the callee of the last of Path.
@@ -43,7 +45,7 @@ type waitingCaller struct {
 // Cast continues a probe from another node.
 func (m cycleProbe) Cast(k *kernel, _ *Self) error {
 	callee := k.n.addressee(&Signal{To: m.To, Name: m.Name})
-	if callee != nil && len(m.Path) > 0 && callee.follow(m.Path, func(c *call, _ uint32) bool { return c.remote != nil && c.remote.tag == m.Call }) {
+	if callee != nil && len(m.Path) > 0 && callee.follow(m.Path, func() (*call, uint32, bool) { return callee.findRemote(m.Call) }) {
 		callee.probe(m.Path)
 	}
 	return nil
@@ -55,7 +57,7 @@ func (p *Self) probe(path []waitingCaller) {
 		title := p.title()
 		p.mu.Lock()
 		c, _ := p.waiting.(*call)
-		if c == nil || c.Over() || p.plain != nil {
+		if c == nil || c.Over() || c.to == nil || p.plain != nil { // a system message has no handle
 			p.mu.Unlock()
 			return
 		}
@@ -72,15 +74,24 @@ func (p *Self) probe(path []waitingCaller) {
 			}
 			return
 		}
-		if p = to.proc; !p.follow(path, func(other *call, g uint32) bool { return other == c && g == gen }) {
+		if p = to.proc; !p.follow(path, func() (*call, uint32, bool) { return p.locate(c, gen) }) {
 			return
 		}
 	}
 }
 
-// follow reports whether a probe goes on behind p, which the last of path has called. It fails the call that closes a cycle.
-func (p *Self) follow(path []waitingCaller, is func(c *call, gen uint32) bool) bool {
-	queued, gen, running := p.findCall(is)
+// follow reports whether a probe goes on behind p, which the last of path has called. It fails the call that closes a
+// cycle. find runs with p.mu held, and returns that call if it is queued, or else whether it is running.
+func (p *Self) follow(path []waitingCaller, find func() (queued *call, gen uint32, running bool)) bool {
+	p.mu.Lock()
+	own, _ := p.waiting.(*call)
+	if own == nil || p.plain != nil {
+		p.mu.Unlock()
+		return false
+	}
+	ownGen := uint32(own.state.Load() >> callGen)
+	queued, gen, running := find()
+	p.mu.Unlock()
 	first, last, n := path[0], path[len(path)-1], len(path)
 	switch {
 	case queued == nil: // unless it is running, it has been answered or deferred
@@ -89,6 +100,8 @@ func (p *Self) follow(path []waitingCaller, is func(c *call, gen uint32) bool) b
 		return true
 	case last != first:
 		return last.PID.String() > first.PID.String()
+	case path[1].Gen != ownGen: // p has made another call since the probe passed
+		return false
 	}
 	var names []string
 	for _, caller := range path[1:] {
@@ -98,14 +111,21 @@ func (p *Self) follow(path []waitingCaller, is func(c *call, gen uint32) bool) b
 	return false
 }
 
-// findCall looks for a call to a server that is waiting in a call of its own.
-func (p *Self) findCall(is func(c *call, gen uint32) bool) (queued *call, gen uint32, running bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if _, calling := p.waiting.(*call); !calling || p.plain != nil {
+// locate finds a call of this node to p. With p.mu held.
+func (p *Self) locate(c *call, gen uint32) (queued *call, _ uint32, running bool) {
+	switch s := c.state.Load(); {
+	case uint32(s>>callGen) != gen || s&callOpen == 0:
 		return nil, 0, false
+	case s&callClaimed == 0:
+		return c, gen, false
 	}
-	if c := p.cur.Load(); c != nil && is(c, p.curGen) {
+	return nil, 0, p.cur.Load() == c
+}
+
+// findRemote finds a call of another node to p. With p.mu held.
+func (p *Self) findRemote(tag Reference) (queued *call, gen uint32, running bool) {
+	is := func(c *call) bool { return c.remote != nil && c.remote.tag == tag }
+	if c := p.cur.Load(); c != nil && is(c) {
 		return nil, 0, true
 	}
 	lists := [3][]envelope{}
@@ -120,7 +140,7 @@ func (p *Self) findCall(is func(c *call, gen uint32) bool) (queued *call, gen ui
 	}
 	for _, list := range lists {
 		for _, e := range list {
-			if e.rec != nil && e.rec.kind == kindCall && e.ptr != nil && is((*call)(e.ptr), e.gen) {
+			if e.rec != nil && e.rec.kind == kindCall && e.ptr != nil && is((*call)(e.ptr)) {
 				return (*call)(e.ptr), e.gen, false
 			}
 		}
@@ -142,14 +162,14 @@ func (c *call) watchForCycle(from caller) {
 	}
 }
 
-// dueForProbe counts a look at an open call. It is due after 1, 2, 4 and so on further looks. Sweeper only.
+// dueForProbe counts a look at an open call. It is due after 1, 2 and 4 further looks, and then every 8. Sweeper only.
 func (c *call) dueForProbe(gen uint32) bool {
 	if c.lookedAt != gen {
 		c.lookedAt, c.looks = gen, 0
 		return false
 	}
 	c.looks++
-	return c.looks&(c.looks-1) == 0
+	return c.looks&(c.looks-1) == 0 || c.looks%8 == 0
 }
 
 // lookForCycles probes the calls that have been open since the last look, and returns the time of the next, or 0.
@@ -172,7 +192,8 @@ func (s *sweeper) lookForCycles(now int64) int64 {
 		}
 	}
 	s.mu.Unlock()
-	for _, server := range due {
+	rand.Shuffle(len(due), func(i, j int) { due[i], due[j] = due[j], due[i] })
+	for _, server := range due[:min(len(due), maxProbes)] {
 		server.probe(nil)
 	}
 	if !s.probing.Load() {

@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 // are what a sender carries, and what a handler finds in self. To refuse, it returns an error without calling next: a
 // sender or caller gets the error, a cast is dropped and logged, and a post, reminder or job is retried. An error of next
 // cannot be hidden. If the interceptor fails after next has succeeded, a call, post, reminder or job fails with that error.
+// A panic of next cannot be hidden either: the process crashes even if the interceptor recovers.
 //
 // A call that the runtime resends is sent once, and may be handled more than once.
 type Interceptor func(ctx context.Context, s Step, next func(context.Context) error) error
@@ -58,19 +60,42 @@ func around(ctx context.Context, i Interceptor, s Step, f func(context.Context) 
 	if i == nil {
 		return f(ctx)
 	}
-	result, ran := errNextSkipped, false
+	result, ran, returned := errNextSkipped, false, false
 	err := i(ctx, s, func(ctx context.Context) error {
 		if ran {
 			return errNextTwice
 		}
 		ran = true
-		result = f(ctx)
+		result, returned = f(ctx), true
 		return result
 	})
+	if ran && !returned { // the state may be half changed
+		panic(fmt.Errorf("an interceptor has recovered a panic: %w", cmp.Or(err, errors.New("its value is lost"))))
+	}
 	if err != nil {
 		return err
 	}
 	return result
+}
+
+// aroundSend is around for a sender. If that is a handler with self as its context, and the interceptor adds only values,
+// the message is still sent with self: a derived context would end with the deadline of the call that is being served.
+func aroundSend(ctx context.Context, i Interceptor, s Step, send func(context.Context) error) error {
+	from := callerOf(ctx)
+	if !from.is(ctx) || from.co == nil {
+		return around(ctx, i, s, send)
+	}
+	p := from.self
+	base := p.setScope(nil)
+	if p.setScope(base); base == nil {
+		base = turnView{p}
+	}
+	return around(base, i, s, func(ctx context.Context) error {
+		if ctx.Done() != base.Done() {
+			return send(ctx)
+		}
+		return p.inScope(ctx, func() error { return send(p) })
+	})
 }
 
 // senderInterceptor returns the interceptor of the node that sends a message, or nil.
@@ -96,7 +121,7 @@ func titleOf(to any) string { //lint:any a Dest
 
 func interceptCall[S, R any, Q Query[S, R]](ctx context.Context, i Interceptor, to Dest[S], q Q, opts []CallOption) (R, error) {
 	var r, zero R
-	err := around(ctx, i, Step{Kind: "call", To: titleOf(to), Message: q}, func(ctx context.Context) (err error) {
+	err := aroundSend(ctx, i, Step{Kind: "call", To: titleOf(to), Message: q}, func(ctx context.Context) (err error) {
 		r, err = callNow[S, R](ctx, to, q, opts)
 		return err
 	})
@@ -107,7 +132,7 @@ func interceptCall[S, R any, Q Query[S, R]](ctx context.Context, i Interceptor, 
 }
 
 func interceptCast[S any, M Note[S]](ctx context.Context, i Interceptor, to Dest[S], m M) error {
-	return around(ctx, i, Step{Kind: "cast", To: titleOf(to), Message: m}, func(ctx context.Context) error { return castNow(ctx, to, m) })
+	return aroundSend(ctx, i, Step{Kind: "cast", To: titleOf(to), Message: m}, func(ctx context.Context) error { return castNow(ctx, to, m) })
 }
 
 // observe runs a handler with the values that its message has carried, inside the interceptor and the traces.

@@ -26,7 +26,7 @@ type Peer interface {
 	Creation() uint32
 	// Hidden reports whether one of the two nodes is a hidden one: such a link is nobody else's business.
 	Hidden() bool
-	// Send puts a signal into the link's buffer, in the order of the calls, and never blocks but see Signal.MayWait.
+	// Send puts a signal into the link's buffer, in the order of the calls, and never blocks.
 	// ErrLinkFull: nothing was taken, wait by OnRoom. ErrNoConnection: the link is gone. Any other error: the signal cannot be encoded.
 	// The signal and all that it refers to may be changed once Send has returned.
 	Send(s *Signal) error
@@ -85,8 +85,8 @@ type Signal struct {
 	// Soon, of an outgoing signal, says that Flush follows if the Peer is a Flusher: it may be kept until then. It must not be
 	// kept longer than what is sent behind it.
 	Soon bool
-	// MayWait, of an outgoing signal, says that its sender holds no lock and would wait for room. Send may then take a few
-	// milliseconds to write a large message from where it is, in place of a copy.
+	// MayWait, of an outgoing signal, says that its sender holds no lock and would wait for room. A transport may then block
+	// for a few milliseconds. That of package dist never does.
 	MayWait bool
 }
 

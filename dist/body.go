@@ -165,8 +165,12 @@ func (r *receiver) request(s *banyan.Signal, isCall bool) (deliver bool, err err
 // answer replies to a call without troubling whom it is for.
 func (r *receiver) answer(s *banyan.Signal, v any, err error) {
 	b := &s.Body
-	r.l.send(&banyan.Signal{Op: banyan.OpSend, To: b.From,
-		Body: banyan.Body{Kind: banyan.BodyReply, Tag: b.Tag, TagTerm: b.TagTerm, Value: v, Err: err}}, false)
+	reply := &banyan.Signal{Op: banyan.OpSend, To: b.From,
+		Body: banyan.Body{Kind: banyan.BodyReply, Tag: b.Tag, TagTerm: b.TagTerm, Value: v, Err: err}}
+	if !b.Tag.IsZero() && b.TagTerm == nil { // this form names the node as the sender: see answered
+		reply.Op, reply.Ref = banyan.OpSendAlias, b.Tag
+	}
+	r.l.send(reply, false)
 }
 
 // messageType looks at the beginning of a request: an atom, a tuple that begins with one, or a map with '__struct__'.

@@ -34,6 +34,8 @@ type Encoder struct {
 	// Gap, if set, is asked before a []byte of 128 KiB or more is copied that is a field of the outermost value. If it
 	// answers true the encoder only leaves room for b, from Bytes()[at] on, and the caller fills that or sends b in its
 	// place. After an error there are no gaps. Reset leaves it alone.
+	//
+	// Banyan itself does not set it.
 	Gap func(at int, b []byte) bool
 }
 

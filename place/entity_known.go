@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"hash/maphash"
 	"sync"
 	"sync/atomic"
@@ -36,7 +37,7 @@ type knownEntity struct {
 // formerTime and only maxLate of them. So a process that the shard has named takes casts for a limited time and number.
 const (
 	maxCastLease   = formerTime / 2
-	castsPerLookup = 256
+	castsPerLookup = 64
 )
 
 // leaseCasts notes that the shard has just named the process.
@@ -100,6 +101,9 @@ func (k *knownEntities) get(key string) (e *knownEntity, there bool) {
 func (k *knownEntities) put(e *knownEntity) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if before := cmp.Or(k.young[e.key], k.old[e.key]); before != nil {
+		before.gone.Store(true) // a handle that has it must not go on casting there
+	}
 	k.add(e)
 	k.slot(e.key).Store(e)
 }

@@ -40,7 +40,18 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 
 // intercept runs the storing of a message inside the interceptor.
 func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error { //lint:any of any type
-	return hooks.Intercept(ctx, false, kind, to, message, store)
+	err := hooks.Intercept(ctx, false, kind, to, message, store)
+	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil && kind != "reminder" {
+		a.refuseTurn(err)
+	}
+	return err
+}
+
+// refuseTurn makes the open turn fail, even if its handler ignores err.
+func (a *activation) refuseTurn(err error) {
+	if a.refused == nil && !a.frozen && a.d.saving.gated() {
+		a.refused = err
+	}
 }
 
 func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) error {
@@ -178,9 +189,7 @@ func (a *activation) enqueueItem(what string, item store.Item, err error) error 
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
-		if a.refused == nil && !a.frozen && a.d.saving.gated() {
-			a.refused = err
-		}
+		a.refuseTurn(err)
 		return err
 	}
 	a.changes.Items, a.itemsSize = append(a.changes.Items, store.Queued{Item: item}), a.itemsSize+item.Size()

@@ -94,6 +94,8 @@ type wakeForProcess struct {
 	Urgent bool
 	// Cast says that the mailbox of a stopping process will do.
 	Cast bool
+	// Blocked says that the caller wants to call, and handles nothing else meanwhile.
+	Blocked bool
 }
 
 func (wakeEntity) Idempotent() bool     { return true }

@@ -94,10 +94,12 @@ func (s *shard) queueBehindTurn(e *entity) {
 		return
 	}
 	if phase, pid := e.a.status(); phase < flushing {
-		for _, w := range e.waiting {
-			_ = w.reply.Reply(pid) // the caller may have given up
-		}
-		e.waiting = nil
+		e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {
+			if w.Blocked {
+				_ = w.reply.Reply(pid) // the caller may have given up
+			}
+			return w.Blocked
+		})
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
@@ -57,7 +58,7 @@ var unavailable = []struct {
 }
 
 // defects are mistakes in the program, which no client can avoid.
-var defects = []error{banyan.ErrNotRegistered, banyan.ErrNoNode, banyan.ErrCallingSelf, db.ErrNoTable, db.ErrType,
+var defects = []error{banyan.ErrNotRegistered, banyan.ErrNoNode, banyan.ErrCallingSelf, banyan.ErrCallCycle, db.ErrNoTable, db.ErrType,
 	db.ErrReadOnly, db.ErrTxDone}
 
 const (
@@ -137,6 +138,8 @@ func refusal(err error) (outcome, bool) {
 		status, text = http.StatusRequestEntityTooLarge, fmt.Sprintf("the request body exceeds %d bytes", large.Limit)
 	case errors.Is(err, dist.ErrTooLarge) && errors.Is(err, banyan.ErrNotDelivered):
 		status, text = http.StatusRequestEntityTooLarge, "the request is too large"
+	case errors.Is(err, carry.ErrTooLarge):
+		status, text = http.StatusBadRequest, carry.ErrTooLarge.Error()
 	case errors.Is(err, errSlowBody):
 		status, text = http.StatusRequestTimeout, errSlowBody.Error()
 	case errors.Is(err, place.ErrInvalidKey):

@@ -68,7 +68,11 @@ func traced(ctx context.Context, tracer trace.Tracer, s banyan.Step, next func(c
 		_, queue := tracer.Start(ctx, "queue", trace.WithTimestamp(now.Add(-s.Queued)))
 		queue.End(trace.WithTimestamp(now))
 	}
-	ctx, span := tracer.Start(ctx, name, trace.WithSpanKind(kind), trace.WithAttributes(attributes...), trace.WithTimestamp(now))
+	options := []trace.SpanStartOption{trace.WithSpanKind(kind), trace.WithAttributes(attributes...), trace.WithTimestamp(now)}
+	if s.Handling && s.Kind == "reminder" { // one that repeats would extend its first trace for ever
+		options = append(options, trace.WithNewRoot(), trace.WithLinks(trace.LinkFromContext(ctx)))
+	}
+	ctx, span := tracer.Start(ctx, name, options...)
 	err = errPanic
 	defer func() { end(span, err) }()
 	if err = next(ctx); s.Handling && s.Kind != "job" && span.IsRecording() {

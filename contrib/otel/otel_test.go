@@ -155,6 +155,10 @@ func TestOneTrace(t *testing.T) {
 		return nodes[0].Ready(t.Context())
 	})
 
+	invalid, err := http.Get("http://" + addresses[0] + "/%ff") // its span must not fail the batch
+	check(t, err)
+	invalid.Body.Close()
+
 	const trace = "4bf92f3577b34da6a3ce929d0e0e4736"
 	r, err := http.NewRequest(http.MethodPost, "http://"+addresses[0]+"/pay/"+keys["b@127.0.0.1"]+"/"+keys["a@127.0.0.1"], nil)
 	check(t, err)

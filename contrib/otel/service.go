@@ -29,7 +29,8 @@ import (
 // Tracing traces the routes and messages of a service.
 //
 // If OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by OTLP
-// over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. Otherwise it uses the global provider
+// over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. It then also sets the global
+// provider and propagator, unless the program has. Otherwise it uses the global provider
 // of package go.opentelemetry.io/otel, which by default records nothing.
 func Tracing() service.Option {
 	declare()
@@ -69,6 +70,8 @@ func spanName(_ string, r *http.Request) string {
 	}
 	return r.Method
 }
+
+var unsetProvider = global.GetTracerProvider()
 
 var exporters sync.Map // *banyan.Node to *exporter
 
@@ -112,9 +115,15 @@ func startExporter(ctx context.Context, s *service.Service) (service.Running, er
 	if err != nil {
 		return nil, fmt.Errorf("otel: %w", err)
 	}
-	e := &exporter{node: s.Node, provider: sdk.NewTracerProvider(sdk.WithBatcher(client), sdk.WithResource(origin)), done: make(chan struct{})}
+	e := &exporter{node: s.Node, provider: sdk.NewTracerProvider(sdk.WithBatcher(validText{client}), sdk.WithResource(origin)), done: make(chan struct{})}
 	e.tracer = e.provider.Tracer(scope)
 	exporters.Store(s.Node, e)
+	if global.GetTracerProvider() == unsetProvider { // for the program's own spans
+		global.SetTracerProvider(e.provider)
+	}
+	if len(global.GetTextMapPropagator().Fields()) == 0 {
+		global.SetTextMapPropagator(propagation.TraceContext{})
+	}
 	return e, nil
 }
 

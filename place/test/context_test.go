@@ -194,6 +194,11 @@ func TestCallCycles(t *testing.T) {
 				t.Errorf("%d nodes: one of two crossing calls must fail: %v; %v", nodes, first, second)
 			}
 
+			go func() { other <- visit(2100*time.Millisecond, "bob", "ann") }()
+			if err := errors.Join(visit(time.Millisecond, "ann", "bob"), <-other); !errors.Is(err, banyan.ErrCallCycle) {
+				t.Errorf("%d nodes: a cycle that closes late: %v", nodes, err)
+			}
+
 			go func() { other <- visit(3*time.Second, "cat") }()
 			if err := errors.Join(visit(time.Second, "ann", "bob", "cat"), <-other); err != nil {
 				t.Errorf("%d nodes: a slow chain is no cycle: %v", nodes, err)
@@ -283,14 +288,90 @@ func TestCastToEntityDoesNotWait(t *testing.T) {
 			}
 			return time.Since(start)
 		}
-		if first, rest := cast(1), cast(100); first == 0 || rest != 0 {
+		if first, rest := cast(1), cast(50); first == 0 || rest != 0 {
 			t.Errorf("the first casts waited for %v, and the others for %v", first, rest)
 		}
-		cast(900)
+		cast(950)
 		for _, key := range []string{"ann", "bob", "cat"} {
 			if n, err := banyan.Call(c.On(0), d.kind.Of(key), visitsSoFar{}); n != 1001 || err != nil {
 				t.Errorf("%s got %d casts: %v", key, n, err)
 			}
 		}
 	}, parts...)
+}
+
+type (
+	ignoreRefusal struct{}
+	panicHalfway  struct{}
+	callPatiently struct{}
+	inspectSlow   struct{ Of banyan.PID }
+)
+
+func (ignoreRefusal) Call(e *desk, self *banyan.Self) (bool, error) {
+	e.Visits++
+	_ = place.Post(self, service.Use[*desks](self).kind.Of("bob"), deskNote{"refused"})
+	return true, nil
+}
+
+func (panicHalfway) Cast(e *desk, _ *banyan.Self) error {
+	e.Visits++
+	panic("halfway")
+}
+
+func (callPatiently) Call(_ *desk, self *banyan.Self) (string, error) {
+	d := service.Use[*desks](self)
+	tenant, err := banyan.Call(self, d.kind.Of("bob"), visitDesks{Pause: 3 * time.Second}, banyan.Timeout(time.Minute))
+	d.note(fmt.Sprint(tenant, " ", err))
+	return "", err
+}
+
+func (m inspectSlow) Call(_ *desk, self *banyan.Self) (bool, error) {
+	_, err := banyan.Call(self, service.Use[*desks](self).kind.Of("cat"), visitDesks{})
+	if err == nil {
+		_, err = banyan.Inspect(self, m.Of)
+	}
+	return true, err
+}
+
+// An interceptor that refuses, recovers or adds a value must not change what a turn promises.
+func TestInterceptorKeepsTurnsWhole(t *testing.T) {
+	banyan.RegisterCall[ignoreRefusal]("")
+	banyan.RegisterCast[panicHalfway]("")
+	banyan.RegisterCall[callPatiently]("")
+	banyan.RegisterCall[inspectSlow]("")
+	banyan.RegisterCall[visitsSoFar]("")
+	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) (err error) {
+		defer func() {
+			if v := recover(); v != nil {
+				err = fmt.Errorf("recovered %v", v)
+			}
+		}()
+		if s.Kind == "post" {
+			return errors.New("denied")
+		}
+		return next(context.WithValue(ctx, tenantKey{}, "added"))
+	}
+	d, parts := newDesks()
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		ctx, ann := c.On(0), d.kind.Of("ann")
+		if _, err := banyan.Call(ctx, ann, ignoreRefusal{}); err == nil {
+			t.Error("a turn committed without its post")
+		}
+		if err := banyan.Cast(ctx, ann, panicHalfway{}); err != nil {
+			t.Fatal(err)
+		}
+		c.Pass(time.Second)
+		if n, err := banyan.Call(ctx, ann, visitsSoFar{}); n != 0 || err != nil {
+			t.Errorf("%d half turns were kept: %v", n, err)
+		}
+
+		_, _ = banyan.Call(ctx, ann, callPatiently{}, banyan.Timeout(time.Second))
+		bob, err := d.kind.Of("bob").Resolve(ctx)
+		if err == nil { // bob is busy, so the sweeper probes this system message
+			_, err = banyan.Call(ctx, d.kind.Of("dan"), inspectSlow{bob.PID()})
+		}
+		if c.Pass(time.Second); err != nil || d.take() != "added <nil>" {
+			t.Errorf("a nested call did not keep its own timeout: %v", err)
+		}
+	}, append(parts, service.With(banyan.WithInterceptor(intercept)))...)
 }
