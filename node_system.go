@@ -60,7 +60,11 @@ type Inspector interface {
 // slices as lists. What lies behind a pointer, or beside a lock, may be in use by others: only its type is named. A field whose type
 // has LogValue (slog.LogValuer) is shown as logs show it: give secrets such a type.
 func Inspect(ctx context.Context, pid PID) (any, error) { //lint:any a state
-	return systemCall(ctx, pid, SystemRequest{Op: SystemGetState})
+	state, err := systemCall(ctx, pid, SystemRequest{Op: SystemGetState})
+	if err != nil {
+		return nil, err
+	}
+	return nodeOf(ctx).unwrapState(ctx, pid.Node, state), nil
 }
 
 // Suspend makes a server stop at its next message: until Resume it serves system messages only. The others wait, within
@@ -263,6 +267,7 @@ func systemCall(ctx context.Context, pid PID, req SystemRequest) (any, error) {
 	}
 	from := callerOf(ctx)
 	c := n.getCall(from)
+	c.note, c.stamp = annotation{}, ""
 	gen := c.begin(systemRecord(), n.deadlineOf(ctx, from, nil))
 	c.query.ptr = unsafe.Pointer(&systemQuery{&req})
 	err := c.sendSystem(ctx, pid, from, gen)
@@ -302,9 +307,16 @@ func (n *Node) deliverSystem(l *remoteNode, s *Signal, q *Self) {
 		return // the asker's monitor tells
 	}
 	c := &call{node: n, remote: &remoteCaller{l: l, callee: q.pid, from: b.From, tag: b.Tag, term: b.TagTerm}}
-	c.query.ptr = unsafe.Pointer(&systemQuery{req})
-	gen := c.begin(systemRecord(), 0)
-	if err := q.enqueueSystem(&envelope{rec: c.rec, ptr: unsafe.Pointer(c), gen: gen}, caller{}); err != nil {
-		l.control(replySignal(b.From, b.Tag, b.TagTerm, nil, undelivered(err)))
+	deliver := func(req *SystemRequest) {
+		c.query.ptr = unsafe.Pointer(&systemQuery{req})
+		gen := c.begin(systemRecord(), 0)
+		if err := q.enqueueSystem(&envelope{rec: c.rec, ptr: unsafe.Pointer(c), gen: gen}, caller{}); err != nil {
+			l.control(replySignal(c.remote.from, c.remote.tag, c.remote.term, nil, undelivered(err)))
+		}
+	}
+	if req.Op == SystemGetState && req.Answer != nil {
+		l.answerState(req, deliver)
+	} else {
+		deliver(req)
 	}
 }

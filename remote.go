@@ -37,6 +37,9 @@ type remoteNode struct {
 	since    int64       // on the node's clock
 	forgets  atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
 
+	release       atomic.Int32 // of OTP; 0: not asked yet, -1: the peer does not say. See remote_release.go
+	askingRelease atomic.Int32 // goroutines that wait for it
+
 	draining atomic.Bool // the peer said that it is about to leave
 
 	mu       sync.Mutex

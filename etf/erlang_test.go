@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -83,7 +84,9 @@ func TestAgainstErlang(t *testing.T) {
 		if err != nil || !Equal(got, want) {
 			t.Fatalf("%v came back as %v (%v)", want, got, err)
 		}
-		if again, err := Marshal(got); err != nil || !bytes.Equal(again, data) {
+		// From OTP 26 on, ports have one form only, and atoms as keys have no fixed order.
+		differs := strings.Contains(Format(got), "#Port") || strings.Contains(Format(got), "#{")
+		if again, err := Marshal(got); err != nil || !differs && !bytes.Equal(again, data) {
 			t.Fatalf("%v: %X, Erlang writes %X (%v)", want, again, data, err)
 		}
 	}

@@ -171,6 +171,9 @@ func TestFormatAgainstErlang(t *testing.T) {
 				n := binary.BigEndian.Uint32(out)
 				want := string(out[4 : 4+n])
 				out = out[4+n:]
+				if want == "maybe" || want == "else" { // reserved from OTP 27 on
+					want = "'" + want + "'"
+				}
 				if got := style.Format(v); got != want {
 					t.Errorf("style %d: %s, Erlang (+pc %s) prints %s", style, got, c.pc, want)
 				}

@@ -13,7 +13,7 @@ import (
 // reserved are the atoms that the language has other uses for.
 var reserved = func() map[Atom]bool {
 	m := map[Atom]bool{}
-	for _, w := range strings.Fields("after and andalso band begin bnot bor bsl bsr bxor case catch cond div end fun if let not of or orelse " +
+	for _, w := range strings.Fields("after and andalso band begin bnot bor bsl bsr bxor case catch cond div else end fun if let maybe not of or orelse " +
 		"receive rem try when xor") {
 		m[Atom(w)] = true
 	}

@@ -174,7 +174,9 @@ func (s *server) do(self *banyan.Self, e effect) {
 	n := self.Node()
 	switch e.kind {
 	case doInfo, doCast:
-		s.box.send(self, e)
+		if !isAck(e) || slices.Contains(n.BanyanNodes(), e.node) {
+			s.box.send(self, e)
+		}
 	case doLocker:
 		s.box.locker(e.msg, s.tellLocker(self))
 	case doConnect:

@@ -120,6 +120,14 @@ func (c *core) greet(node atom, g greeting) {
 	c.pending[node] = g.version
 }
 
+// isAck reports whether an effect sends init_connect_ack, which OTP must not get. If OTP has finished the session by then,
+// as when it learns of this node from a third, it takes the ack for a failed session, and drops this node's names and locks
+// for good. Nothing is lost without it: OTP's own ack carries both tags, so this node finds any mismatch.
+func isAck(e effect) bool {
+	t, _ := e.term.(etf.Tuple)
+	return len(t) > 0 && etf.Equal(t[0], atom("init_connect_ack"))
+}
+
 // acknowledged is an init_connect_ack: both must mean the same session.
 func (c *core) acknowledged(node atom, mine, his any) {
 	if s := c.sessions[node]; s != nil && s.mine != 0 && etf.Equal(mine, s.mine) && s.his != nil && etf.Equal(his, s.his) {

@@ -35,6 +35,7 @@ type linked struct {
 type peer struct {
 	groups map[key]struct{} // where it has members
 	used   int
+	v1     bool // it has announced version 1 of the protocol
 	// told: it has had a sync from us since we know it, and every change after that. Only then may it hear of changes: a leave
 	// that makes no sense to a real scope ends it.
 	told bool
@@ -273,7 +274,7 @@ func (c *core) change(term any) {
 	c.sync = nil
 	for pid, p := range c.peers {
 		if p.told {
-			c.do(effect{kind: doChange, pid: pid, term: term})
+			c.do(effect{kind: doChange, pid: pid, term: p.inVersion(term)})
 		}
 	}
 }
@@ -290,7 +291,7 @@ func (c *core) tellAll(pid banyan.PID, p *peer) {
 		c.sync = c.syncTerm()
 	}
 	p.told, p.owedSync = true, false
-	c.do(effect{kind: doSync, pid: pid, term: c.sync})
+	c.do(effect{kind: doSync, pid: pid, term: p.inVersion(c.sync)})
 }
 
 // syncTerm lists our members. The receiver must find each group once, and none that is empty.
@@ -373,7 +374,7 @@ func (c *core) retry() {
 // ask has a scope send all its members.
 func (c *core) ask(pid banyan.PID, p *peer) {
 	p.owedDiscover, p.asked = false, askedNow
-	c.do(effect{kind: doTell, pid: pid, term: discoverTerm(c.self)})
+	c.do(effect{kind: doTell, pid: pid, term: p.inVersion(discoverTerm(c.self))})
 }
 
 // poll looks for scopes on hidden nodes: one that starts there does not look for us, as those on visible nodes do. It

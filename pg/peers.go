@@ -8,12 +8,19 @@ import "github.com/banyan-go/banyan"
 func (c *core) hear(h heard) {
 	switch h.what {
 	case atomDiscover:
-		c.discovered(h.peer)
+		c.discovered(h.peer, h.v1)
 	case atomSync:
 		c.synced(h.peer, h.sync)
 	case atomJoin:
 		if p := c.peers[h.peer]; p != nil { // others are late, from a node that is gone
 			c.joinedThere(h.peer, p, h.group, h.pids)
+		}
+	case atomUpdate:
+		if p := c.peers[h.peer]; p != nil {
+			for _, ch := range h.changes {
+				c.leftThere(h.peer, p, ch.removed, []any{ch.group})
+				c.joinedThere(h.peer, p, ch.group, ch.added)
+			}
 		}
 	case atomLeave:
 		if p := c.peers[h.peer]; p != nil {
@@ -23,12 +30,13 @@ func (c *core) hear(h heard) {
 }
 
 // discovered: a scope asks who we are.
-func (c *core) discovered(pid banyan.PID) {
+func (c *core) discovered(pid banyan.PID, v1 bool) {
 	known := c.peers[pid] != nil
 	p := c.admit(pid)
 	if p == nil {
 		return
 	}
+	p.v1 = p.v1 || v1
 	c.tellAll(pid, p)
 	if !known {
 		c.ask(pid, p)

@@ -67,6 +67,9 @@ type heard struct {
 	pids   []banyan.PID // join, leave
 	groups []any        // leave
 	sync   []announced  // sync
+
+	changes []change // update
+	v1      bool     // discover: see wire_v1.go
 }
 
 // announced is one group of a sync.
@@ -85,8 +88,13 @@ func parseInfo(m any) (h heard, ok bool) {
 	h.peer, ok = t[1].(banyan.PID)
 	switch {
 	case !ok:
-	case h.what == atomDiscover && len(t) <= 3: // from OTP 26 on with one more, of no meaning yet
+	case h.what == atomDiscover && len(t) <= 3: // from OTP 26 on with the version
+		version, _ := t[len(t)-1].(int)
+		h.v1 = version >= 1
 		return h, true
+	case h.what == atomUpdate && len(t) == 3:
+		h.changes, ok = parseUpdate(t[2])
+		return h, ok
 	case h.what == atomJoin && len(t) == 4:
 		h.group = t[2]
 		h.pids, ok = pidsOf(t[3])
@@ -103,6 +111,9 @@ func parseInfo(m any) (h heard, ok bool) {
 // parseCast reads a cast; ok is false if it is none that scopes send.
 func parseCast(m any) (h heard, ok bool) {
 	t, isTuple := m.(etf.Tuple)
+	if len(t) == 4 && etf.Equal(t[0], atomLocalData) {
+		return parseLocalData(t)
+	}
 	if !isTuple || len(t) != 3 || t[0] != any(atomSync) {
 		return h, false
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,7 +27,7 @@ func PrintTo(p Printer) ErlangOption { return erlangOption(func(e *erlang) { e.p
 // RegisterErlang adds the functions of Erlang's own modules that operators and tools ask a node for. They read; none of
 // them changes anything, and those that would (halt, spawn, os:cmd, code loading) are not there.
 //
-//	erlang: node/0, nodes/0,1, whereis/1, registered/0, processes/0, is_process_alive/1, process_info/1,2,
+//	erlang: node/0, nodes/0,1,2, whereis/1, registered/0, processes/0, is_process_alive/1, process_info/1,2,
 //	  system_info/1, memory/0,1, statistics/1, function_exported/3, byte_size/1, system_time/0,1, monotonic_time/0,1,
 //	  apply/3 (of what is registered)
 //	io: format/1,2, put_chars/1, nl/0 (at the caller's group leader)
@@ -64,7 +65,10 @@ func (e *erlang) nodeFunctions() []Function {
 			}
 			return undefined_, nil
 		}),
-		Func0("erlang", "registered", func(ctx context.Context) ([]banyan.Atom, error) { return nodeOf(ctx).Registered(), nil }),
+		Func0("erlang", "registered", func(ctx context.Context) ([]banyan.Atom, error) {
+			return slices.DeleteFunc(nodeOf(ctx).Registered(), isEntityName), nil
+		}),
+		Func2("erlang", "nodes", nodesWithInfo),
 		Func3("erlang", "function_exported", func(_ context.Context, m, f banyan.Atom, arity int) (bool, error) {
 			_, ok := e.s.find(key{m, f, arity})
 			return ok, nil
@@ -137,4 +141,31 @@ func nodesOf(ctx context.Context, arg any) ([]banyan.Atom, error) {
 		}
 	}
 	return list, nil
+}
+
+// isEntityName reports whether a name has the key of an entity in it. Erlang would keep an atom for each, for ever.
+func isEntityName(name banyan.Atom) bool {
+	return strings.HasPrefix(string(name), "place/") && strings.Contains(string(name), ":")
+}
+
+// nodesWithInfo is erlang:nodes(Kinds, #{node_type => true, connection_id => true}). Connections have no ids here.
+func nodesWithInfo(ctx context.Context, kinds any, wanted map[etf.Atom]bool) (etf.List, error) { //lint:any a term
+	nodes, err := nodesOf(ctx, kinds)
+	list := etf.List{}
+	for _, node := range nodes {
+		info, kind := etf.Map{}, etf.Atom("hidden")
+		if node == nodeOf(ctx).Name() {
+			kind = "this"
+		} else if slices.Contains(nodeOf(ctx).VisibleNodes(), node) {
+			kind = "visible"
+		}
+		if wanted["connection_id"] {
+			info = append(info, etf.Pair{Key: etf.Atom("connection_id"), Value: undefined_})
+		}
+		if wanted["node_type"] {
+			info = append(info, etf.Pair{Key: etf.Atom("node_type"), Value: kind})
+		}
+		list = append(list, etf.Tuple{node, info})
+	}
+	return list, err
 }

@@ -105,10 +105,16 @@ const base = 352
 // processItems says what is known of each item. What Go has no equal of is what an idle Erlang process could say.
 var processItems = map[etf.Atom]func(banyan.ProcessInfo, banyan.ProcessDetail) any{
 	"registered_name": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
-		if len(i.Names) == 0 {
+		if len(i.Names) == 0 || isEntityName(i.Names[0]) {
 			return noName
 		}
 		return i.Names[0]
+	},
+	"label": func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any {
+		if len(i.Names) == 0 || !isEntityName(i.Names[0]) {
+			return undefined_
+		}
+		return string(i.Names[0])
 	},
 	"current_function":  func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return codeOf(i) },
 	"initial_call":      func(i banyan.ProcessInfo, _ banyan.ProcessDetail) any { return codeOf(i) },
@@ -174,7 +180,7 @@ func monitorsOf(d banyan.ProcessDetail) etf.List {
 	list := etf.List{}
 	for _, w := range d.Watches {
 		var whom any = w.PID
-		if w.Name != "" {
+		if w.Name != "" && !isEntityName(w.Name) {
 			whom = etf.Tuple{w.Name, w.Node}
 		}
 		list = append(list, etf.Tuple{etf.Atom("process"), whom})

@@ -29,7 +29,7 @@ drop -> {:panic, "oops, the tea"}
 monitor -> {:DOWN, "oops, the tea"}
 back again, with -> %{"cake" => 1, "tea" => 10}
 :erpc.call -> 500
-:rpc.call of another -> {:badrpc, {:EXIT, {:undef, [{:os, :cmd, ['id'], []}]}}}
+:rpc.call of another -> {:badrpc, {:EXIT, {:undef, [{:os, :cmd, ["id"], []}]}}}
 :erpc.multicall -> [ok: :"go@127.0.0.1", ok: :"till@127.0.0.1"]
 the till is open
 == Go calls Elixir

@@ -73,7 +73,7 @@ Tour.show("back again, with", GenServer.call(stock, :left))
 
 # Functions: what Go has registered can be called, and nothing else can.
 Tour.show(":erpc.call", :erpc.call(go, :shop, :price, ["tea", [count: 2]]))
-Tour.show(":rpc.call of another", :rpc.call(go, :os, :cmd, ['id']))
+Tour.show(":rpc.call of another", :rpc.call(go, :os, :cmd, ["id"]))
 Tour.show(":erpc.multicall", :erpc.multicall([go, node()], :erlang, :node, []))
 
 # Now it is Go's turn: it calls our till.

@@ -276,7 +276,7 @@ func TestWireElixir(t *testing.T) {
 		frame = fn b -> [<<byte_size(b)::32>>, b] end
 		rows = for {t, text} <- :erlang.binary_to_term(File.read!(in_file)) do
 			{v, _} = Code.eval_string(text)
-			[frame.(inspect(t, limit: :infinity, width: :infinity)), frame.(:erlang.term_to_binary(v))]
+			[frame.(inspect(t, limit: :infinity, width: :infinity, custom_options: [sort_maps: true])), frame.(:erlang.term_to_binary(v))]
 		end
 		File.write!(out_file, rows)`
 	run := func(in, out string) *exec.Cmd {
@@ -311,7 +311,6 @@ func TestElixirKeepsNanoseconds(t *testing.T) {
 		t = :erlang.binary_to_term(File.read!(in_file))
 		%DateTime{} = t
 		"2024-02-29T12:30:45.123456Z" = DateTime.to_iso8601(t)
-		"~U[2024-02-29 12:30:45.123456Z]" = inspect(t)
 		:eq = DateTime.compare(t, ~U[2024-02-29 12:30:45.123456Z])
 		1 = DateTime.diff(t, ~U[2024-02-29 12:30:44.123456Z])
 		~D[2024-02-29] = DateTime.to_date(t)

@@ -26,11 +26,13 @@ main([In, Out]) ->
     ok = file:write_file(Out, [text(F, As) || {F, As} <- binary_to_term(Data)]),
     halt(0).
 text(F, As) ->
-    try unicode:characters_to_binary(io_lib:format(F, As)) of
+    try unicode:characters_to_binary(io_lib:build_text([ordered(C) || C <- io_lib:scan_format(F, As)])) of
         B when is_binary(B) -> [<<(byte_size(B)):32>>, B];
         _ -> <<16#FFFFFFFF:32>>
     catch error:_ -> <<16#FFFFFFFF:32>>
     end.
+ordered(C = #{maps_order := _}) -> C#{maps_order := ordered}; % as before OTP 26
+ordered(C) -> C.
 `
 
 type question struct {

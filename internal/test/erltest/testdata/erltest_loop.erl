@@ -19,7 +19,7 @@ loop() ->
                     V
                 catch C:E -> {C, E}
                 end,
-            try io:format("=> ~0tp~n", [R]) catch _:_ -> halt(0) end,
+            try io:format(format(), [R]) catch _:_ -> halt(0) end,
             loop()
     end.
 
@@ -28,4 +28,11 @@ echo() ->
     receive
         {From, M} -> From ! {echo, self(), M}, echo();
         _ -> echo()
+    end.
+
+%% From OTP 26 on, maps are printed in the order of their keys only on request.
+format() ->
+    case erlang:system_info(otp_release) of
+        "25" -> "=> ~0tp~n";
+        _ -> "=> ~0tkp~n"
     end.
