@@ -42,6 +42,7 @@ type broker struct {
 	ref     banyan.Ref[*broker] // valid once started
 	err     error               // valid once started
 
+	bridges   sync.Map            // by family, the *bridge of each Phoenix.PubSub
 	stopping  atomic.Bool         // the node is stopping
 	done      chan struct{}       // closed when the process exits
 	monitored map[banyan.PID]bool // other brokers; used only by the process
@@ -133,6 +134,11 @@ func (b *broker) exitError() error {
 // flush gives the messages that were published before a graceful stop a moment to reach the other nodes.
 func (b *broker) flush(ctx context.Context) {
 	b.stopping.Store(true)
+	for _, v := range b.bridges.Range {
+		if br := v.(*bridge); br.started.IsOpen() {
+			_, _ = banyan.Call(b.node.Context(ctx), br.ref, drained{}, banyan.Timeout(peerWait)) // as good as it gets
+		}
+	}
 	if _, err := banyan.Call(b.node.Context(ctx), b.ref, barrier{}, banyan.Timeout(peerWait)); err == nil {
 		_ = b.await(ctx, func(p *peer) bool { return len(p.queue) > 0 || len(p.lost) > 0 || p.inFlight != nil })
 	}

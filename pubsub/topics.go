@@ -13,7 +13,10 @@ import (
 
 // Topics is a family of topics whose messages have type T. It holds no state: one value serves all nodes of a program,
 // and may be used concurrently.
-type Topics[T any] struct{ name string }
+type Topics[T any] struct {
+	name    string
+	phoenix bool // see NewPhoenixTopics
+}
 
 // NewTopics declares a family of topics. The name identifies the family in the cluster. T and the structs in it need no
 // registration, except for the types of values in interfaces: see [banyan.RegisterType].
@@ -21,7 +24,7 @@ type Topics[T any] struct{ name string }
 // It panics if the name is empty or longer than 255 bytes, or if T cannot be encoded. Call it at start-up.
 func NewTopics[T any](name string) *Topics[T] {
 	declare[T]("NewTopics", name)
-	return &Topics[T]{name}
+	return &Topics[T]{name: name}
 }
 
 // Publish sends msg to the subscribers of a topic on all connected nodes. It does not wait for subscribers or other
@@ -39,7 +42,14 @@ func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
 		return k.wrap("publish to", err)
 	}
 	data, err := encode("message", msg, maxMessage)
-	if err == nil {
+	switch {
+	case err != nil:
+	case f.phoenix:
+		var br *bridge
+		if br, err = b.bridgeFor(ctx, f.name); err == nil {
+			err = banyan.Cast(ctx, br.ref, broadcast{k, data})
+		}
+	default:
 		err = banyan.Cast(ctx, b.ref, message{k, data})
 	}
 	if err != nil {
@@ -57,6 +67,9 @@ func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
 func (f *Topics[T]) Subscribe(ctx context.Context, topic string) (*Subscription[T], error) {
 	k := key{f.name, topic}
 	b, err := brokerFor(ctx, k)
+	if err == nil && f.phoenix {
+		_, err = b.bridgeFor(ctx, f.name)
+	}
 	if err != nil {
 		return nil, k.wrap("subscribe to", err)
 	}
