@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"reflect"
@@ -10,6 +11,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -90,4 +92,35 @@ func ofRuntime(reason any) bool { //lint:any a term
 	}
 	a, _ := reason.(Atom)
 	return strings.HasPrefix(string(a), "banyan.")
+}
+
+// typedSend is Call or Cast of a registered message. to is a Dest of its server, and m points to the message.
+type typedSend func(ctx context.Context, to, m any, once string) (reply any, err error) //lint:any of the message's types
+
+func init() { turn.Typed = typedFor }
+
+// typedFor implements turn.Typed.
+func typedFor(node any, state reflect.Type, isCall bool, message any) (turn.Send, error) { //lint:any see turn.Typed
+	terms := typereg.Terms.Load()
+	t, err := terms.Generic(message)
+	if err != nil {
+		return nil, err
+	}
+	mt := (&Target{state}).lookupTerm(isCall, t)
+	if mt == nil {
+		name, register := messageName(t), "RegisterCast"
+		if s := terms.StructName(t); s != "" {
+			name = "%" + s
+		}
+		if isCall {
+			register = "RegisterCall"
+		}
+		return nil, fmt.Errorf("%v has no message %s: check its name and form against banyan.%s", state, name, register)
+	}
+	m := mt.New()
+	if err := terms.Into(t, m, node); err != nil {
+		return nil, err
+	}
+	send := mt.r.wire.Load().send
+	return func(ctx context.Context, to any, once string) (any, error) { return send(ctx, to, m, once) }, nil //lint:any likewise
 }

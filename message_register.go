@@ -20,6 +20,7 @@ type wireName struct {
 	tag    Atom // "": a map with __struct__
 	strct  string
 	fields int
+	send   typedSend
 }
 
 // wire is the program's registry for messages, constructors and errors that cross the wire. It is filled at start-up, by
@@ -83,12 +84,16 @@ type constructor struct {
 // It panics when two types of one server have the same name (tuples: and number of fields), and when the type cannot be
 // sent; call it at start-up.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
-	register(callRecord[S, R, Q](), name)
+	register(callRecord[S, R, Q](), name, func(ctx context.Context, to, m any, once string) (any, error) { //lint:any see typedSend
+		return Call[S, R](ctx, to.(Dest[S]), *m.(*Q), callOnce(once))
+	})
 }
 
 // RegisterCast is RegisterCall for a note.
 func RegisterCast[M Note[S], S any](name string) {
-	register(castRecord[S, M](), name)
+	register(castRecord[S, M](), name, func(ctx context.Context, to, m any, _ string) (any, error) { //lint:any see typedSend
+		return nil, Cast(ctx, to.(Dest[S]), *m.(*M))
+	})
 }
 
 // RegisterType makes a plain struct known to the wire: it may then stand in messages. Its name as for RegisterCall;
@@ -116,7 +121,7 @@ func RegisterType[T any](name ...string) {
 	wire.registrations.Add(1)
 }
 
-func register(r *record, name string) {
+func register(r *record, name string, send typedSend) {
 	t := r.msg.typ
 	if r.err != nil {
 		panic("banyan: register " + t.String() + ": " + r.err.Error())
@@ -136,7 +141,7 @@ func register(r *record, name string) {
 		typereg.Imply(r.reply.typ)
 	}
 	defer wire.registrations.Add(1)
-	w := &wireName{fields: typereg.Fields(t)}
+	w := &wireName{fields: typereg.Fields(t), send: send}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
 	if form == typereg.Struct {

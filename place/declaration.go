@@ -32,6 +32,7 @@ type declaration struct {
 	attempts  int           // at a job, or at a post to it; likewise
 	// Of Entities and Singleton.
 	deliver deliverer
+	dest    func(key string) any //lint:any a banyan.Dest of the state
 	where   func(ctx context.Context, key string) (banyan.Atom, error)
 	resolve func(ctx context.Context, key string) (banyan.PID, error)
 

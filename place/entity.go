@@ -50,6 +50,7 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	}
 	kind := &Kind[S]{k}
 	d.deliver, d.where = delivererOf(func(key string) banyan.Dest[S] { return kind.Of(key) }), k.Where
+	d.dest = func(key string) any { return kind.Of(key) } //lint:any see declaration
 	d.resolve = func(ctx context.Context, key string) (banyan.PID, error) {
 		ref, err := kind.Of(key).Resolve(ctx)
 		return ref.PID(), err
@@ -159,7 +160,7 @@ func (e *Entity[S]) String() string { return e.kind.d.name + "/" + e.key }
 
 // Resolve starts the entity if it sleeps, and finds it for somebody who sends by himself.
 func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
-	t, err := e.Try(ctx, banyan.Attempt{Cast: true})
+	t, err := e.try(ctx, banyan.Attempt{Cast: true}, false)
 	if err != nil {
 		return banyan.Ref[S]{}, err
 	}
@@ -168,6 +169,11 @@ func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
 
 // Try finds or starts the entity for one message of Call or Cast: see banyan.Via.
 func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
+	return e.try(ctx, a, true)
+}
+
+// try asks the shard, unless it may use the process that was found last.
+func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (banyan.Trial[S], error) {
 	n := banyan.NodeOf(ctx)
 	if n == nil {
 		return nil, banyan.ErrNoNode
@@ -190,7 +196,7 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		}
 		e.at.Store(nil)
 		known.forget(e.key, a.Tried[tries-1])
-	} else {
+	} else if cached {
 		at := e.at.Load()
 		ok := at != nil && at.by == l && !at.gone.Load()
 		if !ok {
@@ -206,13 +212,13 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		return nil, err
 	}
 	sender, _ := hooks.Sender(ctx).(*activation)
-	wake := wakeForProcess{Key: e.key, Cast: a.Cast && sender != nil}
+	wake := wakeForProcess{Key: e.key, Cast: a.Cast && sender != nil, Blocked: !a.Cast && sender != nil}
 	if sender != nil {
 		if sender.kind == l && sender.key == e.key { // its shard would wait for the turn that asks
 			switch {
 			case !a.Cast:
 				return nil, fmt.Errorf("place: %s: %w", e.name(), banyan.ErrCallingSelf)
-			case tries > 0:
+			case tries > 0 && a.Tried[tries-1] == sender.self.PID():
 				return nil, fmt.Errorf("place: %s: cast to itself: %w: its mailbox is full, or it has exited", e.name(), banyan.ErrNotDelivered)
 			}
 			return trialOf[S](n, sender.self.PID())
@@ -270,7 +276,7 @@ func trialOf[S any](n *banyan.Node, pid banyan.PID) (banyan.Trial[S], error) {
 
 // send asks the shard for the entity's process.
 func (m wakeForProcess) send(ctx context.Context, to keyShard) (pid banyan.PID, err error) {
-	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast {
+	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast || m.Blocked {
 		pid, err = banyan.Call(ctx, to, m)
 	}
 	if errors.Is(err, banyan.ErrNotUnderstood) { // as from a node with an older build

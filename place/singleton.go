@@ -40,6 +40,7 @@ var _ banyan.Via[int] = (*Single[int])(nil)
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where
+	s.d.dest = func(string) any { return s } //lint:any see declaration
 	s.d.resolve = func(ctx context.Context, _ string) (banyan.PID, error) {
 		return banyan.Call(ctx, s, pidQuery[S]{})
 	}

@@ -50,6 +50,8 @@ type config struct {
 	postgres string
 	lease    time.Duration
 
+	erlang, erlangNodes string
+
 	checkState string // the backup to check instead of running the service
 
 	flags   *flag.FlagSet
@@ -107,6 +109,8 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.observer, "observer", "", "a listen `address` for the observer alone")
 	f.StringVar(&c.logFormat, "log-format", "", "the `format` of the log, text or json; by default that of slog.Default")
 	f.StringVar(&c.logLevel, "log-level", "", "the lowest `level` to log: debug, info, warn or error; by default info")
+
+	c.addErlangFlags()
 
 	f.BoolVar(&c.print, "print-config", false, "print the settings with their sources, and exit")
 	f.StringVar(&c.checkState, "check-state", "",
@@ -179,16 +183,22 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 	}
 	var errs []error
 	c.flags.VisitAll(func(f *flag.Flag) {
-		v, ok := lookup(variable(f.Name))
+		source := variable(f.Name)
+		v, ok := lookup(source)
+		if !ok && f.Name == "epmd" {
+			source = erlangEPMDPort
+			v, _ = lookup(source)
+			ok = v != ""
+		}
 		if !ok || c.sources[f.Name] != "" || !isSetting(f) || f.Name == "port" && isServiceLink(v) {
 			return
 		}
-		c.sources[f.Name] = variable(f.Name)
+		c.sources[f.Name] = source
 		if err := c.flags.Set(f.Name, v); err != nil {
 			if _, isBool := f.Value.(interface{ IsBoolFlag() bool }); isBool {
 				err = errors.New("want true or false")
 			}
-			errs = append(errs, fmt.Errorf("%s=%q: %w", variable(f.Name), v, err))
+			errs = append(errs, fmt.Errorf("%s=%q: %w", source, v, err))
 		}
 	})
 	if len(errs) > 0 {
@@ -235,7 +245,7 @@ func (c *config) check() error {
 	if c.drain < 0 {
 		errs = append(errs, fmt.Errorf("-drain %v: time does not run backwards: give 0 or more", c.drain))
 	}
-	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver())...)
+	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver(), c.checkErlang())...)
 }
 
 func (c *config) checkOperations() (errs []error) {

@@ -48,9 +48,11 @@ func (c *config) listenHost() string {
 func (c *config) transport(directory *clusterhook.Directory) *dist.Transport {
 	listen := c.listenHost()
 	mapper := &dist.EPMD{Port: c.epmd, Listen: listen}
-	t := dist.Config{CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
+	useMapper := c.port == 0 || c.servesErlang() || c.sources["epmd"] != "" && c.sources["epmd"] != erlangEPMDPort
+	t := dist.Config{Visible: c.erlang == erlangVisible, Keep: c.erlangPeers(), RetryMax: 5 * time.Second,
+		CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
 		NoSharedMemory: c.noSharedMemory, Listen: net.JoinHostPort(listen, strconv.Itoa(c.port)),
-		Names: names{directory, mapper, c.port == 0 || c.sources["epmd"] != "", hostOf(c.node)}}
+		Names: names{directory, mapper, useMapper, hostOf(c.node)}}
 	if c.tls != "" {
 		t.TLS = &dist.TLS{OptFile: c.tls}
 	}

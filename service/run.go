@@ -77,6 +77,11 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if _, err := pg.Start(s.Node, pg.Default); err != nil {
 		return err
 	}
+	if c.servesErlang() {
+		if err := errors.Join(s.startErlang(c), s.startGateway(p.placed)); err != nil {
+			return fmt.Errorf("-erlang: %w", err)
+		}
+	}
 	if c.postgres != "" {
 		err = s.startExternal(ctx, name, c, p.systemd)
 	} else {

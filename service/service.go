@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/rpc"
 )
 
 // Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
@@ -28,6 +29,8 @@ type Service struct {
 	Cluster *cluster.Cluster
 	DB      *db.DB
 	Placer  *place.Placer
+	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
+	RPC *rpc.Server
 
 	admission admission
 	ready     atomic.Bool

@@ -3,6 +3,7 @@
 package placehook
 
 import (
+	"reflect"
 	"context"
 
 	"github.com/banyan-go/banyan/internal/latency"
@@ -20,3 +21,14 @@ type LatencyReports struct {
 	Nodes  []latency.Report
 	Silent []string // nodes that did not answer, or run an older build
 }
+
+// Target is a kind of entities or a singleton, without the type of its state.
+type Target struct {
+	Name  string
+	Keyed bool // false for a singleton
+	State reflect.Type
+	Dest  func(key string) any //lint:any a banyan.Dest of State
+}
+
+// TargetOf describes a place.Placed that takes messages. It is set when package place is initialized.
+var TargetOf func(placed any) (Target, bool) //lint:any a place.Placed

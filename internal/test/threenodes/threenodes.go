@@ -20,8 +20,14 @@ import (
 // Count is how many nodes there are. They are numbered from 0.
 const Count = 3
 
+// Cookie is the secret of the nodes.
+const Cookie = "a-secret-of-this-test"
+
 // Nodes are the processes.
 type Nodes struct {
+	// EPMDPort is the port of their port mapper.
+	EPMDPort string
+
 	t        testing.TB
 	program  string
 	env      []string
@@ -35,11 +41,11 @@ func Start(t testing.TB, program string, env ...string) *Nodes {
 	t.Helper()
 	dir := t.TempDir()
 	cookie := filepath.Join(dir, "cookie")
-	if err := os.WriteFile(cookie, []byte("a-secret-of-this-test"), 0o600); err != nil {
+	if err := os.WriteFile(cookie, []byte(Cookie), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	_, epmd, _ := net.SplitHostPort(Free(t))
-	n := &Nodes{t: t, program: program, client: http.Client{Timeout: 10 * time.Second}}
+	n := &Nodes{EPMDPort: epmd, t: t, program: program, client: http.Client{Timeout: 10 * time.Second}}
 	n.env = append(append(os.Environ(), env...), "BANYAN_NODES=a@127.0.0.1,b@127.0.0.1,c@127.0.0.1", "BANYAN_MEET="+filepath.Join(dir, "meet"),
 		"BANYAN_DATA="+filepath.Join(dir, "data"), "BANYAN_COOKIE_FILE="+cookie, "BANYAN_EPMD_PORT="+epmd)
 	for i := range Count {

@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+defmodule BanyanTest do
+  use ExUnit.Case
+
+  defmodule Reset do
+    defstruct to: 0
+  end
+
+  defp nodes, do: "BANYAN_TEST_NODES" |> System.fetch_env!() |> String.split(",") |> Enum.map(&String.to_atom/1)
+  defp add(n), do: Banyan.message(:add, by: n)
+  defp count(key), do: Banyan.call(nodes(), {"counter", key}, :count)
+
+  test "an entity answers through every node, with a map" do
+    for {node, total} <- Enum.with_index(nodes(), 1) do
+      assert {:ok, %{total: ^total, last: %{by: 1, key: "grüße"}}} = Banyan.call(node, {"counter", "grüße"}, add(1))
+    end
+
+    assert {:ok, 3} = GenServer.call({:banyan_gateway, hd(nodes())}, {:call, "counter", "grüße", :count})
+  end
+
+  test "a singleton takes calls, and casts of structs" do
+    assert {:ok, %{total: 5}} = Banyan.call(nodes(), "totals", add(5))
+    assert :ok = Banyan.cast(hd(nodes()), "totals", %Reset{to: 2})
+    assert {:ok, 2} = Banyan.call(hd(nodes()), "totals", :count)
+  end
+
+  test "a key makes a call take effect once" do
+    for node <- nodes(), do: assert({:ok, %{total: 4}} = Banyan.call(node, {"counter", "once"}, add(4), once: "a"))
+    assert {:error, {:banyan, :invalid, _}} = Banyan.call(nodes(), {"counter", "once"}, add(5), once: "a")
+    assert {:ok, 4} = count("once")
+  end
+
+  test "errors of handlers are the same through every node" do
+    for node <- nodes() do
+      assert {:error, :negative} = Banyan.call(node, {"counter", "errors"}, add(-1))
+      assert {:error, {:go_error, "13 is unlucky"}} = Banyan.call(node, {"counter", "errors"}, add(13))
+    end
+
+    assert {:error, {:banyan, :internal, _}} = Banyan.call(nodes(), {"counter", "errors"}, add(666))
+    assert {:ok, 0} = count("errors")
+  end
+
+  test "wrong requests are refused with their cause" do
+    for {target, message, text} <- [
+          {{"countr", "a"}, :count, "no kind or singleton"},
+          {{"counter", :a}, :count, "must be a binary"},
+          {{"counter", ""}, :count, "invalid key"},
+          {{"totals", "a"}, :count, "is a singleton"},
+          {{"counter", "a"}, Banyan.message(:subtract), "no message %subtract"},
+          {{"counter", "a"}, add("two"), "want integer"}
+        ] do
+      assert {:error, {:banyan, :invalid, got}} = Banyan.call(nodes(), target, message)
+      assert got =~ text
+    end
+
+    assert {:error, {:banyan, :invalid, _}} = GenServer.call({:banyan_gateway, hd(nodes())}, [:what])
+    assert {:error, {:banyan, :unavailable, _}} = Banyan.call(:"nobody@127.0.0.1", "totals", :count, timeout: 100)
+  end
+
+  test "keys do not become atoms" do
+    use_keys = fn range ->
+      for i <- range, do: {:ok, 0} = count("key#{i}")
+
+      for node <- nodes() do
+        :erpc.call(node, :erlang, :registered, [])
+        for pid <- :erpc.call(node, :erlang, :processes, []), do: :erpc.call(node, :erlang, :process_info, [pid])
+      end
+
+      :erlang.system_info(:atom_count)
+    end
+
+    before = use_keys.(1..20)
+    assert use_keys.(21..220) - before < 20
+  end
+
+  @tag :kills
+  test "nothing is lost or doubled while nodes are killed" do
+    done = System.fetch_env!("BANYAN_TEST_DONE")
+    IO.puts("incrementing")
+
+    counts =
+      1..8
+      |> Enum.map(fn client ->
+        Task.async(fn ->
+          Stream.iterate(0, &(&1 + 1))
+          |> Stream.take_while(fn _ -> not File.exists?(done) end)
+          |> Enum.map(fn i ->
+            key = "kill#{rem(i + client, 20)}"
+            {:ok, _} = Banyan.call(nodes(), {"counter", key}, add(1), once: "#{client}/#{i}", timeout: 60_000)
+            key
+          end)
+        end)
+      end)
+      |> Enum.flat_map(&Task.await(&1, :infinity))
+      |> Enum.frequencies()
+
+    assert map_size(counts) == 20
+    for {key, n} <- counts, do: assert(count(key) == {:ok, n})
+    IO.puts("#{Enum.sum(Map.values(counts))} increments")
+  end
+end

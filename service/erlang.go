@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/global"
+	"github.com/banyan-go/banyan/internal/erltools"
+	"github.com/banyan-go/banyan/rpc"
+)
+
+// erlangEPMDPort is the variable that Erlang reads. It counts if neither -epmd nor its own variable is set.
+const erlangEPMDPort = "ERL_EPMD_PORT"
+
+// The values of -erlang.
+const (
+	erlangHidden  = "hidden"
+	erlangVisible = "visible"
+)
+
+func (c *config) addErlangFlags() {
+	c.flags.StringVar(&c.erlang, "erlang", "", "serve Erlang and Elixir nodes, as a hidden or visible `node`")
+	c.flags.StringVar(&c.erlangNodes, "erlang-nodes", "",
+		"comma-separated `names` of Erlang nodes to stay connected to; implies -erlang hidden")
+}
+
+func (c *config) servesErlang() bool { return c.erlang != "" || c.erlangNodes != "" }
+
+func (c *config) erlangPeers() (nodes []banyan.Atom) {
+	for _, name := range commaList(c.erlangNodes) {
+		nodes = append(nodes, banyan.Atom(name))
+	}
+	return nodes
+}
+
+func (c *config) checkErlang() error {
+	var errs []error
+	if c.erlang != "" && c.erlang != erlangHidden && c.erlang != erlangVisible {
+		errs = append(errs, fmt.Errorf("invalid -erlang %q: use hidden or visible", c.erlang))
+	}
+	for _, node := range c.erlangPeers() {
+		if name, host, _ := strings.Cut(string(node), "@"); name == "" || host == "" || strings.Count(host, ":") == 1 {
+			errs = append(errs, fmt.Errorf("invalid name %q in -erlang-nodes: use name@host, as node() returns it there", node))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// startErlang starts what Erlang nodes expect of a peer. All of it stops with the node.
+func (s *Service) startErlang(c *config) error {
+	if c.erlang == erlangVisible {
+		if _, err := global.Start(s.Node); err != nil {
+			return err
+		}
+	}
+	s.RPC = rpc.New()
+	if err := errors.Join(rpc.RegisterErlang(s.RPC), erltools.Register(s.RPC)); err != nil {
+		return err
+	}
+	return s.RPC.Start(s.Node)
+}
