@@ -10,13 +10,10 @@ import (
 	"testing"
 )
 
-// copied are the pages whose code is copied from programs of this repository. Other pages show single calls.
-var copied = []string{"auctions", "calls", "embedding", "erlang", "money", "nodes", "pubsub", "service", "state", "supervision", "tables", "testing"}
-
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
-// TestCodeInPages finds each piece of Go in the manual in a program of this repository, line by line, so that it
-// compiles.
+// TestCodeInPages checks that each Go block of the manual appears, line by line, in a Go file of this repository, and
+// therefore compiles. ADRs are exempt because they record past designs, and so is docs/erlang.md.
 func TestCodeInPages(t *testing.T) {
 	var programs []string
 	for _, f := range readTree(t) {
@@ -25,27 +22,27 @@ func TestCodeInPages(t *testing.T) {
 		}
 	}
 	for _, f := range readTree(t) {
-		page, isPage := strings.CutSuffix(strings.TrimPrefix(f.path, "docs/"), ".md")
-		if !isPage || !slices.Contains(copied, page) {
+		if !strings.HasPrefix(f.path, "docs/") || path.Ext(f.path) != ".md" ||
+			strings.HasPrefix(f.path, "docs/adr/") || f.path == "docs/erlang.md" {
 			continue
 		}
-	next:
 		for _, m := range goBlock.FindAllStringSubmatch(f.text, -1) {
-			for _, p := range programs {
-				if strings.Contains(p, flat(m[1])) {
-					continue next
-				}
+			block := flat(m[1])
+			if !slices.ContainsFunc(programs, func(p string) bool { return strings.Contains(p, block) }) {
+				t.Errorf("%s has a Go block that is in no program:\n%s"+
+					"\tFix: copy whole lines from an example, or add the block to internal/test/manual/snippets.", f.path, m[1])
 			}
-			t.Errorf("%s shows code that stands in no program:\n%s\tMend: copy it from an example, whole lines only.", f.path, m[1])
 		}
 	}
 }
 
-// flat is a text without indentation.
+// flat removes indentation and alignment. The result begins with a newline, so that a block matches only whole lines,
+// and not the end of a comment.
 func flat(text string) string {
 	var b strings.Builder
+	b.WriteString("\n")
 	for line := range strings.Lines(text) {
-		b.WriteString(strings.TrimSpace(line) + "\n")
+		b.WriteString(strings.Join(strings.Fields(line), " ") + "\n")
 	}
 	return b.String()
 }

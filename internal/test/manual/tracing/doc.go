@@ -1,0 +1,4 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Command tracing compiles the Go blocks of docs/tracing.md.
+package main
