@@ -34,8 +34,8 @@ func TestReadyOverTheLifeOfADatabase(t *testing.T) {
 	}{
 		{banyan.ErrNoProcess, "ready\n"},
 		{nil, "ready\n"},
-		{errors.New("log:\nno room"), "not ready\nits part of the database does not answer: log: no room\n"},
-		{banyan.ErrNoProcess, "not ready\nits part of the database has been closed\n"},
+		{errors.New("log:\nno room"), "not ready\nlocal database does not respond: log: no room\n"},
+		{banyan.ErrNoProcess, "not ready\nlocal database is closed\n"},
 	} {
 		db.err = c.err
 		w := httptest.NewRecorder()

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package health answers whoever decides over a node's process: Kubernetes, systemd, a load balancer.
+// Package health serves liveness and readiness checks for Kubernetes, systemd or a load balancer.
 //
 //	http.Handle("/health/", health.Handler(node, health.Options{Storage: storage.New(node)}))
 //
-//	/health/live     200: the program works. 503: it hangs, restart it.
-//	/health/ready    200: send it work. 503: not now, and why.
+//	/health/live     200: the program is running. 503: it is stuck and should be restarted.
+//	/health/ready    200: the node accepts work. 503: it does not.
 //
-// A node is ready when it has joined its cluster, if it is to be in one, is not being taken out of service,
-// and its part of the database can be read and written, if it has one. The reason is in the body, a line
-// each. Nobody needs to be let in, and a reason may have the text of an error, with the path of a file.
-// Everything may be called from any goroutine, and takes two seconds at most.
+// A node is ready when it has joined its cluster (if it has one), is not draining, and can read and write its part of
+// the database (if it has one). The body of a 503 response has one reason per line. The endpoints are not
+// authenticated, and a reason can contain an error message with a file path.
+//
+// All functions are safe for concurrent use. A check takes at most two seconds.
 package health

@@ -72,7 +72,7 @@ func Handler(node *banyan.Node, o Options) http.Handler {
 }
 
 // ErrHangs says that no new process gets its turn.
-var ErrHangs = errors.New("no process gets its turn: handlers hold all workers")
+var ErrHangs = errors.New("processes are not being scheduled: all workers are blocked in handlers")
 
 // Live reports whether the node works: a new process gets its turn before ctx ends. A node that has as many processes
 // as it may have is alive: a restart would lose them all.
@@ -102,14 +102,14 @@ type seen struct{ cluster, database atomic.Bool }
 func ready(ctx context.Context, node *banyan.Node, o Options, seen *seen) (reasons []string) {
 	select {
 	case <-node.Done(): // it would look like one without cluster and database
-		return []string{"it has stopped"}
+		return []string{"node has stopped"}
 	default:
 	}
 	add := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
 	checked := make(chan []string, 1)
 	go func() { checked <- runChecks(ctx, o.Checks) }() // beside the rest, which must not use up their time
 	if node.Draining(node.Name()) {
-		add("it is being taken out of service")
+		add("node is draining")
 	}
 	i, err := cluster.At(node.Name()).Info(ctx)
 	if err == nil {
@@ -118,14 +118,14 @@ func ready(ctx context.Context, node *banyan.Node, o Options, seen *seen) (reaso
 	switch {
 	case errors.Is(err, cluster.ErrNoCluster):
 		if seen.cluster.Load() {
-			add("it no longer takes part in its cluster")
+			add("node is no longer a member of its cluster")
 		} else if o.Cluster {
-			add("it has not joined its cluster")
+			add("node has not joined its cluster")
 		}
 	case err != nil:
-		add("its membership is not known: %v", err)
+		add("cannot read cluster membership: %v", err)
 	case i.Member.State != cluster.Up && i.Member.State != cluster.Draining: // that is said above
-		add("it is no member of its cluster yet: %v", i.Member.State)
+		add("node is not a cluster member yet: %v", i.Member.State)
 	}
 	if o.Storage != nil {
 		reasons = append(reasons, storage(ctx, node, o.Storage, seen)...)
@@ -147,12 +147,12 @@ func runChecks(ctx context.Context, checks []func(context.Context) error) (reaso
 		select {
 		case p := <-done[i]:
 			if p != nil {
-				reasons = append(reasons, fmt.Sprintf("check %d panics: %s", i+1, p.Value))
+				reasons = append(reasons, fmt.Sprintf("check %d panicked: %s", i+1, p.Value))
 			} else if errs[i] != nil {
 				reasons = append(reasons, guard.ErrorText(errs[i]))
 			}
 		case <-late:
-			reasons = append(reasons, fmt.Sprintf("check %d gives no answer in time", i+1))
+			reasons = append(reasons, fmt.Sprintf("check %d timed out", i+1))
 		}
 	}
 	return reasons
@@ -179,7 +179,7 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 	d, err := introspect.SettledReplicas(ctx, s, node.Name())
 	if errors.Is(err, banyan.ErrNoProcess) {
 		if seen.database.Load() {
-			return []string{"its part of the database has been closed"}
+			return []string{"local database is closed"}
 		}
 		return nil // it has none
 	}
@@ -187,7 +187,7 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 		seen.database.Store(true)
 	}
 	if err != nil {
-		return []string{"its part of the database does not answer: " + err.Error()}
+		return []string{"local database does not respond: " + err.Error()}
 	}
 	last := introspect.DatabaseNode{} // a name may have had several directories
 	for _, n := range d.Nodes {
@@ -196,7 +196,7 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 		}
 	}
 	if last.State == "leaving" || last.State == "gone" {
-		return []string{"it has been removed from the database"}
+		return []string{"node has been removed from the database"}
 	}
 	down, first := 0, ""
 	for _, g := range d.Groups {
@@ -207,7 +207,7 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 		}
 	}
 	if down > 0 {
-		return []string{fmt.Sprintf("%d of %d groups of the database cannot be used: %s", down, len(d.Groups), first)}
+		return []string{fmt.Sprintf("%d of %d groups of the database are unavailable: %s", down, len(d.Groups), first)}
 	}
 	return nil
 }

@@ -47,10 +47,10 @@ func TestHealth(t *testing.T) {
 	}{
 		{"/health/live", health.Options{}, 200, "live\n"},
 		{"/health/ready", health.Options{}, 200, "ready\n"},
-		{"/health/ready", health.Options{Cluster: true}, 503, "not ready\nit has not joined its cluster\n"},
+		{"/health/ready", health.Options{Cluster: true}, 503, "not ready\nnode has not joined its cluster\n"},
 		{"/health/ready", health.Options{Storage: store{d: well}}, 200, "ready\n"},
 		{"/health/ready", health.Options{Storage: store{err: banyan.ErrNoProcess}}, 200, "ready\n"},
-		{"/health/ready", health.Options{Storage: store{d: ill}}, 503, "not ready\n1 of 2 groups of the database cannot be used: no majority: it can neither be read nor written\n"},
+		{"/health/ready", health.Options{Storage: store{d: ill}}, 503, "not ready\n1 of 2 groups of the database are unavailable: no quorum: reads and writes are unavailable\n"},
 		{"/health/ready", health.Options{Checks: []func(context.Context) error{func(context.Context) error { return errors.New("the printer has no paper") }}}, 503,
 			"not ready\nthe printer has no paper\n"},
 		{"/health/other", health.Options{}, 404, "404 page not found\n"},
@@ -60,7 +60,7 @@ func TestHealth(t *testing.T) {
 		}
 	}
 	n.SetDraining(true)
-	if code, body := ask("/health/ready", health.Options{}); code != 503 || body != "not ready\nit is being taken out of service\n" {
+	if code, body := ask("/health/ready", health.Options{}); code != 503 || body != "not ready\nnode is draining\n" {
 		t.Errorf("draining: %d %q", code, body)
 	}
 }
@@ -88,7 +88,7 @@ func TestProbeIsAnswered(t *testing.T) {
 		for i := range 40 {
 			w := httptest.NewRecorder()
 			h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil))
-			if w.Code != 503 || i == 0 && w.Body.String() != "not ready\ncheck 1 gives no answer in time\ncheck 2 panics: no paper\n" {
+			if w.Code != 503 || i == 0 && w.Body.String() != "not ready\ncheck 1 timed out\ncheck 2 panicked: no paper\n" {
 				t.Fatalf("%d %q", w.Code, w.Body)
 			}
 		}

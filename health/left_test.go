@@ -50,6 +50,6 @@ func TestReplacedNodeIsNotReady(t *testing.T) {
 		join(t, sim, banyantest.Node(t, banyantest.Called("b@sim"), banyantest.NoLeakCheck()), "elsewhere@sim")
 		sim.HealAll()
 		<-old.Done()
-		expectReady(t, h, "not ready\nit no longer takes part in its cluster\n")
+		expectReady(t, h, "not ready\nnode is no longer a member of its cluster\n")
 	})
 }

@@ -18,5 +18,5 @@ func TestStoppedNodeIsNotReady(t *testing.T) {
 	if err := n.Stop(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	expectReady(t, health.Handler(n, health.Options{}), "not ready\nit has stopped\n")
+	expectReady(t, health.Handler(n, health.Options{}), "not ready\nnode has stopped\n")
 }

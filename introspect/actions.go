@@ -52,14 +52,14 @@ func (q actQuery) Call(s *inspector, self *banyan.Self) (banyan.Atom, error) {
 }
 
 var (
-	errSuspendInspector = errors.New("this process answers all questions about its node: nobody could resume it")
-	errPlain            = errors.New("it is a plain process: only servers can be suspended and resumed")
+	errSuspendInspector = errors.New("this process serves the node's introspection requests, so it could not be resumed")
+	errPlain            = errors.New("not a server: a plain process cannot be suspended or resumed")
 )
 
 func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 	i, ok := s.node.Info(q.PID)
 	if !ok {
-		return "", fmt.Errorf("%s: %w: it has ended", q.PID, ErrNoProcess)
+		return "", fmt.Errorf("%s: %w: it has exited", q.PID, ErrNoProcess)
 	}
 	var err error
 	switch q.Do {
@@ -98,7 +98,7 @@ func (s *inspector) note(e sysmon.Event, err error) {
 	if m := sysmon.Of(s.node); m != nil {
 		m.Note(e)
 	} else {
-		s.node.Logger().Warn(e.Text)
+		s.node.Logger().Warn("event recorded", "text", e.Text, "event", string(e.What), "on", e.On)
 	}
 }
 
@@ -163,7 +163,7 @@ func (q nodeActQuery) here(ctx context.Context, s *inspector) (banyan.Atom, erro
 			if err := c.Quiesce(ctx); err != nil {
 				said("drain of "+name, err)
 			} else {
-				said(name+" has finished what it had", nil)
+				said(name+" has finished draining", nil)
 			}
 		}()
 	case Undrain:

@@ -51,7 +51,7 @@ func oneEach(lists ...*[]sysmon.Alarm) {
 			a := &(*l)[i]
 			if peers := slow[a.Node]; a.Kind == sysmon.SlowNode && len(peers) > 0 {
 				slices.Sort(peers)
-				a.Text += "; its links suffer from that: " + strings.Join(slices.Compact(peers), ", ")
+				a.Text += "; this also affects its connections to: " + strings.Join(slices.Compact(peers), ", ")
 			}
 		}
 	}

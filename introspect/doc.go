@@ -1,31 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package introspect answers questions about running nodes: which there are and how they are, what their
-// processes do, what one process holds and waits for, the supervision trees, tables, groups and names, alarms
-// and events.
+// Package introspect queries running nodes for their status, processes, process state and stacks, supervision trees,
+// tables, groups, names, alarms and events.
 //
-//	v := introspect.Through("shop@host1")             // any node of the cluster; "" is the own one
-//	nodes, err := v.Nodes(ctx)                         // all of them, also those that do not answer
+//	v := introspect.Through("shop@host1")             // any node of the cluster; "" is the local node
+//	nodes, err := v.Nodes(ctx)                         // all nodes, including those that do not respond
 //	list, err := v.Processes(ctx, introspect.ProcessQuery{Sort: introspect.ByQueue, Most: 20})
 //	p, err := v.Process(ctx, list.Rows[0].PID, introspect.WithState)
 //
-// A node can be asked if its program imports this package: nothing has to be started. The node that is asked
-// asks the others. ctx carries the own node, see banyan.Node.Context.
+// A node can be queried if its program imports this package; nothing has to be started. The node that receives a query
+// forwards it to the others. ctx must carry the local node: see banyan.Node.Context.
 //
 // # Bounds
 //
-// Every answer is bounded, and says what was left out. Each node has a second to answer ([Patience]); one
-// that does not is a row with an error, and so is anything else that cannot be read. A node of a program
-// without this package, or of an older one, shows what its membership tells; the rest is unknown, a negative
-// number.
+// Every result is bounded in size, and reports what was omitted. Each node has one second to respond ([Patience]). A
+// node that times out appears as a row with an error, as does anything else that cannot be read. For a node without
+// this package, or with an older version of it, only membership data is available; unknown values are negative.
 //
 // # Costs
 //
-// Nothing is measured while nobody asks. With 100,000 processes a question about all of them takes a node
-// some milliseconds. Rates are those since an earlier question, of a second ago or more; the first one
-// waits a moment to have any, unless it is asked [AtOnce].
+// Nothing is measured between queries. A query over 100,000 processes takes a node a few milliseconds. Rates are
+// computed since an earlier query that is at least a second old. The first query waits briefly to measure them, unless
+// it uses [AtOnce].
 //
 // # Concurrency
 //
-// Everything may be called from any goroutine, and from processes.
+// All functions are safe for concurrent use, and can be called from processes.
 package introspect

@@ -85,7 +85,7 @@ func (h History) Of(m sysmon.Measure) []float64 {
 }
 
 func (q historyQuery) here(_ context.Context, s *inspector) (h Histories, err error) {
-	x := History{Node: s.node.Name(), Silent: "its program does not start package sysmon, which remembers it"}
+	x := History{Node: s.node.Name(), Silent: "no history: the node does not run package sysmon"}
 	if m := sysmon.Of(s.node); m != nil {
 		x.Silent, x.History = "", m.History(q.Window, min(max(q.Steps, 1), maxHistorySteps))
 	}

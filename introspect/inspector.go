@@ -202,7 +202,7 @@ func failures[R any](parts []part[R]) (list []Failure) {
 	return list
 }
 
-const cannotBeAsked = "it cannot be asked: its program has no package introspect, or an older one"
+const cannotBeAsked = "the node does not import package introspect, or runs an older build"
 
 // why says it in words for an operator.
 func why(err error) string {
@@ -210,9 +210,9 @@ func why(err error) string {
 	case errors.Is(err, ErrCannotTell):
 		return cannotBeAsked
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		return "it gives no answer in time"
+		return "request timed out"
 	case errors.Is(err, banyan.ErrNoConnection):
-		return "it is not reached"
+		return "node is unreachable"
 	}
 	return err.Error()
 }

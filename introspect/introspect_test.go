@@ -134,7 +134,7 @@ func TestOneAlarmForEachTrouble(t *testing.T) {
 			})
 		}
 		<-time.After(3 * time.Second)
-		ctx, want := sim.Node("a@sim").Context(t.Context()), []string{"link comes and goes a@sim c@sim ", "slow node b@sim b@sim slow; its links suffer from that: a@sim"}
+		ctx, want := sim.Node("a@sim").Context(t.Context()), []string{"link comes and goes a@sim c@sim ", "slow node b@sim b@sim slow; this also affects its connections to: a@sim"}
 		check := func(what string, list []sysmon.Alarm, err error) {
 			t.Helper()
 			var got []string

@@ -73,9 +73,9 @@ func Absent(nodes []Node, but banyan.Atom) (reasons []string) {
 		switch {
 		case n.Name == but:
 		case n.Missing():
-			reasons = append(reasons, fmt.Sprintf("%s is missing already: %s", n.Name, n.Silent))
+			reasons = append(reasons, fmt.Sprintf("%s is already missing: %s", n.Name, n.Silent))
 		case n.Draining || n.State == cluster.Draining.String():
-			reasons = append(reasons, fmt.Sprintf("%s is being taken out of service", n.Name))
+			reasons = append(reasons, fmt.Sprintf("%s is draining", n.Name))
 		}
 	}
 	return reasons
@@ -157,7 +157,7 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 			n.addMember(m)
 			switch {
 			case m.State.Over():
-				n.Silent = "it is no member any more"
+				n.Silent = "no longer a cluster member"
 			case m.Reach == cluster.Reachable:
 				continue // it has just joined
 			default:

@@ -13,7 +13,7 @@ import (
 // ParsePID reads a pid as PID.String prints it, with or without its angle brackets.
 func ParsePID(s string) (banyan.PID, error) {
 	fail := func() (banyan.PID, error) {
-		return banyan.PID{}, fmt.Errorf("%q is no pid: want one as it is printed, like <shop@host.17.3/1234>", s)
+		return banyan.PID{}, fmt.Errorf("invalid pid %q: want the printed form, like <shop@host.17.3/1234>", s)
 	}
 	rest, creation, ok := strings.Cut(strings.TrimSuffix(strings.TrimPrefix(s, "<"), ">"), "/")
 	if !ok {

@@ -94,7 +94,7 @@ func (s *inspector) pool(ctx context.Context, pid banyan.PID) Pool {
 	if err != nil {
 		return Pool{}
 	}
-	p := Pool{PID: pid, Size: -1, Why: "it does not say: it is busy"}
+	p := Pool{PID: pid, Size: -1, Why: "unknown: the pool is busy"}
 	if i, ok := s.node.Info(pid); ok && len(i.Names) > 0 {
 		p.Name = string(i.Names[0])
 	}
@@ -106,7 +106,7 @@ func (s *inspector) pool(ctx context.Context, pid banyan.PID) Pool {
 	on := map[banyan.Atom]int{}
 	for _, slot := range x.Slots {
 		if slot.PID.IsZero() {
-			p.Why = cmp.Or(p.Why, slot.Why, "a worker does not run")
+			p.Why = cmp.Or(p.Why, slot.Why, "a worker is not running")
 		} else {
 			on[slot.PID.Node]++
 		}

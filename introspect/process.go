@@ -149,7 +149,7 @@ const (
 func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err error) {
 	i, ok := s.node.Info(q.PID)
 	if !ok {
-		return d, fmt.Errorf("%s: %w: it has ended", q.PID, ErrNoProcess)
+		return d, fmt.Errorf("%s: %w: it has exited", q.PID, ErrNoProcess)
 	}
 	found := false
 	s.rates.survey(ctx, s.node, wait.when(!q.AtOnce), func(r *row) { // for the rates
@@ -158,7 +158,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		}
 	})
 	if !found {
-		return d, fmt.Errorf("%s: %w: it has just ended", q.PID, ErrNoProcess)
+		return d, fmt.Errorf("%s: %w: it has just exited", q.PID, ErrNoProcess)
 	}
 	if m := sysmon.Of(s.node); m != nil {
 		d.Alarms = slices.DeleteFunc(alarmsOf(m), func(a sysmon.Alarm) bool { return a.PID != q.PID })
@@ -180,12 +180,12 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	switch n := runtime.NumGoroutine(); {
 	case d.Status == "idle" || q.Aspects&(WithStack|WithCheapStack) == 0:
 	case q.Aspects&WithStack == 0 && n > fewGoroutines:
-		d.NoStack = fmt.Sprintf("to take its stack Go stops the node, and prints all %d goroutines", n)
+		d.NoStack = fmt.Sprintf("capturing the stack pauses the node while Go dumps all %d goroutines", n)
 	default:
 		d.Stack = clip(s.node.Stack(q.PID), maxStack)
 	}
 	if q.Aspects&WithState != 0 && rel.SystemMessages >= maxUnanswered {
-		d.NoState = "it is busy, and has yet to answer earlier questions for its state"
+		d.NoState = "the process is busy, and earlier state requests are still pending"
 	} else if q.Aspects&WithState != 0 {
 		d.State, d.NoState = s.state(ctx, q.PID)
 	}
@@ -205,15 +205,15 @@ func (s *inspector) state(ctx context.Context, pid banyan.PID) (text, missing st
 	state, err := banyan.Inspect(short, pid)
 	switch {
 	case errors.Is(err, banyan.ErrNotUnderstood):
-		return "", "it is a plain process: its state is in its goroutine"
+		return "", "a plain process has no inspectable state"
 	case errors.Is(err, banyan.ErrTimeout), errors.Is(err, context.DeadlineExceeded):
-		return "", "it is busy, and did not answer within 0.2 s"
+		return "", "the process is busy, and did not respond within 0.2 s"
 	case err != nil:
 		return "", clip(why(err), maxSentence)
 	}
 	text, err = inTime(ctx, &s.overdue, pid, Patience, func() (string, error) { return Text(state), nil })
 	if err != nil {
-		return "", "it cannot be printed: a String method in it does not return"
+		return "", "the state cannot be printed: a String method does not return"
 	}
 	return text, ""
 }

@@ -40,7 +40,7 @@ type ProfileFunction struct {
 }
 
 // ErrProfiled says that another profile is being taken.
-var ErrProfiled = errors.New("another profile is being taken there")
+var ErrProfiled = errors.New("another profile is already running on the node")
 
 // maxProfile bounds how long a profile takes.
 const maxProfile = 30 * time.Second

@@ -115,11 +115,11 @@ func (g DatabaseGroup) Usable() bool {
 func (g DatabaseGroup) Trouble() string {
 	switch {
 	case g.Refused != "":
-		return "its replica does not run: " + g.Refused
+		return "replica is not running: " + g.Refused
 	case g.Alive*2 <= len(g.Voters) && len(g.Voters) > 0:
-		return "no majority: it can neither be read nor written"
+		return "no quorum: reads and writes are unavailable"
 	case g.Leader == "":
-		return "nobody leads"
+		return "no leader"
 	case g.Missing > 0:
 		return "a replica is missing"
 	}

@@ -29,7 +29,7 @@ func Text(state any) string { //lint:any a state
 	p.value(state, 0)
 	s := p.b.String()
 	if len(s) > maxText {
-		s = clip(s, maxText) + "\n... the rest is left out"
+		s = clip(s, maxText) + "\n... truncated"
 	}
 	return s
 }

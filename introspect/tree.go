@@ -59,7 +59,7 @@ const (
 
 // supervising are the types of processes that have children, and what those are called that have no name.
 var supervising = map[string]string{"*supervisor.Server": "supervisor", "*route.PoolServer": "pool",
-	"*place.agentServer": "trees over several nodes", "*place.keeper": "their children here"}
+	"*place.agentServer": "distributed trees", "*place.keeper": "local children"}
 
 // Trees asks for the supervision trees of a node, or of all if it is "".
 func (v View) Trees(ctx context.Context, node banyan.Atom) ([]Tree, error) {

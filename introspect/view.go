@@ -73,10 +73,10 @@ type Failure struct {
 }
 
 // ErrCannotTell says that a node's program lacks this package, or that it is too old to know the question.
-var ErrCannotTell = errors.New("it cannot be asked that: its program has no package introspect, or an older one")
+var ErrCannotTell = errors.New("unsupported request: the node does not import package introspect, or runs an older build")
 
 // ErrBusy says that a node answers too many questions at once.
-var ErrBusy = errors.New("it answers too many questions at once")
+var ErrBusy = errors.New("too many concurrent introspection requests")
 
 // ask puts a question to a node, and starts who answers there if need be.
 func ask[R any, Q banyan.Query[*inspector, R]](ctx context.Context, node banyan.Atom, q Q) (R, error) {

@@ -94,27 +94,27 @@ func (s *sessions) find(id string, now time.Time) (v visitor, ok bool) {
 func (o *Observer) who(r *http.Request) (v visitor, why string) {
 	if f := o.opts.Authenticate; f != nil {
 		name, role := f(r)
-		return visitor{name, role}, "You are not let in."
+		return visitor{name, role}, "Access denied."
 	}
 	if len(o.opts.Users) > 0 {
 		if secret, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "); ok {
-			return o.bySecret(secret), "The secret is wrong."
+			return o.bySecret(secret), "Incorrect secret."
 		}
 		if c, err := r.Cookie(cookieName); err == nil {
 			if v, ok := o.sessions.find(c.Value, time.Now()); ok {
 				return v, ""
 			}
 		}
-		return visitor{}, "Give your secret first."
+		return visitor{}, "Enter your secret to log in."
 	}
 	if !isLoopback(r.RemoteAddr) || !localAddr(r) {
-		return visitor{}, "This observer has no users, so it answers to its own machine only. Give it Options.Users or Options.Authenticate."
+		return visitor{}, "This observer has no users, so it accepts only local requests. Set Options.Users or Options.Authenticate."
 	}
 	if proxy.Forwarded(r) {
-		return visitor{}, "This request came through a proxy, and this observer has no users. Give it Options.Users or Options.Authenticate."
+		return visitor{}, "This request came through a proxy, and this observer has no users. Set Options.Users or Options.Authenticate."
 	}
 	if !localHost(r.Host) {
-		return visitor{}, "Call this page by the address of this machine: 127.0.0.1 or localhost. Other names are refused, for a web site could have pointed its own here."
+		return visitor{}, "Open this page at 127.0.0.1 or localhost. Other host names are refused to prevent DNS rebinding."
 	}
 	return visitor{"someone at this machine", max(o.opts.Local, Viewer)}, ""
 }
@@ -160,7 +160,7 @@ func (o *Observer) login(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
 	v := o.bySecret(r.PostFormValue("secret"))
 	if v.role == Nobody {
-		o.refuse(w, r, "The secret is wrong.")
+		o.refuse(w, r, "Incorrect secret.")
 		return
 	}
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: o.sessions.open(v, time.Now()), Path: o.opts.Prefix + "/", HttpOnly: true, Secure: r.TLS != nil,

@@ -52,7 +52,7 @@ func (c confirmation) Back() string {
 	return "process?pid=" + url.QueryEscape(c.PID.String())
 }
 
-var errNoDeed = trouble{What: "That cannot be done", Why: "Choose what to do on the page of a process or node.", Link: "processes", Text: "See all processes"}
+var errNoDeed = trouble{What: "Invalid action", Why: "Choose an action on the page of a process or node.", Link: "processes", Text: "See all processes"}
 
 // deedOf reads one from a form or an address. For move the node may be missing yet.
 func deedOf(get func(string) string) (d deed, err error) {
@@ -103,22 +103,22 @@ func (o *Observer) confirmProcess(ctx context.Context, want deed) (any, error) {
 	c := confirmation{deed: want, Name: d.Name, Kind: d.Kind + " on " + string(d.PID.Node)}
 	switch want.Do {
 	case introspect.Exit:
-		c.Title, c.Then = "End", "It is asked to end: it finishes what it does, and cleans up."
+		c.Title, c.Then = "End", "The process stops gracefully: it finishes its current work and cleans up."
 		if d.Trapping {
-			c.Then += " It traps exit signals, so it may go on."
+			c.Then += " It traps exit signals, so it may keep running."
 		}
 	case introspect.Kill:
-		c.Title, c.Then = "Kill", "It ends at once, and does not clean up. Its state is lost."
+		c.Title, c.Then = "Kill", "The process exits immediately, without cleanup. Its state is lost."
 	case introspect.Suspend:
-		c.Title, c.Then = "Suspend", "It handles nothing until somebody resumes it. Its messages wait, and calls to it time out."
+		c.Title, c.Then = "Suspend", "The process handles no messages until it is resumed. Messages are queued, and calls to it time out."
 	case introspect.Resume:
-		c.Title, c.Then = "Resume", "It goes on with the messages that wait."
+		c.Title, c.Then = "Resume", "The process continues with its queued messages."
 	}
 	if !c.Danger() {
 		return c, nil
 	}
 	if d.Queue > 0 {
-		c.Consequence = append(c.Consequence, fmt.Sprintf("%s messages that wait for it are lost.", number(d.Queue)))
+		c.Consequence = append(c.Consequence, fmt.Sprintf("%s queued messages will be lost.", number(d.Queue)))
 	}
 	c.Consequence = append(c.Consequence, o.afterwards(ctx, d, want.Do))
 	return c, nil
@@ -128,7 +128,7 @@ func (o *Observer) confirmProcess(ctx context.Context, want deed) (any, error) {
 func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do introspect.Action) string {
 	trees, err := o.view.Trees(ctx, d.PID.Node)
 	if err != nil || len(trees) == 0 {
-		return "Whether it is started again is not known."
+		return "It is unknown whether it will be restarted."
 	}
 	above := []introspect.Branch{}
 	for _, b := range trees[0].Branches {
@@ -137,42 +137,42 @@ func (o *Observer) afterwards(ctx context.Context, d introspect.Detail, do intro
 			continue
 		}
 		if b.Depth == 0 {
-			return "Nobody starts it again, nor what it supervises."
+			return "It will not be restarted, nor will its children."
 		}
 		up := above[b.Depth-1]
 		switch {
 		case b.Rule == "":
 			return unknownRule(up.Name)
 		case b.Rule == "temporary":
-			return fmt.Sprintf("Its supervisor %s does not start it again: it is temporary.", up.Name)
+			return fmt.Sprintf("Its supervisor %s will not restart it: it is temporary.", up.Name)
 		case b.Rule == "transient" && do == introspect.Exit:
-			return fmt.Sprintf("Its supervisor %s does not start it again after an orderly end: it is transient.", up.Name)
+			return fmt.Sprintf("Its supervisor %s will not restart it after a graceful stop: it is transient.", up.Name)
 		case up.Recent >= up.Intensity:
-			return fmt.Sprintf("Its supervisor %s has restarted %d children within %s. One more is too many: it gives up, and ends with all of them.", up.Name, up.Recent, age(up.Period))
+			return fmt.Sprintf("Its supervisor %s has restarted %d children within %s. One more exceeds its restart intensity: it will exit with all its children.", up.Name, up.Recent, age(up.Period))
 		}
-		others := map[string]string{"one_for_all": ", and all its other children too", "rest_for_one": ", and the children after it too"}[up.Strategy]
-		return fmt.Sprintf("Its supervisor %s starts it again%s. That is restart %d of the %d that it allows within %s.", up.Name, others, up.Recent+1, up.Intensity, age(up.Period))
+		others := map[string]string{"one_for_all": ", along with all its other children", "rest_for_one": ", along with the children after it"}[up.Strategy]
+		return fmt.Sprintf("Its supervisor %s starts it again%s. This is restart %d of the %d allowed within %s.", up.Name, others, up.Recent+1, up.Intensity, age(up.Period))
 	}
 	supervised := slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.PID == d.Parent })
 	cut := trees[0].LeftOut > 0 || slices.ContainsFunc(trees[0].Branches, func(b introspect.Branch) bool { return b.LeftOut > 0 })
 	if !d.Parent.IsZero() && (supervised || cut || d.Parent.Node != d.PID.Node) {
 		return unknownRule(cmp.Or(d.Called(d.Parent), d.Parent.String()))
 	}
-	return "It belongs to no supervisor: nobody starts it again."
+	return "It has no supervisor and will not be restarted."
 }
 
 func unknownRule(parent string) string {
-	return fmt.Sprintf("Its parent, %q, may start it again: by what rule is not known here.", parent)
+	return fmt.Sprintf("Its parent, %q, may restart it; the restart policy is unknown.", parent)
 }
 
 // confirmNode says what it means to take a node out of service, or back.
 func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 	c := confirmation{deed: want, Name: string(want.Node)}
 	if want.Do == introspect.Undrain {
-		c.Title, c.Then = "Take back into service:", "It gets new work again."
+		c.Title, c.Then = "Return to service:", "The node accepts new work again."
 		return c, nil
 	}
-	c.Title, c.Then = "Take out of service:", "It gets nothing new, finishes what it has, and its processes leave their groups. It stays in the cluster, and you can take it back."
+	c.Title, c.Then = "Take out of service:", "The node is drained: it accepts no new work, finishes its current work, and its processes leave their groups. It stays in the cluster, and you can return it to service."
 	nodes, err := o.view.Nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 		}
 	}
 	if others == 0 {
-		c.Consequence = append(c.Consequence, "No other node is in service: nobody does its work meanwhile.")
+		c.Consequence = append(c.Consequence, "No other node is in service to take over its work.")
 	}
 	if o.opts.Storage == nil {
 		return c, nil
@@ -204,16 +204,16 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 
 // confirmMove says where a placed process may go.
 func (o *Observer) confirmMove(ctx context.Context, want deed) (any, error) {
-	c := confirmation{deed: want, Name: want.Placed, Title: "Move", Then: "It ends where it is, and starts on the node that you choose. Who calls it meanwhile waits."}
+	c := confirmation{deed: want, Name: want.Placed, Title: "Move", Then: "The process stops on its current node and starts on the node that you choose. Calls wait during the move."}
 	if o.opts.Storage == nil {
 		return nil, errNoDeed
 	}
 	var err error
 	if c.Choices, err = o.opts.Storage.Candidates(ctx, o.view.Via(), want.Placed); err != nil {
-		return nil, trouble{What: "It cannot be moved", Why: reason(err), Link: "groups", Text: "See all placed processes"}
+		return nil, trouble{What: "Cannot move this process", Why: reason(err), Link: "groups", Text: "See all placed processes"}
 	}
 	if !slices.ContainsFunc(c.Choices, func(n introspect.Candidate) bool { return n.Fits && !n.Here }) {
-		c.Consequence = append(c.Consequence, "No other node fits now.")
+		c.Consequence = append(c.Consequence, "No other node is eligible.")
 	}
 	return c, nil
 }

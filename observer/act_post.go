@@ -20,7 +20,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
 	d, err := deedOf(r.PostFormValue)
 	if err == nil && d.Do == move && d.Node == "" {
-		err = trouble{What: "Where to?", Why: "Choose a node for it."}
+		err = trouble{What: "No node selected", Why: "Choose a destination node."}
 	}
 	if t, ok := err.(trouble); ok {
 		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
@@ -29,7 +29,7 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
 	defer cancel()
 	if err := o.checkNodes(ctx, r.PostFormValue); err != nil {
-		o.problem(w, v, http.StatusConflict, "It was not done", reason(err))
+		o.problem(w, v, http.StatusConflict, "Action failed", reason(err))
 		return
 	}
 	if err := o.carryOut(ctx, d, v); err != nil {
@@ -89,14 +89,14 @@ func (o *Observer) logged(ctx context.Context, on, text string, do func() error)
 	}
 	switch {
 	case undecided(err):
-		text += " has no answer: " + guard.ErrorText(err)
+		text += " timed out: " + guard.ErrorText(err)
 	case err != nil:
 		text += " failed: " + guard.ErrorText(err)
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), introspect.Patience)
 	defer cancel()
 	if o.view.Note(ctx, "", on, text) != nil { // it is silent, or too old for notes
-		o.node.Logger().Info(text, "on", on)
+		o.node.Logger().Info("event recorded", "text", text, "event", "action", "on", on)
 	}
 	return err
 }
@@ -110,11 +110,11 @@ func undecided(err error) bool {
 // failed answers an action that came to an error.
 func (o *Observer) failed(w http.ResponseWriter, v visitor, err error) {
 	if undecided(err) {
-		o.problem(w, v, http.StatusGatewayTimeout, "Whether it was done is not known",
-			"There is no answer in time. It may still happen: look before you try again.")
+		o.problem(w, v, http.StatusGatewayTimeout, "Outcome unknown",
+			"The request timed out, but may still take effect. Check before you retry.")
 		return
 	}
-	o.problem(w, v, http.StatusConflict, "It was not done", reason(err))
+	o.problem(w, v, http.StatusConflict, "Action failed", reason(err))
 }
 
 // sheetAct does what a form of a program's own page asks for.

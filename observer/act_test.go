@@ -50,7 +50,7 @@ func (s shelf) Rows(_ context.Context, _ banyan.Atom, table, from string, most i
 }
 
 func (s shelf) Unsafe(context.Context, banyan.Atom) ([]string, error) {
-	return []string{"1 of 1 groups of the database would have no majority"}, nil
+	return []string{"1 of 1 groups of the database would have no quorum"}, nil
 }
 
 // What buttons do is said before, and done only by who may.
@@ -72,14 +72,14 @@ func TestConfirmed(t *testing.T) {
 	}
 	ines, olga := users[0], users[1]
 	get(ines, "/groups", 200, "till", "carts/shard", "256 on")
-	get(ines, "/act?do=move&placed=till", 403, "needs the role operator")
+	get(ines, "/act?do=move&placed=till", 403, "requires the role operator")
 	get(olga, "/groups", 200, "do=move&amp;placed=till")
 	get(olga, "/act?do=move&placed=till", 200, `value="b@host" required>`, "it has no till", `value="c@host" required disabled>`)
 	get(olga, "/act?do=drain&node="+url.QueryEscape(string(here1)), 200, "No other node is in service", "257 placed processes run there", "Do not stop it afterwards: 1 of 1")
-	get(olga, "/act?do=undrain&node="+url.QueryEscape(string(here1)), 200, "Take back into service")
-	get(olga, "/act?do=burn", 404, "That cannot be done")
-	get(ines, "/rows?table=prices", 200, "tea0", "from=%22tea%20%26%20more%22", "The next rows")
-	get(ines, "/rows?table=none", 404, "These rows cannot be shown", "no such table")
+	get(olga, "/act?do=undrain&node="+url.QueryEscape(string(here1)), 200, "Return to service")
+	get(olga, "/act?do=burn", 404, "Invalid action")
+	get(ines, "/rows?table=prices", 200, "tea0", "from=%22tea%20%26%20more%22", "Next page")
+	get(ines, "/rows?table=none", 404, "Cannot show these rows", "no such table")
 	if w := request(h, "GET", "/rows?table=prices", there, nil, as(ines)...); strings.Contains(w.Body.String(), "<script>alert") || w.Body.Len() > 2*maxRows*(rowBytes+200) {
 		t.Errorf("rows are more than text, or %d bytes", w.Body.Len())
 	}

@@ -54,7 +54,7 @@ func (c *cache) forget() {
 func (c *cache) get(ctx context.Context, path, key string, fresh time.Duration, render func() made) made {
 	k := c.begin(path, path+" "+key, fresh, render)
 	if k == nil {
-		return unmade(http.StatusServiceUnavailable, "Too many of these pages are being made at once.")
+		return unmade(http.StatusServiceUnavailable, "Too many of these pages are being rendered at once. Try again later.")
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience+time.Second)
 	defer cancel()
@@ -62,7 +62,7 @@ func (c *cache) get(ctx context.Context, path, key string, fresh time.Duration, 
 	case <-k.done:
 		return k.made
 	case <-ctx.Done():
-		return unmade(http.StatusGatewayTimeout, "The function that makes this page does not return.")
+		return unmade(http.StatusGatewayTimeout, "The function that renders this page has not returned.")
 	}
 }
 
@@ -87,7 +87,7 @@ func (c *cache) begin(path, key string, fresh time.Duration, render func() made)
 	c.making[path]++
 	go func() { // ends with render's context
 		if p := <-guard.Go(func() { k.made = render() }); p != nil {
-			k.made = unmade(http.StatusInternalServerError, "The function that makes this page panics: "+p.Value)
+			k.made = unmade(http.StatusInternalServerError, "The function that renders this page panicked: "+p.Value)
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -99,7 +99,7 @@ func (c *cache) begin(path, key string, fresh time.Duration, render func() made)
 }
 
 func unmade(code int, why string) made {
-	m := page{}.render(input{Data: trouble{What: "This cannot be shown", Why: why}}, "trouble", code)
+	m := page{}.render(input{Data: trouble{What: "Cannot show this page", Why: why}}, "trouble", code)
 	m.why = why
 	return m
 }

@@ -72,16 +72,16 @@ var charts = []struct {
 	text  func(float64) string
 	least float64 // the top is not below that
 }{
-	{"Messages received a second", sysmon.Received, rate, 10},
-	{"Messages that wait", sysmon.Waiting, rate, 10},
-	{"Processors in use", sysmon.Busy, percent, 0.1},
-	{"Wait for a processor", sysmon.Delay, seconds, 0.001},
+	{"Messages received per second", sysmon.Received, rate, 10},
+	{"Queued messages", sysmon.Waiting, rate, 10},
+	{"CPUs in use", sysmon.Busy, percent, 0.1},
+	{"Scheduling latency", sysmon.Delay, seconds, 0.001},
 	{"Memory", sysmon.Heap, func(v float64) string { return size(int64(v)) }, 1 << 20},
 	{"Garbage collection", sysmon.Collecting, percent, 0.1},
 	{"Processes", sysmon.Processes, rate, 10},
 	{"Goroutines", sysmon.Goroutines, rate, 10},
-	{"Bytes over links a second", sysmon.Traffic, func(v float64) string { return size(int64(v)) }, 1 << 10},
-	{"Messages lost a second", sysmon.Lost, rate, 1},
+	{"Network bytes per second", sysmon.Traffic, func(v float64) string { return size(int64(v)) }, 1 << 10},
+	{"Messages lost per second", sysmon.Lost, rate, 1},
 }
 
 func percent(v float64) string {

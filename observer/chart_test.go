@@ -18,10 +18,10 @@ func TestCharts(t *testing.T) {
 		{Node: "b@host", Silent: "it is not reached"},
 	}}}
 	want := map[string]chart{
-		"Messages received a second": {Top: "200", Lines: []chartLine{{Path: "M1 84.3L2 40.2h.1M4 69.6h.1", Now: "60", Most: "120"}}},
-		"Processors in use":          {Top: "100 %", Lines: []chartLine{{Path: "M1 50.0L2 3.9L3 99.0L4 99.0h.1", Now: "0 %", Most: "97 %"}}},
-		"Memory":                     {Top: "4.0 MB", Lines: []chartLine{{Path: "M0 25.5L1 99.0L2 99.0L3 99.0L4 99.0h.1", Now: "0 B", Most: "3.0 MB"}}},
-		"Goroutines":                 {Top: "10"},
+		"Messages received per second": {Top: "200", Lines: []chartLine{{Path: "M1 84.3L2 40.2h.1M4 69.6h.1", Now: "60", Most: "120"}}},
+		"CPUs in use":                  {Top: "100 %", Lines: []chartLine{{Path: "M1 50.0L2 3.9L3 99.0L4 99.0h.1", Now: "0 %", Most: "97 %"}}},
+		"Memory":                       {Top: "4.0 MB", Lines: []chartLine{{Path: "M0 25.5L1 99.0L2 99.0L3 99.0L4 99.0h.1", Now: "0 B", Most: "3.0 MB"}}},
+		"Goroutines":                   {Top: "10"},
 	}
 	for _, c := range v.Charts() {
 		w, ok := want[c.Title]

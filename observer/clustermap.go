@@ -137,7 +137,7 @@ func sees(n introspect.Node, other banyan.Atom) cell {
 		}
 	}
 	if c.Text == "" {
-		c.Text, c.Bad = "no link", true
+		c.Text, c.Bad = "not connected", true
 	}
 	return c
 }

@@ -65,7 +65,7 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 	}
 	i := slices.IndexFunc(list, func(l entityview.DeadLetter) bool { return l.Letter == want.Letter })
 	if i < 0 && len(list) < maxLetterSearch {
-		return c, trouble{What: "There is no such dead letter", Why: "It may have been retried or discarded already.",
+		return c, trouble{What: "Dead letter not found", Why: "It may have been retried or discarded already.",
 			Link: "dead-letters", Text: "See all dead letters"}
 	}
 	if i >= 0 {

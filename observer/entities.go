@@ -139,6 +139,6 @@ func kindError(kind string, err error) error {
 	if !errors.Is(err, entityview.ErrUnknownKind) {
 		return err
 	}
-	return trouble{What: "There is no such kind", Link: "entities", Text: "See all kinds",
+	return trouble{What: "Kind not found", Link: "entities", Text: "See all kinds",
 		Why: fmt.Sprintf("No reachable node declares the kind %.100q.", kind)}
 }

@@ -252,8 +252,8 @@ func TestEntityWithoutState(t *testing.T) {
 		s.get(observer.Operator, "/keys?kind=wallet", 200, "No keys are stored")
 		s.get(observer.Operator, "/keys?kind=session", 200, "the kind is not saved", "Exact key")
 		s.get(observer.Operator, "/entity?kind=session&key=s1", 200, "None: ", "the kind is not saved", "see the process")
-		s.get(observer.Operator, "/keys?kind=%3Cscript%3E", 404, "no such kind")
-		s.get(observer.Operator, "/entity?kind=nope&key=a&format=json", 404, "no such kind")
+		s.get(observer.Operator, "/keys?kind=%3Cscript%3E", 404, "Kind not found")
+		s.get(observer.Operator, "/entity?kind=nope&key=a&format=json", 404, "Kind not found")
 		s.get(observer.Operator, "/entity?kind=wallet", 404, "Invalid key")
 		s.get(observer.Operator, "/entity?kind=wallet&key="+strings.Repeat("k", 201), 404, "Invalid key")
 
@@ -306,7 +306,7 @@ func TestRetryAndDiscardDeadLetters(t *testing.T) {
 			t.Errorf("the job ran %d times, want 1", mailed.Load())
 		}
 		s.act(observer.Operator, "retry", before[0], "same-origin", 409)
-		s.get(observer.Operator, confirm, 404, "no such dead letter")
+		s.get(observer.Operator, confirm, 404, "Dead letter not found")
 		s.get(observer.Viewer, "/events", 200, "retry of dead letter", "discard of dead letter", "by the operator")
 	})
 }

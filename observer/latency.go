@@ -55,7 +55,7 @@ func loadLatency(ctx context.Context, o *Observer, q url.Values, _ visitor) (any
 		rows[t.Labels.Operation] = append(rows[t.Labels.Operation], row)
 	}
 	v.Sections = []latencySection{
-		{"HTTP requests", "Until the handler returns. Streams are left out.", "Route", rows[latency.HTTP]},
+		{"HTTP requests", "Until the handler returns. Streams are excluded.", "Route", rows[latency.HTTP]},
 		{"Calls", "As the caller sees them: with queueing, the commit and retries.", "Kind and message", rows[latency.Call]},
 		{"Commits", "Until the database has stored a state.", "Kind", rows[latency.Commit]},
 		{"Wake-ups", "Loading the state of an entity and running its constructor.", "Kind", rows[latency.WakeUp]},

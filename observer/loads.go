@@ -129,7 +129,7 @@ func loadNode(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 			return v, nil
 		}
 	}
-	return nil, trouble{What: "There is no such node", Why: fmt.Sprintf("No node knows %q.", name), Link: "map", Text: "See all nodes"}
+	return nil, trouble{What: "Node not found", Why: fmt.Sprintf("No node knows %q.", name), Link: "map", Text: "See all nodes"}
 }
 
 func loadTree(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, error) {
@@ -212,7 +212,7 @@ func (o *Observer) names(ctx context.Context) []banyan.Atom {
 func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	pid, err := introspect.ParsePID(q.Get("pid"))
 	if err != nil {
-		return nil, trouble{What: "That is no process", Why: err.Error(), Link: "processes", Text: "See all processes"}
+		return nil, trouble{What: "Invalid pid", Why: err.Error(), Link: "processes", Text: "See all processes"}
 	}
 	aspects := introspect.WithCheapStack
 	if who.role >= Inspector {
@@ -230,7 +230,7 @@ func loadProcess(ctx context.Context, o *Observer, q url.Values, who visitor) (a
 
 // successor says what became of a process that has ended.
 func (o *Observer) successor(ctx context.Context, pid banyan.PID, name string) trouble {
-	t := trouble{What: "This process has ended", Why: fmt.Sprintf("%s runs no more.", pid), Link: "processes?q=" + url.QueryEscape(name), Text: "Look for it among the processes"}
+	t := trouble{What: "This process has exited", Why: fmt.Sprintf("%s is no longer running.", pid), Link: "processes?q=" + url.QueryEscape(name), Text: "Search the process list"}
 	if name == "" {
 		return t
 	}
@@ -245,7 +245,7 @@ func (o *Observer) successor(ctx context.Context, pid banyan.PID, name string) t
 			return t
 		}
 	}
-	t.Why += fmt.Sprintf(" No process is called %s now: its supervisor may have given up, or it had done its work.", name)
+	t.Why += fmt.Sprintf(" No process is named %s now: its supervisor may have given up, or it has finished its work.", name)
 	return t
 }
 
@@ -370,10 +370,10 @@ func loadGroups(ctx context.Context, o *Observer, _ url.Values, _ visitor) (any,
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				v.Unknown = append(v.Unknown, what+" are not known: "+reason(err))
+				v.Unknown = append(v.Unknown, what+" are unavailable: "+reason(err))
 			}
 			for _, f := range silent {
-				v.Unknown = append(v.Unknown, fmt.Sprintf("%s is missing here: %s.", f.Node, f.Why))
+				v.Unknown = append(v.Unknown, fmt.Sprintf("No data from %s: %s.", f.Node, f.Why))
 			}
 		})
 	}

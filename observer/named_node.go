@@ -30,8 +30,8 @@ func (o *Observer) checkNodes(ctx context.Context, get func(string) string) erro
 	}
 	for _, node := range named {
 		if !slices.Contains(names, node) {
-			return trouble{What: "There is no such node", Link: "map", Text: "See all nodes",
-				Why: fmt.Sprintf("%q is no Banyan node of this cluster, or not any more.", node)}
+			return trouble{What: "Node not found", Link: "map", Text: "See all nodes",
+				Why: fmt.Sprintf("%q is not a Banyan node in this cluster, or has left it.", node)}
 		}
 	}
 	return nil

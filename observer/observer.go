@@ -103,7 +103,7 @@ type Server struct {
 }
 
 // ErrOpen says that an observer would show the cluster to everybody.
-var ErrOpen = errors.New("other machines could reach this address, and there are no users: give Options.Users or Options.Authenticate, or listen at 127.0.0.1")
+var ErrOpen = errors.New("the address is reachable from other machines, and no users are configured: set Options.Users or Options.Authenticate, or listen on 127.0.0.1")
 
 // Start serves the pages at an address until the node stops, or Close. ErrOpen: others could reach it without
 // a secret.

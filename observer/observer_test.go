@@ -69,11 +69,11 @@ func TestEveryPage(t *testing.T) {
 		case "table", "rows", "entities", "keys", "entity", "dead-letters", "latency":
 			continue // there is none
 		}
-		if w := request(h, "GET", path, here, nil); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "cannot be shown") {
+		if w := request(h, "GET", path, here, nil); w.Code != http.StatusOK || strings.Contains(w.Body.String(), "Cannot show") {
 			t.Errorf("%s: %d\n%s", path, w.Code, w.Body)
 		}
 	}
-	for path, want := range map[string]string{"/see/process?pid=7": "That is no process", "/see/node?name=x": "There is no such node", "/see/table?node=&name=x": "There is no such table"} {
+	for path, want := range map[string]string{"/see/process?pid=7": "Invalid pid", "/see/node?name=x": "Node not found", "/see/table?node=&name=x": "Table not found"} {
 		if w := request(h, "GET", path, here, nil); w.Code != http.StatusNotFound || !strings.Contains(w.Body.String(), want) {
 			t.Errorf("%s: %d\n%s", path, w.Code, w.Body)
 		}
@@ -97,15 +97,15 @@ func TestRoles(t *testing.T) {
 		has, hasNot  string
 	}{
 		{"from here", open, "GET", process, here, nil, 200, "till", "swordfish"},
-		{"from elsewhere", open, "GET", process, there, nil, 403, "own machine only", "till"},
+		{"from elsewhere", open, "GET", process, there, nil, 403, "only local requests", "till"},
 		{"by a foreign name", open, "GET", process, here, []string{"Host", "evil.example"}, 403, "127.0.0.1 or localhost", "till"},
 		{"through a proxy here", open, "GET", process, here, []string{"X-Forwarded-For", "192.0.2.7"}, 403, "through a proxy", "till"},
-		{"a viewer from here kills", open, "POST", "/act", here, nil, 403, "needs the role operator", ""},
+		{"a viewer from here kills", open, "POST", "/act", here, nil, 403, "requires the role operator", ""},
 		{"without a secret", closed, "GET", process, here, nil, 403, "Your secret", "till"},
 		{"with a wrong one", closed, "GET", process, there, []string{"Authorization", "Bearer nothing"}, 403, "Your secret", "till"},
-		{"a viewer", closed, "GET", process, there, []string{"Authorization", "Bearer " + users[0].Secret}, 200, "for inspectors", "swordfish"},
+		{"a viewer", closed, "GET", process, there, []string{"Authorization", "Bearer " + users[0].Secret}, 200, "requires the inspector role", "swordfish"},
 		{"an inspector", closed, "GET", process, there, []string{"Authorization", "Bearer " + users[1].Secret}, 200, "swordfish", "do=kill"},
-		{"an inspector kills", closed, "POST", "/act", there, []string{"Authorization", "Bearer " + users[1].Secret}, 403, "needs the role", ""},
+		{"an inspector kills", closed, "POST", "/act", there, []string{"Authorization", "Bearer " + users[1].Secret}, 403, "requires the role", ""},
 		{"an operator", closed, "GET", process, there, []string{"Authorization", "Bearer " + users[2].Secret}, 200, "do=kill", ""},
 		{"a foreign page", closed, "POST", "/act", there, []string{"Authorization", "Bearer " + users[2].Secret, "Sec-Fetch-Site", "cross-site"}, 403, "", ""},
 		{"an operator kills", closed, "POST", "/act", there, []string{"Authorization", "Bearer " + users[2].Secret}, 303, "", ""},

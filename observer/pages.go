@@ -139,7 +139,7 @@ func (o *Observer) guard(needs Role, h func(http.ResponseWriter, *http.Request, 
 		case v.role == Nobody:
 			o.refuse(w, r, why)
 		case v.role < needs:
-			o.problem(w, v, http.StatusForbidden, "You may not do that", fmt.Sprintf("It needs the role %s, and yours is %s.", needs, v.role))
+			o.problem(w, v, http.StatusForbidden, "Permission denied", fmt.Sprintf("This requires the role %s, and yours is %s.", needs, v.role))
 		default:
 			h(w, r, v)
 		}
@@ -250,7 +250,7 @@ func (p page) render(in input, name string, code int) made {
 	var b, title bytes.Buffer
 	t := templates[p.template()]
 	if err := t.ExecuteTemplate(&b, name, in); err != nil {
-		return made{body: template.HTML(template.HTMLEscapeString("This page is broken: " + err.Error())), title: "Broken page", code: http.StatusInternalServerError}
+		return made{body: template.HTML(template.HTMLEscapeString("Cannot render this page: " + err.Error())), title: "Page error", code: http.StatusInternalServerError}
 	}
 	titled := "title"
 	if name != "main" {
@@ -281,21 +281,21 @@ func (t trouble) Error() string { return t.What + ": " + t.Why }
 func troubleOf(err error) (t trouble, code int) {
 	switch {
 	case errors.Is(err, introspect.ErrNoProcess):
-		return trouble{What: "This process has ended", Why: "Its supervisor may have started it again: look for its name among the processes."}, http.StatusNotFound
+		return trouble{What: "This process has exited", Why: "Its supervisor may have restarted it: search for its name in the process list."}, http.StatusNotFound
 	case errors.Is(err, errPlaceRows):
 		return errPlaceRows, http.StatusForbidden
 	case errors.As(err, &t):
 		return t, http.StatusNotFound
 	}
-	return trouble{What: "This cannot be shown", Why: reason(err)}, http.StatusBadGateway
+	return trouble{What: "Cannot show this page", Why: reason(err)}, http.StatusBadGateway
 }
 
 func reason(err error) string {
 	switch {
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, banyan.ErrTimeout):
-		return "The node gives no answer in time. It may be busy, or cut off."
+		return "The request timed out. The node may be busy or unreachable."
 	case errors.Is(err, introspect.ErrCannotTell):
-		return "The node's program lacks package introspect, or has an older one."
+		return "The node does not import package introspect, or runs an older build."
 	}
 	return err.Error()
 }
@@ -327,10 +327,10 @@ func jsonError(code int, why string) made {
 
 // refuse asks for a secret, where there are users.
 func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
-	in := input{Data: trouble{What: "You are not let in", Why: why}}
+	in := input{Data: trouble{What: "Access denied", Why: why}}
 	var b bytes.Buffer
 	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", in) // it is made of text
-	o.write(w, http.StatusForbidden, frame{Title: "Not let in", Body: template.HTML(b.String()), Login: len(o.opts.Users) > 0 && o.opts.Authenticate == nil})
+	o.write(w, http.StatusForbidden, frame{Title: "Access denied", Body: template.HTML(b.String()), Login: len(o.opts.Users) > 0 && o.opts.Authenticate == nil})
 }
 
 // problem shows an error as a page.

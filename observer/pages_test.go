@@ -88,11 +88,11 @@ func TestProgramsOwnParts(t *testing.T) {
 			{Path: "hangs", Show: func(context.Context) (template.HTML, error) { calls.Add(1); <-t.Context().Done(); return "", nil }},
 		}}), time.Minute, "")
 		says(t, h, "/panics", 500, "no paper")
-		says(t, h, "/hangs", 504, "does not return")
-		says(t, h, "/hangs", 504, "does not return")
-		says(t, h, "/groups", 200, "Placed processes are not known")
-		says(t, h, "/?live=1", 200, "All is well")
-		says(t, h, "/node?name=x&format=json", 404, "no such node")
+		says(t, h, "/hangs", 504, "has not returned")
+		says(t, h, "/hangs", 504, "has not returned")
+		says(t, h, "/groups", 200, "Placed processes are unavailable")
+		says(t, h, "/?live=1", 200, "The cluster is healthy")
+		says(t, h, "/node?name=x&format=json", 404, "Node not found")
 		if calls.Load() != 1 {
 			t.Errorf("%d calls hang", calls.Load())
 		}
@@ -104,8 +104,8 @@ func TestConsequenceOfAKill(t *testing.T) {
 		n := banyantest.Node(t)
 		workers(t, n, "shop", supervisor.OneForAll, 80)
 		h := New(n, Options{Local: Operator})
-		says(t, h, "/act?do=kill&pid="+pidOf(n, "shop_1"), 200, "and all its other children too")
-		says(t, h, "/act?do=kill&pid="+pidOf(n, "shop_79"), 200, "may start it again")
+		says(t, h, "/act?do=kill&pid="+pidOf(n, "shop_1"), 200, "along with all its other children")
+		says(t, h, "/act?do=kill&pid="+pidOf(n, "shop_79"), 200, "may restart it")
 	})
 }
 
@@ -123,6 +123,6 @@ func TestNodesOnPages(t *testing.T) {
 		<-time.After(3 * time.Second)
 		says(t, h, "/processes", 200, `<option value="`+b)
 		says(t, h, "/map", 200, ">shop@shop-1</th>")
-		says(t, h, "/map", 200, "Not all links work well")
+		says(t, h, "/map", 200, "Some connections are degraded")
 	})
 }

@@ -41,8 +41,8 @@ func parseWindow(text string) (time.Duration, error) {
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d < time.Second || d > introspect.MaxWindow {
-		return 0, trouble{What: "That is no time to measure over", Link: "processes", Text: "See all processes",
-			Why: fmt.Sprintf("%q must be like 30s: at least a second, and at most a minute.", text)}
+		return 0, trouble{What: "Invalid measurement window", Link: "processes", Text: "See all processes",
+			Why: fmt.Sprintf("%q must be a duration from 1s to 1m, such as 30s.", text)}
 	}
 	return d, nil
 }
@@ -57,8 +57,8 @@ func (s *rankings) last(q introspect.ProcessQuery, measure func() (introspect.Pr
 	w := s.list[q]
 	if w == nil {
 		if s.running >= maxRunningRankings || len(s.list) >= maxRankings {
-			return ranking{}, trouble{What: "Too many lists are being measured", Link: "processes",
-				Text: "See the processes as they are now", Why: "This one begins when another has ended."}
+			return ranking{}, trouble{What: "Too many measurements are running", Link: "processes",
+				Text: "See the current processes", Why: "This measurement starts when another one finishes."}
 		}
 		if s.list == nil {
 			s.list = map[introspect.ProcessQuery]*ranking{}
@@ -97,7 +97,7 @@ type windowChoice struct {
 
 // Windows are the times to choose from. One that the page's address names is among them.
 func (v processesPage) Windows() []windowChoice {
-	list := []windowChoice{{10 * time.Second, "10 seconds"}, {30 * time.Second, "30 seconds"}, {time.Minute, "a minute"}}
+	list := []windowChoice{{10 * time.Second, "10 seconds"}, {30 * time.Second, "30 seconds"}, {time.Minute, "1 minute"}}
 	for _, c := range list {
 		if v.Query.Window == 0 || c.Value == v.Query.Window {
 			return list

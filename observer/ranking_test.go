@@ -49,18 +49,18 @@ func TestProcessesOverAWindow(t *testing.T) {
 			}
 			synctest.Wait() // the next window has begun
 		}
-		says(t, h, path, http.StatusOK, "The nodes watch for 10 s")
+		says(t, h, path, http.StatusOK, "Measuring for 10 s")
 		synctest.Wait()
 		burstIsFirst("shop_2")
 		burstIsFirst("shop_1")
-		says(t, h, path, http.StatusOK, "are those of 10 s")
+		says(t, h, path, http.StatusOK, "cover the 10 s")
 
 		<-time.After(time.Minute)
 		if h.rankings.mu.Lock(); h.rankings.running != 0 {
 			t.Error("it measures while nobody looks")
 		}
 		h.rankings.mu.Unlock()
-		says(t, h, path, http.StatusOK, "The nodes watch") // the last one is of an earlier visit
+		says(t, h, path, http.StatusOK, "Measuring for") // the last one is of an earlier visit
 		<-time.After(time.Minute)
 	})
 }
@@ -69,15 +69,15 @@ func TestWindowsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := New(banyantest.Node(t), Options{})
 		for _, bad := range []string{"x", "10", "-5s", "1ms", "2m"} {
-			says(t, h, "/processes?window="+bad, http.StatusNotFound, "at most a minute")
+			says(t, h, "/processes?window="+bad, http.StatusNotFound, "from 1s to 1m")
 		}
 		for i := range maxRunningRankings {
 			says(t, h, fmt.Sprint("/processes?window=5s&q=", i), http.StatusOK, `value="5s" selected`)
 		}
-		says(t, h, "/processes?window=5s", http.StatusNotFound, "Too many lists")
-		says(t, h, "/processes", http.StatusOK, "No processes run")
+		says(t, h, "/processes?window=5s", http.StatusNotFound, "Too many measurements")
+		says(t, h, "/processes", http.StatusOK, "Only system processes")
 		<-time.After(6 * time.Second)
-		says(t, h, "/processes?window=5s", http.StatusOK, "The nodes watch")
+		says(t, h, "/processes?window=5s", http.StatusOK, "Measuring for")
 		<-time.After(time.Minute)
 	})
 }

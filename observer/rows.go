@@ -63,11 +63,11 @@ func loadTable(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, 
 	})
 	switch {
 	case errors.Is(err, ets.ErrNoTable):
-		err = trouble{What: "There is no such table", Why: fmt.Sprintf("%s has no table %q now: its owner may have ended.", v.Node, v.Name), Link: "tables", Text: "See all tables"}
+		err = trouble{What: "Table not found", Why: fmt.Sprintf("%s has no table %q: its owner may have exited.", v.Node, v.Name), Link: "tables", Text: "See all tables"}
 	case errors.Is(err, ets.ErrAccess):
-		err = trouble{What: "This table is private", Why: "Only its owner may read it: look at the owner's state.", Link: "tables", Text: "See all tables"}
+		err = trouble{What: "This table is private", Why: "Only its owner can read it. Inspect the owner's state instead.", Link: "tables", Text: "See all tables"}
 	case errors.Is(err, ets.ErrBounds):
-		err = trouble{What: "That is no key of this table", Why: err.Error(), Link: "tables", Text: "See all tables"}
+		err = trouble{What: "Invalid key for this table", Why: err.Error(), Link: "tables", Text: "See all tables"}
 	}
 	return v, err
 }
@@ -87,14 +87,14 @@ var errPlaceRows = trouble{What: "These rows need the operator role", Link: "dat
 func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) {
 	v := databaseRows{Table: q.Get("table"), From: q.Get("from")}
 	if o.opts.Storage == nil {
-		return nil, trouble{What: "There is no database to see", Why: "This observer was started without Options.Storage."}
+		return nil, trouble{What: "The database is not available", Why: "This observer was started without Options.Storage."}
 	}
 	if who.role < Operator && strings.HasPrefix(v.Table, placeTables) {
 		return nil, errPlaceRows
 	}
 	var err error
 	if v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.view.Via(), v.Table, v.From, maxRows); err != nil {
-		return nil, trouble{What: "These rows cannot be shown", Why: reason(err), Link: "database", Text: "See all tables"}
+		return nil, trouble{What: "Cannot show these rows", Why: reason(err), Link: "database", Text: "See all tables"}
 	}
 	for i, r := range v.Rows {
 		v.Rows[i] = introspect.Row{Key: cut(r.Key), Value: cut(r.Value)}

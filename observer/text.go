@@ -243,14 +243,14 @@ type choice struct {
 }
 
 func orders() []choice {
-	return []choice{{introspect.ByQueue, "most waiting"}, {introspect.ByGrowth, "fastest growing queue"}, {introspect.ByIn, "most received"}, {introspect.ByOut, "most sent"}, {introspect.ByRestarts, "most restarts"},
-		{introspect.ByBytes, "most waiting bytes"}, {introspect.ByAge, "oldest"}, {introspect.ByNewest, "newest"}, {introspect.ByName, "by name"}}
+	return []choice{{introspect.ByQueue, "longest queue"}, {introspect.ByGrowth, "fastest growing queue"}, {introspect.ByIn, "most received"}, {introspect.ByOut, "most sent"}, {introspect.ByRestarts, "most restarts"},
+		{introspect.ByBytes, "most queued bytes"}, {introspect.ByAge, "oldest"}, {introspect.ByNewest, "newest"}, {introspect.ByName, "name"}}
 }
 
 // yes is what the button says that does something.
 func yes(do introspect.Action) string {
-	return map[introspect.Action]string{introspect.Exit: "End it", introspect.Kill: "Kill it", introspect.Suspend: "Suspend it", introspect.Resume: "Resume it",
-		introspect.Drain: "Take it out of service", introspect.Undrain: "Take it back", move: "Move it",
+	return map[introspect.Action]string{introspect.Exit: "Stop it", introspect.Kill: "Kill it", introspect.Suspend: "Suspend it", introspect.Resume: "Resume it",
+		introspect.Drain: "Take it out of service", introspect.Undrain: "Return it to service", move: "Move it",
 		retry: "Retry it", discard: "Discard it"}[do]
 }
 

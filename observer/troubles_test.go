@@ -34,7 +34,7 @@ func TestAddressMakesNoLink(t *testing.T) {
 			sim := banyantest.Cluster(t, banyantest.Nodes("a@sim", "stranger@sim"))
 			a := sim.Node("a@sim")
 			h := New(a, Options{Local: Operator})
-			says(t, h, path, http.StatusNotFound, "is no Banyan node of this cluster")
+			says(t, h, path, http.StatusNotFound, "is not a Banyan node in this cluster")
 			page, query, _ := strings.Cut(path, "?")
 			form, _ := url.ParseQuery(query)
 			request(h, "POST", page, here, form)
@@ -110,7 +110,7 @@ func TestSlowMoveIsLogged(t *testing.T) {
 		if !slices.ContainsFunc(m.Recent(10), func(e sysmon.Event) bool { return e.What == sysmon.Action }) {
 			t.Error("it is not logged")
 		}
-		if !strings.Contains(w.Body.String(), "Whether it was done is not known") {
+		if !strings.Contains(w.Body.String(), "Outcome unknown") {
 			t.Error(w.Body)
 		}
 	})
@@ -208,7 +208,7 @@ func TestConsequenceOfDeepChild(t *testing.T) {
 		}
 		pid, _ := n.Whereis("till")
 		w := request(New(n, Options{Local: Operator}), "GET", "/act?do=kill&pid="+url.QueryEscape(pid.String()), here, nil)
-		if strings.Contains(w.Body.String(), "belongs to no supervisor") {
+		if strings.Contains(w.Body.String(), "has no supervisor") {
 			t.Error("it has one")
 		}
 	})
@@ -232,7 +232,7 @@ func TestAlarmsOfASilentNodeStay(t *testing.T) {
 		sim.Partition("a@sim", "b@sim")
 		<-time.After(2 * time.Second)
 		says(t, h, "/", http.StatusOK, "ago: the node gives no answer now)")
-		says(t, h, "/", http.StatusOK, "No process had to be restarted on the nodes that answer.")
+		says(t, h, "/", http.StatusOK, "No process has been restarted on the nodes that answer.")
 		says(t, h, "/events", http.StatusOK, "it has none (as of ")
 	})
 }
@@ -266,7 +266,7 @@ func (groupsAway) Database(context.Context, banyan.Atom) (d introspect.Database,
 
 func TestOneTroubleOfManyGroupsIsOneCard(t *testing.T) {
 	says(t, New(banyantest.Node(t), Options{Storage: groupsAway{}}), "/database", http.StatusOK,
-		`Each of 9 groups: a replica is missing. Not heard: <a href="/node?name=c%40h">c@h</a>.</li></ul>`)
+		`Each of 9 groups: a replica is missing. Unreachable: <a href="/node?name=c%40h">c@h</a>.</li></ul>`)
 }
 
 // The drawing has a link to a silent node if the other end tells of it.

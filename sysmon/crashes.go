@@ -63,7 +63,7 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 		if n := g.crashed.add(now, who, c); l.Crashes <= 0 || n <= l.Crashes { // after that the alarm says it all
 			text := who + " crashed: "
 			if n == l.Crashes && n > 0 {
-				text = who + " crashed (further crashes are left out while it goes on so): "
+				text = who + " crashed (further crashes are not listed while it keeps crashing): "
 			}
 			events = append(events, Event{At: c.At, Node: g.node.Name(), What: Crash, On: who, PID: c.PID,
 				Text: text + c.Reason, Evidence: c.Stack})
@@ -80,7 +80,7 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 				evidence: func() string { return last.Stack },
 				Text:     fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, n, last.Reason),
 				Advice: "Its last message was " + cmp.Or(last.LastMessage, "none") +
-					". Its supervisor gives up when it crashes too often."})
+					". Its supervisor gives up if it exceeds the restart intensity."})
 		}
 	}
 	return append(list, g.supervisors.warnings(now, crashing)...), events

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sysmon watches a node and raises alarms: OTP's system_monitor and alarm_handler in one.
+// Package sysmon monitors a node and raises alarms. It combines OTP's system_monitor and alarm_handler.
 //
 //	m := sysmon.Start(node)
-//	for e := range m.Events(ctx) { log.Print(e.Text) }   // or m.Alarms(), or look at the node with package observer
+//	for e := range m.Events(ctx) { log.Print(e.Text) }   // or call m.Alarms(), or use package observer
 //
-// Once a second it looks at the counters of all processes, of Go's runtime and of the links, and at the last
-// crashes. What is beyond a limit is an [Alarm]: a log record, and an [Event] for whoever listens. An alarm
-// is cleared when the value has been below a second, lower limit for some seconds, so that it does not come
-// and go. [Limits] has all of them, and may change at any time.
+// Once per second, the monitor polls the counters of all processes, the Go runtime and the connections to other nodes,
+// and reads the recent crashes. A value over its limit raises an [Alarm], which is logged and sent to subscribers as an
+// [Event]. To prevent flapping, an alarm clears only after the value has stayed below a second, lower limit for a few
+// seconds. [Limits] holds all limits, and can be changed at any time.
 //
 // # Concurrency
 //
-// Everything may be called from any goroutine. The monitor ends with its node.
+// All functions are safe for concurrent use. The monitor stops with its node.
 //
 // # Costs
 //
-// A look at 100,000 processes takes some milliseconds. From 60,000 on it is taken every other second, from 120,000 on
-// every third.
+// Polling 100,000 processes takes a few milliseconds. From 60,000 processes the interval is two seconds, and from
+// 120,000 it is three.
 //
-// Processes do nothing for it. Only the alarm of a handler that does not return takes a stack, for which Go stops the
-// world for a moment: one each five seconds at most, and none in a program with more than 10,000 goroutines.
+// Monitoring adds no work to processes. Only the alarm for a stuck handler captures a stack, which briefly stops the
+// world: at most once every five seconds, and never in a program with more than 10,000 goroutines.
 //
 // # Not guaranteed
 //
-// Of the crashes between two looks the last 64 are seen.
+// Only the last 64 crashes between two polls are seen, and a condition that lasts less than a second may be missed.
 //
-// What lasts less than a second may not be seen. When 200 alarms are set, only the first one of another kind is added;
-// the others wait for their turn. While the log stands still, 1,000 records wait for it, and further ones are lost.
+// When 200 alarms are active, only the first alarm of a new kind is added; the others are deferred. If the log handler
+// blocks, 1,000 records are buffered and further ones are dropped.
 package sysmon

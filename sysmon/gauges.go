@@ -116,13 +116,13 @@ func (g *gauges) goRuntime(now time.Time, l *Limits) (list []Reading) {
 			g.slow = 0
 		}
 		if l.Latency > 0 && (p99 >= l.Latency.Seconds()/3 || g.backlog.overloaded()) {
-			text := fmt.Sprintf("one goroutine in a hundred waits %.0f ms or more for a processor", p99*1000)
+			text := fmt.Sprintf("the p99 wait for a CPU is %.0f ms or more", p99*1000)
 			if g.backlog.overloaded() {
-				text = fmt.Sprintf("%d processes wait for their turn, many for a second or more", g.backlog.ready)
+				text = fmt.Sprintf("%d processes are waiting to be scheduled, many for a second or more", g.backlog.ready)
 			}
 			list = append(list, Reading{Kind: SlowNode, On: string(g.node.Name()), Over: g.slow >= slowLooks,
 				Text:   text,
-				Advice: "The node has more to do than its processors can: look at who is busy, or at what else runs on the machine."})
+				Advice: "The node is short of CPU. Check its busiest processes, and what else runs on the machine."})
 		}
 	}
 	limit := debug.SetMemoryLimit(-1)
@@ -130,7 +130,7 @@ func (g *gauges) goRuntime(now time.Time, l *Limits) (list []Reading) {
 	if v := g.runtime[5].Value; v.Kind() == metrics.KindUint64 && limit != math.MaxInt64 && l.Memory > 0 {
 		if part := float64(v.Uint64()) / float64(limit); part >= l.Memory*7/8 {
 			list = append(list, Reading{Kind: Memory, On: string(g.node.Name()), Over: part >= l.Memory,
-				Text: fmt.Sprintf("the live heap has %.0f %% of the memory limit", part*100), Advice: "Sort the processes by queue, and look at the tables."})
+				Text: fmt.Sprintf("the live heap is at %.0f %% of the memory limit", part*100), Advice: "Sort the processes by queue length, and check the table sizes."})
 		}
 	}
 	return list
@@ -219,12 +219,12 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 		}
 		p.up, p.began = true, k.Began
 		if l.LinkQueue > 0 && k.Queued >= l.LinkQueue/2 {
-			list = append(list, Reading{Kind: BusyLink, On: string(k.Node), Over: k.Queued >= l.LinkQueue, Text: fmt.Sprintf("%d kB wait to be written to %s", k.Queued>>10, k.Node),
-				Advice: "More is sent than the network or the node takes."})
+			list = append(list, Reading{Kind: BusyLink, On: string(k.Node), Over: k.Queued >= l.LinkQueue, Text: fmt.Sprintf("%d kB are queued for writing to %s", k.Queued>>10, k.Node),
+				Advice: "Data is sent faster than the network or the peer can accept it."})
 		}
 		if k.Beat > 0 && k.Silent > 3*k.Beat+3*every {
-			list = append(list, Reading{Kind: SilentLink, On: string(k.Node), Over: true, Text: fmt.Sprintf("nothing has come from %s for %s", k.Node, k.Silent.Round(time.Second/10)),
-				Advice: "It hangs, or the network between the nodes does."})
+			list = append(list, Reading{Kind: SilentLink, On: string(k.Node), Over: true, Text: fmt.Sprintf("nothing received from %s for %s", k.Node, k.Silent.Round(time.Second/10)),
+				Advice: "The peer is unresponsive, or the network between the nodes has failed."})
 		}
 	}
 	for name, p := range g.links {
@@ -239,8 +239,8 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 		if n := len(p.losses); n == 0 && !p.up {
 			delete(g.links, name)
 		} else if l.Losses > 0 && n >= l.Losses && now.Sub(p.losses[n-1]) < lastTime {
-			list = append(list, Reading{Kind: Flapping, On: string(name), Over: true, Text: fmt.Sprintf("the link to %s was lost %d times in half a minute", name, n),
-				Advice: "Look at the network between the two, and at the log of " + string(name) + "."})
+			list = append(list, Reading{Kind: Flapping, On: string(name), Over: true, Text: fmt.Sprintf("the connection to %s was lost %d times in 30 seconds", name, n),
+				Advice: "Check the network between the two nodes, and the log of " + string(name) + "."})
 		}
 	}
 	return list, slices.DeleteFunc(events, func(e Event) bool { // then the alarm says it all

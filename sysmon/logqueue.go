@@ -69,7 +69,7 @@ func (q *logQueue) take() []slog.Record {
 	defer q.mu.Unlock()
 	list := q.waiting
 	if q.lost > 0 {
-		list = append(list, record(slog.LevelWarn, "records of alarms are lost: the log is too slow", "lost", q.lost))
+		list = append(list, record(slog.LevelWarn, "alarm log records dropped: log handler is too slow", "lost", q.lost))
 	}
 	if q.waiting, q.lost = nil, 0; len(list) == 0 {
 		close(q.idle)

@@ -75,7 +75,7 @@ func TestLogStandsStill(t *testing.T) {
 		}
 		m.Stop()
 	})
-	if got := strings.Join(lines, "; "); got != "alarm: paper; alarm cleared: paper; refilled" {
+	if got := strings.Join(lines, "; "); got != "alarm: paper; alarm cleared: paper; event recorded" {
 		t.Error(got)
 	}
 }
@@ -86,7 +86,7 @@ func TestRecordsThatWaitAreBounded(t *testing.T) {
 			m.Note(sysmon.Event{What: sysmon.Action, Text: "refilled"})
 		}
 	})
-	if len(lines) > 1100 || !strings.Contains(lines[len(lines)-1], "lost") {
+	if len(lines) > 1100 || !strings.Contains(lines[len(lines)-1], "dropped") {
 		t.Errorf("%d records, the last is %q", len(lines), lines[len(lines)-1])
 	}
 }

@@ -178,7 +178,7 @@ func (m *Monitor) subscribers() (list []banyan.PID) {
 // Note adds an event, as of an action by hand. It is logged.
 func (m *Monitor) Note(e Event) {
 	e.At, e.Node = time.Now(), m.node.Name()
-	m.log.write(record(slog.LevelInfo, e.Text, "event", string(e.What), "on", e.On))
+	m.log.write(record(slog.LevelInfo, "event recorded", "text", e.Text, "event", string(e.What), "on", e.On))
 	m.add(e)
 }
 

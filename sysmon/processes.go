@@ -106,8 +106,8 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	refused := st.Overflows - min(g.untold, st.Overflows) // else the events of this alarm would raise it anew
 	if rate := since(g.sums.refused, refused, took); rate > 0 {
 		list = append(list, Reading{Kind: Refused, On: string(g.node.Name()), Over: true,
-			Text:   fmt.Sprintf("%.0f messages a second are refused: a mailbox is full", rate),
-			Advice: "Sort the processes by queue: the longest one refuses."})
+			Text:   fmt.Sprintf("%.0f messages per second are refused: a mailbox is full", rate),
+			Advice: "Sort the processes by queue length to find the full mailbox."})
 	}
 	g.sums.refused = refused
 	if lost := st.DroppedCasts - g.sums.droppedCasts; lost > 0 {
@@ -149,7 +149,7 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 	}
 	return append(list, Reading{Kind: LongQueue, On: name(s), PID: s.PID, Text: text,
 		Over:   long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
-		Advice: "It gets more than it handles: look at what it does now, and who sends."})
+		Advice: "Messages arrive faster than the process handles them. Check what it is doing, and which processes send to it."})
 }
 
 // track notes in running how long a server has been at its work. It is false for one that is not tracked.
@@ -219,15 +219,15 @@ func (g *gauges) killed(now time.Time, n int) (list []Reading) {
 	case n == len(z.list):
 	case runtime.NumGoroutine() > stackGoroutines:
 		return []Reading{{Kind: Unkillable, On: string(g.node.Name()), Over: true,
-			Text:   fmt.Sprintf("the handlers of killed processes do not return: %d", n),
-			Advice: "Node.Stuck gives their stacks. Only the end of the program ends them."}}
+			Text:   fmt.Sprintf("killed processes whose handlers have not returned: %d", n),
+			Advice: "Node.Stuck returns their stacks. Only restarting the program stops them."}}
 	case now.Sub(z.at) >= stackPause:
 		*z = zombies{g.node.Stuck(), now}
 	}
 	for _, s := range g.zombies.list {
 		list = append(list, Reading{Kind: Unkillable, On: s.PID.String(), Over: true, evidence: func() string { return s.Stack },
-			Text:   fmt.Sprintf("%s (%s) was killed, and its handler does not return", s.PID, s.Kind),
-			Advice: "Its stack says where it hangs. Only the end of the program ends it."})
+			Text:   fmt.Sprintf("%s (%s) was killed, but its handler has not returned", s.PID, s.Kind),
+			Advice: "Its stack shows where it is blocked. Only restarting the program stops it."})
 	}
 	return list
 }
@@ -237,10 +237,10 @@ func (g *gauges) stuck(s *banyan.Sample, d time.Duration, now time.Time, over bo
 	r := Reading{Kind: LongHandler, On: name(s), PID: s.PID, Over: over}
 	how := "in one handler"
 	if s.Suspended {
-		how, r.Advice = "suspended", "It handles nothing until somebody resumes it."
+		how, r.Advice = "suspended", `It handles no messages until it is resumed: see "banyan proc resume".`
 	} else {
 		pid := s.PID
-		r.Advice = "Its stack says what it does, or waits for."
+		r.Advice = "Its stack shows what it is doing or waiting for."
 		r.evidence = func() string {
 			if now.Sub(g.stack) < stackPause || runtime.NumGoroutine() > stackGoroutines {
 				return ""
@@ -249,18 +249,18 @@ func (g *gauges) stuck(s *banyan.Sample, d time.Duration, now time.Time, over bo
 			return g.node.Stack(pid)
 		}
 	}
-	r.Text = fmt.Sprintf("%s (%s) has been %s for %s, and %s", r.On, s.Kind, how, d.Round(time.Second), messagesWait(s.Queue))
+	r.Text = fmt.Sprintf("%s (%s) has been %s for %s, with %s", r.On, s.Kind, how, d.Round(time.Second), messagesWait(s.Queue))
 	return r
 }
 
 func messagesWait(n int) string {
 	switch n {
 	case 0:
-		return "no message waits"
+		return "no messages queued"
 	case 1:
-		return "1 message waits"
+		return "1 message queued"
 	}
-	return fmt.Sprint(n, " messages wait")
+	return fmt.Sprint(n, " messages queued")
 }
 
 // manyOfAKind is how many processes of one kind there must be for one to stand out.
@@ -276,8 +276,8 @@ func (g *gauges) hot(loads map[string]*load, took float64, l *Limits) (list []Re
 		g.node.Complete(&k.top)
 		who := name(&k.top)
 		list = append(list, Reading{Kind: HotProcess, On: who, PID: k.top.PID, Over: rate >= float64(l.Hot),
-			Text:   fmt.Sprintf("%s gets %.0f messages a second, %d %% of those to all %s", who, rate, k.most*100/k.sum, kind),
-			Advice: "One key or name gets nearly all requests: spread it, or answer from a copy."})
+			Text:   fmt.Sprintf("%s receives %.0f messages per second, %d %% of the total for %s", who, rate, k.most*100/k.sum, kind),
+			Advice: "One key or name receives nearly all requests. Split the key, or serve reads from a copy."})
 	}
 	return list
 }

@@ -41,12 +41,12 @@ func readSources(sources []*source, now time.Time) (list []Reading) {
 		s.await(ctx.Done())
 		list = append(list, s.last...)
 		r := Reading{Kind: SourceFailed, On: fmt.Sprint("source ", i+1), Over: true,
-			Advice: "The program gave it to AddSource. Its alarms stay as they were until it works again."}
+			Advice: "This function was registered with AddSource. Its alarms keep their last state until it recovers."}
 		switch p := s.failed; {
 		case s.done != nil && now.Sub(s.began) >= sourceStuck:
-			r.Text = fmt.Sprintf("%s of alarms has not returned for %s", r.On, now.Sub(s.began).Round(time.Second))
+			r.Text = fmt.Sprintf("alarm %s has not returned for %s", r.On, now.Sub(s.began).Round(time.Second))
 		case p != nil:
-			r.Text, r.evidence = r.On+" of alarms panics: "+p.Value, func() string { return p.Stack }
+			r.Text, r.evidence = r.On+" panicked while reporting alarms: "+p.Value, func() string { return p.Stack }
 		default:
 			continue
 		}

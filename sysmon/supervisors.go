@@ -132,8 +132,8 @@ func (s *supervisors) readings(now time.Time) (list []Reading) {
 			continue
 		}
 		list = append(list, Reading{Kind: GaveUp, On: who, Over: true,
-			Text:   who + ": one restart too many, so the supervisor has ended with all its children",
-			Advice: "The events say why the child ended. The supervision tree says whether they run again."})
+			Text:   who + ": restart intensity exceeded, so the supervisor exited with all its children",
+			Advice: "The events show why the child exited. The supervision tree shows whether the processes were restarted."})
 	}
 	return list
 }
@@ -149,7 +149,7 @@ func (s *supervisors) warnings(now time.Time, crashing map[string]bool) (list []
 			used, allowed := w.Restarts()
 			list = append(list, Reading{Kind: NearIntensity, On: name, PID: pid, Over: true,
 				Text:   fmt.Sprintf("supervisor %q has used %d of its %d restarts, the last for child %q", name, used, allowed, child),
-				Advice: "With one too many it ends with all its children. The events say why they ended."})
+				Advice: "If it exceeds the limit, it exits with all its children. The events show why they exited."})
 		}
 	}
 	return list

@@ -63,19 +63,19 @@ func (t *trends) step(now time.Time, v vitals, l *Limits, node string) (list []R
 	lost := share(v.lost, float64(l.Lost))
 	if over := lasts(&t.losing, lost >= 1); lost >= 0.5 {
 		list = append(list, Reading{Kind: LostMessages, On: node, Over: over,
-			Text:   fmt.Sprintf("%.0f messages a second are lost with their process, or are answers that come too late", v.lost),
-			Advice: "Look at what crashes, and at the longest queues."})
+			Text:   fmt.Sprintf("%.0f messages per second are lost because their process exited, or are late replies", v.lost),
+			Advice: "Check for crashing processes and long queues."})
 	}
 	gc := max(share(v.gc, l.GC), share(v.pause, l.GCPause))
 	if over := lasts(&t.collecting, gc >= 1); gc >= 0.6 {
 		list = append(list, Reading{Kind: SlowGC, On: node, Over: over,
-			Text:   fmt.Sprintf("garbage collection takes %.0f %% of the processors, and pauses the program for %s", v.gc*100, v.pause.Round(time.Millisecond)),
-			Advice: "The program allocates much, or is near its memory limit: look at its memory, GOGC and GOMEMLIMIT."})
+			Text:   fmt.Sprintf("garbage collection uses %.0f %% of CPU time, and pauses the program for %s", v.gc*100, v.pause.Round(time.Millisecond)),
+			Advice: "The program allocates heavily, or is near its memory limit. Check its memory use, GOGC and GOMEMLIMIT."})
 	}
 	if share(v.jump.Abs(), l.ClockJump) >= 1 {
 		list = append(list, Reading{Kind: ClockJump, On: node, Over: true,
 			Text:   fmt.Sprintf("the wall clock has jumped by %s", v.jump.Round(time.Millisecond)),
-			Advice: "The clock was set, or the machine was suspended: look at its time service."})
+			Advice: "The clock was set, or the machine was suspended. Check its time synchronization."})
 	}
 	if now.Sub(t.minute) >= time.Minute {
 		t.fewest, t.minute = append(t.fewest[max(0, len(t.fewest)-leakMinutes):], v.goroutines), now
@@ -88,8 +88,8 @@ func (t *trends) step(now time.Time, v vitals, l *Limits, node string) (list []R
 	was, is := t.fewest[0], min(t.fewest[last-1], t.fewest[last]) // a burst is no leak
 	if limit := max(float64(was)*l.Goroutines, float64(was+leakGoroutines)); float64(is) >= limit*3/4 {
 		list = append(list, Reading{Kind: GoroutineLeak, On: node, Over: float64(is) >= limit,
-			Text:   fmt.Sprintf("%d goroutines belong to no process; ten minutes ago they were %d", v.goroutines, was),
-			Advice: "Unless there are that many more clients, they do not end: Go's goroutine profile says where they wait."})
+			Text:   fmt.Sprintf("%d goroutines do not belong to a process, up from %d ten minutes ago", v.goroutines, was),
+			Advice: "Unless the number of clients has grown as much, goroutines are leaking. A goroutine profile shows where they are blocked."})
 	}
 	return list
 }

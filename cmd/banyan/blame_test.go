@@ -29,12 +29,12 @@ func TestUnknownNode(t *testing.T) {
 		{"proc", "info", "<z@127.0.0.1.17.1/1234>"},
 		{"proc", "kill", "till", "--on", "z@127.0.0.1"},
 	} {
-		if said := try(t, exitNotFound, "", flags, args...); !strings.Contains(said, "is called z") {
+		if said := try(t, exitNotFound, "", flags, args...); !strings.Contains(said, "node named z") {
 			t.Errorf("%v: %s", args, said)
 		}
 	}
 	said := try(t, exitUnreachable, "", append(flags, "--node", "y@127.0.0.1,z@127.0.0.1"), "ps")
-	if !strings.HasPrefix(said, "each of y@127.0.0.1,z@127.0.0.1 is not reached") {
+	if !strings.HasPrefix(said, "each of y@127.0.0.1,z@127.0.0.1 is unreachable") {
 		t.Errorf("of several nodes none is reached: %s", said)
 	}
 }
@@ -47,7 +47,7 @@ func TestSilentMemberIsNamed(t *testing.T) {
 		err := k.look(t.Context(), nil, func(ctx context.Context, v introspect.View) error {
 			return about(ctx, v, "b@127.0.0.1", func() error { return why })
 		})
-		if exitCode(err) != exitUnreachable || !strings.HasPrefix(fmt.Sprint(err), "b@127.0.0.1 does not answer a@127.0.0.1") {
+		if exitCode(err) != exitUnreachable || !strings.HasPrefix(fmt.Sprint(err), "b@127.0.0.1 does not respond to a@127.0.0.1") {
 			t.Errorf("%v: %d, %v", why, exitCode(err), err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestSafeNamesWhoIsNotReached(t *testing.T) {
 		t.Fatal(err)
 	}
 	said := try(t, exitUnreachable, "", flags, "node", "safe", "unlisted@127.0.0.1")
-	if !strings.Contains(said, "unlisted@127.0.0.1 is not reached") || strings.Contains(said, "shop@") {
+	if !strings.Contains(said, "unlisted@127.0.0.1 is unreachable") || strings.Contains(said, "shop@") {
 		t.Error(said)
 	}
 }

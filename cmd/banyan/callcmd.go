@@ -19,17 +19,19 @@ import (
 func callCommand() *cobra.Command {
 	var k connection
 	c := &cobra.Command{
-		Use: "call MODULE:FUNCTION [ARGUMENT...]", Short: "Call a function of a node, as erl_call does", Args: cobra.MinimumNArgs(1),
-		Long: `Call calls a function that a Banyan node has registered (package rpc), or one of an Erlang or Elixir node. An argument is JSON: a number, "text", a list, an
-object, true, false, null. A word that is no JSON is an atom, and :word too.
-Write -- before the first negative number, and all flags before that.
+		Use: "call MODULE:FUNCTION [ARGUMENT...]", Short: "Call a function on a node, like erl_call", Args: cobra.MinimumNArgs(1),
+		Long: `Call calls a function that a Banyan node has registered with package rpc, or a function of an Erlang
+or Elixir node.
 
-Exit codes: 0 done, 1 the function failed, 2 wrong usage, 4 not reached or no answer in time, 5 denied.`,
+Arguments are JSON: a number, "text", a list, an object, true, false or null. A word that is not
+valid JSON is an atom, as is :word. To pass a negative number, put all flags first, then --.
+
+Exit codes: 0 success, 1 the function failed, 2 invalid usage, 4 unreachable or timed out, 5 denied.`,
 		Example: "  banyan call --node a@127.0.0.1 shop:price '\"tea\"' 3",
 		RunE: func(c *cobra.Command, args []string) error {
 			module, function, ok := strings.Cut(args[0], ":")
 			if !ok || module == "" || function == "" {
-				return usage("%q: want MODULE:FUNCTION", args[0])
+				return usage("invalid function %q: want MODULE:FUNCTION", args[0])
 			}
 			var list []any
 			for _, a := range args[1:] {
@@ -57,7 +59,7 @@ Exit codes: 0 done, 1 the function failed, 2 wrong usage, 4 not reached or no an
 func argument(text string) (any, error) {
 	if err := json.Unmarshal([]byte(text), new(json.RawMessage)); err != nil { // the whole text, unlike a decoder
 		if strings.ContainsAny(text, "[]{}\"") {
-			return nil, usage("%s: %w: want JSON, or a word", text, err)
+			return nil, usage("invalid argument %s: %w: want JSON or a single word", text, err)
 		}
 		return banyan.Atom(strings.TrimPrefix(text, ":")), nil
 	}

@@ -41,16 +41,16 @@ const unread = -1
 func (k *connection) flags(c *cobra.Command, timeout time.Duration) {
 	f := c.PersistentFlags()
 	k.given = f.Changed
-	f.StringVar(&k.node, "node", os.Getenv("BANYAN_NODE"), "the running node to ask, name@host; of several, with commas, the first that is reached (BANYAN_NODE)")
+	f.StringVar(&k.node, "node", os.Getenv("BANYAN_NODE"), "node to connect to, as name@host; of a comma-separated list, the first reachable one (BANYAN_NODE)")
 	if words := strings.Fields(c.Use); len(words) > 1 && strings.Trim(words[1], "[].") == "NODE" {
 		c.ValidArgsFunction = k.completeNodes
 	}
-	f.StringVar(&k.cookieFile, "cookie-file", os.Getenv("BANYAN_COOKIE_FILE"), "the file with the cluster's cookie (BANYAN_COOKIE_FILE; default ~/.erlang.cookie)")
-	f.BoolVar(&k.cookieGroup, "cookie-group", fromEnv(k, "cookie-group", "BANYAN_COOKIE_GROUP", false, false, strconv.ParseBool), "the group of the cookie's file may read it, as of a secret in Kubernetes (BANYAN_COOKIE_GROUP)")
-	f.StringVar(&k.tls, "tls", os.Getenv("BANYAN_TLS"), "where links are encrypted: the file of certificates, as for Erlang's -ssl_dist_optfile (BANYAN_TLS)")
-	f.IntVar(&k.epmdPort, "epmd-port", fromEnv(k, "epmd-port", "BANYAN_EPMD_PORT", 0, unread, strconv.Atoi), "the port mapper's port (BANYAN_EPMD_PORT; default ERL_EPMD_PORT, else 4369)")
-	f.IntVar(&k.port, "port", fromEnv(k, "port", "BANYAN_PORT", 0, unread, parsePort), "the nodes' fixed port, if they run without a port mapper (BANYAN_PORT)")
-	f.DurationVar(&k.timeout, "timeout", fromEnv(k, "timeout", "BANYAN_TIMEOUT", timeout, unread, time.ParseDuration), "how long to wait for an answer (BANYAN_TIMEOUT)")
+	f.StringVar(&k.cookieFile, "cookie-file", os.Getenv("BANYAN_COOKIE_FILE"), "file that contains the cluster's cookie (BANYAN_COOKIE_FILE; default ~/.erlang.cookie)")
+	f.BoolVar(&k.cookieGroup, "cookie-group", fromEnv(k, "cookie-group", "BANYAN_COOKIE_GROUP", false, false, strconv.ParseBool), "allow a group-readable cookie file, such as a Kubernetes secret (BANYAN_COOKIE_GROUP)")
+	f.StringVar(&k.tls, "tls", os.Getenv("BANYAN_TLS"), "TLS configuration file, in the format of Erlang's -ssl_dist_optfile (BANYAN_TLS)")
+	f.IntVar(&k.epmdPort, "epmd-port", fromEnv(k, "epmd-port", "BANYAN_EPMD_PORT", 0, unread, strconv.Atoi), "port of the port mapper, epmd (BANYAN_EPMD_PORT; default ERL_EPMD_PORT, or 4369)")
+	f.IntVar(&k.port, "port", fromEnv(k, "port", "BANYAN_PORT", 0, unread, parsePort), "fixed port of nodes that run without a port mapper (BANYAN_PORT)")
+	f.DurationVar(&k.timeout, "timeout", fromEnv(k, "timeout", "BANYAN_TIMEOUT", timeout, unread, time.ParseDuration), "how long to wait for a response (BANYAN_TIMEOUT)")
 }
 
 // fromEnv is what an environment variable says, or def if it is empty. One that cannot be read gives bad, and is an error
@@ -65,7 +65,7 @@ func fromEnv[T any](k *connection, flag, env string, def, bad T, read func(strin
 		if k.unread == nil {
 			k.unread = map[string]error{}
 		}
-		k.unread[flag] = usage("%s=%s: %w: want what --%s takes", env, text, err, flag)
+		k.unread[flag] = usage("invalid %s=%s: %w: use a value that is valid for --%s", env, text, err, flag)
 		return bad
 	}
 	return v
@@ -87,13 +87,13 @@ func (k *connection) check() error {
 		}
 	}
 	if k.epmdPort < 0 || k.epmdPort > 1<<16-1 {
-		return usage("--epmd-port %d: there is no such port", k.epmdPort)
+		return usage("invalid --epmd-port %d: use 1 to 65535", k.epmdPort)
 	}
 	if k.port < 0 || k.port > 1<<16-1 {
 		return usage("invalid --port %d: use 1 to 65535", k.port)
 	}
 	if k.timeout <= 0 {
-		return usage("--timeout %v: want more than nothing", k.timeout)
+		return usage("invalid --timeout %v: must be positive", k.timeout)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (k *connection) check() error {
 // asked are the nodes to ask: the first one that is reached answers.
 func (k *connection) asked() (nodes []banyan.Atom, err error) {
 	if k.node == "" {
-		return nil, usage("say which running node to ask, by --node name@host or BANYAN_NODE")
+		return nil, usage("no node to connect to: set --node name@host or BANYAN_NODE")
 	}
 	for name := range strings.SplitSeq(k.node, ",") {
 		node, err := fullName(strings.TrimSpace(name))
@@ -137,7 +137,7 @@ const reachTime = 2 * time.Second
 // fullName checks a node's name.
 func fullName(name string) (banyan.Atom, error) {
 	if i := strings.IndexByte(name, '@'); i <= 0 || i == len(name)-1 {
-		return "", usage("%q is no node's name: want name@host", name)
+		return "", usage("invalid node name %q: want name@host", name)
 	}
 	return banyan.Atom(name), nil
 }

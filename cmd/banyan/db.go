@@ -21,10 +21,10 @@ import (
 func dbCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "db",
-		Short: "The database of a running node (package db)",
+		Short: "Inspect, back up and repair the database",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("db wants status, tables, get, scan, backup, restore, compact, remove, recover or upgrade")
+			return usage("db needs a subcommand: status, tables, get, scan, backup, restore, compact, remove, recover or upgrade")
 		},
 	}
 	c.AddCommand(dbStatusCommand(), dbTablesCommand(), dbGetCommand(), dbScanCommand(), dbBackupCommand(), dbRestoreCommand(), dbCompactCommand(), dbRemoveCommand(), dbRecoverCommand(), dbUpgradeCommand())
@@ -42,10 +42,10 @@ func explainDB(node banyan.Atom, err error) error {
 		return explain(node, err)
 	}
 	if strings.Contains(err.Error(), " is unavailable: ") { // a server
-		return coded{exitCode(err), fmt.Errorf("%s answers: %w", node, cause(err))}
+		return coded{exitCode(err), fmt.Errorf("node %s: %w", node, cause(err))}
 	}
-	const advice = "db status shows who is missing; get and scan read without a majority by --stale"
-	return coded{exitCode(err), fmt.Errorf("%s answers: %w (%s)", node, cause(err), advice)}
+	const advice = `"banyan db status" shows which nodes are down; get and scan can read without a quorum with --stale`
+	return coded{exitCode(err), fmt.Errorf("node %s: %w (%s)", node, cause(err), advice)}
 }
 
 func dbStatusCommand() *cobra.Command {
@@ -53,12 +53,14 @@ func dbStatusCommand() *cobra.Command {
 	var f format
 	groups := false
 	c := &cobra.Command{
-		Use: "status", Short: "Show the nodes of the database, or the groups that a node has a replica of", Args: cobra.NoArgs,
-		Long: `Status lists the nodes of the database. Below them it says how many more of them may fail, whether a zone may, and
-how far replicas are with catching up.
+		Use: "status", Short: "Show the status of the database's nodes or Raft groups", Args: cobra.NoArgs,
+		Long: `Status lists the nodes of the database. It then reports how many more node failures the cluster can
+tolerate, whether it would survive the loss of a zone, and the progress of replicas that are
+catching up.
 
-LEADS, VOTES and LEARNS count the Raft groups in which a node is the leader, a voter, or a replica without a vote. One
-group holds the database's own tables. A node that is "gone" has been removed. Add "-o wide" for the zones.`,
+LEADS, VOTES and LEARNS count the Raft groups in which a node is the leader, a voter or a learner.
+One group holds the system tables. A node that is "gone" has been removed. Add "-o wide" to show
+zones.`,
 		Example: "  banyan db status --node shop@127.0.0.1\n  banyan db status --node shop@127.0.0.1 --groups",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
@@ -94,7 +96,7 @@ group holds the database's own tables. A node that is "gone" has been removed. A
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().BoolVar(&groups, "groups", false, "show the groups instead of the nodes")
+	c.Flags().BoolVar(&groups, "groups", false, "show the Raft groups that the node has a replica of, instead of the nodes")
 	return strict(c)
 }
 
@@ -107,7 +109,7 @@ func leaderless(st db.Status) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d groups of the database cannot be used now: nobody leads them, which takes a majority of the nodes that vote", n, len(st.Groups))
+	return fmt.Sprintf("%d of %d groups of the database are unavailable: they have no leader, and electing one needs a quorum of voters", n, len(st.Groups))
 }
 
 // dbNode is a node of the database in JSON.
@@ -207,8 +209,9 @@ func dbTablesCommand() *cobra.Command {
 	var f format
 	c := &cobra.Command{
 		Use: "tables", Aliases: []string{"ls"}, Short: "List the tables of the database", Args: cobra.NoArgs,
-		Long: `Tables lists the tables: the types of keys and values, where the rows are kept, on how many nodes they are, and should be. 0 copies: nobody leads a part of the
-table for now. A table in memory that lost rows, because too many nodes ended at once, says when.`,
+		Long: `Tables lists each table with its key and value types, its storage, and its current and desired
+number of copies. 0 copies means that part of the table has no leader. If an in-memory table lost
+rows because too many nodes stopped at once, the time of the loss is shown.`,
 		Example: "  banyan db tables --node shop@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
@@ -255,7 +258,7 @@ type dbTable struct {
 
 // staleFlag is for when there is no majority.
 func staleFlag(c *cobra.Command, stale *bool) {
-	c.Flags().BoolVar(stale, "stale", false, "read what the node has itself, though it may be old: also without a majority")
+	c.Flags().BoolVar(stale, "stale", false, "read the node's local replica, which may be out of date; works without a quorum")
 }
 
 func dbGetCommand() *cobra.Command {
@@ -263,10 +266,13 @@ func dbGetCommand() *cobra.Command {
 	var f format
 	stale := false
 	c := &cobra.Command{
-		Use: "get TABLE KEY", Short: "Print the row of a key", Args: cobra.ExactArgs(2),
+		Use: "get TABLE KEY", Short: "Print the row with a given key", Args: cobra.ExactArgs(2),
 		Example: "  banyan db get accounts alice --node shop@127.0.0.1\n  banyan db get lines '[\"alice\",3]' --node shop@127.0.0.1",
-		Long: `Get prints a row as it is now. The key is JSON; a string needs no quotes, the fields of a struct are an array, bytes are hexadecimal digits: as scan
-prints them. A key that begins with - comes last, behind --. If there is no such row the exit code is 3.`,
+		Long: `Get prints the current value of a row. Write the key as JSON, the way scan prints it: a string needs
+no quotes, a struct is an array of its fields, and bytes are hexadecimal. Put a key that starts with
+- last, after --.
+
+The exit code is 3 if the row does not exist.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
 				if stale {
@@ -277,7 +283,7 @@ prints them. A key that begins with - comes last, behind --. If there is no such
 				case err != nil:
 					return err
 				case !ok:
-					return coded{exitNotFound, fmt.Errorf("table %s has no row of key %s", args[0], args[1])}
+					return coded{exitNotFound, fmt.Errorf("table %s has no row with key %s", args[0], args[1])}
 				}
 				r := rowTable()
 				r.list = append(r.list, tableRow{Key: json.RawMessage(row.Key), Value: json.RawMessage(row.Value)})
@@ -291,7 +297,7 @@ prints them. A key that begins with - comes last, behind --. If there is no such
 	strict(c)
 	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
 		if text := err.Error(); strings.HasPrefix(text, "unknown shorthand flag") && strings.ContainsAny(text[len(text)-1:], "0123456789") {
-			err = fmt.Errorf("%w: a key that begins with - comes last, behind --: banyan db get orders --node shop@127.0.0.1 -- -7", err)
+			err = fmt.Errorf("%w: put a key that starts with - last, after --: banyan db get orders --node shop@127.0.0.1 -- -7", err)
 		}
 		return coded{exitUsage, err}
 	})
@@ -306,11 +312,12 @@ func dbScanCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "scan TABLE", Short: "Print the rows of a table", Args: cobra.ExactArgs(1),
 		Example: "  banyan db scan accounts --node shop@127.0.0.1 --from m -n 20 -o jsonl",
-		Long: `Scan prints rows in the order of their keys: keys and values as JSON. Rows are fetched some hundred at a time, each of these as they are at one
-moment. With -o jsonl they are printed as they come; other formats gather them first.`,
+		Long: `Scan prints rows in key order, with keys and values as JSON. Rows are fetched in batches of a few
+hundred. Each batch is consistent, but the whole scan is not a snapshot. -o jsonl streams the rows;
+other formats buffer them.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if most < 0 {
-				return usage("-n must not be below 0")
+				return usage("invalid -n: must not be negative")
 			}
 			return askDB(c.Context(), &k, &f, func(ctx context.Context, i db.Inspector) error {
 				if stale {
@@ -323,9 +330,9 @@ moment. With -o jsonl they are printed as they come; other formats gather them f
 	k.flags(c, answerTime)
 	f.flags(c)
 	staleFlag(c, &stale)
-	c.Flags().IntVarP(&most, "limit", "n", most, "how many rows at most; 0: all")
-	c.Flags().StringVar(&from, "from", "", "begin with this key, as JSON")
-	c.Flags().StringVar(&before, "before", "", "end before this key, as JSON")
+	c.Flags().IntVarP(&most, "limit", "n", most, "maximum number of rows; 0 for all")
+	c.Flags().StringVar(&from, "from", "", "start at this key, as JSON")
+	c.Flags().StringVar(&before, "before", "", "stop before this key, as JSON")
 	return strict(c)
 }
 

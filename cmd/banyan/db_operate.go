@@ -34,9 +34,10 @@ func dbDoes(c *cobra.Command, timeout time.Duration, do func(ctx context.Context
 
 func dbBackupCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "backup FILE", Short: "Write all tables to a file, as they are at one moment", Args: cobra.ExactArgs(1),
-		Long: `Backup writes all tables to a file, as they are at one moment, while the database is in use. An existing file is
-replaced only by a complete backup; after a failure it is unchanged. - is the standard output.`,
+		Use: "backup FILE", Short: "Write a consistent backup of all tables to a file", Args: cobra.ExactArgs(1),
+		Long: `Backup writes a consistent snapshot of all tables to FILE while the database keeps serving. Use -
+for standard output. An existing file is replaced only by a complete backup; after a failure it is
+unchanged.`,
 		Example: "  banyan db backup shop.backup --node shop@127.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
@@ -72,11 +73,16 @@ replaced only by a complete backup; after a failure it is unchanged. - is the st
 
 func dbRestoreCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "restore FILE", Short: "Make the tables of a backup, with their rows", Args: cobra.ExactArgs(1),
-		Long: `Restore makes the tables of a backup in a database of any number of nodes, which must have no tables of these names.
-They appear all at once, when the backup has proved to be whole; - is the standard input. Exit code 2: the file is no
-whole backup, or a table is there. Nothing is restored then. A service makes its tables when it starts: start it with an
-empty -data and with -restore - first, or have it read the file with -restore FILE.`,
+		Use: "restore FILE", Short: "Restore tables from a backup", Args: cobra.ExactArgs(1),
+		Long: `Restore creates the tables of a backup in a database of any number of nodes. The tables must not
+exist yet. They appear atomically, after the backup has been verified. Use - for standard input.
+
+A service creates its tables at startup. To restore into a service, start it with an empty -data
+directory and "-restore -" before you run this command, or let it read the file itself with
+"-restore FILE".
+
+The exit code is 2 if the file is not a complete backup or a table already exists. Nothing is
+restored in that case.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
@@ -91,7 +97,7 @@ empty -data and with -restore - first, or have it read the file with -restore FI
 		}
 		err := i.Restore(ctx, from)
 		if errors.Is(err, db.ErrExists) {
-			err = fmt.Errorf("%w: nothing is restored. A backup goes into a new database: start the service with an empty -data and with -restore FILE or -restore -", err)
+			err = fmt.Errorf("%w: nothing was restored. Restore into a new database: start the service with an empty -data directory and with -restore FILE or -restore -", err)
 		} else if err == nil {
 			fmt.Fprintln(c.ErrOrStderr(), "restored the backup")
 		}
@@ -101,10 +107,13 @@ empty -data and with -restore - first, or have it read the file with -restore FI
 
 func dbRemoveCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "remove NODE", Short: "Take a node out of the database for good", Args: cobra.ExactArgs(1),
-		Long: `Remove takes a node out of the database. One that runs moves its replicas to others first, and is waited for; one that
-is silent is gone at once, and must not be started with its folder again. If there is no such node the exit code is 3.
-A removal is refused, with exit code 1, if a group would have no quorum without the node.`,
+		Use: "remove NODE", Short: "Remove a node from the database permanently", Args: cobra.ExactArgs(1),
+		Long: `Remove removes a node from the database. If the node is running, the command waits until its
+replicas have moved to other nodes. An unreachable node is removed immediately, and must not be
+restarted with its old data directory.
+
+The exit code is 3 if the node does not exist, and 1 if the removal is refused because a group would
+lose its quorum.`,
 		Example: "  banyan db remove shop3@10.0.0.3 --node shop1@10.0.0.1",
 	}
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
@@ -118,9 +127,11 @@ A removal is refused, with exit code 1, if a group would have no quorum without 
 
 func dbUpgradeCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "upgrade", Short: "Let the database write what only the present build can read", Args: cobra.NoArgs,
-		Long: `Upgrade ends the time in which nodes may go back to their older build. Without it that is a day after the last node
-was updated. Exit code 1 names the nodes that are not updated yet.`,
+		Use: "upgrade", Short: "Finalize a rolling upgrade of the database", Args: cobra.NoArgs,
+		Long: `Upgrade lets the database write formats that only the current build can read. You can roll back to
+the previous build until you run this command, or until a day after the last node was updated.
+
+If some nodes still run an older build, the error names them and the exit code is 1.`,
 		Example: "  banyan db upgrade --node shop@127.0.0.1",
 	}
 	return dbDoes(c, answerTime, func(ctx context.Context, i db.Inspector, _ []string) error { return i.Upgrade(ctx) })
@@ -130,15 +141,18 @@ func dbRecoverCommand() *cobra.Command {
 	var confirm string
 	var empty bool
 	c := &cobra.Command{
-		Use: "recover", Short: "Go on with what one node has, when a majority is lost for good", Args: cobra.NoArgs,
-		Long: `Recover is for the case that so many nodes are lost for good that no majority is left. Without --confirm it changes
-nothing, and says what the node has. What it has can be read at once, by get and scan with --stale. With the database's
-name as --confirm the node goes on alone with what it has, and others may join it. What only the lost nodes had is lost:
-the last transactions before they went. They must not be started with their folders again. Ask each node that is left
-first, and begin with the one that has the most.
+		Use: "recover", Short: "Recover the database after a permanent loss of quorum", Args: cobra.NoArgs,
+		Long: `Recover restores service after a majority of the nodes has been lost permanently. Without --confirm
+it changes nothing and reports what data the node has. You can read that data with "get --stale" and
+"scan --stale". Check every surviving node first, and start with the one that is most up to date.
 
-Parts of which no node that is left has a copy are named, too, with their tables. When all nodes that are left are
-recovered, --empty lets these parts begin again with nothing: the rows in them are lost, and the tables go on.`,
+With --confirm and the name of the database, the node continues alone with its own data, and other
+nodes can join it. Recent transactions that only the lost nodes had are lost. The lost nodes must
+not be restarted with their old data directories.
+
+The report also lists the groups that have no surviving replica, with their tables. After all
+surviving nodes have been recovered, --empty recreates these groups: their rows are lost, and the
+tables become available again.`,
 		Example: "  banyan db recover --node shop1@10.0.0.1\n  banyan db recover --node shop1@10.0.0.1 --confirm 1f0c5a7e9b3d2468\n  banyan db recover --empty --node shop1@10.0.0.1",
 	}
 	dbDoes(c, time.Minute, func(ctx context.Context, i db.Inspector, _ []string) error {
@@ -152,32 +166,32 @@ recovered, --empty lets these parts begin again with nothing: the rows in them a
 		}
 		out := c.OutOrStdout()
 		if !empty {
-			fmt.Fprintf(out, "Not heard: %s\n", printable(strings.Join(r.Lost, ", ")))
+			fmt.Fprintf(out, "Unreachable: %s\n", printable(strings.Join(r.Lost, ", ")))
 		}
 		for _, g := range r.Groups {
-			fmt.Fprintf(out, "Group %d: this node has it up to entry %d; tables: %s\n", g.Group, g.Last, printable(strings.Join(g.Tables, ", ")))
+			fmt.Fprintf(out, "Group %d: this node has entries up to %d; tables: %s\n", g.Group, g.Last, printable(strings.Join(g.Tables, ", ")))
 		}
 		for _, g := range r.Empty {
-			fmt.Fprintf(out, "Group %d: no node that is left has it; rows are lost of the tables: %s\n", g.Group, printable(strings.Join(g.Tables, ", ")))
+			fmt.Fprintf(out, "Group %d: no surviving replica; rows are lost in tables: %s\n", g.Group, printable(strings.Join(g.Tables, ", ")))
 		}
 		switch {
 		case !r.Done && len(r.Groups) == 0 && !empty:
-			fmt.Fprintln(out, "Nothing is changed. To see how the groups that no node has can begin again: --empty")
+			fmt.Fprintln(out, "Nothing was changed. To see how to recreate the groups that have no replica, add --empty")
 			if len(r.Lost) > 0 {
-				fmt.Fprintf(out, "Before that, give up the nodes that are not heard: --confirm %s\n", r.Database)
+				fmt.Fprintf(out, "First give up the unreachable nodes: --confirm %s\n", r.Database)
 			}
 			return nil
 		case !r.Done:
-			fmt.Fprintf(out, "Nothing is changed. To go on with this, and lose what only the others had: %s %s\n", flag, r.Database)
+			fmt.Fprintf(out, "Nothing was changed. To continue, and lose the data that only the other nodes had, add: %s %s\n", flag, r.Database)
 			return nil
 		case empty:
-			fmt.Fprintln(out, "These groups have begun again, with nothing.")
+			fmt.Fprintln(out, "These groups were recreated empty.")
 			return nil
 		}
-		fmt.Fprintln(out, "The database goes on. Transactions of the last moments before the others were lost may be missing.")
+		fmt.Fprintln(out, "The database has been recovered. The last transactions before the failure may be missing.")
 		return nil
 	})
-	c.Flags().StringVar(&confirm, "confirm", "", "the database's name: go on with what the node has")
-	c.Flags().BoolVar(&empty, "empty", false, "let the groups begin again of which no node has a copy")
+	c.Flags().StringVar(&confirm, "confirm", "", "name of the database; confirms recovery from this node's data")
+	c.Flags().BoolVar(&empty, "empty", false, "recreate the groups that have no surviving replica, without their rows")
 	return c
 }

@@ -62,7 +62,7 @@ lines +\{string int\} +\[\]string +- +ram +1/all *
 	try(t, 0, `KEY +VALUE *\n\["o1",-1\] +\["tea","0"\] *\n`, flags, "db", "get", "lines", `["o1",-1]`)
 	try(t, 3, "", flags, "db", "get", "accounts", "nobody")
 	try(t, 3, "", flags, "db", "get", "accounts", "")
-	if text := try(t, 2, "", flags, "db", "get", "accounts", "-7"); !strings.Contains(text, "behind --") {
+	if text := try(t, 2, "", flags, "db", "get", "accounts", "-7"); !strings.Contains(text, "after --") {
 		t.Error(text)
 	}
 	if text := try(t, 2, "", flags, "db", "get", "lines", `["o1",null]`); !strings.Contains(text, "a whole number") {
@@ -98,7 +98,7 @@ lines +\{string int\} +\[\]string +- +ram +1/all *
 // TestDBWithoutMajority: a node that answers is not said to be out of reach.
 func TestDBWithoutMajority(t *testing.T) {
 	err := explainDB("shop@127.0.0.1", db.ErrNoQuorum)
-	if text := err.Error(); exitCode(err) != exitUnreachable || strings.Contains(text, "is it running") || !strings.Contains(text, "--stale") {
+	if text := err.Error(); exitCode(err) != exitUnreachable || strings.Contains(text, "check that it is running") || !strings.Contains(text, "--stale") {
 		t.Errorf("code %d: %s", exitCode(err), text)
 	}
 }

@@ -28,7 +28,7 @@ func deadCommand() *cobra.Command {
 
 The commands cover the whole cluster. They connect to one node that runs the service, and need the cluster's cookie.
 
-Exit codes: 0 done, 1 failed, 2 invalid usage, 3 no such dead letter or the node has no placed processes,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such dead letter or the node has no placed processes,
 4 unreachable or timed out, 5 denied.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return usage("dead needs a subcommand: ls, retry or discard") },

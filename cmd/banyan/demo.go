@@ -28,20 +28,20 @@ func demoCommand() *cobra.Command {
 	o := launch.Options{Shards: 12}
 	c := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a real job on three nodes that survives kill -9",
-		Long: `Demo starts three nodes, real processes of this machine that speak Erlang's distribution protocol on loopback,
-and lets them make an index of real text: which words stand in which files, and how often. By default the text is the source
-tree of this machine's Go toolchain.
+		Short: "Run a three-node demo job that survives kill -9",
+		Long: `Demo starts three nodes as local OS processes, connected over loopback by Erlang's distribution
+protocol. They build a word index of a directory tree, by default the source of the Go toolchain.
 
-Kill any node while it works: by its number and Enter, on the status page, or by kill -9 with the pid that is printed. Its
-work is taken over, and it is started again after 2 s. Add one: by + and Enter, on the status page, or by "banyan demo add" in
-another terminal. It finds the others by itself, and has its share of the work seconds later. In the end the same index is computed by a plain program with one
-goroutine, and the two are compared byte for byte.
+Kill any node while the job runs: type its number and Enter, use the status page, or run kill -9
+with the printed pid. Its work fails over, and it restarts after 2 s. To add a node, type + and
+Enter, use the status page, or run "banyan demo add" in another terminal. The node joins
+automatically and gets its share of the work within seconds.
 
-The workers take their time, so that the job lasts as long as --least says and there is time to watch; --least 0 is full
+At the end, a single goroutine computes the same index, and the two are compared byte for byte. The
+workers are throttled so that the job lasts at least as long as --least; --least 0 runs at full
 speed.
 
-Exit codes: 0 the two indexes are equal, 1 they are not or the run has failed, 2 wrong usage.`,
+Exit codes: 0 the indexes are equal, 1 they differ or the run failed, 2 invalid usage.`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := fillIn(c, &o); err != nil {
@@ -54,29 +54,29 @@ Exit codes: 0 the two indexes are equal, 1 they are not or the run has failed, 2
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.Dir, "dir", "", "the tree of text files to index (default: the Go toolchain's source)")
-	f.IntVar(&o.Nodes, "nodes", 3, "how many nodes, 2 to 9")
-	f.StringVar(&o.Script, "script", "", `"failover": kill one node after another, and fail unless the result is right`)
-	f.Uint64Var(&o.Seed, "seed", 0, "replays a script's choices (default: random)")
-	f.StringVar(&o.HTTP, "http", "127.0.0.1:0", `where the status page listens; "" for none`)
-	f.IntVar(&o.Workers, "workers", 2, "workers on each node")
-	f.IntVar(&o.Readers, "readers", 2, "readers on each node")
-	f.IntVar(&o.Shards, "shards", 12, "parts of the index, spread over the nodes")
-	f.DurationVar(&o.Least, "least", leastForPeople, fmt.Sprintf("the least time that the job is to take; with --script %v for each node", leastForScript))
-	f.BoolVar(&o.Sick, "sick", false, "make the nodes ill in six ways, to be found on the status page or with banyan alarms; the job takes ten minutes then")
-	f.DurationVar(&o.Cure, "cure", 0, "with --sick: after how long the nodes are well again (default: never)")
-	f.BoolVar(&o.Metrics, "metrics", false, "have each node serve its metrics, for Prometheus, and its health")
-	f.StringVar(&o.Index, "index", "", "leave the index in this file")
+	f.StringVar(&o.Dir, "dir", "", "directory of text files to index (default: the Go toolchain's source)")
+	f.IntVar(&o.Nodes, "nodes", 3, "number of nodes, 2 to 9")
+	f.StringVar(&o.Script, "script", "", `"failover": kill each node in turn, and fail if the result is wrong`)
+	f.Uint64Var(&o.Seed, "seed", 0, "random seed, to replay a script (default: random)")
+	f.StringVar(&o.HTTP, "http", "127.0.0.1:0", `listen address of the status page; "" disables it`)
+	f.IntVar(&o.Workers, "workers", 2, "workers per node")
+	f.IntVar(&o.Readers, "readers", 2, "readers per node")
+	f.IntVar(&o.Shards, "shards", 12, "number of index shards, distributed over the nodes")
+	f.DurationVar(&o.Least, "least", leastForPeople, fmt.Sprintf("minimum duration of the job; with --script, %v per node", leastForScript))
+	f.BoolVar(&o.Sick, "sick", false, `inject six faults to find on the status page or with "banyan alarms"; the job then takes ten minutes`)
+	f.DurationVar(&o.Cure, "cure", 0, "with --sick: remove the faults after this time (default: never)")
+	f.BoolVar(&o.Metrics, "metrics", false, "serve Prometheus metrics and health checks on each node")
+	f.StringVar(&o.Index, "index", "", "write the index to this file")
 	c.AddCommand(demoAddCommand())
-	f.StringVar(&o.Logs, "logs", "", "leave the nodes' logs in this directory (default: only after a failure)")
+	f.StringVar(&o.Logs, "logs", "", "keep the nodes' logs in this directory (default: only after a failure)")
 	return strict(c)
 }
 
 func demoAddCommand() *cobra.Command {
 	return strict(&cobra.Command{
 		Use:   "add",
-		Short: "Add a node to the demo that runs",
-		Long:  "Add asks the demo that was started last on this machine, by the same user, for one more node.",
+		Short: "Add a node to the running demo",
+		Long:  "Add adds a node to the demo that the current user started most recently on this machine.",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			what, err := launch.Add(c.Context())
@@ -120,7 +120,7 @@ func goSource(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOROOT").Output()
 	root := strings.TrimSpace(string(out))
 	if err != nil || root == "" {
-		return "", fmt.Errorf("the Go toolchain is not found (%v): say what to index with --dir", err)
+		return "", fmt.Errorf("Go toolchain not found (%v): choose a directory to index with --dir", err)
 	}
 	return filepath.Join(root, "src"), nil
 }
@@ -137,14 +137,14 @@ func isTerminal(f *os.File) bool {
 
 func demoNodeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: launch.NodeCommand, Hidden: true, Args: cobra.NoArgs, Short: "A node of the demo",
+		Use: launch.NodeCommand, Hidden: true, Args: cobra.NoArgs, Short: "Run a demo node (internal)",
 		RunE: func(c *cobra.Command, _ []string) error { return launch.NodeMain(c.Context()) },
 	}
 }
 
 func demoPlainCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: launch.PlainCommand, Hidden: true, Args: cobra.NoArgs, Short: "The plain computation of the demo",
+		Use: launch.PlainCommand, Hidden: true, Args: cobra.NoArgs, Short: "Compute the demo's reference index (internal)",
 		RunE: func(c *cobra.Command, _ []string) error { return launch.PlainMain(c.Context()) },
 	}
 }

@@ -25,15 +25,17 @@ func entityCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "entity",
 		Short: "Inspect, edit, export and import entities",
-		Long: `Entity is about processes of which the cluster has one for every key, as for each user or device. They are awake while somebody
-needs them. Asking about one wakes nobody.
+		Long: `Entity manages entities: processes of which the cluster runs at most one per key, such as one per
+user or device. An entity starts on demand and sleeps when idle. Inspecting an entity does not wake
+it.
 
-It asks a running node, over a link of its own for which it needs the cluster's cookie. Any node answers that takes part.
+The commands connect to any node that runs package place, and need the cluster's cookie.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or has no such kind or stored key, 4 not reached or no answer in time, 5 denied, 6 some nodes are missing.`,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such kind or stored key, or the node does not
+run package place, 4 unreachable or timed out, 5 denied, 6 some nodes did not respond.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("entity wants ls, get, keys, state, set, export, import, indexes, delete, prune or reshard")
+			return usage("entity needs a subcommand: ls, get, keys, state, set, export, import, indexes, delete, prune or reshard")
 		},
 	}
 	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand(), entityReshardCommand())
@@ -47,13 +49,14 @@ func entityListCommand() *cobra.Command {
 	var f format
 	hottest := 5
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the kinds of entities: how many are awake, and the busiest keys", Args: cobra.NoArgs,
-		Long: `Ls lists the kinds of entities, of all nodes together, and below them the keys that get the most messages. Starts, failures and moves
-count from the start of each node; a move is a shard, which is a part of the keys. -o wide and -o json tell of each node.`,
+		Use: "ls", Aliases: []string{"list"}, Short: "List entity kinds and their busiest keys", Args: cobra.NoArgs,
+		Long: `Ls lists the entity kinds with totals for the cluster, followed by the keys that receive the most
+messages. Starts, failures and shard moves are counted since each node started. -o wide and -o json
+show each node separately.`,
 		Example: "  banyan entity ls --node a@127.0.0.1 -n 20",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if hottest < 0 || hottest > 100 {
-				return usage("-n %d: use 0 to 100", hottest)
+				return usage("invalid -n %d: use 0 to 100", hottest)
 			}
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
 				r, err := place.At(node).AllEntities(ctx, hottest)
@@ -66,7 +69,7 @@ count from the start of each node; a move is a shard, which is a part of the key
 				}
 				var silent []introspect.Failure
 				for _, n := range r.Silent {
-					silent = append(silent, introspect.Failure{Node: n, Why: "it gives no answer, or runs an older program"})
+					silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs an older build"})
 				}
 				return partly(silent)
 			})
@@ -74,7 +77,7 @@ count from the start of each node; a move is a shard, which is a part of the key
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().IntVarP(&hottest, "hottest", "n", hottest, "how many of the busiest keys of each kind are printed, up to 100")
+	c.Flags().IntVarP(&hottest, "hottest", "n", hottest, "number of busiest keys to show per kind, up to 100")
 	return strict(c)
 }
 
@@ -83,7 +86,7 @@ func entityError(node banyan.Atom, err error) error {
 	case errors.Is(err, place.ErrNotStarted):
 		return coded{exitNotFound, err}
 	case errors.Is(err, banyan.ErrNotUnderstood):
-		return fmt.Errorf("%s runs an older program, which does not tell of entities: ask another node", node)
+		return fmt.Errorf("%s runs an older build that cannot report on entities: update it, or use another node", node)
 	}
 	return explain(node, err)
 }
@@ -178,12 +181,13 @@ func entityGetCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "get KIND/KEY", Short: "Say where the entity of a key is, how it is, and why there", Args: cobra.RangeArgs(1, 2),
-		Long: `Get says where the entity of a key is, how it is, and how the nodes compare as places for it. It wakes nobody. The kind ends at the first
-slash; where it has a slash itself, give kind and key as two arguments.
+		Use: "get KIND/KEY", Short: "Show the status and placement of an entity", Args: cobra.RangeArgs(1, 2),
+		Long: `Get shows the node and status of an entity, and how each node ranks as a placement for it. It does
+not wake the entity. If the kind contains a slash, give kind and key as two arguments.
 
-For a kind that is saved in the database, the last line has the stored state as JSON, as does "stored" with -o json.
-"banyan entity state" prints only that, in the form that "banyan entity set" reads.`,
+For a kind that is saved in the database, the last line shows the stored state as JSON, as does
+"stored" with -o json. "banyan entity state" prints only the state, in the form that "banyan entity
+set" reads.`,
 		Example: "  banyan entity get cart/user-42 --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			kind, key, err := entityArgs(args)
@@ -247,13 +251,13 @@ func printEntity(i place.EntityInfo, stored place.StoredEntity, out io.Writer, f
 	}
 	lines := []string{fmt.Sprintf("%s/%s: %s", i.Kind, i.Key, i.State)}
 	if i.Node != "" {
-		lines = append(lines, fmt.Sprintf("in shard %d, on %s, by token %d", i.Shard, i.Node, i.Token))
+		lines = append(lines, fmt.Sprintf("in shard %d, on %s, with token %d", i.Shard, i.Node, i.Token))
 	}
 	if !i.PID.IsZero() {
-		lines = append(lines, fmt.Sprintf("%v: %d messages since %s, of which %d wait", i.PID, i.Messages, i.Started.Format(time.RFC3339), i.Queue))
+		lines = append(lines, fmt.Sprintf("%v: %d messages since %s, %d queued", i.PID, i.Messages, i.Started.Format(time.RFC3339), i.Queue))
 	}
 	if !i.Remind.IsZero() {
-		lines = append(lines, "it is reminded at "+i.Remind.Format(time.RFC3339))
+		lines = append(lines, "next reminder at "+i.Remind.Format(time.RFC3339))
 	}
 	for _, l := range lines {
 		_, _ = fmt.Fprintln(out, printable(l)) // print tells

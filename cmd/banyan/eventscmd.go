@@ -18,10 +18,12 @@ func alarmsCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "alarms", Short: "List the alarms of all nodes", Args: cobra.NoArgs,
-		Long: `Alarms lists what is wrong now, of all nodes that run package sysmon. None is no output but the heading.
+		Use: "alarms", Short: "List active alarms", Args: cobra.NoArgs,
+		Long: `Alarms lists the active alarms of all nodes that run package sysmon. If there are none, it prints
+only the header.
 
-Exit codes: 0 done, also if there are alarms, 4 not reached or no answer in time, 5 denied, 6 some nodes did not answer.`,
+Exit codes: 0 success, even if there are alarms, 4 unreachable or timed out, 5 denied, 6 some nodes
+did not respond.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
 				e, err := v.Events(ctx, "", 0)
@@ -44,7 +46,7 @@ Exit codes: 0 done, also if there are alarms, 4 not reached or no answer in time
 func unwatched(e introspect.Events) []introspect.Failure {
 	list := e.Silent
 	for _, n := range e.Unwatched {
-		list = append(list, introspect.Failure{Node: n, Why: "its program does not start package sysmon"})
+		list = append(list, introspect.Failure{Node: n, Why: "the node does not run package sysmon"})
 	}
 	return list
 }
@@ -66,7 +68,7 @@ func eventsCommand() *cobra.Command {
 	var most int
 	var follow bool
 	c := &cobra.Command{
-		Use: "events [NODE]", Short: "List what has happened: alarms, crashes, links, what was done by hand", Args: cobra.MaximumNArgs(1),
+		Use: "events [NODE]", Short: "List recent alarms, crashes, connection changes and operator actions", Args: cobra.MaximumNArgs(1),
 		Example: "  banyan events --node a@127.0.0.1 -f",
 		RunE: func(c *cobra.Command, args []string) error {
 			on := banyan.Atom("")
@@ -84,8 +86,8 @@ func eventsCommand() *cobra.Command {
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().IntVarP(&most, "most", "n", 50, "how many, 500 at most")
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until Ctrl-C")
+	c.Flags().IntVarP(&most, "most", "n", 50, "maximum number of events, up to 500")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new events until interrupted")
 	return strict(c)
 }
 

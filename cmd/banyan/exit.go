@@ -73,7 +73,7 @@ func strict(c *cobra.Command) *cobra.Command {
 				return coded{exitUsage, fmt.Errorf("%w: usage: %s", err, c.UseLine())}
 			}
 			if n, err := c.Flags().GetInt("most"); err == nil && n < 0 { // else there is no such flag
-				return usage("-n %d: want how many, not less than 0", n)
+				return usage("invalid -n %d: must not be negative", n)
 			}
 			return nil
 		}

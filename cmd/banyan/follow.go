@@ -47,7 +47,7 @@ func (f feed[T]) run(ctx context.Context, remarks io.Writer, most int, follow bo
 			return err
 		}
 		if err = cmp.Or(err, partly(silent)); err != nil && !troubled {
-			_, _ = fmt.Fprintf(remarks, "banyan: %v; trying again\n", err) // a remark
+			_, _ = fmt.Fprintf(remarks, "banyan: %v; retrying\n", err) // a remark
 		}
 		troubled = err != nil
 		if list = f.fresh(seen, list); first {

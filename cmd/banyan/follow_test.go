@@ -35,7 +35,7 @@ func TestFollow(t *testing.T) {
 			when:  func(s string) (banyan.Atom, time.Time) { return banyan.Atom(s[:1]), time.Unix(int64(s[1]), 0) },
 			print: func(list []string, _ bool) error { got = append(got, list...); return nil },
 		}.run(ctx, &remarks, 1, true)
-		if err != nil || strings.Join(got, " ") != "a6 a8 b2 b3 a7" || strings.Count(remarks.String(), "trying again") != 1 {
+		if err != nil || strings.Join(got, " ") != "a6 a8 b2 b3 a7" || strings.Count(remarks.String(), "retrying") != 1 {
 			t.Errorf("%v, %v, %s", got, err, &remarks)
 		}
 	})

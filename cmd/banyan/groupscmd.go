@@ -22,7 +22,7 @@ func listing[T any](use, short, long string, ask func(context.Context, introspec
 		Use: use, Short: short, Args: cobra.NoArgs,
 		Long: long + `
 
-Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied, 6 some nodes did not answer.`,
+Exit codes: 0 success, 2 invalid usage, 4 unreachable or timed out, 5 denied, 6 some nodes did not respond.`,
 		Example: "  banyan " + use + " --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
@@ -38,7 +38,7 @@ Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied,
 					if use == "groups" || use == "names" {
 						what = "groups and names" // they are counted together
 					}
-					_, _ = fmt.Fprintf(c.ErrOrStderr(), "%d more %s are left out\n", leftOut, what) // the list itself is there
+					_, _ = fmt.Fprintf(c.ErrOrStderr(), "%d more %s not shown\n", leftOut, what) // the list itself is there
 				}
 				return partly(silent)
 			})
@@ -50,8 +50,8 @@ Exit codes: 0 done, 2 wrong usage, 4 not reached or no answer in time, 5 denied,
 }
 
 func groupsCommand() *cobra.Command {
-	return listing("groups", "List the process groups, and which nodes have their members",
-		"Groups lists the groups of package pg that the asked node knows.",
+	return listing("groups", "List process groups",
+		"Groups lists the process groups (package pg) that the node knows, and the nodes of their members.",
 		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Group]], int, []introspect.Failure, error) {
 			g, err := v.Groups(ctx, "")
 			return show(g.Groups, 3, []string{"GROUP", "MEMBERS", "ON", "SCOPE"}, func(g introspect.Group) string { return g.Name }, func(g introspect.Group) []string {
@@ -61,8 +61,9 @@ func groupsCommand() *cobra.Command {
 }
 
 func namesCommand() *cobra.Command {
-	return listing("names", "List the names that all nodes know, and whose they are",
-		"Names lists the names of package global that the asked node knows. The name of one node's process is in banyan ps.",
+	return listing("names", "List global names",
+		`Names lists the global names (package global) that the node knows, and their processes. For locally
+registered names, use "banyan ps".`,
 		func(ctx context.Context, v introspect.View) (rows[shown[introspect.GlobalName]], int, []introspect.Failure, error) {
 			g, err := v.Groups(ctx, "")
 			return show(g.Names, 3, []string{"NAME", "NODE", "PID"}, func(n introspect.GlobalName) string { return n.Name }, func(n introspect.GlobalName) []string {
@@ -72,11 +73,12 @@ func namesCommand() *cobra.Command {
 }
 
 func poolsCommand() *cobra.Command {
-	return listing("pools", "List the pools of workers: how many run, where, and why not all",
-		"Pools lists the pools of package route that the nodes keep. RUN is how many workers run, of how many there are to be.",
+	return listing("pools", "List worker pools",
+		`Pools lists the worker pools (package route) of all nodes. RUN shows the running and the desired
+number of workers.`,
 		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Pool]], int, []introspect.Failure, error) {
 			p, err := v.Pools(ctx, "")
-			return show(p.Rows, 4, []string{"POOL", "RUN", "ON", "WHY NOT ALL", "RESTARTS", "PID"}, func(p introspect.Pool) string { return p.Name }, func(p introspect.Pool) []string {
+			return show(p.Rows, 4, []string{"POOL", "RUN", "ON", "REASON", "RESTARTS", "PID"}, func(p introspect.Pool) string { return p.Name }, func(p introspect.Pool) []string {
 				run := ""
 				if p.Size >= 0 {
 					run = fmt.Sprintf("%d of %d", p.Running(), p.Size)
@@ -87,9 +89,10 @@ func poolsCommand() *cobra.Command {
 }
 
 func routersCommand() *cobra.Command {
-	return listing("routers", "List the routers: whom they choose among, and what became of their messages",
-		`Routers lists the routers of package route that the nodes' programs hold, the most used ones first. TARGETS are the servers
-that get messages; FAILED counts messages that did not reach their target or had no answer in time, RETRIED those that were sent again.`,
+	return listing("routers", "List routers and their message statistics",
+		`Routers lists the routers (package route) of all nodes, busiest first. TARGETS counts the servers
+that receive messages. FAILED counts messages that were not delivered or timed out, and RETRIED
+those that were resent.`,
 		func(ctx context.Context, v introspect.View) (rows[shown[introspect.Router]], int, []introspect.Failure, error) {
 			r, err := v.Routers(ctx, "")
 			return show(r.Rows, 5, []string{"ROUTER", "NODE", "TARGETS", "SENT", "FAILED", "RETRIED", "HEDGED", "EJECTED", "AWAY", "POLICY", "KIND"},
@@ -105,8 +108,9 @@ func linksCommand() *cobra.Command {
 		Node banyan.Atom
 		introspect.Link
 	}
-	return listing("links", "List the links between the nodes: how fast, how busy",
-		"Links lists the links of all nodes, each as both its ends see it. IN/S and OUT/S are bytes a second; QUEUED are bytes that wait to be written.",
+	return listing("links", "List connections between nodes, with latency and throughput",
+		`Links lists the connections between all nodes, once for each end. IN/S and OUT/S are bytes per
+second. QUEUED is the number of bytes waiting to be written.`,
 		func(ctx context.Context, v introspect.View) (rows[shown[link]], int, []introspect.Failure, error) {
 			var list []link
 			var silent []introspect.Failure

@@ -50,16 +50,16 @@ func (r infoRows) print(w io.Writer, f format) error {
 
 // lines are the table: what, and how it is.
 func (r infoRows) lines() [][2]string {
-	list := [][2]string{{"name", r.Name}, {"cluster", r.Cluster}, {"state", r.State}, {"in the cluster since", r.Began.Format(time.RFC3339)},
+	list := [][2]string{{"name", r.Name}, {"cluster", r.Cluster}, {"state", r.State}, {"member since", r.Began.Format(time.RFC3339)},
 		{"zone", r.Zone}, {"roles", strings.Join(r.Roles, ", ")}, {"weight", fmt.Sprint(r.Weight)}, {"version", r.Version}, {"program", r.Program},
 		{"built with", r.Go + ", " + r.System}, {"os pid", fmt.Sprint(r.OSPID)}, {"gossip", r.Addr}, {"links", strings.Join(r.Links, ", ")}}
 	if l := r.Load; l != nil {
 		turns := "-"
 		if l.TurnsPerSecond != nil {
-			turns = fmt.Sprintf("%.0f a second", *l.TurnsPerSecond)
+			turns = fmt.Sprintf("%.0f per second", *l.TurnsPerSecond)
 		}
-		list = append(list, [2]string{"turns", turns}, [2]string{"runnable goroutines", fmt.Sprintf("%d, %d processors", l.Runnable, l.Processors)},
-			[2]string{"processes", fmt.Sprintf("%d of %d", l.Processes, r.MaxProcesses)}, [2]string{"memory", size(l.MemoryBytes) + " of Go's heap"},
+		list = append(list, [2]string{"turns", turns}, [2]string{"runnable goroutines", fmt.Sprintf("%d, %d CPUs", l.Runnable, l.Processors)},
+			[2]string{"processes", fmt.Sprintf("%d of %d", l.Processes, r.MaxProcesses)}, [2]string{"memory", size(l.MemoryBytes) + " of Go heap"},
 			[2]string{"queued", size(uint64(max(l.QueuedBytes, 0)))})
 	}
 	return list

@@ -20,8 +20,9 @@ func logsCommand() *cobra.Command {
 	var follow bool
 	level := "info"
 	c := &cobra.Command{
-		Use: "logs [NODE]", Short: "Print the last log records of a node, or of all", Args: cobra.MaximumNArgs(1),
-		Long:    "Logs prints what the programs have logged that keep their last records: those whose logger is made with sysmon.KeepLog.",
+		Use: "logs [NODE]", Short: "Print recent log records", Args: cobra.MaximumNArgs(1),
+		Long: `Logs prints the recent log records of one node or of all nodes. A node keeps records only if its
+logger was created with sysmon.KeepLog.`,
 		Example: "  banyan logs --node a@127.0.0.1 -f --level warn",
 		RunE: func(c *cobra.Command, args []string) error {
 			on := banyan.Atom("")
@@ -33,7 +34,7 @@ func logsCommand() *cobra.Command {
 			}
 			var from slog.Level
 			if err := from.UnmarshalText([]byte(level)); err != nil {
-				return usage("--level %s: want debug, info, warn or error", level)
+				return usage("invalid --level %s: want debug, info, warn or error", level)
 			}
 			if follow {
 				k.timeout = forever
@@ -45,9 +46,9 @@ func logsCommand() *cobra.Command {
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().IntVarP(&most, "most", "n", 100, "how many, 1000 at most")
-	c.Flags().BoolVarP(&follow, "follow", "f", false, "go on until Ctrl-C")
-	c.Flags().StringVar(&level, "level", level, "from which level on: debug, info, warn or error")
+	c.Flags().IntVarP(&most, "most", "n", 100, "maximum number of records, up to 1000")
+	c.Flags().BoolVarP(&follow, "follow", "f", false, "keep printing new records until interrupted")
+	c.Flags().StringVar(&level, "level", level, "minimum level: debug, info, warn or error")
 	offer(c, "level", "debug", "info", "warn", "error")
 	return strict(c)
 }

@@ -54,12 +54,12 @@ func about(ctx context.Context, v introspect.View, node banyan.Atom, do func() e
 	case !slices.Contains(names, node):
 		return noSuchNode(node)
 	}
-	const text = "%s does not answer %s, which was asked about it (banyan node ls shows who is reached)"
+	const text = `%s does not respond to %s, which forwarded the request ("banyan node ls" shows which nodes are reachable)`
 	return coded{exitUnreachable, explained{fmt.Errorf(text, node, via)}}
 }
 
 func noSuchNode(node banyan.Atom) error {
-	return coded{exitNotFound, fmt.Errorf("no running node of the cluster is called %s (banyan node ls lists them)", node)}
+	return coded{exitNotFound, fmt.Errorf(`the cluster has no running node named %s ("banyan node ls" lists the nodes)`, node)}
 }
 
 // shown is an answer of package introspect, as programs read it.
@@ -86,7 +86,7 @@ func partly(silent []introspect.Failure) error {
 	for _, f := range silent {
 		why = append(why, fmt.Sprintf("%s: %s", f.Node, f.Why))
 	}
-	return coded{exitPartial, fmt.Errorf("some nodes are missing: %s", strings.Join(why, "; "))}
+	return coded{exitPartial, fmt.Errorf("incomplete result, some nodes did not respond: %s", strings.Join(why, "; "))}
 }
 
 // known prints a number, or nothing if it is not known.

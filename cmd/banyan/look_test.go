@@ -25,11 +25,11 @@ func TestTree(t *testing.T) {
 	err := printTrees(&b, list)
 	want := `a@host
 ├─ shop  (one_for_one, 1 of 3 restarts in 5s)
-│  ├─ carts  (dynamic, 7 children more)
-│  │  └─ "cart\x1b"  (restarted 2 times, 9 messages wait)
+│  ├─ carts  (dynamic, 7 more children)
+│  │  └─ "cart\x1b"  (restarted 2 times, 9 messages queued)
 │  └─ till  (restarting)
 └─ other
-   and 2 that belong to no supervisor here
+   and 2 processes not supervised on this node
 `
 	if b.String() != want || exitCode(err) != exitPartial || !strings.Contains(err.Error(), "b@host: it is not reached") {
 		t.Errorf("%v, and\n%s\nwant\n%s", err, b.String(), want)
@@ -78,7 +78,7 @@ func TestLeaderless(t *testing.T) {
 		t.Error(why)
 	}
 	st.Groups[1].Leader = 0
-	if why := leaderless(st); !strings.HasPrefix(why, "1 of 2 groups of the database cannot be used now") {
+	if why := leaderless(st); !strings.HasPrefix(why, "1 of 2 groups of the database are unavailable") {
 		t.Errorf("%q", why)
 	}
 }

@@ -27,12 +27,13 @@ func main() {
 func root() *cobra.Command {
 	c := &cobra.Command{
 		Use:           "banyan",
-		Short:         "Erlang/OTP's distributed system for Go",
+		Short:         "Erlang/OTP-style distribution and durable entities for Go",
 		SilenceUsage:  true, // an error that is not about usage must stay readable
 		SilenceErrors: true, // main prints it
 	}
 	c.AddCommand(alarmsCommand(), callCommand(), eventsCommand(), logsCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), demoPlainCommand(), newCommand(), nodeCommand(), entityCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand())
+	organizeHelp(c)
 	return strict(c)
 }

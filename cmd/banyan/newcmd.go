@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -21,28 +22,38 @@ func newCommand() *cobra.Command {
 	var postgres bool
 	c := &cobra.Command{
 		Use:   "new NAME",
-		Short: "Write a small service to begin with",
-		Long: `Writes the folder NAME: a service that keeps something for every user, with a test that kills a node, a Dockerfile,
-a systemd unit and manifests for Kubernetes. It runs as it is:
+		Short: "Create a new service from a template",
+		Long: `New creates the directory NAME with a small, runnable service: one durable entity per user, a
+failover test, a Dockerfile, a systemd unit and Kubernetes manifests.
 
-  banyan new shop && cd shop && go mod tidy && go run .
+Banyan is not published as a module, so the service's go.mod points to a local clone. New uses the
+first of: --source, BANYAN_SOURCE, the clone that this binary was built from (not recorded with
+-trimpath), a clone that contains the working directory, ./banyan, and a clone that contains this
+binary.
 
-Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
+Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clone found.`,
+		Example: "  banyan new shop && cd shop && go mod tidy && go run .\n" +
+			"  banyan new shop --postgres --source ~/src/banyan",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			origin := "--source"
 			if source == "" {
-				source = ownSource()
+				source, origin = os.Getenv("BANYAN_SOURCE"), "BANYAN_SOURCE"
 			}
 			if source == "" {
-				return usage("the project needs a clone of Banyan, and this command does not know where that is: it was built with -trimpath, "+
-					"or the clone has moved. Name the clone's folder: banyan new %s --source FOLDER", args[0])
+				source = cmp.Or(ownSource(), nearbySource())
+			}
+			if source == "" {
+				return usage("cannot create %[1]s: no clone of Banyan found for its go.mod (this binary was built with "+
+					"-trimpath, or its clone has moved): run \"banyan new %[1]s --source DIR\" with the directory of "+
+					"your clone, or set BANYAN_SOURCE=DIR", args[0])
 			}
 			dir, err := filepath.Abs(source)
 			if err != nil {
 				return err
 			}
 			if !isSource(dir) {
-				return usage("--source %s: there is no source of Banyan: want the folder of a clone", source)
+				return usage("invalid %s %s: not a clone of Banyan: give the directory that contains its go.mod", origin, source)
 			}
 			version := regexp.MustCompile(`^go(\d+\.\d+)`).FindStringSubmatch(runtime.Version())
 			p := scaffold.Project{Name: args[0], Source: dir, Go: "1.26", Postgres: postgres}
@@ -54,7 +65,7 @@ Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
 				return usage("%w", err)
 			}
 			if err != nil {
-				return fmt.Errorf("new %s: %w", args[0], err)
+				return fmt.Errorf("cannot create %s: %w", args[0], err)
 			}
 			for _, f := range written {
 				fmt.Fprintln(cmd.OutOrStdout(), filepath.Join(args[0], f))
@@ -63,11 +74,12 @@ Exit codes: 0 done, 1 it cannot be written, 2 wrong usage.`,
 			if postgres {
 				run += " -postgres postgres://USER:PASSWORD@localhost/DATABASE"
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "\nNext: cd %s && go mod tidy && go test ./... && %s\n", args[0], run)
+			fmt.Fprintf(cmd.OutOrStdout(), "\ngo.mod uses the Banyan clone in %s\n", dir)
+			fmt.Fprintf(cmd.OutOrStdout(), "Next: cd %s && go mod tidy && go test ./... && %s\n", args[0], run)
 			return nil
 		},
 	}
-	c.Flags().StringVar(&source, "source", "", "a `folder` with Banyan's source; by default the one that this command was built from")
+	c.Flags().StringVar(&source, "source", "", "`directory` of a Banyan clone (BANYAN_SOURCE; default: detected)")
 	c.Flags().BoolVar(&postgres, "postgres", false, "store everything in PostgreSQL, and deploy without volumes")
 	return strict(c)
 }
@@ -78,6 +90,35 @@ func ownSource() string {
 	dir := filepath.Dir(filepath.Dir(filepath.Dir(file)))
 	if filepath.IsAbs(file) && isSource(dir) {
 		return dir
+	}
+	return ""
+}
+
+// nearbySource finds a clone for a binary that does not record its own, as with -trimpath. It tries the working
+// directory and its parents, ./banyan, and the parents of the executable. It returns "" if there is none.
+func nearbySource() string {
+	wd, _ := os.Getwd() // on error wd is "", which matches nothing
+	if dir := enclosingSource(wd); dir != "" {
+		return dir
+	}
+	if isSource("banyan") {
+		return "banyan"
+	}
+	exe, _ := os.Executable() // likewise
+	return enclosingSource(filepath.Dir(exe))
+}
+
+// enclosingSource returns the clone that contains the absolute path dir, or "".
+func enclosingSource(dir string) string {
+	for filepath.IsAbs(dir) {
+		if isSource(dir) {
+			return dir
+		}
+		parent := filepath.Dir(dir)
+		if parent == dir {
+			break
+		}
+		dir = parent
 	}
 	return ""
 }

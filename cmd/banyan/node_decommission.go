@@ -19,12 +19,13 @@ func decommissionCommand() *cobra.Command {
 	var dry bool
 	c := &cobra.Command{
 		Use: "decommission NODE", Short: "Drain a running node, move its data, remove it, and stop it", Args: cobra.ExactArgs(1),
-		Long: `Decommission takes a running node out of its cluster for good. It drains the node, moves its replicas to the others,
-removes it from the database, and has it leave the cluster. A service then exits with 0, and its data directory can be
-deleted. "banyan db status" shows the progress of the replicas.
+		Long: `Decommission permanently removes a running node from its cluster. It drains the node, moves its
+replicas to other nodes, removes it from the database, and makes it leave the cluster. A service
+then exits with 0, and its data directory can be deleted. "banyan db status" shows the progress of
+the replicas.
 
-It is refused, with exit code 1 and without any change, if the other nodes would have no quorum. It can be interrupted
-and repeated. For a node that is not running, use "banyan db remove".`,
+It is refused, with exit code 1 and without any change, if the other nodes would have no quorum. It
+can be interrupted and repeated. For a node that is not running, use "banyan db remove".`,
 		Example: "  banyan node decommission shop4@10.0.0.4",
 		RunE: func(c *cobra.Command, args []string) error {
 			node, err := fullName(args[0])
@@ -37,7 +38,7 @@ and repeated. For a node that is not running, use "banyan db remove".`,
 		},
 	}
 	k.flags(c, longTime)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only check whether the others can do without the node")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only check whether the node can be removed safely")
 	return strict(c)
 }
 

@@ -165,7 +165,7 @@ func TestNodeCommands(t *testing.T) {
 	want(0, `^a@127.0.0.1\nb@127.0.0.1\n$`, ask("node", "ls", "-o", "name")...)
 	want(0, `^a@127.0.0.1\nb@127.0.0.1\n$`, "node", "ls", "-o", "name", "--node", "gone@127.0.0.1, b@127.0.0.1")
 	want(0, `^GROUP`, "groups", "--node", "gone@127.0.0.1,b@127.0.0.1")
-	want(2, `"b" is no node's name`, "node", "ls", "--node", "a@127.0.0.1,b")
+	want(2, `invalid node name "b"`, "node", "ls", "--node", "a@127.0.0.1,b")
 	want(0, `pong +[0-9.]+ ms`, "ping", "b@127.0.0.1")
 	want(0, `state +up\n(?s:.*)links +a@127.0.0.1`, "node", "info", "b@127.0.0.1")
 
@@ -184,7 +184,7 @@ func TestNodeCommands(t *testing.T) {
 	want(3, `no member of that name`, ask("node", "forget", "nobody@127.0.0.1")...)
 	want(1, `the member answers`, ask("node", "forget", "b@127.0.0.1")...)
 	want(1, `the member answers`, ask("node", "forget", "b@127.0.0.1", "--dry-run")...)
-	want(4, `not reached`, "node", "info", "nobody@127.0.0.1")
+	want(4, `is unreachable`, "node", "info", "nobody@127.0.0.1")
 	want(4, `1 of 1`, "ping", "nobody@127.0.0.1")
 	want(6, `1 of 2`, "ping", "nobody@127.0.0.1", "a@127.0.0.1")
 	want(5, `cookie`, ask("node", "ls", "--cookie-file", cookieFile(t, "wrong"))...)

@@ -26,13 +26,15 @@ const (
 func nodeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "See and manage the nodes of a running cluster",
-		Long: `Node asks a running node, over a link of its own for which it needs the cluster's cookie. It takes no part in the cluster.
+		Short: "Inspect and manage the nodes of a cluster",
+		Long: `Node inspects and manages the nodes of a cluster. The commands connect to a running node without
+joining the cluster, and need the cluster's cookie.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 not found, 4 not reached or no answer in time, 5 denied, 6 done in part.`,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 not found, 4 unreachable or timed out, 5 denied,
+6 partial success.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("node wants ls, info, safe, drain, undrain, decommission or forget")
+			return usage("node needs a subcommand: ls, info, safe, drain, undrain, decommission or forget")
 		},
 	}
 	c.AddCommand(lsCommand(), infoCommand(), safeCommand(), drainCommand(), undrainCommand(), decommissionCommand(), forgetCommand())
@@ -43,7 +45,7 @@ func lsCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the members, as one of them sees them", Args: cobra.NoArgs,
+		Use: "ls", Aliases: []string{"list"}, Short: "List the cluster members, as one node sees them", Args: cobra.NoArgs,
 		Example: "  banyan node ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
@@ -81,7 +83,7 @@ func infoCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "info [NODE]", Short: "Show what a node says of itself", Args: cobra.MaximumNArgs(1),
+		Use: "info [NODE]", Short: "Show details of a node", Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.ask(c.Context(), &f, args, func(ctx context.Context, node banyan.Atom) error {
 				i, err := cluster.At(node).Info(ctx)
@@ -122,9 +124,10 @@ func drainCommand() *cobra.Command {
 	var k connection
 	var leave, dry bool
 	c := &cobra.Command{
-		Use: "drain NODE", Short: "Take a node out of service: no new work, what it has is finished", Args: cobra.ExactArgs(1),
-		Long: `Drain has a node finish what it has and take nothing new, and waits until it has. Its processes leave their groups. The node stays in the
-cluster, until "node undrain" takes it back into service or it is stopped; with --leave it leaves.`,
+		Use: "drain NODE", Short: "Take a node out of service gracefully", Args: cobra.ExactArgs(1),
+		Long: `Drain makes a node stop accepting new work, and waits until its current work has finished. Its
+processes leave their groups. The node stays in the cluster until it is stopped, and "banyan node
+undrain" returns it to service. With --leave, it leaves the cluster after draining.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.change(c, args[0], dry, "would drain", "drained", func(ctx context.Context, r cluster.Remote) error {
 				if leave {
@@ -135,15 +138,15 @@ cluster, until "node undrain" takes it back into service or it is stopped; with 
 		},
 	}
 	k.flags(c, drainTime)
-	c.Flags().BoolVar(&leave, "leave", false, "leave the cluster afterwards")
-	c.Flags().BoolVar(&dry, "dry-run", false, "only look whether the node is there")
+	c.Flags().BoolVar(&leave, "leave", false, "leave the cluster after draining")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only check that the node is reachable")
 	return strict(c)
 }
 
 func undrainCommand() *cobra.Command {
 	var k connection
 	c := &cobra.Command{
-		Use: "undrain NODE", Short: "Take a drained node back into service", Args: cobra.ExactArgs(1),
+		Use: "undrain NODE", Short: "Return a drained node to service", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return k.change(c, args[0], false, "", "in service", func(ctx context.Context, r cluster.Remote) error { return r.Undrain(ctx) })
 		},
@@ -178,9 +181,10 @@ func forgetCommand() *cobra.Command {
 	var k connection
 	var dry bool
 	c := &cobra.Command{
-		Use: "forget NODE", Short: "Declare a node that is not reached down for good, on all nodes", Args: cobra.ExactArgs(1),
-		Long: `Forget declares a node down, so that nobody waits for it or looks for it any more. It must not be reachable from the node that is asked
-(--node). If it lives after all, it stays down until it is started anew.`,
+		Use: "forget NODE", Short: "Declare an unreachable node permanently down", Args: cobra.ExactArgs(1),
+		Long: `Forget declares a node down on all nodes, so that they stop waiting for it and reconnecting to it.
+The node must be unreachable from the node given by --node. If it is in fact still running, it stays
+down until it is restarted.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			gone, err := fullName(args[0])
 			if err != nil {
@@ -207,7 +211,7 @@ func forgetCommand() *cobra.Command {
 		},
 	}
 	k.flags(c, answerTime)
-	c.Flags().BoolVar(&dry, "dry-run", false, "only look whether it could be")
+	c.Flags().BoolVar(&dry, "dry-run", false, "only check whether the node can be forgotten")
 	return strict(c)
 }
 
@@ -243,11 +247,11 @@ func explain(node banyan.Atom, err error) error {
 	case errors.As(err, new(explained)):
 		return err
 	case code == exitUnreachable && (errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)):
-		return say("%s gave no answer in time: %w (--timeout gives it more)")
+		return say("request to %s timed out: %w (increase --timeout)")
 	case code == exitUnreachable:
-		return say("%s is not reached: %w (is it running? if it has a fixed port, give it by --port; otherwise is the port mapper's port right? see --epmd-port)")
+		return say("%s is unreachable: %w (check that it is running; set --port if it has a fixed port, otherwise check --epmd-port)")
 	case code == exitDenied && !errors.Is(err, ets.ErrAccess):
-		return say("%s does not let us in: %w (give the cluster's cookie by --cookie-file, and where links are encrypted its certificates by --tls)")
+		return say("%s denied access: %w (set --cookie-file to the cluster's cookie, and --tls if the cluster uses TLS)")
 	}
 	return err
 }

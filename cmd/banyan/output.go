@@ -19,9 +19,9 @@ type format struct {
 
 // flags adds the flags for it.
 func (f *format) flags(c *cobra.Command) {
-	c.Flags().StringVarP(&f.name, "output", "o", "table", "table, wide, json, jsonl or name")
+	c.Flags().StringVarP(&f.name, "output", "o", "table", "output format: table, wide, json, jsonl or name")
 	offer(c, "output", "table", "wide", "json", "jsonl", "name")
-	c.Flags().BoolVar(&f.asJSON, "json", false, "the same as -o json")
+	c.Flags().BoolVar(&f.asJSON, "json", false, "shorthand for -o json")
 }
 
 // check refuses what is none.
@@ -33,7 +33,7 @@ func (f *format) check() error {
 	case "table", "wide", "json", "jsonl", "name":
 		return nil
 	}
-	return usage("--output %s: want table, wide, json, jsonl or name", f.name)
+	return usage("invalid --output %s: want table, wide, json, jsonl or name", f.name)
 }
 
 // rows are results that can be printed in any format.

@@ -28,10 +28,11 @@ func pingCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "ping NODE...", Short: "Ask nodes whether they are there: Banyan's, Erlang's or Elixir's", Args: cobra.ArbitraryArgs,
-		Long: `Ping makes a link to each node, as net_adm:ping/1 does, and measures a message there and back.
+		Use: "ping NODE...", Short: "Check that Banyan, Erlang or Elixir nodes are reachable", Args: cobra.ArbitraryArgs,
+		Long: `Ping connects to each node, like net_adm:ping/1, and measures the round-trip time.
 
-Exit codes: 0 all answered, 2 wrong usage, 4 none was reached, 5 denied, 6 some did not answer.`,
+Exit codes: 0 all responded, 2 invalid usage, 4 none was reachable, 5 denied, 6 some did not
+respond.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.check(); err != nil {
 				return err
@@ -46,7 +47,7 @@ Exit codes: 0 all answered, 2 wrong usage, 4 none was reached, 5 denied, 6 some 
 				}
 			}
 			if len(args) == 0 {
-				return usage("ping whom? name@host, or BANYAN_NODE")
+				return usage("no node to ping: give name@host, or set BANYAN_NODE")
 			}
 			for _, a := range args {
 				if _, err := fullName(a); err != nil {
@@ -90,7 +91,7 @@ func pingAll(ctx context.Context, c *cobra.Command, names []string, f format) er
 	if failed < len(names) {
 		code = exitPartial
 	}
-	return coded{code, fmt.Errorf("%d of %d nodes did not answer", failed, len(names))}
+	return coded{code, fmt.Errorf("%d of %d nodes did not respond", failed, len(names))}
 }
 
 func ping(ctx context.Context, node banyan.Atom) pong {
@@ -103,7 +104,7 @@ func ping(ctx context.Context, node banyan.Atom) pong {
 		var v any
 		v, err = banyan.Call(ctx, banyan.At[banyan.Foreign]("net_kernel", node), banyan.Ask[any]{Term: etf.Tuple{etf.Atom("is_auth"), self.Name()}})
 		if err == nil && v != etf.Atom("yes") {
-			err = fmt.Errorf("it answers %v", v)
+			err = fmt.Errorf("unexpected reply %v", v)
 		}
 	}
 	if err != nil {

@@ -41,7 +41,7 @@ func placeAsk(use, short, example string, args int, timeout time.Duration,
 }
 
 func placeExplainCommand() *cobra.Command {
-	return placeAsk("explain NAME", "Say where a placed process is, and why not elsewhere",
+	return placeAsk("explain NAME", "Explain the placement of a process",
 		"  banyan place explain ingest/reader/7 --node a@127.0.0.1", 1, answerTime,
 		func(ctx context.Context, at place.Remote, args []string, out io.Writer, f format) error {
 			e, err := at.Explain(ctx, args[0])
@@ -51,7 +51,7 @@ func placeExplainCommand() *cobra.Command {
 			if f.name == "table" || f.name == "wide" {
 				where := "nowhere"
 				if e.Node != "" {
-					where = fmt.Sprintf("on %s, by token %d", e.Node, e.Token)
+					where = fmt.Sprintf("on %s, with token %d", e.Node, e.Token)
 				}
 				_, _ = fmt.Fprintf(out, "%s: %s\n%s\n\n", printable(e.Name), printable(where), printable(e.State)) // print tells
 			}
@@ -60,7 +60,7 @@ func placeExplainCommand() *cobra.Command {
 }
 
 func placeMoveCommand() *cobra.Command {
-	return placeAsk("move NAME NODE", "Have another node run a placed process, or some of a tree",
+	return placeAsk("move NAME NODE", "Move a placed process, or part of a tree, to another node",
 		"  banyan place move ingest/reader/7 b@127.0.0.1 --node a@127.0.0.1", 2, moveTime,
 		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
 			to, err := fullName(args[1])
@@ -72,7 +72,7 @@ func placeMoveCommand() *cobra.Command {
 }
 
 func placeStopCommand() *cobra.Command {
-	return placeAsk("stop NAME", "Stop a tree, or some of its children; they stay stopped",
+	return placeAsk("stop NAME", "Stop a tree or some of its children until they are restarted",
 		"  banyan place stop ingest/reader --node a@127.0.0.1", 1, moveTime,
 		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
 			return at.Stop(ctx, args[0])
@@ -80,7 +80,7 @@ func placeStopCommand() *cobra.Command {
 }
 
 func placeRestartCommand() *cobra.Command {
-	return placeAsk("restart NAME", "Start a tree again, or some of its children, whether they run or not",
+	return placeAsk("restart NAME", "Restart a tree or some of its children, whether running or stopped",
 		"  banyan place restart ingest --node a@127.0.0.1", 1, moveTime,
 		func(ctx context.Context, at place.Remote, args []string, _ io.Writer, _ format) error {
 			return at.Restart(ctx, args[0])

@@ -20,15 +20,19 @@ import (
 func placeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "place",
-		Short: "See and change where the processes are that belong to the whole cluster",
-		Long: `Place is about singletons, and about trees, whose children live on several nodes. NAME is "scheduler" for a singleton, "ingest" for a
-tree, "ingest/reader" for all copies of a child, and "ingest/reader/7" for one.
+		Short: "Inspect and move singletons and distributed trees",
+		Long: `Place manages singletons, and trees whose children run on several nodes. NAME is "scheduler" for a
+singleton, "ingest" for a tree, "ingest/reader" for all copies of a child, and "ingest/reader/7" for
+one copy.
 
-It asks a running node, over a link of its own for which it needs the cluster's cookie. Any node answers that takes part.
+The commands connect to any node that runs package place, and need the cluster's cookie.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 the node takes no part, or there is no such process, 4 not reached or no answer in time, 5 denied.`,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such process, or the node does not run
+package place, 4 unreachable or timed out, 5 denied.`,
 		Args: cobra.NoArgs,
-		RunE: func(*cobra.Command, []string) error { return usage("place wants ls, explain, move, stop or restart") },
+		RunE: func(*cobra.Command, []string) error {
+			return usage("place needs a subcommand: ls, explain, move, stop or restart")
+		},
 	}
 	c.AddCommand(placeListCommand(), placeExplainCommand(), placeMoveCommand(), placeStopCommand(), placeRestartCommand())
 	return strict(c)
@@ -38,9 +42,9 @@ func placeListCommand() *cobra.Command {
 	var k connection
 	var f format
 	c := &cobra.Command{
-		Use: "ls", Aliases: []string{"list"}, Short: "List the placed processes, and who has them", Args: cobra.NoArgs,
-		Long: `Ls lists the placed processes, and who has them. More than ten copies of one child share a row, as the shards of entities do;
--o wide and -o json have a row for each.`,
+		Use: "ls", Aliases: []string{"list"}, Short: "List placed processes and their nodes", Args: cobra.NoArgs,
+		Long: `Ls lists the placed processes and their nodes. More than ten copies of a child are summarized in one
+row, as are the shards of an entity kind. -o wide and -o json show one row for each.`,
 		Example: "  banyan place ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
@@ -126,7 +130,7 @@ func countNodes(list []placementJSON) string {
 	}
 	var text []string
 	if have[""] > 0 {
-		text = append(text, fmt.Sprintf("%d nowhere", have[""]))
+		text = append(text, fmt.Sprintf("%d unplaced", have[""]))
 	}
 	if delete(have, ""); len(have) > manyNodes {
 		counts := slices.Sorted(maps.Values(have))

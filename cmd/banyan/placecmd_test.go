@@ -81,7 +81,7 @@ func TestPlaceList(t *testing.T) {
 		{[]string{"explain", "hall/clock/1"}, 0, "somebody has stopped it"},
 		{[]string{"stop", "clock"}, exitFailed, "singleton"},
 		{[]string{"move", "hall/clock/0", "b@127.0.0.1"}, exitFailed, "no such node"},
-		{[]string{"move", "hall/clock/0", "b"}, exitUsage, "no node's name"},
+		{[]string{"move", "hall/clock/0", "b"}, exitUsage, "invalid node name"},
 		{[]string{"move", "hall/clock/0", "a@127.0.0.1"}, 0, ""},
 	} {
 		out, code := ask(c.args...)
@@ -100,7 +100,7 @@ func TestFoldCopies(t *testing.T) {
 	}
 	got := foldCopies(list)
 	if len(got) != 4 || got[0].Token != "1" || got[2].Name != "hall/till/1" ||
-		got[3].Name != "cart/shard/*" || got[3].Node != "3 nowhere, 3 on a@h, 6 on b@h" {
+		got[3].Name != "cart/shard/*" || got[3].Node != "3 unplaced, 3 on a@h, 6 on b@h" {
 		t.Errorf("%+v", got)
 	}
 }

@@ -27,10 +27,12 @@ func psCommand() *cobra.Command {
 	var on, sort string
 	q := introspect.ProcessQuery{}
 	c := &cobra.Command{
-		Use: "ps [TEXT]", Short: "List the processes of all nodes that come first in some order", Args: cobra.MaximumNArgs(1),
-		Long: `Ps lists those processes whose name, type, pid or status has TEXT in it; without one all but Banyan's own.
+		Use: "ps [TEXT]", Short: "List processes", Args: cobra.MaximumNArgs(1),
+		Long: `Ps lists the processes of all nodes whose name, type, pid or status contains TEXT. Without TEXT, it
+lists all except Banyan's system processes.
 
-Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in time, 5 denied, 6 some nodes did not answer.`,
+Exit codes: 0 success, 2 invalid usage, 3 no such node, 4 unreachable or timed out, 5 denied, 6 some
+nodes did not respond.`,
 		Example: "  banyan ps --node a@127.0.0.1 --sort restarts\n  banyan ps cart --on b@127.0.0.1 -n 20",
 		RunE: func(c *cobra.Command, args []string) error {
 			q.Node, q.Sort = banyan.Atom(on), introspect.Order(sort)
@@ -38,10 +40,10 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 				q.Filter = args[0]
 			}
 			if !slices.Contains(introspect.Orders, q.Sort) {
-				return usage("--sort %s: want one of %s", sort, orderNames())
+				return usage("invalid --sort %s: want one of %s", sort, orderNames())
 			}
 			if q.Window < 0 || q.Window > introspect.MaxWindow {
-				return usage("--window %s: want %s at most", q.Window, introspect.MaxWindow)
+				return usage("invalid --window %s: want at most %s", q.Window, introspect.MaxWindow)
 			}
 			k.timeout += q.Window
 			return k.look(c.Context(), &f, func(ctx context.Context, v introspect.View) error {
@@ -53,7 +55,7 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 					return err
 				}
 				if more := list.Matching - len(list.Rows); more > 0 && (f.name == "table" || f.name == "wide") {
-					_, _ = fmt.Fprintf(c.ErrOrStderr(), "and %d more (-n lists more)\n", more) // a remark
+					_, _ = fmt.Fprintf(c.ErrOrStderr(), "and %d more (raise -n to list them)\n", more) // a remark
 				}
 				return partly(list.Silent)
 			})
@@ -61,11 +63,11 @@ Exit codes: 0 done, 2 wrong usage, 3 no such node, 4 not reached or no answer in
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().StringVar(&on, "on", "", "only those of this node")
-	c.Flags().StringVar(&sort, "sort", string(introspect.ByQueue), "which come first: "+orderNames())
-	c.Flags().IntVarP(&q.Most, "most", "n", 50, "how many, 1000 at most")
-	c.Flags().DurationVar(&q.Window, "window", 0, "watch for so long, a minute at most: rates, growth and restarts are those of that time")
-	c.Flags().BoolVar(&q.System, "system", false, "Banyan's own too")
+	c.Flags().StringVar(&on, "on", "", "show only the processes of this node")
+	c.Flags().StringVar(&sort, "sort", string(introspect.ByQueue), "sort order: "+orderNames())
+	c.Flags().IntVarP(&q.Most, "most", "n", 50, "maximum number of processes, up to 1000")
+	c.Flags().DurationVar(&q.Window, "window", 0, "measure rates, growth and restarts over this interval, up to 1m")
+	c.Flags().BoolVar(&q.System, "system", false, "include Banyan's system processes")
 	_ = c.RegisterFlagCompletionFunc("on", k.completeOn)
 	offer(c, "sort", strings.Split(orderNames(), ", ")...)
 	return strict(c)
@@ -111,26 +113,27 @@ func processTable(list []introspect.Process, now time.Time) rows[shown[introspec
 
 func procCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "proc", Short: "Look at one process, and end, suspend or resume it", Args: cobra.NoArgs,
-		Long: `A process is named by its pid as "banyan ps" prints it, or by its name: registered, or its place under its supervisor. Where several nodes
-have one of that name --on says which is meant.
+		Use: "proc", Short: "Inspect, stop, suspend or resume a process", Args: cobra.NoArgs,
+		Long: `Proc inspects or controls one process. Identify it by its pid, as "banyan ps" prints it, by its
+registered name, or by its path under its supervisor. If several nodes have a process with that
+name, select the node with --on.
 
-Exit codes: 0 done, 1 failed, 2 wrong usage, 3 no such process, 4 not reached or no answer in time, 5 denied,
-6 not found while some nodes did not answer.`,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such process, 4 unreachable or timed out, 5
+denied, 6 not found, but some nodes did not respond.`,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("proc wants info, state, stack, exit, kill, suspend or resume")
+			return usage("proc needs a subcommand: info, state, stack, exit, kill, suspend or resume")
 		},
 	}
-	c.AddCommand(procInfoCommand(), procTextCommand("state", "Print what a server holds", introspect.WithState), procTextCommand("stack", "Print where a process is in its code", introspect.WithStack),
-		procActCommand(introspect.Exit, "Ask a process to end: it cleans up", "ends"), procActCommand(introspect.Kill, "End a process at once", "killed"),
-		procActCommand(introspect.Suspend, "Have a server handle nothing until it is resumed", "suspended"), procActCommand(introspect.Resume, "Let a suspended server go on", "goes on"))
+	c.AddCommand(procInfoCommand(), procTextCommand("state", "Print the state of a server", introspect.WithState), procTextCommand("stack", "Print the stack trace of a process", introspect.WithStack),
+		procActCommand(introspect.Exit, "Stop a process gracefully", "stopping"), procActCommand(introspect.Kill, "Kill a process immediately, without cleanup", "killed"),
+		procActCommand(introspect.Suspend, "Suspend a server until it is resumed", "suspended"), procActCommand(introspect.Resume, "Resume a suspended server", "resumed"))
 	return strict(c)
 }
 
 // process finds the one that is meant.
 func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID, error) {
 	if who == "" { // as of a shell's variable that is not set: it would match a process without a name
-		return banyan.PID{}, usage("the name of the process is empty: want a name or a pid")
+		return banyan.PID{}, usage("empty process name: want a name or a pid")
 	}
 	pid, noPID := introspect.ParsePID(who)
 	if noPID == nil {
@@ -153,7 +156,7 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 		if err := partly(list.Silent); err != nil {
 			return banyan.PID{}, coded{exitPartial, fmt.Errorf("%s was not found, but %v", who, err)}
 		}
-		return banyan.PID{}, coded{exitNotFound, fmt.Errorf("no process is called %s (banyan ps lists them)", who)}
+		return banyan.PID{}, coded{exitNotFound, fmt.Errorf(`no process named %s ("banyan ps" lists the processes)`, who)}
 	case 1:
 		return found[0].PID, nil
 	}
@@ -161,7 +164,7 @@ func process(ctx context.Context, v introspect.View, who, on string) (banyan.PID
 	for _, p := range found[:min(5, len(found))] {
 		where = append(where, p.PID.String())
 	}
-	return banyan.PID{}, usage("%d processes are called %s: say which by --on NODE, or by its pid: %s", len(found), who, strings.Join(where, ", "))
+	return banyan.PID{}, usage("%d processes are named %s: select one with --on NODE or by its pid: %s", len(found), who, strings.Join(where, ", "))
 }
 
 // lookTries is how often a name is looked up for a look at a process: one that crashes again and again may have ended
@@ -194,7 +197,7 @@ func withProcess(use, short string, f *format, tries int, do func(context.Contex
 		},
 	}
 	k.flags(c, answerTime)
-	c.Flags().StringVar(&on, "on", "", "the node that has it, if several have one of that name")
+	c.Flags().StringVar(&on, "on", "", "node of the process, if the name exists on several nodes")
 	_ = c.RegisterFlagCompletionFunc("on", k.completeOn)
 	if f != nil {
 		f.flags(c)
@@ -204,7 +207,7 @@ func withProcess(use, short string, f *format, tries int, do func(context.Contex
 
 func procInfoCommand() *cobra.Command {
 	var f format
-	return withProcess("info", "Show a process", &f, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
+	return withProcess("info", "Show details of a process", &f, lookTries, func(ctx context.Context, c *cobra.Command, v introspect.View, pid banyan.PID) error {
 		d, err := v.Process(ctx, pid, 0)
 		if err != nil {
 			return err
@@ -243,23 +246,23 @@ func detailLines(d introspect.Detail, now time.Time) [][2]string {
 		return strings.Join(s, ", ")
 	}
 	list := [][2]string{{"pid", d.PID.String()}, {"name", d.Name}, {"type", d.Kind}, {"status", d.Status}, {"messages waiting", known(d.Queue)},
-		{"received", fmt.Sprintf("%d, %s a second", d.Received, perSecond(max(d.In, 0)))}, {"handled", known(d.Handled)}, {"restarts", known(d.Restarts)},
-		{"age", age(d.Started, now)}, {"parent", join(d.Parent)}, {"linked with", join(d.Links...)}, {"watched by", join(d.WatchedBy...)}, {"calls to answer", known(int64(d.Owed))}}
+		{"received", fmt.Sprintf("%d, %s per second", d.Received, perSecond(max(d.In, 0)))}, {"handled", known(d.Handled)}, {"restarts", known(d.Restarts)},
+		{"age", age(d.Started, now)}, {"parent", join(d.Parent)}, {"linked with", join(d.Links...)}, {"monitored by", join(d.WatchedBy...)}, {"pending calls", known(int64(d.Owed))}}
 	for _, w := range d.Watches[:min(5, len(d.Watches))] {
 		whom := join(w.PID)
 		if w.Name != "" {
 			whom = fmt.Sprintf("%s on %s", w.Name, w.Node)
 		}
-		list = append(list, [2]string{"watches", whom})
+		list = append(list, [2]string{"monitors", whom})
 	}
 	for _, t := range d.Timers[:min(5, len(d.Timers))] {
 		list = append(list, [2]string{"timer", fmt.Sprintf("%s in %s", t.Message, t.In.Round(time.Millisecond))})
 	}
 	for _, q := range d.Mailbox[:min(5, len(d.Mailbox))] {
-		list = append(list, [2]string{"waits", q.Type})
+		list = append(list, [2]string{"queued", q.Type})
 	}
 	for _, x := range d.Crashes {
-		list = append(list, [2]string{"crashed before", age(x.At, now) + " ago: " + x.Reason})
+		list = append(list, [2]string{"earlier crash", age(x.At, now) + " ago: " + x.Reason})
 	}
 	return list
 }
@@ -273,7 +276,7 @@ func procTextCommand(use, short string, aspect introspect.Aspect) *cobra.Command
 		text := d.State
 		switch {
 		case aspect == introspect.WithStack && d.Stack == "" && d.Status != "idle":
-			return fmt.Errorf("%s is %s, but its stack was not found: it was between two turns, or the node has too many goroutines", pid, d.Status)
+			return fmt.Errorf("%s is %s, but its stack was not found: it was between two messages, or the node has too many goroutines", pid, d.Status)
 		case aspect == introspect.WithStack && d.Stack == "":
 			return fmt.Errorf("%s is %s: it has no stack while it waits for messages", pid, d.Status)
 		case aspect == introspect.WithStack:

@@ -44,7 +44,7 @@ func TestLookCommands(t *testing.T) {
 	try(t, exitUsage, "", flags, "proc", "info", "<till>")
 	try(t, 0, `.* suspended\n`, flags, "proc", "suspend", "till_1")
 	try(t, 0, `(?s).*status +suspended\n.*`, flags, "proc", "info", "till_1")
-	try(t, 0, `.* goes on\n`, flags, "proc", "resume", "till_1")
+	try(t, 0, `.* resumed\n`, flags, "proc", "resume", "till_1")
 	try(t, 0, `.* killed\n`, flags, "proc", "kill", "till_1")
 	try(t, 0, `(?s).*kill of till_1 \(\*main.till .*`, flags, "events")
 	try(t, 0, `(?s)NODE .*`, flags, "top")
@@ -76,7 +76,7 @@ func TestOddNames(t *testing.T) {
 	if _, err := banyan.SpawnState(n, &till{}); err != nil {
 		t.Fatal(err)
 	}
-	if said := try(t, exitUsage, "", flags, "proc", "kill", ""); !strings.Contains(said, "is empty") {
+	if said := try(t, exitUsage, "", flags, "proc", "kill", ""); !strings.Contains(said, "empty process name") {
 		t.Error(said)
 	}
 }
@@ -137,7 +137,7 @@ func TestArgumentsAreExact(t *testing.T) {
 
 func TestOneIsSingular(t *testing.T) {
 	b := introspect.Branch{PID: banyan.PID{Node: "a@host", ID: 4}, Restarts: 1, Queue: 1, LeftOut: 1}
-	if have, want := remarks(b), "  (restarted 1 time, 1 message waits, 1 child more)"; have != want {
+	if have, want := remarks(b), "  (restarted 1 time, 1 message queued, 1 more child)"; have != want {
 		t.Errorf("%q, want %q", have, want)
 	}
 }

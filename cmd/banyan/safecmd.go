@@ -18,10 +18,12 @@ import (
 func safeCommand() *cobra.Command {
 	var k connection
 	c := &cobra.Command{
-		Use: "safe NODE", Short: "Say whether a node may be restarted now, and if not why", Args: cobra.ExactArgs(1),
-		Long: `Safe asks whether the others can do without a node for a while: the database keeps its majority in each group, and no other node is missing.
+		Use: "safe NODE", Short: "Check whether a node can be restarted safely", Args: cobra.ExactArgs(1),
+		Long: `Safe checks whether the cluster can tolerate restarting a node: every database group must keep its
+quorum, and no other node may be down.
 
-Exit codes: 0 it may be restarted, 1 it may not, 2 wrong usage, 3 no such node, 4 not reached or no answer in time, 5 denied.`,
+Exit codes: 0 safe to restart, 1 not safe, 2 invalid usage, 3 no such node, 4 unreachable or timed
+out, 5 denied.`,
 		Example: "  banyan node safe b@127.0.0.1 --node a@127.0.0.1 && ssh b systemctl restart shop",
 		RunE: func(c *cobra.Command, args []string) error {
 			node, err := fullName(args[0])
@@ -55,11 +57,11 @@ func unsafeReasons(ctx context.Context, v introspect.View, node banyan.Atom) (re
 		return nil, err
 	}
 	if !slices.ContainsFunc(nodes, func(n introspect.Node) bool { return n.Name == node }) {
-		return nil, coded{exitNotFound, fmt.Errorf("no node of the cluster is called %s", node)}
+		return nil, coded{exitNotFound, fmt.Errorf("the cluster has no node named %s", node)}
 	}
 	more, err := storage.New(banyan.NodeOf(ctx)).Unsafe(ctx, node)
 	if err != nil { // the node itself is asked, not the one of the view
-		return nil, fmt.Errorf("only the node knows whether the database needs it, and %w", explain(node, err))
+		return nil, fmt.Errorf("cannot check whether the database needs the node: %w", explain(node, err))
 	}
 	return append(introspect.Absent(nodes, node), more...), nil
 }

@@ -23,9 +23,9 @@ import (
 func tableCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "table",
-		Short: "Tables inside a running node (package ets)",
+		Short: "Inspect a node's in-memory tables (package ets)",
 		Args:  cobra.NoArgs,
-		RunE:  func(*cobra.Command, []string) error { return usage("table wants ls or scan") },
+		RunE:  func(*cobra.Command, []string) error { return usage("table needs a subcommand: ls or scan") },
 	}
 	c.AddCommand(tableListCommand(), tableScanCommand())
 	return strict(c)
@@ -60,14 +60,16 @@ func tableScanCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "scan TABLE", Short: "Print the rows of a table", Args: cobra.ExactArgs(1),
 		Example: "  banyan table scan prices --node shop@127.0.0.1 --from tea -n 20 -o jsonl",
-		Long: `Scan prints the rows of a table by its name: keys and values as JSON, in order if the table has one. A row that is there all
-the time comes exactly once, whatever others do meanwhile. Private tables are their owners' only.
+		Long: `Scan prints the rows of a named table, with keys and values as JSON, in key order if the table is
+ordered. A row that exists throughout the scan is printed exactly once, regardless of concurrent
+writes. Private tables cannot be read.
 
-Rows of a table that the program has not made readable as JSON (unexported fields) are strings of what fmt prints; what is longer
-than --cut bytes is a string of the beginning. With -o jsonl rows are printed as they come; other formats gather them first.`,
+Keys and values that cannot be encoded as JSON, such as structs with unexported fields, are printed
+as strings formatted by package fmt. Those longer than --cut bytes are printed as truncated strings.
+-o jsonl streams the rows; other formats buffer them.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if most < 0 || w.Bytes < 1 {
-				return usage("-n must not be below 0, --cut not below 1")
+				return usage("invalid -n or --cut: -n must not be negative, and --cut must be at least 1")
 			}
 			return inspect(c.Context(), &k, &f, func(ctx context.Context, node banyan.Atom, i ets.Inspector) error {
 				return explain(node, scan(ctx, i, banyan.Atom(args[0]), w, most, f, c.OutOrStdout(), c.ErrOrStderr()))
@@ -76,10 +78,10 @@ than --cut bytes is a string of the beginning. With -o jsonl rows are printed as
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().IntVarP(&most, "limit", "n", most, "how many rows at most; 0: all")
-	c.Flags().StringVar(&w.From, "from", "", "begin with this key, as JSON (ordered tables)")
-	c.Flags().StringVar(&w.Before, "before", "", "end before this key, as JSON (ordered tables)")
-	c.Flags().IntVar(&w.Bytes, "cut", 4096, "cut keys and values to so many bytes, up to 65536")
+	c.Flags().IntVarP(&most, "limit", "n", most, "maximum number of rows; 0 for all")
+	c.Flags().StringVar(&w.From, "from", "", "start at this key, as JSON (ordered tables)")
+	c.Flags().StringVar(&w.Before, "before", "", "stop before this key, as JSON (ordered tables)")
+	c.Flags().IntVar(&w.Bytes, "cut", 4096, "truncate keys and values to this many bytes, up to 65536")
 	return strict(c)
 }
 
@@ -129,7 +131,7 @@ func printRows(most int, f format, out, notes io.Writer, each func(yield func(ta
 		return err
 	}
 	if more {
-		fmt.Fprintf(notes, "banyan: the first %d rows; -n 0 prints all\n", most)
+		fmt.Fprintf(notes, "banyan: showing the first %d rows; -n 0 prints all\n", most)
 	}
 	return nil
 }

@@ -197,7 +197,7 @@ func (t *top) text() string {
 		}
 		end := "any key: back"
 		if len(t.detail) > room {
-			end = fmt.Sprintf("lines %d to %d of %d  arrows and page keys: the others  any other key: back", t.from+1, t.from+len(lines), len(t.detail))
+			end = fmt.Sprintf("lines %d to %d of %d  arrows and page keys: scroll  any other key: back", t.from+1, t.from+len(lines), len(t.detail))
 		}
 		return strings.Join(append(lines, fit(end, t.width)), "\n") + "\n"
 	}
@@ -224,7 +224,7 @@ func (t *top) text() string {
 		head += ", without " + string(f.Node)
 	}
 	if t.err != nil {
-		head = "the processes are not known"
+		head = "process list unavailable"
 	}
 	add("%s", head)
 	wide := 12 // what matters stands within 80 columns; where there are more, nodes have their whole names
@@ -260,7 +260,7 @@ func (t *top) text() string {
 	if t.killing {
 		end = fmt.Sprintf("kill %s %s? y: yes, any other key: no", printable(t.victim.Name), t.victim.PID)
 	} else if t.typing {
-		end = "type a part of a name, type or status  enter: keep it  esc: show all"
+		end = "filter by name, type or status  enter: apply  esc: clear"
 	} else if t.said != "" {
 		end = t.said
 	}

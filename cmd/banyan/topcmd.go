@@ -20,13 +20,18 @@ func topCommand() *cobra.Command {
 	var k connection
 	every := 2 * time.Second
 	c := &cobra.Command{
-		Use: "top", Short: "Watch the processes of all nodes", Args: cobra.NoArgs,
-		Long: `Top shows the nodes, their alarms, and the processes that come first, again and again. Keys: arrows and page keys choose a process, Enter shows it, s sorts by
-something else, / looks for a name, n takes the next node, k kills, p pauses, q ends. F3, F4, F6, F9 and F10 are as in htop.
-Where the output is no terminal it prints one picture, and ends with exit code 6 if some nodes did not answer.`,
+		Use: "top", Short: "Show a live view of nodes, alarms and processes", Args: cobra.NoArgs,
+		Long: `Top shows a continuously updated view of the nodes, their alarms and their top processes.
+
+Keys: the arrow and page keys select a process, Enter shows its details, s changes the sort order, /
+filters, n selects the next node, k kills, p pauses, and q quits. F3, F4, F6, F9 and F10 work as in
+htop.
+
+If the output is not a terminal, top prints one snapshot. The exit code is then 6 if some nodes did
+not respond.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if every <= 0 { // it would ask the cluster without a pause
-				return usage("--every %v: want more than nothing", every)
+				return usage("invalid --every %v: must be positive", every)
 			}
 			if err := k.check(); err != nil {
 				return err
@@ -58,7 +63,7 @@ Where the output is no terminal it prints one picture, and ends with exit code 6
 		},
 	}
 	k.flags(c, answerTime)
-	c.Flags().DurationVar(&every, "every", every, "how often")
+	c.Flags().DurationVar(&every, "every", every, "refresh interval")
 	return strict(c)
 }
 

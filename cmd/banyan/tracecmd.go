@@ -32,7 +32,7 @@ the handler, and its result. It asks all members of the cluster, so it follows a
 A trace always has a limit on its rate and its time. If this command is killed, the nodes end the trace within 3 seconds.
 The output has the first 300 bytes of each message, which may be confidential.
 
-Exit codes: 0 done, 1 failed, 2 invalid usage, 4 unreachable or timed out, 5 denied.`,
+Exit codes: 0 success, 1 failed, 2 invalid usage, 4 unreachable or timed out, 5 denied.`,
 		Example: `  banyan trace cart/ann --node a@127.0.0.1
   banyan trace mailer --for 5m --rate 100 --json --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -45,9 +45,9 @@ Exit codes: 0 done, 1 failed, 2 invalid usage, 4 unreachable or timed out, 5 den
 		},
 	}
 	k.flags(c, 10*time.Second)
-	c.Flags().IntVar(&t.Rate, "rate", 20, "the most messages per second; further ones are counted")
+	c.Flags().IntVar(&t.Rate, "rate", 20, "maximum messages per second; the excess is only counted")
 	c.Flags().DurationVar(&t.For, "for", time.Minute, "how long to trace")
-	c.Flags().BoolVar(&t.asJSON, "json", false, "print a JSON object on each line")
+	c.Flags().BoolVar(&t.asJSON, "json", false, "print one JSON object per line")
 	return strict(c)
 }
 

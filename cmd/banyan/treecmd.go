@@ -21,8 +21,9 @@ func treeCommand() *cobra.Command {
 	var f format
 	system := false
 	c := &cobra.Command{
-		Use: "tree [NODE]", Short: "Print the supervision trees of a node, or of all", Args: cobra.MaximumNArgs(1),
-		Long:    "Tree prints what supervisors keep running: with restarts, and with messages that wait. Of more than ten alike it prints the first; -o wide prints all.",
+		Use: "tree [NODE]", Short: "Print supervision trees", Args: cobra.MaximumNArgs(1),
+		Long: `Tree prints the supervision trees of one node or of all nodes, with restart counts and queued
+messages. Of more than ten similar children it prints only the first; -o wide prints all.`,
 		Example: "  banyan tree --node a@127.0.0.1 b@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			on := banyan.Atom("")
@@ -57,7 +58,7 @@ func treeCommand() *cobra.Command {
 	}
 	k.flags(c, answerTime)
 	f.flags(c)
-	c.Flags().BoolVar(&system, "system", false, "those of Banyan's own packages too")
+	c.Flags().BoolVar(&system, "system", false, "include Banyan's system trees")
 	return strict(c)
 }
 
@@ -145,7 +146,7 @@ func printTrees(w io.Writer, list []introspect.Tree) error {
 			fmt.Fprintf(&b, "   and the children of %s\n", several(t.LeftOut, "more supervisor", "more supervisors"))
 		}
 		if t.Others > 0 {
-			fmt.Fprintf(&b, "   and %s to no supervisor here\n", several(t.Others, "that belongs", "that belong"))
+			fmt.Fprintf(&b, "   and %s not supervised on this node\n", several(t.Others, "process", "processes"))
 		}
 	}
 	if _, err := io.WriteString(w, b.String()); err != nil {
@@ -170,10 +171,10 @@ func remarks(b introspect.Branch) string {
 		s = append(s, "restarted "+several(b.Restarts, "time", "times"))
 	}
 	if b.Queue > 0 {
-		s = append(s, several(b.Queue, "message waits", "messages wait"))
+		s = append(s, several(b.Queue, "message queued", "messages queued"))
 	}
 	if b.LeftOut > 0 {
-		s = append(s, several(b.LeftOut, "child more", "children more"))
+		s = append(s, several(b.LeftOut, "more child", "more children"))
 	}
 	if len(s) == 0 {
 		return ""

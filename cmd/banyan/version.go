@@ -13,10 +13,14 @@ import (
 func versionCommand() *cobra.Command {
 	return strict(&cobra.Command{
 		Use:   "version",
-		Short: "Print the version",
+		Short: "Print the version or commit of this binary",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintf(c.OutOrStdout(), "banyan %s (%s, %s/%s)\n", version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			if version() == noVersion {
+				fmt.Fprintln(c.ErrOrStderr(), "banyan: this build recorded no commit; to record it, run "+
+					`"go install -buildvcs=true ./cmd/banyan" in a git clone`)
+			}
 			return err
 		},
 	})
@@ -28,14 +32,35 @@ func version() string {
 	if !ok {
 		return "unknown"
 	}
-	v := info.Main.Version
-	if v != "" && v != "(devel)" {
-		return v
+	return buildVersion(info)
+}
+
+// noVersion is the version of a build that recorded neither a version nor a commit.
+const noVersion = "devel"
+
+// buildVersion returns the module version, which Go derives from the tag or commit of a clone, or else the commit.
+func buildVersion(info *debug.BuildInfo) string {
+	m := info.Main
+	if m.Replace != nil { // as with "go tool banyan" in a service: the required version is a placeholder
+		m = *m.Replace
 	}
+	if m.Version != "" && m.Version != "(devel)" {
+		return m.Version
+	}
+	var commit, dirty string
 	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" {
-			return "devel " + s.Value[:min(12, len(s.Value))]
+		switch {
+		case s.Key == "vcs.revision":
+			commit = s.Value[:min(12, len(s.Value))]
+		case s.Key == "vcs.modified" && s.Value == "true":
+			dirty = "+dirty"
 		}
 	}
-	return "devel"
+	switch {
+	case info.Main.Replace != nil:
+		return noVersion + " from " + m.Path
+	case commit != "":
+		return noVersion + " " + commit + dirty
+	}
+	return noVersion
 }

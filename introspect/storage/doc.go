@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package storage lets package introspect, and what stands on it, tell of databases (package db) and of placed
-// processes (package place):
+// Package storage gives package introspect, and the packages built on it, access to the database (package db) and to
+// placed processes (package place):
 //
 //	observer.New(node, observer.Options{Storage: storage.New(node)})
 //
-// It may be used from any goroutine. It asks when it is asked, and keeps nothing.
+// It is safe for concurrent use. It queries on demand and caches nothing.
 package storage

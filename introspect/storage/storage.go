@@ -121,7 +121,7 @@ func (s *Storage) AllEntities(ctx context.Context, node banyan.Atom, hottest int
 	}
 	var silent []introspect.Failure
 	for _, n := range r.Silent {
-		silent = append(silent, introspect.Failure{Node: n, Why: "it gives no answer in time, or runs an older program"})
+		silent = append(silent, introspect.Failure{Node: n, Why: "no response, or the node runs an older build"})
 	}
 	return entityKinds(r.List), silent, err
 }
@@ -197,10 +197,10 @@ func without(v introspect.Database, node banyan.Atom) (reasons []string) {
 		}
 	}
 	if lost > 0 {
-		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database would have no majority", lost, len(v.Groups)))
+		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database would have no quorum", lost, len(v.Groups)))
 	}
 	if only > 0 {
-		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database have their only copy there", only, len(v.Groups)))
+		reasons = append(reasons, fmt.Sprintf("%d of %d groups of the database have their only replica on this node", only, len(v.Groups)))
 	}
 	return reasons
 }

@@ -18,10 +18,10 @@ func TestWithout(t *testing.T) {
 		want  string
 	}{
 		{introspect.DatabaseGroup{Voters: all, Alive: 3}, ""},
-		{introspect.DatabaseGroup{Voters: all, Alive: 2}, "would have no majority"},
+		{introspect.DatabaseGroup{Voters: all, Alive: 2}, "would have no quorum"},
 		{introspect.DatabaseGroup{Voters: all[1:], Alive: 2}, ""},
 		{introspect.DatabaseGroup{Voters: all[:1], Alive: 1, Learners: 1}, ""},
-		{introspect.DatabaseGroup{Voters: all[:1], Alive: 1}, "have their only copy there"},
+		{introspect.DatabaseGroup{Voters: all[:1], Alive: 1}, "have their only replica on this node"},
 	} {
 		got := without(introspect.Database{Nodes: nodes, Groups: []introspect.DatabaseGroup{c.group}}, "a@x")
 		if strings.TrimPrefix(strings.Join(got, ""), "1 of 1 groups of the database ") != c.want {

@@ -55,7 +55,7 @@ async function refresh() {
   asking = true;
   const u = new URL(location.origin + location.pathname + location.search);
   u.searchParams.set("live", "1");
-  let trouble = "No connection, trying again";
+  let trouble = "No connection, retrying";
   try {
     const r = await fetch(u, {signal: AbortSignal.timeout(8000), redirect: "manual"});
     const title = r.headers.get("Banyan-Title"), html = await r.text(); // a proxy's own page has no such title
@@ -65,7 +65,7 @@ async function refresh() {
       shown = new Date();
       trouble = "";
     } else if (r.status === 401 || r.status === 403 || r.type === "opaqueredirect") {
-      trouble = "Logged out, load the page again";
+      trouble = "Logged out, reload the page";
     }
   } catch {
     // trouble says it
@@ -80,7 +80,7 @@ if (main) {
   pause.hidden = false;
   pause.addEventListener("click", () => {
     paused = !paused;
-    pause.textContent = paused ? "Go on" : "Pause";
+    pause.textContent = paused ? "Resume" : "Pause";
     if (paused) say("Paused", "");
     refresh();
   });

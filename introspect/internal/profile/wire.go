@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-var errBroken = errors.New("it is not in the format of Go's profiles")
+var errBroken = errors.New("invalid pprof format")
 
 // The ways in which a field is written, of Protocol Buffers.
 const (

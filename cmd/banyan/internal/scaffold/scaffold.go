@@ -30,12 +30,12 @@ type Project struct {
 var validName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,37}[a-z0-9])?$`)
 
 // ErrName says how a service may be called: its name stands in node names, units and manifests.
-var ErrName = errors.New("use a to z, 0 to 9 and -, beginning with a letter, not ending with -, 39 characters at most")
+var ErrName = errors.New("use at most 39 characters from a-z, 0-9 and -, beginning with a letter and not ending with -")
 
 // Write makes the folder of a project in dir. It never writes into one that is there.
 func Write(dir string, p Project) (written []string, err error) {
 	if !validName.MatchString(p.Name) {
-		return nil, fmt.Errorf("%q is no name for a service: %w", p.Name, ErrName)
+		return nil, fmt.Errorf("invalid service name %q: %w", p.Name, ErrName)
 	}
 	root := filepath.Join(dir, p.Name)
 	if err := os.Mkdir(root, 0o755); err != nil {

@@ -123,7 +123,7 @@ func (c *coordinator) Info(self *banyan.Self, m any) error {
 		}
 		if m.PID == c.collect && c.finished == nil { // it tried, and something was lost on the way
 			c.collect = banyan.PID{}
-			c.e.log.Info("collecting the index is to be done again", "reason", m.Reason)
+			c.e.log.Info("index collection failed, retrying", "reason", m.Reason)
 			if m.Reason != banyan.ErrKilled {
 				c.trouble = m.Reason.Error()
 			}

@@ -42,7 +42,7 @@ func (m hello) Cast(h *host, self *banyan.Self) error {
 		return nil
 	}
 	if err := castTo[*coordinator](self, h.lead.PID, here{h.e.node.Name(), self.PID()}); err != nil {
-		h.e.log.Debug("the coordinator is not reached", "node", h.lead.Node, "error", err) // it, or the next one, asks again
+		h.e.log.Debug("coordinator unreachable", "node", h.lead.Node, "error", err) // it, or the next one, asks again
 	}
 	return nil
 }
@@ -67,7 +67,7 @@ func (h *host) tell(self *banyan.Self, pid banyan.PID, number int, pieces []int)
 	}
 	delete(h.shards, number)
 	if err := banyan.SendExit(self, pid, banyan.ErrKill); err != nil {
-		h.e.log.Warn("a shard is behind and cannot be restarted", "shard", number, "error", err)
+		h.e.log.Warn("cannot restart lagging shard", "shard", number, "error", err)
 	}
 }
 
@@ -116,7 +116,7 @@ func (m own) Cast(h *host, self *banyan.Self) error {
 		delete(h.shards, n)
 		if pid, ok := h.e.node.Whereis(shardName(n)); ok { // it may have been restarted
 			if err := supervisor.TerminatePID(self, sup, pid); err != nil { // then it goes on unasked
-				h.e.log.Warn("a shard that is placed elsewhere does not stop", "shard", n, "error", err)
+				h.e.log.Warn("cannot stop shard that has moved", "shard", n, "error", err)
 			}
 		}
 	}

@@ -112,7 +112,7 @@ func (m finished) Cast(w *worker, self *banyan.Self) error {
 			e.done.Add(m.Bytes)
 		}
 		if err := castFrom[*coordinator](ctx, e.node, to, counts{m.Result.Piece}); err != nil { // the next one sees the row
-			e.log.Info("the coordinator is not reached", "piece", m.Result.Piece, "error", err)
+			e.log.Info("coordinator unreachable", "piece", m.Result.Piece, "error", err)
 		}
 		return nil
 	})

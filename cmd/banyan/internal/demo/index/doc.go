@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package index is what the demo computes, without any process: an inverted index of a tree of text files. For each word
-// it holds in which files the word stands, and how often.
+// Package index implements the demo's computation, without processes: an inverted index of a tree of text files. For
+// each word, it records the files that contain the word and the number of occurrences.
 //
-// The same index can be made in two ways that share only the tokeniser and the final format:
+// The index can be built in two ways that share only the tokenizer and the output format:
 //
-//	plain, err := index.Plain(ctx, dir, w)               // one goroutine, one map, file after file
+//	plain, err := index.Plain(ctx, dir, w)               // sequentially, with one map
 //
-//	plan, err := index.Walk(dir)                         // the list of files, cut into pieces
+//	plan, err := index.Walk(dir)                         // the list of files, split into pieces
 //	result := index.Compute(piece, first, texts, shards) // any piece, anywhere, in any order, more than once
-//	shard.Apply(piece, result.Segments[k])               // one shard takes its part; twice is once
-//	index.Merge(w, ...)                                  // all shards together
+//	shard.Apply(piece, result.Segments[k])               // one shard applies its segment; idempotent
+//	index.Merge(w, ...)                                  // merges all shards
 //
-// # What is a word
+// # Words
 //
-// A run of letters, digits and underscores (Unicode's letters and digits, in UTF-8) that starts with a letter or an
-// underscore, in lower case, of at most MaxWord bytes. Longer runs are data, not words. Bytes that are not UTF-8 part words.
+// A word is a run of Unicode letters, digits and underscores, in UTF-8, that starts with a letter or an underscore. It
+// is converted to lower case. Runs longer than MaxWord bytes are ignored. Invalid UTF-8 separates words.
 //
-// # What is a file
+// # Files
 //
-// Every regular file below the directory. Symbolic links, and directories whose name starts with a dot, are left out. A file
-// with a NUL byte among its first 8,000 bytes is binary (git's rule), one over MaxFile bytes is too large: both stand in the
-// index's table of files, but no word of theirs is counted. So does a file that could not be read, with the reason.
+// Every regular file under the directory is indexed. Symbolic links, and directories whose name starts with a dot, are
+// skipped. Binary files (a NUL in the first 8,000 bytes, as in git) and files over MaxFile bytes are listed in the
+// index's file table, but their words are not counted. Unreadable files are listed too, with the error.
 //
 // # Guarantees
 //
-// All results depend on the content of the files alone: not on who computes, on the order, on the number of shards, or on
-// the cut into pieces. Decoding checks every length: a damaged segment is an error, never a panic.
+// Results depend only on the contents of the files: not on the worker, the order, the number of shards or the split
+// into pieces. Decoding checks every length, so a corrupt segment causes an error, never a panic.
 //
 // # Concurrency
 //
-// A Plan is not changed once it is made and may be shared. A Shard belongs to one goroutine.
+// A Plan is immutable and may be shared. A Shard is not safe for concurrent use.
 package index

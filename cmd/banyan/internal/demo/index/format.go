@@ -107,9 +107,9 @@ func (x *Writer) Line(line []byte) error {
 	n, err := strconv.ParseUint(string(count), 10, 64)
 	switch {
 	case !ok || !ok2 || err != nil:
-		return fmt.Errorf("a line of the index that is none: %.80q", line)
+		return fmt.Errorf("invalid index line %.80q", line)
 	case x.last != nil && bytes.Compare(x.last, word) >= 0:
-		return fmt.Errorf("the word %q comes after %q: two shards hold it, or one is not in order", word, x.last)
+		return fmt.Errorf("word %q follows %q: it is in two shards, or a shard is not sorted", word, x.last)
 	}
 	x.last = append(x.last[:0], word...)
 	x.sum.Distinct++

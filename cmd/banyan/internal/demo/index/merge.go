@@ -62,7 +62,7 @@ func (s *stream) next() error {
 	}
 	i := bytes.IndexByte(s.block, '\n')
 	if i < 0 {
-		return errors.New("a shard sent half a line")
+		return errors.New("a shard sent an incomplete line")
 	}
 	s.line, s.block = s.block[:i+1], s.block[i+1:]
 	return nil

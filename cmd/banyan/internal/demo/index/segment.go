@@ -24,7 +24,7 @@ func ShardOf(word []byte, shards int) int {
 //
 // All numbers are unsigned varints.
 
-var errSegment = errors.New("a damaged segment")
+var errSegment = errors.New("corrupt segment")
 
 // posting is one file that a word stands in.
 type posting struct {

@@ -1,22 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package job decides who does which piece of work: the coordinator of the demo without its process. It is a state machine: what happened
-// goes in by the methods of Core, what is to be done comes out of Next. It knows no clock, no network and no text.
+// Package job assigns pieces of work to workers. It is the demo's coordinator as a pure state machine: the methods of
+// Core take events, and Next returns the actions. It does not depend on a clock, the network or the indexed text.
 //
-// # The life of a piece
+// # States of a piece
 //
 //	pending --Next--> given --Count--> counted
 //	   ^                |
 //	   +----------------+ its worker or node is lost
 //
-// A piece counts when its row stands in the database, which is for others to see to. What is counted stays so, whoever is lost; a
-// piece that is done twice has one row all the same. So a Core needs no memory of its own: a new one is told what counts already.
+// A piece is counted when its row has been committed to the database, which happens outside this package. It stays
+// counted after any failure, and has one row even if it is processed twice. A Core therefore needs no durable state: a
+// new one is initialized with the pieces that are already counted.
 //
-// # Placing
+// # Placement
 //
-// Shards live on members. Any member can build any shard, from the database. Place keeps as many shards where they are as an even spread allows.
+// Shards run on members. Any member can rebuild any shard from the database. Place distributes the shards evenly, and
+// moves as few as possible.
 //
 // # Concurrency
 //
-// A Core belongs to one goroutine.
+// A Core is not safe for concurrent use.
 package job

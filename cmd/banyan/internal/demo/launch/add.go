@@ -77,7 +77,7 @@ func readKey(file string) (k key, err error) {
 		return k, err
 	}
 	if runtime.GOOS != "windows" && info.Mode().Perm()&0o077 != 0 { // there each user has a directory of his own
-		return k, fmt.Errorf("%s is open to others", file)
+		return k, fmt.Errorf("%s is accessible to other users", file)
 	}
 	return k, json.NewDecoder(io.LimitReader(f, 4<<10)).Decode(&k)
 }

@@ -99,8 +99,8 @@ func TestAlarmTimes(t *testing.T) {
 	}{{"a", "hangs", sysmon.LongHandler}, {"a", "too_slow", sysmon.LongQueue}, {"b", "b@", sysmon.SlowNode},
 		{"b", "printer", sysmon.Crashing}, {"c", "a@", sysmon.Flapping}, {"c", "key_3", sysmon.HotProcess}} {
 		sets, ends := find(c.node, sysmon.Set, c.on, string(c.kind)), find(c.node, sysmon.Cleared, c.on, string(c.kind))
-		set := sets[0].Sub(find(c.node, sysmon.Action, "", "falls ill")[0])
-		cleared := ends[len(ends)-1].Sub(find(c.node, sysmon.Action, "", "is cured")[0])
+		set := sets[0].Sub(find(c.node, sysmon.Action, "", "injecting fault")[0])
+		cleared := ends[len(ends)-1].Sub(find(c.node, sysmon.Action, "", "fault removed")[0])
 		t.Logf("%-20s set after %.1f s, cleared after %.1f s", c.kind, set.Seconds(), cleared.Seconds())
 		if set > 5*time.Second || cleared > 10*time.Second || cleared < 0 || len(sets) != len(ends) {
 			t.Errorf("%s: not in time", c.kind)

@@ -117,7 +117,7 @@ func (n *nursery) node(number int, config cluster.Config) (*child, error) {
 	go n.attend(c, stdout)
 	if _, err := stdin.Write(append(line, '\n')); err != nil {
 		c.kill()
-		return nil, fmt.Errorf("telling node %s what to do: %w", short(number), err)
+		return nil, fmt.Errorf("configuring node %s: %w", short(number), err)
 	}
 	return c, nil
 }

@@ -16,16 +16,16 @@ import (
 )
 
 // ErrDifferent says that the index of the nodes is not the one of the plain program.
-var ErrDifferent = errors.New("the index that the nodes made is NOT the one that a plain program computes")
+var ErrDifferent = errors.New("the distributed index does NOT match the reference index")
 
 // ErrCounts says that the nodes' counts do not add up to what was to be counted.
 var ErrCounts = errors.New("the counts of the nodes do NOT add up: pieces were lost or counted twice")
 
 // ErrChanged says that the nodes and the plain program did not read the same text.
-var ErrChanged = errors.New("the tree was changed while it was indexed, so the two indexes are not of the same text: run it again on one at rest")
+var ErrChanged = errors.New("the directory changed during indexing, so the indexes cannot be compared: run the demo on files that do not change")
 
 // ErrTooFast says that a script could not kill all that it wanted to.
-var ErrTooFast = errors.New("the job was over before every node had been killed: give it more time with --least")
+var ErrTooFast = errors.New("the job finished before every node had been killed: increase --least")
 
 // compare has the plain program compute the index, and compares.
 func (r *run) compare(ctx context.Context, job cluster.Progress, took time.Duration) error {
@@ -46,7 +46,7 @@ func (r *run) compare(ctx context.Context, job cluster.Progress, took time.Durat
 	}
 	held := ""
 	if r.o.Least > 0 {
-		held = fmt.Sprintf(" (workers took their time, to last %v: --least 0 is full speed)", r.o.Least)
+		held = fmt.Sprintf(" (workers throttled to last %v; --least 0 runs at full speed)", r.o.Least)
 	}
 	r.screen.say("")
 	r.screen.say("%d nodes       %s", len(v.Nodes), describe(*job.Summary))

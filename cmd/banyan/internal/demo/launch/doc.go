@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package launch runs the demo: it starts the node processes, kills and restarts them, shows how far they are, and in the
-// end compares their index with the one that a plain program computes. It has no part in the work: nodes talk to each
-// other only, and say to the launcher, through a pipe, what they see.
+// Package launch runs the demo. It starts, kills and restarts the node processes, shows their progress, and finally
+// compares their index with a sequentially computed reference. It does none of the work: nodes communicate only with
+// each other, and report their status to the launcher through a pipe.
 //
 //	err := launch.Run(ctx, launch.Options{Dir: dir, Nodes: 3, Out: os.Stdout})
 //
 // # Processes
 //
-// A node is this program once more, with the argument demo-node; the plain computation is another child (demo-plain), so
-// that its time is its own. A node gets its configuration, with a cookie drawn for this run, as the first line of its
-// standard input; when that input ends, the launcher is gone and the node ends too. On Linux the kernel kills it besides.
+// A node is the same executable, run with the argument demo-node. The reference is computed by another child process
+// (demo-plain), so that it is timed separately. A node reads its configuration, including a cookie generated for this
+// run, from the first line of standard input, and exits when that input is closed. On Linux the kernel also kills it
+// when the launcher exits.
 //
 // # Concurrency
 //
-// Run may be called from several goroutines at once; runs share nothing. One goroutine per run decides (Run's own). Each child
-// has one that reads its reports and waits for its end. Run returns when all have ended and no child is left; only a
-// reader of Options.In may stay, in a read that nothing can interrupt.
+// Run is safe for concurrent use; runs share no state. The goroutine that calls Run makes all decisions. Each child has
+// a goroutine that reads its reports and waits for it to exit. Run returns after all these goroutines and children have
+// exited. Only a goroutine that is blocked reading Options.In may remain.
 package launch

@@ -61,16 +61,16 @@ func (o Options) Validate() error {
 		bad("%d nodes: want 2 to %d", o.Nodes, maxNodes)
 	}
 	if o.Script != "" && o.Script != Failover {
-		bad("unknown script %q: the one there is is called %s", o.Script, Failover)
+		bad("unknown script %q: want %s", o.Script, Failover)
 	}
 	if o.Shards < 1 || o.Workers < 1 || o.Readers < 1 || o.Shards > 1024 || o.Workers > 64 || o.Readers > 64 {
 		bad("%d shards, %d workers, %d readers: want 1 to 1024, 64 and 64", o.Shards, o.Workers, o.Readers)
 	}
 	if o.Least < 0 {
-		bad("a negative least time %v", o.Least)
+		bad("invalid --least %v: must not be negative", o.Least)
 	}
 	if o.Cure < 0 || o.Cure > 0 && !o.Sick {
-		bad("a cure after %v: it is for nodes that are ill, see --sick", o.Cure)
+		bad("removing faults after %v needs --sick", o.Cure)
 	}
 	if info, err := os.Stat(o.Dir); err != nil {
 		bad("the directory to index: %w", err)
@@ -79,7 +79,7 @@ func (o Options) Validate() error {
 	} else if err := index.Check(o.Dir); err != nil {
 		bad("%w", err)
 	} else if logs := cmp.Or(o.Logs, os.TempDir()); index.Holds(o.Dir, logs) {
-		bad("the nodes would write their logs to %s, which is in the tree to index (%s): give another directory by --logs", logs, o.Dir)
+		bad("log directory %s is inside the directory to index (%s): choose another with --logs", logs, o.Dir)
 	} else if index.Holds(o.Dir, os.TempDir()) {
 		bad("temporary files go to %s, which is in the tree to index (%s): set TMPDIR to another directory", os.TempDir(), o.Dir)
 	}
@@ -104,7 +104,7 @@ func (o *Options) prepare() error {
 	if len(o.Command) == 0 {
 		exe, err := os.Executable()
 		if err != nil {
-			return fmt.Errorf("finding this program, to start nodes from: %w", err)
+			return fmt.Errorf("locating the executable to start nodes: %w", err)
 		}
 		o.Command = []string{exe}
 	}

@@ -100,9 +100,9 @@ func (r *run) configure() error {
 		return err
 	}
 	r.screen.say("indexing      %s", r.o.Dir)
-	r.screen.say("look at it    banyan node ls --node %s --epmd-port %d --cookie-file %s", cluster.Name(0), port, filepath.Join(r.dir, "cookie"))
+	r.screen.say("inspect       banyan node ls --node %s --epmd-port %d --cookie-file %s", cluster.Name(0), port, filepath.Join(r.dir, "cookie"))
 	if r.o.Script != "" {
-		r.screen.say("script        %s, seed %d (--seed %d does the same again)", r.o.Script, r.o.Seed, r.o.Seed)
+		r.screen.say("script        %s, seed %d (replay with --seed %d)", r.o.Script, r.o.Seed, r.o.Seed)
 		r.script = newScript(r.o.Seed, r.o.Nodes)
 	}
 	return nil
@@ -181,7 +181,7 @@ func (r *run) event(e event) error {
 	i := e.c.node
 	if !e.ended {
 		if e.report.Error != "" {
-			r.screen.say("%s", r.board.note("node %s gives up: %s", short(i), e.report.Error))
+			r.screen.say("%s", r.board.note("node %s failed: %s", short(i), e.report.Error))
 			return nil
 		}
 		if news := r.board.report(i, *e.report, time.Now()); news != "" {
@@ -189,7 +189,7 @@ func (r *run) event(e event) error {
 		}
 		if j := e.report.Job; j != nil && j.Trouble != "" && j.Trouble != r.trouble {
 			r.trouble = j.Trouble
-			r.screen.say("%s", r.board.note("collecting the index failed, and is tried again: %s", j.Trouble))
+			r.screen.say("%s", r.board.note("index collection failed, retrying: %s", j.Trouble))
 		}
 		return nil
 	}
@@ -210,7 +210,7 @@ func (r *run) event(e event) error {
 	r.screen.say("%s", r.board.note("node %s (pid %d) ended: %s; back in %v", short(i), e.c.pid, how, restartAfter))
 	if !killed {
 		if r.failed[i]++; r.failed[i] == 3 {
-			return fmt.Errorf("node %s has ended by itself three times (%s); the end of its log:\n%s", short(i), how, r.logTail(i))
+			return fmt.Errorf("node %s exited unexpectedly three times (%s); end of its log:\n%s", short(i), how, r.logTail(i))
 		}
 	}
 	return nil
@@ -258,7 +258,7 @@ func (r *run) kill(i int, by string) error {
 // add starts one more node.
 func (r *run) add(by string) (string, error) {
 	if n := len(r.board.nodes); n >= maxNodes {
-		return "", fmt.Errorf("there are %d nodes already: more than %d have no keys", n, maxNodes)
+		return "", fmt.Errorf("cannot add a node: %d are running, and the maximum is %d", n, maxNodes)
 	}
 	i := r.board.grow(time.Now())
 	r.screen.say("%s", r.board.note("node %s is added by %s", short(i), by))
@@ -281,7 +281,7 @@ func (r *run) actions(ctx context.Context) page.Actions {
 		case <-ctx.Done():
 			return "", ErrInterrupted
 		case <-t.C:
-			return "", errors.New("the job is over: there is nothing to do")
+			return "", errors.New("the job has already finished")
 		}
 	}
 	return page.Actions{

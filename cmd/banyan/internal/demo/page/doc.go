@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package page is the demo's status page: the job, beside the pages of package observer, which show the nodes.
+// Package page serves the demo's status page, alongside the pages of package observer.
 //
 //	s, err := page.Start("127.0.0.1:0", look, page.Actions{Kill: kill, Add: add}, page.Cluster{Cookie: cookie})
 //	fmt.Println(s.URL() + "job")
@@ -8,10 +8,9 @@
 //
 // # Concurrency
 //
-// look and the actions are called from the goroutines of requests, several at once. Close ends all of them and waits.
+// look and the actions are called concurrently from request goroutines. Close cancels all requests and waits for them.
 //
 // # Security
 //
-// The pages are for the people at this machine: see package observer. Another program, as banyan demo add, needs the
-// token.
+// The pages are for local users: see package observer. Other programs, such as "banyan demo add", need the token.
 package page

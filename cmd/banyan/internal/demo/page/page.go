@@ -130,7 +130,7 @@ func (s *Server) press(_ context.Context, form func(string) string) (string, err
 	case "add":
 		return s.act.Add()
 	}
-	return "", errors.New("there is no such button")
+	return "", errors.New("unknown action")
 }
 
 // action serves what another program asks for that has the token.
@@ -138,7 +138,7 @@ func (s *Server) action(do func(*http.Request) (string, error)) http.HandlerFunc
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, 4<<10)
 		if subtle.ConstantTimeCompare([]byte(r.PostFormValue("token")), []byte(s.token)) != 1 {
-			http.Error(w, "the token is of another run", http.StatusForbidden)
+			http.Error(w, "the token belongs to another run: reload the page", http.StatusForbidden)
 			return
 		}
 		what, err := do(r)

@@ -132,12 +132,12 @@ func Fall(ctx context.Context, n *banyan.Node, cure time.Duration) error {
 		end()
 		return err
 	}
-	note(n, "falls ill")
+	note(n, "injecting fault")
 	go func() { // ends with ctx
 		<-ctx.Done()
 		end()
 		if cure > 0 {
-			note(n, "is cured")
+			note(n, "fault removed")
 		}
 	}()
 	for _, f := range illness {
