@@ -115,7 +115,7 @@ func RefOf[S any](n *Node, pid PID) (Ref[S], error) {
 //	err := banyan.Cast(self, feed, Subscribe{banyan.Me[*Page](self)})
 func Me[S any](self *Self) Ref[S] {
 	if err := understands[S](self); err != nil {
-		panic(fmt.Sprintf("banyan: Me[%v] was called in a process of another kind: %v", reflect.TypeFor[S](), self.kind.name))
+		panic(fmt.Sprintf("banyan: Me[%v] was called in a process with a different state type: %v", reflect.TypeFor[S](), self.kind.name))
 	}
 	return Ref[S]{&self.handle}
 }

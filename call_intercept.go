@@ -49,8 +49,8 @@ func WithInterceptor(i Interceptor) Option {
 }
 
 var (
-	errNextTwice   = errors.New("banyan: an interceptor has called next twice")
-	errNextSkipped = errors.New("banyan: an interceptor has returned nil without calling next")
+	errNextTwice   = errors.New("banyan: interceptor called next twice")
+	errNextSkipped = errors.New("banyan: interceptor returned nil without calling next")
 )
 
 // around runs f inside an interceptor, which may be nil.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package banyan is Erlang/OTP's way of building systems, for Go: isolated processes that talk by messages, supervision,
-// and the same calls between nodes as inside one.
+// Package banyan brings the Erlang/OTP model to Go: isolated processes that communicate by messages, supervision, and
+// calls that work the same within a node and between nodes.
 //
 //	type Counter struct{ n int }
 //
@@ -13,35 +13,58 @@
 //	ref, err := banyan.SpawnState(node, &Counter{})
 //	n, err := banyan.Call(node.Context(ctx), ref, Add{2}) // n is an int
 //
+// For a clustered service with durable state, start with packages service and place. docs/troubleshooting.md explains
+// common errors.
+//
+// # The names you need
+//
+// Most programs use twenty names of this package:
+//
+//   - Run a node: [Start] and [Node].
+//   - Start a process: [Spawn], [SpawnState] and [Go]. [Name] registers it.
+//   - Address a process: [Ref], [PID], and [At] for a name on a node.
+//   - Send a message: [Call], [Cast], [CallAll] and [CastAfter].
+//   - Write a handler: [Self], and [Defer] to reply later.
+//   - Observe exits: [Down], after [Self.Monitor].
+//   - Send between nodes: [RegisterCall], [RegisterCast] and [RegisterError].
+//   - Handle a failed call: [ErrNotDelivered].
+//
+// # Names for transport and library authors
+//
+// A transport, such as package dist, implements [Transport] and [Peer], and delivers to the node through [Port].
+// [Signal], [Op], [Body], [BodyKind], [Target], [MessageType], [ReplyType], [SpawnRequest] and [SpawnArgs] describe
+// what it carries. [Behaviour], [Via], [Supervised] and [Leftover] are extension points for packages such as statem,
+// route, supervisor and place. Applications do not need these names.
+//
 // # Messages
 //
-// A message is a value with a method that takes the server's state: Call answers, Cast does not. So the compiler proves
-// that the target understands the message and knows the type of the reply. What is not for a server's own types (Down and
-// Exit, timers, terms from Erlang) comes to its Info method.
+// A message is a value with a method that takes the server's state: Call returns a reply, and Cast does not. The
+// compiler therefore checks that the target handles the message, and infers the type of the reply. All other messages,
+// such as [Down], [Exit], timer messages and terms from Erlang, go to the server's Info method.
 //
 // # Concurrency
 //
-//   - All functions, and the methods of Node, Ref, Later and Timer, may be used from any goroutine.
-//   - A process handles one message at a time; its state needs no lock and must not be shared.
-//   - A *Self belongs to its process's own code. A stray goroutine that uses one is treated as an outside caller.
-//   - Handlers may block, in Call or in I/O: others go on meanwhile.
+//   - All functions, and the methods of Node, Ref, Later and Timer, are safe for concurrent use.
+//   - A process handles one message at a time. Its state needs no lock and must not be shared.
+//   - A *Self belongs to the code of its process. Another goroutine that uses it is treated as an outside caller.
+//   - Handlers may block in Call or in I/O. Other processes continue to run.
 //
 // # Guarantees
 //
-//   - Isolation: a message travels as it is only if nothing in it can be changed, and is deep-copied otherwise; so are
-//     replies. A panic, runtime.Goexit or error in a handler ends that one process. Errors count as immutable.
-//   - Order: what one process sends to another arrives in that order, signals included. A goroutine outside of processes
-//     has that for its own sends.
-//   - A call ends with a reply, the server's error, an error that is ErrNotDelivered (safe to send again), ErrDied or a
-//     deadline (it may have been handled). Late replies are dropped and counted.
-//   - Bounds: mailboxes are bounded in messages and bytes, and the node in bytes queued; what does not fit is an error at
-//     the sender, or a dead letter if the sender is on another node.
+//   - Isolation: messages and replies are deep-copied unless they are immutable. Errors count as immutable. A panic or
+//     runtime.Goexit in a handler, or an error from a cast, stops only that process.
+//   - Order: messages and signals from one process to another arrive in the order sent. The same holds for the sends of
+//     a goroutine outside any process.
+//   - A call returns a reply, the server's error, [ErrNotDelivered] (safe to retry), or [ErrDied] or a timeout (the
+//     call may have been handled). Late replies are dropped and counted.
+//   - Bounds: mailboxes are limited in messages and bytes, and the node in queued bytes. A message that does not fit is
+//     an error for the sender, or a dead letter if the sender is on another node.
 //
-// Not guaranteed: that a handler can be stopped. A killed process is dead for everybody else at once, but its goroutine
-// runs on until the handler returns; Node.Stuck lists it.
+// A running handler cannot be interrupted. A killed process is immediately dead to all others, but its goroutine runs
+// until the handler returns. [Node.Stuck] lists such processes.
 //
 // # Costs
 //
-// An idle server takes about 400 bytes and no goroutine. A message to a server costs 50 to 100 ns, a call from a handler
-// about 300 ns, without allocation if message and reply are flat and small. See bench/ for the figures beside others'.
+// An idle server needs a few hundred bytes and no goroutine. A local message or call takes less than a microsecond, and
+// does not allocate if the message and the reply are small and flat. The directory bench has the measurements.
 package banyan

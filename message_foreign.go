@@ -40,7 +40,7 @@ func (a Ask[R]) Call(s Foreign, self *Self) (R, error) {
 		ok = terms.Into(v, &r, self.node) == nil
 	}
 	if !ok {
-		return zero, fmt.Errorf("%w: the reply is a %T, the caller wants a %v", ErrNotUnderstood, v, reflect.TypeFor[R]())
+		return zero, fmt.Errorf("%w: the reply has type %T, want %v", ErrNotUnderstood, v, reflect.TypeFor[R]())
 	}
 	return r, nil
 }

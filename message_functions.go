@@ -27,7 +27,7 @@ func (n *Node) miss(from PID, f *UndefinedError) {
 	times, say := t.missing.Count(name, time.Now())
 	t.missingMu.Unlock()
 	if say {
-		n.logger.Warn("a function was to be spawned that is not here", "function", name, "from", from.String(), "times", times)
+		n.logger.Warn("spawn refused: function is not registered", "function", name, "from", from.String(), "times", times)
 	}
 }
 

@@ -100,7 +100,7 @@ func RegisterCast[M Note[S], S any](name string) {
 // not a struct; it travels as it does without the call.
 func RegisterType[T any](name ...string) {
 	if len(name) > 1 {
-		panic(fmt.Sprintf("banyan: RegisterType[%v]: one name at most, got %q", reflect.TypeFor[T](), name))
+		panic(fmt.Sprintf("banyan: RegisterType[%v]: want at most one name, got %q", reflect.TypeFor[T](), name))
 	}
 	n := ""
 	if len(name) == 1 {
@@ -129,7 +129,7 @@ func register(r *record, name string) {
 	}
 	wireTag, form, _ := typereg.Name(t)
 	if form != typereg.Record && form != typereg.Struct {
-		panic(fmt.Sprintf("banyan: register %v: a message needs a name: %q gives it none", t, name))
+		panic(fmt.Sprintf("banyan: register %v: invalid message name %q: the name is empty", t, name))
 	}
 	typereg.Imply(t)
 	if r.kind == kindCall {

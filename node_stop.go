@@ -84,7 +84,7 @@ func (n *Node) stop(ctx context.Context) error {
 		if err := n.patiently(ctx, func() error { hooks[i].f(ctx); return nil }); errors.Is(err, ErrStuck) {
 			stuck = append(stuck, "a function given to AtStop")
 		} else if err != nil {
-			n.logger.Error("a function given to AtStop failed", "error", err.Error())
+			n.logger.Error("AtStop function failed", "error", err.Error())
 		}
 	}
 	n.procs.mu.Lock()

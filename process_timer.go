@@ -80,7 +80,7 @@ func (t *Timer) cast() {
 	e, err := t.typed(p)
 	if err != nil {
 		p.node.deadLetters.Add(1)
-		p.node.logger.Error("note of a timer cannot be sent", "pid", p.pid.String(), "kind", p.kind.name, "note", t.rec.name,
+		p.node.logger.Error("timer cast cannot be sent", "pid", p.pid.String(), "kind", p.kind.name, "note", t.rec.name,
 			"error", guard.ErrorText(err))
 		return
 	}

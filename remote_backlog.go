@@ -40,7 +40,7 @@ const (
 )
 
 // errBacklogFull is what goes in place of a reply for which there is no room.
-var errBacklogFull = fmt.Errorf("over %d MiB of replies wait for the link to the caller's node", backlogFull>>20)
+var errBacklogFull = fmt.Errorf("more than %d MiB of replies are queued on the connection to the caller's node", backlogFull>>20)
 
 // control sends a signal that must not wait: what does not fit goes first when there is room. Of replies beyond the
 // backlog's bound the caller gets an error; what else there is must not get lost, and the link ends if it cannot be
@@ -89,7 +89,7 @@ func (s *Signal) unsendable(err error) *Signal {
 	instead := *s
 	switch text := guard.ErrorText(err); {
 	case s.Op == OpExit || s.Op == OpExit2 || s.Op == OpDown:
-		instead.Reason = &RemoteError{Text: "what should have come cannot be sent: " + text}
+		instead.Reason = &RemoteError{Text: "the message cannot be sent: " + text}
 	case s.Body.Kind == BodyReply:
 		instead.Body.Value, instead.Body.Typed, instead.Body.Err = nil, false, fmt.Errorf("%w: %s", ErrReplyLost, text)
 	default:

@@ -22,7 +22,7 @@ func (h *newLinks) call(log *slog.Logger) {
 	h.mu.Unlock()
 	for _, f := range list {
 		if p := guard.Call(*f); p != nil {
-			log.Error("function of BeforeLink failed", "panic", p.Value, "stack", p.Stack)
+			log.Error("BeforeLink function failed", "panic", p.Value, "stack", p.Stack)
 		}
 	}
 }

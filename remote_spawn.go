@@ -100,7 +100,7 @@ func spawnAt[S any](ctx context.Context, node Atom, name string, args any, opts 
 	return Ref[S]{&handle{pid: pid, node: n}}, nil
 }
 
-var errNoConstructor = fmt.Errorf("%w: no constructor has that name: call banyan.RegisterSpawn there", ErrNotRegistered)
+var errNoConstructor = fmt.Errorf("%w: no constructor has that name: call banyan.RegisterSpawn on the target node", ErrNotRegistered)
 
 // missing is the error for a constructor that is not there, or takes another number of arguments.
 func (c *constructor) missing(args bool) error {
@@ -108,7 +108,7 @@ func (c *constructor) missing(args bool) error {
 	case c == nil:
 		return errNoConstructor
 	case args && c.args == nil:
-		return fmt.Errorf("%w: the constructor takes none", ErrBadArgument)
+		return fmt.Errorf("%w: the constructor takes no arguments", ErrBadArgument)
 	case c.args.arity() == 1:
 		return fmt.Errorf("%w: the constructor takes one argument, a %v", ErrBadArgument, c.args.typ)
 	}

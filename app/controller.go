@@ -154,7 +154,7 @@ func (c *controller) watch(self *banyan.Self) error {
 			return nil // stopped by Stop, or the node is ending
 		}
 		if err != nil {
-			say(c.node, slog.LevelError, "the process that the applications belong to was ended", "reason", err.Error(),
+			say(c.node, slog.LevelError, "the application controller was stopped", "reason", err.Error(),
 				"outcome", "all applications are stopped")
 			return &EndError{string(ControllerName), err}
 		}

@@ -97,7 +97,7 @@ func (m *master) stop(self *banyan.Self) error {
 	reason, ok := end(self, m.top, banyan.ErrKill, killTimeout)
 	if !ok {
 		say(m.node, slog.LevelError, "application cannot be stopped", "application", m.app.name, "pid", m.top.String(),
-			"outcome", "left behind: it was killed, and its end is not known")
+			"outcome", "abandoned: it was killed, but its exit was not confirmed")
 		return banyan.ErrKilled
 	}
 	return reason

@@ -22,7 +22,7 @@ func order(given []Application) ([]*App, error) {
 		}
 		var a *App
 		if p := guard.Call(func() { a = asApp(g) }); p != nil || a == nil { // a nil pointer of some type, as a rule
-			errs = append(errs, fmt.Errorf("app: argument %d, a %T, does not say its name: is it nil?", i+1, g))
+			errs = append(errs, fmt.Errorf("app: argument %d, a %T, has no name: is it nil?", i+1, g))
 			continue
 		}
 		switch {
@@ -73,7 +73,7 @@ func (s *sorter) visit(a *App) error {
 		for s.path[from] != a.name {
 			from++
 		}
-		return fmt.Errorf("app: applications need each other in a circle: %s -> %s: take one of the needs away",
+		return fmt.Errorf("app: dependency cycle: %s -> %s: remove one of the dependencies",
 			strings.Join(s.path[from:], " -> "), a.name)
 	}
 	s.state[a] = 1

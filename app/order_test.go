@@ -20,7 +20,7 @@ func TestOrder(t *testing.T) {
 		{"needs of needs, and what is needed twice", []Application{app("a", "b", "c"), app("b", "d"), app("c", "d"), app("d")}, "d b c a"},
 		{"nothing", nil, ""},
 		{"missing", []Application{app("db", "cluster")}, `app: "db" needs "cluster", which is not among the applications: add it`},
-		{"circle", []Application{app("x", "a"), app("a", "b"), app("b", "c"), app("c", "a")}, "app: applications need each other in a circle: a -> b -> c -> a: take one of the needs away"},
+		{"circle", []Application{app("x", "a"), app("a", "b"), app("b", "c"), app("c", "a")}, "app: dependency cycle: a -> b -> c -> a: remove one of the dependencies"},
 		{"itself", []Application{app("a", "a")}, "a -> a"},
 		{"twice", []Application{app("a"), app("a")}, `two applications named "a"`},
 		{"no name", []Application{app("")}, "application 1 has no name"},

@@ -15,7 +15,7 @@ import (
 const ControllerName banyan.Atom = "application_controller"
 
 // ErrRunning says that the node runs applications already: give all to one Run.
-var ErrRunning = errors.New("the node runs applications already: give all of them to one Run")
+var ErrRunning = errors.New("the node is already running applications: pass all of them to one Run")
 
 // StartError says which application did not start.
 type StartError struct {

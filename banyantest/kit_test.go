@@ -92,8 +92,8 @@ func TestProbeFailuresSayWhatCame(t *testing.T) {
 			banyantest.Expect(p, time.Millisecond, func(s string) bool { return s == "x" })
 		}},
 		{"ExpectNext", "the next message is no string", func(p *banyantest.Probe) { banyantest.ExpectNext[string](p, time.Second) }},
-		{"ExpectNo", "which must not come", func(p *banyantest.Probe) { banyantest.ExpectNo[string](p, time.Second) }},
-		{"ExpectNothing", "nothing must come", func(p *banyantest.Probe) { p.ExpectNothing(time.Second) }},
+		{"ExpectNo", "which was not expected", func(p *banyantest.Probe) { banyantest.ExpectNo[string](p, time.Second) }},
+		{"ExpectNothing", "expected no message", func(p *banyantest.Probe) { p.ExpectNothing(time.Second) }},
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {

@@ -179,7 +179,7 @@ func ExpectNext[T any](p *Probe, within time.Duration, match ...func(T) bool) T 
 func ExpectNo[T any](p *Probe, within time.Duration, match ...func(T) bool) {
 	p.t.Helper()
 	if v, ok := await(p, within, match); ok {
-		p.t.Fatalf("banyantest: probe %v got %T %+v, which must not come. %s", p.pid, v, v, p.pending())
+		p.t.Fatalf("banyantest: probe %v got %T %+v, which was not expected. %s", p.pid, v, v, p.pending())
 	}
 }
 
@@ -187,7 +187,7 @@ func ExpectNo[T any](p *Probe, within time.Duration, match ...func(T) bool) {
 func (p *Probe) ExpectNothing(within time.Duration) {
 	p.t.Helper()
 	if p.some(within) {
-		p.t.Fatalf("banyantest: probe %v: nothing must come. %s", p.pid, p.pending())
+		p.t.Fatalf("banyantest: probe %v: expected no message. %s", p.pid, p.pending())
 	}
 }
 

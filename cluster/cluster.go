@@ -86,7 +86,7 @@ func Start(ctx context.Context, node *banyan.Node, cfg Config) (*Cluster, error)
 	}
 	cfg = cfg.withDefaults()
 	if cfg.weakSecret() { // the transport warns of a short cookie
-		node.Logger().Warn("the cluster's secret is so short that it can be guessed: take 20 random letters", "cluster", cfg.Cluster)
+		node.Logger().Warn("cluster secret is short enough to guess: use 20 random letters", "cluster", cfg.Cluster)
 	}
 	cfg, err := cfg.withSecret(node)
 	if err != nil {
@@ -250,7 +250,7 @@ func (c *Cluster) end(why error) {
 	select {
 	case <-ended:
 	case <-time.After(endTime):
-		c.log.Warn("something of the cluster goes on although it is to end", "cluster", c.cfg.Cluster)
+		c.log.Warn("cluster shutdown did not finish in time", "cluster", c.cfg.Cluster)
 	}
 	if pid, ok := c.node.Whereis(serverName); ok && pid == c.server { // another start may have it; answers are still given
 		c.node.Unregister(serverName)
@@ -263,7 +263,7 @@ func (c *Cluster) end(why error) {
 // fail ends it from one of its own goroutines.
 func (c *Cluster) fail(why error) {
 	if c.takeLeave() {
-		c.log.Error("this node no longer takes part in its cluster", "cluster", c.cfg.Cluster, "error", why)
+		c.log.Error("cluster membership has stopped on this node", "cluster", c.cfg.Cluster, "error", why)
 		go c.end(why) // it waits for our goroutines, and so for the caller
 	}
 }
@@ -308,7 +308,7 @@ func (h handler) Check(id gossip.ID, meta []byte) error {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
 	if !h.c.core.room(banyan.Atom(id.Name)) {
-		return errors.New("too many nodes are known already")
+		return errors.New("too many known nodes")
 	}
 	return nil
 }

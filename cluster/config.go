@@ -133,7 +133,7 @@ func (c Config) Validate() error {
 	}
 	if _, port, err := net.SplitHostPort(c.Advertise); err == nil && port != "" {
 		if _, err := strconv.ParseUint(port, 10, 16); err != nil {
-			bad("Advertise: %q has no number as its port", c.Advertise)
+			bad("Advertise: invalid port in %q", c.Advertise)
 		}
 	}
 	for i, d := range c.Discovery {
@@ -151,7 +151,7 @@ func (c Config) Validate() error {
 		bad("JoinTime and Keep cannot be negative")
 	}
 	if c.Profile > WAN {
-		bad("Profile: there is none of number %d", c.Profile)
+		bad("Profile: invalid value %d", c.Profile)
 	}
 	if err := c.record().fits(); err != nil {
 		bad("%w", err)
@@ -176,7 +176,8 @@ func (c Config) withSecret(n *banyan.Node) (Config, error) {
 		c.OtherSecret = t.OtherCookie()
 	}
 	if c.Secret == "" {
-		return c, fmt.Errorf("cluster: start %s: no Secret is given, and the node's transport has no cookie to take for it: give what all nodes of the cluster know", n.Name())
+		return c, fmt.Errorf("cluster: start %s: no Secret is set, and the node's transport has no cookie: set the "+
+			"same Secret on all nodes", n.Name())
 	}
 	return c, nil
 }

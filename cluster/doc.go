@@ -1,94 +1,98 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package cluster is membership: nodes find each other, know who is there, how each of them is doing, and who is gone. It links them, so
-// that pg, global and rpc work across all without anybody naming a node.
+// Package cluster provides membership: nodes discover each other, track each other's state and reachability, and
+// connect, so that pg, global and rpc work across all of them.
 //
 //	c, err := cluster.Start(ctx, node, cluster.Config{
 //		Discovery: []cluster.Discovery{discover.Static("host1:7946", "host2:7946", "host3:7946")},
 //	})
-//	for m := range c.Members() { ... }                       // name, state, reach, zone, load
-//	for e := range c.Events(ctx) { ... }                     // a snapshot, then every change
-//	err = c.Drain(ctx)                                       // no new work, finish, goodbye; c.DrainOn does it at a signal
+//	for m := range c.Members() { ... }   // name, state, reach, zone, load
+//	for e := range c.Events(ctx) { ... } // a snapshot, then every change
+//	err = c.Drain(ctx)                   // finish the work and leave; c.DrainOn does this on a signal
 //
-// Nodes gossip (hashicorp/memberlist, in Go, over TCP and UDP on one port), encrypted with a key from Config.Secret, or the cookie, and
-// Config.Cluster. Real Erlang nodes take no part: they are linked as always, and are no members.
+// Nodes gossip with hashicorp/memberlist, over TCP and UDP on one port. Gossip is encrypted with a key derived from
+// Config.Cluster and from Config.Secret or the cookie. Erlang nodes connect as usual, but are not members.
 //
-// # Who is a member
+// # Membership
 //
-// A node is its name and, in gossip, a number drawn at its start: shop@host1#1f2e. It starts Joining, looks whether another living node has its
-// name, and then is Up; later Draining, and Left. Its incarnation rises with each life of the name.
+// A node is identified by its name and a random number chosen at start, as in shop@host1#1f2e. It is Joining while it
+// checks that its name is free, then Up, and later Draining and Left. Its incarnation increases each time the name is
+// started.
 //
-// A second living node of a name is refused: Start returns ErrNameInUse, and the first one logs an error. The
-// successor of one that was killed is let in at once, because nobody answers at the predecessor's address any more; one that is silent
-// (stopped, or cut off) is waited for until gossip has given it up. If it then comes back it has been replaced: it ends with
-// ErrReplaced. Two that come to life on both sides of a split are found out when it heals: the older one stays.
+// A second running node with the same name is rejected: Start returns ErrNameInUse, and the first node logs an error.
+// The successor of a killed node is admitted immediately, because nothing answers at the old address. If the
+// predecessor is paused or partitioned, the successor waits until gossip declares it dead; if the predecessor returns,
+// its membership fails with ErrReplaced. If two nodes with one name start on both sides of a partition, the older one
+// stays when it heals.
 //
-// Where links ask for more than the cookie (dist.Config.TLS, Allow, Cookies) a node that is heard by gossip is a member once it has had a link with
-// this node, and not before. Start waits for those links, for a second at most.
+// If connections need more than the cookie (dist.Config.TLS, Allow, Cookies), a node becomes a member only after it has
+// connected to this node. Start waits up to a second for those connections.
 //
-// # Suspicion is not proof
+// # Failure detection
 //
-// State is what a member says of itself, or Down, which is final for its incarnation. Reach is how well this node hears it, and
-// nothing more; it changes back. Suspect: the link to it broke or cannot be made, which is known within milliseconds, or nothing comes over it, which
-// is known within a second. Unreachable: the gossip has given
-// it up, or it answers neither on its link nor to this node's probes and no witness hears it; after 1.2 to 3 s.
-// An Unreachable member may be alive and busy, and believe the same of us: nothing here decides
-// that it is dead. Give new work to members that are [Member.Usable]; what must be done once only needs more than this package.
+// State is what a member reports about itself, or Down, which is final for an incarnation. Reach is this node's view of
+// the member, and can change back:
 //
-// # Partial cuts
+//   - Suspect: the connection broke or cannot be opened, which is detected in milliseconds, or it has been silent for
+//     600 ms. That time is longer in clusters of more than five nodes.
+//   - Unreachable: gossip has confirmed the failure, or for 2.5 s the member has answered no probe and no other member
+//     has heard from it. docs/clustering.md has measured times.
 //
-// Two members that cannot reach each other while others hear both are Indirect to each other: no longer linked, which what was linked or monitored across
-// hears once, and nobody is down. New calls between them go through a third member, in order and with all that links do, until there
-// is a straight way again; then what waits on the detour hears of its end once, and new calls go straight.
+// An Unreachable member may still be running. Give new work to members that are [Member.Usable], and use package place
+// for work that must run on at most one node.
 //
-// How it is told from silence: members show life on their links every 200 ms. Who hears nothing for 600 ms asks up to five others, who say how long ago
-// they heard that member on their own links; one that has heard it since is evidence. Without any it is silence.
-// It takes three members, and a transport like package dist's; real Erlang nodes get no more than their ticks, and pass nothing on.
+// A member is Down only when a successor has taken its name or an operator has called Forget. A node that loses its
+// membership (Err returns ErrReplaced or ErrNameInUse) keeps running without a cluster; stop it when Done is closed.
+//
+// # Partial partitions
+//
+// Two members that cannot reach each other, while others reach both, are Indirect to each other. Their connection
+// closes, which fires links and monitors once, but neither is down. New calls are relayed through a third member with
+// the usual guarantees. When the direct connection returns, whatever waits on the relayed one is notified once that it
+// has closed.
+//
+// To distinguish this from a failure, members send a heartbeat every 200 ms. After 600 ms of silence, a node asks up to
+// five others when they last heard from the member. Relaying needs three members and a transport such as that of
+// package dist. Erlang nodes receive only their usual ticks, and do not relay.
+//
+// # Full partitions
+//
+// Each node keeps trying the addresses of unreachable members and discovered candidates: every second while a member is
+// missing, and otherwise every five. A round tries the three most recent addresses and three others. A partition
+// therefore heals even after memberlist has forgotten the other side. Clusters with different names never merge, and a
+// node without the secret is rejected; both sides log it.
 //
 // # Leaving
 //
-// Drain makes a node Draining, so that nobody gives it new work, waits until it has handled and answered what it has, and leaves. Quiesce does the
-// same and stays, until Undrain. What reaches the node later all the same, from those who hold a PID of it, is answered as long as it
-// runs, and with banyan.ErrNotDelivered when it stops. Tools ask another node for all of this through At.
-//
-// # Down
-//
-// Down comes from evidence: a successor has taken the name, or an operator has called Forget. A node that cannot be a member
-// any more (Err: ErrReplaced, ErrNameInUse) goes on as a node without a cluster; stop it on Done.
-//
-// # Splits
-//
-// memberlist alone does not heal a split that lasts longer than its memory. Each node goes on trying the addresses of members it does not hear,
-// and of candidates that discovery found: every second while it misses somebody, every five otherwise. A round takes three of
-// those that were lost or found last, and three of the rest.
-// Clusters of different names never merge, and who does not have the secret is refused; both logs say who it was.
+// Drain marks a node as Draining, so that it gets no new work, waits until it has handled its messages, and leaves,
+// which usually takes a second. Quiesce does the same but stays a member, until Undrain. Calls to its PIDs are still
+// answered while the node runs, and fail with banyan.ErrNotDelivered when it stops. [At] performs these operations on
+// another node.
 //
 // # Concurrency
 //
-// All methods of Cluster may be called from any goroutine. Readers of Events do not hold up anything: one that is 1024 events
-// behind gets a new Snapshot instead.
+// All methods of Cluster are safe for concurrent use. A slow reader of Events blocks nothing: when it is 1024 events
+// behind, it gets a new Snapshot.
 //
 // # Guarantees
 //
-//   - Each node has, for each name, one member, whatever it hears and in whatever order; nodes that have heard the same agree on its
-//     instance and state.
-//   - Events begin with a snapshot and lead from it, without a gap, to what Members gives.
-//   - Discovery only ever adds addresses to try. Wrong, empty or failing answers change nothing.
-//   - What is known is bounded: 10,000 names, 8 lives each, 4096 candidates (those found last), 1024 declarations of Forget.
+//   - Each node has one member per name, whatever the order of gossip. Nodes that have received the same gossip agree
+//     on its instance and state.
+//   - Events begin with a snapshot and lead, without gaps, to what Members returns.
+//   - Discovery only adds addresses to try. Wrong, empty or failed results change nothing.
+//   - Memory is bounded: 10,000 names, 8 incarnations of each, the 4096 latest candidates, and 1024 Forget
+//     declarations.
 //
-// # Not guaranteed
-//
-// That all nodes see the same at one moment. That an Unreachable node is dead, or that an Up one is alive now. That a name is unique while
-// the cluster is split.
+// Nodes may have different views at any moment. An Up node may have just died. A name may not be unique during a
+// partition.
 //
 // # Costs
 //
-// memberlist and what it needs are linked into programs that import this package, and into no others: docs/dependencies.md has the
-// figures. A node probes one other every 250 ms and gossips to three when there is news. All members are linked: n*(n-1)/2 links, and
-// on each link that is idle both ends send a tick of 4 bytes every 200 ms; half as often with more than 64 links, a quarter as often with more than
-// 128, where silence and cuts are noticed later. docs/clustering.md has what that costs.
-// Leaving takes a goodbye: a second as a rule.
+// Only programs that import this package link memberlist; see docs/dependencies.md. A node probes one other every 250
+// ms, and gossips changes to three. Members form a full mesh of n*(n-1)/2 connections. On an idle one, both ends send 4
+// bytes every 200 ms. The interval doubles above 64 connections and again above 128, which delays failure detection.
+// See docs/clustering.md.
 //
-// memberlist's choices come from the global generator of math/rand, so a seed of the simulated network does not decide them: a
-// test in virtual time must hold for any.
+// memberlist uses the global generator of math/rand, so the seed of a simulated network does not determine its choices.
+// A test in virtual time must pass for any of them.
 package cluster

@@ -12,7 +12,7 @@ var (
 	// ErrNameInUse: another node of this name is alive. Stop that one, or give this one another name.
 	ErrNameInUse = errors.New("another node of this name is alive: stop it, or give this one another name")
 	// ErrReplaced: this node was given up and a successor of its name has taken its place. Start it anew.
-	ErrReplaced = errors.New("this node was given up, and a successor of its name has taken its place: start it anew")
+	ErrReplaced = errors.New("this node was declared down and replaced by another node of the same name: restart it")
 	// ErrLeft: this node has left the cluster.
 	ErrLeft = errors.New("this node has left the cluster")
 	// ErrUndrained: the node was taken back into service while it drained.

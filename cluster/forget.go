@@ -90,7 +90,7 @@ func (c *Cluster) tellForgotten(peer banyan.Atom, list []forgotten) {
 	c.run(func() {
 		ctx := banyan.Within(banyan.NoConnect(c.node.Context(c.ctx)), 5*time.Second)
 		if err := banyan.Cast(ctx, banyan.At[*remoteServer](serverName, peer), forgetNote{list}); err != nil {
-			c.log.Debug("a member was not told what was forgotten; it will be when it is linked again", "member", string(peer), "error", err)
+			c.log.Debug("member was not notified of a forgotten node, retrying when it reconnects", "member", string(peer), "error", err)
 		}
 	})
 }

@@ -38,7 +38,7 @@ const (
 	maxRoles      = 16
 )
 
-var errRecord = errors.New("not the record of a member")
+var errRecord = errors.New("invalid member record")
 
 // encode gives the record without name and instance. New fields go to the end: what follows those that are known is passed over.
 func (r record) encode() []byte {

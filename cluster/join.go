@@ -33,7 +33,7 @@ func (c *Cluster) discover() {
 		c.run(func() { c.tryOn("discovery failed", d, func() error { return d.Discover(c.ctx, c.found) }) })
 		if a, ok := d.(Announcer); ok {
 			c.run(func() {
-				c.tryOn("this node's address could not be announced", d, func() error { return a.Announce(c.ctx, c.g.Addr()) })
+				c.tryOn("announcing this node's address failed", d, func() error { return a.Announce(c.ctx, c.g.Addr()) })
 			})
 		}
 	}
@@ -80,7 +80,7 @@ func (c *Cluster) found(addrs []string) {
 	for _, addr := range addrs {
 		switch added, local := c.known.add(addr); {
 		case added && local:
-			c.log.Warn("an address that was found cannot be used, since it is good on one network link only: give one that all nodes reach, or a name",
+			c.log.Warn("ignoring a discovered link-local address: use a routable address or a host name",
 				"address", addr)
 		case added:
 			poke(c.nudged)
@@ -221,7 +221,7 @@ func (c *Cluster) joinOne(ctx context.Context, addr string) error {
 	}
 	c.mu.Unlock()
 	if tell {
-		c.log.Warn("a node that was found does not belong to this cluster", "error", refused, "times", times)
+		c.log.Warn("discovered node does not belong to this cluster", "error", refused, "times", times)
 	}
 	return err
 }
@@ -330,7 +330,7 @@ func (c *Cluster) firstJoin(ctx context.Context) error {
 	if len(failures) > 0 {
 		attrs = append(attrs, "tried", some(failures))
 	}
-	c.log.Info("no other node of the cluster was found; going on alone, and looking", attrs...)
+	c.log.Info("no other node found, starting alone and continuing discovery", attrs...)
 	return nil
 }
 

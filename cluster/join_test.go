@@ -89,7 +89,7 @@ func TestLoneStartNamesTheCause(t *testing.T) {
 		w.seeds = static{"mistyped", "198.18.0.1"}
 		w.change = func(c *cluster.Config) { c.Network = &blackhole{Network: c.Network} }
 		w.start("b@sim")
-		if p.count("waits for other nodes", "198.18.0.1") != 1 {
+		if p.count("waiting for other nodes", "198.18.0.1") != 1 {
 			t.Error("the log does not say whom it waits for")
 		}
 		if p.count("no other node", "mistyped", "no such host") != 1 {
@@ -123,7 +123,7 @@ func TestAddressOfALostMemberIsReused(t *testing.T) {
 			if n := b.dials.Load(); of == "shop" && n > 5 {
 				t.Errorf("%d connections", n)
 			}
-			if n := p.count("a node that was found does not belong"); of == "bank" && (n == 0 || n > 8) {
+			if n := p.count("discovered node does not belong"); of == "bank" && (n == 0 || n > 8) {
 				t.Errorf("%d lines", n)
 			}
 		})

@@ -96,7 +96,7 @@ func (c *Cluster) callHook(ctx context.Context, f func(context.Context) error) e
 		}
 	}
 	if p != nil {
-		c.log.Error("a function of OnDrain panicked", "function", nameOf(f), "panic", p.Value, "stack", p.Stack)
+		c.log.Error("OnDrain function panicked", "function", nameOf(f), "panic", p.Value, "stack", p.Stack)
 		return fmt.Errorf("%s panicked: %s", nameOf(f), p.Value)
 	}
 	return err
@@ -234,7 +234,7 @@ func (c *Cluster) leave(ctx context.Context, why error, service context.Context)
 		_ = c.become(bound, func(r *record) { r.state = Left })
 		_ = c.g.Leave(bound) // if nobody hears it, they notice by the silence
 		if !c.failed {
-			c.log.Info("this node has left its cluster", "cluster", c.cfg.Cluster)
+			c.log.Info("node left the cluster", "cluster", c.cfg.Cluster)
 		}
 	}
 	c.end(why)

@@ -92,7 +92,7 @@ func (q *logQueue) hand() {
 			l.hand()
 		}
 		if lost > 0 {
-			r := slog.NewRecord(time.Now(), slog.LevelWarn, fmt.Sprintf("the log handler was too slow: %d records of the cluster are left out", lost), 0)
+			r := slog.NewRecord(time.Now(), slog.LevelWarn, fmt.Sprintf("log handler too slow: %d cluster log records dropped", lost), 0)
 			logged{list[0].to, r}.hand()
 		}
 	}

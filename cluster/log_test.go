@@ -62,7 +62,7 @@ func TestLogQueue(t *testing.T) {
 			t.Errorf("a slow handler held up who logs for %v", d)
 		}
 		q.flush(time.Hour)
-		if n := len(lines); n > 2*maxLogged+2 || !strings.Contains(strings.Join(lines, "\n"), "records of the cluster are left out") {
+		if n := len(lines); n > 2*maxLogged+2 || !strings.Contains(strings.Join(lines, "\n"), "cluster log records dropped") {
 			t.Errorf("%d lines, the last %q", n, lines[n-1])
 		}
 	})

@@ -22,13 +22,13 @@ func (c *Cluster) tell(e Event, more []Event) {
 	case e.Kind == Joined && c.joined:
 		c.tellNewcomer(m.Name)
 	case e.Kind == StateChanged && m.State == Left:
-		info("a member has left the cluster")
+		info("member left the cluster")
 	case e.Kind == StateChanged && m.State == Down && len(more) == 0: // and no successor takes its place
-		info("a member was declared down")
+		info("member declared down")
 	case e.Kind == StateChanged && m.State == Draining:
-		info("a member is draining: it gets no new work")
+		info("member is draining")
 	case e.Kind == StateChanged && m.State == Up && e.Was.State == Draining:
-		info("a member was taken back into service")
+		info("member is back in service")
 	case e.Kind == ReachChanged && !m.State.Over(): // of those that are over nobody is missed
 		c.tellReach(e)
 	default:
@@ -38,11 +38,11 @@ func (c *Cluster) tell(e Event, more []Event) {
 
 // reachTexts say what each grade is.
 var reachTexts = [...]string{
-	Reachable:   "a member of the cluster is reachable",
-	Indirect:    "this node and a member that others hear cannot reach each other: calls go through another one",
-	Suspect:     "a member of the cluster is suspect: the link to it is lost, or silent",
-	Unreachable: "a member of the cluster is unreachable: no node hears it",
-	Departed:    "a member of the cluster has left",
+	Reachable:   "member is reachable",
+	Indirect:    "no direct connection to member, relaying through another node",
+	Suspect:     "member is suspect: its connection is lost or silent",
+	Unreachable: "member is unreachable from all nodes",
+	Departed:    "member has departed",
 }
 
 func (c *Cluster) tellReach(e Event) {
@@ -64,7 +64,7 @@ func (c *Cluster) tellLoopback(m Member) {
 		m = me
 	}
 	if times, say := c.loopbacks.Count("", time.Now()); times == 1 || say && times > 5 {
-		c.log.Warn("a member advertises a loopback address, which other machines do not reach: set its Listen or Advertise",
+		c.log.Warn("member advertises a loopback address that other machines cannot reach: set its Listen or Advertise",
 			"member", string(m.Name), "addr", m.Addr)
 	}
 }
@@ -104,7 +104,7 @@ func (c *Cluster) tellStart() {
 		}
 	}
 	if len(others) > 0 { // that it is alone was told already
-		c.log.Info("this node is a member of its cluster", "cluster", c.cfg.Cluster, "others", some(others))
+		c.log.Info("node joined the cluster", "cluster", c.cfg.Cluster, "others", some(others))
 	}
 }
 
@@ -120,9 +120,9 @@ func (c *Cluster) tellWait() (done func() bool) {
 		for addr := range c.known.of {
 			addrs = append(addrs, addr)
 		}
-		text := "waits for other nodes of the cluster, none of which has answered yet"
+		text := "waiting for other nodes of the cluster: none has answered"
 		if len(addrs) == 0 {
-			text = "waits for other nodes of the cluster, of which discovery has found none yet"
+			text = "waiting for other nodes of the cluster: discovery has found none"
 		}
 		c.log.Info(text, "addresses", some(addrs), "at_most", c.cfg.JoinTime)
 	}).Stop

@@ -60,8 +60,8 @@ func TestLogTellsWhoComesAndGoes(t *testing.T) {
 
 		w.sim.Kill("n03@sim")
 		w.await(w.c["n02@sim"], settled, "n03 unreachable", is("n03@sim", cluster.Up, cluster.Unreachable))
-		suspect := `WARN msg="a member of the cluster is suspect: the link to it is lost, or silent" member=n03@sim was=reachable`
-		unreachable := `WARN msg="a member of the cluster is unreachable: no node hears it" member=n03@sim was=suspect`
+		suspect := `WARN msg="member is suspect: its connection is lost or silent" member=n03@sim was=reachable`
+		unreachable := `WARN msg="member is unreachable from all nodes" member=n03@sim was=suspect`
 		expect(suspect, suspect, unreachable, unreachable)
 		w.sim.Restart("n03@sim")
 		w.start("n03@sim")
@@ -72,9 +72,9 @@ func TestLogTellsWhoComesAndGoes(t *testing.T) {
 		if err := w.c["n03@sim"].Drain(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		draining := `INFO msg="a member is draining: it gets no new work" member=n03@sim`
-		left := `INFO msg="a member has left the cluster" member=n03@sim`
-		expect(left, left, draining, draining)
+		draining := `INFO msg="member is draining" member=n03@sim`
+		left := `INFO msg="member left the cluster" member=n03@sim`
+		expect(draining, draining, left, left)
 		if err := w.sim.Node("n03@sim").Stop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -91,7 +91,7 @@ func TestLogNamesWrongSettings(t *testing.T) {
 		<-time.After(time.Second)
 		w.spoilLink("n01@sim", "n02@sim")
 		<-time.After(15 * time.Second)
-		if n := p.count("cannot be linked", "member=n02@sim", "cookie"); n == 0 || n > 3 {
+		if n := p.count("connecting to it failed", "member=n02@sim", "cookie"); n == 0 || n > 3 {
 			t.Errorf("%d lines on the link", n)
 		}
 		w.sim.Start("b@sim")

@@ -79,7 +79,7 @@ func (c *Cluster) claim(ctx context.Context) error {
 			return c.up(ctx, living)
 		}
 		if tries == 0 {
-			c.log.Info("waits until the others have given up an earlier node of this name, which does not answer", "cluster", c.cfg.Cluster)
+			c.log.Info("waiting for an unresponsive earlier node of this name to be declared down", "cluster", c.cfg.Cluster)
 		}
 		if !c.sleep(200*time.Millisecond, ctx.Done()) {
 			return ErrLeft
@@ -133,7 +133,7 @@ func (c *Cluster) claimLoop() {
 			}
 			if again = true; !told[r.instance] && len(told) < maxLives {
 				told[r.instance] = true
-				c.log.Error("a second node of this node's name was started; it is refused", "member", string(r.name), "addr", r.addr)
+				c.log.Error("refused a second node with this node's name", "member", string(r.name), "addr", r.addr)
 			}
 		}
 		if again {

@@ -76,8 +76,8 @@ func (c *Cluster) tellUnlinked(name banyan.Atom, err error, since time.Time, fai
 	switch times, say := failures.Count(text, time.Now()); {
 	case !say, 1 < times && times <= 5:
 	case member:
-		c.log.Warn("a member is heard by gossip and cannot be linked", "member", string(name), "error", text, "times", times)
+		c.log.Warn("member is reachable by gossip, but connecting to it failed", "member", string(name), "error", text, "times", times)
 	default:
-		c.log.Warn("a node knows the cluster's secret and has no link to this one: it is no member", "peer", string(name), "error", text, "times", times)
+		c.log.Warn("node has the cluster secret but no connection to this node, and is not a member", "peer", string(name), "error", text, "times", times)
 	}
 }

@@ -77,7 +77,7 @@ func (c *Cluster) look() {
 		c.inquire(name)
 	}
 	for _, name := range do.giveUp {
-		c.log.Warn("the link to a member is given up: nothing comes, and others hear it", "member", string(name))
+		c.log.Warn("closing a silent connection to a member that other nodes can reach", "member", string(name))
 		c.run(func() { c.node.Disconnect(name) })
 	}
 	for _, name := range do.detour {
@@ -108,9 +108,9 @@ func (c *Cluster) reroute(name, via banyan.Atom, pause time.Duration) {
 	if err != nil {
 		c.log.Debug("cluster: no link", "member", string(name), "through", string(via), "error", err)
 	} else if via == "" {
-		c.log.Info("a member is linked straight again", "member", string(name))
+		c.log.Info("direct connection to member restored", "member", string(name))
 	} else {
-		c.log.Info("a member is linked through another one", "member", string(name), "through", string(via))
+		c.log.Info("member connected through a relay", "member", string(name), "through", string(via))
 	}
 }
 

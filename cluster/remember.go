@@ -82,7 +82,7 @@ func (c *Cluster) recall() []acquaintance {
 	f, err := os.Open(c.cfg.File)
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			c.log.Warn("the members of an earlier life are not known", "error", err)
+			c.log.Warn("reading the saved member list failed", "error", err)
 		}
 		return nil
 	}
@@ -113,7 +113,7 @@ func (c *Cluster) rememberLoop(old []acquaintance) {
 		}
 		if err := writeAcquaintances(c.cfg.File, list); err != nil {
 			if times, say := failures.Count("", time.Now()); say {
-				c.log.Warn("the members are not remembered on disk", "error", err, "times", times)
+				c.log.Warn("saving the member list failed", "error", err, "times", times)
 			}
 			continue
 		}

@@ -49,7 +49,7 @@ func TestShortSecretIsWarnedOf(t *testing.T) {
 		if err := n.Stop(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if got := strings.Join(p.about("banyan"), "\n"); strings.Contains(got, "can be guessed") != want {
+		if got := strings.Join(p.about("banyan"), "\n"); strings.Contains(got, "short enough to guess") != want {
 			t.Errorf("with %q the log has\n%s", secret, got)
 		}
 	}

@@ -147,7 +147,7 @@ func (d *DB) Backup(ctx context.Context, w io.Writer) error {
 // freeze opens views of all groups, of one moment.
 func (d *DB) freeze(ctx context.Context) (*Tx, error) {
 	if d.version() < txn.VersionHolds {
-		return nil, fmt.Errorf("%w: not all nodes can hold still for a moment yet: see Upgrade", ErrOldBuild)
+		return nil, fmt.Errorf("%w: backup needs database version 1: run \"banyan db upgrade\"", ErrOldBuild)
 	}
 	if d.server != nil {
 		return &Tx{db: d, ctx: ctx, readOnly: true, long: true}, nil
@@ -257,7 +257,7 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			rows += n
 		case frameEnd:
 			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(staged)) || binary.BigEndian.Uint64(data[8:]) != rows {
-				return fmt.Errorf("%w: it has %d tables and %d rows, and its end says otherwise", ErrBackup, len(staged), rows)
+				return fmt.Errorf("%w: it has %d tables and %d rows, which does not match its trailer", ErrBackup, len(staged), rows)
 			}
 			if version := slices.Index(backupHeads, string(head)); version > txn.VersionFirst {
 				if err := d.upgradeTo(ctx, version); err != nil {
@@ -266,7 +266,7 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			}
 			return d.nameRestored(ctx, staged)
 		default:
-			return fmt.Errorf("%w: it has a part of kind %q, of a newer build", ErrBackup, kind)
+			return fmt.Errorf("%w: it has a section of unknown kind %q, written by a newer build", ErrBackup, kind)
 		}
 	}
 }
@@ -294,7 +294,7 @@ func readFrame(r io.Reader) (kind byte, data []byte, err error) {
 // cutOff is the error of a backup that ends too early.
 func cutOff(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: its end is missing", ErrBackup)
+		return fmt.Errorf("%w: it is truncated", ErrBackup)
 	}
 	return err
 }
@@ -303,7 +303,7 @@ func cutOff(err error) error {
 func (d *DB) restoreTable(ctx context.Context, name string, encoded []byte) (ref tableRef, err error) {
 	def, err := decodeDefinition(encoded)
 	if err != nil {
-		return ref, fmt.Errorf("%w: the definition is damaged, or of a newer build", ErrBackup)
+		return ref, fmt.Errorf("%w: the table definition is damaged, or was written by a newer build", ErrBackup)
 	}
 	return d.stage(ctx, name, def, func(tx *Tx) error { return tx.absent(name) })
 }

@@ -54,9 +54,9 @@ func (t *transfers) get(m *member, id uint64, work func(ctx context.Context, x *
 		x.used = time.Now()
 		return id, x, nil
 	case id != 0:
-		return 0, nil, errors.New("db: the backup or restore was given up, since nothing was heard of it: begin again")
+		return 0, nil, errors.New("db: the backup or restore expired because its client was inactive: start it again")
 	case len(t.list) >= maxTransfers:
-		return 0, nil, errors.New("db: there are too many backups and restores at a time here: wait for one to end")
+		return 0, nil, errors.New("db: too many concurrent backups and restores on this node: wait for one to finish")
 	}
 	ctx, cancel := context.WithCancel(m.ctx)
 	x = &transfer{end: make(chan error, 1), cancel: cancel, used: time.Now()}

@@ -112,7 +112,7 @@ func open(fs vfs.FS, dir string) (_ *DB, err error) {
 	}
 	for _, g := range core.Groups() {
 		if st, _ := core.Status(g); len(st.Conf.Members) != 1 || st.Conf.Members[0].Store != d.log().ID() {
-			return nil, fmt.Errorf("%s is a part of database %s, which has several nodes: use Start", dir, databaseName(d.cluster()))
+			return nil, fmt.Errorf("%s belongs to database %s, which has several nodes: use Start", dir, databaseName(d.cluster()))
 		}
 	}
 	d.engine.part().host = host.Start(core, tick, nil)
@@ -253,7 +253,7 @@ func (*refusals) Leader(uint64, uint64, uint64, bool) {}
 func (*refusals) Conf(uint64, uint64, state.Conf)     {}
 func (*refusals) Gone(uint64, uint64)                 {}
 func (r *refusals) Lost(group, replica uint64, why string) {
-	r.errs = append(r.errs, fmt.Errorf("replica %d of group %d cannot be used: %s: restore the folder as a whole", replica, group, why))
+	r.errs = append(r.errs, fmt.Errorf("replica %d of group %d cannot be used: %s: restore the whole directory", replica, group, why))
 }
 
 // begin ends the sessions that earlier processes had in this folder, and begins anew what they had in memory. Nobody else uses the database yet.

@@ -29,7 +29,8 @@ func (d *DB) keepAlive(c host.Config, t host.Transport, log *slog.Logger) {
 			if errors.Is(d.stopped(), ErrClosed) {
 				return
 			}
-			log.Error("db: this node's part of the database has stopped, since its disk failed; it goes on by itself when the disk works, and has 32 MiB of room", "folder", d.dir, "error", d.stopped())
+			log.Error("db: disk failed, database stopped on this node; it resumes automatically when the disk works "+
+				"and has 32 MiB free", "folder", d.dir, "error", d.stopped())
 			if d.member != nil {
 				d.member.watch.died()
 			}
@@ -41,9 +42,9 @@ func (d *DB) keepAlive(c host.Config, t host.Transport, log *slog.Logger) {
 				if err == nil {
 					break
 				}
-				log.Debug("db: the stores do not open yet; it will be tried again", "folder", d.dir, "error", err)
+				log.Debug("db: reopening the stores failed, retrying", "folder", d.dir, "error", err)
 			}
-			log.Info("db: this node's part of the database goes on: its disk works again", "folder", d.dir)
+			log.Info("db: disk recovered, database resumed on this node", "folder", d.dir)
 		}
 	})
 }

@@ -140,7 +140,7 @@ const upgradeWork = ^uint64(0) - 2
 func (m *member) upgrade(rows []nodeRow) {
 	now := m.db.versionHere()
 	if err := m.db.markFormat(now.Now); err != nil {
-		m.node.Logger().Warn("db: the folder's format is not written down; it will be tried again", "error", err)
+		m.node.Logger().Warn("db: writing the directory's format file failed, retrying", "error", err)
 	}
 	if !slices.Contains(m.watch.leads(), uint64(txn.MetaGroup)) {
 		return

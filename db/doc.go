@@ -1,100 +1,119 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package db has tables that survive: typed rows in transactions that are all or nothing, in one order that everybody agrees on, and on the
-// disk before anybody hears that they are done. It stands in Mnesia's place.
+// Package db is an embedded, replicated database with typed tables and strictly serializable transactions. A commit is
+// durable before it is acknowledged. The package takes the place of Erlang's Mnesia.
 //
-// One process without any configuration has a database of one, with Open; several nodes have one together, with Start. Both go by the same code path
-// (replicated logs, group commit, state machine), and the API says nothing of how many there are.
+// All methods are safe for concurrent use, except that a [Tx] may be used only by the function that received it. In a
+// handler they block the worker like any other blocking call; see banyan.Self.Go.
+//
+// # Open a database
 //
 //	d, err := db.Open("/var/lib/shop")
 //	accounts, err := db.NewTable[string, int64](ctx, d, "accounts")
+//
+// [Open] runs a single node and needs no configuration. [Start] runs one node of several. Both have the same API and
+// use the same replicated logs, group commit and state machine.
+//
+// # Choose keys and values
+//
+// A key is a string, a number, a bool, an array of bytes, or a struct of these. Rows are ordered by key, field by
+// field. A value is anything that package etf encodes; structs need banyan.RegisterType. Put rejects a value that could
+// not be read back. Some values are normalized: an empty map reads back as nil, and a time in UTC. docs/tables.md lists
+// them.
+//
+// # Write in a transaction
+//
 //	err = d.Update(ctx, func(tx *db.Tx) error {
 //		a, err := accounts.Get(tx, "alice")
 //		if err != nil {
 //			return err
 //		}
 //		if a < 5 {
-//			return errPoor
+//			return errInsufficientFunds
 //		}
-//		b, err := accounts.Get(tx, "bob")
-//		...
-//		return errors.Join(accounts.Put(tx, "alice", a-5), accounts.Put(tx, "bob", b+5))
+//		return errors.Join(accounts.Put(tx, "alice", a-5), db.Add(tx, accounts, "bob", 5))
 //	})
 //
-// # Transactions
+// Transactions are optimistic, so they cannot deadlock. The function passed to [DB.Update] sees its own writes. When it
+// returns nil, the writes commit unless a row or range that it read has changed, in which case it runs again. It must
+// therefore have no side effects; put those in [Tx.OnCommit]. [Add] increments a counter without reading it, so
+// concurrent increments do not conflict.
 //
-// The function given to [DB.Update] reads the tables, and its own writes. When it returns nil, the writes become one entry
-// of the log, with all that was read, in which version, and with the ranges it went through. If any of that has changed by then, nothing is
-// written, and the function runs again: it may run several times, so it must not do anything but read and write tables; what shall happen once, after it is
-// done, goes into [Tx.OnCommit]. Transactions are strictly serializable: they have an order, and a transaction that began after another was done comes behind
-// it. Nothing waits for a lock, so nothing deadlocks.
+// # Read
 //
-// [DB.View] reads, and never writes: also the newest state, also of one moment.
+// [DB.View] runs a read-only transaction on the latest committed state. [Table.All] and [Table.Backward] scan a
+// [Range]. [Table.Dirty] reads the local replica without a transaction, and may return stale data. For RAM and DiskRAM
+// tables it reads from memory, in less than a microsecond.
 //
-// A table lies in one slot of one group, unless it is [Partitioned]. A transaction in one group takes one round; over several groups it takes two, and is prepared in all of
-// them before it is decided in one. Then its function may see rows of different moments: it never commits on that, and its errors count only if what it read was there at one moment,
-// but it must not loop or panic over it. The same goes for a View. If whoever runs such a transaction dies, others settle it when they meet it, after a second at most.
+// Every node can read and write every table. A node with a replica reads locally, after asking the leader how recent
+// the replica must be. Other nodes read through the leader.
 //
-// [Add] counts without reading, so that those who count do not conflict.
+// # Handle commit errors
 //
-// # Storage
+//	nil           committed and durable
+//	ErrConflict   not committed: conflicts continued until ctx was done; retry later, or read fewer rows
+//	ErrNoQuorum   not committed: no quorum was available; retry
+//	ErrUnknown    may have committed: see UnknownError and DB.Outcome
+//	ErrDead       the disk failed; the database resumes automatically when it works again: see DB.Done
+//	other errors  not committed: the function's own error, or invalid use of a table
 //
-// [Stored] says where a table is kept, [Replicas] on how many nodes. The rows of RAM tables are there as long as no majority of the nodes that have them ends at once, in one process as long
-// as that: see [DB.OnLost]. [Table.Dirty] reads what the replica here has, with no transaction: from memory for RAM and DiskRAM tables, in less than a microsecond. Transactions
-// read RAM and DiskRAM tables as they read all others.
+// # Choose storage and partitioning
 //
-// # How a commit can end
+// [Stored] selects where a table is kept, and [Replicas] on how many nodes. A RAM table loses its rows if a majority of
+// its replicas stop at the same time, or when the process of a single node exits; see [DB.OnLost]. Transactions treat
+// all kinds of storage alike.
 //
-//	nil            done, and on the disk
-//	ErrConflict    surely not done: what it read kept changing until ctx ended. Try again later, or touch fewer rows
-//	ErrNoQuorum    surely not done: nobody could decide until ctx ended. Try again
-//	ErrUnknown     done or not: see UnknownError and DB.Outcome
-//	ErrDead        the disk failed. The database goes on by itself when it works again: see DB.Done
-//	others         the function's own errors, and mistakes in the use of tables: nothing is done
+// A table is in one slot of one Raft group unless it is [Partitioned]. A transaction within a group takes one round,
+// and one across groups uses two-phase commit. The function of such an Update or View may see rows from different
+// points in time. It never commits on such a read, and its error is returned only if the read was consistent, but it
+// must not loop or panic because of one. If the coordinator dies, other nodes resolve the transaction when they
+// encounter it, within a second.
 //
-// # Several nodes
+// # Run several nodes
 //
-//	d, err := db.Start(ctx, node, db.Options{Dir: "/var/lib/shop", Expect: []banyan.Atom{"a@host1", "b@host2", "c@host3"}})
+//	d, err := db.Start(ctx, node, db.Options{
+//		Dir:    "/var/lib/shop",
+//		Expect: []banyan.Atom{"a@host1", "b@host2", "c@host3"},
+//	})
 //
-// The nodes must be linked, which package cluster sees to. Nobody has to say who is first: the nodes of Expect create the database together, when all of them are there and
-// none has one; any other node joins when it is started. A folder that Open has filled can be the beginning, too. Two databases are never merged: a node with the folder of
-// another one is refused.
+// The nodes must be connected; package cluster does that. The nodes in Expect create the database when all are present
+// and none has one. Any other node joins when it starts. A directory written by Open can also seed a cluster. Databases
+// are never merged: a node with the directory of another database is rejected.
 //
-// Rows are replicated by Raft groups: one for the database's own tables, and eight for the rows of the others, which split as nodes join. With three nodes
-// each has three voters, and one node may fail. With five nodes the first group has five, and the others [Options.Copies]: see docs/scaling.md. Two nodes have
-// one voter and a learner, because two voters would stop when either of them does: if the voter is lost for good, so is what the learner had not got yet, and people must decide
-// (see [DB.Recover]). Replicas are added, moved and replaced by the leaders of the groups, one at a time, throttled. A group that one node uses most is led
-// there, which saves its transactions a way over the network and back; the leaders of others are spread over the nodes. A node may be stopped
-// and started at any time; DB.Leave takes one out, and DB.Remove one that is lost. All of them may come back under other names. Nodes of an older build are updated one by one: see docs/formats.md.
+// There is one Raft group for system tables, and eight for other rows, which split as nodes join. With three nodes,
+// each group has three voters and tolerates one failure. With five, the system group has five voters, and the others
+// have [Options.Copies]; see docs/scaling.md. Two nodes run as one voter and one learner, because two voters would lose
+// their quorum when either stopped. If that voter is lost permanently, so are the writes that the learner had not
+// received, and an operator must run [DB.Recover].
 //
-// [DB.Backup] writes all tables as they are at one moment, while others write; [DB.Restore] makes them in a database of any number of nodes. banyan db does all that by command.
+// Leaders add, move and replace replicas one at a time, at a limited rate. Leadership moves to the node that uses a
+// group most, which saves it a round trip; other leaders are spread over the nodes.
 //
-// Every node can read and write every table. Who has a replica of a group reads it there, after asking its leader how new it must be; who has none reads by way of the leader.
+// Without a quorum, operations fail with [ErrNoQuorum] within two seconds, and resume automatically when it returns.
+// After a leader dies, an election takes a fraction of a second if its connection closes, and one or two seconds if it
+// only goes silent.
 //
-// A side without a majority of a group's voters refuses with ErrNoQuorum, within two seconds, and comes back by itself when it hears the others again. After the death of a leader
-// others are elected: in about 0.3 s if the end of its link tells, in one or two if only its silence does.
+// # Remove and update nodes
 //
-// # Tests
+// A node can be stopped and started at any time, and all nodes may return under different names. [DB.Leave] removes a
+// running node, and [DB.Remove] a lost one. Update nodes one at a time; see docs/formats.md.
 //
-// In a bubble of testing/synctest a database of several nodes lives in virtual time, with its leases, elections and
-// time-outs: minutes of it take less than a second.
+// # Back up and restore
+//
+// [DB.Backup] writes a consistent snapshot of all tables while writes continue. [DB.Restore] loads it into a database
+// with any number of nodes. The command "banyan db" offers these operations too.
+//
+// # Test with several nodes
+//
+// In a testing/synctest bubble, leases, elections and timeouts run in virtual time:
 //
 //	synctest.Test(t, func(t *testing.T) {
 //		c := banyantest.Cluster(t, banyantest.Nodes("a@sim", "b@sim", "c@sim"))
 //		c.Connect()
-//		...                         // db.Start on all three at once, with Options.Expect and no Dir; DB.Close at the end
-//		time.Sleep(5 * time.Second) // every node has its copies
-//		c.Kill("c@sim")             // two seconds later the names that c held are free, and DB.OnDown has said so
+//		...                         // db.Start on all three concurrently, with Options.Expect and no Dir
+//		time.Sleep(5 * time.Second) // every node has its replicas
+//		c.Kill("c@sim")             // two seconds later its names are free, and DB.OnDown has reported it
 //	})
 //
-// Kill ends the node and leaves its DB open, as nothing else can in one process. Close it before the node is started again.
-//
-// # Keys and values
-//
-// A key is a string, a number, a bool, an array of bytes, or a struct of these; rows are ordered by it, field by field. A value is whatever
-// package etf writes: structs need banyan.RegisterType, as messages do. Put refuses a value that could not be read back.
-// Some values read back in another form: an empty map is nil, and a time is in UTC. docs/tables.md lists them.
-//
-// All methods may be called from any goroutine, those of a [Tx] only by the function it was given to. Processes that wait in them hold up their worker as any
-// blocking call does: see banyan.Self.Go.
+// Kill stops the node but leaves its DB open. Close the DB before you restart the node, and at the end of the test.
 package db

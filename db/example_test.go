@@ -6,13 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 
 	"github.com/banyan-go/banyan/db"
 )
 
 func Example() {
 	ctx := context.Background()
-	d, err := db.Open("") // in memory; a folder's name makes it last
+	d, err := db.Open("") // in memory; pass a directory to persist it
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -60,4 +61,32 @@ func Example() {
 	// alice 3
 	// bob 7
 	// <nil>
+}
+
+// Add increments a row without reading it. A missing row counts as 0.
+func ExampleAdd() {
+	ctx := context.Background()
+	d, err := db.Open("")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer d.Close()
+	visits, err := db.NewTable[string, int](ctx, d, "visits")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range 3 {
+		if err := d.Update(ctx, func(tx *db.Tx) error { return db.Add(tx, visits, "/home", 1) }); err != nil {
+			log.Fatal(err)
+		}
+	}
+	err = d.View(ctx, func(tx *db.Tx) error {
+		n, err := visits.Get(tx, "/home")
+		fmt.Println(n)
+		return err
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	// Output: 3
 }

@@ -70,7 +70,7 @@ func (k *keeper) look(rows []nodeRow, homes map[uint64]homeRow) {
 					err = m.db.found(ctx)
 				}
 				if err != nil && ctx.Err() == nil {
-					m.node.Logger().Warn("db: groups are not made; it will be tried again", "error", err)
+					m.node.Logger().Warn("db: creating groups failed, retrying", "error", err)
 				}
 			})
 			break
@@ -91,7 +91,7 @@ func (k *keeper) tell(homes map[uint64]homeRow) {
 	}
 	for c, since := range lost {
 		l := Lost{At: time.Unix(since, 0), Tables: k.m.tablesOf(c)}
-		k.m.node.Logger().Error("db: rows are lost: too many of the nodes that had them have ended at once; the tables go on without", "tables", l.Tables)
+		k.m.node.Logger().Error("db: rows of RAM tables lost: too many of their replicas stopped at once", "tables", l.Tables)
 		k.m.db.losses.tell(l)
 	}
 }
@@ -144,7 +144,7 @@ func (k *keeper) giveUp(homes map[uint64]homeRow, alive map[uint64]bool) {
 				k.mu.Lock()
 				k.forsaken[g] = home.Epoch
 				k.mu.Unlock()
-				m.node.Logger().Warn("db: a replica in memory is given up: its group can have no majority any more", "group", g, "replica", st.Replica, "refused", st.Refused)
+				m.node.Logger().Warn("db: discarding an in-memory replica: its group cannot regain a quorum", "group", g, "replica", st.Replica, "refused", st.Refused)
 			}
 		})
 	}

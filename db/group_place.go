@@ -61,7 +61,7 @@ func (m *member) tend(ctx context.Context) {
 		m.publishProfile(r)
 		was := stalled
 		if stalled = m.db.host().Stalled(); stalled && !was {
-			m.node.Logger().Error("db: a write to the disk hangs; other nodes take over until it ends", "folder", m.db.dir)
+			m.node.Logger().Error("db: disk write stalled, other nodes take over until it completes", "folder", m.db.dir)
 		}
 		if n%placeEvery == 0 || awake != nil {
 			homes := m.place(r, leads, lost)
@@ -230,7 +230,7 @@ func (m *member) placeGroup(st host.Status, home homeRow, r *roster, l *leadersh
 		case errors.Is(err, host.ErrStopped), errors.Is(err, host.ErrNotLeader), errors.Is(err, host.ErrUnknown), errors.Is(err, host.ErrBusy), errors.Is(err, errUnmade), errors.Is(err, ErrClosed):
 			// who leads from now on works it out again
 		default:
-			log.Warn("db: a group's replicas do not change", "error", err)
+			log.Warn("db: changing the replicas of a group failed", "error", err)
 		}
 	})
 	return !short
@@ -324,7 +324,7 @@ func (m *member) sayHowMany(rows []nodeRow) {
 	}
 	text := ""
 	if n == 2 && (len(rows) > 2 || expected(m.options) <= 2) { // otherwise a third founder is about to join
-		text = "db: two nodes: one votes and the other one learns, since two voters would stop when either of them does. A third node makes three voters"
+		text = "db: two nodes run as one voter and one learner; add a third node for fault tolerance"
 	}
 	m.mu.Lock()
 	news := text != m.said

@@ -105,7 +105,7 @@ func (s *spread) attempt(ctx context.Context) (context.Context, context.CancelFu
 		if s.m.ctx.Err() != nil {
 			return nil, nil, host.ErrStopped
 		}
-		return nil, nil, fmt.Errorf("%w: group %d: too few of its voters are heard here", ErrNoQuorum, s.group)
+		return nil, nil, fmt.Errorf("%w: group %d: too few of its voters are reachable from this node", ErrNoQuorum, s.group)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	stop := context.AfterFunc(whole, cancel)

@@ -45,7 +45,7 @@ func (r homeRow) index() uint64   { return r.Epoch << 40 }
 func epochOf(replica uint64) uint64 { return replica >> 32 }
 
 // errUnmade: the groups of a table are not there, yet or again. Nothing has happened.
-var errUnmade = fmt.Errorf("%w: the groups of the table are being made", ErrNoQuorum)
+var errUnmade = fmt.Errorf("%w: the groups of the table are being created", ErrNoQuorum)
 
 // fromBirth reports whether every database has the groups of a class.
 func fromBirth(c txn.Class) bool { return c == txn.Disk || c == txn.Meta }

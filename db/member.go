@@ -68,7 +68,7 @@ func (m *member) stranger(name banyan.Atom, cluster uint64) {
 	}
 	m.mu.Unlock()
 	if !known {
-		m.node.Logger().Error("db: a node that is linked serves another database; the two have nothing to do with each other",
+		m.node.Logger().Error("db: ignoring a connected node that serves another database",
 			"peer", name, "its", databaseName(cluster), "ours", databaseName(m.cluster))
 	}
 }
@@ -85,7 +85,7 @@ func (m *member) twin(one, other banyan.Atom) {
 	}
 	m.mu.Unlock()
 	if !known {
-		m.node.Logger().Error("db: two nodes run on copies of one folder, and would count as one voter; the second is not heard: end it, and empty its folder", "first", one, "second", other)
+		m.node.Logger().Error("db: two nodes run on copies of one data directory, ignoring the second: stop it, and empty its directory", "first", one, "second", other)
 	}
 }
 

@@ -134,7 +134,7 @@ func callPeer[A any, Q banyan.Query[*rpcServer, A]](ctx context.Context, m *memb
 	ctx, cancel := m.health.during(ctx, node)
 	defer cancel()
 	if name == "" || ctx.Err() != nil {
-		return a, fmt.Errorf("node %d is not heard: %w", node, banyan.ErrNotDelivered)
+		return a, fmt.Errorf("node %d is unreachable: %w", node, banyan.ErrNotDelivered)
 	}
 	if a, err = banyan.Call(banyan.NoConnect(m.node.Context(ctx)), banyan.At[*rpcServer](rpcName, name), q); err != nil {
 		err = fmt.Errorf("node %s: %w", name, err)

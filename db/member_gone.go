@@ -69,7 +69,7 @@ func (b *cleanup) look(rows []nodeRow) {
 			err = b.m.db.Update(ctx, func(tx *Tx) error { return forgetNodes(tx, old) })
 		}
 		if err != nil && ctx.Err() == nil {
-			b.m.node.Logger().Debug("db: what nodes that are gone have left behind is still there; it will be tried again", "error", err)
+			b.m.node.Logger().Debug("db: cleaning up after departed nodes failed, retrying", "error", err)
 		}
 	})
 }

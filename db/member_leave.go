@@ -55,7 +55,7 @@ func (d *DB) Leave(ctx context.Context) error {
 	m.left.Store(true)
 	if k := d.keeper.Load(); k != nil {
 		if err := k.Resign(ctx); err != nil {
-			m.node.Logger().Debug("db: could not give up the lease; it will expire", "error", err)
+			m.node.Logger().Debug("db: releasing the lease failed; it will expire", "error", err)
 		}
 	}
 	if err := m.emptied(ctx, 0); err != nil {
@@ -81,7 +81,7 @@ func (m *member) farewell() {
 		return r.put(tx)
 	})
 	if err != nil {
-		m.node.Logger().Debug("db: the database was not told that this process ends; it will notice within an hour", "error", err)
+		m.node.Logger().Debug("db: recording this process's exit failed; other nodes will detect it within an hour", "error", err)
 	}
 }
 

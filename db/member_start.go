@@ -47,13 +47,13 @@ func (o *Options) defaults() error {
 		o.SnapshotBytes = 64 << 20
 	}
 	if o.ReplaceAfter < 2*silentTicks*tick {
-		return fmt.Errorf("db: ReplaceAfter: %v is below %v, in which a silent node is told from a busy one", o.ReplaceAfter, 2*silentTicks*tick)
+		return fmt.Errorf("db: invalid ReplaceAfter %v: use %v or more", o.ReplaceAfter, 2*silentTicks*tick)
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, o.Copies) {
 		return fmt.Errorf("db: invalid Copies %d: use 3, 5 or 7", o.Copies)
 	}
 	if o.SnapshotBytes < 64<<10 {
-		return fmt.Errorf("db: SnapshotBytes: %d is below 64 KiB a second", o.SnapshotBytes)
+		return fmt.Errorf("db: invalid SnapshotBytes %d: use 64 KiB per second or more", o.SnapshotBytes)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (m *member) copied(ctx context.Context) {
 		}
 		if time.Since(said) >= copiedSay {
 			said = time.Now()
-			m.node.Logger().Warn("db: waiting until all groups have as many voters as they shall have", "missing", missing, "since", time.Since(began))
+			m.node.Logger().Warn("db: waiting for all groups to have their voters", "missing", missing, "since", time.Since(began))
 		}
 		t := time.NewTimer(tick / 2)
 		select {
@@ -154,7 +154,7 @@ func (m *member) copied(ctx context.Context) {
 			return
 		case <-ctx.Done():
 			t.Stop()
-			m.node.Logger().Warn("db: groups have fewer voters than they shall have; the database is used without, and they are added when there are nodes",
+			m.node.Logger().Warn("db: starting with too few voters; they are added when nodes are available",
 				"missing", missing)
 			return
 		}
@@ -198,7 +198,7 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 	if m.db.cluster() == 0 && len(groups) > 0 {
 		return true, nil // a creation that a crash broke off
 	}
-	defer m.sayWait("waits for a node that has a database, or for all of those that are to create it",
+	defer m.sayWait("waiting for a node that has a database, or for all initial nodes",
 		func() []banyan.Atom { return m.options.Expect })()
 	for {
 		mine := m.db.cluster()
@@ -208,7 +208,7 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 		}
 		for _, name := range found.names() {
 			if mine != 0 && found[name] != mine {
-				return false, fmt.Errorf("%w: %s has %s, the folder %s has %s", ErrOtherDatabase, name, databaseName(found[name]), m.options.Dir, databaseName(mine))
+				return false, fmt.Errorf("%w: %s has %s, the directory %s has %s", ErrOtherDatabase, name, databaseName(found[name]), m.options.Dir, databaseName(mine))
 			}
 		}
 		if mine != 0 {
@@ -233,7 +233,7 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 
 // copyOf is the error of a node that runs on a copy of another one's folder.
 func (m *member) copyOf(twin banyan.Atom) error {
-	return fmt.Errorf("db: the folder %s is a copy of the one that node %s has open, and the two would count as one: empty it, and this node joins as another",
+	return fmt.Errorf("db: the directory %s is a copy of the one that node %s has open: empty it to join as a new node",
 		m.options.Dir, twin)
 }
 
@@ -253,7 +253,7 @@ func (f databases) agree() error {
 	names := f.names()
 	for _, name := range names {
 		if f[name] != f[names[0]] {
-			return fmt.Errorf("%w: %s has %s, %s has %s: link the node to nodes of one only", ErrOtherDatabase,
+			return fmt.Errorf("%w: %s has %s, %s has %s: connect this node to the nodes of one database only", ErrOtherDatabase,
 				names[0], databaseName(f[names[0]]), name, databaseName(f[name]))
 		}
 	}
@@ -332,7 +332,7 @@ func (m *member) join(ctx context.Context, name banyan.Atom) error {
 		return fmt.Errorf("db: node %s: %w", name, err)
 	}
 	if a.Cluster == 0 || a.Number == 0 || len(a.Numbers) != len(a.Names) {
-		return fmt.Errorf("db: node %s gives no place in its database", name)
+		return fmt.Errorf("db: node %s did not admit this node to its database", name)
 	}
 	for i, n := range a.Numbers {
 		m.peers.read(n, a.Names[i])
@@ -410,7 +410,7 @@ func (m *member) supervise(name string, children ...supervisor.Item) error {
 
 // begin waits until the database answers, and makes sure that it knows this node as it is.
 func (m *member) begin(ctx context.Context) error {
-	defer m.sayWait("waits until more than half of the database's nodes are there", m.knownNodes)()
+	defer m.sayWait("waiting for a quorum of the database's nodes", m.knownNodes)()
 	for {
 		err := m.db.Update(ctx, m.appear)
 		for _, g := range groups() {
@@ -442,7 +442,7 @@ func (m *member) otherDatabase() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for name, cluster := range m.strangers {
-		return fmt.Errorf("%w: %s has %s, the folder %s has %s", ErrOtherDatabase, name, databaseName(cluster), m.options.Dir, databaseName(m.cluster))
+		return fmt.Errorf("%w: %s has %s, the directory %s has %s", ErrOtherDatabase, name, databaseName(cluster), m.options.Dir, databaseName(m.cluster))
 	}
 	return nil
 }

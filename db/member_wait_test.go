@@ -48,7 +48,7 @@ func TestStartSaysWhomItWaitsFor(t *testing.T) {
 			defer cancel()
 			return start(ctx, sim.Node(name), fs[name], Options{Dir: "db", Expect: sims(names)})
 		}
-		if _, err := open(names[0], 5*time.Second); err == nil || !log.has("are to create it") || !log.has("others=\"n2@sim, n3@sim\"") {
+		if _, err := open(names[0], 5*time.Second); err == nil || !log.has("for all initial nodes") || !log.has("others=\"n2@sim, n3@sim\"") {
 			t.Error(err)
 		}
 		sim.Connect()
@@ -64,14 +64,14 @@ func TestStartSaysWhomItWaitsFor(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if log.has("more than half") {
+		if log.has("waiting for a quorum") {
 			t.Error("it says that it waits, and does not")
 		}
 		d, err := open(names[0], 10*time.Second)
 		if err == nil {
 			_ = d.Close() // synctest waits for its end
 		}
-		if err == nil || !log.has("more than half") {
+		if err == nil || !log.has("waiting for a quorum") {
 			t.Error(err)
 		}
 	})

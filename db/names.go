@@ -78,7 +78,7 @@ type Names struct {
 // the database.
 func StartNames(d *DB, node *banyan.Node) (*Names, error) {
 	if d.member != nil && d.member.node != node {
-		return nil, fmt.Errorf("db: names: the database is of node %s, not of %s", d.member.node.Name(), node.Name())
+		return nil, fmt.Errorf("db: names: the database belongs to node %s, not %s", d.member.node.Name(), node.Name())
 	}
 	l, err := d.leaseOf(node)
 	if err != nil {
@@ -91,7 +91,7 @@ func StartNames(d *DB, node *banyan.Node) (*Names, error) {
 	}
 	if !l.OnLapse(n.lapse) {
 		_ = banyan.SendExit(node.Context(context.Background()), n.guard.PID(), banyan.ErrShutdown)
-		return nil, errors.New("db: names: they are started on this node already")
+		return nil, errors.New("db: names: already started on this node")
 	}
 	n.ctx, n.cancel = context.WithCancel(node.Context(context.Background()))
 	n.work.Go(n.release)
@@ -178,7 +178,7 @@ func (n *Names) register(ctx context.Context, name string, pid banyan.PID, vouch
 		return t, nil
 	}
 	n.drop(func(x *holding) bool { return x == h })
-	return Token{}, fmt.Errorf("%w: the node's lease ended meanwhile", ErrNoQuorum)
+	return Token{}, fmt.Errorf("%w: the node's lease has expired", ErrNoQuorum)
 }
 
 // watch has the guard hear of a process's end. It does already of one that holds something.
@@ -225,7 +225,7 @@ func (n *Names) Unregister(ctx context.Context, name string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if slices.Contains(slices.Collect(maps.Values(n.freeing)), name) {
-		return fmt.Errorf("db: name %q: it is not given back yet: %w", name, ErrNoQuorum)
+		return fmt.Errorf("db: name %q: not released yet: %w", name, ErrNoQuorum)
 	}
 	return nil
 }

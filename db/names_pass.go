@@ -27,7 +27,7 @@ func (n *Names) Pass(name string, give func(voucher uint64) error) error {
 		}
 	}()
 	if err := give(held[0].grant); err != nil {
-		return fmt.Errorf("db: name %q: it is not passed on: %w", name, err)
+		return fmt.Errorf("db: name %q: handover failed: %w", name, err)
 	}
 	passed = true
 	return nil

@@ -103,11 +103,11 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 	}
 	switch {
 	case len(r.Groups)+len(r.Empty) == 0:
-		return r, fmt.Errorf("db: all groups that are here have a majority: %w", ErrNotLost)
+		return r, fmt.Errorf("db: all groups on this node have a quorum: %w", ErrNotLost)
 	case confirm == "":
 		return r, nil
 	case len(r.Groups) == 0 && len(silent) == 0:
-		return r, fmt.Errorf("db: all groups that are here have a majority; what no node has any more can begin empty: %w", ErrNotLost)
+		return r, fmt.Errorf("db: all groups on this node have a quorum; groups without any replica can be recreated empty: %w", ErrNotLost)
 	case !strings.EqualFold(confirm, r.Database):
 		return r, fmt.Errorf("db: this is database %s, not %s: %w", r.Database, confirm, ErrNotLost)
 	}
@@ -126,7 +126,7 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 				return r, fmt.Errorf("db: group %d: %w", g.Group, bad)
 			}
 		}
-		m.node.Logger().Warn("db: a group goes on with what this node has of it", "group", g.Group, "last", g.Last, "lost", r.Lost)
+		m.node.Logger().Warn("db: recovering a group from this node's replica", "group", g.Group, "last", g.Last, "lost", r.Lost)
 	}
 	for attempt := 0; ; attempt++ { // until the groups have leaders
 		err := d.Update(ctx, func(tx *Tx) error {
@@ -170,12 +170,12 @@ func (m *member) otherNodes() (heard, silent []banyan.Atom) {
 func (m *member) otherReplicas(ctx context.Context, all bool) (list []GroupStatus, err error) {
 	heard, silent := m.otherNodes()
 	if all && len(silent) > 0 {
-		return nil, fmt.Errorf("db: node %s is not heard, and may have what is missing: recover, or remove it, first: %w", silent[0], ErrNotLost)
+		return nil, fmt.Errorf("db: node %s is unreachable, and may have the missing data: recover or remove it first: %w", silent[0], ErrNotLost)
 	}
 	answers := make([]Status, len(heard))
 	err = m.db.world.Each(ctx, len(heard), func(ctx context.Context, i int) (err error) {
 		if answers[i], err = At(heard[i]).Status(m.node.Context(ctx)); err != nil {
-			err = fmt.Errorf("db: node %s does not say what it has: %w", heard[i], err)
+			err = fmt.Errorf("db: node %s did not report its replicas: %w", heard[i], err)
 		}
 		return err
 	})
@@ -271,7 +271,7 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 		err = d.found(ctx)
 	}
 	for _, g := range r.Empty {
-		m.node.Logger().Warn("db: a group begins anew, with nothing: no node that is left had a replica", "group", g.Group, "tables", g.Tables, "error", err)
+		m.node.Logger().Warn("db: recreating a group empty: no remaining node has a replica", "group", g.Group, "tables", g.Tables, "error", err)
 	}
 	r.Done = err == nil
 	return r, err

@@ -22,15 +22,15 @@ var ErrRecovering = errors.New("recover on one node after the other")
 // raises its flag first, and then looks at those of all that it hears. Of two at a time at least one gives up.
 func (m *member) lockRecovery(ctx context.Context) error {
 	if !m.recovering.CompareAndSwap(false, true) {
-		return fmt.Errorf("db: this node recovers already: %w", ErrRecovering)
+		return fmt.Errorf("db: recovery is already running on this node: %w", ErrRecovering)
 	}
 	heard, _ := m.otherNodes()
 	err := m.db.world.Each(ctx, len(heard), func(ctx context.Context, i int) error {
 		switch busy, err := banyan.Call(m.node.Context(ctx), At(heard[i]).server(), recoveringCall{}); {
 		case busy:
-			return fmt.Errorf("db: node %s recovers at this moment: %w", heard[i], ErrRecovering)
+			return fmt.Errorf("db: recovery is running on node %s: %w", heard[i], ErrRecovering)
 		case err != nil && !errors.Is(err, banyan.ErrNotUnderstood): // an older version has no flag
-			return fmt.Errorf("db: node %s does not say whether it recovers (%v); try again, or stop it: %w",
+			return fmt.Errorf("db: node %s did not report whether it is recovering (%v); try again, or stop it: %w",
 				heard[i], err, ErrRecovering)
 		}
 		return nil

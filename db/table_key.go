@@ -22,7 +22,7 @@ type keyCodec struct {
 
 var (
 	errKey  = errors.New("a stored key is damaged")
-	errWide = errors.New("a stored key does not fit into the type of the keys: use a wider one")
+	errWide = errors.New("a stored key does not fit the key type: use a wider type")
 )
 
 // keyCodecOf compiles the codec of a type, or says which part of it cannot be a key.

@@ -86,7 +86,7 @@ const Everywhere = txn.Everywhere
 func Replicas(n int) TableOption {
 	return tableOption(func(o *tableOptions) error {
 		if _, ok := txn.ClassFor(false, n); !ok {
-			return fmt.Errorf("%w: %d: it is 1, 3, 5, 7 or Everywhere", ErrReplicas, n)
+			return fmt.Errorf("%w: %d: use 1, 3, 5, 7 or Everywhere", ErrReplicas, n)
 		}
 		o.def.Copies = n
 		return nil

@@ -166,12 +166,14 @@ func decodeDefinition(b []byte) (d definition, err error) {
 func (d definition) fits(want definition) error {
 	switch {
 	case d.Key != want.Key:
-		return fmt.Errorf("%w: keys %s and values %s, not %s and %s; db.Convert makes the one of the other", ErrType, d.Key, d.Value, want.Key, want.Value)
+		return fmt.Errorf("%w: keys %s and values %s, not %s and %s; convert the table with db.Convert", ErrType, d.Key, d.Value, want.Key, want.Value)
 	case d.Value != want.Value:
-		return fmt.Errorf("%w: keys %s and values %s, not %s and %s; if the type has only got another name, open the table with db.ValueType(%q); if it is another one, db.Convert converts the rows",
+		return fmt.Errorf("%w: keys %s and values %s, not %s and %s; if the type was only renamed, open the table "+
+			"with db.ValueType(%q); otherwise convert the rows with db.Convert",
 			ErrType, d.Key, d.Value, want.Key, want.Value, d.Value)
 	case d.Fields != want.Fields && d.Fields != "":
-		return fmt.Errorf("%w: the fields of its keys are %s, and not %s: put them back in that order; if they have only got other names, open the table with db.KeyFields(%q); db.Convert converts the rows",
+		return fmt.Errorf("%w: the fields of its keys are %s, and not %s: put them back in that order; if they were "+
+			"only renamed, open the table with db.KeyFields(%q); otherwise convert the rows with db.Convert",
 			ErrType, d.Fields, want.Fields, d.Fields)
 	case moved(d.Order, want.Order):
 		return fmt.Errorf("%w: the fields of its values are stored in the order %s, and are %s now: put them back in that order, or convert the rows by db.Convert",

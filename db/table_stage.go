@@ -30,7 +30,7 @@ func (d *DB) stage(ctx context.Context, name string, def definition, check func(
 func (tx *Tx) current(ref tableRef) (definition, error) {
 	def, err := tx.definition(ref.name)
 	if errors.Is(err, ErrNoTable) || err == nil && def.ID != ref.id {
-		err = fmt.Errorf("%w: somebody else has dropped it, or makes it, too", ErrNoTable)
+		err = fmt.Errorf("%w: it was dropped or created concurrently", ErrNoTable)
 	}
 	return def, err
 }

@@ -31,7 +31,7 @@ func keyType(sig string) (reflect.Type, error) {
 	return t, nil
 }
 
-var errSig = errors.New("the type is written down by a newer version")
+var errSig = errors.New("the type was recorded by a newer build")
 
 func cutType(s string) (t reflect.Type, rest string, err error) {
 	for name, t := range map[string]reflect.Type{"string": reflect.TypeFor[string](), "int": reflect.TypeFor[int64](), "uint": reflect.TypeFor[uint64](),

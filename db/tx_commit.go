@@ -110,7 +110,7 @@ func (tx *Tx) failed(err error) (txn.Outcome, error) {
 	switch out, wrong := tx.validate(); {
 	case errors.Is(wrong, ErrNoQuorum) && errors.Is(err, ErrNoQuorum): // once is enough
 	case wrong != nil:
-		return txn.Outcome{}, fmt.Errorf("%w: it cannot be found out whether this is so: %w", wrong, err)
+		return txn.Outcome{}, fmt.Errorf("%w: the outcome cannot be determined: %w", wrong, err)
 	case out.Verdict != txn.Committed:
 		return out, nil
 	}
@@ -166,7 +166,7 @@ func (d *DB) Outcome(ctx context.Context, id TxID) (committed bool, err error) {
 	case storeOf(id.session) == storeOf(c.Session):
 		return false, fmt.Errorf("db: transaction %v: %w for good: another process has ended its session", id, ErrUnknown)
 	default:
-		return false, fmt.Errorf("db: transaction %v is of another process", id)
+		return false, fmt.Errorf("db: transaction %v belongs to another process", id)
 	}
 	ctx, cancel := d.limit(ctx)
 	defer cancel()

@@ -32,7 +32,8 @@ func (d *DB) beginSession(old *twophase.Coordinator) error {
 	if !d.coordinator.CompareAndSwap(old, next) {
 		return nil
 	}
-	log.Warn("db: another process has ended what this one had under way, since it runs on a copy of this folder, or took this node for gone; this one goes on. End the other one, and empty its folder",
+	log.Warn("db: another process aborted this node's transactions: it declared this node gone, or runs on a copy of "+
+		"this directory. This node continues. If it is a copy, stop it and empty its directory",
 		"folder", d.dir)
 	if d.member != nil {
 		d.later(func(ctx context.Context) error { // the other one has said that the node's memory is its own

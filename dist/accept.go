@@ -45,9 +45,9 @@ func (t *Transport) accept() {
 
 var (
 	// errCrowded: those who are in the handshake do not leave it, although their connections were closed.
-	errCrowded = errors.New("too many calls at a time")
+	errCrowded = errors.New("too many pending handshakes")
 	// errSentAway: a caller was in the handshake for longest when there was no room for others.
-	errSentAway = errors.New("dist: it said nothing for long, and others wanted to call; is it a health check?")
+	errSentAway = errors.New("dist: closed an idle handshake to admit other connections; is it a health check?")
 )
 
 // take lets a caller into the handshake. If that is full, who has been silent in it for longest must go.

@@ -155,7 +155,7 @@ func (c Config) Validate() error {
 		bad("%w", err)
 	}
 	if c.PollTime > 10*time.Millisecond {
-		bad("PollTime: %v would burn a processor", c.PollTime)
+		bad("PollTime: %v is too long, and would waste CPU", c.PollTime)
 	}
 	return errors.Join(errs...)
 }

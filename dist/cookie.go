@@ -45,7 +45,7 @@ func weakCookie(cookie string, listens net.Addr) string {
 	if len(cookie) >= least {
 		return ""
 	}
-	return "the cookie is so short that it can be guessed: whoever has it may do anything here; take 20 random letters"
+	return "cookie is short enough to guess, and grants full access to this node: use 20 random letters"
 }
 
 // readCookie reads a file that only its owner may read, or if group is true its group, too.
@@ -63,11 +63,11 @@ func readCookie(path string, group bool) (string, error) {
 		case mode&0o037 != 0:
 			return "", fmt.Errorf("dist: the cookie file %s can be read or written by others (mode %04o): chmod 400 it, and change the cookie", path, mode)
 		case mode&0o040 != 0 && !group:
-			return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): chmod 400 it, or say by CookieGroup that the group may", path, mode)
+			return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): chmod 400 it, or set CookieGroup", path, mode)
 		}
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxCookieFile {
-		return "", fmt.Errorf("dist: the cookie file %s is none: it has %d bytes and mode %v", path, info.Size(), info.Mode())
+		return "", fmt.Errorf("dist: invalid cookie file %s: it has %d bytes and mode %v", path, info.Size(), info.Mode())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -86,14 +86,15 @@ func cookieOf(text string) (string, error) {
 	lines := slices.DeleteFunc(strings.FieldsFunc(text, func(r rune) bool { return r == '\r' || r == '\n' }),
 		func(line string) bool { return strings.TrimSpace(line) == "" })
 	if len(lines) != 1 {
-		return "", fmt.Errorf("it has %d lines with something in them: want one, the cookie", len(lines))
+		return "", fmt.Errorf("it has %d non-empty lines: want one, the cookie", len(lines))
 	}
 	c := lines[0]
 	switch {
 	case strings.TrimSpace(c) != c:
-		return "", errors.New("there are blanks before or behind the cookie, which Erlang takes for a part of it: take them out, or give the cookie by Config.Cookie")
+		return "", errors.New("the cookie has leading or trailing blanks, which Erlang treats as part of it: remove " +
+			"them, or set Config.Cookie")
 	case len(c) > 1 && c[0] == c[len(c)-1] && (c[0] == '"' || c[0] == '\''):
-		return "", errors.New("the cookie stands in quotes, which Erlang takes for a part of it: take them out, or give the cookie by Config.Cookie")
+		return "", errors.New("the cookie is in quotes, which Erlang treats as part of it: remove them, or set Config.Cookie")
 	}
 	return c, checkCookie(c)
 }
@@ -124,7 +125,7 @@ func cookiePlaces() (places []string, err error) {
 		places = append(places, filepath.Join(config, "erlang", ".erlang.cookie"))
 	}
 	if len(places) == 0 {
-		return nil, fmt.Errorf("dist: no cookie is given, and there is no home to read one from: %w", errors.Join(err, err2))
+		return nil, fmt.Errorf("dist: no cookie is set, and there is no home directory to read one from: %w", errors.Join(err, err2))
 	}
 	return places, nil
 }
@@ -134,7 +135,7 @@ func makeCookie(path string) (string, error) {
 	// Linked into place whole: another node may be doing the same, and must not read half a cookie.
 	f, err := os.CreateTemp(filepath.Dir(path), ".erlang.cookie-*")
 	if err != nil {
-		return "", fmt.Errorf("dist: making a cookie: %w", err)
+		return "", fmt.Errorf("dist: creating a cookie: %w", err)
 	}
 	defer os.Remove(f.Name())
 	_, err = f.WriteString(newCookie())
@@ -145,7 +146,7 @@ func makeCookie(path string) (string, error) {
 		}
 	}
 	if err != nil {
-		return "", fmt.Errorf("dist: making a cookie: %w", err)
+		return "", fmt.Errorf("dist: creating a cookie: %w", err)
 	}
 	return readCookie(path, false)
 }

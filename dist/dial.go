@@ -128,7 +128,7 @@ func (t *Transport) peer(ctx context.Context, name banyan.Atom) (*link, error) {
 // mayDial refuses names that cannot be dialled.
 func (t *Transport) mayDial(name banyan.Atom) error {
 	if name == t.name {
-		return errors.New("dist: that is this node")
+		return errors.New("dist: cannot connect to this node itself")
 	}
 	if err := handshake.CheckName(string(name)); err != nil {
 		return err
@@ -161,7 +161,7 @@ func (t *Transport) call(name banyan.Atom, a *attempt, within time.Duration) {
 				t.mu.Unlock()
 				continue
 			case <-ctx.Done():
-				err = errors.New("dist: the peer said that it was calling us, but did not get through")
+				err = errors.New("dist: the peer announced a simultaneous connection, which did not arrive")
 			}
 		}
 		if err != nil && ctx.Err() != nil && t.ctx.Err() == nil && !errors.Is(err, ErrCookie) {
@@ -327,7 +327,7 @@ func (t *Transport) callUp(ctx context.Context, conn net.Conn, name banyan.Atom,
 			l := t.newLink(conn, d.Peer())
 			if a.renews != nil {
 				detour = a.renews // the peer may have forgotten it long ago
-				t.port.Logger().Warn("a link is dead, and has been replaced: nothing came over it, but the peer answers over a new one", "peer", string(name))
+				t.port.Logger().Warn("replaced a dead connection: it was silent, but the peer answers on a new one", "peer", string(name))
 			}
 			if detour != nil {
 				detour.fail(errReplaced)

@@ -23,12 +23,12 @@ var (
 	ErrTick = errors.New("dist: the peer is silent (net_tick_timeout)")
 
 	errClosed       = errors.New("dist: closed by the peer")
-	errReplaced     = errors.New("dist: the peer made a new link")
+	errReplaced     = errors.New("dist: the peer opened a new connection")
 	errStopped      = errors.New("dist: the transport is closed")
-	errCrossed      = errors.New("dist: the peer has made another link in the meantime")
+	errCrossed      = errors.New("dist: the peer has opened another connection in the meantime")
 	errDisconnected = errors.New("dist: disconnected")
-	errStuck        = errors.New("dist: a message from the peer is being decoded for longer than the tick time; does its UnmarshalTerm return?")
-	errOverrun      = errors.New("dist: the peer does not read and signals that must not be lost pile up")
+	errStuck        = errors.New("dist: decoding a message from the peer took longer than the tick time; does its UnmarshalTerm return?")
+	errOverrun      = errors.New("dist: the peer is not reading, and too many signals are queued")
 )
 
 // unreachable is the error of a node that could not be connected to. errors.Is finds ErrNoConnection and the cause.

@@ -21,7 +21,7 @@ var allForms = control.Forms{Sender: true, Payload: true}
 const kernelName banyan.Atom = "banyan"
 
 // errNotAble: the peer announces that it cannot do that.
-var errNotAble = errors.New("dist: the peer cannot do that: it is no whole Erlang node")
+var errNotAble = errors.New("dist: not supported by the peer, which is not a full Erlang node")
 
 // withoutFlags reports whether a signal may go to a peer that lacks flags. A C node takes the first message that
 // comes for the answer to its own, so it is not greeted.

@@ -70,7 +70,7 @@ func (t *Transport) keep(ctx context.Context, node banyan.Atom) {
 			b.lived(time.Since(up))
 		} else if !failed && ctx.Err() == nil { // once until it is up again: the next hours may bring nothing else
 			failed = true
-			t.port.Logger().Warn("a node that is to be kept is not reached; trying on", "peer", string(node), "error", err)
+			t.port.Logger().Warn("cannot connect to a kept node, retrying", "peer", string(node), "error", err)
 		}
 		timer := time.NewTimer(b.next())
 		select {

@@ -100,7 +100,7 @@ func (r *registrar) startServer(hangs bool) error {
 			if hangs {
 				return fmt.Errorf("dist: epmd at port %s does not answer, and this node cannot take its place: %w", port, err)
 			}
-			return fmt.Errorf("dist: no epmd runs, and being one failed: %w", err)
+			return fmt.Errorf("dist: no epmd is running, and starting the built-in one failed: %w", err)
 		}
 		s := r.server
 		r.served.Go(func() {

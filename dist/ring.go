@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	errNoRingsHere  = errors.New("this build has no shared memory: it needs Linux on a common processor")
+	errNoRingsHere  = errors.New("this build does not support shared memory: it needs Linux on a supported CPU")
 	errRingsOff     = errors.New("NoSharedMemory is set")
 	errTooManyRings = fmt.Errorf("the node has %d rings already", maxRings)
 	errNotPlainTCP  = errors.New("the connection is not plain TCP: it has TLS, a tunnel or a wrapper")

@@ -108,7 +108,7 @@ func TestSpawnArgs(t *testing.T) {
 		if _, err = banyan.SpawnAtArgs[*stall](ctx, node, "stall_of_one", int64(1000)); !errors.Is(err, banyan.ErrBadArgument) {
 			t.Error(node, err)
 		}
-		if _, err = banyan.SpawnAtArgs[*stall](ctx, node, "stall_of_none", 1); !errors.Is(err, banyan.ErrBadArgument) || !strings.Contains(err.Error(), "takes none") {
+		if _, err = banyan.SpawnAtArgs[*stall](ctx, node, "stall_of_none", 1); !errors.Is(err, banyan.ErrBadArgument) || !strings.Contains(err.Error(), "takes no arguments") {
 			t.Error(node, err)
 		}
 		if _, err = banyan.SpawnAt[*stall](ctx, node, "stall"); !errors.Is(err, banyan.ErrBadArgument) || !strings.Contains(err.Error(), "4 arguments, the fields of dist.stallArgs") {

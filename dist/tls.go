@@ -56,9 +56,9 @@ func (c *TLS) validate() error {
 	}
 	switch {
 	case c.Provider != nil && (files > 0 || c.OptFile != ""), c.OptFile != "" && files > 0:
-		return errors.New("give files, or OptFile, or Provider, and not two of them")
+		return errors.New("set only one of the certificate files, OptFile and Provider")
 	case c.Provider == nil && c.OptFile == "" && files < 3:
-		return errors.New("CertFile, KeyFile and CAFile are needed, all three")
+		return errors.New("CertFile, KeyFile and CAFile are all required")
 	}
 	return nil
 }
@@ -91,7 +91,7 @@ func (r *role) build(accept bool) (*tls.Config, error) {
 		}
 		cfg.Certificates = []tls.Certificate{cert}
 	} else if accept {
-		return nil, errors.New("a node that accepts links needs a certfile")
+		return nil, errors.New("a node that accepts connections needs a certfile")
 	}
 	if r.ca != "" {
 		pool, err := readAuthorities(r.ca)

@@ -189,7 +189,7 @@ func TestTLSRotation(t *testing.T) {
 	}
 	p = again(p) // the same broken file is not spoken of twice
 	log.mu.Lock()
-	if s := log.text.String(); strings.Count(s, "cannot be used") != 1 {
+	if s := log.text.String(); strings.Count(s, "reloading TLS files failed") != 1 {
 		t.Error(s)
 	}
 	log.mu.Unlock()
@@ -345,12 +345,12 @@ func TestTLSConfigErrors(t *testing.T) {
 	ca := newAuthority(t)
 	good := ca.good(t, "n", "h")
 	for want, c := range map[string]*TLS{
-		"all three":       {CertFile: "x"},
-		"not two of them": {CertFile: "x", KeyFile: "x", CAFile: "x", OptFile: "y"},
-		"and not two":     {OptFile: "y", Provider: func(bool) (*tls.Config, error) { return nil, nil }},
-		"no such file":    {CertFile: "nothing.pem", KeyFile: "nothing.pem", CAFile: "nothing.pem"},
-		"with the key in": {CertFile: good.CertFile, KeyFile: good.CertFile, CAFile: good.CAFile},
-		"0 certificates":  {CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
+		"are all required":    {CertFile: "x"},
+		"set only one of":     {CertFile: "x", KeyFile: "x", CAFile: "x", OptFile: "y"},
+		"set only one of the": {OptFile: "y", Provider: func(bool) (*tls.Config, error) { return nil, nil }},
+		"no such file":        {CertFile: "nothing.pem", KeyFile: "nothing.pem", CAFile: "nothing.pem"},
+		"with the key in":     {CertFile: good.CertFile, KeyFile: good.CertFile, CAFile: good.CAFile},
+		"0 certificates":      {CertFile: good.CertFile, KeyFile: good.KeyFile, CAFile: good.KeyFile},
 	} {
 		if err := New(Config{Cookie: "x", Network: newMemory(), Names: newMemory(), TLS: c}).start(t.Context(), newFakePort("a@h")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -67,7 +67,7 @@ func shakeTLS(ctx context.Context, conn net.Conn) error {
 	switch {
 	case errors.As(err, &plain):
 		conn.(*tlsConn).raw.Conn.Write(plainAlert)
-		return fmt.Errorf("%w: the other side does not speak TLS; is it a node without? (%w)", ErrTLS, err)
+		return fmt.Errorf("%w: the other side does not speak TLS; is TLS configured there? (%w)", ErrTLS, err)
 	case isEOF(err):
 		return fmt.Errorf("%w: %w during the handshake; does the other side speak TLS?", ErrTLS, handshake.ErrClosed)
 	case ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):

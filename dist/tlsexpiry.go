@@ -46,9 +46,9 @@ func (k *keyring) remind(now time.Time) {
 				continue
 			}
 			warned[name] = true
-			text := "a TLS certificate of this node expires soon: no link can be made then"
+			text := "TLS certificate of this node expires soon: new connections will then fail"
 			if now.After(c.NotAfter) {
-				text = "a TLS certificate of this node has expired: no link can be made"
+				text = "TLS certificate of this node has expired: new connections fail"
 			}
 			k.log.Warn(text, "certificate", name, "expires", c.NotAfter.UTC().Format(time.RFC3339), "files", k.cfg.files())
 		}
@@ -139,5 +139,5 @@ func (t *Transport) logUnlinked(peer string, err error) {
 	if now-last < int64(unlinkedEvery) || !t.unlinkedAt.CompareAndSwap(last, now) {
 		return
 	}
-	t.port.Logger().Warn("a node cannot be linked", "peer", peer, "error", err)
+	t.port.Logger().Warn("connecting to a node failed", "peer", peer, "error", err)
 }

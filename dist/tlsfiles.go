@@ -61,7 +61,7 @@ func (k *keyring) config(accept bool) (*tls.Config, error) {
 	defer k.mu.Unlock()
 	if k.seen.changed() {
 		if a, d, err := k.read(); err != nil {
-			k.log.Warn("changed TLS files cannot be used, the old ones are", "error", err)
+			k.log.Warn("reloading TLS files failed, keeping the previous ones", "error", err)
 		} else {
 			k.accept, k.dial = a, d
 		}
@@ -175,7 +175,7 @@ func readAuthorities(name string) (*x509.CertPool, error) {
 		n++
 	}
 	if n == 0 || len(bytes.TrimSpace(rest)) > 0 && bytes.Contains(rest, []byte("-----BEGIN")) {
-		return nil, fmt.Errorf("%s: %d certificates and something that is none", name, n)
+		return nil, fmt.Errorf("%s: %d certificates, and data that is not a certificate", name, n)
 	}
 	return pool, nil
 }

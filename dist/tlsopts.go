@@ -106,7 +106,7 @@ func (r *role) set(t any) error {
 		f, _ := value.(etf.Tuple)
 		is = len(f) == 3 && f[0] == etf.Atom("inet_tls_dist")
 	default:
-		return fmt.Errorf("the option %s is not supported: take it out, or use TLS.Provider", name)
+		return fmt.Errorf("the option %s is not supported: remove it, or use TLS.Provider", name)
 	}
 	if !is {
 		return fmt.Errorf("the option %s cannot be %.80v", name, value)

@@ -159,7 +159,7 @@ func (t *Transport) listen(ctx context.Context, cookie string) (err error) {
 	}
 	if err != nil {
 		t.listener.Close()
-		return fmt.Errorf("dist: making %s known: %w", t.name, err)
+		return fmt.Errorf("dist: registering %s: %w", t.name, err)
 	}
 	if weak := weakCookie(cookie, t.listener.Addr()); weak != "" {
 		t.port.Logger().Warn(weak, "characters", len(cookie))

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ets has tables that the processes of a node share: Erlang's ets, with types.
+// Package ets provides typed in-memory tables that the processes of a node share, like Erlang's ets.
 //
 //	prices, err := ets.NewOrderedSet[string, Price](self, "prices") // belongs to this process
 //	err = prices.Insert("tea", Price{250})
@@ -9,44 +9,41 @@
 //
 //	r, err := ets.ReadOrderedSet[string, Price](other, "prices")    // another process reads it
 //
-// There are four kinds: [Set] and [OrderedSet] with one row per key, [Bag] and [DuplicateBag] with several values per key. A table
-// belongs to a process, and ends with it unless it has an [Heir], or to a node. What a process may do with it is decided when
-// it gets its handle, see [Access]; a handle that it got may be sent on and used by anybody, from any goroutine.
+// There are four kinds: [Set] and [OrderedSet] with one row per key, [Bag] and [DuplicateBag] with several values per
+// key. A table belongs to a node or a process. It is deleted when its process exits, unless it has an [Heir]. [Access]
+// is checked when a process obtains a handle; the handle can then be passed to any process or goroutine.
 //
 // # Concurrency
 //
-// Everything may be called from any goroutine. A table consists of blocks of some hundred rows with a lock each; a read or
-// write takes the lock of one block, for as long as it takes to find the row. There is no lock of the whole table, but
-// DeleteAll and Drop wait for all blocks. Functions that are given to Compute, Update, DeleteWhere and DeleteValues run with a
-// block locked: they must be short and must not use the table. The bodies of loops, and what Select and Count are given, run
-// with nothing locked.
+// All functions are safe for concurrent use. A table consists of blocks of a few hundred rows, each with its own lock.
+// A read or write locks one block; DeleteAll and Drop wait for all blocks. Functions passed to Compute, Update,
+// DeleteWhere and DeleteValues run with a block locked, so they must be short and must not use the table. Loop bodies
+// and functions passed to Select and Count run without locks.
 //
 // # Guarantees
 //
-//   - One operation on one key is atomic, and everybody who begins afterwards sees it: Insert, InsertNew, Take, Compute, Add.
-//   - A row that is handed out, or was handed in, is nobody else's: it is copied by the rules of messages, unless nothing in
-//     it can be written. Types that declare themselves immutable are shared; Checked finds the writer who does not keep to it.
-//   - All, Range and their kind give rows that are there all the time exactly once, in order if there is one, whatever
-//     happens meanwhile. Each row is as it was at some moment of the loop.
-//   - A Snapshot is the whole table at one moment: it has every write that had returned, and none without those before it.
-//     Taking and reading it never makes a writer wait for longer than it takes to look at one block.
-//   - A table whose owner ends goes to its heir, with a Transfer message, or ends. Its name is free at once: who asks for the
-//     name of a table after its owner ended never finds it.
-//   - Cap is exact. Rows that expire are not seen from their time on.
-//   - A file that Save wrote is whole, or Load refuses it and changes nothing.
+//   - An operation on one key (Insert, InsertNew, Take, Compute, Add) is atomic, and visible to all later operations.
+//   - Rows are copied in and out like messages, unless they are immutable. Types that declare themselves immutable are
+//     shared; Checked detects writes to them.
+//   - Iterators such as All and Range yield each row that exists throughout the loop exactly once, in order if the
+//     table is ordered. Each row has a value from some moment during the loop.
+//   - A Snapshot is a consistent view of the whole table, with every write that had returned. It blocks a writer for no
+//     longer than it takes to read one block.
+//   - When its owner exits, a table passes to its heir with a Transfer message, or is deleted and its name is free
+//     immediately.
+//   - Cap is exact. Expired rows are never returned.
+//   - Load either reads a complete file written by Save, or fails and changes nothing.
 //
 // # Not guaranteed
 //
-// Changes of several keys at one moment (use package db, or one server that owns the table and is asked to). That a handle is
-// void in the very moment in which its owner ends: until the node has heard of it, some microseconds, it can be used. An order
-// among the rows of a Set. That a row given up by Evict is the one used least.
+// There are no atomic changes to several keys; use package db, or a server that owns the table. A handle stays usable
+// for a few microseconds after its owner exits. A Set is unordered. Evict does not always remove the least used row.
 //
 // # Costs
 //
-// A look-up or an insert in a million rows of integers takes 0.1 to 0.2 us, in an ordered table 0.3 to 0.7, without allocation: most
-// of it is waiting for memory. A scan of 100 rows takes 2 to 4 us. Beside Erlang's in bench/results/ets-*.txt. Values that are
-// not flat cost a copy each way. A row of two integers takes about 35 bytes in a Set, 24
-// in an ordered one, and nothing in it is looked at by the garbage collector unless it holds pointers. A snapshot takes 30 ns
-// for each block; afterwards the first write to a block copies it, in about a microsecond. Reads from another node are calls,
-// see [Remote].
+// With a million rows of integers, a lookup or insert takes 0.1 to 0.2 us, or 0.3 to 0.7 us in an ordered table, and
+// does not allocate. A scan of 100 rows takes 2 to 4 us. bench/results/ets-*.txt compares these with Erlang. Values
+// that are not flat are copied each way. A row of two integers takes about 35 bytes in a Set and 24 in an ordered
+// table; the garbage collector scans only rows with pointers. A snapshot takes 30 ns per block, and the next write to a
+// block copies it in about a microsecond. Reads from another node are calls; see [Remote].
 package ets

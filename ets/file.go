@@ -207,7 +207,7 @@ func (f *frames) next() ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d bytes of a frame of %d", ErrCorrupt, m, n)
 	}
 	if crc32.Checksum(buf.Bytes(), castagnoli) != binary.BigEndian.Uint32(head[4:]) {
-		return nil, fmt.Errorf("%w: a checksum does not fit", ErrCorrupt)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrCorrupt)
 	}
 	f.over = n == 0
 	return buf.Bytes(), nil

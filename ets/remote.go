@@ -147,7 +147,7 @@ func (m getPage[K, V]) Call(s *server[K, V], self *banyan.Self) (w rowsOnTheWire
 	}
 	c := s.t.core
 	if id := m.Hash & identityMask; id > askIdentity && id != c.identity {
-		return w, fmt.Errorf("%w: it has been made anew since the reading began", ErrNoTable)
+		return w, fmt.Errorf("%w: it was recreated during the read", ErrNoTable)
 	}
 	defer guard.Catch(&err, "a comparison of keys")
 	page := c.takePage()

@@ -1,50 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package event has event managers: OTP's gen_event, in Go. A manager is a process with any number of handlers, which come and
-// go while it runs; an event goes to all of them.
+// Package event implements OTP's gen_event. An event manager is a process that passes each event to all its handlers,
+// which can be added and removed while it runs.
 //
-//	alarms, err := event.Start[Alarm](node, banyan.Name("alarms"))      // or supervisor.Worker("alarms", event.New[Alarm], ...)
-//	err = event.Add(ctx, alarms, "mail", NewMailer)                     // a constructor, as of a server
-//	err = event.Notify(ctx, alarms, Alarm{"disk full"})                 // to all handlers, without waiting
-//	err = event.SyncNotify(ctx, alarms, Alarm{"on fire"})               // all have handled it
-//	n, err := event.Call(ctx, alarms, "mail", Sent{})                   // a typed query to one handler
+//	alarms, err := event.Start[Alarm](node, banyan.Name("alarms")) // or supervise event.New[Alarm]
+//	err = event.Add(ctx, alarms, "mail", NewMailer)                // NewMailer is a constructor
+//	err = event.Notify(ctx, alarms, Alarm{"disk full"})            // does not wait
+//	err = event.SyncNotify(ctx, alarms, Alarm{"on fire"})          // waits for all handlers
+//	n, err := event.Call(ctx, alarms, "mail", Sent{})              // a typed query to one handler
 //
-// Events have a type, and a [Handler] has a method that takes it; where a manager's events are of several types, its E is an
-// interface (or any), and [On] makes handlers for one of the types. A handler may leave, or make place for another, by what it
-// returns: [Remove], [SwapTo].
+// A [Handler] has a method that takes the event type E. For events of several types, make E an interface and use [On]
+// to handle one of them. A handler returns [Remove] to remove itself, or [SwapTo] to be replaced.
 //
 // # Supervised handlers
 //
-// A handler that crashes is removed, and the manager lives. Whoever added it by [AddSup] is told by [Gone], and may add it again;
-// the end of that process removes the handler.
+// A handler that crashes is removed, and the manager continues. A process that added it with [AddSup] receives [Gone],
+// and can add it again. The handler is also removed when that process exits.
 //
 // # Erlang
 //
-// gen_event:notify, sync_notify, call, which_handlers, delete_handler and stop work on a manager from Erlang nodes. Events are
-// converted to E by the rules of the wire, or by Config.Decode. gen_event:call needs a handler with a TermCall method. A handler
-// that Erlang calls {Module, Id} is "Module:Id" here. gen_event:add_handler is refused with undef: handlers are Go code.
+// Erlang nodes can use gen_event:notify, sync_notify, call, which_handlers, delete_handler and stop. Events are decoded
+// into E as usual, or by Config.Decode. gen_event:call needs a handler with a TermCall method. The Erlang handler
+// {Module, Id} is named "Module:Id" in Go. gen_event:add_handler fails with undef, because handlers are Go code.
 //
 // # Concurrency
 //
-// All functions may be called from any goroutine, AddSup from a process's own turn. Handlers run one after the other, in the
-// manager's process: one that waits holds up the others.
+// All functions are safe for concurrent use, but AddSup must be called by a process's own code. Handlers run
+// sequentially in the manager's process, so one that blocks delays the others.
 //
 // # Guarantees
 //
-//   - Handlers get events in the order in which they arrive, each before the next one; within one event the newest handler first.
-//   - A crash of a handler, by error or panic, removes it and touches no other; it is one log record.
-//   - A swap loses no event: it happens between two.
-//   - The number of handlers is bounded, see Config.
+//   - Events are handled one at a time, in arrival order, by the newest handler first.
+//   - An error or panic removes only that handler, and is logged once.
+//   - A swap happens between events, and loses none.
+//   - Config limits the number of handlers.
 //
-// Not guaranteed: that a manager survives runtime.Goexit in a handler; nothing can. A handler that blocks is not told from one
-// that works.
+// runtime.Goexit in a handler stops the manager. A blocked handler is not detected.
 //
 // # Differences from OTP
 //
-// Names of handlers are unique. An error of a query is its answer. Handlers are added on the manager's own node only. What
-// Terminate of a handler leaves to its heir is the handler itself.
+// Handler names are unique. An error from a query is its reply. Handlers can be added only on the manager's node. In a
+// swap, the new handler receives the old handler itself.
 //
 // # Costs
 //
-// An event is one message to the manager and one method call for each handler, some nanoseconds.
+// An event is one message to the manager, and one method call per handler.
 package event

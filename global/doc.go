@@ -1,70 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package global is Erlang's global: names and locks that all nodes of a cluster share, Erlang and Elixir nodes among them.
+// Package global implements Erlang's global: names and locks shared by all nodes of a cluster, including Erlang and
+// Elixir nodes.
 //
 //	node, err := banyan.Start("shop@host", banyan.WithTransport(dist.New(dist.Config{Visible: true})))
-//	global.Start(node)                                  // or as a child: supervisor.Spec{ID: "global", Start: global.Config{}.Launch}
+//	global.Start(node) // or as a child: supervisor.Spec{ID: "global", Start: global.Config{}.Launch}
 //	err = global.Register(ctx, banyan.Atom("till"), ref.PID())
-//	left, err := banyan.Call(ctx, global.Name[*Till](banyan.Atom("till")), Take{"tea", 2})  // from any node
-//	err = global.Trans(ctx, global.ID{Resource: "stock"}, func() error { return count() })  // one at a time in the cluster
+//	left, err := banyan.Call(ctx, global.Name[*Till](banyan.Atom("till")), Take{"tea", 2}) // from any node
+//	err = global.Trans(ctx, global.ID{Resource: "stock"}, func() error { return count() }) // under a lock
 //
-// The node must be visible (dist.Config.Visible). It is then a full member: nodes that others know are connected to, names that
-// two parts of a cluster have both given are resolved by their [Method], and partitions that overlap are prevented. On a
-// hidden node all works, and stays on this node: nothing is sent.
+// The node must be visible (dist.Config.Visible). It then connects to the nodes that its peers know, resolves duplicate
+// names by their [Method], and prevents overlapping partitions. On a hidden node, all names and locks are local.
 //
 // # Protocol
 //
-// It is version 8 of the protocol of OTP's global_name_server, which OTP 25 to 28 speak; peers may speak 5 to 7. Two nodes
-// that meet do this:
+// The package implements version 8 of the protocol of OTP's global_name_server, and accepts peers with versions 5 to 7.
+// When two nodes connect:
 //
-//   - Each sends init_connect, with a fresh tag for the session, and init_connect_ack for the other's. When tags do not fit
-//     either sends cancel_connect, and both begin anew.
-//   - The lockers take the lock {global, [LockerA, LockerB]} on all nodes that either knows, the greatest name first, and
-//     say so by lock_set. Who is refused waits a while and tries again.
-//   - Each sends all its names (exchange). The node whose name is the smaller one resolves clashes, by calling the method of the
-//     name on the node where its process is. Each sends what the other has to change, and whom it knows (resolved).
-//   - Each tells whom it knew before (new_nodes), and the lock is given back. All who are new to each other connect, and say in_sync.
+//   - Each sends init_connect with a new session tag, and acknowledges the other's with init_connect_ack. If the tags
+//     do not match, either sends cancel_connect and both start again.
+//   - The lockers take the lock {global, [LockerA, LockerB]} on all nodes that either knows, highest name first, and
+//     send lock_set. A locker that is refused waits and retries.
+//   - Each sends all its names (exchange). The node with the lower name resolves conflicts by calling the name's method
+//     on the node of its process. Each then sends the resulting changes and its known nodes (resolved).
+//   - Each notifies the nodes it already knew (new_nodes), and the lock is released. Nodes that are new to each other
+//     connect and send in_sync.
 //
-// A name is registered by the lock {global, Registrar} on all known nodes, a register call to each, and the lock given back.
-// When a node loses another it reports that to all others (lost_connection), who pass it on once and part from the lost
-// one, asking it to do the same (remove_connection). A node that stops tells nobody.
+// To register a name, a node takes the lock {global, Registrar} on all known nodes, calls register on each, and
+// releases the lock. A node that loses a connection reports it to all others (lost_connection). They forward the report
+// once, disconnect from the lost node, and ask it to do the same (remove_connection). A node that is stopping reports
+// nothing.
 //
-// Where all are Banyan nodes, nobody parts. Instead they send digests of their names for a minute after nodes have met
-// or lost each other (banyan_digest). Two that differ for 20 s compare all names again (banyan_repair). A name that was
-// unregistered at only one of them comes back then.
+// If all nodes are Banyan nodes, none disconnects. Instead they exchange digests of their names for a minute after a
+// connection opens or closes (banyan_digest). Two nodes that differ for 20 s compare all names again (banyan_repair),
+// which restores a name that only one of them had unregistered.
 //
 // # Concurrency
 //
-// All functions may be called from any goroutine; ctx says which node they work on. Names are registered one after the
-// other on each node. [Whereis] and [Name] look into a table of this node. A [Lock] is held by a process of its own, which ends with
-// the process that took it.
+// All functions are safe for concurrent use; ctx selects the node. Each node registers names one at a time. [Whereis]
+// and [Name] read a local table. A [Lock] is held by a helper process, which exits with the process that took it.
 //
 // # Guarantees
 //
-//   - Register returns when all nodes of the cluster know the name; at no node have two processes one name.
-//   - A name is free when its process ends, or the link to its node does.
-//   - When clusters are joined each name has one process, on all nodes, or none if the method says so.
-//   - Two locks for different requesters are never held at once on one node.
-//   - Unless AllowOverlappingPartitions is set, nodes that lost a link end up in clusters of which each knows all its own members.
-//   - A name server that has no room for a while is asked again: no name passes it by.
-//   - A Method that panics, or takes over a minute, has chosen nobody; it ends nothing but itself.
-//   - What other nodes send neither ends the name server nor makes it hold more than Config allows.
+//   - Register returns when all nodes know the name. No node maps a name to two processes.
+//   - A name is released when its process exits or the connection to its node closes.
+//   - After clusters merge, each name has the same process on all nodes, or none if its method decides so.
+//   - A node never grants a lock to two different requesters at once.
+//   - Unless AllowOverlappingPartitions is set, nodes that lose a connection separate into fully connected clusters.
+//   - A request to an overloaded name server is retried, so it misses no name.
+//   - A Method that panics or takes more than a minute selects no process, and affects nothing else.
+//   - Messages from other nodes cannot crash the name server or make it exceed the limits in Config.
 //
 // # Not guaranteed
 //
-// More than OTP in partitions: when a node is lost in the middle of a registration some nodes may have heard of it and others not, until
-// it or they meet the cluster anew. Where OTP's nodes stay in disagreement, by what was lost between two messages, ours disconnect from a
-// node that believes to be known and is not, and take no names of a node that was lost while two clusters became one.
+// Names and locks are not unique during a partition: each side registers independently, and conflicts are resolved when
+// it heals. A lock does not fence, because its holder does not learn immediately that others consider it dead. For at
+// most one valid holder, use db.Names, which has leases and fencing tokens, or place.Singleton, which is built on it.
 //
-// One holder in a partition: two parts of a cluster that are cut off from each other each register what they like, and
-// resolve it when they meet. A lock is no fence: who has it does not learn at once that the others believe it dead. Package place has leases
-// for that.
+// As in OTP, if a node is lost during a registration, some nodes may know the name and others not until they reconnect.
+// Where lost messages would leave OTP nodes in disagreement, a Banyan node disconnects from a peer that wrongly assumes
+// it is known, and ignores the names of a node that was lost during a merge.
 //
-// That the loser of a name is told, where partitions overlap: a node that hears both sides takes the later word.
+// With overlapping partitions, the process that loses a name may not be notified: a node that reaches both sides
+// accepts the later update.
 //
-// A method that Erlang gave to a name of a process of ours cannot be called, but for OTP's own: RandomExit takes its place.
+// A resolve function that Erlang supplies for the name of a Go process cannot be called, except for OTP's own.
+// RandomExit is used instead.
 //
 // # Costs
 //
-// Registering a name takes three rounds to all nodes, whatever their number, in which no other name is changed. A look-up is a read lock, and the encoding of the name ([Name] does that once).
+// Registering a name takes three rounds to all nodes, during which no other name can change. A lookup takes a read lock
+// and encodes the name; [Name] encodes it only once.
 package global

@@ -1,52 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package pg is OTP's pg: named groups of processes over all nodes that are linked. Erlang and Elixir nodes take part.
+// Package pg implements OTP's pg: named process groups across all connected nodes, including Erlang and Elixir nodes.
 //
-//	pg.Start(node, pg.Default)                               // or as a child: supervisor.Spec{ID: "pg", Start: pg.Default.Launch}
+//	pg.Start(node, pg.Default) // or as a child: supervisor.Spec{ID: "pg", Start: pg.Default.Launch}
 //	workers := pg.In[*Worker](pg.Default, banyan.Atom("workers"))
-//	err := workers.Join(ctx, ref)                             // ref is a server of this node
-//	left, err := banyan.Call(ctx, workers.Any(), Take{"tea", 2})  // one member, of this node if there is one
+//	err := workers.Join(ctx, ref)                                // ref is a server on this node
+//	left, err := banyan.Call(ctx, workers.Any(), Take{"tea", 2}) // one member, preferably local
 //	for r := range banyan.CallAll(ctx, workers, Left{"tea"}) {}  // all members
 //
-// A [Scope] is a set of groups, and a process of that name on each node; scopes of one name find each other. There,
-// pg:get_members(workers) lists ours, and [Scope.Members] theirs. [Scope.Monitor] tells of joins and leaves.
+// A [Scope] is a set of groups, managed by a process of that name on each node. Scopes with the same name find each
+// other, so pg:get_members(workers) in Erlang lists Go members, and [Scope.Members] lists Erlang members.
+// [Scope.Monitor] reports joins and leaves.
 //
 // # Protocol
 //
-// Scopes of one name send each other, and nothing else:
+// Scopes exchange only these messages:
 //
-//   - {discover, Me}, by name when there is a new link and by pid: who are you? From OTP 26 on it may have a third element.
-//   - the cast {sync, Me, [{Group, [Pid]}]} in answer: all my members. It replaces whatever was known of me.
-//   - {join, Me, Group, Pid or [Pid]} and {leave, Me, Pid, [Group]}, as it happens. We take lists of pids in both.
+//   - {discover, Me} requests the members of a peer. It is sent by name on a new connection, and by pid. Since OTP 26
+//     it may have a third element.
+//   - The cast {sync, Me, [{Group, [Pid]}]} is the response. It replaces all that was known about the sender's members.
+//   - {join, Me, Group, Pid or [Pid]} and {leave, Me, Pid, [Group]} report changes. Banyan accepts lists of pids in
+//     both.
 //
-// A scope of OTP crashes at any other message, and at a leave from a group that it has not heard of. So a change is
-// sent only to scopes that have had our sync. A scope of OTP looks for others when a visible node comes up; ours does
-// when any node does, and every ten seconds on hidden ones where it found none. When a link is full, or the mailbox of a
-// scope, nobody waits: that scope gets all our members anew once there is room. A scope whose mailbox was full asks all
-// others for theirs.
+// An OTP scope crashes on any other message, and on a leave from an unknown group, so changes are sent only to scopes
+// that have received a sync. OTP discovers scopes when a visible node connects. Banyan does so for any node, and
+// retries every ten seconds on hidden nodes without a scope. A full connection or mailbox blocks no sender: the
+// affected scope gets a new sync when there is capacity. A scope whose mailbox overflowed requests a sync from all
+// others.
 //
 // # Concurrency
 //
-// Everything may be called from any goroutine. Reading members does not involve the scope's process: it is a look into a
-// table under a read lock, and sees joins and leaves of this node as soon as they have returned.
+// All functions are safe for concurrent use. Reading members takes a read lock on a local table, and sees every local
+// join and leave that has returned.
 //
 // # Guarantees
 //
-//   - A member leaves when its process ends; all members of a node leave when the link to it does.
-//   - Nodes whose links stay up see, in the end, the same members, whatever happened before.
-//   - The processes of a node that drains (banyan.Node.SetDraining, which package cluster calls) are in no group, for itself and for all others,
-//     Erlang's nodes too; those that still run when it is taken back into service are members again.
-//   - A process is a member as often as it joined. It must leave as often.
-//   - Monitor gives the members of one moment, and every change after it, in order.
-//   - One node is bounded in members (Config); nothing that a node sends ends a scope.
+//   - A member leaves when its process exits or the connection to its node closes.
+//   - Nodes that stay connected converge on the same members.
+//   - The processes of a draining node (banyan.Node.SetDraining, which package cluster calls) are in no group on any
+//     node, including Erlang nodes. They rejoin if the node returns to service.
+//   - A process that joins several times must leave as many times.
+//   - Monitor returns a snapshot, and then every change in order.
+//   - Config limits the members per node. No message from a peer can crash a scope.
 //
-// # Not guaranteed
-//
-// Agreement at one moment: a member that was seen a moment ago may be dead, and there is no order between nodes. Two parts
-// of a cluster that are cut off from each other have their own members.
+// Membership is eventually consistent. A listed member may be dead, changes on different nodes are unordered, and each
+// side of a partition has its own members.
 //
 // # Costs
 //
-// A join is a call of the scope's process and one message to each node. Each node holds all members of all nodes, some 50 bytes
-// each. A member that leaves is searched for in its group's list.
+// A join is one call to the scope and one message to each node. Every node stores all members, at about 50 bytes each.
+// A leave searches the group's list.
 package pg

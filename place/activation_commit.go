@@ -429,7 +429,7 @@ func (a *activation) release(list []output) {
 		case o.seq > durable:
 			o.fail(failed)
 		case !a.tenure.valid(): // another node may have changed the state, so even a read may be out of date
-			o.fail(fmt.Errorf("place: %q: its answer may be old: %w", a.name, ErrStale))
+			o.fail(fmt.Errorf("place: %q: the reply may be stale: %w", a.name, ErrStale))
 		case o.reply != nil:
 			o.reply.Send()
 		default:

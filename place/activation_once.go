@@ -137,7 +137,7 @@ func (a *activation) serve(c *stampedCall) {
 
 var (
 	errLookup = errors.New("its receipts cannot be read")
-	errEnded  = errors.New("the caller has given up on this call")
+	errEnded  = errors.New("the caller has abandoned this call")
 )
 
 // findCall returns the receipt of an earlier attempt at c. If that has not been answered yet, r waits for it.

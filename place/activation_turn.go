@@ -139,7 +139,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	differs := false
 	if stored.Exists {
 		if differs, err = loadState(saved, stored, elements); err != nil {
-			return fail(fmt.Errorf("the state that was saved cannot be read, and stays as it is: %w", err))
+			return fail(fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err))
 		}
 	}
 	if err := saved.begin(); err != nil { // a state that cannot be saved must fail before a message changes it
@@ -329,7 +329,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		}
 	}
 	if !changed && !reminded && a.itemsSize > 0 && r.Size()+a.itemsSize > store.MaxCommit { // else the capture has checked
-		return false, refusedChange{fmt.Errorf("%w: with the posts and jobs of the turn it exceeds a commit", ErrStateTooLarge)}
+		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
 	if changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = time.Now().UnixMicro()

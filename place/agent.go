@@ -101,7 +101,7 @@ func (a *agent) hold(ctx context.Context, pid banyan.PID) error {
 		token, err := a.p.names.Register(a.p.node.Context(ctx), agentKey(a.p.node.Name()), pid)
 		if err != nil {
 			if !told {
-				a.p.node.Logger().Info("place: no children of trees can run here yet", "error", err)
+				a.p.node.Logger().Info("place: node cannot run children of trees yet", "error", err)
 			}
 			told = true
 			sleep(ctx, turnTime)

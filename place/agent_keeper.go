@@ -235,7 +235,7 @@ func (k *keeper) begin(self *banyan.Self) {
 	default:
 		c.waiting = time.Time{}
 		c.failure.set(a.reason)
-		k.a.p.node.Logger().Error("place: it does not start", "name", c.d.name, "error", a.reason)
+		k.a.p.node.Logger().Error("place: process failed to start", "name", c.d.name, "error", a.reason)
 		k.again(self, a.reason)
 	}
 }

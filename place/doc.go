@@ -1,42 +1,73 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package place runs processes that belong to the cluster and not to a node: singletons, children of trees, and
-// entities. Each has at most one valid holder, and fails over to another node with its state.
+// Package place runs processes that belong to the cluster rather than to a node: entities, singletons and children of
+// trees. Each has at most one valid holder, and fails over to another node with its state.
+//
+//	var carts = place.Entities("cart", NewCart, place.Transactional())
+//
+//	p, err := place.Start(ctx, c, d, carts)                    // on every node, with its cluster and database
+//	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"}) // from any node
+//
+// Package service calls [Start] for you. A constructor has the same form as for banyan.Spawn, and ctx comes from
+// Node.Context or is the self of a handler. Every node must make the same declarations with the same options: only
+// names are sent between nodes.
+//
+// # Run a process for every key
+//
+// [Entities] declares a kind, which has one process for each key. An entity starts at its first message, stops when it
+// is [Idle], and moves with its shard. [Delete], [Kind.Delete] and [ExpireAfter] remove it. See docs/entities.md.
+//
+// # Run one process in the cluster
 //
 //	var scheduler = place.Singleton("scheduler", NewScheduler, place.Transactional())
 //
-//	p, err := place.Start(ctx, c, d, scheduler)          // on every node: its cluster and its database
-//	n, err := banyan.Call(ctx, scheduler, Next{})        // from any of them; ctx is of node.Context, or a process
+//	n, err := banyan.Call(ctx, scheduler, Next{})
 //
-// The constructor is one as for banyan.Spawn. The example below is a whole program. Every node declares the same, with
-// the same options; only names travel. There is no coordinator: the nodes compete for a name of the database
-// (db.Names), which at most one of them holds at any time. The one that the name's hash prefers comes first, so
-// singletons are spread, and a node that joins moves none.
+// There is no coordinator. Nodes compete for a name in the database (db.Names), which at most one holds at a time. The
+// hash of the name decides which node tries first, so singletons are spread over the nodes. A node that joins moves
+// none of them.
 //
-// # What happens when
+// # Save state
 //
-//	the process ends          it is started again there; after four times in five seconds another node may
-//	it cannot be started      after four times in a row another node may
-//	its node dies             within the time of a lease another node starts it; at once where the end is proved
-//	its node drains           it stops between two turns, Terminate runs, and it starts on another node
-//	Placer.Move is called     so it is, and started on the node that was named; it stays there
-//	a preferred node is back  nothing; with Takeover it moves there
-//	its node is cut off       it is killed when the node's lease ends, before anybody else may start it
+// With [Transactional], each message is a transaction: its replies and casts are sent when its changes are durable, and
+// an error rolls them back. [Saved] also waits for the commit, but does not roll back. With [SavedEvery] and
+// [SavedOnMove], replies do not wait and a crash loses recent changes. Without any of these, each start begins from the
+// constructor. Each option accepts a [Store] in place of the database.
 //
-// Callers wait meanwhile, until their deadline: that of banyan.Call, and five seconds for a cast whose context has
-// none. Then the error is ErrNotDelivered, and mostly ErrNowhere. A call that was being handled when the process ended
-// is sent again if the process is [Transactional], and takes effect once. So is one whose message is banyan.Idempotent.
-// Otherwise its caller gets a ProcessError.
+// The state is the exported fields, or the result of a Snapshot method. The constructor runs first; then the fields are
+// set, or Restore is called. A stored state that cannot be read fails the start and is left unchanged. A turn that
+// panics or is interrupted is never saved. A [Map] stores a large collection by element.
 //
-// A cast waits for a place, not for a constructor: a process has its mailbox from its first moment. The cast is lost if
-// that start fails, or if it reaches another node between two starts. Call if a message must arrive.
+// # Change a state type
 //
-// Placer.List says who has what, and so does "banyan place ls" of a running cluster.
+// Fields are matched by name, or by the name in a tag such as `place:"Balance"`; the tag "-" excludes a field. Fields
+// that a build does not know are kept, unless it declares [Drop]. [Start] rejects a type that cannot be saved, or that
+// is incompatible with those of earlier builds. See docs/state.md.
 //
-// # Trees
+// # Schedule a message
 //
-// A [Tree] is a supervisor whose children live on several nodes. It takes the children, strategies and options of
-// package supervisor, and [Child] for those that are to be placed in a way of their own:
+//	func init() { place.RegisterReminder[Expire]("%cart_expire") }
+//
+//	err := place.Remind(self, "expire", time.Now().Add(24*time.Hour), Expire{})
+//
+// [Remind], [RemindEvery] and [RemindCron] store a message from an entity to itself. It survives restarts, and starts
+// the entity if necessary.
+//
+// # Make a message take effect exactly once
+//
+// [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton; it commits with the
+// sender's turn and takes effect exactly once. [Jobs] run external work after the commit, with retries. A post or job
+// that keeps failing becomes a [DeadLetter]. See docs/exactly-once.md.
+//
+// # Query and watch
+//
+// [Kind.Peek], [Kind.Keys], [Kind.Count] and [Kind.Watch] read committed states from any node, without starting a
+// process. [Index] finds keys by a value in their state. See docs/queries.md.
+//
+// # Supervise processes across nodes
+//
+// A [Tree] is a supervisor whose children run on several nodes. It takes the children, strategies and options of
+// package supervisor. [Child] adds placement options to a child:
 //
 //	var ingest = place.Tree("ingest", supervisor.RestForOne, supervisor.Intensity(20, time.Minute),
 //		place.Child(supervisor.Worker("reader", NewReader), place.Count(12), place.Spread(route.Node)),
@@ -44,51 +75,44 @@
 //
 //	n, err := banyan.Call(ctx, place.To[*Reader](ingest, "reader", 7), Next{})
 //
-// One node plans for all, and another one goes on when it dies. A crash is restarted where it happened; restarts count
-// over all nodes. The loss of a node moves its children, and counts as no crash. What has ended in order, or was
-// stopped by [Supervisor.Stop], stays stopped. docs/placement.md says when to take which.
+// One node plans the placement, and another takes over if it dies. A child that crashes restarts on the same node, and
+// restarts are counted across all nodes. The loss of a node moves its children and does not count as a crash. A child
+// that has stopped gracefully, or through [Supervisor.Stop], stays stopped. See docs/placement.md.
 //
-// # A process for every key
+// # Handle failover
 //
-// [Entities] has a process for each key. It starts at its first message, may sleep when it is [Idle], and moves with
-// its shard. [Remind], [RemindEvery] and [RemindCron] store messages for later. [Delete], [Kind.Delete] and
-// [ExpireAfter] remove an entity. docs/entities.md is the guide.
+// For a singleton:
 //
-// # Find and watch
+//	it exits                  it restarts on its node; after four exits in five seconds, another node may take it
+//	it fails to start         after four failures in a row, another node may take it
+//	its node dies             it fails over within the lease time, or immediately if the node is known to have exited
+//	its node drains           it stops between turns, Terminate runs, and it starts on another node
+//	Placer.Move is called     the same, on the named node, where it then stays
+//	a preferred node returns  nothing happens, unless it has Takeover
+//	its node is partitioned   it is killed when the lease expires, before another node may start it
 //
-// [Kind.Peek], [Kind.Keys], [Kind.Count] and [Kind.Watch] read committed states from any node, and start no process.
-// [Index] finds keys by a value of their state. See docs/queries.md.
+// Meanwhile callers wait until their deadline, which is five seconds for a cast whose context has none. The error then
+// matches banyan.ErrNotDelivered, and usually [ErrNowhere]. A call that was being handled when the process exited is
+// resent if the process is [Transactional], and takes effect once. A banyan.Idempotent message is also resent.
+// Otherwise the caller gets a banyan.ProcessError.
 //
-// # State
+// A cast waits until the process is placed, but not for its constructor. It is lost if that start fails, or if it
+// reaches another node between two starts. Use a call or a post for a message that must arrive.
 //
-// With [Transactional], each message is a transaction: its replies and casts leave when its changes are durable, and
-// an error rolls them back. [Saved] waits for the commit, too, but does not roll back. With [SavedEvery] and
-// [SavedOnMove] replies do not wait, and a crash loses recent changes. Without any of them each start is from the
-// constructor. Each of these options takes a [Store] in place of the database.
+// # Fence writes to external systems
 //
-// The state is its exported fields, or what its Snapshot method returns. The constructor runs first; then the fields
-// are set, or Restore is called. A stored state that cannot be read fails the start, and is not changed. A turn that
-// panics or is interrupted is never saved.
+// Each holder has a fencing [Token]. It becomes invalid before the next one is issued, and later tokens are higher,
+// even after a restore from a backup. Send Token.Value with each external write, and have the receiver reject values
+// below the highest it has seen. The entities of a shard share its token. Every commit checks the token, so a former
+// holder cannot write to the database.
 //
-// Fields are matched by name, or by the name in a tag such as `place:"Balance"`; the tag "-" excludes a field. Fields
-// that a build does not know are kept, unless it declares [Drop]. [Start] refuses a type that cannot be saved, or that
-// does not fit those of earlier builds. A [Map] stores a large collection by element. docs/state.md is the guide.
+// A node that was paused for longer than its lease briefly continues as if it still held its processes. Their messages
+// and replies do not reach nodes that know it was declared down: those close their connection to it, and only processes
+// with valid tokens can send over a new one. Any other receiver, such as a process on the same node or an external
+// system, must compare tokens.
 //
-// # Exactly once
+// # Debug
 //
-// [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton that commits with the
-// sender's turn and takes effect exactly once. [Jobs] run outside work after the commit, until it succeeds. What keeps
-// failing becomes a [DeadLetter]. docs/exactly-once.md is the reference.
-//
-// # At most one
-//
-// A holder has a [Token]. It is not valid any more before another one is given out, and later ones are higher: who
-// acts outside of the cluster in the singleton's name sends Token.Value along, and who receives that refuses lower
-// ones. The entities of a shard share its token. Every commit checks it, so a former holder writes nothing. Tokens
-// also rise across a restore from a backup.
-//
-// A node that was paused for longer than its lease, as with its whole machine, goes on for a moment as if it had its
-// places still. What its processes send then, replies too, reaches nobody who has heard that the node's life is over:
-// every node that takes part ends its link to such a one, and over a new link only processes with valid tokens speak.
-// Who has not heard yet, as a process of the same node or one outside, compares tokens.
+// [Placer.List] and "banyan place ls" show which node holds what. docs/troubleshooting.md explains errors and log
+// messages.
 package place

@@ -175,7 +175,7 @@ func (a *agent) handOver(ctx context.Context) error {
 		}
 		if here := a.tenures(); !slices.ContainsFunc(here, others.move) {
 			if len(here) > 0 {
-				a.p.node.Logger().Info("place: children of trees end with this node: no other one can have them", "children", len(here))
+				a.p.node.Logger().Info("place: stopping children of trees: no other node can run them", "children", len(here))
 			}
 			return nil
 		}

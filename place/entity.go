@@ -230,7 +230,7 @@ func (e *Entity[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S],
 		if cause := p.store.Unavailable(); cause != nil {
 			err = fmt.Errorf("%w: %w", err, cause)
 		}
-		return nil, turn.Verdict{Err: fmt.Errorf("place: %s does not start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
+		return nil, turn.Verdict{Err: fmt.Errorf("place: %s failed to start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
 	}
 	if wake.Urgent && !a.Cast { // the process may have been started for this call alone
 		return trialOf[S](n, pid)

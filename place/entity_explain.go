@@ -72,14 +72,14 @@ func (k *entityKind) describe(ctx context.Context, key string) (EntityInfo, erro
 	}
 	i.Node, i.Token, i.Nodes = e.Node, e.Token, e.Nodes
 	if i.Node == "" {
-		i.State = "its shard runs nowhere: " + e.State
+		i.State = "its shard is not running on any node: " + e.State
 		return i, nil
 	}
 	look, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 	s, err := banyan.Call(look, shard, lookEntity{key})
 	if err != nil {
-		i.State = "its shard does not say: " + e.State
+		i.State = "its shard did not answer: " + e.State
 		return i, nil
 	}
 	i.State, i.PID, i.Started, i.Messages, i.Queue = s.State, s.PID, micro(s.Started), s.Messages, s.Queue
@@ -185,7 +185,7 @@ func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	case !e.ready:
 		r.State = "it is being started"
 	default:
-		r.State = "it is falling asleep"
+		r.State = "it is stopping because it is idle"
 		if phase, pid := e.a.status(); phase == running {
 			r.State, r.PID = "it is awake", pid
 			if i, ok := s.p.node.Info(pid); ok {

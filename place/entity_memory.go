@@ -68,7 +68,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 		cycle = m.cycle
 		n, of := p.longestIdle(min(max(2*excess, leastAsleep), mostAsleep))
 		if !told {
-			p.node.Logger().Warn("place: memory is short: entities that have nothing to do fall asleep", "now", n, "of", of, "used", m.used, "limit", m.limit)
+			p.node.Logger().Warn("place: memory pressure, stopping idle entities", "now", n, "of", of, "used", m.used, "limit", m.limit)
 			told = true
 		}
 	}

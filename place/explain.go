@@ -58,7 +58,7 @@ func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) 
 	if s == nil {
 		return Explanation{}, fmt.Errorf("place: explain %q: %w", name, ErrNotStarted)
 	}
-	e := Explanation{Name: name, State: "nobody has it at the moment"}
+	e := Explanation{Name: name, State: "no node holds it at the moment"}
 	if h, ok := p.names.WhereIs(s.d.key()); ok {
 		e.Node, e.Token, e.State = h.PID.Node, h.Token, "it runs"
 	}
@@ -170,7 +170,7 @@ func (m askQuery) do(p *Placer) (e Explanation, err error) {
 	case askRestart:
 		err = p.Restart(ctx, m.Name)
 	default:
-		err = errors.New("place: it is not known what that is: this node runs an older program")
+		err = errors.New("place: unknown request: this node runs an older build")
 	}
 	return e, err
 }

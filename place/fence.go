@@ -38,7 +38,7 @@ func (p *Placer) lookAtAgents() {
 func (p *Placer) shutOut(downs []db.Down) {
 	for _, d := range downs {
 		if holder, ok := p.holders.LoadAndDelete(d.Node); ok && !d.Left && p.node.DisconnectFrom(holder.(banyan.PID)) {
-			p.node.Logger().Warn("place: the link to a node that was declared down is ended", "peer", d.Node, "why", d.Why)
+			p.node.Logger().Warn("place: closing the connection to a node that was declared down", "peer", d.Node, "why", d.Why)
 		}
 	}
 }

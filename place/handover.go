@@ -51,7 +51,7 @@ func (m passOn) Call(r *remoteServer, self *banyan.Self) (bool, error) {
 	return false, nil
 }
 
-var errTakesNothing = errors.New("the node takes nothing now")
+var errTakesNothing = errors.New("the node is not accepting processes")
 
 // refuse answers an offer that is not taken, if there is one.
 func (s *slot) refuse(o *offer) {
@@ -102,7 +102,7 @@ func (s *slot) letGo(self *banyan.Self, t *tenure) {
 	log, to := s.p.node.Logger(), s.heir()
 	if to == "" || s.barred.After(time.Now()) { // whoever is next may have the same trouble: they are to compete
 		if err := s.p.names.Unregister(self, s.d.key()); err != nil && !errors.Is(err, db.ErrNoName) {
-			log.Warn("place: it is given back later", "name", s.d.name, "error", err)
+			log.Warn("place: releasing a name failed", "name", s.d.name, "error", err)
 		}
 		return
 	}
@@ -118,7 +118,7 @@ func (s *slot) letGo(self *banyan.Self, t *tenure) {
 		return err
 	})
 	if err != nil && !errors.Is(err, db.ErrNoName) {
-		log.Info("place: the next node does not take it, so any node may", "name", s.d.name, "next", to, "error", err)
+		log.Info("place: handover to the next node failed, any node may take over", "name", s.d.name, "next", to, "error", err)
 	}
 }
 

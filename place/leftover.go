@@ -274,7 +274,7 @@ func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
 
 // readNote decodes a cast, or logs why it is lost.
 func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (banyan.Leftover, bool) {
-	err := errors.New("this program has no such message")
+	err := errors.New("this build has not registered the message")
 	l, ok := newLeftover(n.Name, n.Fields)
 	if ok {
 		var term any //lint:any a term

@@ -92,7 +92,7 @@ func (p *Placer) takeLate(to banyan.PID, note any) { //lint:any see banyan.Node.
 }
 
 func (p *Placer) lostLate(id entityID, n int, err error) {
-	p.node.Logger().Error("place: messages are lost that came after their entity had left", "name", id.kind.entityName(id.key), "messages", n, "error", err)
+	p.node.Logger().Error("place: messages lost: they arrived after their entity had moved", "name", id.kind.entityName(id.key), "messages", n, "error", err)
 }
 
 // sendAfter sends late notes after their entities. Those of a shard stay in order.
@@ -231,7 +231,7 @@ func lateNoteOf(l lateNote) (n leftNote, err error) {
 			}
 		}
 	}
-	return n, errors.New("it is no message of an entity")
+	return n, errors.New("it is not an entity message")
 }
 
 // Call gives the casts to their entities, and starts those that sleep.

@@ -145,7 +145,7 @@ func (s *slot) take(self *banyan.Self) (token db.Token, wait time.Duration, err 
 			break
 		}
 		if !time.Now().Before(until) {
-			failed = fmt.Errorf("the node that has it does not let go: %w", banyan.ErrTimeout)
+			failed = fmt.Errorf("the current holder did not release it: %w", banyan.ErrTimeout)
 			break
 		}
 		if err := s.next(self, turnTime); err != nil {

@@ -134,7 +134,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if _, there := placers.LoadOrStore(p.node, p); there { // not reached: StartNames has refused
 		p.names.Close()
 		p.cancel()
-		return fail(errors.New("it was called before; give it all at once"))
+		return fail(errors.New("Start was already called on this node: pass all declarations in one call"))
 	}
 	for k, l := range p.kinds {
 		k.last.Store(l)
@@ -197,7 +197,7 @@ func (p *Placer) Close() {
 	p.store.Close() // first: it ends the commits that couriers wait for
 	p.office.close()
 	if n, dropped := p.left.sweep(); n+dropped > 0 {
-		p.node.Logger().Error("place: messages that waited for entities are lost with this node: drain it before it ends", "messages", n+dropped)
+		p.node.Logger().Error("place: queued entity messages lost: drain the node before stopping it", "messages", n+dropped)
 	}
 	for _, end := range p.fences {
 		end()

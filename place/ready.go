@@ -29,11 +29,11 @@ func (p *Placer) Ready() error {
 	case p.closing.Load():
 		return errors.New("place: it is closed")
 	case state != cluster.Up:
-		return fmt.Errorf("place: the node is %s, and has %d singletons to give away", state, held)
+		return fmt.Errorf("place: the node is %s, and has %d singletons to hand over", state, held)
 	case p.store.Unavailable() != nil:
 		return fmt.Errorf("place: the node has no lease: %w", cmp.Or(p.store.Unavailable(), db.ErrNoQuorum))
 	case !p.names.Held():
-		return errors.New("place: the node has no lease: no majority of the database's nodes hears it")
+		return errors.New("place: the node has no lease: it cannot reach a quorum of the database")
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 	t := findReminder(func(t *reminderType) bool { return t.message == message.Type() })
 	switch {
 	case t == nil:
-		return "", nil, fmt.Errorf("%v has no name to be stored by: call place.RegisterReminder for it", message.Type())
+		return "", nil, fmt.Errorf("%v is not registered: call place.RegisterReminder for it", message.Type())
 	case !f.d.state.AssignableTo(t.state):
 		return "", nil, fmt.Errorf("%v is a message for %v, not for %v", t.message, t.state, f.d.state)
 	}

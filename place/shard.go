@@ -189,7 +189,7 @@ func (s *shard) entity(key string) *entity {
 // requested returns the entity that a caller asks for.
 func (s *shard) requested(key string) (*entity, error) {
 	if n := store.ShardOf(key, s.part.Of); n != s.part.Number {
-		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: all nodes must give Shards the same number", s.kind.entityName(key), n, s.part.Number)
+		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: use the same place.Shards on all nodes", s.kind.entityName(key), n, s.part.Number)
 	}
 	e := s.entity(key)
 	if len(e.waiting)+len(e.deletions) >= maxWaiting {

@@ -100,7 +100,7 @@ func (s *slot) run(self *banyan.Self) error {
 	}
 	s.free, s.told = time.Time{}, false
 	defer func() {
-		s.settled(errors.New("the node's part in its placement has ended"))
+		s.settled(errors.New("placement has stopped on this node"))
 		s.refuse(s.offered.Swap(nil))
 	}()
 	for {
@@ -169,7 +169,7 @@ func (s *slot) compete(self *banyan.Self) (token db.Token, wait time.Duration, e
 		s.told = false
 		return token, turnTime, nil // this node has not heard of it yet
 	case !s.told:
-		s.p.node.Logger().Warn("place: the database gives no names at the moment", "name", s.d.name, "error", err)
+		s.p.node.Logger().Warn("place: cannot acquire a name from the database", "name", s.d.name, "error", err)
 	}
 	s.told = true
 	return token, idleTime, nil
@@ -222,7 +222,7 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 	left, err := s.keep(self, t)
 	t.outbox.finish(context.WithoutCancel(self))
 	s.holds.Store(false)
-	s.moved(s.failure.explain(errors.New("it does not start there")))
+	s.moved(s.failure.explain(errors.New("it failed to start on that node")))
 	if s.back = !token.Valid(); !s.back { // who has lost it may take it back
 		s.p.leaveCasts(t, map[string][]banyan.Leftover{"": left})
 		s.letGo(self, t)
@@ -255,7 +255,7 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 			moveErr = nil
 		} else if a.Exit(startErr); t.valid() && a.reason != errStartAborted {
 			s.failure.set(a.reason)
-			s.p.node.Logger().Error("place: it does not start", "name", s.d.name, "error", a.reason)
+			s.p.node.Logger().Error("place: process failed to start", "name", s.d.name, "error", a.reason)
 		}
 		err = s.watch(self, a)
 		if errors.Is(a.reason, errRestart) {
@@ -301,7 +301,7 @@ func (s *slot) bar(took time.Duration) {
 	others := time.Duration(len(s.p.candidates(s.d)) - 1)
 	s.penalty = min(max(2*s.penalty, firstPenalty, others*took), lastPenalty)
 	s.barred = now.Add(s.penalty)
-	s.p.node.Logger().Error("place: it ends again and again, another node may try", "name", s.d.name, "for", s.penalty)
+	s.p.node.Logger().Error("place: process keeps exiting, another node may take over", "name", s.d.name, "for", s.penalty)
 }
 
 // able reports whether the node is one that may run it.

@@ -102,7 +102,7 @@ func saved(name string, when saving, every time.Duration, stores []Store) Option
 func (d *declaration) checkSaving() error {
 	switch {
 	case d.saving == onTime && d.saveEvery <= 0:
-		return fmt.Errorf("SavedEvery(%v): give it a time, or use Saved", d.saveEvery)
+		return fmt.Errorf("SavedEvery(%v): use a positive duration, or use Saved", d.saveEvery)
 	case len(d.stores) > 0 && d.stores[0] == nil:
 		return errors.New("the store given is nil")
 	}

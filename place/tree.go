@@ -81,7 +81,7 @@ func Tree(name string, s supervisor.Strategy, items ...supervisor.Item) *Supervi
 			d = declare(spec.ID, nil)
 		}
 		if strings.Contains(spec.ID, "/") {
-			t.err = errors.Join(t.err, fmt.Errorf("child %q: a name in a tree over nodes has no slash", spec.ID))
+			t.err = errors.Join(t.err, fmt.Errorf("child %q: the name must not contain a slash", spec.ID))
 		}
 		if d.copies < 0 {
 			t.err = errors.Join(t.err, fmt.Errorf("child %q: Count(%d): use 1 or more", spec.ID, d.copies))
@@ -94,10 +94,10 @@ func Tree(name string, s supervisor.Strategy, items ...supervisor.Item) *Supervi
 		all += max(c.copies, 1)
 	}
 	if all > maxChildren {
-		t.err = errors.Join(t.err, fmt.Errorf("%d children: a tree over nodes has %d at most; make several", all, maxChildren))
+		t.err = errors.Join(t.err, fmt.Errorf("%d children: the limit for a tree is %d; split it into several trees", all, maxChildren))
 	}
 	if s == supervisor.Dynamic {
-		t.err = errors.Join(t.err, errors.New("the children of a tree over nodes are declared: use OneForOne and Count, or Entities for a process per key"))
+		t.err = errors.Join(t.err, errors.New("a placed tree cannot have dynamic children: use OneForOne and Count, or Entities for a process per key"))
 	}
 	t.planner = Singleton(name, func(ctx context.Context, self *banyan.Self) (*treePlanner, error) {
 		return newTreePlanner(ctx, self, t)

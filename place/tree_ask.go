@@ -162,7 +162,7 @@ func (r treeRequest) plan(pl *treePlanner, self *banyan.Self, list []*childState
 			return c.row.Node == r.To && pl.state.running(c), nil
 		}, nil
 	}
-	return nil, nil, fmt.Errorf("request %d is not known: node %s runs an older program", r.Do, self.Node().Name())
+	return nil, nil, fmt.Errorf("unknown request %d: node %s runs an older build", r.Do, self.Node().Name())
 }
 
 // answer answers those who have what they asked for, or will not get it.
@@ -205,7 +205,7 @@ func (pl *treePlanner) explain(self *banyan.Self, c *childState) (list []Candida
 	}
 	for _, m := range see.members {
 		if see.agents[m.Name] == 0 && !m.State.Over() {
-			why := "it runs no children of this tree: it has just started, or has another program"
+			why := "it runs no children of this tree: it has just started, or runs a different build"
 			if m.State == cluster.Up && m.Reach > cluster.Indirect {
 				why = "it is not reached"
 			}
@@ -287,9 +287,9 @@ func (s *treeState) text(c *childState) string {
 	case s.running(c):
 		return "it runs"
 	case c.nowhere:
-		return "no node may have it now"
+		return "no node is eligible to run it"
 	case c.mayRun() && !s.placed(c):
-		return "it is being stopped, and started anew"
+		return "it is being restarted"
 	case c.row.Node == "" || !s.placed(c):
 		return "it waits for those that start before it"
 	}
@@ -299,7 +299,7 @@ func (s *treeState) text(c *childState) string {
 func restText(rest int) string {
 	switch rest {
 	case restEnded:
-		return "it has ended by itself"
+		return "it has exited"
 	case restStopped:
 		return "somebody has stopped it; Restart starts it again"
 	case restSplitting:
@@ -307,7 +307,7 @@ func restText(rest int) string {
 	case restSplit:
 		return "it has been split into other shards"
 	case restFailed:
-		return "it was restarted too often, and goes on after a pause"
+		return "it was restarted too often, and is backing off"
 	}
 	return "it is to run"
 }

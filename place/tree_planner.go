@@ -162,7 +162,7 @@ func (pl *treePlanner) warn(self *banyan.Self) {
 				why = fmt.Sprintf("%s: %s", node.Node, node.Why)
 			}
 		}
-		pl.p.node.Logger().Warn("place: no node may have some children of a tree", "tree", pl.store.tree, "children", n, "first", c.id, "why", why)
+		pl.p.node.Logger().Warn("place: no eligible node for some children of a tree", "tree", pl.store.tree, "children", n, "first", c.id, "why", why)
 	}
 	pl.homeless = n
 }
@@ -245,7 +245,7 @@ func (pl *treePlanner) look(self *banyan.Self) *sight {
 	return see
 }
 
-var errStillThere = errors.New("it may have its name still")
+var errStillThere = errors.New("it may still hold its name")
 
 // connect makes the line to a node, which is told all orders that hold.
 func (pl *treePlanner) connect(self *banyan.Self, node banyan.Atom, agent uint64) *line {
@@ -350,10 +350,10 @@ func (r report) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, error) {
 	case !ends:
 	case failed:
 		wait := pl.resumeLater(self)
-		pl.p.node.Logger().Error("place: tree stops, and starts anew: restart intensity reached", "tree", pl.store.tree,
+		pl.p.node.Logger().Error("place: restarting tree: restart intensity reached", "tree", pl.store.tree,
 			"last", why, "pause", wait)
 	default:
-		pl.p.node.Logger().Info("place: tree ends with its significant children", "tree", pl.store.tree)
+		pl.p.node.Logger().Info("place: stopping tree: its significant children have exited", "tree", pl.store.tree)
 	}
 	pl.local.wake()
 	return "ok", nil

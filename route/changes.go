@@ -110,7 +110,7 @@ func (r *Router[S]) tellChange() bool {
 		r.mu.Unlock()
 	}()
 	if p := guard.Call(func() { r.cfg.onChange(c) }); p != nil {
-		r.node.Logger().Error("the function given to OnChange panics", "panic", p.Value, "stack", p.Stack)
+		r.node.Logger().Error("OnChange function panicked", "panic", p.Value, "stack", p.Stack)
 	}
 	return true
 }

@@ -65,7 +65,7 @@ func (p *PoolServer) toldUser(self *banyan.Self, m Moved) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			self.Node().Logger().Error("the function given to OnMove panics", "pool", p.cfg.name, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+			self.Node().Logger().Error("OnMove function panicked", "pool", p.cfg.name, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
 		}
 	}()
 	p.cfg.onMove(m)
@@ -79,7 +79,7 @@ func (p *PoolServer) send(self *banyan.Self, f *follower, m Moved) {
 		f.owe(m)
 		p.remindSoon(self)
 	default: // its end is on its way to us, or it is of no kind that understands
-		self.Node().Logger().Warn("a follower of the pool cannot be told", "pool", p.cfg.name, "follower", f.pid.String(), "error", err.Error())
+		self.Node().Logger().Warn("notifying a pool follower failed", "pool", p.cfg.name, "follower", f.pid.String(), "error", err.Error())
 	}
 }
 

@@ -53,7 +53,7 @@ func (p *PoolServer) retire(self *banyan.Self, m retiring) {
 	case retireNow:
 		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrShutdown)
 	default:
-		self.Node().Logger().Error("worker killed, as it did not end in time", "pool", p.cfg.name, "pid", m.pid.String())
+		self.Node().Logger().Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", m.pid.String())
 		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrKill)
 	}
 	switch {

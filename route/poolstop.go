@@ -56,7 +56,7 @@ func (p *PoolServer) Terminate(self *banyan.Self, _ error) {
 		return
 	}
 	for _, pid := range late {
-		self.Node().Logger().Error("worker killed, as it did not end in time", "pool", p.cfg.name, "pid", pid.String(), "patience", p.cfg.patience)
+		self.Node().Logger().Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", pid.String(), "patience", p.cfg.patience)
 	}
 	awaitEnds(self, watch, late, banyan.ErrKill, killTimeout) // one on a node that does not answer ends with the link
 }

@@ -1,72 +1,69 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package rpc calls functions on other nodes, and answers such calls: Erlang's rpc and erpc, both ways.
+// Package rpc calls functions on other nodes and serves such calls. It is compatible with Erlang's rpc and erpc.
 //
-// A node answers what it has registered, and nothing else:
+// A node serves only the functions that it has registered:
 //
 //	srv, err := rpc.Start(node,
 //		rpc.Func2("math", "add", func(ctx context.Context, a, b int) (int, error) { return a + b, nil }),
 //	)
 //
-// On an Erlang node erpc:call('go@host', math, add, [1, 2]) then gives 3, and so do rpc:call, rpc:block_call,
-// erpc:multicall, erpc:send_request and their like. Go calls functions of Erlang nodes, of Banyan nodes and of its own
-// node by the same line:
+// On an Erlang node erpc:call('go@host', math, add, [1, 2]) then returns 3, as do rpc:call, rpc:block_call,
+// erpc:multicall and erpc:send_request. Go code calls Erlang nodes, Banyan nodes and its own node in the same way:
 //
 //	n, err := rpc.Call[int](ctx, "er@host", "lists", "sum", []int{1, 2, 3})
 //
-// [Async] goes on meanwhile, [MultiCall] asks many nodes and yields what they answer as it arrives, [Cast] does not wait.
-// [RegisterErlang] adds the functions that operators and tools of Erlang's world ask a node for.
+// [Async] calls without blocking, [MultiCall] calls several nodes and yields results as they arrive, and [Cast] does
+// not wait for a result. [RegisterErlang] adds the functions that Erlang tools expect.
 //
 // # Names and types
 //
-// A function has an Erlang name: module, function and number of arguments. Arguments and results travel by the rules of
-// package etf. An argument that does not fit its Go type never reaches the function.
+// A function has an Erlang name: module, function and number of arguments. Arguments and results are encoded by package
+// etf. An argument that does not fit its Go type never reaches the function.
 //
-// A visible node with package global is asked by Erlang nodes, over rpc, which process keeps a name that two have registered.
-// As soon as an rpc server runs it answers all calls, so it must know that one too, or names that clash are lost:
+// Erlang nodes use rpc to resolve conflicts between global names. A visible node that runs both package global and an
+// rpc server must register the resolver, or conflicting names are lost:
 //
 //	rpc.Func4("global", "resolve_it", global.ResolveIt)
 //
 // # Errors
 //
-// What a function returns beside its result, as its caller sees it:
+// An Erlang caller sees a function's error as follows:
 //
-//	Go                       erpc:call                                        rpc:call
-//	nil                      the result                                       the result
-//	Throw(V)                 throw: V                                         V
-//	Exit(err)                exit: {exception, R}                             {badrpc, {'EXIT', R}}
-//	a *banyan.TermError      error: {exception, Term, Stack}                  {badrpc, {'EXIT', {Term, Stack}}}
-//	a registered error       error: {exception, Code, Stack}                  {badrpc, {'EXIT', {Code, Stack}}}
-//	any other error          error: {exception, {go_error, <<"text">>}, Stack}
-//	a panic                  error: {exception, {panic, <<"value">>, <<"Go stack">>}, Stack}, Stack with file and line
-//	BadArg, or a misfit      error: {exception, badarg, [{M, F, Args, [{error_info, Info}]}]}
-//	no such function         error: {exception, undef, [{M, F, Args, []}]}
-//	too many calls           error: {erpc, system_limit}                      {badrpc, system_limit}
-//	its process is ended     exit: {signal, R}                                {badrpc, {'EXIT', R}}
+//	Go                   erpc:call                                   rpc:call
+//	nil                  the result                                  the result
+//	Throw(V)             throw: V                                    V
+//	Exit(err)            exit: {exception, R}                        {badrpc, {'EXIT', R}}
+//	*banyan.TermError    error: {exception, Term, Stack}             {badrpc, {'EXIT', {Term, Stack}}}
+//	a registered error   error: {exception, Code, Stack}             {badrpc, {'EXIT', {Code, Stack}}}
+//	any other error      error: {exception, {go_error, <<"text">>}, Stack}
+//	a panic              error: {exception, {panic, <<"value">>, <<"Go stack">>}, Stack}, with file and line
+//	BadArg, wrong type   error: {exception, badarg, [{M, F, Args, [{error_info, Info}]}]}
+//	no such function     error: {exception, undef, [{M, F, Args, []}]}
+//	too many calls       error: {erpc, system_limit}                 {badrpc, system_limit}
+//	an exit signal       exit: {signal, R}                           {badrpc, {'EXIT', R}}
 //
-// Info of a badarg is #{argument => 2, cause => <<"argument 2: want int, got two">>}: it stands where OTP's own functions
-// explain their badargs, so that code which matches badarg matches this one, and people see the reason.
+// Info of a badarg is #{argument => 2, cause => <<"argument 2: want int, got two">>}. OTP's own functions use the same
+// position, so code that matches badarg works unchanged.
 //
-// At a Go caller all of these are an [*Error], through which errors.Is and errors.As see what the reason means in Go.
+// A Go caller gets an [*Error], which supports errors.Is and errors.As.
 //
 // # Concurrency
 //
-// Each call runs in a process and goroutine of its own, at most [MaxCalls] at a time. A function may block. block_calls run
-// one after the other. All of a [Server], a [Future] and this package's functions may be used from anywhere.
+// Each call runs in its own process and goroutine, at most [MaxCalls] at a time, and may block. Calls by block_call run
+// sequentially. All functions and the methods of [Server] and [Future] are safe for concurrent use.
 //
 // # Guarantees
 //
-//   - Nothing can be called but what was registered: whoever knows the cookie can call that, and no more.
-//   - A call has exactly one outcome, in a MultiCall too, and a dead node holds up nobody else.
-//   - A panic in a function ends its call and nothing else.
-//   - The functions of a node get copies of what its own callers give them, and these get copies of the results.
+//   - Only registered functions can be called, by any peer that has the cookie.
+//   - A call has exactly one outcome. In a MultiCall, a dead node does not delay the other results.
+//   - A panic fails only its own call.
+//   - Arguments and results are copied, even within a node.
 //
-// # Not guaranteed
-//
-// That a call that timed out, or lost its node, did not run: the function may have run, or go on. That a Cast arrives. That a
-// function stops when its caller is gone: it sees that by its own means.
+// A call that timed out or lost its connection may have run, or may still be running. A Cast may be lost. A function is
+// not stopped when its caller exits.
 //
 // # Costs
 //
-// A call is one message each way, a process on the serving side and none on the calling one. See the package's benchmarks.
+// A call is one message each way, and one process on the serving node.
 package rpc

@@ -147,7 +147,7 @@ func TestCheckStateBadFiles(t *testing.T) {
 		dir:                                  "read " + dir,
 		writeTemp(t, nil):                    "the file is empty",
 		writeTemp(t, sample[:17]):            "the file has only 17 bytes",
-		writeTemp(t, sample[:len(sample)/2]): "its end is missing",
+		writeTemp(t, sample[:len(sample)/2]): "it is truncated",
 		writeTemp(t, damaged):                "it is damaged",
 		writeTemp(t, make([]byte, 100)):      "does not begin with",
 	} {

@@ -70,7 +70,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.nodes, "nodes", strings.Join(list, ","),
 		"comma-separated `names` of the nodes that create the database; by default this node alone")
 	f.StringVar(&c.meet, "meet", "", "a `directory` in which nodes on one machine find each other")
-	f.StringVar(&c.gossip, "gossip", "", "the listen `address` for gossip; :"+gossipPort+" unless the node is named by loopback")
+	f.StringVar(&c.gossip, "gossip", "", "the listen `address` for gossip; :"+gossipPort+" unless the node's host is a loopback address")
 	f.IntVar(&c.port, "port", 0, "a fixed `port` for connections between nodes; no port mapper runs then, unless -epmd is set")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.StringVar(&c.advertise, "advertise", "", "the `host` at which other nodes reach this one; by default the host in -node")
@@ -85,11 +85,11 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false, "use TCP for large messages also to nodes on this machine")
 
 	f.StringVar(&c.data, "data", name+"-data", "the `directory` for the node's part of the database")
-	f.IntVar(&c.copies, "copies", servicehook.Copies, "on how many `nodes` the data is, as far as there are that many: 3, 5 or 7")
+	f.IntVar(&c.copies, "copies", servicehook.Copies, "the replication factor: how many `nodes` store each row (3, 5 or 7), at most the size of the cluster")
 	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
 	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")
 	f.StringVar(&c.restore, "restore", "", "a backup `file` to restore if the database is empty; - waits for \"banyan db restore\"")
-	f.StringVar(&c.backupDir, "backup-dir", "", "a `directory` for scheduled backups; without it there are none")
+	f.StringVar(&c.backupDir, "backup-dir", "", "a `directory` for scheduled backups; by default none are taken")
 	f.DurationVar(&c.backupEvery, "backup-every", 6*time.Hour, "the `time` between scheduled backups")
 	f.IntVar(&c.backupKeep, "backup-keep", 28, "the `number` of scheduled backups to keep")
 
@@ -165,7 +165,7 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 		return err
 	}
 	if c.flags.NArg() > 0 {
-		return fmt.Errorf("%q is no flag: settings look like -http 127.0.0.1:8080", c.flags.Arg(0))
+		return fmt.Errorf("unexpected argument %q: settings are flags, such as -http 127.0.0.1:8080", c.flags.Arg(0))
 	}
 	c.flags.Visit(func(f *flag.Flag) { c.sources[f.Name] = "-" + f.Name })
 	if c.sources["check-state"] != "" {
@@ -204,11 +204,11 @@ func (c *config) check() error {
 	for _, n := range slices.Compact(names) {
 		name, host, _ := strings.Cut(string(n), "@")
 		if name == "" || host == "" || strings.ContainsAny(string(n), `/\[]`) || strings.Count(host, ":") == 1 {
-			errs = append(errs, fmt.Errorf("%q is no node's name: it looks like shop@10.0.0.1 or shop@fd00::1, without a port", n))
+			errs = append(errs, fmt.Errorf("invalid node name %q: want name@host without a port, such as shop@10.0.0.1 or shop@fd00::1", n))
 		}
 	}
 	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" && c.postgres == "" {
-		errs = append(errs, fmt.Errorf("-nodes does not name this node, %s: say which one it is by -node", c.node))
+		errs = append(errs, fmt.Errorf("-nodes does not include this node, %s: set -node to one of its names", c.node))
 	}
 	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"observer", c.observer}, {"gossip", c.gossip},
 		{"admin", c.admin}} {
@@ -217,11 +217,11 @@ func (c *config) check() error {
 			_, err = net.LookupPort("tcp", port)
 		}
 		if a.address != "" && err != nil {
-			errs = append(errs, fmt.Errorf("-%s %q is no address: want host and port, like 127.0.0.1:8080, or :8080 for everybody", a.flag, a.address))
+			errs = append(errs, fmt.Errorf("invalid -%s %q: want host:port, such as 127.0.0.1:8080, or :8080 for all interfaces", a.flag, a.address))
 		}
 	}
 	if c.epmd < 0 || c.epmd > math.MaxUint16 {
-		errs = append(errs, fmt.Errorf("-epmd %d is no port: they go up to %d", c.epmd, math.MaxUint16))
+		errs = append(errs, fmt.Errorf("invalid -epmd %d: the highest port is %d", c.epmd, math.MaxUint16))
 	}
 	if c.copies != 3 && c.copies != 5 && c.copies != 7 {
 		errs = append(errs, fmt.Errorf("invalid -copies %d: use 3, 5 or 7", c.copies))
@@ -233,7 +233,7 @@ func (c *config) check() error {
 		errs = append(errs, fmt.Errorf("invalid -transfer-rate %d: use 1 to 2000", c.transferRate))
 	}
 	if c.drain < 0 {
-		errs = append(errs, fmt.Errorf("-drain %v: time does not run backwards: give 0 or more", c.drain))
+		errs = append(errs, fmt.Errorf("invalid -drain %v: use 0 or more", c.drain))
 	}
 	return errors.Join(append(append(errs, c.checkOperations()...), c.checkDriver())...)
 }
@@ -245,7 +245,7 @@ func (c *config) checkOperations() (errs []error) {
 		}
 	}
 	require(c.port >= 0 && c.port <= math.MaxUint16, "port", "1 to 65535")
-	require(c.port != c.epmd || c.port == 0 || c.sources["epmd"] == "", "port", "another port than -epmd")
+	require(c.port != c.epmd || c.port == 0 || c.sources["epmd"] == "", "port", "a port other than that of -epmd")
 	require(c.advertise == "" || validAdvertise(c.advertise), "advertise", "an IP address or a host name that other nodes can reach")
 	require(c.logFormat == "" || c.logFormat == "text" || c.logFormat == "json", "log-format", "text or json")
 	require(c.logLevel == "" || c.level.UnmarshalText([]byte(c.logLevel)) == nil, "log-level", "debug, info, warn or error")

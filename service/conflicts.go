@@ -41,6 +41,6 @@ func (w *conflictWatch) readings(now time.Time, count uint64) []sysmon.Reading {
 		return nil
 	}
 	return []sysmon.Reading{{Kind: conflicting, On: "database", Over: true,
-		Text:   fmt.Sprintf("%d transactions have failed because others kept changing what they read", count-w.before),
-		Advice: "Many write the same rows: read fewer in one transaction, or count with db.Add."}}
+		Text:   fmt.Sprintf("%d transactions have failed because of write conflicts", count-w.before),
+		Advice: "Many transactions write the same rows. Read fewer rows in each, or use db.Add for counters."}}
 }

@@ -1,61 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package service is a clustered service in a few lines:
+// Package service runs a clustered service in a few lines:
 //
 //	var carts = place.Entities("cart", NewCart, place.Transactional())
 //
 //	func main() { service.Main("shop", carts, service.HTTP(routes)) }
 //
-// Main starts what a node of a service has: the node and its links, membership, process groups, the database, placed
-// processes, HTTP with /health/live and /health/ready. It takes them in the right order, says what it waits for, and
-// answers 503 until all is there. At SIGTERM or Ctrl-C the node drains: what it has moves to others, requests on
-// their way are answered, and the program ends with 0. It ends with 1 if something failed, with 2 if the command line
-// is wrong.
+// [Main] starts the node, membership, process groups, the database, placed processes, and an HTTP server with
+// /health/live and /health/ready. It logs what it is waiting for, and responds with 503 until everything is ready. On
+// SIGTERM or Ctrl-C the node shuts down gracefully: its processes move to other nodes, requests in flight finish, and
+// the program exits with 0. It exits with 1 after a failure, and with 2 if the command line is invalid.
 //
-// # Configuration
+// # Configure a node
 //
-// Every setting is a flag and a variable, like -http and BANYAN_HTTP; the flag counts if both are there. -print-config
-// shows all with their sources, -help what they mean. Without any the service is one node that keeps its data in a
-// folder. With the names of three it is a cluster:
+// Every setting has a flag and an environment variable, such as -http and BANYAN_HTTP. The flag takes precedence. -help
+// describes the settings, and -print-config shows their values and sources. By default the service is a single node
+// that stores its data in a directory. See docs/configuration.md.
 //
-//	shop -node a@10.0.0.1 -nodes a@10.0.0.1,b@10.0.0.2,c@10.0.0.3        # and so on b and c
+// # Form a cluster
 //
-// Nodes on one machine find each other by a folder, -meet. All need the same cookie: see package dist.
+//	shop -node a@10.0.0.1 -nodes a@10.0.0.1,b@10.0.0.2,c@10.0.0.3 # likewise on b and c
 //
-// Register what travels between nodes, as by banyan.RegisterCall: one node works without that, three do not.
-// docs/service.md has a whole program, docs/configuration.md all settings.
+// All nodes need the same cookie; see -cookie-file. Nodes on one machine find each other through the directory -meet.
 //
-// # In production
+// Register every message that is sent between nodes, with banyan.RegisterCall or banyan.RegisterCast. A single node
+// works without that, but a cluster does not. docs/service.md has a complete program.
 //
-// -port fixes the port between nodes, -admin serves metrics, pprof and the observer, and -backup-dir schedules backups.
-// Under systemd, a unit of Type=notify learns when the node is ready. [Open] starts a node in a program that has its
-// own server. docs/operations.md has the steps.
+// # Handle HTTP requests
 //
-// # Check a build before you deploy it
+// Pass r.Context() to calls. [Handle] and [Answer] write a result or an error as the response, and [Error] declares an
+// error with its status. [Once] makes a call idempotent by the request's Idempotency-Key header. [Events] and [Stream]
+// send server-sent events.
 //
-//	shop -check-state shop.backup
+//	mux.Handle("POST /carts/{user}/{item}", service.Handle(func(r *http.Request) (int, error) {
+//		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{r.PathValue("item")}, service.Once(r))
+//	}))
 //
-// lists the stored states in a backup that this build could not start, and exits with 1 if there are any. It restores
-// the backup into a temporary directory. It starts no node, and runs no constructor and no [Provide], [Before] or
-// [Start] function.
+// # Inject dependencies
 //
-// # In a handler
-//
-// r.Context() is the context for calls. [Answer] writes what a call has given, or what has gone wrong. [Events] sends
-// news to a browser for as long as it listens.
-//
-// # Dependencies
-//
-// [Provide] gives each node a value, such as a mail client, and [Use] returns it from any context of that node: the
-// self of a handler or constructor, or r.Context(). Use[*db.DB] needs no Provide.
+// [Provide] gives each node a value, such as a mail client. [Use] returns it from any context of that node: the self of
+// a handler or constructor, or r.Context(). Use[*db.DB] needs no Provide.
 //
 //	service.Main("shop", carts, service.Provide(newMailer))
 //
 //	err := service.Use[Mailer](self).Send(self, "ann@example.com", "Your order has shipped")
 //
-// # What can be replaced
+// # Embed a node, or call one
 //
-// [With] takes options of the node, such as another transport. [Before] adds processes that every node has, and [Start]
-// what is to be done when all runs. A part that is left out costs nothing but its start. If you need other parts, or
-// another order, start them yourself: Run does nothing that the packages cannot do alone.
+// [Open] starts a node in a program that has its own server. [Dial] connects a program that is not a member of the
+// cluster. See docs/embedding.md.
+//
+// # Customize startup
+//
+// [With] passes options to the node, such as another transport. [Before] starts processes that every node runs, and
+// [Start] runs a function once everything has started. If you need different components or a different order, start the
+// packages yourself.
+//
+// # Run in production
+//
+// -port fixes the port between nodes, -admin serves metrics, pprof and the observer, and -backup-dir schedules backups.
+// A systemd unit of Type=notify is notified when the node is ready. See docs/operations.md, and docs/troubleshooting.md
+// for errors and log messages.
+//
+// # Check a build before you deploy it
+//
+//	shop -check-state shop.backup
+//
+// This lists the stored states in a backup that the build could not start, and exits with 1 if there are any. It
+// restores the backup into a temporary directory. It starts no node, and runs no constructor and no [Provide], [Before]
+// or [Start] function.
+//
+// # Test a service
+//
+// Package servicetest runs several nodes in one test, with virtual time and a simulated network.
 package service

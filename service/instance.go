@@ -71,7 +71,7 @@ func (in *instance) startServing(ctx context.Context) error {
 	}
 	if in.parts.http != nil {
 		if in.s.routes = in.parts.http(in.s); in.s.routes == nil {
-			return errors.New("the function given to HTTP has made no handler")
+			return errors.New("the function passed to service.HTTP returned a nil handler")
 		}
 		if wrap := in.parts.middleware; wrap != nil {
 			in.s.routes = wrap(in.s, in.s.routes)

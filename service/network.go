@@ -130,7 +130,7 @@ func (s *Service) join(ctx context.Context, m cluster.Config) (err error) {
 		var lookup *net.DNSError
 		switch {
 		case errors.Is(err, cluster.ErrSecret):
-			return fmt.Errorf("all nodes of a cluster need the same cookie, and -cookie-file says where it is: %w", err)
+			return fmt.Errorf("all nodes of a cluster need the same cookie: set -cookie-file: %w", err)
 		case errors.As(err, &listen) && listen.Op == "listen":
 			return inUse(err, "gossip")
 		case !errors.As(err, &lookup):

@@ -59,8 +59,8 @@ func (w *replicaWatch) answered(now time.Time, d introspect.Database, err error)
 	switch {
 	case errors.Is(err, banyan.ErrTimeout):
 		return append(slices.Clip(w.last), sysmon.Reading{Kind: databaseSilent, On: "database", Over: true,
-			Text:   "this node's part of the database gives no answer in time",
-			Advice: "Look at the node's disk and its processors."})
+			Text:   "the database on this node is not responding",
+			Advice: "Check the node's disk and CPU."})
 	case err != nil:
 		w.last = nil // it was closed, or the alarm about the disk says why
 		return nil
@@ -81,13 +81,13 @@ func (w *replicaWatch) readings(now time.Time, unusable, groups int, behind uint
 	}
 	if unusable > 0 {
 		list = append(list, sysmon.Reading{Kind: noMajority, On: "database", Over: now.Sub(w.well) >= majorityTime,
-			Text:   fmt.Sprintf("%d of %d groups of the database can neither be read nor written here", unusable, groups),
-			Advice: "Start the nodes that are missing, or mend the network: \"banyan db status\" lists them."})
+			Text:   fmt.Sprintf("%d of %d database groups are unavailable on this node", unusable, groups),
+			Advice: "Start the missing nodes, or fix the network. \"banyan db status\" lists them."})
 	}
 	if behind > maxBehind/10 {
 		list = append(list, sysmon.Reading{Kind: replicaBehind, On: "database", Over: behind >= maxBehind,
-			Text:   fmt.Sprintf("a replica has yet to carry out %d entries", behind),
-			Advice: "More is written than this node takes: look at its disk and its processors."})
+			Text:   fmt.Sprintf("a replica is %d entries behind", behind),
+			Advice: "The node cannot keep up with the write rate. Check its disk and CPU."})
 	}
 	return list
 }
@@ -101,7 +101,7 @@ func (w *replicaWatch) tolerance(now time.Time, d introspect.Database) []sysmon.
 	if left := d.Tolerates(); reduced && left >= 0 {
 		return []sysmon.Reading{{Kind: lowTolerance, On: "database", Over: now.Sub(w.whole) >= toleranceTime,
 			Text:   fmt.Sprintf("voters are missing: the cluster can take %d more node failures", left),
-			Advice: "Start the nodes that are missing, or add new ones: \"banyan db status\" lists them."}}
+			Advice: "Start the missing nodes, or add new ones. \"banyan db status\" lists them."}}
 	}
 	return nil
 }

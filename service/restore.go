@@ -29,10 +29,10 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 		case err != nil && (ctx.Err() != nil || !errors.Is(err, db.ErrNoQuorum)):
 			return fmt.Errorf("-restore: %w", err)
 		case err == nil && there && told:
-			log.Info("the backup is restored")
+			log.Info("backup restored")
 			return nil
 		case err == nil && there:
-			log.Warn("-restore: nothing is restored: the database has tables already", "file", c.restore)
+			log.Warn("-restore skipped: the database already has tables", "file", c.restore)
 			return nil
 		case c.restore == "-":
 			if !told {
@@ -71,7 +71,8 @@ func (s *Service) restoreFile(ctx context.Context, name string) error {
 	began := time.Now()
 	err = s.DB.Restore(ctx, f)
 	if errors.Is(err, db.ErrExists) {
-		return fmt.Errorf("-restore %s: a node has made tables meanwhile, and nothing is restored: end all nodes, and start them with -restore and an empty -data: %w", name, err)
+		return fmt.Errorf("-restore %s: nothing was restored because a node created tables first: stop all nodes, "+
+			"and start them with -restore and an empty -data: %w", name, err)
 	}
 	if err != nil {
 		return fmt.Errorf("-restore %s: %w", name, err)
@@ -79,6 +80,6 @@ func (s *Service) restoreFile(ctx context.Context, name string) error {
 	if there, err := s.hasTables(ctx); err != nil || !there { // others would wait for ever
 		return errors.Join(fmt.Errorf("-restore %s: it has no tables: start without -restore", name), err)
 	}
-	s.Node.Logger().Info("the backup is restored", "file", name, "took", time.Since(began))
+	s.Node.Logger().Info("backup restored", "file", name, "took", time.Since(began))
 	return nil
 }

@@ -167,7 +167,7 @@ func (c *config) makeDirectories() error {
 			continue
 		}
 		if err := os.MkdirAll(f.dir, 0o700); err != nil {
-			return fmt.Errorf("-%s needs a directory that this program may write to: %w", f.flag, err)
+			return fmt.Errorf("-%s needs a writable directory: %w", f.flag, err)
 		}
 	}
 	return nil
@@ -214,11 +214,11 @@ func (p *parts) describe(name string, c *config) []slog.Attr {
 func inUse(err error, setting string) error {
 	switch {
 	case errors.Is(err, epmd.ErrNameTaken):
-		return fmt.Errorf("%w: a node of this name runs on this machine already. Stop it, or give this one another name by -%s", err, setting)
+		return fmt.Errorf("%w: a node with this name is already running on this machine: stop it, or set a different -%s", err, setting)
 	case setting == "node": // its errors name what they are about
 		return err
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%w: another program has it. Stop that, or choose another address by -%s", err, setting)
+		return fmt.Errorf("%w: stop the program that uses the address, or set a different -%s", err, setting)
 	}
 	return fmt.Errorf("-%s: %w", setting, err)
 }

@@ -174,7 +174,7 @@ func (p *parts) add(list []any) error { //lint:any place.Placed or Option
 		case Option:
 			x.apply(p)
 		default:
-			return fmt.Errorf("a service is made of placed processes and Options, not of a %T", x)
+			return fmt.Errorf("invalid argument of type %T: want a placed process or an Option", x)
 		}
 	}
 	return nil

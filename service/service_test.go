@@ -237,12 +237,12 @@ func TestStartInUse(t *testing.T) {
 	}
 	routes := HTTP(func(*Service) http.Handler { return http.NotFoundHandler() })
 	for _, c := range []struct{ args, want string }{
-		{"-http " + l.Addr().String(), "choose another address by -http"},
-		{"-observer " + l.Addr().String(), "choose another address by -observer"},
-		{"-gossip " + l.Addr().String(), "choose another address by -gossip"},
-		{"-data " + file, "-data needs a directory"},
-		{"-admin " + l.Addr().String(), "choose another address by -admin"},
-		{"-port " + portOf(l.Addr().String()), "choose another address by -port"},
+		{"-http " + l.Addr().String(), "set a different -http"},
+		{"-observer " + l.Addr().String(), "set a different -observer"},
+		{"-gossip " + l.Addr().String(), "set a different -gossip"},
+		{"-data " + file, "-data needs a writable directory"},
+		{"-admin " + l.Addr().String(), "set a different -admin"},
+		{"-port " + portOf(l.Addr().String()), "set a different -port"},
 		{"-admin-auth " + file, "no users"},
 	} {
 		if err := Run(t.Context(), "second", alone(t, strings.Fields(c.args)...), routes); err == nil || !strings.Contains(err.Error(), c.want) {
@@ -253,7 +253,7 @@ func TestStartInUse(t *testing.T) {
 	err = Run(t.Context(), "twice", args, Start(func(context.Context, *Service) error {
 		return Run(t.Context(), "twice", append(args, "-http", free(t)))
 	}))
-	if err == nil || !strings.Contains(err.Error(), "another name by -node") {
+	if err == nil || !strings.Contains(err.Error(), "set a different -node") {
 		t.Error(err)
 	}
 }
@@ -392,16 +392,16 @@ func TestConfig(t *testing.T) {
 		want string
 	}{
 		{[]string{"-htp", "x"}, nil, "-htp"},
-		{[]string{"start"}, nil, `"start" is no flag`},
+		{[]string{"start"}, nil, `unexpected argument "start"`},
 		{nil, map[string]string{"BANYAN_DRAIN": "soon"}, `BANYAN_DRAIN="soon"`},
 		{nil, map[string]string{"BANYAN_DRAIN": "25"}, "want a time, like 25s"},
-		{[]string{"-drain", "-1s"}, nil, "give 0 or more"},
+		{[]string{"-drain", "-1s"}, nil, "use 0 or more"},
 		{[]string{"-epmd", "one"}, nil, "want a whole number"},
-		{[]string{"-http", "8080"}, nil, "or :8080 for everybody"},
-		{[]string{"-observer", "localhost"}, nil, `-observer "localhost" is no address`},
-		{[]string{"-http", "127.0.0.1:99999"}, nil, `-http "127.0.0.1:99999" is no address`},
-		{[]string{"-gossip", "7946"}, nil, `-gossip "7946" is no address`},
-		{[]string{"-epmd", "99999"}, nil, "-epmd 99999 is no port"},
+		{[]string{"-http", "8080"}, nil, "or :8080 for all interfaces"},
+		{[]string{"-observer", "localhost"}, nil, `invalid -observer "localhost"`},
+		{[]string{"-http", "127.0.0.1:99999"}, nil, `invalid -http "127.0.0.1:99999"`},
+		{[]string{"-gossip", "7946"}, nil, `invalid -gossip "7946"`},
+		{[]string{"-epmd", "99999"}, nil, "invalid -epmd 99999"},
 		{[]string{"-port", "70000"}, nil, "invalid -port"},
 		{nil, map[string]string{"BANYAN_PORT": "http"}, "want a whole number"},
 		{[]string{"-advertise", "0.0.0.0"}, nil, "invalid -advertise"},
@@ -412,8 +412,8 @@ func TestConfig(t *testing.T) {
 		{[]string{"-http-max-body", "1MB"}, nil, "want a whole number"},
 		{[]string{"-backup-every", "1h"}, nil, "no effect without -backup-dir"},
 		{[]string{"-backup-dir", "b", "-backup-keep", "0"}, nil, "use 1 or more"},
-		{[]string{"-node", "shop"}, nil, `"shop" is no node's name`},
-		{[]string{"-nodes", "a@10.0.0.1"}, nil, "say which one it is"},
+		{[]string{"-node", "shop"}, nil, `invalid node name "shop"`},
+		{[]string{"-nodes", "a@10.0.0.1"}, nil, "set -node to one of its names"},
 	} {
 		env = bad.env
 		err := newConfig("shop", nil, io.Discard).read(bad.args, lookup)
@@ -426,7 +426,7 @@ func TestConfig(t *testing.T) {
 		t.Error(err)
 	}
 	env = nil
-	if err := newConfig("shop", []banyan.Atom{"a@10.0.0.1"}, io.Discard).read(nil, lookup); err == nil || !strings.Contains(err.Error(), "say which one it is") {
+	if err := newConfig("shop", []banyan.Atom{"a@10.0.0.1"}, io.Discard).read(nil, lookup); err == nil || !strings.Contains(err.Error(), "set -node to one of its names") {
 		t.Errorf("the program names the nodes, and nobody says which one this is: %v", err)
 	}
 	if got := status(fmt.Errorf("x: %w", errUsage), io.Discard); got != 2 {

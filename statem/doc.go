@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package statem makes servers that are state machines: OTP's gen_statem, in Go.
+// Package statem implements OTP's gen_statem: servers that are state machines.
 //
-// A machine is a server whose state embeds a [Machine]. Its events are the messages of package banyan, values with a method
-// that takes the machine: so [banyan.Call], [banyan.Cast], names and supervisors work on it as on any server, and the
-// compiler checks target, message and reply. A handler says what comes next:
+// A machine is a server whose state embeds a [Machine]. Its events are ordinary typed messages, so [banyan.Call],
+// [banyan.Cast], names and supervisors work as for any server. A handler selects the next state:
 //
 //	type Door struct {
 //		statem.Machine[Position] // Open, Closed or Locked: any comparable type
@@ -35,49 +34,47 @@
 //	door, err := banyan.Spawn(node, NewDoor)
 //	ok, err := banyan.Call(ctx, door, Unlock{"1234"})
 //
-// # What a handler may say
+// # Actions of a handler
 //
-//   - Where to go: [Machine.Next]; [Machine.Repeat] enters the present state again. Saying nothing keeps the state.
-//   - [Machine.Postpone]: the event is handled again after the next change of state.
-//   - [Insert]: a note that is handled next.
-//   - [StateTimeout], [EventTimeout], [Timeout] by a name, their updates and cancels. What they bring is a note too.
-//   - self.Stop(reason) ends the machine, as any server; what else was said is then void.
-//   - The reply is what Call returns; [banyan.Defer] gives it later, from another state.
+//   - [Machine.Next] changes the state, and [Machine.Repeat] re-enters it. By default the state is kept.
+//   - [Machine.Postpone] handles the event again after the next state change.
+//   - [Insert] queues a cast to be handled next.
+//   - [StateTimeout], [EventTimeout] and the named [Timeout] deliver a cast later, and can be updated or canceled.
+//   - self.Stop(reason) stops the machine, and discards the other actions.
+//   - The result of Call is the reply. Use [banyan.Defer] to reply later, from another state.
 //
-// A machine's type may have Enter (see [Enterer]), and Info and Terminate as any server. Plain messages that come to Info
-// are events too.
+// A machine may have an Enter method (see [Enterer]), and Info and Terminate like any server. Messages to Info are
+// events too.
 //
 // # Order
 //
-// When a handler has returned, in this order: the state changes; Enter is called if it did, or on Repeat; the event is
-// postponed; after a change, all postponed events are put before the queue, oldest first; inserted events are put before
-// these; time-outs are set and cancelled. Then comes the next event of the queue; when that is empty, time-outs without a
-// time; and then the mailbox. Of several orders about one time-out in one step the last counts alone, with Enter's behind
-// the handler's.
+// After a handler returns, in this order: the state changes; Enter is called after a change or Repeat; the event is
+// postponed; after a change, postponed events move to the front of the queue, oldest first; inserted events go before
+// those; timeouts are set and canceled. The machine then handles its queue, then zero timeouts, and then its mailbox.
+// If a step has several actions for one timeout, the last wins; those of Enter come after the handler's.
 //
 // # Concurrency
 //
-// Handlers run one at a time, in the machine's process. Nothing of a Machine may be used from elsewhere.
+// Handlers run one at a time in the machine's process. A Machine must not be used from anywhere else.
 //
 // # Guarantees
 //
-//   - The order of events is gen_statem's: the core is compared with it, event for event, on thousands of random programs.
-//   - A postponed call keeps its reply open; it is answered once, by the handler that does not postpone it. When the machine
-//     ends first, its caller gets a banyan.ProcessError that is ErrDied. A caller that gave up is not served.
-//   - A cancelled time-out does not come, not even when it was in the mailbox already.
-//   - What is postponed is bounded, see [Postponed].
+//   - Events are ordered as in gen_statem. Tests compare the two on thousands of random programs.
+//   - A postponed call is answered once, by the handler that does not postpone it. If the machine exits first, the
+//     caller gets a banyan.ProcessError that matches ErrDied. A call that its caller has abandoned is dropped.
+//   - A canceled timeout is never delivered, even if it was already in the mailbox.
+//   - The number of postponed events is limited; see [Postponed].
 //
-// Not guaranteed: a machine whose handlers insert events without end never comes to its mailbox, nor to an exit signal, like a
-// handler that does not return; only kill ends it.
+// A machine that inserts events forever never reads its mailbox or exit signals. Only kill stops it.
 //
 // # Differences from OTP
 //
-// An error of Call is the answer, and does not end the machine; what its handler said holds all the same, but for Postpone. There is one
-// callback mode: a handler per event, which looks at State itself. Inserted events and time-outs are notes; a call cannot
-// be made up. Hibernation and the change of the callback module have no meaning here.
+// An error from Call is the reply and does not stop the machine; the handler's actions still apply, except Postpone.
+// There is one callback mode: a handler per event, which checks State itself. Inserted events and timeouts are casts,
+// never calls. There is no hibernation or change of callback module.
 //
 // # Costs
 //
-// An event costs what a message to a server costs, and about 50 ns more; a change of state as much; a time-out is one of Go's
-// timers. A postponed event takes an allocation.
+// An event or a state change adds about 50 ns to the cost of a message. A timeout is a Go timer. Postponing an event
+// allocates once.
 package statem

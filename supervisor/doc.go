@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package supervisor keeps processes running: OTP's supervisor, in Go.
+// Package supervisor restarts processes that fail. It implements OTP's supervisor.
 //
-// A tree is a value. It says who runs, in which order, and what happens when one ends; starting it gives a process that
-// sees to it:
+// A tree is a value that declares its children, their start order, and what happens when one exits:
 //
 //	tree := supervisor.New("shop", supervisor.RestForOne, supervisor.Intensity(3, 5*time.Second),
 //		supervisor.Worker("stock", NewStock, supervisor.With(banyan.Name("stock"))),
@@ -12,53 +11,51 @@
 //	)
 //	sup, err := tree.Start(node)   // or app.Run(ctx, node, tree)
 //
-// Children are started in order; if one fails those before it are stopped in reverse and the start fails. When a child
-// ends, its restart type says whether it is restarted, and the strategy who is restarted with it. More restarts than the
-// intensity allows end the supervisor, so that the next one above may try with a fresh state. The rules in full stand in
-// OTP's manual; where Go differs is told below.
+// Children start in order. If one fails to start, the earlier ones are stopped in reverse order and the start fails.
+// When a child exits, its restart type decides whether it restarts, and the strategy decides which others restart with
+// it. A supervisor that exceeds its restart intensity exits, so that its parent can restart it. OTP's manual has the
+// full rules; the differences are listed below.
 //
-// # Extending
+// # Supervise other kinds of processes
 //
-// A child is a [Spec]: a name, a function that starts a process and returns its pid, and how to treat it. Any package can
-// make one; what the function starts may be a server, a plain process, another supervisor, or a process on another node:
-// the supervisor links with it, and the loss of its node is its exit with banyan.ErrNoConnection. [NodeLoss] says what
-// follows from that.
+// A child is a [Spec]: a name, a function that starts a process and returns its pid, and restart options. The process
+// can be a server, a plain process, a supervisor, or a process on another node. The loss of that node counts as an exit
+// with banyan.ErrNoConnection; see [NodeLoss].
 //
-// # Children while running
+// # Add and remove children
 //
-// [StartChild], [TerminateChild], [RestartChild], [DeleteChild], [Which] and [Count] are calls to a running supervisor. A
-// supervisor with the strategy [Dynamic] is made for them: its children have no order, are known by their pid, leave
-// the list when they end, and are stopped all at once. All calls but StartChild and Stop may come from another node.
+// [StartChild], [TerminateChild], [RestartChild], [DeleteChild], [Which] and [Count] call a running supervisor. With
+// the strategy [Dynamic], children are unordered, identified by pid, removed when they exit, and stopped concurrently.
+// All calls except StartChild and Stop work from other nodes.
 //
 // # Concurrency
 //
-// A Tree is immutable and may be started any number of times, from anywhere. A supervisor does one thing at a time, as in
-// OTP: while it waits for a child to start or to stop, calls to it wait too. Start functions run in the supervisor; what
-// they start runs its constructor in its own process. They must not call their own supervisor.
+// A Tree is immutable and can be started any number of times. As in OTP, a supervisor does one thing at a time: calls
+// wait while a child starts or stops. Start functions run in the supervisor, and constructors in the child. Neither may
+// call its own supervisor.
 //
 // # Guarantees
 //
-//   - A child is never started while the one before it under the same name may still run on this node: it is linked, and
-//     its end is known before the restart.
-//   - No child outlives its supervisor, unless it traps exits and ignores them: children stay linked while they are being
-//     stopped, also when the supervisor is killed in the middle of it.
-//   - A child that does not stop in time is killed, and one that cannot even be killed (on a node that does not answer) is
-//     reported and left behind: it holds up nobody for ever.
-//   - A name that is not free yet when a child is restarted is waited for. It is not counted as a restart for the first
-//     five seconds.
-//   - One log record for each crash of a child, with what was done about it; one when the intensity is reached.
+//   - A child is restarted only after its previous process on this node has exited.
+//   - No child outlives its supervisor, unless it traps exits and ignores them. This holds even if the supervisor is
+//     killed while stopping it.
+//   - A child that does not stop in time is killed. One that cannot be killed, because its node does not respond, is
+//     logged and abandoned.
+//   - If a restarted child's name is still taken, the supervisor waits. The first five seconds do not count as a
+//     restart.
+//   - Each crash is logged once, with the action taken, and so is reaching the restart intensity.
 //
-// Not guaranteed: that a child which was killed inside a handler has stopped working. Go cannot stop a goroutine; such a
-// process is declared dead, refused everywhere and listed by Node.Stuck until its handler returns.
+// Go cannot stop a goroutine, so a child that is killed in a handler may keep running. It is treated as dead, and
+// Node.Stuck lists it until the handler returns.
 //
 // # Differences from OTP
 //
-// An intensity that is reached ends the supervisor with the reason Shutdown(ErrIntensity) instead of the bare shutdown. A
-// failed start is Shutdown(*StartError), so that it is logged once, where it happened. A restart that fails because a name
-// is taken waits. [Stop] ends a supervisor from outside.
+// Reaching the restart intensity gives the exit reason Shutdown(ErrIntensity) rather than plain shutdown. A failed
+// start gives Shutdown(*StartError), so that it is logged only once. A restart waits for a name that is taken. [Stop]
+// stops a supervisor from outside.
 //
 // # Costs
 //
-// A restart is the start of a process, two map updates and a step in a ring of time stamps: some microseconds, whatever the
-// number of children and of restarts in the window. Stopping a child takes one small helper process that watches it.
+// A restart takes a few microseconds, regardless of the number of children or recent restarts. Stopping a child uses
+// one small helper process.
 package supervisor

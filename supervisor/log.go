@@ -97,7 +97,7 @@ func (s *Server) logIntensity(c *child, e *ended) {
 		reason = guard.ErrorText(e.reason)
 	}
 	s.log.Error("restart intensity reached", "child", c.spec.ID, "restarts", o.Intensity, "period", o.Period,
-		"reason", reason, "outcome", "the supervisor ends")
+		"reason", reason, "outcome", "the supervisor exits")
 }
 
 // logStop writes a record about a child that did not stop as it should. reason is nil if it is not known to have ended.
@@ -107,7 +107,7 @@ func (s *Server) logStop(h *halting, reason error) {
 	switch {
 	case reason == nil:
 		s.log.Error("child cannot be stopped", "child", c.spec.ID, "pid", h.pid.String(),
-			"outcome", "left behind: it was killed, and its end is not known")
+			"outcome", "abandoned: it was killed, but its exit was not confirmed")
 	case h.late:
 		s.log.Error("child killed", "child", c.spec.ID, "pid", h.pid.String(),
 			"reason", fmt.Sprintf("it did not stop within %s", h.wait), "outcome", "stopped")

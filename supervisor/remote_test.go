@@ -191,7 +191,7 @@ func TestNodeLoss(t *testing.T) {
 		outcome string
 	}{
 		{supervisor.LossRestarts, false, "outcome=restarted"},
-		{supervisor.LossEscalates, true, "the supervisor ends"},
+		{supervisor.LossEscalates, true, "the supervisor exits"},
 		{supervisor.LossIgnored, false, "not restarted: its node is lost"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -210,7 +210,7 @@ func (s *Server) lost(self *banyan.Self, c *child, e *ended) error {
 		s.logEnd(e, "not restarted: its node is lost")
 		return nil
 	}
-	s.logEnd(e, "not restarted: its node is lost, and the supervisor ends")
+	s.logEnd(e, "not restarted: its node is lost, and the supervisor exits")
 	s.stop(self, s.core.StopAll())
 	return banyan.Shutdown(fmt.Errorf("supervisor %q, child %q: its node is lost: %w", s.name, c.spec.ID, e.reason))
 }
@@ -228,7 +228,7 @@ func (s *Server) follow(self *banyan.Self, c *child, d restart.Decision[*child],
 		if len(d.Drop) > 0 {
 			s.forget(c)
 		}
-		s.logEnd(e, "not restarted: it is significant, and the supervisor ends")
+		s.logEnd(e, "not restarted: it is significant, and the supervisor exits")
 		s.stop(self, d.Stop)
 		return banyan.ErrShutdown
 	case restart.GiveUp:

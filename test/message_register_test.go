@@ -43,7 +43,7 @@ func TestRegistration(t *testing.T) {
 	}{
 		"not a struct":     {func() { banyan.RegisterCast[wireInt]("wireInt") }, "must be a struct"},
 		"cannot be sent":   {func() { banyan.RegisterCall[withChan]("withChan") }, "chan int"},
-		"two names":        {func() { banyan.RegisterType[leaf]("a", "b") }, "one name at most"},
+		"two names":        {func() { banyan.RegisterType[leaf]("a", "b") }, "at most one name"},
 		"wrong error code": {func() { banyan.RegisterError("test.out", errOut); banyan.RegisterError("test.out", errBoom) }, "test.out"},
 		"same tag twice": {func() {
 			banyan.RegisterCall[wireGet]("get")

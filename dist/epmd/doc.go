@@ -1,23 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package epmd is Erlang's port mapper daemon: its protocol, a client and a server. The daemon knows, for one host, which
-// node listens on which port.
+// Package epmd implements a client and a server for Erlang's port mapper daemon, which maps the node names of a host to
+// their ports.
 //
 //	c := &epmd.Client{Addr: "127.0.0.1:4369"}
 //	info, err := c.Lookup(ctx, "shop")         // info.Port
 //	reg, err := c.Register(ctx, epmd.Info{Name: "shop", Port: 4711})
 //	<-reg.Lost()                               // the daemon is gone
 //
-// A Server takes the daemon's place where none runs: real Erlang nodes register with it and find each other.
+// A Server replaces the daemon where none is running. Erlang nodes can register with it.
 //
-// Concurrency: a Client may be used from any goroutine; each request is a connection of its own. A Server is served by one
-// goroutine per connection; Close ends them all and waits.
+// A Client is safe for concurrent use, and opens a connection for each request. A registration keeps its connection
+// open. A Server runs one goroutine per connection; Close stops them and waits.
 //
-// Guarantees: nothing a client or a daemon sends makes this package panic or hold more than a few kilobytes per
-// connection. The server bounds connections, names and how long a client may take to ask; it takes registrations from
-// loopback only; it cannot be stopped over the network (KILL_REQ is answered NO, STOP_REQ is ignored).
+// No input causes a panic or uses more than a few kilobytes per connection. The server limits connections, names and
+// request time, and accepts registrations only from loopback. It cannot be stopped over the network: KILL_REQ is
+// answered NO, and STOP_REQ is ignored.
 //
-// Not guaranteed: that a name found is a live node. Whoever can connect to the daemon from this host can register.
-//
-// Costs: a registration holds one connection for the life of the node.
+// Any local program can register a name, and a registered name may not be a running node.
 package epmd

@@ -76,7 +76,7 @@ func TestUnavailableCalleeIsNotStored(t *testing.T) {
 		}).ID}
 		down.Store(true)
 		_, err := banyan.Call(c.On(0), funds.Of("ann"), m, place.Once("a"), banyan.Timeout(20*time.Second))
-		expectError(t, err, "does not start")
+		expectError(t, err, "failed to start")
 		down.Store(false)
 		c.Pass(20 * time.Second)
 		_, err = banyan.Call(c.On(0), shaky.Of("x"), readFund{})

@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-const noLease = "no majority of those that vote hears it"
+const noLease = "lease expired: no quorum is reachable"
 
 // logText is what nodes have logged.
 type logText struct {

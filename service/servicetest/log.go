@@ -21,10 +21,10 @@ var clusterPackages = []string{"/cluster", "/db", "/dist", "/global", "/pg"}
 var (
 	programWarnings = []string{"cast cannot be decoded", "message cannot be read"}
 	clusterWarnings = []string{
-		"place: the database gives no names",
-		"place: the link to a node",
+		"place: cannot acquire a name",
+		"place: closing the connection to a node",
 		"place: what was placed stands still",
-		"place: it is given back later",
+		"place: releasing a name failed",
 		"previous holder does not answer",
 	}
 )

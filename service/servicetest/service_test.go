@@ -231,5 +231,5 @@ func TestLogFilter(t *testing.T) {
 	if strings.Count(out, "level=") != 2 {
 		t.Errorf("want two log records, got:\n%s", out)
 	}
-	wantText(t, runChild(t, "BANYAN_TEST_LOG=all"), "level=INFO msg=\"this node is a member")
+	wantText(t, runChild(t, "BANYAN_TEST_LOG=all"), "level=INFO msg=\"node joined the cluster")
 }

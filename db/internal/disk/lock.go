@@ -76,9 +76,9 @@ func Private(dirs ...string) error {
 		}
 		if st, err := os.Stat(dir); err == nil && st.Mode().Perm()&0o077 != 0 {
 			if err := os.Chmod(dir, 0o700); err != nil { // refused to those who do not own it
-				slog.Warn("db: other users of this machine may read the rows: give the folder mode 0700", "error", err)
+				slog.Warn("db: other users of this machine may read the rows: set the directory's mode to 0700", "error", err)
 			} else if runtime.GOOS != "windows" { // which has no such modes
-				slog.Warn("db: other users of this machine could read the rows; the folder has mode 0700 now", "folder", dir)
+				slog.Warn("db: other users of this machine could read the rows; the directory's mode is now 0700", "folder", dir)
 			}
 		}
 	}

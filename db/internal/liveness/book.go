@@ -31,7 +31,7 @@ type Book interface {
 }
 
 // ErrBehind: the node has not heard yet who votes. It is admitted when it has.
-var ErrBehind = errors.New("this node does not know yet who votes on leases")
+var ErrBehind = errors.New("this node does not know the lease voters yet")
 
 // State is of a life. What is not Up is final.
 type State int

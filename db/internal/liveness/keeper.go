@@ -28,7 +28,7 @@ const (
 
 var (
 	// ErrStopped: the keeper was stopped.
-	ErrStopped = errors.New("the lease is given up")
+	ErrStopped = errors.New("the lease was released")
 	// ErrNone: this node held no lease as long as was waited.
 	ErrNone = errors.New("this node has no lease")
 )
@@ -134,10 +134,11 @@ func (k *Keeper) heartbeat() {
 		switch {
 		case over && !told:
 			told = true
-			k.cfg.Log.Warn("db: this node's lease has ended, since no majority of those that vote hears it: it holds no names, and what is placed starts nowhere here until it has one again")
+			k.cfg.Log.Warn("db: lease expired: no quorum is reachable; this node holds no names and runs no placed " +
+				"processes until it has a new lease")
 		case told && k.Valid(k.term.Load()):
 			told = false
-			k.cfg.Log.Info("db: this node has a lease again")
+			k.cfg.Log.Info("db: lease reacquired")
 		}
 		t.Reset(every)
 	}
@@ -187,10 +188,10 @@ func (k *Keeper) carryOut() {
 		switch err := k.votes.save(w.Save); {
 		case err == nil && k.unsaved:
 			k.unsaved = false
-			k.cfg.Log.Info("db: the vote on a lease is written down; this node goes on")
+			k.cfg.Log.Info("db: lease vote persisted, resuming")
 		case err != nil && !k.unsaved:
 			k.unsaved = true
-			k.cfg.Log.Error("db: a vote on a lease could not be written down; until it is, this node neither votes nor holds a lease", "error", err)
+			k.cfg.Log.Error("db: persisting a lease vote failed; this node neither votes nor holds a lease until it succeeds", "error", err)
 		}
 		if k.unsaved {
 			return // the core gives it again
@@ -310,7 +311,7 @@ func (k *Keeper) Stop() {
 		ctx, cancel := context.WithTimeout(context.Background(), Farewell)
 		defer cancel()
 		if err := k.cfg.Book.End(ctx, *life, Left, "it was closed"); err != nil {
-			k.cfg.Log.Debug("db: the database was not told that this node is closed; it will notice", "error", err)
+			k.cfg.Log.Debug("db: recording this node's shutdown failed; other nodes will detect it", "error", err)
 		}
 	}
 	k.proof.close()

@@ -81,7 +81,7 @@ func (k *Keeper) declaredDown(page *Page) {
 	if mine == nil || !page.Over(*mine) {
 		return
 	}
-	k.cfg.Log.Error("db: the database has declared this node down: what it held by lease is void", "incarnation", mine.Inc, "why", page.Rows[mine.Node].Why)
+	k.cfg.Log.Error("db: this node was declared down, and has lost its leases", "incarnation", mine.Inc, "why", page.Rows[mine.Node].Why)
 	k.life.Store(nil)
 	k.do(func(now lease.Time) { k.core.Hold(now, lease.Life{}) })
 }
@@ -122,7 +122,7 @@ func (k *Keeper) live() {
 			case errors.Is(err, ErrBehind): // for a moment
 			case k.ctx.Err() == nil && err.Error() != said:
 				said = err.Error()
-				k.cfg.Log.Warn("db: this node has no lease yet; it goes on trying", "error", err)
+				k.cfg.Log.Warn("db: no lease yet, retrying", "error", err)
 			}
 		}
 		select {

@@ -49,7 +49,7 @@ func (w *writes) begin(what string, write func(ctx context.Context) error) {
 			delete(w.said, what)
 		} else if w.ctx.Err() == nil && !w.said[what] && len(w.said) < maxSaid {
 			w.said[what] = true
-			w.log.Warn("db: a decision on leases was not written; it will be tried again if it is still needed", "decision", what, "error", err)
+			w.log.Warn("db: writing a lease decision failed, retrying if still needed", "decision", what, "error", err)
 		}
 	})
 }

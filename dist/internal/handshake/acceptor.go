@@ -114,7 +114,7 @@ func (a *Acceptor) name(msg []byte) ([][]byte, Event, error) {
 	case CheckName(p.Name) != nil:
 		return nil, None, CheckName(p.Name)
 	case p.Name == a.me.Name:
-		return [][]byte{refused}, None, fmt.Errorf("%w: the peer bears our own name %q", ErrName, p.Name)
+		return [][]byte{refused}, None, fmt.Errorf("%w: the peer has this node's name %q", ErrName, p.Name)
 	}
 	if miss := p.Flags.missing(Mandatory26); miss != nil {
 		return [][]byte{refused}, None, fmt.Errorf("%w: %.64q lacks %s", ErrFlags, p.Name, strings.Join(miss, ", "))

@@ -90,7 +90,8 @@ func (d *Dialler) Answer(take bool) []byte {
 func (d *Dialler) Closed() error {
 	switch d.state {
 	case dialStatus:
-		return fmt.Errorf("%w before any answer: no Erlang node, an old one, or one that is shutting down or has too many callers", ErrClosed)
+		return fmt.Errorf("%w before any answer: the peer is not an Erlang node, is too old, is shutting down or has "+
+			"too many pending handshakes", ErrClosed)
 	case dialAck:
 		return fmt.Errorf("%w: the peer closed the connection instead of accepting our digest; most likely the cookies differ", ErrCookie)
 	}
@@ -128,7 +129,7 @@ func (d *Dialler) challenge(msg []byte) ([]byte, error) {
 		return nil, err
 	}
 	if p.Name != d.want {
-		return nil, fmt.Errorf("%w: dialled %q, but there answers %.64q", ErrName, d.want, p.Name)
+		return nil, fmt.Errorf("%w: dialled %q, but the peer is %.64q", ErrName, d.want, p.Name)
 	}
 	if miss := p.Flags.missing(Mandatory26); miss != nil {
 		return nil, fmt.Errorf("%w: it lacks %s", ErrFlags, strings.Join(miss, ", "))
@@ -150,7 +151,7 @@ func (d *Dialler) ack(msg []byte) (Event, error) {
 		return None, fmt.Errorf("%w: not a challenge_ack", ErrProtocol)
 	}
 	if !proves(msg[1:], d.me.Cookie, d.me.Challenge) {
-		return None, fmt.Errorf("%w: the peer took ours but has another one", ErrCookie)
+		return None, fmt.Errorf("%w: the peer accepted this node's cookie, but uses a different one", ErrCookie)
 	}
 	d.state = dialEnd
 	return Done, nil

@@ -10,7 +10,7 @@ var (
 	// ErrCookie: the peer does not know our cookie.
 	ErrCookie = errors.New("handshake: wrong cookie")
 	// ErrFlags: the peer lacks what this version needs.
-	ErrFlags = errors.New("handshake: the peer is too old or speaks too little")
+	ErrFlags = errors.New("handshake: the peer is too old or lacks required capabilities")
 	// ErrName: a name that is none, or another one than was dialled.
 	ErrName = errors.New("handshake: wrong node name")
 	// ErrRefused: the acceptor said not_allowed.
