@@ -14,6 +14,7 @@
 //
 // # Limits
 //
-// Files of OTP 25 to 29 are supported, as written by the default backup module of Mnesia. Incremental backups, dets
-// files and the files in Mnesia's own directory are not. A row can have 256 MiB. Memory use does not grow with the file.
+// Files of OTP 25 and 29 are tested, as written by the default backup module of Mnesia. Dets files and the files in
+// Mnesia's own directory are not supported. An incremental backup has only the changed rows, and Import cannot tell it
+// from a full one. A row can have 256 MiB. Import keeps in memory only the keys that were written during a backup.
 package erlfile

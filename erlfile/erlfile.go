@@ -37,6 +37,9 @@ type Table struct {
 type Row struct {
 	Table *Table
 	Tuple etf.Tuple
+	// Deleted says that Tuple is {Record, Key}, and that the earlier rows with that key are void. A Mnesia backup has
+	// one for each key that was written during the backup. Import applies them, and does not pass them on.
+	Deleted bool
 }
 
 // Scan converts the elements of the row into the values that fields point to, one for each. A nil skips its element,
@@ -57,15 +60,25 @@ func (r Row) Scan(fields ...any) error { //lint:any pointers of any type
 	return nil
 }
 
-// Import calls store for each row of the named table, and returns how many it has stored. It reads the whole file first,
-// and stores nothing if that is damaged or lacks the table. It stops at the first error of store.
+// Import calls store for each row of the named table, and returns how many it has stored. It reads the whole file
+// first, and stores nothing if that is damaged or lacks the table. It stops at the first error of store.
 func Import(path string, table etf.Atom, store func(Row) error) (n int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, fmt.Errorf("erlfile: %w", err)
 	}
 	defer f.Close()
-	tables, err := read(f, func(Row) error { return nil })
+	deletions := map[string]int{} // that are still to come, by key
+	keyOf := func(r Row) string {
+		key, _ := etf.Key(r.Tuple[r.Table.KeyPos-1]) // it was decoded, so it can be encoded
+		return key
+	}
+	tables, err := read(f, func(r Row) error {
+		if r.Deleted && r.Table.Name == table {
+			deletions[keyOf(r)]++
+		}
+		return nil
+	})
 	if err == nil && tables[table] == nil {
 		var names []etf.Atom
 		for name := range tables {
@@ -80,6 +93,12 @@ func Import(path string, table etf.Atom, store func(Row) error) (n int, err erro
 	if err == nil {
 		_, err = read(f, func(r Row) error {
 			if r.Table.Name != table {
+				return nil
+			}
+			if len(deletions) > 0 && deletions[keyOf(r)] > 0 {
+				if r.Deleted {
+					deletions[keyOf(r)]--
+				}
 				return nil
 			}
 			if err := store(r); err != nil {
@@ -202,7 +221,7 @@ func (r *reader) readETS(header etf.Tuple, visit func(Row) error) error {
 		if len(row) < table.KeyPos {
 			return r.damaged("the row before has no key")
 		}
-		if err := visit(Row{table, row}); err != nil {
+		if err := visit(Row{table, row, false}); err != nil {
 			return err
 		}
 	}
@@ -222,7 +241,7 @@ func (r *reader) verify(checks etf.List, count int) error {
 }
 
 // readBackup reads {schema, Table, Properties} for each table, and then records that have the name of their table in
-// place of their own. {Table, Key} deletes a row of an earlier backup.
+// place of their own. {Table, Key} deletes the earlier rows of a key.
 func (r *reader) readBackup(visit func(Row) error) error {
 	for {
 		t, err := r.term()
@@ -241,11 +260,9 @@ func (r *reader) readBackup(visit func(Row) error) error {
 			r.define(row)
 		case table == nil:
 			return r.damaged(fmt.Sprintf("the row before is of the unknown table %.100s", etf.Format(row[0])))
-		case len(row) == 2:
-			return fmt.Errorf("%w: it is an incremental backup; write a full one with mnesia:backup/1", ErrFormat)
 		default:
 			row[0] = table.Record
-			if err := visit(Row{table, row}); err != nil {
+			if err := visit(Row{table, row, len(row) == 2}); err != nil {
 				return err
 			}
 		}
