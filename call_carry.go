@@ -84,8 +84,8 @@ func isOwnMessage(t reflect.Type) bool {
 	return isOwn(t) && !slices.ContainsFunc([]string{"/bench", "/contrib/", "/internal/test/"}, isProgram)
 }
 
-// observes reports whether the handling of a message is observed. Ask and Tell are Banyan's own types, and serve its own
-// servers as well as the program's.
+// observes reports whether the handling of a message is observed. Ask and Tell are Banyan's own types, and serve its
+// own servers as well as the program's.
 func (p *Self) observes(rec *record) bool {
 	return !rec.own || rec.server == foreignType && p.kind.server != nil && !isOwnMessage(p.kind.server)
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // A server that waits in a call handles nothing else, so calls in a cycle can only time out. When such a call has been
-// open for a while, a probe follows it to its callee, from there along the call that the callee waits in, and so on (the
-// edge chasing of Chandy, Misra and Haas). A probe that comes round fails the call at which it began. Only a call that is
-// still queued is failed, so it has had no effect. Of several such calls in a cycle, that of the lowest pid is.
+// open for a while, a probe follows it to its callee, from there along the call that the callee waits in, and so on
+// (the edge chasing of Chandy, Misra and Haas). A probe that comes round fails the call at which it began. Only a call
+// that is still queued is failed, so it has had no effect. Of several such calls in a cycle, that of the lowest pid is.
 
 // ErrCallCycle is the error of a call to a server that is waiting, directly or through others, for the caller. Its text
 // names the processes. It is also ErrNotDelivered.

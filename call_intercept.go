@@ -13,14 +13,14 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 )
 
-// An Interceptor runs around the sending and around the handling of each of the program's calls, casts, posts, reminders
-// and jobs. Banyan's own messages and those of [Send] are not intercepted.
+// An Interceptor runs around the sending and around the handling of each of the program's calls, casts, posts,
+// reminders and jobs. Banyan's own messages and those of [Send] are not intercepted.
 //
 // To go on, it calls next once, on its own goroutine, with ctx or a context derived from it. The values of that context
 // are what a sender carries, and what a handler finds in self. To refuse, it returns an error without calling next: a
-// sender or caller gets the error, a cast is dropped and logged, and a post, reminder or job is retried. An error of next
-// cannot be hidden. If the interceptor fails after next has succeeded, a call, post, reminder or job fails with that error.
-// A panic of next cannot be hidden either: the process crashes even if the interceptor recovers.
+// sender or caller gets the error, a cast is dropped and logged, and a post, reminder or job is retried. An error of
+// next cannot be hidden. If the interceptor fails after next has succeeded, a call, post, reminder or job fails with
+// that error. A panic of next cannot be hidden either: the process crashes even if the interceptor recovers.
 //
 // A call that the runtime resends is sent once, and may be handled more than once.
 type Interceptor func(ctx context.Context, s Step, next func(context.Context) error) error
@@ -78,8 +78,9 @@ func around(ctx context.Context, i Interceptor, s Step, f func(context.Context) 
 	return result
 }
 
-// aroundSend is around for a sender. If that is a handler with self as its context, and the interceptor adds only values,
-// the message is still sent with self: a derived context would end with the deadline of the call that is being served.
+// aroundSend is around for a sender. If that is a handler with self as its context, and the interceptor adds only
+// values, the message is still sent with self: a derived context would end with the deadline of the call that is being
+// served.
 func aroundSend(ctx context.Context, i Interceptor, s Step, send func(context.Context) error) error {
 	from := callerOf(ctx)
 	if !from.is(ctx) || from.co == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/banyan-go/banyan/internal/term"
 )
 
-// From OTP 26 on, the answer to the system message get_state is {ok, State}. Before, and between Banyan nodes, it is the
-// bare state. The handshake does not tell the releases apart, so a peer is asked when that first matters.
+// From OTP 26 on, the answer to the system message get_state is {ok, State}. Before, and between Banyan nodes, it is
+// the bare state. The handshake does not tell the releases apart, so a peer is asked when that first matters.
 const (
 	firstWrappingRelease = 26
 	releaseTimeout       = 2 * time.Second

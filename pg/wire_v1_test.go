@@ -14,7 +14,7 @@ func TestVersionOne(t *testing.T) {
 	self, member := banyan.PID{Node: "a@h", ID: 1}, banyan.PID{Node: "a@h", ID: 2}
 	scope, theirs := banyan.PID{Node: "b@h", ID: 1}, banyan.PID{Node: "b@h", ID: 2}
 	group, _ := keyOf(etf.Atom("g"))
-	c := newCore(self, Config{}.limits())
+	c := newCore(self, limits{members: 100, name: 100})
 	hear := func(h heard, ok bool) {
 		t.Helper()
 		if !ok {

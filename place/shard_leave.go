@@ -87,8 +87,9 @@ func (s *shard) stalled() {
 	s.watchStall()
 }
 
-// queueBehindTurn lets callers wait in the mailbox of an entity whose last turn is taking long, instead of at the shard.
-// There a call cycle through them can be found. Otherwise their calls return undelivered when it stops, and are resent.
+// queueBehindTurn lets callers wait in the mailbox of an entity whose last turn is taking long, instead of at the
+// shard. There a call cycle through them can be found. Otherwise their calls return undelivered when it stops, and are
+// resent.
 func (s *shard) queueBehindTurn(e *entity) {
 	if e.a == nil || !e.ready || time.Since(s.leaving.began) < longLastTurn {
 		return

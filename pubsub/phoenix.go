@@ -3,10 +3,11 @@
 package pubsub
 
 // Phoenix.PubSub has no subscriptions on the wire: every node receives every message. Each node has a pool of processes
-// that are members of the pg groups Name.Adapter, Name.Adapter_2 and so on, and are registered under those names. A sender
-// picks one group, and sends {forward_to_local, Topic, Message, Dispatcher} to its members.
+// that are members of the pg groups Name.Adapter, Name.Adapter_2 and so on, and are registered under those names. A
+// sender picks one group, and sends {forward_to_local, Topic, Message, Dispatcher} to its members.
 //
-// Here one bridge for each PubSub joins every such group that it sees. Between Go nodes messages go through the brokers.
+// Here one bridge for each PubSub joins every such group that it sees. Between Go nodes messages go through the
+// brokers.
 
 import (
 	"context"
@@ -31,9 +32,9 @@ const (
 	maxPhoenixName = 200 // the names of its groups are atoms
 )
 
-// NewPhoenixTopics declares the topics of a Phoenix.PubSub, by its name in Elixir, such as "MyApp.PubSub". They reach the
-// subscribers on all connected Go and Elixir nodes, with any pool_size. Several declarations may share a name, for topics
-// with different types of messages. See docs/erlang.md.
+// NewPhoenixTopics declares the topics of a Phoenix.PubSub, by its name in Elixir, such as "MyApp.PubSub". They reach
+// the subscribers on all connected Go and Elixir nodes, with any pool_size. Several declarations may share a name, for
+// topics with different types of messages. See docs/erlang.md.
 //
 // It panics if the name is empty or longer than 200 bytes, or if T cannot be encoded.
 func NewPhoenixTopics[T any](name string) *Topics[T] {
@@ -92,7 +93,8 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 	if err := br.attach(self); err != nil {
 		return nil, err
 	}
-	// The first message must find the Elixir nodes that are connected already, and their whole pools must find this node.
+	// The first message must find the Elixir nodes that are connected already, and their whole pools must find this
+	// node.
 	for began := time.Now(); time.Since(began) < peerWait && !br.knowsAllNodes(self); {
 		var never banyan.Latch
 		_ = never.Wait(banyan.Within(self, 5*time.Millisecond)) // a pause that gives the worker away
@@ -122,8 +124,8 @@ func (br *bridge) knowsAllNodes(self *banyan.Self) bool {
 	return len(br.elixirMembers(self)) >= len(self.Node().Nodes())-len(self.Node().BanyanNodes())
 }
 
-// elixirMembers returns one process of each connected node that runs the PubSub and is not a Go node. Every pool has the
-// first group, and one receiver keeps the order of the messages.
+// elixirMembers returns one process of each connected node that runs the PubSub and is not a Go node. Every pool has
+// the first group, and one receiver keeps the order of the messages.
 func (br *bridge) elixirMembers(self *banyan.Self) []banyan.PID {
 	members, _ := phoenixScope.Members(self, br.adapter()) // none while the scope restarts
 	goNodes := self.Node().BanyanNodes()

@@ -95,8 +95,8 @@ func end(span trace.Span, err error) {
 	span.End()
 }
 
-// describe follows the semantic conventions for RPC if the step is a call, and otherwise those for messaging. Names have
-// no keys or pids, so that there are few of them.
+// describe follows the semantic conventions for RPC if the step is a call, and otherwise those for messaging. Names
+// have no keys or pids, so that there are few of them.
 func describe(s banyan.Step) (name string, kind trace.SpanKind, attributes []attribute.KeyValue) {
 	message, receiver := fmt.Sprintf("%T", s.Message), attribute.String("banyan.receiver", s.To)
 	if s.Kind == "call" {

@@ -28,10 +28,10 @@ import (
 
 // Tracing traces the routes and messages of a service.
 //
-// If OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by OTLP
-// over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. It then also sets the global
-// provider and propagator, unless the program has. Otherwise it uses the global provider
-// of package go.opentelemetry.io/otel, which by default records nothing.
+// If OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
+// OTLP over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. It then also sets the
+// global provider and propagator, unless the program has. Otherwise it uses the global provider of package
+// go.opentelemetry.io/otel, which by default records nothing.
 func Tracing() service.Option {
 	declare()
 	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {

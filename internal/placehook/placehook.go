@@ -3,8 +3,8 @@
 package placehook
 
 import (
-	"reflect"
 	"context"
+	"reflect"
 
 	"github.com/banyan-go/banyan/internal/latency"
 )

@@ -63,6 +63,10 @@ func against(t *testing.T, qs []question) {
 	if out, err := exec.Command(filepath.Join(filepath.Dir(erl), "erlc"), "-o", dir, path("evalfmt.erl")).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	release, err := exec.Command(erl, "-noshell", "-eval", "io:put_chars(erlang:system_info(otp_release)), halt().").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, pc := range []string{"latin1", "unicode"} {
 		cmd := exec.Command(erl, "-noshell", "-boot", "start_clean", "+pc", pc, "-pa", dir, "-run", "evalfmt", "main", path("in"), path("out"))
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -80,6 +84,10 @@ func against(t *testing.T, qs []question) {
 			if n != math.MaxUint32 {
 				want, failed = string(out[:n]), false
 				out = out[n:]
+			}
+			// Format follows OTP 25, whose ~tp shows a binary of Latin-1 as text under +pc latin1. OTP 29 shows its bytes.
+			if format := strings.ToLower(etf.Format(q.format)); pc == "latin1" && string(release) != "25" && strings.Contains(format, "~tp") {
+				continue
 			}
 			got, err := Format(q.format, q.args, Options{Latin1: pc == "latin1"})
 			if failed != (err != nil) || got != want {

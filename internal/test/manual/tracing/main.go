@@ -40,7 +40,7 @@ type Refund struct{}
 var ErrForbidden = errors.New("forbidden")
 
 func authorize(ctx context.Context, s banyan.Step, next func(context.Context) error) error {
-	if _, admin := s.Message.(Refund); s.Handling && admin && ctx.Value(roleKey{}) != "admin" {
+	if _, admin := s.Message.(Refund); !s.Handling && admin && ctx.Value(roleKey{}) != "admin" {
 		return ErrForbidden
 	}
 	return next(ctx)
