@@ -23,7 +23,8 @@ type callPool struct {
 const maxFreeCalls = 4096 // per stripe; more go to the garbage collector
 
 func (p *callPool) get(n *Node) *call {
-	s := &p.stripes[stripe()]
+	home := stripe()
+	s := &p.stripes[home]
 	if s.one.Load() != nil {
 		if c := s.one.Swap(nil); c != nil {
 			return c
@@ -37,14 +38,14 @@ func (p *callPool) get(n *Node) *call {
 		return c
 	}
 	s.mu.Unlock()
-	c := &call{node: n}
+	c := &call{node: n, home: uint8(home)}
 	n.sweeper.add(c)
 	return c
 }
 
 func (p *callPool) put(c *call) {
 	c.gather = nil
-	s := &p.stripes[stripe()]
+	s := &p.stripes[c.home] // not stripe(): that may differ between the two frames of one caller
 	if s.one.Load() == nil && s.one.CompareAndSwap(nil, c) {
 		return
 	}

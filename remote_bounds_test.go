@@ -120,7 +120,7 @@ func TestBacklogIsBounded(t *testing.T) {
 		for _, w := range l.backlog.list {
 			if w.Body.Err == nil {
 				kept++
-			} else if !strings.Contains(w.Body.Err.Error(), "128 MiB of replies wait") {
+			} else if !strings.Contains(w.Body.Err.Error(), "128 MiB of replies are queued") {
 				t.Fatal(w.Body.Err)
 			}
 		}
