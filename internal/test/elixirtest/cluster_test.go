@@ -3,13 +3,14 @@
 package elixirtest
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
@@ -110,9 +111,22 @@ func TestErlangTools(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer keyboard.Close()
-	if out, _ := remsh.CombinedOutput(); ctx.Err() != nil || !strings.Contains(string(out), "shell") {
-		t.Errorf("erl -remsh: %v\n%s", ctx.Err(), out)
-	} else {
-		t.Logf("%s", out)
+	screen, err := remsh.StdoutPipe()
+	if err == nil {
+		err = remsh.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	// OTP 29 exits after its error. OTP 25 waits for Ctrl-G, as after any failed shell.
+	var shown string
+	refused := regexp.MustCompile("Could not load|Shell process terminated")
+	for lines := bufio.NewScanner(screen); !refused.MatchString(shown) && lines.Scan(); {
+		shown += lines.Text() + "\n"
+	}
+	cancel()
+	_ = remsh.Wait() // it may have been killed
+	if !refused.MatchString(shown) {
+		t.Errorf("erl -remsh was not refused:\n%s", shown)
 	}
 }
