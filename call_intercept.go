@@ -87,10 +87,12 @@ func aroundSend(ctx context.Context, i Interceptor, s Step, send func(context.Co
 		return around(ctx, i, s, send)
 	}
 	p := from.self
-	base := p.setScope(nil)
-	if p.setScope(base); base == nil {
-		base = turnView{p}
+	var base context.Context = turnView{p}
+	p.mu.Lock()
+	if p.ext != nil && p.ext.scope != nil {
+		base = p.ext.scope
 	}
+	p.mu.Unlock()
 	return around(base, i, s, func(ctx context.Context) error {
 		if ctx.Done() != base.Done() {
 			return send(ctx)
