@@ -128,3 +128,50 @@ func TestSilenceGoesOn(t *testing.T) {
 		t.Errorf("silent for %d ticks", n)
 	}
 }
+
+// The voters miss their leader two ticks apart, which cancels the difference of their ranks: both campaign at once.
+func TestSplitVoteIsRepeatedSoon(t *testing.T) {
+	const groups = 2 // the ranks in one are the reverse of those in the other
+	for dead := uint64(1); dead <= 3; dead++ {
+		tr := newThree(t, groups)
+		tr.ticks(30)
+		for g := uint64(1); g <= groups; g++ {
+			if lead := tr.leader(g); lead != dead {
+				if err := tr.cores[lead-1].Transfer(g, dead); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		tr.ticks(5)
+		var inFlight []*host.Frame // delivered in rounds, so that messages cross
+		tr.lost = func(from, to uint64, m *host.Message) bool {
+			if m != nil && from != dead && to != dead {
+				log := tr.logs[from-1]
+				inFlight = append(inFlight, &host.Frame{From: from, To: to, Store: log.ID(), Boot: log.Boot(), Messages: []host.Message{*m}})
+			}
+			return true
+		}
+		first, second := tr.cores[dead%3], tr.cores[(dead+1)%3]
+		tick := func(n int) {
+			for range n {
+				first.Tick()
+				second.Tick()
+				for tr.settle(); len(inFlight) > 0; tr.settle() {
+					for _, f := range inFlight {
+						tr.cores[f.To-1].Receive(f)
+					}
+					inFlight = nil
+				}
+			}
+		}
+		first.PeerDown(dead)
+		tick(2)
+		second.PeerDown(dead)
+		tick(6)
+		for g := uint64(1); g <= groups; g++ {
+			if tr.leader(g) == dead {
+				t.Errorf("group %d has no leader 8 ticks after node %d failed", g, dead)
+			}
+		}
+	}
+}

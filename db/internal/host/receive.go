@@ -201,8 +201,11 @@ func (c *Core) receiveRaft(r *replica, m *Message) {
 	case pb.MsgHeartbeatResp:
 		c.confirmRemoval(r, rm.GetFrom())
 	case pb.MsgVote:
-		if r.rn.BasicStatus().GetVote() == rm.GetFrom() {
+		switch s := r.rn.BasicStatus(); {
+		case s.GetVote() == rm.GetFrom():
 			r.elapsed = 0
+		case s.RaftState == raft.StateCandidate && s.GetTerm() == rm.GetTerm():
+			r.splitVote(rm)
 		}
 	}
 }

@@ -3,7 +3,10 @@
 package host
 
 import (
+	"cmp"
+
 	"go.etcd.io/raft/v3"
+	pb "go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 )
 
@@ -90,6 +93,19 @@ func (r *replica) rank(without uint64) int {
 		return 0
 	}
 	return (mine + int(r.group%uint64(n))) % n
+}
+
+// splitVoteTicks is how long a split vote is given to produce a leader anyway, as it can with five voters.
+const splitVoteTicks = 3
+
+// splitVote handles the vote request of a rival candidate of the same term. Nodes that miss their leader at different
+// times can campaign in the same tick despite their ranks. The candidate with the later log, or else the lower ID,
+// tries again soon, so that the group does not wait for another election timeout.
+func (r *replica) splitVote(rival *pb.Message) {
+	last := r.log.Last()
+	if cmp.Or(cmp.Compare(last.Term, rival.GetLogTerm()), cmp.Compare(last.Index, rival.GetIndex()), cmp.Compare(rival.GetFrom(), r.id)) > 0 {
+		r.timeout = min(r.timeout, r.elapsed+splitVoteTicks)
+	}
 }
 
 // wake lets a group tick again.
