@@ -70,6 +70,9 @@ func (m weigh) Call(*scales, *banyan.Self) (int, error) { return len(m.Body), ni
 
 // The body of a call to another node takes memory once: where it arrives.
 func TestLargeCallIsNotCloned(t *testing.T) {
+	if raceEnabled {
+		t.Skip("slices.Grow allocates twice under the race detector")
+	}
 	banyan.RegisterCall[weigh]("weigh")
 	ctx, to := remoteScales(t)
 	m, least := weigh{make([]byte, 1<<20)}, uint64(1<<30)
