@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"strings"
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/term"
@@ -74,7 +73,7 @@ func askedResult[R any](c *call, failure error) (r R, err error) {
 			return r, failure
 		}
 		reason := form.Term(failure)
-		if ofRuntime(reason) {
+		if term.OfRuntime(reason) {
 			return r, failure
 		}
 		reply = term.Tuple{Atom("error"), reason}
@@ -83,15 +82,6 @@ func askedResult[R any](c *call, failure error) (r R, err error) {
 		return r, errors.Join(ErrReplyLost, fmt.Errorf("the reply cannot be decoded: %w", err))
 	}
 	return r, nil
-}
-
-// ofRuntime reports whether the term of an error names one of this package's errors.
-func ofRuntime(reason any) bool { //lint:any a term
-	if t, ok := reason.(term.Tuple); ok && len(t) > 0 {
-		reason = t[0]
-	}
-	a, _ := reason.(Atom)
-	return strings.HasPrefix(string(a), "banyan.")
 }
 
 // typedSend is Call or Cast of a registered message. to is a Dest of its server, and m points to the message.

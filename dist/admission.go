@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/gate"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 )
@@ -220,7 +221,7 @@ func (t *Transport) SetCookie(node banyan.Atom, cookie string) error {
 		return fmt.Errorf("dist: SetCookie: %w", err)
 	}
 	if cookie != "" {
-		if err := checkCookie(cookie); err != nil {
+		if err := cookiefile.Check(cookie); err != nil {
 			return fmt.Errorf("dist: SetCookie %s: %w", node, err)
 		}
 	}

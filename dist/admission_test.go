@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 )
 
@@ -295,9 +296,9 @@ func TestWeakCookies(t *testing.T) {
 		weak         bool
 	}{
 		{"x", "127.0.0.1:9", true}, {"monster", "127.0.0.1:9", false}, {"monster", "0.0.0.0:9", true}, {"monster", "[::]:9", true},
-		{newCookie(), "0.0.0.0:9", false},
+		{"ABCDEFGHIJKLMNOPQRST", "0.0.0.0:9", false},
 	} {
-		if got := weakCookie(c.cookie, memAddr(c.addr)); (got != "") != c.weak {
+		if got := cookiefile.Weak(c.cookie, memAddr(c.addr)); (got != "") != c.weak {
 			t.Errorf("%+v: %q", c, got)
 		}
 	}

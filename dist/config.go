@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/etf"
 )
@@ -99,7 +100,7 @@ func (c Config) Validate() error {
 		bad("Cookie and CookieFile are both set")
 	}
 	if c.Cookie != "" {
-		if err := checkCookie(c.Cookie); err != nil {
+		if err := cookiefile.Check(c.Cookie); err != nil {
 			bad("Cookie: %w", err)
 		}
 	}
@@ -107,7 +108,7 @@ func (c Config) Validate() error {
 		bad("OtherCookie and OtherCookieFile are both set")
 	}
 	if c.OtherCookie != "" {
-		if err := checkCookie(c.OtherCookie); err != nil {
+		if err := cookiefile.Check(c.OtherCookie); err != nil {
 			bad("OtherCookie: %w", err)
 		}
 	}
@@ -147,7 +148,7 @@ func (c Config) Validate() error {
 		bad("MaxPendingPerHost: %d is negative", c.MaxPendingPerHost)
 	}
 	for node, cookie := range c.Cookies {
-		if err := errors.Join(handshake.CheckName(string(node)), checkCookie(cookie)); err != nil {
+		if err := errors.Join(handshake.CheckName(string(node)), cookiefile.Check(cookie)); err != nil {
 			bad("Cookies: %s: %w", node, err)
 		}
 	}
@@ -196,15 +197,15 @@ func (c Config) cookie() (string, error) {
 		return c.Cookie, nil
 	}
 	if c.CookieFile != "" {
-		return readCookie(c.CookieFile, c.CookieGroup)
+		return cookiefile.Read(c.CookieFile, c.CookieGroup)
 	}
-	return userCookie(c.CookieGroup)
+	return cookiefile.User(c.CookieGroup)
 }
 
 // otherCookie returns the second cookie, if there is one.
 func (c Config) otherCookie() (string, error) {
 	if c.OtherCookieFile != "" {
-		return readCookie(c.OtherCookieFile, c.CookieGroup)
+		return cookiefile.Read(c.OtherCookieFile, c.CookieGroup)
 	}
 	return c.OtherCookie, nil
 }

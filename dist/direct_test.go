@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/socket"
 )
 
 // What a sender cannot write at once the writer writes, before everything else.
@@ -36,14 +37,14 @@ func TestWriteNowLeavesTheRest(t *testing.T) {
 	}
 	l.fail(errStopped)
 	<-ended
-	if newDirect(holdConn{}) != nil {
+	if socket.NewDirect(holdConn{}) != nil {
 		t.Error("what is not TCP cannot be written directly")
 	}
 }
 
 // A sender writes on an idle link, and when it is its turn; one in a crowd does not.
 func TestWhoWrites(t *testing.T) {
-	l := &link{direct: &direct{}, asleep: true}
+	l := &link{direct: &socket.Direct{}, asleep: true}
 	at := func(wrote, read int64) { // times ago, as lastWrite
 		now := l.now()
 		l.wroteAt = now - wrote
@@ -208,5 +209,16 @@ func TestBuffersOfLargeLimits(t *testing.T) {
 	l.tidy()
 	if l.spare != nil {
 		t.Errorf("an idle link keeps %d bytes", cap(l.spare))
+	}
+}
+
+// Another goroutine that reads on tells the same near of what is written, which the socket's reads ask.
+func TestLooksGoOnBehindASlowMessage(t *testing.T) {
+	p := newFakePort("a@h")
+	tr := New(Config{})
+	tr.cfg, tr.port = tr.cfg.withDefaults(), p
+	rd := newReader(tr.newLink(holdConn{}, peerOf(rawSide("b@h", ""))))
+	if next := rd.successor(&slowMessage{}); next.near != rd.near {
+		t.Error("reads do not learn that something was written")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/control"
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/dist/internal/socket"
 )
 
 // link is one connection after its handshake; it implements banyan.Peer. Three goroutines work on it: the writer, the
@@ -35,9 +36,9 @@ type link struct {
 
 	halfClosed atomic.Bool // set by shutdown, which keeps writing for good
 
-	wake   chan struct{} // one token, for a writer that sleeps
-	direct *direct       // nil: only the writer writes
-	spare  []byte        // for direct; owned by who has writing
+	wake   chan struct{}  // one token, for a writer that sleeps
+	direct *socket.Direct // nil: only the writer writes
+	spare  []byte         // for direct; owned by who has writing
 	rings  rings
 
 	lastRead, lastWrite atomic.Int64 // nanoseconds since born; written by reader and writer. See silence.go
@@ -76,7 +77,7 @@ func (t *Transport) newLink(conn net.Conn, p handshake.Peer) *link {
 		forms: control.Forms{Sender: p.Flags.Has(handshake.SendSender), Payload: p.Flags.Has(handshake.ExitPayload)},
 		end:   make(chan struct{}), gone: make(chan struct{}), wake: make(chan struct{}, 1), clockWake: make(chan struct{}, 1), writing: true}
 	l.lastRead.Store(waitsForMore)
-	l.direct = newDirect(conn)
+	l.direct = socket.NewDirect(conn)
 	l.q.limit, l.q.spares = t.cfg.LinkBuffer, &t.spares
 	if !l.plain {
 		l.q.cache = frame.NewOutCache()

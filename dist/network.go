@@ -8,6 +8,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/banyan-go/banyan/dist/internal/socket"
 )
 
 // Network makes the connections that links run over. Its methods may be called from any goroutine.
@@ -105,5 +107,5 @@ func tune(c net.Conn) {
 		t.SetReadBuffer(2 * loopbackBuffer) // the peer goes on writing while this end collects garbage
 		t.SetWriteBuffer(loopbackBuffer)
 	}
-	limitUnsent(t, 128<<10)
+	socket.LimitUnsent(t, 128<<10)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
+	"github.com/banyan-go/banyan/dist/internal/socket"
 )
 
 // readBuffer is how much one read takes, and what an idle link keeps.
@@ -23,17 +24,17 @@ type reader struct {
 	*receiver
 	src    func([]byte) (int, error)
 	buf    []byte
-	have   int           // bytes of buf that were read and not handled
-	next   int           // where the frame ends in buf that is being handled
-	turns  *banyan.Turns // nil: all turns are the workers'. Each goroutine has its own.
-	piece  inPlace       // while there is one, have is 0
-	placed bool          // what was read last has ended such a piece
-	single bool          // what was read last was one frame: the peer has not much to say at a time
-	near   *near         // of the answer to what a turn has just written; src has it too
+	have   int             // bytes of buf that were read and not handled
+	next   int             // where the frame ends in buf that is being handled
+	turns  *banyan.Turns   // nil: all turns are the workers'. Each goroutine has its own.
+	piece  inPlace         // while there is one, have is 0
+	placed bool            // what was read last has ended such a piece
+	single bool            // what was read last was one frame: the peer has not much to say at a time
+	near   *socket.Spinner // of the answer to what a turn has just written; src has it too
 }
 
 func newReader(l *link) *reader {
-	rd := &reader{receiver: newReceiver(l), buf: make([]byte, readBuffer), near: &near{}}
+	rd := &reader{receiver: newReceiver(l), buf: make([]byte, readBuffer), near: &socket.Spinner{}}
 	rd.mayLast = rd.lasts
 	rd.dec.BeforeMethod = rd.mayLast
 	return rd
@@ -81,7 +82,7 @@ func (rd *reader) loop() error {
 		if !rd.turns.Run() {
 			return errRelieved // rd is another's now
 		}
-		rd.near.armed = rd.single && l.lastWrite.Load() != wrote
+		rd.near.Armed = rd.single && l.lastWrite.Load() != wrote
 	}
 }
 
@@ -210,11 +211,11 @@ func (rd *reader) afterFrame(err error) error {
 }
 
 // source returns how to read: if the connection is TCP, with a look for more before it sleeps, unless that is not wanted.
-func (l *link) source(n *near) func([]byte) (int, error) {
+func (l *link) source(n *socket.Spinner) func([]byte) (int, error) {
 	if l.t.cfg.PollTime >= 0 {
 		if tcp, ok := l.conn.(*net.TCPConn); ok {
-			if p := newPoller(tcp, l.t.cfg.PollTime, n); p != nil {
-				return p.read
+			if p := socket.NewPoller(tcp, l.t.cfg.PollTime, n); p != nil {
+				return p.Read
 			}
 		}
 	}

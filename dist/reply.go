@@ -6,11 +6,11 @@ import (
 	"errors"
 	"math"
 	"reflect"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/term"
 )
 
 // tag reads Ref or [alias | Ref]. If it is neither, ok is false and nothing was read; if it is a bare Ref neither.
@@ -136,7 +136,7 @@ func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
 				if err != nil {
 					return nil, nil, err
 				}
-				if !rt.Raw || ofRuntime(t) {
+				if !rt.Raw || term.OfRuntime(t) {
 					return nil, termReason(t), nil
 				}
 			}
@@ -163,14 +163,4 @@ func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
 // lostReply is the error of a call that was handled, and whose reply nobody can read.
 func lostReply(what string, why error) error {
 	return &codedError{[]error{banyan.ErrReplyLost, why}, what + ": " + why.Error()}
-}
-
-// ofRuntime reports whether the reason of a reply {error, Reason} is a word of another Banyan node's runtime: the server did
-// not answer that.
-func ofRuntime(t any) bool {
-	if q, ok := t.(etf.Tuple); ok && len(q) > 0 {
-		t = q[0]
-	}
-	a, ok := t.(etf.Atom)
-	return ok && strings.HasPrefix(string(a), "banyan.")
 }

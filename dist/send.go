@@ -173,7 +173,7 @@ func (l *link) writeNow() {
 	b := l.q.take(l.spare)
 	l.spare = nil
 	l.beginWrite()
-	n, err := l.direct.write(b)
+	n, err := l.direct.Write(b)
 	l.wrote(n)
 	l.mu.Lock()
 	if n < len(b) {

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 )
 
@@ -161,7 +162,7 @@ func (t *Transport) listen(ctx context.Context, cookie string) (err error) {
 		t.listener.Close()
 		return fmt.Errorf("dist: registering %s: %w", t.name, err)
 	}
-	if weak := weakCookie(cookie, t.listener.Addr()); weak != "" {
+	if weak := cookiefile.Weak(cookie, t.listener.Addr()); weak != "" {
 		t.port.Logger().Warn(weak, "characters", len(cookie))
 	}
 	t.wg.Add(1)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -39,8 +40,6 @@ const (
 	scheduleMark = "\x1frepeat "
 	// carriedMark precedes the carried values, at the end of the name.
 	carriedMark = "\x1fcarried "
-	everyPrefix = "every "
-	cronPrefix  = "cron "
 )
 
 // Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
@@ -61,7 +60,7 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 	if interval < minInterval {
 		return fmt.Errorf("place: remind %q: invalid interval %v: use %v or more", name, interval, minInterval)
 	}
-	return remind(self, name, everyPrefix+interval.String(), time.Now().Add(interval), message)
+	return remind(self, name, recurrence.Every(interval), time.Now().Add(interval), message)
 }
 
 // RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
@@ -71,8 +70,8 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 // weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a skipped time
 // is due as much later as the clock has jumped. A repeated time is due once, unless the schedule is for every hour.
 func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
-	spec := cronPrefix + strings.TrimSpace(schedule)
-	first, err := nextOccurrence(spec, time.Now(), time.Now())
+	spec := recurrence.Cron(schedule)
+	first, err := recurrence.Next(spec, time.Now(), time.Now())
 	if err == nil && first.IsZero() {
 		err = errors.New("it never matches")
 	}

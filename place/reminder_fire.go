@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -105,7 +106,7 @@ func (a *activation) fireReminder() error {
 	handle, err := a.format.decodeReminder(r)
 	var next time.Time
 	if err == nil && spec != "" {
-		next, err = nextOccurrence(spec, time.UnixMicro(r.At), time.Now())
+		next, err = recurrence.Next(spec, time.UnixMicro(r.At), time.Now())
 	}
 	a.mu.Lock()
 	if a.reminded = true; err != nil {

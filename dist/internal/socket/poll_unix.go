@@ -2,7 +2,7 @@
 
 //go:build unix
 
-package dist
+package socket
 
 import (
 	"io"
@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// poller reads from a socket and, when there is nothing, looks again for a while before it lets the goroutine sleep.
-type poller struct {
-	raw  syscall.RawConn
-	time time.Duration // 0: for as long as near says
-	near *near
-	buf  []byte
-	n    int
-	err  error
-	try  func() bool
-	step func(fd uintptr) bool
-	fd   int
+// Poller reads from a socket and, when there is nothing, looks again for a while before it lets the goroutine sleep.
+type Poller struct {
+	raw     syscall.RawConn
+	time    time.Duration // 0: for as long as Spinner says
+	spinner *Spinner
+	buf     []byte
+	n       int
+	err     error
+	try     func() bool
+	step    func(fd uintptr) bool
+	fd      int
 }
 
-func newPoller(c *net.TCPConn, d time.Duration, n *near) *poller {
+func NewPoller(c *net.TCPConn, d time.Duration, n *Spinner) *Poller {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return nil
 	}
-	p := &poller{raw: raw, time: d, near: n}
+	p := &Poller{raw: raw, time: d, spinner: n}
 	p.try = p.once
 	p.step = func(fd uintptr) bool { // made once: a closure per read would allocate
 		p.fd = int(fd)
@@ -39,13 +39,13 @@ func newPoller(c *net.TCPConn, d time.Duration, n *near) *poller {
 		if p.time > 0 { // the user has said how to look
 			return poll(p.time, p.try)
 		}
-		return p.near.wanted() && p.near.look(p.try)
+		return p.spinner.wanted() && p.spinner.look(p.try)
 	}
 	return p
 }
 
-// read is conn.Read.
-func (p *poller) read(b []byte) (int, error) {
+// Read is conn.Read.
+func (p *Poller) Read(b []byte) (int, error) {
 	p.buf, p.n, p.err = b, 0, nil
 	err := p.raw.Read(p.step)
 	p.buf = nil
@@ -61,7 +61,7 @@ func (p *poller) read(b []byte) (int, error) {
 }
 
 // once tries to read; false if there is nothing.
-func (p *poller) once() bool {
+func (p *Poller) once() bool {
 	for {
 		p.n, p.err = syscall.Read(p.fd, p.buf)
 		switch p.err {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package dist
+package socket
 
 import "testing"
 
@@ -8,9 +8,9 @@ func TestLooksInVainBecomeRare(t *testing.T) {
 	if alone || !canYield {
 		t.Skip("nobody looks here")
 	}
-	looks := func(n *near, waits int, found bool) (looked int) {
+	looks := func(n *Spinner, waits int, found bool) (looked int) {
 		for range waits {
-			n.armed = true
+			n.Armed = true
 			if n.wanted() {
 				looked++
 				n.tried(found)
@@ -18,7 +18,7 @@ func TestLooksInVainBecomeRare(t *testing.T) {
 		}
 		return looked
 	}
-	var n near
+	var n Spinner
 	if n.wanted() {
 		t.Error("looked though nothing was written")
 	}
@@ -34,23 +34,12 @@ func TestLooksInVainBecomeRare(t *testing.T) {
 }
 
 func TestALookEndsWithTheTime(t *testing.T) {
-	var n near
+	var n Spinner
 	tries := 0
 	if n.look(func() bool { tries++; return false }) || tries == 0 || n.rest == 0 {
 		t.Errorf("%d tries, %+v", tries, n)
 	}
 	if !n.look(func() bool { return true }) {
 		t.Error("what is there was not found")
-	}
-}
-
-// Another goroutine that reads on tells the same near of what is written, which the socket's reads ask.
-func TestLooksGoOnBehindASlowMessage(t *testing.T) {
-	p := newFakePort("a@h")
-	tr := New(Config{})
-	tr.cfg, tr.port = tr.cfg.withDefaults(), p
-	rd := newReader(tr.newLink(holdConn{}, peerOf(rawSide("b@h", ""))))
-	if next := rd.successor(&slowMessage{}); next.near != rd.near {
-		t.Error("reads do not learn that something was written")
 	}
 }

@@ -2,15 +2,15 @@
 
 //go:build unix
 
-package dist
+package socket
 
 import (
 	"net"
 	"syscall"
 )
 
-// direct writes to a socket what it takes at once, and never waits. It belongs to who has link.writing.
-type direct struct {
+// Direct writes to a socket what it takes at once, and never waits. It belongs to who has link.writing.
+type Direct struct {
 	raw  syscall.RawConn
 	buf  []byte
 	n    int
@@ -18,8 +18,8 @@ type direct struct {
 	step func(fd uintptr) bool
 }
 
-// newDirect gives nil where that cannot be done: for what is not plain TCP.
-func newDirect(c net.Conn) *direct {
+// NewDirect gives nil where that cannot be done: for what is not plain TCP.
+func NewDirect(c net.Conn) *Direct {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
 		return nil
@@ -28,13 +28,13 @@ func newDirect(c net.Conn) *direct {
 	if err != nil {
 		return nil
 	}
-	d := &direct{raw: raw}
+	d := &Direct{raw: raw}
 	d.step = d.once // made once: a closure per write would allocate
 	return d
 }
 
-// write returns how much was written; less than all is no error.
-func (d *direct) write(b []byte) (int, error) {
+// Write returns how much was written; less than all is no error.
+func (d *Direct) Write(b []byte) (int, error) {
 	d.buf, d.n, d.err = b, 0, nil
 	err := d.raw.Write(d.step)
 	d.buf = nil
@@ -45,7 +45,7 @@ func (d *direct) write(b []byte) (int, error) {
 }
 
 // once makes one attempt and is content with it.
-func (d *direct) once(fd uintptr) bool {
+func (d *Direct) once(fd uintptr) bool {
 	for {
 		n, err := syscall.Write(int(fd), d.buf)
 		switch err {

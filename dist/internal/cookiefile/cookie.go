@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package dist
+package cookiefile
 
 import (
 	"crypto/rand"
@@ -25,8 +25,8 @@ const maxCookie = 255
 // maxCookieFile is more than any text editor makes of a cookie.
 const maxCookieFile = 4096
 
-// checkCookie refuses what an Erlang node could not have as its cookie.
-func checkCookie(c string) error {
+// Check refuses what an Erlang node could not have as its cookie.
+func Check(c string) error {
 	if n := utf8.RuneCountInString(c); n == 0 || n > maxCookie {
 		return fmt.Errorf("a cookie has 1 to %d characters, not %d", maxCookie, n)
 	}
@@ -36,8 +36,8 @@ func checkCookie(c string) error {
 	return nil
 }
 
-// weakCookie is a warning, if who reaches this node could guess its cookie; else it is empty. On loopback only other users of this machine do.
-func weakCookie(cookie string, listens net.Addr) string {
+// Weak is a warning, if who reaches this node could guess its cookie; else it is empty. On loopback only other users of this machine do.
+func Weak(cookie string, listens net.Addr) string {
 	least := 16
 	if ip, err := netip.ParseAddrPort(listens.String()); err != nil || ip.Addr().Unmap().IsLoopback() {
 		least = 6
@@ -48,8 +48,8 @@ func weakCookie(cookie string, listens net.Addr) string {
 	return "cookie is short enough to guess, and grants full access to this node: use 20 random letters"
 }
 
-// readCookie reads a file that only its owner may read, or if group is true its group, too.
-func readCookie(path string, group bool) (string, error) {
+// Read reads a file that only its owner may read, or if group is true its group, too.
+func Read(path string, group bool) (string, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("dist: there is no cookie file %s: write 20 random letters into it, "+
@@ -96,18 +96,18 @@ func cookieOf(text string) (string, error) {
 	case len(c) > 1 && c[0] == c[len(c)-1] && (c[0] == '"' || c[0] == '\''):
 		return "", errors.New("the cookie is in quotes, which Erlang treats as part of it: remove them, or set Config.Cookie")
 	}
-	return c, checkCookie(c)
+	return c, Check(c)
 }
 
-// userCookie is the cookie of all nodes of a user: from the first place that has one, as in OTP. The first of the nodes makes
+// User is the cookie of all nodes of a user: from the first place that has one, as in OTP. The first of the nodes makes
 // it, in the first place.
-func userCookie(group bool) (string, error) {
+func User(group bool) (string, error) {
 	places, err := cookiePlaces()
 	if err != nil {
 		return "", err
 	}
 	for _, path := range places {
-		if c, err := readCookie(path, group); !errors.Is(err, fs.ErrNotExist) {
+		if c, err := Read(path, group); !errors.Is(err, fs.ErrNotExist) {
 			return c, err
 		}
 	}
@@ -148,7 +148,7 @@ func makeCookie(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("dist: creating a cookie: %w", err)
 	}
-	return readCookie(path, false)
+	return Read(path, false)
 }
 
 // newCookie draws 20 capital letters, as OTP does.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package recurrence
 
 import (
 	"fmt"
@@ -14,8 +14,19 @@ import (
 const cronSyntax = cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor |
 	cron.DowOrDom | cron.DomL | cron.DomW | cron.DowNth | cron.DowLast
 
-// nextOccurrence returns the first time of a schedule after now, given its last one. It is zero if there is none.
-func nextOccurrence(spec string, last, now time.Time) (time.Time, error) {
+const (
+	everyPrefix = "every "
+	cronPrefix  = "cron "
+)
+
+// Every returns the schedule that repeats at an interval.
+func Every(interval time.Duration) string { return everyPrefix + interval.String() }
+
+// Cron returns the schedule of a cron expression. Next validates it.
+func Cron(expression string) string { return cronPrefix + strings.TrimSpace(expression) }
+
+// Next returns the first time of a schedule after now, given its last one. It is zero if there is none.
+func Next(spec string, last, now time.Time) (time.Time, error) {
 	if text, ok := strings.CutPrefix(spec, everyPrefix); ok {
 		interval, err := time.ParseDuration(text)
 		if err != nil || interval <= 0 {

@@ -2,7 +2,7 @@
 
 //go:build !linux
 
-package dist
+package socket
 
 // canYield says whether yieldProcessor works.
 const canYield = false

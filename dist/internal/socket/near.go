@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package dist
+package socket
 
 import (
 	"runtime"
 	"time"
 )
 
-// near decides whether a reader looks for the peer's answer before it goes to sleep. Where two processes answer each
+// Spinner decides whether a reader looks for the peer's answer before it goes to sleep. Where two processes answer each
 // other, to wake a thread at each end takes longer than all the rest. A look is worth its processor time only if it
 // mostly finds something. The zero value is ready; it belongs to the reader.
-type near struct {
-	armed bool // something was written in reply to what was read last
+type Spinner struct {
+	Armed bool // something was written in reply to what was read last
 	skipper
 }
 
@@ -24,18 +24,18 @@ const (
 var alone = runtime.NumCPU() < 2
 
 // wanted reports whether to look now. It is asked once for each wait.
-func (n *near) wanted() bool {
-	if !n.armed || alone || !canYield {
+func (n *Spinner) wanted() bool {
+	if !n.Armed || alone || !canYield {
 		return false
 	}
-	n.armed = false
+	n.Armed = false
 	return n.due()
 }
 
 // look calls try until that succeeds or the time is up. In between it offers the processor to other threads, among
 // which the peer's may be. Where they take it for long the look was in vain, too. Other goroutines it does not let run,
 // as poll does: that would wake a thread each time.
-func (n *near) look(try func() bool) (found bool) {
+func (n *Spinner) look(try func() bool) (found bool) {
 	start := time.Now()
 	inTime := true
 	for i := 0; inTime && i < maxLooks; i++ {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package dist
+package socket
 
 // skipper thins out attempts that pay only if they mostly succeed: each failure doubles the number of those that are
 // left out then. The zero value leaves out none.

@@ -2,7 +2,7 @@
 
 //go:build unix
 
-package dist
+package socket
 
 import (
 	"net"
@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// TestPollTimeAloneSaysHowToLook: a reader whose user has set PollTime never asks near.
+// TestPollTimeAloneSaysHowToLook: a reader whose user has set PollTime never asks Spinner.
 func TestPollTimeAloneSaysHowToLook(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -29,10 +29,10 @@ func TestPollTimeAloneSaysHowToLook(t *testing.T) {
 	defer in.Close()
 	for _, c := range []struct {
 		time  time.Duration
-		armed bool
+		Armed bool
 	}{{time.Microsecond, true}, {0, alone || !canYield}} {
-		n := &near{armed: true}
-		p := newPoller(in.(*net.TCPConn), c.time, n)
+		n := &Spinner{Armed: true}
+		p := NewPoller(in.(*net.TCPConn), c.time, n)
 		p.buf = make([]byte, 1)
 		if err := p.raw.Control(func(fd uintptr) {
 			if p.step(fd) {
@@ -41,8 +41,8 @@ func TestPollTimeAloneSaysHowToLook(t *testing.T) {
 		}); err != nil {
 			t.Fatal(err)
 		}
-		if n.armed != c.armed {
-			t.Errorf("PollTime %v: near still armed: %v, want %v", c.time, n.armed, c.armed)
+		if n.Armed != c.Armed {
+			t.Errorf("PollTime %v: Spinner still Armed: %v, want %v", c.time, n.Armed, c.Armed)
 		}
 	}
 }
