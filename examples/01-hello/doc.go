@@ -12,6 +12,7 @@
 //
 // Each is a small program about one thing. They lead to the last two, which are complete services.
 //
+//	00-service             the durable service of the README
 //	01-hello               a process, and a call
 //	02-state-and-calls     calls, casts, and replies that come later
 //	03-links-and-monitors  detect when a process exits

@@ -93,19 +93,9 @@ func TestReadme(t *testing.T) {
 			t.Errorf("README.md links to %s, which is not there.", link[1])
 		}
 	}
-	hello := files["examples/01-hello/main.go"]
-	_, code, _ := strings.Cut(hello.text, "\n\n")
-	if !strings.Contains(readme.text, "```go\n"+strings.TrimSpace(code)+"\n```") {
-		t.Errorf("README.md does not show examples/01-hello/main.go as it is.\n\tMend: paste it, from the package clause on, between ```go and ```.")
-	}
-	n := 0
-	for _, line := range hello.lines() {
-		if strings.TrimSpace(line) != "" {
-			n++
-		}
-	}
-	if n > 25 {
-		t.Errorf("hello world has %d lines that are not blank, more than 25.", n)
+	_, code, _ := strings.Cut(files["examples/00-service/main.go"].text, "\n\n")
+	if code == "" || !strings.Contains(readme.text, "```go\n"+strings.TrimSpace(code)+"\n```") {
+		t.Errorf("README.md differs from examples/00-service/main.go.\n\tFix: paste it, from the package clause on, between ```go and ```.")
 	}
 }
 
