@@ -110,7 +110,7 @@ func systemInfo(ctx context.Context) (term, error) {
 	word := erlang(ctx, "system_info", atom("wordsize"))
 	info := list{pair("uptime", uptime), pair("run_queue", erlang(ctx, "statistics", atom("run_queue"))),
 		pair("io_input", in), pair("io_output", out), pair("schedulers_available", runtime.GOMAXPROCS(0)),
-		pair("wordsize_internal", word), pair("wordsize_external", word), pair("alloc_info", list{}),
+		pair("wordsize_internal", word), pair("wordsize_external", word), pair("alloc_info", allocators()),
 		pair("dist_buf_busy_limit", 0)}
 	for _, item := range strings.Fields(`logical_processors logical_processors_online logical_processors_available schedulers
 		schedulers_online otp_release version system_architecture kernel_poll smp_support threads thread_pool_size
@@ -122,6 +122,18 @@ func systemInfo(ctx context.Context) (term, error) {
 		info = append(info, pair(atom(item), v))
 	}
 	return append(info, memory(ctx)...), nil
+}
+
+// allocators describes Go's heap as one of Erlang's allocators. observer divides by the size of its carriers.
+func allocators() list {
+	s := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"}}
+	metrics.Read(s)
+	used := s[0].Value.Uint64()
+	held := max(used+s[1].Value.Uint64()+s[2].Value.Uint64(), 1)
+	blocks := pair("blocks", list{pair("go_heap", list{pair("size", used)})})
+	carriers := pair("mbcs", list{blocks, tuple{atom("carriers_size"), held, held, held}})
+	return list{pair("go_heap", list{tuple{atom("instance"), 0, list{carriers}}})}
 }
 
 // processes returns a record etop_proc_info for each process. The name of an entity is left out: it would be an atom.

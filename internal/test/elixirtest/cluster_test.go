@@ -77,6 +77,8 @@ func TestErlangTools(t *testing.T) {
 	for _, c := range [][2]string{
 		{`Keys = fun(L) -> lists:usort([K || {K, _} <- L]) end,
 		  Keys(observer_backend:sys_info()) -- Keys(rpc:call(N, observer_backend, sys_info, []))`, "[]"},
+		{`[{go_heap, [{instance, 0, [{mbcs, [{blocks, [{_, [{size, Used}]}]}, {carriers_size, Held, _, _}]}]}]}] =
+		    proplists:get_value(alloc_info, rpc:call(N, observer_backend, sys_info, [])), 0 < Used andalso Used =< Held`, "true"},
 		{`P = spawn_link(N, observer_backend, procs_info, [self()]),
 		  receive {procs_info, P, L} -> [Name || {etop_proc_info, _, _, _, Name, _, {_, _, _}, _} <- L,
 		    lists:member(Name, [banyan_gateway, 'place/counter:ann'])] end`, "[banyan_gateway]"},
