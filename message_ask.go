@@ -101,6 +101,8 @@ func typedFor(node any, state reflect.Type, isCall bool, message any) (turn.Send
 		name, register := messageName(t), "RegisterCast"
 		if s := terms.StructName(t); s != "" {
 			name = "%" + s
+		} else if _, isTuple := t.(term.Tuple); !isTuple && reflect.TypeOf(t) != reflect.TypeFor[Atom]() {
+			return nil, errors.New("a message is a struct, a tuple or an atom: in Elixir, use Banyan.message/2")
 		}
 		if isCall {
 			register = "RegisterCall"
@@ -108,7 +110,7 @@ func typedFor(node any, state reflect.Type, isCall bool, message any) (turn.Send
 		return nil, fmt.Errorf("%v has no message %s: check its name and form against banyan.%s", state, name, register)
 	}
 	m := mt.New()
-	if err := terms.Into(t, m, node); err != nil {
+	if err := terms.Strictly(t, m, node); err != nil {
 		return nil, err
 	}
 	send := mt.r.wire.Load().send

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/term"
 )
 
 // body reads the message of a send. Calls, casts and replies are recognised by their first bytes and decoded without a
@@ -137,6 +138,10 @@ func (r *receiver) request(s *banyan.Signal, isCall bool) (deliver bool, err err
 		return false, err
 	}
 	d.SetPos(start)
+	if mt == nil && s.Op == banyan.OpSendName && s.Name == term.Gateway { // it checks the keys of structs itself
+		b.Value, err = d.Term()
+		return true, err
+	}
 	if mt == nil {
 		b.Value, err = r.term()
 		return true, err

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package dist implements Erlang's distribution protocol. It connects a Banyan node to other Banyan nodes and to
-// Erlang/OTP nodes, which see it as a hidden node by default. It is tested with OTP 25 and 29.
+// Erlang/OTP nodes, which see it as a hidden node by default. It is tested with OTP 25 to 29.
 //
 //	node, err := banyan.Start("shop@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{Cookie: "secret"})))
 //

@@ -4,6 +4,7 @@ package dist
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -57,10 +58,10 @@ func (t *Transport) Forget(node banyan.Atom) {
 // keep is the keeper of one node.
 func (t *Transport) keep(ctx context.Context, node banyan.Atom) {
 	b := backoff{least: t.cfg.RetryMin, most: t.cfg.RetryMax, chance: rand.Float64}
-	for failed := false; ctx.Err() == nil; {
+	for reported := map[string]bool{}; ctx.Err() == nil; {
 		l, err := t.peer(ctx, node)
 		if err == nil {
-			failed = false
+			clear(reported)
 			up := time.Now()
 			select {
 			case <-l.gone:
@@ -68,8 +69,8 @@ func (t *Transport) keep(ctx context.Context, node banyan.Atom) {
 				return
 			}
 			b.lived(time.Since(up))
-		} else if !failed && ctx.Err() == nil { // once until it is up again: the next hours may bring nothing else
-			failed = true
+		} else if kind := failureKind(err); !reported[kind] && ctx.Err() == nil { // each kind once until it is up again
+			reported[kind] = true
 			t.port.Logger().Warn("cannot connect to a kept node, retrying", "peer", string(node), "error", err)
 		}
 		timer := time.NewTimer(b.next())
@@ -79,6 +80,17 @@ func (t *Transport) keep(ctx context.Context, node banyan.Atom) {
 			timer.Stop()
 		}
 	}
+}
+
+// failureKind tells apart the failures to connect that need different remedies.
+func failureKind(err error) string {
+	switch {
+	case errors.Is(err, ErrCookie):
+		return "cookie"
+	case errors.Is(err, ErrTLS):
+		return "tls"
+	}
+	return "unreachable"
 }
 
 // backoff is the pauses between attempts.

@@ -12,6 +12,13 @@
 //
 // [Rows] yields the rows of all tables as terms, with a description of their table.
 //
+// # Check a Mnesia backup
+//
+// Compare the count that Import returns with mnesia:table_info(Table, size). A backup has no end mark, so one that was
+// cut between two rows looks complete. Also, mnesia:backup omits the rows of a ram_copies table that have not been
+// dumped, and that is the default type of a table. Call mnesia:dump_tables first, or use mnesia:backup_checkpoint with
+// a checkpoint that has {ram_overrides_dump, true}.
+//
 // # Limits
 //
 // Files of OTP 25 and 29 are tested, as written by the default backup module of Mnesia. Dets files and the files in

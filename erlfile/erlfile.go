@@ -31,7 +31,12 @@ type Table struct {
 	// Record and Attributes name the first and the other elements of a Mnesia row. They are empty for ets.
 	Record     etf.Atom
 	Attributes []etf.Atom
+
+	base etf.Atom // of a fragment: the name of the whole table
 }
+
+// isOf reports whether t is the named table, or one of its fragments.
+func (t *Table) isOf(name etf.Atom) bool { return t.Name == name || t.base == name }
 
 // Row is an object of an ets table, or a record of a Mnesia table.
 type Row struct {
@@ -61,7 +66,8 @@ func (r Row) Scan(fields ...any) error { //lint:any pointers of any type
 }
 
 // Import calls store for each row of the named table, and returns how many it has stored. It reads the whole file
-// first, and stores nothing if that is damaged or lacks the table. It stops at the first error of store.
+// first, and stores nothing if that is damaged or lacks the table. It stops at the first error of store. A fragmented
+// Mnesia table is imported with all its fragments.
 func Import(path string, table etf.Atom, store func(Row) error) (n int, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -74,7 +80,7 @@ func Import(path string, table etf.Atom, store func(Row) error) (n int, err erro
 		return key
 	}
 	tables, err := read(f, func(r Row) error {
-		if r.Deleted && r.Table.Name == table {
+		if r.Deleted && r.Table.isOf(table) {
 			deletions[keyOf(r)]++
 		}
 		return nil
@@ -92,7 +98,7 @@ func Import(path string, table etf.Atom, store func(Row) error) (n int, err erro
 	}
 	if err == nil {
 		_, err = read(f, func(r Row) error {
-			if r.Table.Name != table {
+			if !r.Table.isOf(table) {
 				return nil
 			}
 			if len(deletions) > 0 && deletions[keyOf(r)] > 0 {
@@ -278,6 +284,8 @@ func (r *reader) define(row etf.Tuple) {
 	}
 	table := &Table{Name: atomOf(row[1]), Type: atomOf(property(properties, "type")), KeyPos: 2,
 		Record: atomOf(property(properties, "record_name"))}
+	fragmentation, _ := property(properties, "frag_properties").(etf.List)
+	table.base = atomOf(property(fragmentation, "base_table"))
 	for _, a := range attributes {
 		table.Attributes = append(table.Attributes, atomOf(a))
 	}

@@ -62,6 +62,9 @@ func TestMnesiaBackups(t *testing.T) {
 		if n, err := erlfile.Import(dir+"mnesia.backup", "empty", nil); n != 0 || err != nil {
 			t.Errorf("%s: an empty table: %d, %v", dir, n, err)
 		}
+		if n, err := erlfile.Import(dir+"fragments.backup", "split", func(erlfile.Row) error { return nil }); n != 20 || err != nil {
+			t.Errorf("%s: a table of four fragments: %d rows: %v", dir, n, err)
+		}
 		if _, err := erlfile.Import(dir+"mnesia.backup", "user", nil); err == nil || !strings.Contains(err.Error(), `only ["empty" "users"]`) {
 			t.Errorf("%s: a wrong name: %v", dir, err)
 		}

@@ -33,6 +33,14 @@ func FromTerm(t any, into any, env any) error {
 	return copyInto(t, env, func(d *Decoder) error { return d.Into(into) })
 }
 
+// fromTermStrictly is FromTerm, except that a key which is not a field of its struct is an error.
+func fromTermStrictly(t, into, env any) error { //lint:any terms
+	return copyInto(t, env, func(d *Decoder) error {
+		d.strict = true
+		return d.Into(into)
+	})
+}
+
 // copyInto has read take t as if it had come over the wire.
 func copyInto(t, env any, read func(*Decoder) error) error {
 	e := encoders.Get().(*Encoder)

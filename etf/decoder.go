@@ -37,6 +37,8 @@ type Decoder struct {
 	// a count that exceeds the rest of the input less owed is a lie, found out before anything is allocated for it.
 	owed int
 
+	strict bool // a struct refuses keys that it does not have
+
 	markRoom int // 1 while reading for an UnmarshalTerm, see passon.go; else 0
 
 	resolve bool       // whether maps with a registered '__struct__' become structs
@@ -54,6 +56,7 @@ type Decoder struct {
 func (d *Decoder) Reset(data []byte, atoms []Atom, lim Limits) {
 	d.data, d.pos, d.atoms, d.lim = data, 0, atoms, lim.withDefaults()
 	d.depth, d.keyDepth, d.elems, d.owed, d.resolve, d.markRoom = 0, 0, 0, 0, false, 0
+	d.strict = false
 	d.found.reset()
 }
 

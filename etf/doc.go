@@ -24,8 +24,8 @@
 //	float32, float64         float; decoding takes integers too; NaN and infinities are errors
 //	string                   binary, UTF-8 by convention; decoding takes a list of code points too
 //	[]byte, [N]byte          binary
-//	other slices, arrays     list; nil is [] and [] decodes to nil
-//	map[K]V                  map; nil is #{}
+//	other slices, arrays     list; nil is [] and [] decodes to nil; a slice also takes the atom nil
+//	map[K]V                  map; nil is #{}; decoding takes the atom nil too
 //	*T                       nil is the atom nil (decoding takes undefined too), else the value
 //	time.Time                Elixir's %DateTime{} in UTC; the zero Time is the atom nil
 //	time.Duration            integer, nanoseconds

@@ -72,7 +72,7 @@ func init() {
 		_, err := planFor(t)
 		return err
 	})
-	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Generic: genericTerm, StructName: structName})
+	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Strictly: fromTermStrictly, Generic: genericTerm, StructName: structName})
 }
 
 // planFor returns the plan of t, compiling it if need be.

@@ -62,6 +62,9 @@ func (c *compiler) slice(p *plan, as, path string) error {
 	p.dec = func(d *Decoder, p unsafe.Pointer) error {
 		rv := reflect.NewAt(t, p).Elem()
 		rv.SetZero()
+		if d.skipNil() {
+			return nil
+		}
 		s := (*sliceHeader)(p)
 		return d.eachElem(func(left int) (unsafe.Pointer, error) {
 			if s.len == s.cap {

@@ -68,7 +68,9 @@ func (c *compiler) mapping(p *plan, as, path string) error {
 		start := d.pos
 		n, err := d.MapHeader()
 		if err != nil {
-			return err
+			if d.pos = start; !d.skipNil() {
+				return err
+			}
 		}
 		target := reflect.NewAt(t, p).Elem()
 		if n == 0 {

@@ -2,7 +2,10 @@
 
 package etf
 
-import "unsafe"
+import (
+	"strings"
+	"unsafe"
+)
 
 // mapPlan is a struct that travels as a map, with '__struct__' or without.
 type mapPlan struct {
@@ -68,6 +71,9 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	for range n {
 		d.owed--
 		if d.Peek() != KindAtom {
+			if d.strict {
+				return d.want("an atom as the key of a field")
+			}
 			d.owed--
 			if err := d.skipPair(); err != nil {
 				return err
@@ -84,6 +90,8 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 		if i < 0 {
 			if key == structKey && s.names == 1 {
 				err = s.checkName(d)
+			} else if d.strict && !strings.HasPrefix(key, "__") { // such as Ecto's __meta__
+				err = d.fail(pos, "unknown key %.80s: the keys are %s", key, s.keys())
 			} else {
 				err = d.Skip()
 			}
@@ -110,6 +118,13 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	}
 	d.depth--
 	return nil
+}
+
+func (s *mapPlan) keys() (keys []Atom) {
+	for _, f := range s.fields {
+		keys = append(keys, f.key)
+	}
+	return keys
 }
 
 // checkName reads the value of '__struct__'.

@@ -24,9 +24,9 @@
 //
 // An OTP scope crashes on any other message, and on a leave from an unknown group, so changes are sent only to scopes
 // that have received a sync. OTP discovers scopes when a visible node connects. Banyan does so for any node, and
-// retries every ten seconds on hidden nodes without a scope. A full connection or mailbox blocks no sender: the
-// affected scope gets a new sync when there is capacity. A scope whose mailbox overflowed requests a sync from all
-// others.
+// retries on hidden nodes without a scope: every 100 ms for a minute on Erlang nodes, then every ten seconds. A full
+// connection or mailbox blocks no sender: the affected scope gets a new sync when there is capacity. A scope whose
+// mailbox overflowed requests a sync from all others.
 //
 // # Concurrency
 //

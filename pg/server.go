@@ -49,17 +49,24 @@ type server struct {
 	owing    bool          // a retry is due
 	pause    time.Duration // before the next one
 	lost     uint64        // the node's count of messages that did not fit, when it was last looked at
+	seeks    int           // that are left; while it is positive, one is due
 }
 
 type (
 	retry struct{}
 	check struct{}
+	seek  struct{}
 )
 
 const (
 	retryAfter = 50 * time.Millisecond // until a scope for which there was no room is told again
 	retryMost  = 2 * time.Second       // the same, when there was none many times: each try lists all our members
 	checkEvery = 10 * time.Second      // between looks for messages that were lost, and for scopes on hidden nodes
+
+	// An Erlang node accepts connections before its applications have started their scopes, which then do not look for
+	// hidden nodes. So for a while after it connects, or after its scope exits, it is asked often.
+	seekEvery = 100 * time.Millisecond
+	seekTimes = 600
 )
 
 // mailbox is large: what is lost of a scope's messages has to be asked for again.
@@ -80,7 +87,41 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 		s.step(self, func() { core.nodeUp(node, !slices.Contains(visible, node)) })
 	}
 	self.Every(checkEvery, check{})
+	s.startSeeking(self)
 	return s, nil
+}
+
+// unanswered returns the hidden Erlang nodes on which no scope is known.
+func (s *server) unanswered(self *banyan.Self) (nodes []banyan.Atom) {
+	goNodes := self.Node().BanyanNodes()
+	for node, l := range s.core.links {
+		if l.hidden && l.peer.IsZero() && !slices.Contains(goNodes, node) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+func (s *server) startSeeking(self *banyan.Self) {
+	if len(s.unanswered(self)) == 0 {
+		return
+	}
+	if s.seeks == 0 {
+		self.SendAfter(seekEvery, seek{})
+	}
+	s.seeks = seekTimes
+}
+
+func (s *server) seek(self *banyan.Self) {
+	nodes := s.unanswered(self)
+	for _, node := range nodes {
+		s.do(self, effect{kind: doSeek, node: node})
+	}
+	if s.seeks--; len(nodes) == 0 {
+		s.seeks = 0
+	} else if s.seeks > 0 {
+		self.SendAfter(seekEvery, seek{})
+	}
 }
 
 // step lets the core take an event, and does what it says.
@@ -158,6 +199,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case banyan.NodeUp:
 		s.step(self, func() { s.core.nodeUp(m.Node, m.Hidden) })
+		s.startSeeking(self)
 	case banyan.NodeDown:
 		s.step(self, func() { s.core.nodeDown(m.Node) })
 	case banyan.NodeDraining: // what other nodes' scopes say of themselves is enough
@@ -171,7 +213,12 @@ func (s *server) Info(self *banyan.Self, m any) error {
 		if s.refs[m.PID] == m.Monitor {
 			delete(s.refs, m.PID)
 			s.step(self, func() { s.core.down(m.PID) })
+			if m.PID.Node != self.Node().Name() {
+				s.startSeeking(self)
+			}
 		}
+	case seek:
+		s.seek(self)
 	case retry:
 		s.owing = false
 		s.watchers.remind(self)

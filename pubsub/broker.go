@@ -136,7 +136,7 @@ func (b *broker) flush(ctx context.Context) {
 	b.stopping.Store(true)
 	for _, v := range b.bridges.Range {
 		if br := v.(*bridge); br.started.IsOpen() {
-			_, _ = banyan.Call(b.node.Context(ctx), br.ref, drained{}, banyan.Timeout(peerWait)) // as good as it gets
+			_, _ = banyan.Call(b.node.Context(ctx), br.sender, drained{}, banyan.Timeout(peerWait)) // as good as it gets
 		}
 	}
 	if _, err := banyan.Call(b.node.Context(ctx), b.ref, barrier{}, banyan.Timeout(peerWait)); err == nil {

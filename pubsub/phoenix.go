@@ -49,11 +49,16 @@ type bridge struct {
 	broker  *broker
 	family  string
 	started banyan.Latch
-	ref     banyan.Ref[*bridge] // valid once started
-	err     error               // valid once started
+	sender  banyan.Ref[*bridgeSender] // valid once started
+	err     error                     // valid once started
 
-	// Used only by the process.
-	joined  map[banyan.Atom]bool
+	joined map[banyan.Atom]bool // used only by the process
+}
+
+// bridgeSender publishes for a bridge. It is a process of its own, so that the bridge keeps receiving while a send
+// waits for a full connection.
+type bridgeSender struct {
+	bridge  *bridge
 	stalled map[banyan.Atom]bool // nodes that are not waited for, because their connection stayed full
 }
 
@@ -61,11 +66,11 @@ type bridge struct {
 func (b *broker) bridgeFor(ctx context.Context, family string) (*bridge, error) {
 	v, ok := b.bridges.Load(family)
 	if !ok {
-		v, ok = b.bridges.LoadOrStore(family, &bridge{broker: b, family: family, stalled: map[banyan.Atom]bool{}})
+		v, ok = b.bridges.LoadOrStore(family, &bridge{broker: b, family: family})
 	}
 	br := v.(*bridge)
 	if !ok {
-		if br.ref, br.err = banyan.Spawn(b.node, br.start, banyan.Name(br.adapter())); br.err != nil {
+		if _, br.err = banyan.Spawn(b.node, br.start, banyan.Name(br.adapter())); br.err != nil {
 			b.bridges.CompareAndDelete(family, br)
 		}
 		br.started.Open()
@@ -82,7 +87,7 @@ func (br *bridge) adapter() banyan.Atom { return banyan.Atom(br.family + ".Adapt
 
 func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 	self.Go(func(ctx context.Context) error {
-		defer br.broker.bridges.CompareAndDelete(br.family, br)
+		defer br.exited()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -90,6 +95,10 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 			return banyan.ErrShutdown
 		}
 	})
+	var err error
+	if br.sender, err = banyan.SpawnState(self, &bridgeSender{br, map[banyan.Atom]bool{}}, banyan.Linked()); err != nil {
+		return nil, err
+	}
 	if err := br.attach(self); err != nil {
 		return nil, err
 	}
@@ -106,7 +115,24 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 	return br, err
 }
 
-// attach starts the scope, unless it runs, and joins the first group of the pool.
+// exited fails the subscriptions, which would otherwise miss Elixir's messages. The next one starts a new bridge.
+func (br *bridge) exited() {
+	b := br.broker
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	select {
+	case <-b.done:
+	default:
+		for k, t := range b.topics {
+			if k.Family == br.family && !b.stopping.Load() {
+				t.append(nil)
+			}
+		}
+	}
+	b.bridges.CompareAndDelete(br.family, br)
+}
+
+// attach starts the scope, unless it runs, and joins the groups of the pool that it knows.
 func (br *bridge) attach(self *banyan.Self) error {
 	if _, err := pg.Start(self.Node(), phoenixScope); err != nil && !errors.Is(err, banyan.ErrNameTaken) {
 		return err
@@ -114,10 +140,11 @@ func (br *bridge) attach(self *banyan.Self) error {
 	scope, _ := self.Node().Whereis(banyan.Atom(phoenixScope))
 	self.Monitor(scope)
 	br.joined = map[banyan.Atom]bool{}
-	if _, _, err := phoenixScope.MonitorAll(self); err != nil {
-		return err
+	_, groups, err := phoenixScope.MonitorAll(self)
+	for _, g := range groups {
+		err = errors.Join(err, br.join(self, g.Group))
 	}
-	return br.join(self, br.adapter())
+	return errors.Join(err, br.join(self, br.adapter()))
 }
 
 func (br *bridge) knowsAllNodes(self *banyan.Self) bool {
@@ -146,9 +173,10 @@ func (br *bridge) join(self *banyan.Self, group any) error { //lint:any a term
 	if br.joined[name] {
 		return nil
 	}
-	br.joined[name] = true
 	_ = self.Node().Register(name, self.PID()) // for direct_broadcast; it may have the name already
-	return phoenixScope.Join(self, name, self.PID())
+	err := phoenixScope.Join(self, name, self.PID())
+	br.joined[name] = err == nil
+	return err
 }
 
 // Info takes broadcasts, and the events of the scope.
@@ -190,9 +218,9 @@ func (br *bridge) receive(k key, message any) { //lint:any a term
 type broadcast message
 
 // Cast implements banyan.Note.
-func (m broadcast) Cast(br *bridge, self *banyan.Self) error {
-	_ = message(m).Cast(br.broker, nil) // it only takes the broker's mutex
-	members := br.elixirMembers(self)
+func (m broadcast) Cast(s *bridgeSender, self *banyan.Self) error {
+	_ = message(m).Cast(s.bridge.broker, nil) // it only takes the broker's mutex
+	members := s.bridge.elixirMembers(self)
 	if len(members) == 0 {
 		return nil
 	}
@@ -203,26 +231,26 @@ func (m broadcast) Cast(br *bridge, self *banyan.Self) error {
 	}
 	for _, pid := range members {
 		ctx := banyan.Within(self, peerWait)
-		if br.stalled[pid.Node] {
+		if s.stalled[pid.Node] {
 			ctx = banyan.NoWait(self)
 		}
 		err := banyan.Send(banyan.NoConnect(ctx), pid, etf.Tuple{forwardToLocal, m.Key.Topic, term, phoenixDispatcher})
 		switch {
 		case err == nil || errors.Is(err, banyan.ErrNoConnection):
-			delete(br.stalled, pid.Node)
-		case !br.stalled[pid.Node]:
-			br.stalled[pid.Node] = true
+			delete(s.stalled, pid.Node)
+		case !s.stalled[pid.Node]:
+			s.stalled[pid.Node] = true
 			self.Logger().Warn("Phoenix.PubSub node is not reading, dropping its messages", "peer", string(pid.Node), "error", err)
 		}
 	}
 	return nil
 }
 
-// drained is answered when the bridge has handled all earlier casts.
+// drained is answered when the sender has handled all earlier casts.
 type drained struct{}
 
 // Call implements banyan.Query.
-func (drained) Call(*bridge, *banyan.Self) (struct{}, error) { return struct{}{}, nil }
+func (drained) Call(*bridgeSender, *banyan.Self) (struct{}, error) { return struct{}{}, nil }
 
 // Inspect implements banyan.Inspector.
 func (br *bridge) Inspect() any { return map[string]int{"groups": len(br.joined)} } //lint:any banyan.Inspector

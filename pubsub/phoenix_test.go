@@ -4,6 +4,7 @@ package pubsub_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"testing"
@@ -102,4 +103,9 @@ func TestErlangPhoenixPubSub(t *testing.T) {
 
 	e.Eval(t, `[[{'Elixir.App.PubSub.Adapter_3', N} ! {forward_to_local, <<"room">>, #{seq => I}, x} || I <- lists:seq(0, 999)] || N <- nodes(hidden)], ok`)
 	receive(0) // direct_broadcast
+
+	e.Eval(t, `[exit(P, kill) || P <- pg:get_members('Elixir.Phoenix.PubSub', hd(get(groups))), node(P) =/= node()], ok`)
+	if _, err, _ := readers[0](); !errors.Is(err, pubsub.ErrLagged) {
+		t.Errorf("a subscriber of a killed bridge got %v", err)
+	}
 }

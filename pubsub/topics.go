@@ -47,7 +47,7 @@ func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
 	case f.phoenix:
 		var br *bridge
 		if br, err = b.bridgeFor(ctx, f.name); err == nil {
-			err = banyan.Cast(ctx, br.ref, broadcast{k, data})
+			err = banyan.Cast(ctx, br.sender, broadcast{k, data})
 		}
 	default:
 		err = banyan.Cast(ctx, b.ref, message{k, data})

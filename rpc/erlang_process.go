@@ -26,30 +26,18 @@ func (e *erlang) processFunctions() []Function {
 		}),
 		Func1("erlang", "process_info", func(ctx context.Context, pid banyan.PID) (any, error) { return processInfo(ctx, pid, usualItems, true) }),
 		Func2("erlang", "process_info", func(ctx context.Context, pid banyan.PID, what any) (any, error) {
-			if item, ok := what.(etf.Atom); ok {
-				info, err := processInfo(ctx, pid, []etf.Atom{item}, false)
-				list, ok := info.(etf.List)
-				switch {
-				case !ok || err != nil:
-					return info, err
-				case item == "registered_name" && list[0].(etf.Tuple)[1] == noName: // as Erlang: [] and not {registered_name, []}
-					return etf.List{}, nil
-				}
-				return list[0], nil
+			if items, ok := what.(etf.List); ok {
+				return processInfo(ctx, pid, items, false)
 			}
-			list, ok := what.(etf.List)
-			if !ok {
-				return nil, BadArg(2, "neither an item nor a list of items")
+			info, err := processInfo(ctx, pid, etf.List{what}, false)
+			list, ok := info.(etf.List)
+			switch {
+			case !ok || err != nil:
+				return info, err
+			case etf.Equal(what, etf.Atom("registered_name")) && list[0].(etf.Tuple)[1] == noName: // as Erlang: [] and not {registered_name, []}
+				return etf.List{}, nil
 			}
-			var items []etf.Atom
-			for _, x := range list {
-				item, ok := x.(etf.Atom)
-				if !ok {
-					return nil, BadArg(2, fmt.Sprintf("%s is no item", brief(x)))
-				}
-				items = append(items, item)
-			}
-			return processInfo(ctx, pid, items, false)
+			return list[0], nil
 		}),
 	}
 }
@@ -67,7 +55,7 @@ var usualItems = []etf.Atom{"registered_name", "current_function", "initial_call
 	"reductions", "garbage_collection", "suspending"}
 
 // processInfo gives [{Item, Value}] in order, or undefined if there is no such process. With skip a missing name is left out.
-func processInfo(ctx context.Context, pid banyan.PID, items []etf.Atom, skip bool) (any, error) {
+func processInfo[I any](ctx context.Context, pid banyan.PID, items []I, skip bool) (any, error) {
 	if err := localPID(ctx, pid); err != nil {
 		return nil, err
 	}
@@ -78,17 +66,30 @@ func processInfo(ctx context.Context, pid banyan.PID, items []etf.Atom, skip boo
 	detail, _ := nodeOf(ctx).Detail(pid) // one that has just ended has no ties
 	list := etf.List{}
 	for _, item := range items {
-		read, ok := processItems[item]
+		name := itemName(item)
+		read, ok := processItems[name]
 		if !ok {
 			return nil, BadArg(2, fmt.Sprintf("nothing is known of %s here", brief(item)))
 		}
 		v := read(info, detail)
-		if skip && item == "registered_name" && v == noName {
+		if skip && name == "registered_name" && v == noName {
 			continue
 		}
 		list = append(list, etf.Tuple{item, v})
 	}
 	return list, nil
+}
+
+// itemName returns the key of processItems for an item. The dictionary has only the label, where proc_lib keeps it.
+func itemName(item any) etf.Atom { //lint:any a term
+	if t, _ := item.(etf.Tuple); len(t) == 2 && etf.Equal(t[0], etf.Atom("dictionary")) {
+		if etf.Equal(t[1], etf.Atom("$process_label")) {
+			return "label"
+		}
+		return "current_location" // always undefined
+	}
+	name, _ := item.(etf.Atom)
+	return name
 }
 
 // noName is the value of registered_name for a process without one; made a list at the end.

@@ -79,7 +79,7 @@ func TestErlangFunctionsOfANode(t *testing.T) {
 			{"process_info", []any{dead, a("status")}, "undefined"},
 			{"process_info", []any{dead}, "undefined"},
 			{"process_info", []any{p.PID(), a("odd")}, "error: badarg in erlang:process_info/2: argument 2: nothing is known of odd here"},
-			{"process_info", []any{p.PID(), 1}, "error: badarg in erlang:process_info/2: argument 2: neither an item nor a list of items"},
+			{"process_info", []any{p.PID(), 1}, "error: badarg in erlang:process_info/2: argument 2: nothing is known of 1 here"},
 			{"system_info", []any{a("wordsize")}, "8"},
 			{"system_info", []any{etf.Tuple{a("wordsize"), a("external")}}, "8"},
 			{"system_info", []any{a("otp_release")}, `"25"`},

@@ -43,8 +43,9 @@ func (c *config) checkErlang() error {
 		errs = append(errs, fmt.Errorf("invalid -erlang %q: use hidden or visible", c.erlang))
 	}
 	for _, node := range c.erlangPeers() {
-		if name, host, _ := strings.Cut(string(node), "@"); name == "" || host == "" || strings.Count(host, ":") == 1 {
-			errs = append(errs, fmt.Errorf("invalid name %q in -erlang-nodes: use name@host, as node() returns it there", node))
+		if name, host, _ := strings.Cut(string(node), "@"); name == "" || host == "" || strings.Count(host, ":") == 1 ||
+			strings.ContainsAny(name, `:'"`) || strings.ContainsAny(host, `'"`) {
+			errs = append(errs, fmt.Errorf("invalid name %q in -erlang-nodes: use name@host, without quotes or a port", node))
 		}
 	}
 	return errors.Join(errs...)
@@ -52,12 +53,13 @@ func (c *config) checkErlang() error {
 
 // startErlang starts what Erlang nodes expect of a peer. All of it stops with the node.
 func (s *Service) startErlang(c *config) error {
+	s.RPC = rpc.New()
 	if c.erlang == erlangVisible {
-		if _, err := global.Start(s.Node); err != nil {
+		_, err := global.Start(s.Node)
+		if err := errors.Join(err, s.RPC.Register(rpc.Func4("global", "resolve_it", global.ResolveIt))); err != nil {
 			return err
 		}
 	}
-	s.RPC = rpc.New()
 	if err := errors.Join(rpc.RegisterErlang(s.RPC), erltools.Register(s.RPC)); err != nil {
 		return err
 	}

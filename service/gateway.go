@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -15,14 +17,13 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/term"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
 // The gateway lets Erlang call entities and singletons by key. docs/erlang.md describes its protocol.
 const (
-	gatewayName banyan.Atom = "banyan_gateway"
-
 	maxGatewayCalls = 10_000 // at a time, on one node
 	gatewayTimeout  = 5 * time.Second
 	// maxGatewayTimeout bounds how long a call can hold its slot after its caller has gone.
@@ -62,13 +63,13 @@ func (s *Service) startGateway(placed []place.Placed) error {
 			g.targets[t.Name] = t
 		}
 	}
-	_, err := banyan.SpawnState(s.Node, g, banyan.Name(gatewayName))
+	_, err := banyan.SpawnState(s.Node, g, banyan.Name(term.Gateway))
 	return err
 }
 
 // TermCall implements banyan.TermCaller. Each request waits in a goroutine of its own.
-func (g *gateway) TermCall(self *banyan.Self, term any) (any, error) { //lint:any terms
-	r, err := g.parse(term)
+func (g *gateway) TermCall(self *banyan.Self, request any) (any, error) { //lint:any terms
+	r, err := g.parse(request)
 	switch {
 	case err != nil:
 		return gatewayFailure(classInvalid, err.Error()), nil
@@ -92,16 +93,19 @@ func (g *gateway) TermCall(self *banyan.Self, term any) (any, error) { //lint:an
 // Inspect implements banyan.Inspector.
 func (g *gateway) Inspect() any { return map[string]int32{"running": g.running.Load()} } //lint:any of Inspector
 
-func (g *gateway) parse(term any) (r gatewayRequest, err error) { //lint:any a term
-	t, _ := term.(etf.Tuple)
+func (g *gateway) parse(request any) (r gatewayRequest, err error) { //lint:any a term
+	t, _ := request.(etf.Tuple)
 	if len(t) < 4 || len(t) > 5 || !etf.Equal(t[0], etf.Atom("call")) && !etf.Equal(t[0], etf.Atom("cast")) {
 		return r, errors.New("want {call, Name, Key, Message} or {cast, Name, Key, Message}, optionally with a map of options")
 	}
 	r.isCall, r.message, r.timeout = t[0] == etf.Atom("call"), t[3], gatewayTimeout
-	name, _ := t[1].([]byte)
+	name, isBinary := t[1].([]byte)
+	if !isBinary {
+		return r, errors.New("the name of a kind or singleton must be a binary")
+	}
 	var known bool
 	if r.target, known = g.targets[string(name)]; !known {
-		return r, fmt.Errorf("the service has no kind or singleton %.100s: give its name as a binary", etf.Format(t[1]))
+		return r, fmt.Errorf("the service has no kind or singleton %.100q, only %q", name, slices.Sorted(maps.Keys(g.targets)))
 	}
 	key, isBinary := t[2].([]byte)
 	switch r.key = string(key); {
@@ -115,13 +119,13 @@ func (g *gateway) parse(term any) (r gatewayRequest, err error) { //lint:any a t
 	return r, err
 }
 
-func isAbsent(term any) bool { //lint:any a term
-	a, _ := term.(etf.Atom)
+func isAbsent(t any) bool { //lint:any a term
+	a, _ := t.(etf.Atom)
 	return a == "nil" || a == "undefined"
 }
 
-func (r *gatewayRequest) parseOptions(term any) error { //lint:any a term
-	options, ok := term.(etf.Map)
+func (r *gatewayRequest) parseOptions(t any) error { //lint:any a term
+	options, ok := t.(etf.Map)
 	if !ok {
 		return errors.New("the options must be a map")
 	}
@@ -131,13 +135,13 @@ func (r *gatewayRequest) parseOptions(term any) error { //lint:any a term
 		ms, _ := o.Value.(int)
 		switch {
 		case name == "once" && isAbsent(o.Value):
-		case name == "once" && r.isCall && len(text) > 0:
+		case name == "once" && r.isCall && len(text) > 0 && len(text) <= maxKey:
 			r.once = string(text)
 		case name == "timeout" && ms > 0 && int64(ms) <= maxGatewayTimeout.Milliseconds():
 			r.timeout = time.Duration(ms) * time.Millisecond
 		default:
-			return fmt.Errorf("invalid option %.100s: once is a non-empty binary, for calls only, and timeout is 1 to %d milliseconds",
-				etf.Format(o.Key), maxGatewayTimeout.Milliseconds())
+			return fmt.Errorf("invalid option %.100s: once has 1 to %d bytes, for calls only, and timeout is 1 to %d milliseconds",
+				etf.Format(o.Key), maxKey, maxGatewayTimeout.Milliseconds())
 		}
 	}
 	return nil
@@ -172,14 +176,16 @@ func gatewayResult(reply any, err error) any { //lint:any terms
 	o := outcomeOf(err)
 	failures.log(o, err)
 	_, refused := refusal(err)
+	// A client resends what had no effect, so an error that a handler may have passed on does not count as such.
+	noEffect := errors.Is(err, banyan.ErrNotDelivered) || has[*turn.Temporary](err)
 	switch {
 	case o.status == http.StatusInternalServerError:
 		return gatewayFailure(classInternal, o.text)
-	case o.maybe:
+	case o.maybe, o.status == http.StatusServiceUnavailable && !noEffect:
 		return gatewayFailure(classUnknown, o.text)
 	case o.status == http.StatusServiceUnavailable:
 		return gatewayFailure(classUnavailable, o.text)
-	case refused && !has[*statusError](err):
+	case refused && !has[*statusError](err) && (noEffect || errors.Is(err, place.ErrKeyReused)):
 		return gatewayFailure(classInvalid, o.text)
 	}
 	return etf.Tuple{etf.Atom("error"), dist.ReasonTerm(err)}

@@ -16,4 +16,8 @@ main([Dir]) ->
     ok = mnesia:dirty_delete(users, 50),
     {ok, Name, _} = mnesia:activate_checkpoint([{max, [schema, users, empty]}, {ram_overrides_dump, true}]),
     ok = mnesia:dirty_write(users, {user, 51, "after the checkpoint", {{2024, 1, 1}, {0, 0, 0}}}),
-    ok = mnesia:backup_checkpoint(Name, filename:join(Dir, "mnesia.backup")).
+    ok = mnesia:backup_checkpoint(Name, filename:join(Dir, "mnesia.backup")),
+    {atomic, ok} = mnesia:create_table(split, [{frag_properties, [{n_fragments, 4}]}]),
+    [ok = mnesia:activity(transaction, fun mnesia:write/1, [{split, I, I}], mnesia_frag) || I <- lists:seq(1, 20)],
+    {ok, All, _} = mnesia:activate_checkpoint([{max, mnesia:system_info(tables) -- [users]}, {ram_overrides_dump, true}]),
+    ok = mnesia:backup_checkpoint(All, filename:join(Dir, "fragments.backup")).

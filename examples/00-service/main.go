@@ -27,7 +27,7 @@ func newShow(context.Context, *banyan.Self) (*Show, error) { return &Show{}, nil
 
 var shows = place.Entities("show", newShow, place.Transactional())
 
-func init() { banyan.RegisterCall[Buy]("%buy") } // lets Buy travel between nodes
+func init() { banyan.RegisterCall[Buy]("%buy") } // every message needs a name; "%" lets it gain fields later
 
 func routes(*service.Service) http.Handler {
 	mux := http.NewServeMux()

@@ -8,6 +8,9 @@ import "strings"
 // may not import the wire.
 type Tuple []any
 
+// Gateway is the name of the process through which Erlang calls entities.
+const Gateway Atom = "banyan_gateway"
+
 // OfRuntime reports whether the reason in a reply {error, Reason} names an error of Banyan's runtime, not of a handler.
 func OfRuntime(reason any) bool { //lint:any a term
 	if t, ok := reason.(Tuple); ok && len(t) > 0 {

@@ -12,6 +12,8 @@ type TermCodec struct {
 	StructName func(t any) string //lint:any a term
 	// Into stores v in what into points to, as if it had been sent. env is the receiving node.
 	Into func(v, into, env any) error //lint:any terms
+	// Strictly is Into, except that a key which is not a field of its struct is an error.
+	Strictly func(v, into, env any) error //lint:any terms
 }
 
 // Terms is set by package etf. It is nil in a program that does not use terms.

@@ -7,7 +7,7 @@ defmodule Banyan do
       add = Banyan.message(:add_item, item: "tea", count: 2)
       {:ok, %{items: items}} = Banyan.call(shop, {"cart", "ann"}, add, once: order_id)
 
-  The service must run with `-erlang` or `-erlang-nodes`. This module keeps no state and starts no process.
+  The service must run with `-erlang` or `-erlang-nodes`. This module keeps no state and needs no supervision.
   """
 
   @typedoc "An entity as `{kind, key}`, or the name of a singleton."
@@ -26,6 +26,8 @@ defmodule Banyan do
   @max_timeout 600_000
   # How long a node may be silent before a call with :once tries the next.
   @first_attempt 2_000
+  # The node refused the request before the gateway saw it.
+  @overloaded [:"banyan.mailbox_full", :"banyan.node_busy"]
 
   @doc "Builds the message that Go has registered as `\"%name\"`."
   @spec message(atom, Enumerable.t()) :: map
@@ -68,6 +70,7 @@ defmodule Banyan do
   defp in_order([]), do: raise(ArgumentError, "no Banyan nodes were given")
 
   defp in_order(nodes) do
+    unless Enum.all?(nodes, &is_atom/1), do: raise(ArgumentError, "node names must be atoms, got: #{inspect(nodes)}")
     connected = Node.list(:connected)
     nodes |> Enum.shuffle() |> Enum.sort_by(&(&1 not in connected))
   end
@@ -86,6 +89,9 @@ defmodule Banyan do
           {:error, {:banyan, class, text}}
         end
 
+      {:error, {:banyan, :invalid, text}} when class == :unknown ->
+        {:error, {:banyan, :unknown, text}}
+
       result ->
         result
     end
@@ -93,30 +99,43 @@ defmodule Banyan do
 
   defp send_to(node, request, count) do
     # Connecting first tells a request that was never sent from one that was cut off.
-    if node in Node.list(:connected) or connect(node, min(left(request), @first_attempt)) do
+    if node in Node.list(:connected) or within(min(left(request), @first_attempt), fn -> Node.connect(node) end) == {:ok, true} do
       timeout = if request.once, do: min(left(request), @first_attempt * (count + 1)), else: left(request)
       options = %{once: request.once, timeout: timeout}
       term = {request.verb, request.name, request.key, request.message, options}
-      GenServer.call({:banyan_gateway, node}, term, timeout + 100)
+
+      case within(timeout + 100, fn -> GenServer.call({:banyan_gateway, node}, term, :infinity) end) do
+        {:ok, {:error, reason}} when reason in @overloaded or (is_tuple(reason) and elem(reason, 0) in @overloaded) ->
+          {:error, {:banyan, :unavailable, "#{node} is overloaded"}}
+
+        {:ok, result} ->
+          result
+
+        {:exit, {:noproc, _}} ->
+          {:error, {:banyan, :unavailable, "#{node} is not running with -erlang"}}
+
+        {:exit, reason} ->
+          reason = with {cause, {GenServer, :call, _}} <- reason, do: cause
+          {:error, {:banyan, :unknown, "no answer from #{node}: #{inspect(reason)}"}}
+      end
     else
       {:error, {:banyan, :unavailable, "cannot connect to #{node}: check its name, the cookie and the port mapper"}}
     end
-  catch
-    :exit, {:noproc, _} -> {:error, {:banyan, :unavailable, "#{node} is not running with -erlang"}}
-    :exit, {reason, _} -> {:error, {:banyan, :unknown, "no answer from #{node}: #{inspect(reason)}"}}
   end
 
-  # Node.connect/1 has no timeout of its own.
-  defp connect(node, timeout) do
-    {pid, ref} = spawn_monitor(fn -> exit({:connected, Node.connect(node)}) end)
+  # Runs fun in another process. Node.connect/1 has no timeout, and that of GenServer.call/3 does not cover the time for
+  # which a full connection suspends the sender.
+  defp within(timeout, fun) do
+    {pid, ref} = spawn_monitor(fn -> exit({:ok, fun.()}) end)
 
     receive do
-      {:DOWN, ^ref, _, _, reason} -> reason == {:connected, true}
+      {:DOWN, ^ref, _, _, {:ok, _} = result} -> result
+      {:DOWN, ^ref, _, _, reason} -> {:exit, reason}
     after
       timeout ->
         Process.exit(pid, :kill)
         Process.demonitor(ref, [:flush])
-        false
+        {:exit, :timeout}
     end
   end
 

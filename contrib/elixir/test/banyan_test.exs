@@ -3,7 +3,7 @@ defmodule BanyanTest do
   use ExUnit.Case
 
   defmodule Reset do
-    defstruct to: 0
+    defstruct [:tags, :notes, to: 0]
   end
 
   defp nodes, do: "BANYAN_TEST_NODES" |> System.fetch_env!() |> String.split(",") |> Enum.map(&String.to_atom/1)
@@ -40,6 +40,22 @@ defmodule BanyanTest do
     assert {:ok, 0} = count("errors")
   end
 
+  test "a handler's error is not taken for a request without effect" do
+    assert {:error, {:banyan, :unknown, _}} = Banyan.call(nodes(), {"counter", "conflict"}, add(409))
+  end
+
+  test "an unknown outcome is remembered, and an overloaded node is tried again" do
+    answers = [{:error, :"banyan.node_busy"}, {:error, {:banyan, :unknown, "cut"}}, {:error, {:banyan, :invalid, "older"}}]
+    args = Enum.map(~w"-setcookie #{Node.get_cookie()} -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}", &to_charlist/1)
+    {:ok, _, peer} = :peer.start_link(%{name: :gateway, host: ~c"127.0.0.1", args: args})
+    serve = fn -> for answer <- answers, do: receive(do: ({:"$gen_call", from, _} -> GenServer.reply(from, answer))) end
+    server = spawn_link(serve)
+    {:ok, tokens, _} = :erl_scan.string(~c"register(banyan_gateway, self()), (fun L() -> receive M -> S ! M, L() end end)().")
+    {:ok, relay} = :erl_parse.parse_exprs(tokens)
+    Node.spawn(peer, :erl_eval, :exprs, [relay, [S: server]])
+    assert {:error, {:banyan, :unknown, "older"}} = Banyan.call(peer, "totals", :count, once: "a")
+  end
+
   test "wrong requests are refused with their cause" do
     for {target, message, text} <- [
           {{"countr", "a"}, :count, "no kind or singleton"},
@@ -47,6 +63,9 @@ defmodule BanyanTest do
           {{"counter", ""}, :count, "invalid key"},
           {{"totals", "a"}, :count, "is a singleton"},
           {{"counter", "a"}, Banyan.message(:subtract), "no message %subtract"},
+          {{"counter", "a"}, Banyan.message(:add, bye: 2), "unknown key bye"},
+          {{"counter", "a"}, Banyan.message(:add, %{"by" => 2}), "want an atom as the key"},
+          {{"counter", "a"}, %{by: 2}, "Banyan.message"},
           {{"counter", "a"}, add("two"), "want integer"}
         ] do
       assert {:error, {:banyan, :invalid, got}} = Banyan.call(nodes(), target, message)

@@ -63,6 +63,12 @@ func TestErlangClusterByFlags(t *testing.T) {
 			expect(t, e, `gen_server:call({banyan_gateway, N}, {call, <<"totals">>, undefined, count})`, "{ok,0}")
 			expect(t, e, "erpc:call(N, erlang, nodes, [connected, #{node_type => true}])", "[{'peer@127.0.0.1',#{node_type => "+kind+"}}]")
 			expect(t, e, "is_pid(erpc:call(N, erlang, whereis, [pg]))", "true")
+			if kind == "visible" { // as global asks after a partition
+				expect(t, e, `Go = erpc:call(N, erlang, whereis, [pg]),
+					rpc:call(N, global, resolve_it, [fun global:notify_all_name/3, name, self(), Go])`, "none")
+			}
+			expect(t, e, "erpc:call(N, erlang, process_info, [erpc:call(N, erlang, whereis, [pg]), {dictionary, key}])",
+				"{{dictionary,key},undefined}")
 			expect(t, e, "disconnect_node(N)", "true")
 			e.Until(t, connected, "["+goNode+"]")
 		})

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/ets"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -27,7 +28,11 @@ type (
 
 	add   struct{ By int }
 	count struct{}
-	reset struct{ To int }
+	reset struct {
+		To    int
+		Tags  []string
+		Notes map[string]int
+	}
 )
 
 var errNegative = errors.New("negative")
@@ -39,6 +44,8 @@ func (m add) Call(c *counter, self *banyan.Self) (counter, error) {
 		return *c, errNegative
 	case m.By == 13:
 		return *c, errors.New("13 is unlucky")
+	case m.By == 409:
+		return *c, db.ErrConflict
 	case m.By == 666:
 		panic("a defect")
 	}
