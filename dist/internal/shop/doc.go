@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package shop has nothing but a test: the table of docs/wire.md, which shows how Go values look in Erlang and Elixir. Each
-// row of the page is a value here that is encoded, printed, read by a real Erlang and a real Elixir, sent back by them, and
-// decoded again. The package has the name that the types of the page should have.
+// Package shop contains only tests. They generate docs/wire.md, which shows how Go values appear in Erlang and Elixir.
+// Each row of that page is a value that is encoded, printed, parsed and sent back by Erlang and Elixir, and decoded
+// again. The package is named shop because its name appears in the page's type names.
 //
-//	go test ./dist/internal/shop -update // write docs/wire.md anew
+//	go test ./dist/internal/shop -update // regenerate docs/wire.md
 //
 // # Concurrency
 //
-// There is nothing to call.
+// The package has no API.
 package shop

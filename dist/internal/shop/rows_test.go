@@ -76,14 +76,14 @@ type section struct {
 var table = []section{
 	{"Numbers, atoms, binaries", []row{
 		typed("bool", true, "true", "true", ""),
-		typed("int, int8 ... uint64", 42, "42", "42", "the range is checked"),
+		typed("int, int8 ... uint64", 42, "42", "42", "decoding checks the range"),
 		typed("*big.Int", new(big.Int).Lsh(big.NewInt(1), 70), "1180591620717411303424", "1180591620717411303424", ""),
 		typed("float32, float64", 2.0, "2.0", "2.0", "NaN and infinities are errors", 2),
-		typed("string", "tea", `<<"tea">>`, `"tea"`, "bytes go as they are; UTF-8 by custom", etf.List{116, 101, 97}),
+		typed("string", "tea", `<<"tea">>`, `"tea"`, "bytes are sent unchanged; UTF-8 by convention", etf.List{116, 101, 97}),
 		typed("string", "θ", `<<"θ"/utf8>>`, `"θ"`, "", etf.List{952}),
 		tagged("string", "charlist", struct {
 			F string `etf:",charlist"`
-		}{"tea"}, `"tea"`, `'tea'`, "what Erlang calls a string", "tea"),
+		}{"tea"}, `"tea"`, `'tea'`, "an Erlang string", "tea"),
 		tagged("string", "atom", struct {
 			F string `etf:",atom"`
 		}{"tea"}, "tea", ":tea", "", "tea"),
@@ -95,63 +95,63 @@ var table = []section{
 		}{netip.MustParseAddr("10.0.0.1")}, `<<"10.0.0.1">>`, `"10.0.0.1"`, "any encoding.TextMarshaler"),
 	}},
 	{"Lists, tuples, maps", []row{
-		typed("[]T, [2]T", []int{1, 2, 3}, "[1,2,3]", "[1, 2, 3]", "nil is []"),
+		typed("[]T, [2]T", []int{1, 2, 3}, "[1,2,3]", "[1, 2, 3]", "nil is encoded as []"),
 		tagged("[2]T", "tuple", struct {
 			F [2]int `etf:",tuple"`
 		}{[2]int{1, 2}}, "{1,2}", "{1, 2}", ""),
-		typed("map[K]V", map[string]int{"a": 1}, `#{<<"a">> => 1}`, `%{"a" => 1}`, "nil is an empty map"),
+		typed("map[K]V", map[string]int{"a": 1}, `#{<<"a">> => 1}`, `%{"a" => 1}`, "nil is encoded as an empty map"),
 		typed("map[etf.Atom]V", map[etf.Atom]int{"a": 1}, "#{a => 1}", "%{a: 1}", ""),
-		typed("map[[2]int]V", map[[2]int]bool{{1, 1000}: true}, "#{[1,1000] => true}", "%{[1, 1000] => true}", "keys of any type that Go can compare"),
+		typed("map[[2]int]V", map[[2]int]bool{{1, 1000}: true}, "#{[1,1000] => true}", "%{[1, 1000] => true}", "any comparable key type"),
 		tagged("map[string]V", "keyword", struct {
 			F map[string]int `etf:",keyword"`
-		}{map[string]int{"a": 1, "b": 2}}, "[{a,1},{b,2}]", "[a: 1, b: 2]", "the first of equal keys counts", etf.List{etf.Tuple{atom("a"), 1}, etf.Tuple{atom("b"), 2}, etf.Tuple{atom("a"), 3}}),
+		}{map[string]int{"a": 1, "b": 2}}, "[{a,1},{b,2}]", "[a: 1, b: 2]", "if a key is repeated, the first value is used", etf.List{etf.Tuple{atom("a"), 1}, etf.Tuple{atom("b"), 2}, etf.Tuple{atom("a"), 3}}),
 		typed("etf.List, []any", etf.List{1, atom("a"), []byte("b")}, `[1,a,<<"b">>]`, `[1, :a, "b"]`, "any terms"),
 		typed("etf.ImproperList", etf.ImproperList{Elems: []any{atom("a"), atom("b")}, Tail: atom("c")}, "[a,b|c]", "[:a, :b | :c]", ""),
 		typed("etf.Tuple", etf.Tuple{atom("ok"), 1}, "{ok,1}", "{:ok, 1}", ""),
-		typed("etf.Map", etf.Map{{Key: etf.Tuple{1, 2}, Value: etf.List{}}}, "#{{1,2} => []}", "%{{1, 2} => []}", "keys that Go cannot compare"),
-		typed[any]("any", etf.List{[]byte("tea"), 7, nilAtom}, `[<<"tea">>,7,nil]`, `["tea", 7, nil]`, "holds terms: a string comes back as []byte"),
+		typed("etf.Map", etf.Map{{Key: etf.Tuple{1, 2}, Value: etf.List{}}}, "#{{1,2} => []}", "%{{1, 2} => []}", "for keys that are not comparable in Go"),
+		typed[any]("any", etf.List{[]byte("tea"), 7, nilAtom}, `[<<"tea">>,7,nil]`, `["tea", 7, nil]`, "holds generic terms: a string is decoded as []byte"),
 	}},
-	{"What may be missing", []row{
+	{"Optional values", []row{
 		typed("*T", (*string)(nil), "nil", "nil", "", atom("undefined")),
 		typed("*T", &text, `<<"tea">>`, `"tea"`, ""),
 		tagged("*T", "undefined", struct {
 			F *string `etf:",undefined"`
-		}{}, "undefined", ":undefined", "as in records", nilAtom),
+		}{}, "undefined", ":undefined", "the convention in Erlang records", nilAtom),
 		tagged("T", "nil", struct {
 			F string `etf:",nil"`
-		}{}, "nil", "nil", "for the zero value", atom("undefined")),
+		}{}, "nil", "nil", "the zero value is encoded as nil", atom("undefined")),
 		tagged("struct{ A, B int }", "omitempty on B, map", struct {
 			F struct {
 				A int
 				B int `etf:",omitempty"`
 			} `etf:",map"`
-		}{}, "#{a => 0}", "%{a: 0}", "the key is left out", etf.Map{{Key: atom("b"), Value: atom("nil")}}, etf.Map{}),
+		}{}, "#{a => 0}", "%{a: 0}", "the key is omitted", etf.Map{{Key: atom("b"), Value: atom("nil")}}, etf.Map{}),
 	}},
-	{"Structs by their registered name", []row{
+	{"Structs, by registered name", []row{
 		typed(`"take": Take{"tea", 2}`, Take{"tea", 2}, `{take,<<"tea">>,2}`, `{:take, "tea", 2}`, "a record"),
 		typed(`"stop": Stop{}`, Stop{}, "stop", ":stop", "no fields"),
 		typed(`no name: Address{"Quay", 7}`, Address{"Quay", 7}, `#{'__struct__' => 'shop.Address',street => <<"Quay">>,zip_code => 7}`,
 			`%{__struct__: :"shop.Address", street: "Quay", zip_code: 7}`, "fields may be added in a rolling upgrade",
 			etf.Map{{Key: atom("zip_code"), Value: 7}, {Key: atom("new"), Value: 1}, {Key: atom("street"), Value: "Quay"}}),
 		typed(`"%Shop.Item": Item{"tea", nil}`, Item{"tea", nil}, `#{'__struct__' => 'Elixir.Shop.Item',name => <<"tea">>,price => nil}`,
-			`%Shop.Item{name: "tea", price: nil}`, "Elixir's struct"),
-		typed[any]("any, holding that", Item{"tea", &price}, `#{'__struct__' => 'Elixir.Shop.Item',name => <<"tea">>,price => 5}`,
-			`%Shop.Item{name: "tea", price: 5}`, "comes back as the Go type"),
+			`%Shop.Item{name: "tea", price: nil}`, "an Elixir struct"),
+		typed[any]("any, holding an Item", Item{"tea", &price}, `#{'__struct__' => 'Elixir.Shop.Item',name => <<"tea">>,price => 5}`,
+			`%Shop.Item{name: "tea", price: 5}`, "decoded as the registered Go type"),
 		typed(`"%visit": Visit{Guest{7}, addr}`, Visit{Guest{7}, netip.MustParseAddr("10.0.0.1")},
 			`#{'__struct__' => visit,from => <<"10.0.0.1">>,guest => #{age => 7}}`,
 			`%{__struct__: :visit, from: "10.0.0.1", guest: %{age: 7}}`,
-			"the form for Go nodes: it can gain fields, and the structs in it need no registration"),
+			"recommended between Go nodes: fields can be added, and nested structs need no registration"),
 		typed(`Guest{7}, in a registered type or a reply`, Guest{7}, "#{age => 7}", "%{age: 7}",
-			"with unexported fields: a binary, by its text, binary or JSON marshalers"),
+			"a struct with unexported fields is encoded as a binary, using its text, binary or JSON marshaler"),
 		typed(`"{}": Point{1, 2}`, Point{1, 2}, "{1,2}", "{1, 2}", ""),
 		typed(`"#{}": Limits{5}`, Limits{5}, "#{max => 5}", "%{max: 5}", ""),
 		typed(`"[]": Options{true, 3}`, Options{true, 3}, "[{debug,true},{level,3}]", "[debug: true, level: 3]", "", etf.List{atom("debug"), etf.Tuple{atom("level"), 3}}),
 		tagged("Plain{1}", "record=rec", struct {
 			F Plain `etf:",record=rec"`
-		}{Plain{1}}, "{rec,1}", "{:rec, 1}", "registered or not; also tuple, map, keyword"),
+		}{Plain{1}}, "{rec,1}", "{:rec, 1}", "needs no registration; similar tags: tuple, map, keyword"),
 	}},
 	{"Times", []row{
-		typed("time.Time", noon, erlangNoon, "~U[2024-02-29 12:30:45.123456Z]", "in UTC; nanoseconds in a key `nanosecond` more",
+		typed("time.Time", noon, erlangNoon, "~U[2024-02-29 12:30:45.123456Z]", "in UTC; nanoseconds are stored in an additional key, `nanosecond`",
 			etf.Tuple{etf.Tuple{2024, 2, 29}, etf.Tuple{12, 30, 45}}).roughly(whole),
 		typed("time.Time", time.Time{}, "nil", "nil", "the zero Time", atom("undefined")),
 		tagged("time.Time", "datetime", struct {
@@ -159,19 +159,19 @@ var table = []section{
 		}{whole}, "{{2024,2,29},{12,30,45}}", "{{2024, 2, 29}, {12, 30, 45}}", "calendar:datetime(), UTC", whole),
 		tagged("time.Time", "unix_ms", struct {
 			F time.Time `etf:",unix_ms"`
-		}{milli}, "1709209845123", "1709209845123", "erlang:system_time(millisecond); also unix, unix_us, unix_ns", milli),
+		}{milli}, "1709209845123", "1709209845123", "erlang:system_time(millisecond); similar tags: unix, unix_us, unix_ns", milli),
 		typed("time.Duration", 1500*time.Millisecond, "1500000000", "1500000000", "nanoseconds"),
 		tagged("time.Duration", "ms", struct {
 			F time.Duration `etf:",ms"`
-		}{1500 * time.Millisecond}, "1500", "1500", "also s, us"),
+		}{1500 * time.Millisecond}, "1500", "1500", "similar tags: s, us"),
 	}},
 	{"Errors", []row{
 		typed[error]("error", nil, "nil", "nil", "", atom("ok"), atom("undefined")),
 		typed("error", ErrOut, "{error,'shop.out'}", `{:error, :"shop.out"}`, `RegisterError("shop.out", ErrOut)`),
-		typed("error", fmt.Errorf("tea: %w", ErrOut), `{error,{'shop.out',<<"tea: out of stock">>}}`, `{:error, {:"shop.out", "tea: out of stock"}}`, "errors.Is(err, ErrOut) holds").sameError(ErrOut),
-		typed("error", errors.New("torn"), `{error,{go_error,<<"torn">>}}`, `{:error, {:go_error, "torn"}}`, "not registered").sameError(nil),
-		typed("error", banyan.ErrNoProcess, "{error,noproc}", "{:error, :noproc}", "one of the runtime"),
-		typed[error]("error", &banyan.TermError{Term: atom("enoent")}, "{error,enoent}", "{:error, :enoent}", "a reason of Erlang's own"),
+		typed("error", fmt.Errorf("tea: %w", ErrOut), `{error,{'shop.out',<<"tea: out of stock">>}}`, `{:error, {:"shop.out", "tea: out of stock"}}`, "wrapped: errors.Is(err, ErrOut) is true").sameError(ErrOut),
+		typed("error", errors.New("torn"), `{error,{go_error,<<"torn">>}}`, `{:error, {:go_error, "torn"}}`, "an unregistered error").sameError(nil),
+		typed("error", banyan.ErrNoProcess, "{error,noproc}", "{:error, :noproc}", "an error of the Banyan runtime"),
+		typed[error]("error", &banyan.TermError{Term: atom("enoent")}, "{error,enoent}", "{:error, :enoent}", "an Erlang error reason"),
 	}},
 	{"Processes and functions", []row{
 		typed("banyan.PID, Ref[S]", banyan.PID{Node: "n@h", ID: 100, Serial: 2, Creation: 3}, "<n@h.100.2/3>", "#PID<9000.100.2>", "Erlang prints `<9000.100.2>`").opaque(),
@@ -179,7 +179,7 @@ var table = []section{
 		typed("etf.Port", etf.Port{Node: "n@h", ID: 5, Creation: 3}, "#Port<n@h.5/3>", "#Port<9000.5>", "").opaque(),
 		typed("etf.Export", etf.Export{Module: "lists", Function: "map", Arity: 2}, "fun lists:map/2", "&:lists.map/2", ""),
 		typed("etf.Fun", etf.Fun{Module: "shop", Arity: 1, OldIndex: 4, OldUniq: 77, Creator: banyan.PID{Node: "n@h", ID: 100, Serial: 2, Creation: 3}, Free: []any{1}}, "#Fun<shop.4.77>", "#Function<4.77 in shop>",
-			"Go cannot call it, but sends it back as it came").opaque(),
+			"Go cannot call it, but can send it back unchanged").opaque(),
 	}},
 }
 

@@ -22,7 +22,7 @@ import (
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
-var update = flag.Bool("update", false, "write docs/wire.md anew")
+var update = flag.Bool("update", false, "regenerate docs/wire.md")
 
 const page = "../../../docs/wire.md"
 
@@ -129,11 +129,16 @@ func TestWirePage(t *testing.T) {
 	var b strings.Builder
 	b.WriteString(`# Go values on the wire
 
-How Go types become Erlang's terms and Elixir's, and come back. This page is made from a table of values that tests encode, give
-to a real Erlang and a real Elixir to print, read back from what those make of the text shown, and decode (` + "`dist/internal/shop.TestWireTable`,\n`dist/internal/shop.TestWireErlang`, `dist/internal/shop.TestWireElixir`" + `). The rules in full are in the documentation of package etf.
+This page shows how Go values are encoded as Erlang and Elixir terms, and which terms decode to them. The documentation
+of package etf has the complete rules.
 
-Tags are options of a field behind its key: ` + "`` F string `etf:\"key,charlist\"` ``" + `, or without a key ` + "`` `etf:\",charlist\"` ``" + `. What decoding takes besides
-the form shown stands under "also". An error of decoding or encoding names the field: ` + "`shop.Order.Lines[3].Price: want integer, got atom free`" + `.
+A tag is an option that follows the key in a struct tag: ` + "`` F string `etf:\"key,charlist\"` ``" + `, or
+` + "`` `etf:\",charlist\"` ``" + ` without a key. "Also accepts" lists other terms that the decoder accepts for the type.
+Encoding and decoding errors name the field: ` + "`shop.Order.Lines[3].Price: want integer, got atom free`" + `.
+
+The page is generated from a table of test values. The tests encode each value, have Erlang and Elixir print it and
+parse the text shown here, and decode the result (` + "`dist/internal/shop.TestWireTable`,\n" +
+		"`dist/internal/shop.TestWireErlang`, `dist/internal/shop.TestWireElixir`" + `).
 `)
 	for _, s := range table {
 		tags, also, notes := false, false, false
@@ -155,7 +160,7 @@ the form shown stands under "also". An error of decoding or encoding names the f
 			b.WriteString("| " + strings.Join(cells, " | ") + " |\n")
 		}
 		fmt.Fprintf(&b, "\n## %s\n\n", s.title)
-		columns("Go", "tag", "Erlang", "Elixir", "also", "")
+		columns("Go", "Tag", "Erlang", "Elixir", "Also accepts", "Notes")
 		columns("---", "---", "---", "---", "---", "---")
 		for _, r := range s.rows {
 			var others []string
@@ -171,7 +176,7 @@ the form shown stands under "also". An error of decoding or encoding names the f
 		}
 	}
 	if got, err := os.ReadFile(page); err != nil || string(got) != b.String() {
-		t.Errorf("docs/wire.md is not what the table gives (%v).\n\tMend: go test ./dist/internal/shop -update, and look at the difference.", err)
+		t.Errorf("docs/wire.md is out of date (%v).\n\tFix: run go test ./dist/internal/shop -update, and review the diff.", err)
 	}
 }
 
