@@ -1,4 +1,4 @@
-# promtool test rules prometheus-alerts-test.yml: each alert comes when it should, and not on a healthy node.
+# promtool test rules prometheus-alerts-test.yml: each alert fires when it should, and not on a healthy node.
 rule_files: [ prometheus-alerts.yml ]
 evaluation_interval: 15s
 tests:
@@ -19,7 +19,7 @@ tests:
       - { series: 'banyan_process_ends_total{instance="a",how="crashed"}', values: '0+0x20 1+0x20' }
     promql_expr_test:
       - { expr: 'count(ALERTS) or vector(0)', eval_time: 9m, exp_samples: [ { value: 0, labels: '{}' } ] }
-  - name: a sick node
+  - name: an unhealthy node
     interval: 15s
     input_series:
       - { series: 'up{job="banyan",instance="c"}', values: '0+0x40' }
@@ -68,14 +68,14 @@ tests:
           - { value: 1, labels: '{alertname="BanyanSlowNode"}' }
           - { value: 1, labels: '{alertname="BanyanCallsTimeOut"}' }
           - { value: 1, labels: '{alertname="BanyanMessagesRefused"}' }
-  - name: one scrape falls into an election
+  - name: one scrape coincides with an election
     interval: 1m
     input_series:
       - { series: 'up{job="banyan",instance="a"}', values: '1+0x9' }
       - { series: 'banyan_db_groups{instance="a",state="unusable"}', values: '0 0 1 0 0 0 0 0 0 0' }
     promql_expr_test:
       - { expr: 'count_over_time(ALERTS{alertstate="firing"}[9m])', eval_time: 9m, exp_samples: [] }
-  - name: alerts say which of two clusters is meant
+  - name: alerts keep the cluster label
     interval: 15s
     input_series:
       - { series: 'up{job="banyan",cluster="east",instance="a"}', values: '1+0x40' }
@@ -93,7 +93,7 @@ tests:
           - { value: 1, labels: '{alertname="BanyanNodeUnreachable",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanCallsTimeOut",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanSlowNode",cluster="east"}' }
-  - name: all nodes are gone from the service discovery
+  - name: service discovery returns no nodes
     interval: 15s
     input_series:
       - { series: 'up{job="banyan",instance="a"}', values: '1+0x8 stale' }
@@ -120,7 +120,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'up{job="banyan",instance="a"}', values: '1+0x40' }
-      # A restart of two minutes, and later a departure for good.
+      # A restart of two minutes, and later a permanent departure.
       - { series: 'banyan_db_nodes_absent{instance="a"}', values: '0 1 1 0+0x16 1+0x20' }
       - { series: 'banyan_backup_age_seconds{instance="a"}', values: '45000+60x40' }
     promql_expr_test:

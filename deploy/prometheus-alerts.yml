@@ -1,5 +1,5 @@
-# Alerts for Banyan nodes. What each means, and what to look at: docs/observing.md.
-# A rate needs two scrapes in its window. The windows suit a scrape_interval of up to 1m, the default of Prometheus.
+# Alerts for Banyan nodes. See docs/observing.md for what each means and what to check.
+# A rate needs two scrapes in its window. The windows suit a scrape_interval of up to 1m, the Prometheus default.
 groups:
   - name: banyan
     rules:
@@ -8,14 +8,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: {{ $labels.kind }}"
-          description: "The node has raised an alarm. The observer's overview, or \"banyan alarms\", says what it is about."
+          description: "The node has raised an alarm. See the observer's overview or \"banyan alarms\" for details."
       - alert: BanyanSlowNode
         expr: histogram_quantile(0.99, rate(banyan_processor_wait_seconds_bucket[3m])) > 0.1
         for: 30s
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has more to do than its processors can"
-          description: "One goroutine in a hundred waits {{ $value | humanizeDuration }} or more for a processor. The observer's page Profile shows which processes keep them busy."
+          summary: "{{ $labels.instance }} is short of CPU"
+          description: "The p99 wait of goroutines for a CPU is {{ $value | humanizeDuration }}. The observer's CPU profile shows which processes use the most CPU."
       - alert: BanyanCallsTimeOut
         expr: >
           sum without (result) (rate(banyan_calls_total{result="timeout"}[3m]))
@@ -23,59 +23,59 @@ groups:
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: more than one call in a hundred gets no answer in time"
-          description: "The server is busy, or a node is slow. \"banyan ps --sort queue\" shows who has much to do."
+          summary: "{{ $labels.instance }}: more than 1% of calls time out"
+          description: "The server is busy, or a node is slow. \"banyan ps --sort queue\" lists the processes with the longest queues."
       - alert: BanyanNoMetrics
         expr: up{job="banyan"} == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} gives no metrics"
-          description: "It is down, or so busy that it does not answer in time."
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: "The node is down, or too busy to respond before the scrape timeout."
       - alert: BanyanNoNodes
         expr: absent(up{job="banyan"})
         for: 2m
         labels: { severity: critical }
         annotations:
-          summary: "Prometheus finds no node to scrape"
-          description: "All nodes are gone from its service discovery, or their job is not called banyan."
+          summary: "Prometheus has no Banyan nodes to scrape"
+          description: "Service discovery returns no nodes, or their job is not named banyan."
       - alert: BanyanNodeUnreachable
         expr: max without (instance, pod) (banyan_cluster_unreachable) > 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $value }} nodes of the cluster are not reached"
-          description: "They are down, or cut off. The observer's page Cluster shows who sees whom."
+          summary: "{{ $value }} cluster nodes are unreachable"
+          description: "They are down or partitioned. The observer's Cluster page shows the connectivity between nodes."
       - alert: BanyanDatabaseWithoutMajority
-        # In the last two scrapes: a single one may fall into an election.
+        # Requires two consecutive scrapes, because a single one may coincide with an election.
         expr: >
           banyan_db_groups{state="unusable"} > 0
           and banyan_db_groups{state="unusable"} > idelta(banyan_db_groups{state="unusable"}[3m])
         for: 15s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: {{ $value }} groups of the database cannot be used"
-          description: "Too few of their nodes are up. Start those that are missing; \"banyan db status\" lists them."
+          summary: "{{ $labels.instance }}: {{ $value }} database groups are unavailable"
+          description: "They have no quorum. Start the missing nodes; \"banyan db status\" lists them."
       - alert: BanyanDatabaseGivesNoAnswer
         expr: banyan_db_groups{state="no answer"} > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }}: its part of the database gives no answer"
-          description: "Its disk is full or broken, or it hangs. The node's /health/ready says why."
+          summary: "{{ $labels.instance }}: the local database does not respond"
+          description: "The disk is full or has failed, or the database is stalled. The node's /health/ready reports the cause."
       - alert: BanyanMessagesRefused
         expr: rate(banyan_messages_lost_total{why="no room"}[3m]) > 0
         for: 30s
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} refuses messages"
-          description: "A mailbox is full. \"banyan ps --sort queue\" shows whose."
+          summary: "{{ $labels.instance }} is refusing messages"
+          description: "A mailbox is full. \"banyan ps --sort queue\" shows which one."
       - alert: BanyanCrashes
         expr: rate(banyan_process_ends_total{how="crashed"}[5m]) > 0.1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }}: processes crash again and again"
+          summary: "{{ $labels.instance }}: processes are crashing repeatedly"
           description: "\"banyan events\" lists the crashes with their reasons."
       - alert: BanyanDeadLetters
         # Several nodes report the same dead letter.
@@ -97,7 +97,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} nodes have left and not returned"
-          description: "\"banyan db status\" lists them. Start them, or run \"banyan db remove\" if they are gone for good."
+          description: "\"banyan db status\" lists them. Start them, or run \"banyan db remove\" if they will not return."
       - alert: BanyanBackupOld
         # For the default -backup-every of 6h.
         expr: min without (instance, pod) (banyan_backup_age_seconds) > 13 * 3600
