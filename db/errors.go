@@ -28,9 +28,9 @@ var (
 	// ErrType: the table exists with another type of key or value, or with other options.
 	ErrType = errors.New("the table is another one")
 	// ErrStorage: there is no such kind of storage.
-	ErrStorage = errors.New("the table cannot be stored like that")
+	ErrStorage = errors.New("invalid storage type")
 	// ErrReplicas: a table cannot have that many copies.
-	ErrReplicas = errors.New("no table has that many replicas")
+	ErrReplicas = errors.New("invalid number of replicas")
 	// ErrReadOnly: a write in DB.View.
 	ErrReadOnly = errors.New("a view cannot write")
 	// ErrTxDone: the transaction was used after its function had returned.
@@ -38,14 +38,14 @@ var (
 	// ErrTooLarge: the transaction has more writes, or has read more, than one entry takes (4 MB). Split it.
 	ErrTooLarge = twophase.ErrTooLarge
 	// ErrFormat: the folder was written by a version of this package whose files this one does not read. What is in it can be read by that version only.
-	ErrFormat = errors.New("the folder has another format")
+	ErrFormat = errors.New("the directory has another format")
 	// ErrOtherDatabase: a node that is linked serves another database than the one in this node's folder. Databases are never merged: give one of the
 	// two an empty folder, or keep their nodes apart.
 	ErrOtherDatabase = errors.New("the node serves another database")
 	// ErrClosed: the database was closed.
 	ErrClosed = errors.New("the database is closed")
-	// ErrDead: the disk failed under the database. Nothing more can be written: end the process and start it again, when the disk is
-	// well. What was acknowledged is on the disk.
+	// ErrDead: the disk failed, and the database has stopped on this node. It resumes automatically when the disk
+	// works again: see DB.Done. Acknowledged commits are on the disk.
 	ErrDead = disk.ErrDead
 )
 

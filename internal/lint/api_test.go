@@ -80,7 +80,7 @@ func TestAPI(t *testing.T) {
 			}
 			continue
 		}
-		t.Errorf("the API of %s is not what api/%s says:\n%s\tMend: if it is meant, go test ./internal/lint -run API -update, and look at the difference.",
+		t.Errorf("the API of %s is not what api/%s says:\n%s\tFix: if it is meant, go test ./internal/lint -run API -update, and look at the difference.",
 			p.ImportPath, name, difference(string(old), now))
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.txt")) // the pattern is good
@@ -94,7 +94,7 @@ func TestAPI(t *testing.T) {
 			}
 			continue
 		}
-		t.Errorf("api/%s is of no package.\n\tMend: go test ./internal/lint -run API -update.", filepath.Base(f))
+		t.Errorf("api/%s is of no package.\n\tFix: go test ./internal/lint -run API -update.", filepath.Base(f))
 	}
 }
 
@@ -215,7 +215,7 @@ func TestPackagesAreDocumented(t *testing.T) {
 		}
 		if !slices.Contains(p.GoFiles, "doc.go") {
 			if p.rel() == "" || !strings.Contains("/"+p.rel()+"/", "/testdata/") {
-				t.Errorf("%s has no doc.go.\n\tMend: write one: what it is for, the smallest example, who may call what from where, guarantees and non-guarantees.", p.ImportPath)
+				t.Errorf("%s has no doc.go.\n\tFix: write one: what it is for, the smallest example, who may call what from where, guarantees and non-guarantees.", p.ImportPath)
 			}
 			continue
 		}
@@ -230,7 +230,7 @@ func TestExportsAreDocumented(t *testing.T) {
 		fset, d := parse(t, p)
 		missing := func(pos token.Pos, name string) {
 			at := fset.Position(pos)
-			t.Errorf("%s:%d: %s has no comment.\n\tMend: a sentence that begins with its name: what it does, its errors, whether it blocks, who owns the arguments.",
+			t.Errorf("%s:%d: %s has no comment.\n\tFix: a sentence that begins with its name: what it does, its errors, whether it blocks, who owns the arguments.",
 				filepath.Join(p.rel(), filepath.Base(at.Filename)), at.Line, name)
 		}
 		values := func(list []*doc.Value) {

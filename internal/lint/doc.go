@@ -6,5 +6,5 @@
 //	go test ./internal/lint
 //	go test ./internal/lint -run API -update    # after a change of the public API: writes api/*.txt
 //
-// Every failure says how to mend it. A rule is changed here, in a commit that says why.
+// Every failure says how to fix it. A rule is changed here, in a commit that says why.
 package lint

@@ -113,7 +113,7 @@ func TestImportDirection(t *testing.T) {
 			}
 			from, ok := roomOf(p.rel())
 			if !ok {
-				t.Errorf("%s has no rule.\n\tMend: add it to rooms in internal/lint/imports_test.go: what may it import, and why?", p.ImportPath)
+				t.Errorf("%s has no rule.\n\tFix: add it to rooms in internal/lint/imports_test.go: what may it import, and why?", p.ImportPath)
 				continue
 			}
 			for _, imp := range p.Imports {
@@ -121,7 +121,7 @@ func TestImportDirection(t *testing.T) {
 					continue
 				}
 				if to, ok := roomOf(rel(imp)); ok && !from.allows(to) {
-					t.Errorf("(%s) %s imports %s, which it may not: %s.%s\n\tMend: move what both need further down, or let the lower one define an interface."+
+					t.Errorf("(%s) %s imports %s, which it may not: %s.%s\n\tFix: move what both need further down, or let the lower one define an interface."+
 						" If it points downwards and is needed, add it to rooms in internal/lint/imports_test.go.",
 						goos, p.ImportPath, imp, from.why, because(to))
 				}
@@ -154,7 +154,7 @@ func TestRoomsAreSo(t *testing.T) {
 			}
 		}
 	}
-	const mend = "\n\tMend: take it out of internal/lint/imports_test.go."
+	const mend = "\n\tFix: take it out of internal/lint/imports_test.go."
 	for _, r := range rooms {
 		if used[r.path] == nil {
 			t.Errorf("rooms has %q, and there is no such package.%s", r.path, mend)
@@ -191,7 +191,7 @@ func TestNoNetwork(t *testing.T) {
 		case "", "etf", "supervisor", "app", "statem", "event", "task", "ets":
 			for _, bad := range []string{"net", "net/http", "os/exec"} {
 				if slices.Contains(p.Deps, bad) {
-					t.Errorf("%s depends on %s, by way of %v.\n\tMend: sockets and programs belong into dist or above; take an interface instead.",
+					t.Errorf("%s depends on %s, by way of %v.\n\tFix: sockets and programs belong into dist or above; take an interface instead.",
 						p.ImportPath, bad, via(pkgs, p, bad))
 				}
 			}
@@ -225,7 +225,7 @@ func TestGossipOnlyWithCluster(t *testing.T) {
 		}
 		switch r, _ := roomOf(p.rel()); r.path {
 		case "", "etf", "dist", "supervisor", "app", "statem", "event", "task", "ets", "pg", "rpc", "global", "erlio":
-			t.Errorf("%s depends on %s, by way of %v.\n\tMend: only what is above cluster may.", p.ImportPath, gossip, via(pkgs, p, gossip))
+			t.Errorf("%s depends on %s, by way of %v.\n\tFix: only what is above cluster may.", p.ImportPath, gossip, via(pkgs, p, gossip))
 		}
 	}
 	if !carried {
@@ -250,7 +250,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 			switch r, _ := roomOf(p.rel()); r.path {
 			case "db", "place", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
-				t.Errorf("%s depends on %s, by way of %v.\n\tMend: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
+				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 		}
 		if !carried {
@@ -274,7 +274,7 @@ func TestThirdParty(t *testing.T) {
 			where[m[1]] = append(where[m[1]], strings.Trim(w, " `"))
 		}
 	}
-	const mend = "\n\tMend: add a row to the table in docs/dependencies.md with the reason, or do without."
+	const mend = "\n\tFix: add a row to the table in docs/dependencies.md with the reason, or do without."
 	pkgs := list(t, "linux")
 	for _, p := range pkgs {
 		if !ours(p.ImportPath) {
@@ -301,7 +301,7 @@ func TestThirdParty(t *testing.T) {
 		delete(where, mod)
 	}
 	for mod := range where {
-		t.Errorf("docs/dependencies.md lists %s, which go.mod does not require.\n\tMend: remove the row.", mod)
+		t.Errorf("docs/dependencies.md lists %s, which go.mod does not require.\n\tFix: remove the row.", mod)
 	}
 }
 

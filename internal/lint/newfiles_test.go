@@ -78,7 +78,7 @@ func TestCommentsAreNarrow(t *testing.T) {
 						text = lines[first.Line-1] // it has the line for itself: its indentation counts
 					}
 					if n := columns(text); n > maxColumns && !strings.HasPrefix(text, "//go:") {
-						t.Errorf("%s:%d: a comment of %d columns.\n\tMend: at most %d; break the line, or say it shorter.", f.path, first.Line+i, n, maxColumns)
+						t.Errorf("%s:%d: a comment of %d columns.\n\tFix: at most %d; break the line, or say it shorter.", f.path, first.Line+i, n, maxColumns)
 					}
 				}
 			}
@@ -121,7 +121,7 @@ func TestStaticcheck(t *testing.T) {
 		for _, line := range strings.Split(strings.TrimSpace(string(out)), "\n") {
 			name, _, _ := strings.Cut(line, ":")
 			if _, ok := files[path.Join(mod, filepath.ToSlash(name))]; ok || strings.HasSuffix(line, "(compile)") {
-				t.Errorf("%s\n\tMend: https://staticcheck.dev/docs/checks explains it. Where it is wrong: //lint:ignore CHECK reason, in the line above.",
+				t.Errorf("%s\n\tFix: https://staticcheck.dev/docs/checks explains it. Where it is wrong: //lint:ignore CHECK reason, in the line above.",
 					path.Join(mod, line))
 			}
 			if strings.HasSuffix(line, ")") {

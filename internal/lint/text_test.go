@@ -23,7 +23,7 @@ func TestNoPausesInTests(t *testing.T) {
 		}
 		for i, line := range f.lines() {
 			if strings.Contains(line, pause) && !strings.Contains(line, "//lint:sleep ") {
-				t.Errorf("%s:%d: %s in a test.\n\tMend: wait for what you wait for (a channel, banyantest.Expect), or run in synctest.Test."+
+				t.Errorf("%s:%d: %s in a test.\n\tFix: wait for what you wait for (a channel, banyantest.Expect), or run in synctest.Test."+
 					" Where the pause is what is tested, write //lint:sleep and the reason behind it.", f.path, i+1, pause+")")
 			}
 		}
@@ -35,7 +35,7 @@ const maxLines = 800
 func TestFilesAreShort(t *testing.T) {
 	for _, f := range readTree(t) {
 		if n := len(f.lines()); f.isGo() && n > maxLines {
-			t.Errorf("%s has %d lines, more than %d.\n\tMend: one idea per file; split it.", f.path, n, maxLines)
+			t.Errorf("%s has %d lines, more than %d.\n\tFix: one idea per file; split it.", f.path, n, maxLines)
 		}
 	}
 }
@@ -44,7 +44,7 @@ func TestSPDX(t *testing.T) {
 	const want = "// SPDX-License-Identifier: Apache-2.0"
 	for _, f := range readTree(t) {
 		if f.isGo() && f.lines()[0] != want {
-			t.Errorf("%s does not begin with the licence.\n\tMend: make its first line %q.", f.path, want)
+			t.Errorf("%s does not begin with the licence.\n\tFix: make its first line %q.", f.path, want)
 		}
 	}
 }
@@ -58,7 +58,7 @@ func TestOpenWorkHasAnIssue(t *testing.T) {
 	for _, f := range readTree(t) {
 		for i, line := range f.lines() {
 			if openWork.MatchString(line) && !issue.MatchString(line) && f.path != "docs/adr/000-template.md" && !strings.HasPrefix(f.path, "internal/lint/") {
-				t.Errorf("%s:%d: open work without an issue: %s\n\tMend: write %s(#12): what, or do it.", f.path, i+1, strings.TrimSpace(line), todo)
+				t.Errorf("%s:%d: open work without an issue: %s\n\tFix: write %s(#12): what, or do it.", f.path, i+1, strings.TrimSpace(line), todo)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func TestNoWorkplaces(t *testing.T) {
 	for _, f := range readTree(t) {
 		for i, line := range f.lines() {
 			if m := workplace.FindString(line); m != "" {
-				t.Errorf("%s:%d: %q names a workplace: %s\n\tMend: say it so that it is true on every machine.", f.path, i+1, m, strings.TrimSpace(line))
+				t.Errorf("%s:%d: %q names a workplace: %s\n\tFix: say it so that it is true on every machine.", f.path, i+1, m, strings.TrimSpace(line))
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func TestReadme(t *testing.T) {
 	}
 	readme := files["README.md"]
 	if n := len(readme.lines()); n > maxReadme {
-		t.Errorf("README.md has %d lines, more than %d.\n\tMend: move what is not for the first five minutes to docs/.", n, maxReadme)
+		t.Errorf("README.md has %d lines, more than %d.\n\tFix: move what is not for the first five minutes to docs/.", n, maxReadme)
 	}
 	for _, link := range regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`).FindAllStringSubmatch(readme.text, -1) {
 		if _, ok := files[path.Clean(link[1])]; !ok && !isFolder(files, link[1]) {
@@ -137,7 +137,7 @@ func TestDocsNameRealTests(t *testing.T) {
 					name = m[1] + "." + m[2]
 				}
 				if !have[name] {
-					t.Errorf("%s:%d names %s as a proof, and there is no such test.\n\tMend: name the test that shows it, or take the promise back.", f.path, i+1, name)
+					t.Errorf("%s:%d names %s as a proof, and there is no such test.\n\tFix: name the test that shows it, or take the promise back.", f.path, i+1, name)
 				}
 			}
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan/rpc"
 )
 
-// watchQueue waits until the process of a queue ends, on whichever node of RabbitMQ's cluster it runs, and gives the reason.
+// watchQueue waits for a queue's process to exit, on any node of the RabbitMQ cluster, and returns the reason.
 func watchQueue(self *banyan.Self, broker banyan.Atom, name string) (reason, err error) {
 	q, err := rpc.Call[found](self, broker, "rabbit_amqqueue", "lookup", resource{"/", "queue", name})
 	if err != nil {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Command routersim prints the router table of docs/adr/011: how long calls take by each policy, in simulated time.
+// Command routersim prints a table of call latencies for each routing policy, in simulated time.
 package main
 
 import (
