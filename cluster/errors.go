@@ -18,7 +18,7 @@ var (
 	// ErrUndrained: the node was taken back into service while it drained.
 	ErrUndrained = errors.New("the node was taken back into service")
 	// ErrNoCluster: the node takes no part in a cluster, or has left it.
-	ErrNoCluster = errors.New("the node takes no part in a cluster")
+	ErrNoCluster = errors.New("the node is not a cluster member")
 	// ErrUnknown: there is no member of that name.
 	ErrUnknown = errors.New("no member of that name")
 	// ErrReachable: the member answers, so it cannot be declared down. Stop or drain it.

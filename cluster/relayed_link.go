@@ -106,7 +106,7 @@ func (c *Cluster) reroute(name, via banyan.Atom, pause time.Duration) {
 	c.silence.tried(c.me.name, name, time.Now(), pause)
 	c.mu.Unlock()
 	if err != nil {
-		c.log.Debug("cluster: no link", "member", string(name), "through", string(via), "error", err)
+		c.log.Debug("cluster: connecting to member failed", "member", string(name), "through", string(via), "error", err)
 	} else if via == "" {
 		c.log.Info("direct connection to member restored", "member", string(name))
 	} else {

@@ -300,7 +300,7 @@ func (d *DB) shard(group uint64) (shard, error) {
 	if d.server != nil {
 		return nil, nil // transactions use d.server instead
 	}
-	return nil, fmt.Errorf("db: there is no group %d", group)
+	return nil, fmt.Errorf("db: group %d not found", group)
 }
 
 // Close closes the database. Transactions under way end with ErrClosed or ErrUnknown, and are waited for: it must not be called by the function of one. Closing

@@ -246,7 +246,7 @@ func (s *server) settle(ctx context.Context, id TxID) (version uint64, err error
 		return err
 	})
 	if errors.Is(err, external.ErrNoSession) {
-		err = fmt.Errorf("db: transaction %v: %w for good: %w", id, ErrUnknown, err)
+		err = fmt.Errorf("db: transaction %v: %w permanently: %w", id, ErrUnknown, err)
 	}
 	return version, err
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // errViewOver: the view was not used for too long, or its node does not answer. The transaction is tried again.
-var errViewOver = errors.New("db: a view on another node is over")
+var errViewOver = errors.New("db: a view on another node has been closed")
 
 func init() {
 	banyan.RegisterCall[viewCall]("banyan_db_view")

@@ -21,9 +21,9 @@ var (
 	// ErrNameTaken: another process holds the name. The error is a *NameTakenError, which says who.
 	ErrNameTaken = errors.New("the name is taken")
 	// ErrNoName: nobody holds the name. It is banyan.ErrNoProcess as well, in what sends and calls return.
-	ErrNoName = errors.New("nobody holds the name")
+	ErrNoName = errors.New("the name is not registered")
 	// ErrNotHere: a name can be given to processes of the own node only, since it is held by the node's lease. Register it there.
-	ErrNotHere = errors.New("the process is of another node")
+	ErrNotHere = errors.New("the process runs on another node")
 	// ErrStale: a token of the past: the name has, or may have, another holder. Who presents it must stop what it does in the name's name.
 	ErrStale = errors.New("the token is no longer valid")
 )

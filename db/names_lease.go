@@ -151,7 +151,7 @@ func (d *DB) Reaped(ctx context.Context, node banyan.Atom, incarnation uint64) e
 	}
 	for _, l := range lives {
 		if l.Node == node && l.Incarnation == incarnation {
-			return book{d}.End(ctx, lease.Life{Node: l.number, Inc: incarnation}, liveness.Down, "its parent has seen it end")
+			return book{d}.End(ctx, lease.Life{Node: l.number, Inc: incarnation}, liveness.Down, "its parent process saw it exit")
 		}
 	}
 	return nil // its successor is there

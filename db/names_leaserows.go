@@ -124,7 +124,7 @@ func (b book) CarryOut(ctx context.Context, p lease.Proposal) error {
 			return err
 		}
 		if p.Kind == lease.ProposeDown {
-			r.State, r.Why = liveness.Down, fmt.Sprintf("its lease ended: a majority of %v had not heard it", conf.Voters())
+			r.State, r.Why = liveness.Down, fmt.Sprintf("its lease expired: a majority of %v received no renewal", conf.Voters())
 		} else {
 			r.Cancelled = p.Round
 		}

@@ -70,7 +70,7 @@ func (s Storage) String() string {
 func Stored(s Storage) TableOption {
 	return tableOption(func(o *tableOptions) error {
 		if s > DiskRAM {
-			return fmt.Errorf("%w: %v is not known", ErrStorage, s)
+			return fmt.Errorf("%w: %v", ErrStorage, s)
 		}
 		o.def.Storage = s
 		return nil

@@ -29,7 +29,7 @@ type readBack struct {
 const (
 	remedyInterface = "a value in an interface with methods must be a struct that is registered without a name"
 	remedyTerm      = "a term in an interface must be valid: its maps need distinct keys"
-	remedyKey       = "map keys must decode to distinct, hashable values: use a concrete key type that is no pointer"
+	remedyKey       = "map keys must decode to distinct, hashable values: use a concrete key type that is not a pointer"
 	remedyMethods   = "a type with MarshalTerm needs an UnmarshalTerm that accepts its term without a node " +
 		"(store a PID or a name instead of a Ref)"
 	remedyText  = "UnmarshalText must accept what MarshalText returns"

@@ -226,7 +226,7 @@ func (d *DB) defineAfter(ctx context.Context, name string, want definition, firs
 	}
 }
 
-var errContended = errors.New("another transaction is in the way")
+var errContended = errors.New("conflict with another transaction")
 
 // contendedWait, times the number of nodes, is the first backoff of nodes that create a table at the same time.
 const contendedWait = 50 * time.Millisecond

@@ -164,7 +164,7 @@ func (d *DB) Outcome(ctx context.Context, id TxID) (committed bool, err error) {
 	switch {
 	case id.session == c.Session:
 	case storeOf(id.session) == storeOf(c.Session):
-		return false, fmt.Errorf("db: transaction %v: %w for good: another process has ended its session", id, ErrUnknown)
+		return false, fmt.Errorf("db: transaction %v: %w permanently: another process has closed its session", id, ErrUnknown)
 	default:
 		return false, fmt.Errorf("db: transaction %v belongs to another process", id)
 	}

@@ -116,7 +116,7 @@ func (o *Observer) who(r *http.Request) (v visitor, why string) {
 	if !localHost(r.Host) {
 		return visitor{}, "Open this page at 127.0.0.1 or localhost. Other host names are refused to prevent DNS rebinding."
 	}
-	return visitor{"someone at this machine", max(o.opts.Local, Viewer)}, ""
+	return visitor{"a local user", max(o.opts.Local, Viewer)}, ""
 }
 
 func (o *Observer) bySecret(secret string) visitor {

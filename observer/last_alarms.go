@@ -39,7 +39,7 @@ func (l *lastAlarms) complete(e *introspect.Events, now time.Time) {
 	var old []sysmon.Alarm
 	for _, node := range slices.Sorted(maps.Keys(l.of)) {
 		for _, a := range l.of[node].list {
-			a.Text += " (as of " + age(now.Sub(l.of[node].at)) + " ago: the node gives no answer now)"
+			a.Text += " (as of " + age(now.Sub(l.of[node].at)) + " ago: the node is not responding)"
 			old = append(old, a)
 		}
 	}

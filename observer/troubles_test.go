@@ -231,7 +231,7 @@ func TestAlarmsOfASilentNodeStay(t *testing.T) {
 		says(t, h, "/", http.StatusOK, "it has none. ")
 		sim.Partition("a@sim", "b@sim")
 		<-time.After(2 * time.Second)
-		says(t, h, "/", http.StatusOK, "ago: the node gives no answer now)")
+		says(t, h, "/", http.StatusOK, "ago: the node is not responding)")
 		says(t, h, "/", http.StatusOK, "No process has been restarted on the nodes that answer.")
 		says(t, h, "/events", http.StatusOK, "it has none (as of ")
 	})

@@ -16,7 +16,7 @@ var (
 	// ErrNotStarted: this node takes no part in the placement of the process. Give it to Start.
 	ErrNotStarted = errors.New("place.Start was not called for it on this node")
 	// ErrNoChild: the tree is declared without it.
-	ErrNoChild = errors.New("there is no such child")
+	ErrNoChild = errors.New("no such child")
 	// ErrStale: another node has the place by now, or may have it. Whoever gets this must not go on.
 	ErrStale = store.ErrStale
 	// ErrNotSaved is returned by a move, a stop or a drain that took place, but lost changes to a state with

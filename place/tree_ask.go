@@ -193,7 +193,7 @@ func (pl *treePlanner) mayMove(self *banyan.Self, c *childState, to banyan.Atom)
 			return nil
 		}
 	}
-	return errors.New("there is no such node")
+	return errors.New("no such node")
 }
 
 // explain compares all members as places for a child.
@@ -301,7 +301,7 @@ func restText(rest int) string {
 	case restEnded:
 		return "it has exited"
 	case restStopped:
-		return "somebody has stopped it; Restart starts it again"
+		return "it was stopped manually; Restart starts it again"
 	case restSplitting:
 		return "it is being split"
 	case restSplit:

@@ -156,7 +156,7 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 func (pl *treePlanner) warn(self *banyan.Self) {
 	c, n := pl.state.homeless()
 	if n > pl.homeless {
-		why := "no node takes part"
+		why := "no node declares the tree"
 		for _, node := range pl.explain(self, c) {
 			if !node.Fits {
 				why = fmt.Sprintf("%s: %s", node.Node, node.Why)

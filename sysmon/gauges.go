@@ -213,9 +213,9 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 		}
 		if p.up && !p.began.Equal(k.Began) {
 			p.losses = append(p.losses, now)
-			events = append(events, g.event(now, LinkDown, k.Node, "the link to %s was lost, and made again"))
+			events = append(events, g.event(now, LinkDown, k.Node, "the connection to %s was lost and re-established"))
 		} else if !p.up {
-			events = append(events, g.event(now, LinkUp, k.Node, "there is a link to %s"))
+			events = append(events, g.event(now, LinkUp, k.Node, "the connection to %s was established"))
 		}
 		p.up, p.began = true, k.Began
 		if l.LinkQueue > 0 && k.Queued >= l.LinkQueue/2 {
@@ -231,7 +231,7 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 		if p.up && !up[name] {
 			p.up = false
 			p.losses = append(p.losses, now)
-			events = append(events, g.event(now, LinkDown, name, "the link to %s is lost"))
+			events = append(events, g.event(now, LinkDown, name, "the connection to %s was lost"))
 		}
 		for len(p.losses) > 0 && now.Sub(p.losses[0]) > lossTime {
 			p.losses = p.losses[1:]

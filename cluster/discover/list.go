@@ -42,7 +42,7 @@ func check(where string, addrs []string) error {
 	var errs []error
 	for _, a := range addrs {
 		if a != "" && !possible(a) { // a variable that is not set, as a rule
-			errs = append(errs, fmt.Errorf("discover: %s: %q is no address: want host:port, or host", where, a))
+			errs = append(errs, fmt.Errorf("discover: %s: invalid address %q: want host:port, or host", where, a))
 		}
 	}
 	return errors.Join(errs...)

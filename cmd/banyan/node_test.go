@@ -191,7 +191,7 @@ func TestNodeCommands(t *testing.T) {
 
 	want(0, `^drained b@127.0.0.1\n$`, "node", "drain", "b@127.0.0.1", "--leave")
 	k.await("a@127.0.0.1", "b left", func(all []cluster.Member) bool { return all[1].State == cluster.Left })
-	want(3, `no part in a cluster`, "node", "undrain", "b@127.0.0.1")
+	want(3, `not a cluster member`, "node", "undrain", "b@127.0.0.1")
 	if err := k.c["b@127.0.0.1"].Err(); !errors.Is(err, cluster.ErrLeft) {
 		t.Errorf("b: %v", err)
 	}

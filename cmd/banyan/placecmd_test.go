@@ -78,7 +78,7 @@ func TestPlaceList(t *testing.T) {
 		{[]string{"explain", "hall/door"}, exitNotFound, "no such child"},
 		{[]string{"explain", "door"}, exitNotFound, "door"},
 		{[]string{"stop", "hall/clock/1"}, 0, ""},
-		{[]string{"explain", "hall/clock/1"}, 0, "somebody has stopped it"},
+		{[]string{"explain", "hall/clock/1"}, 0, "it was stopped manually"},
 		{[]string{"stop", "clock"}, exitFailed, "singleton"},
 		{[]string{"move", "hall/clock/0", "b@127.0.0.1"}, exitFailed, "no such node"},
 		{[]string{"move", "hall/clock/0", "b"}, exitUsage, "invalid node name"},

@@ -84,5 +84,5 @@ func TestDemo(t *testing.T) {
 	do(t, ctx, "the job", chromedp.Navigate(url+"job"))
 	until(t, ctx, "the node is back", `document.querySelector('tr[data-node="`+node+`"] .badge.good')`)
 	do(t, ctx, "the events", chromedp.Navigate(url+"events"))
-	until(t, ctx, "what happened is told", `document.body.innerText.includes("the link to `+node+`@127.0.0.1")`)
+	until(t, ctx, "what happened is told", `document.body.innerText.includes("the connection to `+node+`@127.0.0.1")`)
 }

@@ -44,5 +44,5 @@ func TestOperator(t *testing.T) {
 	do(t, ctx, "yes", chromedp.Click(chromedp.CSS(`.confirm form button`)))
 	until(t, ctx, "it is in service", `document.querySelector('a[href*="do=drain"]') && document.querySelector("h1 .badge.good")`)
 	do(t, ctx, "the events", chromedp.Navigate(url+"events"))
-	until(t, ctx, "what was done is told, and by whom", `document.body.innerText.includes("move of coordinator to `+to+` by someone at this machine")`)
+	until(t, ctx, "what was done is told, and by whom", `document.body.innerText.includes("move of coordinator to `+to+` by a local user")`)
 }

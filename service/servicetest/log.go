@@ -23,7 +23,7 @@ var (
 	clusterWarnings = []string{
 		"place: cannot acquire a name",
 		"place: closing the connection to a node",
-		"place: what was placed stands still",
+		"votes were not handed over in time",
 		"place: releasing a name failed",
 		"previous holder does not answer",
 	}

@@ -73,7 +73,7 @@ func (b *bridge) tellNoPackets(line string) {
 	times, say := s.Count("", time.Now())
 	b.mu.Unlock()
 	if say && times > 2 { // packets may be lost
-		b.to.Warn("a member's gossip takes connections and answers no packets: is UDP to its port let through?", "member", id.Name, "times", times)
+		b.to.Warn("member accepts gossip connections but does not answer packets: check that UDP to its port is allowed", "member", id.Name, "times", times)
 	}
 }
 
@@ -117,7 +117,7 @@ func (b *bridge) Write(line []byte) (int, error) {
 	case n < maxLines:
 		b.to.Log(context.Background(), level, string(bytes.TrimPrefix(text, []byte("memberlist: "))))
 	case n == maxLines:
-		b.to.Log(context.Background(), level, "gossip says more, which is left out")
+		b.to.Log(context.Background(), level, "further gossip log records are suppressed")
 	}
 	return len(line), nil
 }

@@ -92,7 +92,7 @@ func listen(n Network, addr string) (l net.Listener, p net.PacketConn, port int,
 func advertised(ctx context.Context, n Network, advertise, listen, nodeHost string, port int, packets net.Addr) (net.IP, int, error) {
 	ip, port, err := reachedAt(ctx, n, advertise, listen, nodeHost, port, packets)
 	if err == nil && ip.To4() == nil && ip.IsLinkLocalUnicast() {
-		return nil, 0, fmt.Errorf("which address do others reach this node at? %s holds for one network card only: set Advertise to another", ip)
+		return nil, 0, fmt.Errorf("cannot advertise %s: it is valid on one network interface only: set Advertise to another address", ip)
 	}
 	return ip, port, err
 }

@@ -341,7 +341,7 @@ func (t *transport) Shutdown() error {
 	select {
 	case <-ended:
 	case <-limit.C:
-		t.log.Warn("the gossip's network does not end: a connection, or a call of Network, hangs")
+		t.log.Warn("gossip network did not shut down: a connection or a call to Network is blocked")
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (g *Guard) Wait(done <-chan struct{}) error {
 }
 
 // errAbandoned is what a store dies of that was given up alive.
-var errAbandoned = errors.New("it was given up")
+var errAbandoned = errors.New("it was abandoned")
 
 // Abandon makes sure that the store changes nothing any more, and gives its folder back: another one may be opened there. What is under way is waited for, for a moment.
 func (g *Guard) Abandon() error {
@@ -92,7 +92,7 @@ func (g *Guard) Abandon() error {
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
-	return fmt.Errorf("%w: a write is still under way", g.Err())
+	return fmt.Errorf("%w: a write is still in progress", g.Err())
 }
 
 // change runs f, which changes files, if the store lives.

@@ -17,7 +17,7 @@ import (
 const lockName = "lock"
 
 var (
-	errLocked = errors.New("somebody else has the lock")
+	errLocked = errors.New("the lock is already held")
 	errNoLock = errors.New("files cannot be locked here")
 )
 

@@ -86,7 +86,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	return db, g, nil
 }
 
-var errStuck = errors.New("pebble waits for its background, which has ended")
+var errStuck = errors.New("pebble is waiting for background work that has stopped")
 
 // open opens pebble's store, and leaves it where it is if it can never come back: it flushes what its log has, which fails on a full disk.
 func open(dir string, opts *pebble.Options, stuck <-chan struct{}) (*pebble.DB, error) {

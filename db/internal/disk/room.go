@@ -18,7 +18,7 @@ func HasRoom(fs vfs.FS, dir string) (err error) {
 	name := fs.PathJoin(dir, "room")
 	f, err := fs.Create(name, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return fmt.Errorf("no file can be made: %w", err)
+		return fmt.Errorf("cannot create a file: %w", err)
 	}
 	piece := make([]byte, 1<<20)
 	for i := 0; i < roomBytes/len(piece) && err == nil; i++ {

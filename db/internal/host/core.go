@@ -108,7 +108,7 @@ func (c *Core) load(group uint64) error {
 				r.id = m.Replica
 			}
 		}
-		c.add(r).lose(c, "its log is not there, its state is")
+		c.add(r).lose(c, "it has a state but no log")
 		return nil
 	}
 	r := &replica{group: group, id: log.Replica(), log: log, conf: conf, applied: at, durable: at.Index, queued: at.Index, holds: at.Index > 0}
@@ -142,7 +142,7 @@ func (c *Core) reconcile(log *raftlog.Log, at state.Applied) (why string, err er
 	start, last := log.Start(), log.Last()
 	switch {
 	case at.Index < start.Index:
-		return fmt.Sprintf("its state ends at %d, its log begins behind %d", at.Index, start.Index), nil
+		return fmt.Sprintf("its state ends at %d, but its log starts after %d", at.Index, start.Index), nil
 	case log.Hard().Commit > last.Index:
 		return fmt.Sprintf("its log ends at %d, and %d was committed", last.Index, log.Hard().Commit), nil
 	case at.Index > last.Index:

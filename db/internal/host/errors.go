@@ -13,7 +13,7 @@ var (
 	// ErrNoGroup: no replica of the group is here. Nothing happened.
 	ErrNoGroup = errors.New("no replica of the group is here")
 	// ErrBusy: the group has as much under way as it may. Nothing happened; try again after a moment.
-	ErrBusy = errors.New("the group has too much under way")
+	ErrBusy = errors.New("the group has too many operations in progress")
 	// ErrTooLarge: the proposal is larger than an entry may be. Nothing happened.
 	ErrTooLarge = errors.New("the proposal is too large")
 	// ErrDropped: the proposal was overtaken by another leader's entries. Surely not applied; try again.

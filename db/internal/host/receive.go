@@ -183,7 +183,7 @@ func (c *Core) receiveRaft(r *replica, m *Message) {
 			c.fail(err)
 			return
 		} else if at != 0 {
-			r.lose(c, fmt.Sprintf("its leader has another entry %d than the one that was applied here: the leader's folder was put back from a copy", at))
+			r.lose(c, fmt.Sprintf("the leader's entry %d differs from the one applied here: the leader's directory was restored from a copy", at))
 			return
 		}
 	}

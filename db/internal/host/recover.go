@@ -18,7 +18,7 @@ func (c *Core) Recover(group uint64) error {
 	case c.err != nil:
 		return c.err
 	case r == nil || r.rn == nil || r.paused || r.ending:
-		return fmt.Errorf("%w: group %d has no replica here that can go on", ErrRefused, group)
+		return fmt.Errorf("%w: group %d has no usable replica on this node", ErrRefused, group)
 	case c.writing || len(c.pending) > 0 || len(c.applying) > 0:
 		return fmt.Errorf("%w: group %d is still busy", ErrBusy, group)
 	}

@@ -180,7 +180,7 @@ func (v *voter) save() []byte {
 }
 
 // ErrSaved is returned for saved bytes that are damaged: this node must not vote any more under its number.
-var ErrSaved = errors.New("what was written down of leases is damaged")
+var ErrSaved = errors.New("the stored lease state is damaged")
 
 func (v *voter) load(b []byte) error {
 	if len(b) == 0 {

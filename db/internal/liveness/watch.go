@@ -98,7 +98,7 @@ func (k *Keeper) prove() {
 		}
 		k.cfg.Book.Ended(n)
 		k.writes.begin(fmt.Sprint("proof ", n, " ", r.Inc), func(ctx context.Context) error {
-			return k.cfg.Book.End(ctx, lease.Life{Node: n, Inc: r.Inc}, Down, "its process has ended")
+			return k.cfg.Book.End(ctx, lease.Life{Node: n, Inc: r.Inc}, Down, "its process has exited")
 		})
 	}
 }

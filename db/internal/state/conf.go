@@ -77,7 +77,7 @@ func (c Conf) After(cc *pb.ConfChangeV2, added []Member) (Conf, error) {
 		_, known := c.Member(ch.GetNodeId())
 		known = known || slices.ContainsFunc(added, func(m Member) bool { return m.Replica == ch.GetNodeId() })
 		if !known && ch.GetType() != pb.ConfChangeRemoveNode {
-			return c, fmt.Errorf("state: replica %d is no member", ch.GetNodeId())
+			return c, fmt.Errorf("state: replica %d is not a member", ch.GetNodeId())
 		}
 	}
 	// Index is of no consequence for who is a member.

@@ -152,7 +152,7 @@ func (c *Coordinator) Outcome(ctx context.Context, id ID) (committed bool, err e
 	return out.Verdict == txn.Committed, err
 }
 
-var errForgotten = fmt.Errorf("%w for good: more than %d others have been unknown since", ErrUnknown, unknowns)
+var errForgotten = fmt.Errorf("%w permanently: more than %d later transactions also had unknown outcomes", ErrUnknown, unknowns)
 
 // Settle is Outcome for who only waits for the transaction's end. After nil there is no use in asking again.
 func (c *Coordinator) Settle(ctx context.Context, id ID) error {

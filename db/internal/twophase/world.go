@@ -16,7 +16,7 @@ var (
 	// ErrUnknown: the context ended, or the database stopped, while the commit was under way. It may have been done.
 	ErrUnknown = errors.New("the outcome of the transaction is unknown")
 	// ErrEnded: somebody else has ended the coordinator's session. Nothing was done, unless it is an ErrUnknown, too.
-	ErrEnded = errors.New("another process has ended this one's session")
+	ErrEnded = errors.New("another process has closed this process's session")
 	// ErrTooLarge: the entry is larger than a log takes. Nothing was done.
 	ErrTooLarge = errors.New("the transaction is too large")
 	// ErrCrash is what everything ends with when a coordinator dies by way of World.Dies.

@@ -65,7 +65,7 @@ func Explain(members []Member, processes []Process, name string) []Row {
 		case i == 0 && len(list) > 1 && rows[list[1]].Fits:
 			r.Why = "it comes first: " + t.difference(process, list[1], m, scores)
 		case i == 0:
-			r.Why = "no other node may have it"
+			r.Why = "no other node is eligible"
 		case better(m, first) < 0:
 			r.Why = fmt.Sprintf("it would come before %s: %s", members[first].Name, t.difference(process, first, m, scores))
 		default:
@@ -81,9 +81,9 @@ func (t *table) against(process, member int) string {
 	p, m := &t.processes[process], &t.members[member]
 	switch {
 	case m.Draining:
-		return "it drains"
+		return "it is draining"
 	case !m.Usable:
-		return "it takes nothing now: it is not up, or not reachable"
+		return "it is not up, or is unreachable"
 	}
 	switch o := t.unfit(process, member); o {
 	case fits:
@@ -99,12 +99,12 @@ func (t *table) against(process, member int) string {
 func (p *Process) words(m *Member, o obstacle) string {
 	switch o {
 	case notPreferred:
-		return "it is none of those that may have it"
+		return "it is not one of the allowed nodes"
 	case wrongZone:
 		return fmt.Sprintf("its zone is %q, not %s", m.Zone, strings.Join(p.Zones, " or "))
 	case noRole:
 		i := slices.IndexFunc(p.Roles, func(r string) bool { return !slices.Contains(m.Roles, r) })
-		return fmt.Sprintf("it has not the role %q", p.Roles[i])
+		return fmt.Sprintf("it does not have the role %q", p.Roles[i])
 	case notApart:
 		if p.Apart == Zone {
 			return fmt.Sprintf("another %s is in its zone", p.group())

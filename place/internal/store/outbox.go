@@ -230,7 +230,7 @@ func (d *DB) Letters(ctx context.Context, after Letter, limit int) (list []Lette
 }
 
 // ErrNoLetter is place.ErrNoDeadLetter.
-var ErrNoLetter = errors.New("there is no such dead letter")
+var ErrNoLetter = errors.New("no such dead letter")
 
 // Resolve removes a dead letter, and with retry posts it to its shard again.
 func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) error {

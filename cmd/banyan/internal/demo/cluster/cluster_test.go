@@ -268,7 +268,7 @@ func TestConfigValidate(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"0 nodes", "place to meet", "cookie", "directory", "output", "data", "2000 workers", "0 shards"} {
+	for _, want := range []string{"0 nodes", "discovery directory", "cookie", "directory", "output", "data", "2000 workers", "0 shards"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("the error lacks %q: %v", want, err)
 		}

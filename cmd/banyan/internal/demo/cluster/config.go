@@ -42,7 +42,7 @@ type Config struct {
 func (c Config) Validate() error {
 	var errs []error
 	for what, s := range map[string]string{"name": c.Name, "cookie": c.Cookie, "directory": c.Dir, "output file": c.Out,
-		"folder for data": c.Data, "place to meet": c.Meet} {
+		"data directory": c.Data, "discovery directory": c.Meet} {
 		if s == "" {
 			errs = append(errs, fmt.Errorf("no %s is given", what))
 		}

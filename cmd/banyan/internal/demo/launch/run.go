@@ -207,7 +207,7 @@ func (r *run) event(e event) error {
 		r.board.kills++
 		r.board.mu.Unlock()
 	}
-	r.screen.say("%s", r.board.note("node %s (pid %d) ended: %s; back in %v", short(i), e.c.pid, how, restartAfter))
+	r.screen.say("%s", r.board.note("node %s (pid %d) exited: %s; restarting in %v", short(i), e.c.pid, how, restartAfter))
 	if !killed {
 		if r.failed[i]++; r.failed[i] == 3 {
 			return fmt.Errorf("node %s exited unexpectedly three times (%s); end of its log:\n%s", short(i), how, r.logTail(i))
@@ -239,7 +239,7 @@ func (r *run) tick(now time.Time) error {
 // kill is kill -9.
 func (r *run) kill(i int, by string) error {
 	if i < 0 || i >= len(r.board.nodes) {
-		return fmt.Errorf("there is no such node: want %s to %s", short(0), short(len(r.board.nodes)-1))
+		return fmt.Errorf("no such node: want %s to %s", short(0), short(len(r.board.nodes)-1))
 	}
 	c := r.board.nodes[i].child
 	if c == nil {
