@@ -212,7 +212,7 @@ func (r *relays) lost(l *link) {
 	}
 	r.mu.Unlock()
 	for k, p := range ended {
-		p.over(k, fmt.Errorf("the link to %s, which it went through, is lost", l.peer))
+		p.over(k, fmt.Errorf("the connection to %s, which relayed it, is lost", l.peer))
 	}
 }
 

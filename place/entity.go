@@ -61,8 +61,8 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	return kind
 }
 
-// Idle lets an entity sleep that has had no message for such a time: its process ends, Terminate included, and the
-// next message starts it again. Without it an entity stays. What it does by timers counts as messages.
+// Idle stops an entity that has received no message for this duration, and runs its Terminate. The next message starts
+// it again. Timers count as messages. Without Idle an entity keeps running.
 func Idle(after time.Duration) Option { return option{"Idle", func(d *declaration) { d.idle = after }} }
 
 // Shards is in how many parts the keys of Entities are shared out; 256 if it is not given. A shard moves as a

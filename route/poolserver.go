@@ -294,7 +294,7 @@ func (p *PoolServer) withItsNode(self *banyan.Self, node banyan.Atom, reason err
 	case node == self.Node().Name():
 		return "", false
 	case reason == banyan.ErrNoConnection: // and no error of its own that only wraps it
-		return "the link to its node was lost", true
+		return "the connection to its node was lost", true
 	case !banyan.Abnormal(reason) && errors.Is(reason, banyan.ErrShutdown): // a crash may wrap it, too
 		return "its node told it to shut down", true
 	case reason == banyan.ErrKilled && self.Node().Draining(node):

@@ -80,7 +80,7 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 				evidence: func() string { return last.Stack },
 				Text:     fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, n, last.Reason),
 				Advice: "Its last message was " + cmp.Or(last.LastMessage, "none") +
-					". Its supervisor gives up if it exceeds the restart intensity."})
+					". If it has a supervisor, that gives up when the restart intensity is exceeded."})
 		}
 	}
 	return append(list, g.supervisors.warnings(now, crashing)...), events

@@ -51,7 +51,7 @@ func TestNewOutside(t *testing.T) {
 
 	have := run(source, nil, "go", "env", "GOMODCACHE") + "/cache/download"
 	cache := filepath.Join(dir, "modules")
-	common := []string{"GOMODCACHE=" + cache, "GOSUMDB=off", "GOFLAGS=-mod=mod -modcacherw -trimpath", "GOWORK=off"}
+	common := []string{"GOMODCACHE=" + cache, "GOSUMDB=off", "GOFLAGS=" + os.Getenv("GOFLAGS") + " -mod=mod -modcacherw -trimpath", "GOWORK=off"}
 	git := append(common, "GOPRIVATE="+module, "GOPROXY=file://"+have,
 		"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repo+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module)
 	zip := append(common, "GOPROXY=file://"+cache+"/cache/download,file://"+have)

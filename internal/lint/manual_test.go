@@ -4,6 +4,7 @@ package lint
 
 import (
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -65,7 +66,7 @@ func TestLinksInPages(t *testing.T) {
 				to = f.path
 			}
 			page, ok := files[to]
-			if !ok && !isFolder(files, to) {
+			if !ok && !exists(filepath.Join(root, to)) {
 				t.Errorf("%s links to %s, which is not there.", f.path, m[1])
 			} else if m[2] != "" && path.Ext(to) == ".md" && !anchors(page.text)[m[2]] {
 				t.Errorf("%s links to %s%s, and that page has no such heading.", f.path, m[1], m[2])

@@ -88,25 +88,10 @@ func TestReadme(t *testing.T) {
 	if n := len(readme.lines()); n > maxReadme {
 		t.Errorf("README.md has %d lines, more than %d.\n\tFix: move what is not for the first five minutes to docs/.", n, maxReadme)
 	}
-	for _, link := range regexp.MustCompile(`\]\(([^)#:]+)(#[^)]*)?\)`).FindAllStringSubmatch(readme.text, -1) {
-		if _, ok := files[path.Clean(link[1])]; !ok && !isFolder(files, link[1]) {
-			t.Errorf("README.md links to %s, which is not there.", link[1])
-		}
-	}
 	_, code, _ := strings.Cut(files["examples/00-service/main.go"].text, "\n\n")
 	if code == "" || !strings.Contains(readme.text, "```go\n"+strings.TrimSpace(code)+"\n```") {
 		t.Errorf("README.md differs from examples/00-service/main.go.\n\tFix: paste it, from the package clause on, between ```go and ```.")
 	}
-}
-
-func isFolder(files map[string]file, name string) bool {
-	name = strings.TrimSuffix(name, "/") + "/"
-	for p := range files {
-		if strings.HasPrefix(p, name) {
-			return true
-		}
-	}
-	return false
 }
 
 var testName = regexp.MustCompile("`(?:([\\w./]+)\\.)?((?:Test|Fuzz|Benchmark|Example)\\w*)`")
