@@ -95,8 +95,11 @@ func (n *Node) stop(ctx context.Context) error {
 		return true
 	})
 	n.awaitProcesses(ctx)
+	var killed []*Self
 	n.procs.each(func(p *Self) bool {
-		p.kill(ErrKilled)
+		if p.kill(ErrKilled) {
+			killed = append(killed, p)
+		}
 		return true
 	})
 	err := n.closeTransport()
@@ -104,6 +107,7 @@ func (n *Node) stop(ctx context.Context) error {
 		stuck = append(stuck, "the transport's Close")
 	}
 	n.goroutines.close()
+	n.awaitKilled(killed)
 	select {
 	case <-n.goroutines.done:
 	case <-ctx.Done():
@@ -180,6 +184,16 @@ func (n *Node) awaitProcesses(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
+		}
+	}
+}
+
+// awaitKilled waits until the handlers of the killed processes have returned, for at most afterKill.
+func (n *Node) awaitKilled(killed []*Self) {
+	deadline := time.Now().Add(afterKill)
+	for _, p := range killed {
+		for n.zombies.has(p) && time.Now().Before(deadline) {
+			time.Sleep(time.Millisecond)
 		}
 	}
 }

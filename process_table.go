@@ -145,6 +145,13 @@ func (z *zombieList) remove(p *Self) {
 	delete(z.m, p)
 }
 
+func (z *zombieList) has(p *Self) bool {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	_, ok := z.m[p]
+	return ok
+}
+
 // Stuck is a process that was killed but whose handler has not returned: Go cannot stop a goroutine.
 type Stuck struct {
 	PID   PID

@@ -107,7 +107,7 @@ func TestCallTimesOut(t *testing.T) {
 		ctx := n.Context(context.Background())
 		ref, _ := banyan.SpawnState(n, &sleepy{})
 		start := time.Now()
-		_, err := banyan.Call(ctx, ref, nap{10 * time.Second})
+		_, err := banyan.Call(ctx, ref, nap{8 * time.Second})
 		if !errors.Is(err, banyan.ErrTimeout) || !errors.Is(err, context.DeadlineExceeded) {
 			t.Fatalf("got %v", err)
 		}

@@ -132,6 +132,25 @@ func TestStopNamesWhatIsStuck(t *testing.T) {
 	})
 }
 
+// A handler that returns soon after it is killed is not stuck, even if Stop has no time left.
+func TestStopWaitsForKilledHandlers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := unstopped(t)
+		_, a := spawnLab(t, n)
+		later(t, n, a, func(self *banyan.Self) error {
+			<-self.Done()
+			time.Sleep(100 * time.Millisecond)
+			return nil
+		})
+		synctest.Wait()
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		if err := n.Stop(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A goroutine of Self.Go that does not end is named as well: no goroutine runs on unmentioned.
 func TestStopTellsOfAStuckGoroutine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
