@@ -375,3 +375,34 @@ func TestInterceptorKeepsTurnsWhole(t *testing.T) {
 		}
 	}, append(parts, service.With(banyan.WithInterceptor(intercept)))...)
 }
+
+// A sender remembers the process of an entity for its casts. That must not outlive what its node knows.
+func TestRememberedProcessIsReplaced(t *testing.T) {
+	d, parts := newDesks()
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		spreadDesks(c, d)
+		ctx, ann := c.On(1), d.kind.Of("ann")
+		if err := banyan.Cast(ctx, ann, deskNote{"first"}); err != nil {
+			t.Fatal(err)
+		}
+		before, err := ann.Resolve(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Pass(100 * time.Millisecond)
+		if err := banyan.SendExit(c.On(0), before.PID(), banyan.ErrKill); err != nil {
+			t.Fatal(err)
+		}
+		c.Pass(100 * time.Millisecond)
+		if after, err := d.kind.Of("ann").Resolve(ctx); err != nil || after.PID() == before.PID() {
+			t.Fatalf("Resolve after a kill of %v: %v, %v", before.PID(), after.PID(), err)
+		}
+		if err := banyan.Cast(ctx, ann, deskNote{"second"}); err != nil {
+			t.Fatal(err)
+		}
+		c.Pass(time.Second)
+		if got, want := d.take(), "first=, second="; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}, parts...)
+}
