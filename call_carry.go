@@ -111,6 +111,14 @@ func annotateCast[M any](e envelope, a annotation) envelope {
 	return e
 }
 
+// carried returns the values of the cast in e.
+func (e *envelope) carried() carry.Set {
+	if e.ptr == nil || e.word[1] != hasAnnotation {
+		return ""
+	}
+	return e.rec.annotationIn(e.ptr).carried
+}
+
 // helloTime is how long after a link came up a peer is given to say that it is a Banyan node.
 const helloTime = time.Second
 

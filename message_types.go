@@ -16,18 +16,19 @@ import (
 // record is all that the runtime knows of one type of message to one type of server. It is made at the first send and
 // found again by two nanoseconds of look-up; no reflection afterwards.
 type record struct {
-	key      unsafe.Pointer // see keyOf
-	kind     recordKind
-	run      func(p *Self, e *envelope) // handles one message, on the process's own turn
-	server   reflect.Type
-	msg      payload
-	reply    payload // calls only
-	replyKey unsafe.Pointer
-	name     string                              // the message type, for logs and errors
-	err      error                               // the types cannot be messages
-	nilable  bool                                // a message may be nil, which nobody can handle
-	own      bool                                // see isOwnMessage
-	annotate func(envelope, annotation) envelope // casts only
+	key          unsafe.Pointer // see keyOf
+	kind         recordKind
+	run          func(p *Self, e *envelope) // handles one message, on the process's own turn
+	server       reflect.Type
+	msg          payload
+	reply        payload // calls only
+	replyKey     unsafe.Pointer
+	name         string                              // the message type, for logs and errors
+	err          error                               // the types cannot be messages
+	nilable      bool                                // a message may be nil, which nobody can handle
+	own          bool                                // see isOwnMessage
+	annotate     func(envelope, annotation) envelope // casts only
+	annotationIn func(box unsafe.Pointer) annotation // casts only; box is an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
 
@@ -228,6 +229,7 @@ func castRecord[S any, M Note[S]]() *record {
 	}
 	r := newRecord[S, M](k, kindCast)
 	r.run, r.annotate = runCast[S, M], annotateCast[M]
+	r.annotationIn = func(box unsafe.Pointer) annotation { return (*annotatedCast[M])(box).annotation }
 
 	return addRecord(r)
 }

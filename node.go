@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/sched"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Node is one runtime: processes, names, and through its Transport the links to other nodes. Make one with Start.
@@ -51,7 +52,7 @@ type Node struct {
 	callEnds    callEnds
 	unhandled   atomic.Uint64 // messages to servers without Info
 	deadLetters atomic.Uint64 // messages lost with a process, or refused from other nodes
-	lateCast    atomic.Pointer[func(PID, any)]
+	lateCast    atomic.Pointer[turn.LateFunc]
 	dropped     atomic.Uint64 // see Stats.DroppedCasts
 	overflows   atomic.Uint64 // messages refused because a bound was reached
 	latency     latency.Recorder

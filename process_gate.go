@@ -37,12 +37,14 @@ func init() {
 		NewLeftover: func(p *Self, name string, fields int) (Leftover, bool) {
 			return newLeftover(p.kind.server, name, fields)
 		},
-		Taken:     func(p *Self) bool { return p.cur.Load() == nil },
-		Once:      func(key string) any { return callOnce(key) }, //lint:any a CallOption
-		Handle:    (*Self).observeStored,
-		Intercept: interceptStored,
-		Deliver:   (*Self).deliverLeftover,
-		FromTimer: func(l Leftover) bool { return l.fired || !l.Due.IsZero() },
+		Taken:      func(p *Self) bool { return p.cur.Load() == nil },
+		Once:       func(key string) any { return callOnce(key) }, //lint:any a CallOption
+		Handle:     (*Self).observeStored,
+		Intercept:  interceptStored,
+		Deliver:    (*Self).deliverLeftover,
+		FromTimer:  func(l Leftover) bool { return l.fired || !l.Due.IsZero() },
+		Carried:    func(l *Leftover) *carry.Set { return &l.carried },
+		OnLateCast: func(ctx context.Context, f turn.LateFunc) func() { return nodeOf(ctx).onLateCast(f) },
 	}
 }
 

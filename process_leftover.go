@@ -8,14 +8,17 @@ import (
 	"strings"
 	"time"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/carry"
 )
 
 // Leftover is a note that a server did not come to handle before it ended.
 type Leftover struct {
-	Note  any       // points to it
-	Due   time.Time // when a timer of CastAfter was to send it; zero: it waited in the mailbox
-	rec   *record
-	fired bool // a timer put it into the mailbox
+	Note    any       // points to it
+	Due     time.Time // when a timer of CastAfter was to send it; zero: it waited in the mailbox
+	rec     *record
+	fired   bool // a timer put it into the mailbox
+	carried carry.Set
 }
 
 // Leftovers has f get the notes that a server leaves when it ends in order: those of its mailbox as they came, then
@@ -90,6 +93,9 @@ func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 		e.gen = timerCast
 	}
 	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
+	if l.carried != "" {
+		e = l.rec.annotate(e, p.annotate(l.rec, l.carried))
+	}
 	return e, true
 }
 
@@ -173,7 +179,7 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 
 // leftover is the note in an envelope.
 func (e *envelope) leftover() Leftover {
-	return Leftover{Note: e.pointer(e.rec), rec: e.rec, fired: e.gen == timerCast}
+	return Leftover{Note: e.pointer(e.rec), rec: e.rec, fired: e.gen == timerCast, carried: e.carried()}
 }
 
 // pointer returns a pointer to the message in e, whose type is that of rec.

@@ -2,12 +2,21 @@
 
 package banyan
 
-import "reflect"
+import (
+	"reflect"
+
+	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/turn"
+)
 
 // OnLateCast has f told of casts from other nodes whose process has ended: nobody else hears of them, their senders
 // neither. m is the message: a value of its type, or a term where that is not known any more. f is called by who reads
 // from the link, so it must not wait. One f is told at a time: a later call of OnLateCast takes its place.
 func (n *Node) OnLateCast(f func(to PID, m any)) (remove func()) {
+	return n.onLateCast(func(to PID, m any, _ carry.Set) { f(to, m) }) //lint:any see OnLateCast
+}
+
+func (n *Node) onLateCast(f turn.LateFunc) (remove func()) {
 	n.lateCast.Store(&f)
 	return func() { n.lateCast.CompareAndSwap(&f, nil) }
 }
@@ -22,5 +31,5 @@ func (n *Node) tellLate(s *Signal) {
 	if s.Body.Type != nil {
 		m = reflect.ValueOf(m).Elem().Interface()
 	}
-	(*f)(s.To, m)
+	(*f)(s.To, m, carry.Set(s.Body.Carried))
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/carry"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -27,13 +28,16 @@ func init() {
 
 // leftNote is a cast on its way to the next holder.
 type leftNote struct {
-	Key    string
-	Name   string // see banyan.Leftover
-	Fields int
-	Timer  bool  // it is due later
-	In     int64 // when, in microseconds
-	Data   []byte
+	Key     string
+	Name    string // see banyan.Leftover
+	Fields  int
+	Timer   bool  // it is due later
+	In      int64 // when, in microseconds
+	Data    []byte
+	Carried string `etf:",omitempty"` // a carry.Set
 }
+
+func (n leftNote) size() int { return len(n.Data) + len(n.Carried) }
 
 // leftQuery asks for one part of the casts, and acknowledges the parts before it. It may be repeated.
 type leftQuery struct {
@@ -103,8 +107,8 @@ func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]banyan.
 				continue
 			}
 			last := len(b.parts) - 1
-			if size += len(note.Data); last < 0 || len(b.parts[last]) == partNotes || size > partBytes {
-				b.parts, size, last = append(b.parts, nil), len(note.Data), last+1
+			if size += note.size(); last < 0 || len(b.parts[last]) == partNotes || size > partBytes {
+				b.parts, size, last = append(b.parts, nil), note.size(), last+1
 			}
 			b.parts[last] = append(b.parts[last], note)
 		}
@@ -261,7 +265,7 @@ func (p *Placer) fetch(ctx context.Context, node banyan.Atom, q *leftQuery, limi
 }
 
 func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
-	n = leftNote{Key: key, Timer: !l.Due.IsZero()}
+	n = leftNote{Key: key, Timer: !l.Due.IsZero(), Carried: string(*hooks.Carried(&l))}
 	if n.Timer {
 		n.In = time.Until(l.Due).Microseconds()
 	}
@@ -285,6 +289,7 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (ba
 	if err != nil {
 		p.node.Logger().Error("cast lost: it cannot be decoded", "name", name, "key", n.Key, "message", n.Name, "error", err)
 	}
+	*hooks.Carried(&l) = carry.Set(n.Carried)
 	if n.Timer {
 		l.Due = time.Now().Add(time.Duration(n.In) * time.Microsecond)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -68,16 +69,17 @@ func (f *formerEntities) age() {
 
 // lateNote came for an entity that had ended; or somebody wants to know when those before it were sent on.
 type lateNote struct {
-	asks func()
-	to   entityID
-	note any //lint:any see banyan.Node.OnLateCast
+	asks    func()
+	to      entityID
+	note    any //lint:any see banyan.Node.OnLateCast
+	carried carry.Set
 }
 
 // lateNotes brings such notes to the shard.
 type lateNotes struct{ List []leftNote }
 
 // takeLate is told of all casts that found nobody.
-func (p *Placer) takeLate(to banyan.PID, note any) { //lint:any see banyan.Node.OnLateCast
+func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) { //lint:any see banyan.Node.OnLateCast
 	var id entityID
 	if v, ok := p.placed.Load(to); ok && v.(*activation).kind != nil { // it has exited just now
 		id = entityID{v.(*activation).kind.kind, v.(*activation).key}
@@ -85,7 +87,7 @@ func (p *Placer) takeLate(to banyan.PID, note any) { //lint:any see banyan.Node.
 		return
 	}
 	select {
-	case p.late <- lateNote{to: id, note: note}:
+	case p.late <- lateNote{to: id, note: note, carried: carried}:
 	default:
 		p.lostLate(id, 1, banyan.ErrMailboxFull)
 	}
@@ -204,7 +206,7 @@ func (p *Placer) sendNotes(ctx context.Context, k *entityKind, notes []leftNote)
 
 // lateNoteOf reads the note's name from its own form on the wire.
 func lateNoteOf(l lateNote) (n leftNote, err error) {
-	n.Key = l.to.key
+	n.Key, n.Carried = l.to.key, string(l.carried)
 	if n.Data, err = etf.Marshal(l.note); err != nil {
 		return n, err
 	}

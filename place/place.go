@@ -163,7 +163,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	}
 	if len(p.kinds) > 0 {
 		p.work.Go(func() { p.watchMemory(p.life) })
-		p.fences = append(p.fences, p.node.OnLateCast(p.takeLate))
+		p.fences = append(p.fences, hooks.OnLateCast(p.node.Context(context.Background()), p.takeLate))
 	}
 	p.fences = append(p.fences, p.node.BeforeLink(p.fence), d.OnDown(p.shutOut))
 	c.OnDrain(p.drain)

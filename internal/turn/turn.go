@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/term"
 )
 
 // Gate observes the turns of one server and holds its output. Methods run on the server's own turn unless their
@@ -112,7 +113,14 @@ type Runtime[P, O, L any] struct {
 	Intercept func(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error //lint:any likewise
 	// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.
 	FromTimer func(L) bool
+	// Carried points to the context values of a leftover.
+	Carried func(*L) *carry.Set
+	// OnLateCast is Node.OnLateCast for the node of ctx, with the context values of each cast.
+	OnLateCast func(ctx context.Context, f LateFunc) (remove func())
 }
+
+// LateFunc receives a cast from another node whose process has exited. It must not block.
+type LateFunc func(to term.PID, message any, carried carry.Set) //lint:any of any type
 
 // Hooks is the [Runtime], set when package banyan is initialized.
 var Hooks any //lint:any a Runtime of the runtime's types

@@ -91,7 +91,21 @@ func (m deskNote) Cast(e *desk, self *banyan.Self) error {
 	return nil
 }
 
+// deskBreak keeps the entity busy, and may stop it afterwards.
+type deskBreak struct {
+	For  time.Duration
+	Stop bool
+}
+
+func (m deskBreak) Cast(*desk, *banyan.Self) error {
+	if <-time.After(m.For); m.Stop {
+		return banyan.ErrShutdown
+	}
+	return nil
+}
+
 func init() {
+	banyan.RegisterCast[deskBreak]("%desk_break")
 	banyan.Carry[string]("tenant", tenantKey{})
 	banyan.RegisterCall[visitDesks]("%visit_desks")
 	banyan.RegisterCall[fanOut]("%fan_out")
@@ -130,6 +144,34 @@ func TestValuesTravel(t *testing.T) {
 		c.Pass(time.Hour + time.Minute)
 		if got, want := d.take(), "cast=acme, job=acme, post=acme, reminder=acme"; got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}, parts...)
+}
+
+func TestValuesOutliveTheProcess(t *testing.T) {
+	d, parts := newDesks()
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		ctx := context.WithValue(c.On(1), tenantKey{}, "acme")
+		for _, how := range []string{"queued", "late", "moved"} {
+			c.Move(d.kind, "ann", 0)
+			process, err := d.kind.Of("ann").Resolve(ctx)
+			if err != nil {
+				t.Fatal(err)
+			}
+			err = banyan.Cast(ctx, process, deskBreak{For: 500 * time.Millisecond, Stop: how != "moved"})
+			if how == "late" {
+				c.Pass(600 * time.Millisecond)
+			}
+			if err := errors.Join(err, banyan.Cast(ctx, process, deskNote{how})); err != nil {
+				t.Fatal(err)
+			}
+			if how == "moved" {
+				c.Move(d.kind, "ann", 2)
+			}
+			c.Pass(5 * time.Second)
+			if got, want := d.take(), how+"=acme"; got != want {
+				t.Errorf("got %s, want %s", got, want)
+			}
 		}
 	}, parts...)
 }
