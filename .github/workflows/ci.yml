@@ -14,7 +14,11 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  checks:
+  run:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [tests, race, checks]
     runs-on: ubuntu-24.04
     timeout-minutes: 40
     steps:
@@ -32,6 +36,6 @@ jobs:
       # Root installs Erlang and PostgreSQL, and creates network namespaces.
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run
+          sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" bash .ci/run ${{ matrix.part }}
       - name: Let the cache step read what root wrote
         run: sudo chown -R "$USER" "$(go env GOCACHE)" "$(go env GOMODCACHE)"

@@ -79,8 +79,8 @@ func (fanOut) Call(e *desk, self *banyan.Self) (bool, error) {
 	d := service.Use[*desks](self)
 	e.Visits++
 	return true, errors.Join(banyan.Cast(self, d.kind.Of("bob"), deskNote{"cast"}),
-		place.Post(self, d.kind.Of("bob"), deskNote{"post"}, place.After(time.Hour)),
-		place.Remind(self, "later", time.Now().Add(time.Hour), deskNote{"reminder"}), d.job.Add(self, "job", place.After(time.Hour)))
+		place.Post(self, d.kind.Of("bob"), deskNote{"post"}, place.After(time.Minute)),
+		place.Remind(self, "later", time.Now().Add(time.Minute), deskNote{"reminder"}), d.job.Add(self, "job", place.After(time.Minute)))
 }
 
 type deskNote struct{ What string }
@@ -141,7 +141,7 @@ func TestValuesTravel(t *testing.T) {
 		}
 		c.Pass(time.Second)
 		c.Kill(0)
-		c.Pass(time.Hour + time.Minute)
+		c.Pass(2 * time.Minute)
 		if got, want := d.take(), "cast=acme, job=acme, post=acme, reminder=acme"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
@@ -201,7 +201,7 @@ func TestInterceptor(t *testing.T) {
 		if _, err := banyan.Call(context.WithValue(c.On(1), tenantKey{}, "acme"), d.kind.Of("ann"), fanOut{}); err != nil {
 			t.Error(err)
 		}
-		c.Pass(time.Hour + time.Minute)
+		c.Pass(2 * time.Minute)
 		if got, want := d.take(), "cast=ACME, job=ACME, post=ACME, reminder=ACME"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
