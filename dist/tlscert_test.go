@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/erltest"
 )
 
 // authority signs certificates for tests.
@@ -64,7 +66,7 @@ func writePEM(t testing.TB, name, kind string, der []byte) {
 // issue writes a certificate for hosts to NAME.pem and its key to NAME.key, in place of what was there.
 func (a *authority) issue(t testing.TB, name string, until time.Time, hosts ...string) *TLS {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := erltest.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +79,7 @@ func (a *authority) issue(t testing.TB, name string, until time.Time, hosts ...s
 		}
 		tmpl.DNSNames = append(tmpl.DNSNames, h) // of an address too: OTP looks for it there
 	}
-	der, err := x509.CreateCertificate(rand.Reader, tmpl, a.cert, &key.PublicKey, a.key)
+	der, err := x509.CreateCertificate(rand.Reader, tmpl, a.cert, key.Public(), a.key)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,9 +3,11 @@
 package erltest
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -13,10 +15,27 @@ import (
 	"math/big"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 )
+
+// NewKey generates a key for a certificate that the Erlang in PATH can use with TLS 1.2. It is an ECDSA key, except for
+// OTP 26, which refuses those as a server before 26.2.5.1 (erlang/otp#8376).
+func NewKey() (crypto.Signer, error) {
+	if isOTP26() {
+		return rsa.GenerateKey(rand.Reader, 2048)
+	}
+	return ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+}
+
+var isOTP26 = sync.OnceValue(func() bool {
+	out, _ := exec.Command("erl", "-noshell", "-eval", "io:put_chars(erlang:system_info(otp_release)), halt().").Output()
+	return strings.TrimSpace(string(out)) == "26"
+})
 
 // TLSFile writes an authority, a certificate of it for these hosts, or for 127.0.0.1, and a file for -ssl_dist_optfile that names both.
 func TLSFile(t testing.TB, hosts ...string) (optFile string) {
@@ -37,9 +56,9 @@ func TLSFile(t testing.TB, hosts ...string) (optFile string) {
 }
 
 // certificate writes dir/name.pem and dir/name.key, signed by parent, or by itself as an authority.
-func certificate(t testing.TB, dir, name string, parent *x509.Certificate, parentKey *ecdsa.PrivateKey, hosts []string) (*x509.Certificate, *ecdsa.PrivateKey) {
+func certificate(t testing.TB, dir, name string, parent *x509.Certificate, parentKey crypto.Signer, hosts []string) (*x509.Certificate, crypto.Signer) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	key, err := NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +77,7 @@ func certificate(t testing.TB, dir, name string, parent *x509.Certificate, paren
 			}
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, tmpl, parent, &key.PublicKey, parentKey)
+	der, err := x509.CreateCertificate(rand.Reader, tmpl, parent, key.Public(), parentKey)
 	if err != nil {
 		t.Fatal(err)
 	}
