@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // till is a server whose calls are counted.
@@ -276,6 +277,7 @@ func TestSilenceIsNoPartialCut(t *testing.T) {
 
 // While nothing is amiss nobody is suspected, though the network is slow and loses packets.
 func TestBeatsOnASlowNetwork(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 5, banyantest.Latency(5*time.Millisecond, 120*time.Millisecond))
 		w.awaitAll(settled)

@@ -349,6 +349,7 @@ func (l later) Discover(ctx context.Context, found func([]string)) error {
 }
 
 func TestSplitHeals(t *testing.T) {
+	needs.Time(t)
 	for _, split := range []time.Duration{5 * time.Second, time.Minute, 10 * time.Minute} {
 		t.Run(split.String(), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

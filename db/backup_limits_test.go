@@ -8,6 +8,7 @@ import (
 	"io"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -27,6 +28,7 @@ func backupOf(t *testing.T, sizes ...int) []byte {
 
 // TestRestoreLargeRow: a row that fills a transaction is restored, though it shares its frame with others.
 func TestRestoreLargeRow(t *testing.T) {
+	needs.Time(t)
 	file := backupOf(t, 200<<10, 4<<20-1024)
 	d := openOn(t, vfs.NewMem())
 	if err := d.Restore(t.Context(), bytes.NewReader(file)); err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // secret is a key or a value. It is random, so that compression leaves it readable in an sstable.
@@ -173,6 +174,7 @@ func noError(t *testing.T, err error) {
 
 // TestCompact uses a real directory. The second round starts with a store that was compacted and reopened.
 func TestCompact(t *testing.T) {
+	needs.Time(t)
 	dir := t.TempDir()
 	d, err := Open(dir)
 	noError(t, err)
@@ -241,6 +243,7 @@ func TestCompactWaitsForViews(t *testing.T) {
 
 // TestCompactDiskFailure fails the creation of each kind of file that a compaction writes.
 func TestCompactDiskFailure(t *testing.T) {
+	needs.Time(t)
 	for _, kind := range []string{".log", ".sst", "MANIFEST"} {
 		t.Run(kind, func(t *testing.T) {
 			var failing atomic.Bool
@@ -284,6 +287,7 @@ func newErasureParty(t *testing.T) (*party, *erasure) {
 
 // TestCompactCluster compacts three nodes while all of them write, and one of them lags.
 func TestCompactCluster(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, e := newErasureParty(t)
 		first, slow := p.names[0], p.names[2]
@@ -337,6 +341,7 @@ func TestCompactCluster(t *testing.T) {
 
 // TestCompactNodeDown deletes rows while a node is down. That node catches up by snapshots when it returns.
 func TestCompactNodeDown(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, e := newErasureParty(t)
 		d, down := p.dbs[p.names[0]], p.names[2]
@@ -368,6 +373,7 @@ func TestCompactNodeDown(t *testing.T) {
 type olderServer struct{}
 
 func TestCompactOlderBuild(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p, _ := newErasureParty(t)
 		old := p.names[2]

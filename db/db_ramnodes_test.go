@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // shapes reports whether all groups of a class have a shape.
@@ -63,6 +64,7 @@ func (p *party) try(name string, f func(tx *Tx) error) {
 // TestRAMNodes runs random programs on tables in memory of three nodes, and on maps. One node that starts anew loses nothing; when two do at once, what was in memory is gone, on all nodes, which is
 // told, and what was on disks is there.
 func TestRAMNodes(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)
@@ -202,6 +204,7 @@ func TestRAMNodes(t *testing.T) {
 
 // TestReplicas: tables have as many copies as they ask for, as far as there are nodes, and more when nodes come; what cannot be is told.
 func TestReplicas(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 4, Options{})
 		p.opts.Expect = sims(p.names[:2])

@@ -54,6 +54,7 @@ func (f *fullFile) Write(p []byte) (int, error) {
 // TestFullDiskComesBack: a database whose disk is full says so, and goes on by itself when there is room again, with
 // all that was acknowledged. What is left of the failed store would never let a bubble end.
 func TestFullDiskComesBack(t *testing.T) {
+	needs.Time(t)
 	disk := &fullDisk{FS: vfs.NewMem()}
 	d, err := open(disk, "db")
 	if err != nil {

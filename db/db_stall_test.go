@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -39,6 +40,7 @@ func (f stalledFile) SyncData() error {
 // TestStalledDisk: the disk of a node hangs without an error. Others lead its groups, those in memory too, and all
 // nodes go on writing. The node says what is wrong, and takes part again when its disk answers.
 func TestStalledDisk(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

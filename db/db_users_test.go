@@ -6,10 +6,13 @@ import (
 	"errors"
 	"sync"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // A database that is closed under transactions, views and dirty reads lets them come to an end first: none reads in a store that is closed.
 func TestCloseUnderUse(t *testing.T) {
+	needs.Time(t)
 	d, err := Open(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 const (
@@ -254,6 +255,7 @@ func (p *party) caughtUp(level uint8, voters int) func() bool {
 // TestSplitWithAbsentNode splits all groups twice under load while one node misses both splits. Balances stay exact on
 // all nodes and in backups, also when the returned node is needed for a quorum, and after all nodes have crashed.
 func TestSplitWithAbsentNode(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct {
 		name   string
 		nodes  int

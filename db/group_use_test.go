@@ -9,11 +9,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestLeadersFollowUse: the groups of a table are led by the node that uses it, and others lead when that node is
 // killed.
 func TestLeadersFollowUse(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestViewOfARestartedNode: a reader stands still while the node that keeps its view, or its backup, is restarted.
@@ -52,6 +53,7 @@ func TestViewOfARestartedNode(t *testing.T) {
 
 // TestLargeRowsElsewhere: a table is read from another node though a few of its rows fill a message.
 func TestLargeRowsElsewhere(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 2, Options{}, banyantest.DistConfig(func(c *dist.Config) { c.MaxMessage = 3 << 20 }))
 		p.opts.Expect = sims(p.names)

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestCopiedFolderIsRefused: a node that is started on a copy of another node's folder, as a cloned machine is, does
 // not count as the same voter: it is refused, and told who the other one is.
 func TestCopiedFolderIsRefused(t *testing.T) {
+	needs.Time(t)
 	dirs := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s := simulate(t, dirs)

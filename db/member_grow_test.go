@@ -135,6 +135,7 @@ func TestGrow(t *testing.T) {
 
 // TestMinority: a node that is cut off refuses within two seconds, and comes back by itself; the others go on; after all stopped, all is there.
 func TestMinority(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 var idleNodes = flag.Int("idle-nodes", 0, "TestIdleTrafficIsFlat: compare so many nodes with 20, instead of 16 with 11")
@@ -17,6 +18,7 @@ var idleNodes = flag.Int("idle-nodes", 0, "TestIdleTrafficIsFlat: compare so man
 // The median node of an idle cluster sends as much in a large cluster as in a small one. It has replicas and a lease,
 // and its connections have heartbeats.
 func TestIdleTrafficIsFlat(t *testing.T) {
+	needs.Time(t)
 	small, large := 11, 16
 	if *idleNodes > 0 {
 		small, large = 20, *idleNodes

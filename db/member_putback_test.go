@@ -15,6 +15,7 @@ import (
 // TestFolderIsPutBack: a node's folder is put back from a copy that was made some starts ago, as a machine's snapshot
 // does. What the node writes from then on is written, and not taken for what it had written after the copy was made.
 func TestFolderIsPutBack(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

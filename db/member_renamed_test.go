@@ -8,11 +8,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestAllComeBackUnderOtherNames: three nodes are closed, and their folders are served by nodes of other names, as
 // when all pods of a set get new addresses. They come one after the other.
 func TestAllComeBackUnderOtherNames(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 6, Options{Expect: sims([]string{"n1@sim", "n2@sim", "n3@sim"})})
 		old, now := p.names[:3], p.names[3:]

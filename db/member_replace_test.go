@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // members are the nodes with a replica of a group, as its leader has it.
@@ -45,6 +46,7 @@ func (p *party) without(node uint64) func() bool {
 // TestReplace: what a silent node had is replaced elsewhere after a while, and it is a node again when it comes back; one whose disk is lost comes back as another node,
 // and what it had is replaced, too.
 func TestReplace(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 4, Options{ReplaceAfter: 2 * time.Second})
 		p.opts.Expect = sims(p.names)
@@ -113,6 +115,7 @@ func TestStrangeFrames(t *testing.T) {
 
 // TestBeatsPass: large messages between the nodes and large rows do not keep heartbeats from being on time: nobody loses a leader over a link with little room.
 func TestBeatsPass(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

@@ -14,10 +14,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestZoneLoss checks that six nodes in three zones keep every row and keep committing without any one zone.
 func TestZoneLoss(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 6, Options{Copies: 5, Expect: []banyan.Atom{"n1@sim"}})
 		zone := func(i int) []string {
@@ -53,6 +55,7 @@ func TestZoneLoss(t *testing.T) {
 
 // TestJoinOverSlowLink checks that an empty node receives 10 MB at 256 KiB/s per link while writes continue.
 func TestJoinOverSlowLink(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{Expect: []banyan.Atom{"n1@sim"}})
 		first, late := p.names[0], p.names[2]
@@ -112,6 +115,7 @@ func TestJoinOverSlowLink(t *testing.T) {
 // TestQuietLeaderDies checks that the data groups of an idle cluster become quiet, and that they elect new leaders
 // without any request when a leader loses power.
 func TestQuietLeaderDies(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 7, Options{Copies: 5})
 		p.opts.Expect = sims(p.names)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // page is a log that tests read.
@@ -112,6 +113,7 @@ func TestStartWaitsForCopies(t *testing.T) {
 // A program that opens its tables while its node hears no other one goes on when it does: on a busy machine that is a
 // moment in which the others get no time.
 func TestTablesWaitForMajority(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

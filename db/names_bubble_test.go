@@ -110,6 +110,7 @@ func (s *simulated) process(node string) banyan.PID {
 // TestNameIsFreeInVirtualTime: the node of a name's holder is killed, stands still or is cut off. Within a lease
 // another node has the name, with a higher token, and the old token is refused.
 func TestNameIsFreeInVirtualTime(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct {
 		what, node string
 		fail       func(c *banyantest.Sim, name string)

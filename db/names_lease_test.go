@@ -114,6 +114,7 @@ func TestSilentOrProvedDead(t *testing.T) { // not beside tests with real nodes:
 
 // TestGoodbye: a node that is closed is over at once.
 func TestGoodbye(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := diskParty(t)
 		heard := make(chan Down, 10)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // waiter is a process that waits for its end.
@@ -199,6 +200,7 @@ func TestFence(t *testing.T) {
 
 // TestNameOfAKilledNode: three nodes; one that is gone without a word loses its names after its lease, and no sooner.
 func TestNameOfAKilledNode(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)
@@ -348,6 +350,7 @@ func TestOverlapIsNoticed(t *testing.T) {
 
 // TestOneHolder: nodes that are cut off and come back compete for one name; at no moment do two have a valid token. BANYAN_NAMES is how many seconds.
 func TestOneHolder(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		length := 8 * time.Second
 		if s, err := time.ParseDuration(os.Getenv("BANYAN_NAMES")); err == nil {

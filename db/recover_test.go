@@ -21,6 +21,7 @@ import (
 // TestRecover: two of three nodes are lost for good. What the third has can be read at once, and written when
 // somebody has confirmed it; then others join.
 func TestRecover(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 4, Options{Expect: sims([]string{"n1@sim", "n2@sim", "n3@sim"})})
 		p.start(p.names[:3]...)

@@ -9,11 +9,14 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestConvertOnAllNodes: all nodes start at about the same time, and each converts the table. No row is lost, and
 // each of them succeeds.
 func TestConvertOnAllNodes(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

@@ -13,10 +13,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestDirtyWithoutReplica: of four nodes each lacks some groups; what it has no replica of it reads elsewhere, also from a table that is kept in memory.
 func TestDirtyWithoutReplica(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 4, Options{})
 		p.opts.Expect = sims(p.names)
@@ -55,6 +57,7 @@ func TestDirtyWithoutReplica(t *testing.T) {
 
 // TestMaxLagOfLateNews: a node hears the others as often as ever, but late. What it reads within a bound is no older than that all the same.
 func TestMaxLagOfLateNews(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		p := newParty(t, 3, Options{})
 		p.opts.Expect = sims(p.names)

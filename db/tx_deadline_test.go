@@ -7,10 +7,13 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // A transaction that was tried again and again until its time was over says so, wherever the end of the time finds it.
 func TestConflictAtTheDeadline(t *testing.T) {
+	needs.Time(t)
 	d, err := Open("")
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/proof/check"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 var (
@@ -115,6 +116,7 @@ func (l *lists) end(t *testing.T, d *DB, tb *Table[string, []int64], atLeast int
 
 // TestLists: transactions of many clients on one process are strictly serializable.
 func TestLists(t *testing.T) {
+	needs.Time(t)
 	d := openOn(t, vfs.NewMem())
 	l := newLists()
 	tb := partitioned[string, []int64](t, d, "lists", Partitioned())

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -37,6 +38,7 @@ func list(rows map[int]int, from, to int, backward bool) (all []string) {
 
 // TestModel runs random programs on tables of all kinds, and on maps.
 func TestModel(t *testing.T) {
+	needs.Time(t)
 	const keys = 40
 	for seed := range uint64(6) {
 		rng := rand.New(rand.NewPCG(seed, 0xdb))

@@ -14,11 +14,13 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestViewEndsWhileOthersWrite: a view over all groups finds a moment of its own though transactions over them
 // never cease, and that one is whole.
 func TestViewEndsWhileOthersWrite(t *testing.T) {
+	needs.Time(t)
 	d := openOn(t, vfs.NewMem())
 	b := newBank(t, d, 60)
 	ctx, cancel := context.WithCancel(t.Context())

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // bank is a table of accounts in all groups.
@@ -76,6 +77,7 @@ func (b *bank) apart() (from, to int) {
 // TestCoordinatorDies: wherever the coordinator of a transaction over several groups dies, what it did is done in all of them or in none, and is in nobody's
 // way for long.
 func TestCoordinatorDies(t *testing.T) {
+	needs.Time(t)
 	for _, step := range []string{twophase.StepBegin, twophase.StepPartly, twophase.StepPrepared, twophase.StepDecided, twophase.StepResolved} {
 		for _, restart := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s restart=%v", step, restart), func(t *testing.T) {
@@ -133,6 +135,7 @@ func TestCoordinatorDies(t *testing.T) {
 
 // TestBankOverGroups: transfers of many clients over all groups, of whom now and then one dies in the middle, make and lose no money, in any view.
 func TestBankOverGroups(t *testing.T) {
+	needs.Time(t)
 	const clients, each, accounts = 8, 40, 40
 	d := openOn(t, vfs.NewMem())
 	d.txns().Expiry = 10 * time.Millisecond

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // echo.erl reads terms with a length before each, and writes each as OTP encodes it. It then writes the order of the
@@ -32,6 +34,7 @@ frame(T) -> B = term_to_binary(T, [{minor_version, 2}]), [<<(byte_size(B)):32>>,
 
 // Terms go to a real Erlang and come back the same, and both sort them alike.
 func TestAgainstErlang(t *testing.T) {
+	needs.Time(t)
 	erl, err := exec.LookPath("erl")
 	erlc, err2 := exec.LookPath("erlc")
 	if err != nil || err2 != nil {

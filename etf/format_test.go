@@ -134,6 +134,7 @@ func printsEverywhere(t any) bool {
 
 // A real Erlang prints thousands of terms as we do, in each style.
 func TestFormatAgainstErlang(t *testing.T) {
+	needs.Time(t)
 	erl := needs.Erlang(t)
 	dir := t.TempDir()
 	path := func(name string) string { return filepath.Join(dir, name) }

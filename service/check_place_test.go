@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -20,6 +21,7 @@ func accountsOf[S any](opts ...place.Option) place.Placed {
 // TestCheckStateFindsUnreadableKeys checks builds against a backup in which "ann" has 100 cents, and "bob" has 250 and
 // a reminder. The first backup has Erlang terms and no schemas.
 func TestCheckStateFindsUnreadableKeys(t *testing.T) {
+	needs.Time(t)
 	const withSchemas = "../place/testdata/format-4-cbor.backup"
 	type same struct{ Cents, PaidAt int }
 	type narrow struct{ Cents int8 }

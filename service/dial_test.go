@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -29,6 +30,7 @@ func (m sign) Call(g *guestbook, _ *banyan.Self) (int, error) {
 func init() { banyan.RegisterCall[sign]("%guestbook_sign") }
 
 func TestDial(t *testing.T) {
+	needs.Time(t)
 	books := place.Entities("guestbook", func(context.Context, *banyan.Self) (*guestbook, error) { return &guestbook{}, nil },
 		place.Transactional(), place.Shards(2))
 	dir := t.TempDir()

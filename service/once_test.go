@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -54,6 +55,7 @@ func (m deposit) Call(t *till, _ *banyan.Self) (int, error) {
 func init() { banyan.RegisterCall[deposit]("%test_deposit") }
 
 func TestOnce(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	tills := place.Entities("till", func(context.Context, *banyan.Self) (*till, error) { return &till{}, nil },
 		place.Transactional(), place.Shards(2))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -51,6 +52,7 @@ func (sendMail) Call(_ *mailer, self *banyan.Self) (bool, error) {
 func init() { banyan.RegisterCall[sendMail]("%test_send_mail") }
 
 func TestDeadLetterRaisesAlarm(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	mailers := place.Entities("mailer", func(context.Context, *banyan.Self) (*mailer, error) { return &mailer{}, nil },
 		place.Transactional(), place.Shards(2))

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -113,6 +114,7 @@ func writeFile(t *testing.T, text string) string {
 
 // Three nodes find each other's ports by gossip, and say little while they start.
 func TestClusterWithoutPortMapper(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	dir, cookie := t.TempDir(), writeFile(t, "a-secret-of-this-test")
 	var nodes []*testNode
@@ -160,6 +162,7 @@ func TestClusterWithoutPortMapper(t *testing.T) {
 }
 
 func TestDialFixedPort(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	cookie, port := writeFile(t, "a-secret-of-this-test"), portOf(free(t))
 	host := "::1"
@@ -182,6 +185,7 @@ func TestDialFixedPort(t *testing.T) {
 }
 
 func TestAdminAddress(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	const viewer, inspector = "secret-of-the-viewer", "secret-of-the-inspector"
 	public, admin, backups := free(t), free(t), t.TempDir()
@@ -301,6 +305,7 @@ func TestStalledClientDoesNotSpoilShutdown(t *testing.T) {
 }
 
 func TestSystemdIsNotified(t *testing.T) {
+	needs.Time(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("systemd runs on Linux")
 	}
@@ -369,6 +374,7 @@ func TestDataOfAnotherNode(t *testing.T) {
 }
 
 func TestOpen(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	args := alone(t)
 	for want := 1; want <= 2; want++ {

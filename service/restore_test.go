@@ -53,6 +53,7 @@ func runAll(t *testing.T, names []string, then func(context.Context, *Service) e
 
 // A new service begins with a backup of another one, and one that has tables stays as it is.
 func TestRestore(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "shop.backup")
 	n := runAll(t, []string{"old@127.0.0.1"}, func(ctx context.Context, s *Service) error {

@@ -28,6 +28,7 @@ import (
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
@@ -73,6 +74,7 @@ func get(url string) (int, string) {
 
 // One node without a configuration keeps what it has in a folder, says when it can work, and ends in order.
 func TestOneNode(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "cookie"), []byte("a-secret-of-this-test"), 0o600); err != nil {
@@ -172,6 +174,7 @@ func TestStartThatFails(t *testing.T) {
 
 // A node's own processes begin when the database is there, and before placed ones. If they give up the service ends.
 func TestBefore(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	broken, placed := errors.New("out of paper"), make(chan struct{})
 	own := false
@@ -226,6 +229,7 @@ func TestSignalsWith(t *testing.T) {
 
 // What somebody else has already is an error that names the setting to change.
 func TestStartInUse(t *testing.T) {
+	needs.Time(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -260,6 +264,7 @@ func TestStartInUse(t *testing.T) {
 
 // A service that is told to end while it waits for others ends at once, and nothing is wrong.
 func TestToldToEndWhileItStarts(t *testing.T) {
+	needs.Time(t)
 	ctx, end := context.WithCancel(t.Context())
 	time.AfterFunc(time.Second, end)
 	began := time.Now()
@@ -302,6 +307,7 @@ type printer struct{ Queue []any } //lint:any what it holds must be registered
 
 // An entity whose state cannot be saved is a mistake in the program: who repeats the request gets no further.
 func TestStateThatCannotBeSaved(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	printers := place.Entities("printer", func(context.Context, *banyan.Self) (*printer, error) {
 		return &printer{[]any{job{}}}, nil //lint:any see printer

@@ -92,6 +92,7 @@ func randomProgram(r *rand.Rand) program {
 
 // The core does what gen_statem itself does, event for event, on random programs.
 func TestAgainstErlang(t *testing.T) {
+	needs.Time(t)
 	erl := needs.Erlang(t)
 	seed := uint64(1)
 	if s := os.Getenv("BANYAN_SEED"); s != "" {

@@ -139,7 +139,7 @@ func TestStopWaitsForKilledHandlers(t *testing.T) {
 		_, a := spawnLab(t, n)
 		later(t, n, a, func(self *banyan.Self) error {
 			<-self.Done()
-			time.Sleep(100 * time.Millisecond)
+			<-time.After(100 * time.Millisecond)
 			return nil
 		})
 		synctest.Wait()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -41,6 +42,7 @@ func TestUnknownNode(t *testing.T) {
 
 // A member that does not answer is named, and the asked node is not blamed for it.
 func TestSilentMemberIsNamed(t *testing.T) {
+	needs.Time(t)
 	nodes := newTestCluster(t, "a@127.0.0.1", "b@127.0.0.1")
 	k := connection{node: "a@127.0.0.1", cookieFile: nodes.cookie, epmdPort: nodes.port, timeout: time.Minute}
 	for _, why := range []error{banyan.ErrNoConnection, banyan.ErrTimeout} {

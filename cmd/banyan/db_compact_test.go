@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // dirContains reports whether a file below dir contains marker.
@@ -41,6 +42,7 @@ func dirContains(t *testing.T, dir string, marker []byte) (found bool) {
 }
 
 func TestDBCompactCommand(t *testing.T) {
+	needs.Time(t)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

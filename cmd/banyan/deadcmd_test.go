@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/metrics"
 	"github.com/banyan-go/banyan/place"
@@ -33,6 +34,7 @@ func (m addJob) Call(r *mailroom, self *banyan.Self) (bool, error) {
 func init() { banyan.RegisterCall[addJob]("%test_add_job") }
 
 func TestDeadLetters(t *testing.T) {
+	needs.Time(t)
 	const name = "a@127.0.0.1"
 	k := newTestCluster(t, name)
 	want := func(code int, text string, args ...string) string {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -22,6 +23,7 @@ func (m addToTally) Call(t *tally, _ *banyan.Self) (int, error) {
 }
 
 func TestEntityDeleteAndPrune(t *testing.T) {
+	needs.Time(t)
 	const name = "a@127.0.0.1"
 	k := newTestCluster(t, name)
 	ctx := k.nodes[name].Context(t.Context())

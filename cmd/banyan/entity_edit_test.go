@@ -19,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -115,6 +116,7 @@ func (n *walletNode) entity(stdin io.Reader, code int, want string, args ...stri
 }
 
 func TestEntityKeysAndIndexes(t *testing.T) {
+	needs.Time(t)
 	n := newWalletNode(t, "a@127.0.0.1")
 	n.entity(nil, 0, "[]\n", "keys", "wallet", "--json")
 	n.open("b2", "a\x1b[2J", "b1", `"q"`)
@@ -136,6 +138,7 @@ func TestEntityKeysAndIndexes(t *testing.T) {
 }
 
 func TestEntityStateAndSet(t *testing.T) {
+	needs.Time(t)
 	n := newWalletNode(t, "a@127.0.0.1")
 	n.open("w")
 	state, log := n.entity(nil, 0, `"Serial": 18446744073709551615`, "state", "wallet/w")
@@ -175,6 +178,7 @@ func TestEntityStateAndSet(t *testing.T) {
 }
 
 func TestEntityExportAndImport(t *testing.T) {
+	needs.Time(t)
 	from, to := newWalletNode(t, "a@127.0.0.1"), newWalletNode(t, "b@127.0.0.1")
 	for i := range 2*pipelineItems + 6 {
 		from.open(fmt.Sprintf("w%02d", i))
@@ -221,6 +225,7 @@ func TestEntityExportReportsLossAndSkipsDeletedKeys(t *testing.T) {
 }
 
 func TestEntityImportSurvivesRestart(t *testing.T) {
+	needs.Time(t)
 	n := newWalletNode(t, "a@127.0.0.1")
 	r, w := io.Pipe()
 	defer w.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -17,6 +18,7 @@ func init() { banyan.RegisterCall[tick]("entity_test_tick") }
 
 // Entities are listed with how busy they are; of one key it is said where it is, awake or not.
 func TestEntityCommands(t *testing.T) {
+	needs.Time(t)
 	k := newTestCluster(t, "a@127.0.0.1")
 	ask := func(args ...string) (string, int) {
 		out, code, err := k.run(append(append([]string{"entity"}, args...), "--node", "a@127.0.0.1")...)

@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // testCluster is real nodes with a port mapper and a cookie of their own.
@@ -144,6 +145,7 @@ func TestCommandsWithAnotherHostsCertificate(t *testing.T) {
 }
 
 func TestNodeCommands(t *testing.T) {
+	needs.Time(t)
 	k := newTestCluster(t, "a@127.0.0.1", "b@127.0.0.1")
 	want := func(code int, pattern string, args ...string) string {
 		t.Helper()

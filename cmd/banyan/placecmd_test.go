@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -26,6 +27,7 @@ func (tick) Call(c *clock, _ *banyan.Self) (int, error) {
 
 // The list comes from a node that takes part; of another one it is not found.
 func TestPlaceList(t *testing.T) {
+	needs.Time(t)
 	k := newTestCluster(t, "a@127.0.0.1")
 	if out, code, err := k.run("place", "ls", "--node", "a@127.0.0.1"); code != exitNotFound || err == nil {
 		t.Errorf("of a node that takes no part: %d, %v\n%s", code, err, out)

@@ -8,6 +8,8 @@ import (
 	"os"
 	"regexp"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestMain: the test's program is the bank's branches, too.
@@ -23,6 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 func TestStory(t *testing.T) {
+	needs.Time(t)
 	var out bytes.Buffer
 	if err := run(t.Context(), &out); err != nil {
 		t.Fatalf("%v\n%s", err, out.String())

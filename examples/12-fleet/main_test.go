@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestMain: the test's program is the nodes, too.
@@ -115,6 +116,7 @@ func (f *fleet) ask(node, method, path string) map[string]any {
 
 // What was answered is there, whatever node ends, and all of them; what was to be done later is done.
 func TestFleet(t *testing.T) {
+	needs.Time(t)
 	f := newFleet(t)
 	names := []string{"a", "b", "c"}
 	value := 0

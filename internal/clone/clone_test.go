@@ -22,6 +22,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/term"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 func sample() order {
@@ -381,6 +382,7 @@ func TestNoBlowUp(t *testing.T) {
 }
 
 func TestDepth(t *testing.T) {
+	needs.Time(t)
 	chain := func(n int) *list {
 		var l *list
 		for i := range n {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -169,6 +170,7 @@ func TestJSONForms(t *testing.T) {
 }
 
 func TestJSONRoundTrip(t *testing.T) {
+	needs.Time(t)
 	roundTripJSON(t, reflect.ValueOf(everythingSample()))
 	roundTripJSON(t, reflect.ValueOf(new(everything)))
 	roundTripJSON(t, reflect.ValueOf(releasedSample()))

@@ -18,6 +18,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 const mendReleased = "\n\tFix: released programs depend on it. Keep it, implement it with its replacement, and add" +
@@ -119,6 +121,7 @@ func freezeAPI(t *testing.T, dir string) {
 
 // TestReleasedProgramsCompile compiles the programs of every release, with their tests. .ci/run also runs them.
 func TestReleasedProgramsCompile(t *testing.T) {
+	needs.Time(t)
 	cmd := exec.Command("go", "vet", "./internal/test/released/testdata/programs/...")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil || bytes.Contains(out, []byte("matched no packages")) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
@@ -29,6 +30,7 @@ func withPurses(t *testing.T, f func(*shop, *place.Kind[*purse]), opts ...place.
 var panics = do(func(*purse, *banyan.Self) error { panic("injected") })
 
 func TestTerminateAfterCrashCreatesNoMoney(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		s.must(purses.Of("ann"), do(func(p *purse, _ *banyan.Self) error {
 			p.Cents = 100
@@ -49,6 +51,7 @@ func TestTerminateAfterCrashCreatesNoMoney(t *testing.T) {
 }
 
 func TestDiscardedTurnIsNotAcknowledged(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		got, err := s.try(purses.Of("ann"), do(func(p *purse, self *banyan.Self) error {
 			p.Cents = 5
@@ -80,6 +83,7 @@ func TestSaveOfTerminateIsRetried(t *testing.T) {
 }
 
 func TestCallingItselfFailsAtOnce(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			ctx, cancel := context.WithTimeout(self, time.Second)
@@ -93,6 +97,7 @@ func TestCallingItselfFailsAtOnce(t *testing.T) {
 }
 
 func TestCastsToItselfBeyondMailbox(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := openNodes(t, "", three, []banyan.Option{banyan.WithMailbox(banyan.Limits{Messages: 500})}, purses)
@@ -111,6 +116,7 @@ func TestCastsToItselfBeyondMailbox(t *testing.T) {
 }
 
 func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
 			if place.Key(self) == "hangs" {
@@ -134,6 +140,7 @@ func TestCastsToHangingKeyDelaySenderOnce(t *testing.T) {
 
 // With Saved, a handler may answer a waiting entity and then call it.
 func TestSavedRepliesBeforeCall(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		var later banyan.Later[purseView]
 		waiting := s.begin(purses.Of("bob"), do(func(_ *purse, self *banyan.Self) error {
@@ -162,6 +169,7 @@ func TestSavedRepliesBeforeCall(t *testing.T) {
 }
 
 func TestRestartForRollbackIsNoCrash(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		start := func(context.Context, *banyan.Self) (*sealedPurse, error) {
 			return &sealedPurse{snapshots: new(atomic.Int64)}, nil
@@ -183,6 +191,7 @@ func TestRestartForRollbackIsNoCrash(t *testing.T) {
 }
 
 func TestExpireAfterIgnoresSingleton(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
 		s := open(t, single)
@@ -194,6 +203,7 @@ func TestExpireAfterIgnoresSingleton(t *testing.T) {
 }
 
 func TestCrashBeforeReminderBacksOff(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		var starts atomic.Int64
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
@@ -211,6 +221,7 @@ func TestCrashBeforeReminderBacksOff(t *testing.T) {
 }
 
 func TestEmptyMapStaysWritable(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		s.must(purses.Of("ann"), addCents(1))
 		pass(5 * time.Second)
@@ -277,6 +288,7 @@ func init() {
 }
 
 func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		doors := place.Entities("door", newDoor, place.Transactional(store), place.Shards(1), place.Idle(2*time.Second))
@@ -305,6 +317,7 @@ func TestStateMachineTransitionIsPartOfTurn(t *testing.T) {
 }
 
 func TestCastWithinTimesOut(t *testing.T) {
+	needs.Time(t)
 	withPurses(t, func(s *shop, purses *place.Kind[*purse]) {
 		from := string(other(s.must(purses.Of("ann"), peek).Node))
 		s.sim.Isolate(from)

@@ -14,12 +14,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
 // A move waits for the running turn and its nested call, also if the process traps exits. Then Terminate runs, and may
 // call, too. Queued casts are handled on the new node, in order.
 func TestMoveStopsBetweenTurns(t *testing.T) {
+	needs.Time(t)
 	modes := map[string]place.Option{"Transactional": place.Transactional(), "Saved": place.Saved(),
 		"SavedEvery": place.SavedEvery(time.Hour), "SavedOnMove": place.SavedOnMove()}
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
@@ -68,6 +70,7 @@ func TestMoveStopsBetweenTurns(t *testing.T) {
 }
 
 func TestTurnCutShortIsNotSaved(t *testing.T) {
+	needs.Time(t)
 	cuts := map[string]script{
 		"panic":  func(*purse, *banyan.Self) error { panic("injected") },
 		"waits":  func(_ *purse, self *banyan.Self) error { <-self.Done(); return nil },
@@ -109,6 +112,7 @@ func TestTurnCutShortIsNotSaved(t *testing.T) {
 }
 
 func TestLastSaveIsRetriedAndLossIsReported(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for _, drain := range []bool{false, true} {
 			for outage, wantCents := range map[time.Duration]int{3 * time.Second: 5, time.Hour: 0} {
@@ -151,6 +155,7 @@ func (s *shop) drain(node banyan.Atom) error {
 
 // A turn of a leaving shard calls a sleeping entity of the same shard, which calls a third.
 func TestLeavingShardServesNestedCalls(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -178,6 +183,7 @@ func TestLeavingShardServesNestedCalls(t *testing.T) {
 }
 
 func TestCrashingMessageIsNotResentForever(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			p := declare(place.Transactional())
@@ -194,6 +200,7 @@ func TestCrashingMessageIsNotResentForever(t *testing.T) {
 }
 
 func TestCallerGetsStartError(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {
 			switch place.Key(self) {
@@ -219,6 +226,7 @@ func TestCallerGetsStartError(t *testing.T) {
 }
 
 func TestWakingWritesNothing(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
 			return &purse{Cents: 100}, nil
@@ -238,6 +246,7 @@ func TestWakingWritesNothing(t *testing.T) {
 }
 
 func TestKindsNeverShareState(t *testing.T) {
+	needs.Time(t)
 	for _, stores := range [][]place.Store{nil, {newCabinet()}} {
 		synctest.Test(t, func(t *testing.T) {
 			opts := []place.Option{place.Transactional(stores...), place.Shards(1), place.Idle(time.Second)}
@@ -259,6 +268,7 @@ func TestKindsNeverShareState(t *testing.T) {
 }
 
 func TestEntityTokensRiseAcrossDatabases(t *testing.T) {
+	needs.Time(t)
 	var backup strings.Builder
 	var last uint64
 	for round := range 4 {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -39,6 +40,7 @@ func (m sampleNote) Cast(_ *desk, self *banyan.Self) error {
 
 // TestBackupHasCarriedValues restores a new backup, and a sample of the stored format.
 func TestBackupHasCarriedValues(t *testing.T) {
+	needs.Time(t)
 	banyan.RegisterCall[sampleFanOut]("%sample_fan_out")
 	place.RegisterReminder[sampleNote]("%sample_note")
 	d, _ := newDesks()

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -119,6 +120,7 @@ func spreadDesks(c *servicetest.Cluster, d *desks) {
 }
 
 func TestValuesTravel(t *testing.T) {
+	needs.Time(t)
 	d, parts := newDesks()
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		spreadDesks(c, d)
@@ -149,6 +151,7 @@ func TestValuesTravel(t *testing.T) {
 }
 
 func TestValuesOutliveTheProcess(t *testing.T) {
+	needs.Time(t)
 	d, parts := newDesks()
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		ctx := context.WithValue(c.On(1), tenantKey{}, "acme")
@@ -177,6 +180,7 @@ func TestValuesOutliveTheProcess(t *testing.T) {
 }
 
 func TestInterceptor(t *testing.T) {
+	needs.Time(t)
 	d, parts := newDesks()
 	steps, errDenied := &desks{}, errors.New("denied")
 	audit := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {
@@ -214,6 +218,7 @@ func TestInterceptor(t *testing.T) {
 }
 
 func TestCallCycles(t *testing.T) {
+	needs.Time(t)
 	for _, nodes := range []int{1, 3} {
 		d, parts := newDesks()
 		servicetest.RunService(t, nodes, func(c *servicetest.Cluster) {
@@ -313,6 +318,7 @@ type visitsSoFar struct{}
 func (visitsSoFar) Call(d *desk, _ *banyan.Self) (int, error) { return d.Visits, nil }
 
 func TestCastToEntityDoesNotWait(t *testing.T) {
+	needs.Time(t)
 	banyan.RegisterCast[countVisit]("")
 	banyan.RegisterCall[visitsSoFar]("")
 	d, parts := newDesks()
@@ -420,6 +426,7 @@ func TestInterceptorKeepsTurnsWhole(t *testing.T) {
 
 // A sender remembers the process of an entity for its casts. That must not outlive what its node knows.
 func TestRememberedProcessIsReplaced(t *testing.T) {
+	needs.Time(t)
 	d, parts := newDesks()
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		spreadDesks(c, d)

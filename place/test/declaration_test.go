@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 func TestDifferentShardsAreRefused(t *testing.T) {
+	needs.Time(t)
 	for _, saving := range [][]place.Option{nil, {place.Transactional()}, {place.Saved(newCabinet())}} {
 		synctest.Test(t, func(t *testing.T) {
 			declare := func(shards int) place.Placed {
@@ -33,6 +35,7 @@ func TestDifferentShardsAreRefused(t *testing.T) {
 }
 
 func TestUselessOptionsAreLogged(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		s, log := openLogged(t,
 			place.Entities("fine", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Minute), place.ExpireAfter(time.Hour)),
@@ -59,6 +62,7 @@ func TestUselessOptionsAreLogged(t *testing.T) {
 
 // The last node of a rolling update drains although no other node declares all that it runs.
 func TestDrainAfterDeclarationsShrink(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		tree := func(count int) *place.Supervisor {
 			return place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("child", newPurse), place.Count(count)))
@@ -83,6 +87,7 @@ func TestDrainAfterDeclarationsShrink(t *testing.T) {
 }
 
 func TestMemberWithoutKindDoesNotStopBalancing(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Shards(12))
 		s := open(t)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -45,6 +46,7 @@ func withReminder(cents int, after time.Duration, m scripted) scripted {
 }
 
 func TestDeleteRemovesStateAndReminders(t *testing.T) {
+	needs.Time(t)
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, stores := range [][]place.Store{nil, {newCabinet()}} {
 			synctest.Test(t, func(t *testing.T) {
@@ -90,6 +92,7 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 
 // A holder that is cut off in the middle of a turn cannot write the key back after another node has deleted it.
 func TestStaleHolderCannotUndoDelete(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -112,6 +115,7 @@ func TestStaleHolderCannotUndoDelete(t *testing.T) {
 }
 
 func TestExpireAfter(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		var starts atomic.Int64
 		declare := func(opts ...place.Option) *place.Kind[*purse] {
@@ -146,6 +150,7 @@ func TestExpireAfter(t *testing.T) {
 }
 
 func TestPrune(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", func(context.Context, *banyan.Self) (*purse, error) {
 			return &purse{Cents: 100}, nil

@@ -71,6 +71,7 @@ func (s *shop) notes(from string, k *place.Kind[*cart], key string) string {
 // What waits for an entity when its shard moves is handled at the new place: once, in order, before what its
 // senders send then, and what its timers were to send comes when it is due.
 func TestMessagesMoveWithTheirEntity(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
 		s := open(t, carts)
@@ -128,6 +129,7 @@ func other(than banyan.Atom) banyan.Atom {
 
 // A note that comes while an entity falls asleep wakes it again, and so does what its timers were to send.
 func TestTimersWakeEntities(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
 		s := open(t, carts)
@@ -161,6 +163,7 @@ func awake(s *shop, kind string) (n int) {
 
 // While callers go on, a node drains and comes back: each call is answered, once, and few shards are away at a time.
 func TestDrainUnderCalls(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(24))
 		s := open(t, carts)

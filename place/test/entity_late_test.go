@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -34,6 +35,7 @@ func init() { banyan.RegisterCast[lateOne]("late one") }
 // TestLateNotesOfOneThatEnds: notes that are sent after their entity count as one each. When one of them ends the
 // entity, those behind it are for its next process; so they are when one crashes it.
 func TestLateNotesOfOneThatEnds(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		slow := func(ctx context.Context, self *banyan.Self) (*cart, error) {
 			take(self, 50*time.Millisecond)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -26,6 +27,7 @@ func init() { banyan.RegisterCall[listNotes]("list notes") }
 // TestNotesFollowTheirEntity: shards move again and again, also twice within milliseconds, while notes from all nodes
 // are on their way. Each is handled, once, and in the order in which its sender has sent it.
 func TestNotesFollowTheirEntity(t *testing.T) {
+	needs.Time(t)
 	for seed := *firstSeed; seed < *firstSeed+uint64(*schedules); seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { notesFollow(t, seed) })

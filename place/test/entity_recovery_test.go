@@ -118,6 +118,7 @@ func init() {
 
 // A reminder that was handled, and could not be saved as that, comes again, though nobody sends anything.
 func TestReminderComesAgainIfItIsNotSaved(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1))
@@ -145,6 +146,7 @@ func TestReminderComesAgainIfItIsNotSaved(t *testing.T) {
 
 // A reminder whose handler always fails is tried again and again, but with pauses.
 func TestReminderThatFails(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
 		s := open(t, carts)
@@ -161,6 +163,7 @@ func TestReminderThatFails(t *testing.T) {
 
 // What is stored of a reminder that was never set starts its entity once, not for ever.
 func TestReminderThatWasNotSet(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		carts := place.Entities("cart", newCart, place.Saved(store), place.Shards(1), place.Idle(2*time.Second))
@@ -183,6 +186,7 @@ func TestReminderThatWasNotSet(t *testing.T) {
 
 // A shard that ends saves all its states in the time that it has, and one that falls asleep holds up nobody.
 func TestShardSavesWhatSleeps(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		carts := place.Entities("cart", newCart, place.SavedOnMove(store), place.Shards(1), place.Idle(time.Minute))
@@ -221,6 +225,7 @@ func TestShardSavesWhatSleeps(t *testing.T) {
 
 // A node that has lost its lease, and so its entities, can be drained when it is back.
 func TestDrainAfterALostLease(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
 		s := open(t, carts)
@@ -285,6 +290,7 @@ func TestEntityKilledWhileItSaves(t *testing.T) {
 
 // Sleeping entities with many reminders cost a shard no more with time.
 func TestShardLooksNoMoreThanItMust(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1), place.Idle(2*time.Second))
 		s := open(t, carts)
@@ -310,6 +316,7 @@ func TestShardLooksNoMoreThanItMust(t *testing.T) {
 
 // A reminder that is put off takes the place of the one before, which does not come any more.
 func TestReminderPutOff(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(newCabinet()), place.Shards(1))
 		s := open(t, carts)
@@ -346,6 +353,7 @@ func TestEntityThatDoesNotEnd(t *testing.T) {
 
 // Who knows an entity on a node that is silent now does not wait for that node.
 func TestEntityOnASilentNode(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3))
 		s := open(t, carts)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -92,6 +93,7 @@ func (s *shop) add(from string, k *place.Kind[*cart], key string, n int) filled 
 // Each key has one process, on nodes that share the keys out evenly. When a node dies its entities are back
 // elsewhere, with what they answered and higher tokens.
 func TestEntitiesSurviveTheirNode(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(12))
 		s := openIn(t, folder(t), carts)
@@ -154,6 +156,7 @@ func (s *shop) nodeReturns(carts *place.Kind[*cart], before map[string]filled) {
 
 // One that has nothing to do ends, and goes on with its next message, or when it is to be reminded.
 func TestEntitiesSleep(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		carts := place.Entities("cart", newCart, place.Saved(), place.Shards(3), place.Idle(10*time.Second))
 		s := open(t, carts)

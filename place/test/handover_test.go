@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -63,6 +64,7 @@ func TestStateTravels(t *testing.T) {
 
 // TestDrainWithoutTakers: a node that drains does not wait for nodes that take no part in what it has.
 func TestDrainWithoutTakers(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("till", newTill), place.Count(3)))
 		s := open(t, drawer, tree)

@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -96,6 +97,7 @@ func TestMapHoldsCopiesAndRollsBack(t *testing.T) {
 // TestMapExceedsOneCommit fills a Map with concurrent turns that do not fit into one commit together. The node that
 // deletes the entity dies before it has removed the rows.
 func TestMapExceedsOneCommit(t *testing.T) {
+	needs.Time(t)
 	const turns, each = 4, 300
 	ledgers, note := build[ledger](), []string{strings.Repeat("x", 5000)}
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
@@ -148,6 +150,7 @@ func TestMapExceedsOneCommit(t *testing.T) {
 // TestMapSurvivesFaults checks that the elements always add up to the total in the same state, and that each
 // acknowledged element is there, while five nodes are killed and updated.
 func TestMapSurvivesFaults(t *testing.T) {
+	needs.Time(t)
 	for seed, saving := range []place.Option{place.Transactional(), place.Saved()} {
 		ledgers := buildAs[ledger](saving)
 		servicetest.Run(t, 5, func(c *servicetest.Cluster) {
@@ -200,6 +203,7 @@ func TestMapSurvivesFaults(t *testing.T) {
 
 // TestLargeTurnIsAtomic kills a node while it writes a turn that takes many commits.
 func TestLargeTurnIsAtomic(t *testing.T) {
+	needs.Time(t)
 	const count = 1000
 	ledgers, note := buildAs[ledger](place.Saved()), []string{strings.Repeat("x", 5000)} // so the call is not resent
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
@@ -258,6 +262,7 @@ func TestPlainMapBecomesMapAndBack(t *testing.T) {
 }
 
 func TestMapInSingleton(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		banyan.RegisterCall[handle[ledger]]("%handle")
 		one := place.Singleton("ledger", zeroState[ledger], place.Transactional())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -49,6 +50,7 @@ func openStrict(t *testing.T, placed place.Placed) (s *shop, log *logText, failu
 }
 
 func TestOneNodeReportsMissingRegistration(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		for wantFailures, mode := range map[int64]place.Option{3: place.Transactional(), 0: place.Saved()} {
 			synctest.Test(t, func(t *testing.T) {

@@ -52,6 +52,7 @@ func (s *shop) customers(tills []*place.Single[*till]) (stop func() (paid map[st
 
 // TestMove: a process that is moved stops first, takes its state along, and stays. None of its callers hears of it.
 func TestMove(t *testing.T) {
+	needs.Time(t)
 	for name, policy := range map[string]place.Option{
 		"saved": place.Saved(), "on move": place.SavedOnMove(), "every minute": place.SavedEvery(time.Minute),
 	} {
@@ -87,6 +88,7 @@ func TestMove(t *testing.T) {
 
 // TestMovesAtOnce: who moves a process while others do has his turn after them.
 func TestMovesAtOnce(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, drawer)
 		var work sync.WaitGroup
@@ -108,6 +110,7 @@ func TestMovesAtOnce(t *testing.T) {
 
 // TestMoveRefused: what cannot be moved is said, and nothing happens to it.
 func TestMoveRefused(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, drawer)
 		before, err := s.pay("n1@sim", drawer, 1)
@@ -139,6 +142,7 @@ func TestMoveRefused(t *testing.T) {
 // TestTakeover: a preferred node that comes back has the process again, with its state; without Takeover it has not.
 // What was moved by hand stays.
 func TestTakeover(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct {
 		what string
 		opts []place.Option

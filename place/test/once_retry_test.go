@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -45,6 +46,7 @@ func TestKeyExpiresWithItsNestedCalls(t *testing.T) {
 }
 
 func TestNestedCallOfRetriedPost(t *testing.T) {
+	needs.Time(t)
 	slow := place.Entities("slow", zeroState[fund], place.Transactional(), place.Shards(1), place.KeepReceipts(time.Minute))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		healed := time.Now().Add(5 * time.Minute)
@@ -87,6 +89,7 @@ func TestUnavailableCalleeIsNotStored(t *testing.T) {
 }
 
 func TestAttemptsSurviveMoves(t *testing.T) {
+	needs.Time(t)
 	twelve := place.Entities("twelve", zeroState[fund], place.Transactional(), place.Shards(1), place.MaxAttempts(12))
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		var runs atomic.Int64

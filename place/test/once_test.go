@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -114,6 +115,7 @@ func must(t *testing.T, err error) {
 
 // TestKilledHolderCostsAPause calls through a node that stays, while the holder dies at each step of the calls.
 func TestKilledHolderCostsAPause(t *testing.T) {
+	needs.Time(t)
 	var want, maybe int
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 		want, maybe = 0, 0
@@ -144,6 +146,7 @@ func TestKilledHolderCostsAPause(t *testing.T) {
 
 // TestResetsDoubleNothing breaks the connection while many calls to one singleton are under way.
 func TestResetsDoubleNothing(t *testing.T) {
+	needs.Time(t)
 	const clients, each = 20, 30
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		holder := c.Service(0).Placer.List()[0].Node
@@ -172,6 +175,7 @@ func TestResetsDoubleNothing(t *testing.T) {
 }
 
 func TestOnce(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		for _, to := range []banyan.Dest[*fund]{funds.Of("ann"), savedFunds.Of("ann"), reserve} {
 			first, err := banyan.Call(c.On(0), to, deposit{Cents: 5, Notes: 2}, place.Once("a"))
@@ -214,6 +218,7 @@ func TestOnce(t *testing.T) {
 }
 
 func TestOnceWaitsForDeferredReply(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		ann := funds.Of("ann")
 		if _, err := banyan.Call(c.On(0), ann, park{7}, place.Once("a"), banyan.Timeout(time.Second)); !errors.Is(err, banyan.ErrTimeout) {
@@ -282,6 +287,7 @@ func TestOnceIsNeverIgnored(t *testing.T) {
 
 // TestDeletionKeepsCallsFromRepeating loses the reply to a call, and deletes the entity before the call is resent.
 func TestDeletionKeepsCallsFromRepeating(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		c.Move(funds, "ann", 1)
 		must(t, hasCents(c, funds.Of("ann"), 0))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -23,6 +24,7 @@ var writeOutboxSample = flag.String("write-outbox-sample", "", "file to which Te
 // TestBackupHasReceiptsPostsAndDeadLetters restores a new backup, and a sample of the stored format. Both have a
 // receipt, the reply to a call in a record, an inbox, a post under way, a delayed post, a job and a dead letter.
 func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
+	needs.Time(t)
 	var mailed atomic.Int64
 	mail := place.Jobs("mail", func(_ context.Context, m credit) error { mailed.Add(int64(m.Cents)); return nil })
 	var backup bytes.Buffer

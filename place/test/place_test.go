@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -175,6 +176,7 @@ func (s *shop) payAtLast(from string, to *place.Single[*till], n int) (r receipt
 // TestSingletonComesBack: whatever ends the node or the process, it is somewhere else or here again, with its state
 // and a higher token.
 func TestSingletonComesBack(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []struct {
 		what  string
 		do    func(s *shop, node string)
@@ -229,6 +231,7 @@ var drawer = place.Singleton("drawer", newTill, place.Saved())
 
 // TestSingletonsAreSpread: many go to all nodes; a node that joins takes none away.
 func TestSingletonsAreSpread(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		var tills []*place.Single[*till]
 		var placed []place.Placed

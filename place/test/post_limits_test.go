@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -37,6 +38,7 @@ func newPostedTurn(f func(*fund, *banyan.Self) error) postedTurn {
 
 // TestFullShardDrains fills an outbox with posts whose handlers add to the same outbox.
 func TestFullShardDrains(t *testing.T) {
+	needs.Time(t)
 	var ran atomic.Int64
 	job := place.Jobs("count", func(context.Context, int) error { ran.Add(1); return nil })
 	kind := place.Entities("busy", zeroState[fund], place.Transactional(), place.Shards(1))
@@ -53,6 +55,7 @@ func TestFullShardDrains(t *testing.T) {
 }
 
 func TestPostToReceiverThatCannotStart(t *testing.T) {
+	needs.Time(t)
 	kind := place.Entities("broken", func(context.Context, *banyan.Self) (*fund, error) { return nil, errors.New("no") },
 		place.Transactional(), place.Shards(1), place.MaxAttempts(5))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -88,6 +89,7 @@ func deadLetters(t *testing.T, c *servicetest.Cluster) (list []place.DeadLetter)
 }
 
 func TestPostsSurviveEveryCrash(t *testing.T) {
+	needs.Time(t)
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 		for range 5 {
 			if _, err := banyan.Call(c.On(0), funds.Of("ann"), transfer{"bob", 3}, place.Once("a")); err == nil {
@@ -106,6 +108,7 @@ func TestPostsSurviveEveryCrash(t *testing.T) {
 
 // TestPostsThroughFaults has eight senders post to each other while five nodes are killed, drained and cut off.
 func TestPostsThroughFaults(t *testing.T) {
+	needs.Time(t)
 	const senders = 8
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		var work sync.WaitGroup
@@ -152,6 +155,7 @@ func TestPostsThroughFaults(t *testing.T) {
 }
 
 func TestPostsRollBackAndWait(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		ann := funds.Of("ann")
 		err := turnOf(c.On(0), ann, func(_ *fund, self *banyan.Self) error {
@@ -188,6 +192,7 @@ func TestPostsRollBackAndWait(t *testing.T) {
 }
 
 func TestPostFromOutside(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		ann, d := funds.Of("ann"), c.Service(0).DB
 		for node := range 3 {
@@ -251,6 +256,7 @@ func TestFailingPostBecomesDeadLetter(t *testing.T) {
 }
 
 func TestFullOutboxPushesBack(t *testing.T) {
+	needs.Time(t)
 	stuck := place.Jobs("stuck", func(ctx context.Context, _ int) error { <-ctx.Done(); return ctx.Err() })
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		add := func(key string) error {
@@ -324,6 +330,7 @@ func TestJobs(t *testing.T) {
 }
 
 func TestJobsRunAfterCrashAndOnceInDrain(t *testing.T) {
+	needs.Time(t)
 	var began, finished atomic.Int64
 	slow := place.Jobs("slow", func(ctx context.Context, _ int) error {
 		began.Add(1)

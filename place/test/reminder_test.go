@@ -15,10 +15,12 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
 func TestRemindersFireInDueOrder(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -43,6 +45,7 @@ func TestRemindersFireInDueOrder(t *testing.T) {
 }
 
 func TestRemindersFromConstructor(t *testing.T) {
+	needs.Time(t)
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
 		synctest.Test(t, func(t *testing.T) {
 			once, every := logLine("once"), addCents(1)
@@ -61,6 +64,7 @@ func TestRemindersFromConstructor(t *testing.T) {
 }
 
 func TestRepeatingReminders(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1), place.Idle(time.Second))
 		s := open(t, purses)
@@ -98,6 +102,7 @@ func TestRepeatingReminders(t *testing.T) {
 }
 
 func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -128,6 +133,7 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 }
 
 func TestHangingConstructorsDelayOnlyTheirKeys(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		var hang atomic.Bool
 		purses := place.Entities("purse", func(ctx context.Context, self *banyan.Self) (*purse, error) {

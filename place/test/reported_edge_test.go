@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
 // A daily reminder fires once on the day on which its hour repeats; the two day fields are alternatives, as in cron.
 func TestCronAtClockChanges(t *testing.T) {
+	needs.Time(t)
 	for _, c := range []repCronCase{
 		{"daily, repeated hour", "CRON_TZ=America/New_York 30 1 * * *", "2025-11-02T01:30:00-04:00", "2025-11-03T01:30:00-05:00"},
 		{"daily, repeated hour, Berlin", "CRON_TZ=Europe/Berlin 30 2 * * *", "2025-10-26T02:30:00+02:00", "2025-10-27T02:30:00+01:00"},

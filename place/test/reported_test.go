@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -267,6 +268,7 @@ func TestReportedInvalidCron(t *testing.T) {
 
 // A repeating reminder that cancels itself does not fire again, also after a move.
 func TestReportedReminderCancelsItself(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true, ring: repCancel("r")}, func(w *repWorld) {
 		w.do("a", repEvery("r", time.Second))
 		pass(3 * time.Second)
@@ -305,6 +307,7 @@ func TestReportedDueReminderIsCanceled(t *testing.T) {
 
 // A repeating reminder that the constructor sets keeps its phase across sleep, moves and slow handlers.
 func TestReportedReminderDoesNotDrift(t *testing.T) {
+	needs.Time(t)
 	const period = 3 * time.Second
 	var began time.Time
 	ring := func(e *repState, _ *banyan.Self) error {
@@ -327,6 +330,7 @@ func TestReportedReminderDoesNotDrift(t *testing.T) {
 
 // A handler that takes longer than its interval builds no backlog, and starves no call, reminder, move or deletion.
 func TestReportedHandlerLongerThanInterval(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true, ring: repTake(500 * time.Millisecond)}, func(w *repWorld) {
 		w.do("a", repAll(repEvery("r", 10*time.Millisecond), repIn("other", time.Second)))
 		pass(3 * time.Second)
@@ -354,6 +358,7 @@ func TestReportedMissedOccurrences(t *testing.T) {
 
 // Reminders of many sleeping entities that are due at once take effect once each, although a node dies at that time.
 func TestReportedManyRemindersAtOnce(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true, ring: repTake(20 * time.Millisecond)}, func(w *repWorld) {
 		due := time.Now().Add(4 * time.Second)
 		each := func(f func(key string)) {
@@ -379,6 +384,7 @@ func TestReportedManyRemindersAtOnce(t *testing.T) {
 
 // Reminders and casts that arrive before, during and after a slow Terminate are handled once, casts in order.
 func TestReportedMessagesRaceWithSleep(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true, terminate: repTake(100 * time.Millisecond)}, func(w *repWorld) {
 		var work sync.WaitGroup
 		for i := range 30 {
@@ -419,6 +425,7 @@ func TestReportedBacklogIsNotIdle(t *testing.T) {
 
 // A reminder that Terminate sets, for sleep or for a move, fires.
 func TestReportedReminderFromTerminate(t *testing.T) {
+	needs.Time(t)
 	terminate := func(e *repState, self *banyan.Self) error {
 		if len(e.Log) > 0 {
 			return nil
@@ -457,6 +464,7 @@ func TestReportedFailingReminder(t *testing.T) {
 
 // Times in the far future do not overflow and fire early; times in the far past are due at once, in order.
 func TestReportedExtremeReminderTimes(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true}, func(w *repWorld) {
 		w.do("a", func(_ *repState, self *banyan.Self) error {
 			return errors.Join(
@@ -497,6 +505,7 @@ func TestReportedDeletedEntityStaysDeleted(t *testing.T) {
 
 // Calls that race with deletions and moves are each applied to exactly one incarnation.
 func TestReportedDeleteRacesWithCalls(t *testing.T) {
+	needs.Time(t)
 	repRun(t, repHooks{cluster: true}, func(w *repWorld) {
 		var work sync.WaitGroup
 		for range 4 {
@@ -527,6 +536,7 @@ func TestReportedDeleteRacesWithCalls(t *testing.T) {
 
 // A deletion during a move removes state and reminders, and spares what is written under the key afterwards.
 func TestReportedDeleteDuringMove(t *testing.T) {
+	needs.Time(t)
 	terminate := repAll(repTake(50*time.Millisecond), repAdd)
 	repRun(t, repHooks{cluster: true, terminate: terminate}, func(w *repWorld) {
 		for i := range 8 {

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -80,6 +81,7 @@ func restored(t *testing.T, names []string, backup []byte, placed ...place.Place
 // TestRestoredIntoNewDatabase: what was placed goes on in a new database, on nodes of the same names and of others,
 // with its state and with tokens higher than all before; and what that saves can be restored again.
 func TestRestoredIntoNewDatabase(t *testing.T) {
+	needs.Time(t)
 	var backup []byte
 	var last uint64 // token of all so far
 	for round, names := range [][]string{three, three, {"new1@sim", "new2@sim", "new3@sim"}, {"alone@sim"}} {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -179,6 +180,7 @@ func TestStateBehindInterface(t *testing.T) {
 }
 
 func TestUnsavableTurnIsRolledBack(t *testing.T) {
+	needs.Time(t)
 	type unregistered struct{}
 	type page struct {
 		Edits int

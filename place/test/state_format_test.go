@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -123,6 +124,7 @@ func expectReply(t *testing.T, what, want string) func(string, error) {
 
 // TestSavedStatesOpen reads states that the first builds saved, before and after the upgrade of their database.
 func TestSavedStatesOpen(t *testing.T) {
+	needs.Time(t)
 	dir := unzipSample(t, "../testdata/saved-states.zip")
 	synctest.Test(t, func(t *testing.T) {
 		fields := place.Singleton("fields", func(context.Context, *banyan.Self) (*sampleFields, error) {
@@ -194,6 +196,7 @@ func (p sampleProgram) placed() []place.Placed {
 // TestFormat4Opens reads database directories of format 4 and backups of version 2, with states as Erlang terms and as
 // CBOR.
 func TestFormat4Opens(t *testing.T) {
+	needs.Time(t)
 	t.Run("terms", func(t *testing.T) { openSample(t, "../testdata/format-4", &sampleArchive{}) })
 	t.Run("cbor", func(t *testing.T) {
 		archive := &sampleArchive{}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -15,6 +16,7 @@ import (
 // The recipes of docs/state.md. Node 0 is the canary.
 
 func TestRecipeAdd(t *testing.T) {
+	needs.Time(t)
 	type oldLine struct{ SKU string }
 	type oldCart struct{ Lines []oldLine }
 	type Line struct {
@@ -37,6 +39,7 @@ func TestRecipeAdd(t *testing.T) {
 }
 
 func TestRecipeRename(t *testing.T) {
+	needs.Time(t)
 	type oldWallet struct{ Balance int64 }
 	type untagged struct{ Cents int64 }
 	type Wallet struct {
@@ -78,6 +81,7 @@ func (w *WalletV3) Restore(_ int, data []byte) error {
 }
 
 func TestRecipeRetype(t *testing.T) {
+	needs.Time(t)
 	type walletV1 struct{ Euros float64 }
 	type inPlace struct{ Euros int64 }
 	v1, v2, v3 := build[walletV1](), build[WalletV2](place.Drop("Cents")), build[WalletV3](place.Drop("Euros"))
@@ -110,6 +114,7 @@ func TestRecipeRetype(t *testing.T) {
 }
 
 func TestRecipeRemove(t *testing.T) {
+	needs.Time(t)
 	type oldLine struct{ SKU, Note string }
 	type oldCart struct {
 		Coupon string
@@ -153,6 +158,7 @@ func init() { place.RegisterReminder[bill]("%bill") }
 // TestRecipeRollBack kills the canary, lets the old build work past the time of a reminder that it does not know, and
 // updates again.
 func TestRecipeRollBack(t *testing.T) {
+	needs.Time(t)
 	before, after := build[accountV1](), build[accountV2]()
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		update(t, c, 0, after)

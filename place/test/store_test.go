@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -330,6 +331,7 @@ func TestStuckConstructor(t *testing.T) {
 
 // TestFailingConstructor: the others get their turn, however long each try takes; it is not asked in a hurry.
 func TestFailingConstructor(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		on := map[banyan.Atom]int{}
@@ -453,6 +455,7 @@ func (letters) Call(b *inbox, _ *banyan.Self) ([]string, error) { return b.texts
 
 // TestCutFromHolder: a node that cannot reach the holder, while others can, does not try for ever.
 func TestCutFromHolder(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, drawer)
 		r, err := s.pay("n1@sim", drawer, 1)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -53,6 +54,7 @@ func castTo(self *banyan.Self, to banyan.Ref[*purse], m scripted) error {
 }
 
 func TestErrorRollsBackTurn(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			p := declare(place.Transactional())
@@ -126,6 +128,7 @@ func sealedPurses(snapshots *atomic.Int64, opts ...place.Option) *place.Kind[*se
 }
 
 func TestRollbackOfSnapshotter(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		kind := sealedPurses(new(atomic.Int64), place.Transactional())
 		s := open(t, kind)
@@ -142,6 +145,7 @@ func TestRollbackOfSnapshotter(t *testing.T) {
 }
 
 func TestReadOnlyDoesNotEncode(t *testing.T) {
+	needs.Time(t)
 	for _, mode := range []place.Option{place.Transactional(), place.Saved()} {
 		synctest.Test(t, func(t *testing.T) {
 			var snapshots atomic.Int64
@@ -164,6 +168,7 @@ func TestReadOnlyDoesNotEncode(t *testing.T) {
 }
 
 func TestStrictNodeReportsWritingRead(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t)
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
@@ -207,6 +212,7 @@ func (s *shop) redeclareOn(name string, placed ...place.Placed) {
 
 // While a commit is pending, turns run but nothing leaves: no reply, read, error or cast. Two commits cover them all.
 func TestOutputWaitsForCommit(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			store := newCabinet()
@@ -250,6 +256,7 @@ func TestOutputWaitsForCommit(t *testing.T) {
 }
 
 func TestDeferredReplyWaitsForCommit(t *testing.T) {
+	needs.Time(t)
 	for _, mode := range []func(...place.Store) place.Option{place.Transactional, place.Saved} {
 		for _, fromGoroutine := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
@@ -285,6 +292,7 @@ func TestDeferredReplyWaitsForCommit(t *testing.T) {
 }
 
 func TestCallFromHandlerKeepsOrder(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		payers := place.Entities("payer", newPurse, place.Transactional(store), place.Shards(1))
@@ -316,6 +324,7 @@ func TestCallFromHandlerKeepsOrder(t *testing.T) {
 }
 
 func TestFailedCommitRestartsFromStoredState(t *testing.T) {
+	needs.Time(t)
 	eachSort(t, func(t *testing.T, declare func(...place.Option) placedPurse) {
 		synctest.Test(t, func(t *testing.T) {
 			store := newCabinet()
@@ -345,6 +354,7 @@ func TestFailedCommitRestartsFromStoredState(t *testing.T) {
 
 // A node that is cut off while it holds a reply must not send it after its lease has expired.
 func TestNoAnswerWithoutThePlace(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		s := open(t, purses)
@@ -364,6 +374,7 @@ func TestNoAnswerWithoutThePlace(t *testing.T) {
 }
 
 func TestHeldOutputIsBounded(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		store := newCabinet()
 		purses := place.Entities("purse", newPurse, place.Transactional(store), place.Shards(1))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -19,6 +20,7 @@ import (
 // TestHangingConstructors: however many children do not come out of their constructors, all others start, and those
 // that hang can be moved and stopped.
 func TestHangingConstructors(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		const hanging, fine = 200, 100
 		tree := place.Tree("tree", supervisor.OneForOne,
@@ -43,6 +45,7 @@ func TestHangingConstructors(t *testing.T) {
 // TestAgentEndsWhileChildrenWait: a node whose agent ends while many of its children wait for their turn to start
 // starts others by the next one.
 func TestAgentEndsWhileChildrenWait(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		const many = 240
 		var begun atomic.Int64 // on n2

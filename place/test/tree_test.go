@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/supervisor"
@@ -80,6 +81,7 @@ func (s *shop) where(from string, tree *place.Supervisor, children ...string) ma
 // TestTreeOnRequest: children go where they are sent and stay there; what was stopped stays stopped, whatever happens
 // to nodes, until it is started again.
 func TestTreeOnRequest(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		tree := place.Tree("tree", supervisor.OneForOne, place.Child(supervisor.Worker("till", newTill), place.Count(3), place.Saved()),
 			supervisor.Worker("other", newTill))
@@ -186,6 +188,7 @@ func TestAllNodesDrain(t *testing.T) {
 
 // TestIntensityOverNodes: restarts on all nodes count together. One too many, and all children stop, and start anew.
 func TestIntensityOverNodes(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		tree := place.Tree("tree", supervisor.OneForOne, supervisor.Intensity(2, 10*time.Second),
 			place.Child(supervisor.Worker("till", newTill), place.Count(3), place.Spread(route.Node)))
@@ -230,6 +233,7 @@ func (s *shop) restarts(name string) (n int) {
 
 // TestSubtreesMoveTogether: a supervisor as a child of a tree takes its own children along. All of them have its token.
 func TestSubtreesMoveTogether(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		inner := supervisor.New("pair", supervisor.OneForAll, supervisor.Worker("left", newTill, supervisor.With(banyan.Name("left"))),
 			supervisor.Worker("right", newTill, supervisor.With(banyan.Name("right"))))
@@ -252,6 +256,7 @@ func TestSubtreesMoveTogether(t *testing.T) {
 
 // TestTreeEnds: the end of a significant child is that of the tree.
 func TestTreeEnds(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		tree := place.Tree("tree", supervisor.OneForOne, supervisor.AnySignificant, supervisor.Worker("till", newTill),
 			supervisor.Process("job", func(self *banyan.Self) error {
@@ -284,6 +289,7 @@ func TestTreeEnds(t *testing.T) {
 // TestTreeShutdownTime: a child that does not end has the time of its Shutdown. Then it is killed, and may run
 // elsewhere.
 func TestTreeShutdownTime(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		deaf := supervisor.Process("deaf", func(self *banyan.Self) error {
 			self.TrapExits(true)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 const noLease = "lease expired: no quorum is reachable"
@@ -37,6 +38,7 @@ func (l *logText) count(what string) int {
 // TestTwoNodes: of two nodes each may end in order for a while: the other one goes on with what was placed, and votes
 // alone. When that one is killed, the one that is left starts nothing, and says that it is not ready.
 func TestTwoNodes(t *testing.T) {
+	needs.Time(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := &logText{}
 		logger := banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))

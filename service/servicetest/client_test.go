@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
 // No call of a client fails, and each takes effect once, while every node fails in turn.
 func TestClientFailsOver(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	till := place.Singleton("till", newPatron, place.Transactional())
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
@@ -61,6 +63,7 @@ func TestClientFailsOver(t *testing.T) {
 }
 
 func TestClientHasKeysCastsAndClearErrors(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		ctx := c.Dial("cli@sim")

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -116,6 +117,7 @@ func wantText(t *testing.T, text string, parts ...string) {
 
 // TestEveryCrashFindsLostCast is the example in docs/testing.md.
 func TestEveryCrashFindsLostCast(t *testing.T) {
+	needs.Time(t)
 	if inChild() {
 		servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 			_, _ = banyan.Call(c.On(0), wallets.Of("ann"), naiveTransfer{To: "bob", Cents: 30}) // the crash may fail it
@@ -138,6 +140,7 @@ func TestEveryCrashFindsLostCast(t *testing.T) {
 
 // The client calls through the node that has the wallet, so each crash also kills the client's node.
 func TestEveryCrashPassesIdempotentRetries(t *testing.T) {
+	needs.Time(t)
 	runs, failures := 0, 0
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
 		runs++
@@ -164,6 +167,7 @@ func TestEveryCrashPassesIdempotentRetries(t *testing.T) {
 
 // Each run uses another key, so the steps of the first run never occur again.
 func TestEveryCrashWithGeneratedKeys(t *testing.T) {
+	needs.Time(t)
 	t.Setenv("BANYAN_CRASH_RUNS", "1")
 	small := place.Entities("small", newWallet, place.Transactional(), place.Shards(4))
 	var runs, starts atomic.Int64
@@ -190,6 +194,7 @@ func (bump) Call(m *mortal, _ *banyan.Self) (int, error) { m.N++; return m.N, ni
 func init() { banyan.RegisterCall[bump]("%bump") }
 
 func TestCrashIsNotGraceful(t *testing.T) {
+	needs.Time(t)
 	t.Setenv("BANYAN_CRASH", "before commit mortal:k #1")
 	var terminated atomic.Int64
 	mortals := place.Entities("mortal", func(context.Context, *banyan.Self) (*mortal, error) {
@@ -207,6 +212,7 @@ func TestCrashIsNotGraceful(t *testing.T) {
 
 // An error that the scenario reports to the caller's t stops the runs and gets a history too.
 func TestEveryCrashReportsScenarioError(t *testing.T) {
+	needs.Time(t)
 	if inChild() {
 		small := place.Entities("small", newWallet, place.Transactional(), place.Shards(4))
 		servicetest.EveryCrash(t, func(c *servicetest.Cluster) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -25,6 +26,7 @@ func get(t *testing.T, c *servicetest.Cluster, kind, key string) place.StoredEnt
 }
 
 func TestSetIsCompareAndSwapThroughTheHolder(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(2)
 	scheduleTo = b.Of
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
@@ -86,6 +88,7 @@ func TestSetIsCompareAndSwapThroughTheHolder(t *testing.T) {
 type earlyPatron struct{ Cents int64 }
 
 func TestSetKeepsFieldsOfOtherBuilds(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	early := place.Entities("patron", func(context.Context, *banyan.Self) (*earlyPatron, error) { return &earlyPatron{}, nil },
 		place.Transactional(), place.Shards(16))

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -47,6 +48,7 @@ func (b patronBuild) enroll(t *testing.T, ctx context.Context, n int) (keys []st
 
 // Seven nodes have five copies, so each reads some shards from another node.
 func TestReadsSeeCommittedStateAndStartNothing(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(2)
 	servicetest.Run(t, 7, func(c *servicetest.Cluster) {
 		keys := b.enroll(t, c.On(0), 700)
@@ -131,6 +133,7 @@ func (b patronBuild) awaitIndexes(t *testing.T, c *servicetest.Cluster, ctx cont
 }
 
 func TestIndexIsBackfilledThroughUpdateAndRollback(t *testing.T) {
+	needs.Time(t)
 	old, next := declarePatrons(1), declarePatrons(2)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		update := func(node int, b patronBuild) {
@@ -232,6 +235,7 @@ var faultSeeds = flag.Uint64("fault-seeds", 1, "number of seeds for TestIndexesA
 
 // Writers, watchers and a client keep working while nodes are killed, cut off and powered off, and shards split.
 func TestIndexesAndWatchersUnderFaults(t *testing.T) {
+	needs.Time(t)
 	for seed := range *faultSeeds {
 		b := declarePatrons(2)
 		servicetest.Run(t, 5, func(c *servicetest.Cluster) {

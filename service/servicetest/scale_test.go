@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -48,6 +49,7 @@ func stopTogether(c *servicetest.Cluster, nodes ...int) {
 var allPairs = flag.Bool("all-pairs", false, "TestAnyTwoOfFiveNodesMayFail kills all ten pairs of nodes, not three")
 
 func TestAnyTwoOfFiveNodesMayFail(t *testing.T) {
+	needs.Time(t)
 	for a := range 5 {
 		for b := range a {
 			if !*allPairs && a+b != 4 && a+b != 1 {
@@ -72,6 +74,7 @@ func TestAnyTwoOfFiveNodesMayFail(t *testing.T) {
 }
 
 func TestFiveNodesShrinkToThreeByStopping(t *testing.T) {
+	needs.Time(t)
 	for _, together := range []bool{false, true} {
 		servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 			tr := startTraffic(t, c, 0)
@@ -91,6 +94,7 @@ func TestFiveNodesShrinkToThreeByStopping(t *testing.T) {
 
 // Seven nodes have more groups than three, and each leads its share.
 func TestThreeNodesGrowToSevenAndBack(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		for range 4 {
@@ -123,6 +127,7 @@ func TestThreeNodesGrowToSevenAndBack(t *testing.T) {
 }
 
 func TestReplicasOfAbsentNodesAreRebuilt(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 7, func(c *servicetest.Cluster) {
 		c.Pass(20 * time.Second)
 		tr := startTraffic(t, c, 0)
@@ -143,6 +148,7 @@ var lazyCarts = place.Entities("lazy", func(context.Context, *banyan.Self) (*old
 	place.SavedOnMove(), place.Shards(16))
 
 func TestStoppingAllNodesLosesNoState(t *testing.T) {
+	needs.Time(t)
 	for _, order := range [][][]int{{{0}, {1}, {2}}, {{0, 1, 2}}, {{2}, {0, 1}}, {{0, 1}, {2}}, {{4}, {3}, {2}, {1}, {0}}, {{0, 1, 2, 3}, {4}}} {
 		nodes := 0
 		for _, step := range order {
@@ -176,6 +182,7 @@ func TestStoppingAllNodesLosesNoState(t *testing.T) {
 }
 
 func TestRemovalThatCostsQuorumIsRefused(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		c.Kill(2)
 		err := c.Service(0).DB.Remove(c.On(0), name(1))
@@ -189,6 +196,7 @@ func TestRemovalThatCostsQuorumIsRefused(t *testing.T) {
 }
 
 func TestRemovedNodeDrainsAndIsNotReady(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 4, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		c.Pass(3 * time.Second)
@@ -204,6 +212,7 @@ func TestRemovedNodeDrainsAndIsNotReady(t *testing.T) {
 
 // A rollout that waits for readiness always has a node to spare.
 func TestReadyNodeVotes(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		for node := 1; node < 5; node++ {
@@ -224,6 +233,7 @@ func TestReadyNodeVotes(t *testing.T) {
 }
 
 func TestUndrainedNodeVotesAgain(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		member := c.Service(4).Cluster
 		if err := member.Quiesce(c.On(4)); err != nil {
@@ -253,6 +263,7 @@ func reshard(t *testing.T, c *servicetest.Cluster, shards int, meanwhile func())
 }
 
 func TestReshardUnderLoad(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 1)
 		c.Pass(10 * time.Second)
@@ -287,6 +298,7 @@ func TestReshardUnderLoad(t *testing.T) {
 
 // Shards and groups split at the same time, while nodes are killed and cut off.
 func TestReshardAndGrowUnderFaults(t *testing.T) {
+	needs.Time(t)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		c.Pass(5 * time.Second)

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -59,6 +60,7 @@ func echo(*service.Service) http.Handler {
 }
 
 func TestDependenciesAndRequests(t *testing.T) {
+	needs.Time(t)
 	quoters := place.Entities("quoter", newQuoter, place.Shards(4))
 	parts := []any{quoters, service.HTTP(echo), service.With(banyan.WithMaxProcesses(5000)), //lint:any as for Main
 		service.Provide(func(context.Context, *service.Service) (Rates, error) { return nil, errors.New("not replaced") })}
@@ -216,6 +218,7 @@ func (unregistered) Call(_ *wallet, self *banyan.Self) (int, error) {
 }
 
 func TestLogFilter(t *testing.T) {
+	needs.Time(t)
 	if inChild() {
 		saved := place.Entities("saved", newWallet, place.Saved(), place.Shards(4))
 		servicetest.Run(t, 3, func(c *servicetest.Cluster) {

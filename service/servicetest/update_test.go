@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -138,6 +139,7 @@ func startNewCart(context.Context, *banyan.Self) (*newCart, error) { return &new
 
 // TestCanary is the example in docs/testing.md.
 func TestCanary(t *testing.T) {
+	needs.Time(t)
 	oldCarts := place.Entities("cart", startOldCart, place.Transactional())
 	newCarts := place.Entities("cart", startNewCart, place.Transactional())
 
@@ -162,6 +164,7 @@ func TestCanary(t *testing.T) {
 }
 
 func TestRollingUpdateAndRollback(t *testing.T) {
+	needs.Time(t)
 	forSizes(t, []int{1, 2, 3}, func(s *shop, nodes int) {
 		s.addOld(0, "old")
 		for i := range nodes {
@@ -180,6 +183,7 @@ func TestRollingUpdateAndRollback(t *testing.T) {
 
 // A full rolling update of five nodes takes seconds of CPU time, so this test updates only the node that has the key.
 func TestUpdateOneOfFiveNodes(t *testing.T) {
+	needs.Time(t)
 	runShop(t, 5, func(s *shop) {
 		s.Move(s.old, key, 4)
 		s.addOld(0, "old")
@@ -192,6 +196,7 @@ func TestUpdateOneOfFiveNodes(t *testing.T) {
 }
 
 func TestCallsCrossBuilds(t *testing.T) {
+	needs.Time(t)
 	runShop(t, 3, func(s *shop) {
 		s.update(0, s.new)
 		s.Move(s.new, key, 0)
@@ -214,6 +219,7 @@ func TestCallsCrossBuilds(t *testing.T) {
 }
 
 func TestUpdateRefused(t *testing.T) {
+	needs.Time(t)
 	forSizes(t, []int{1, 3}, func(s *shop, nodes int) {
 		s.addOld(0, "old")
 		for range 2 {
@@ -237,6 +243,7 @@ func TestUpdateRefused(t *testing.T) {
 }
 
 func TestUpdateKilledNode(t *testing.T) {
+	needs.Time(t)
 	forSizes(t, []int{1, 3}, func(s *shop, _ int) {
 		powerOff := func(int) { s.Sim.PowerOff("n0@sim") }
 		for _, kill := range []func(int){s.Kill, powerOff} {
@@ -250,6 +257,7 @@ func TestUpdateKilledNode(t *testing.T) {
 }
 
 func TestUpdateWithoutQuorum(t *testing.T) {
+	needs.Time(t)
 	runShop(t, 3, func(s *shop) {
 		s.addOld(0, "old")
 		for i := range 3 {
@@ -270,6 +278,7 @@ func TestUpdateWithoutQuorum(t *testing.T) {
 
 // An update is graceful: calls through another node continue, and each is handled once.
 func TestUpdateUnderLoad(t *testing.T) {
+	needs.Time(t)
 	runShop(t, 3, func(s *shop) {
 		s.Move(s.old, key, 0)
 		var work sync.WaitGroup
@@ -290,6 +299,7 @@ func TestUpdateUnderLoad(t *testing.T) {
 
 // TestFailures runs tests that must fail in a child process, and checks how they fail.
 func TestFailures(t *testing.T) {
+	needs.Time(t)
 	const variable = "SERVICETEST_FAILURE"
 	for name, c := range map[string]struct {
 		run  func(*testing.T)

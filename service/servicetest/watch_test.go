@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -63,6 +64,7 @@ func (w *watcher) expect(want *patron) {
 }
 
 func TestWatchFollowsSleepMovesFailuresAndDeletion(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		client := c.Dial("cli@sim")
@@ -134,6 +136,7 @@ func TestWatchBeginsAfterAcknowledgedWritesAndSkips(t *testing.T) {
 }
 
 func TestWatchersOfANodeShareOneSubscription(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		sent := func(client string, watchers int) uint64 {
@@ -157,6 +160,7 @@ func TestWatchersOfANodeShareOneSubscription(t *testing.T) {
 }
 
 func TestWatchOnIsolatedNodeFails(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		ctx, cancel := context.WithCancel(c.On(1))
@@ -175,6 +179,7 @@ func TestWatchOnIsolatedNodeFails(t *testing.T) {
 }
 
 func TestStreamSendsStatesWithIDs(t *testing.T) {
+	needs.Time(t)
 	b := declarePatrons(0)
 	routes := func(*service.Service) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

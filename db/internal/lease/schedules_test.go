@@ -40,6 +40,7 @@ func runSchedule(seed uint64, text *strings.Builder) *world {
 
 // TestSchedules looks for a life that is declared over and holds a lease.
 func TestSchedules(t *testing.T) {
+	needs.Time(t)
 	var next, downs, cancels, moves, bad atomic.Int64
 	var wg sync.WaitGroup
 	for range runtime.GOMAXPROCS(0) {

@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // TestDeathIsProved: a node of the same machine declares one down whose process has ended, without waiting for its lease.
@@ -147,6 +148,7 @@ func (s *shelf) Ended(uint64)          {}
 
 // A vote that cannot be written down, because the disk is full, is not given; when there is room again it is, and the node goes on by itself.
 func TestVoteOnAFullDisk(t *testing.T) {
+	needs.Time(t)
 	var full atomic.Bool
 	full.Store(true)
 	refused := make(chan bool, 1)

@@ -140,6 +140,7 @@ func TestDirectivesAgainstErlang(t *testing.T) {
 }
 
 func TestFormatsAgainstErlang(t *testing.T) {
+	needs.Time(t)
 	one := etf.List{1}
 	var qs []question
 	for _, c := range []question{

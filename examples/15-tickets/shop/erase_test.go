@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -107,6 +108,7 @@ func (m stallEvent) Cast(*Event, *banyan.Self) error {
 func init() { banyan.RegisterCast[stallEvent]("%event_stall") }
 
 func TestEraseDuringPurchase(t *testing.T) {
+	needs.Time(t)
 	for _, tc := range []struct {
 		name    string
 		hold    time.Duration
@@ -147,6 +149,7 @@ func TestEraseDuringPurchase(t *testing.T) {
 }
 
 func TestErasureSurvivesEveryCrash(t *testing.T) {
+	needs.Time(t)
 	sample(t)
 	bank := &fakeBank{}
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {

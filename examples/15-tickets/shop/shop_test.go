@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -94,6 +95,7 @@ func play(t *testing.T, c *servicetest.Cluster, script []exchange) {
 }
 
 func TestContract(t *testing.T) {
+	needs.Time(t)
 	mailer := &fakeMailer{failures: 2}
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		play(t, c, []exchange{
@@ -178,6 +180,7 @@ func (m stall) Cast(*Wallet, *banyan.Self) error {
 func init() { banyan.RegisterCast[stall]("%wallet_stall") }
 
 func TestLatePaymentIsRefunded(t *testing.T) {
+	needs.Time(t)
 	mailer := &fakeMailer{}
 	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 		play(t, c, []exchange{
@@ -222,6 +225,7 @@ func sample(t *testing.T) {
 }
 
 func TestPurchaseSurvivesEveryCrash(t *testing.T) {
+	needs.Time(t)
 	sample(t)
 	mailer := &fakeMailer{}
 	servicetest.EveryCrash(t, func(c *servicetest.Cluster) {
@@ -241,6 +245,7 @@ func TestPurchaseSurvivesEveryCrash(t *testing.T) {
 
 // The hold is so short that its expiry races with the payment. Either may win, but the books must balance.
 func TestExpirySurvivesEveryCrash(t *testing.T) {
+	needs.Time(t)
 	sample(t)
 	mailer := &fakeMailer{}
 	refunds := 0

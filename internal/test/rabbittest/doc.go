@@ -3,7 +3,7 @@
 // Package rabbittest shows a Banyan node at work with a large Erlang program that nobody here wrote: RabbitMQ, as Debian
 // ships it. It holds tests only.
 //
-//	go test ./internal/test/rabbittest
+//	BANYAN_TESTS=all go test ./internal/test/rabbittest
 //
 // A test starts a broker of its own on loopback, with its files in a temporary folder, and a hidden Banyan node beside it. By
 // calls of functions that RabbitMQ has for itself and its tools the node asks for the broker's status, declares queues, lists

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 func dbBackend(t *testing.T, dbs ...*db.DB) backend {
@@ -36,6 +37,7 @@ func TestRowsInOneProcess(t *testing.T) {
 
 // With four nodes, each group has a leader, two followers and a node without a replica.
 func TestRowsInCluster(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	testRows(t, func(t *testing.T, test func(*testing.T, backend)) {
 		synctest.Test(t, func(t *testing.T) {

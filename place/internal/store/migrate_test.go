@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 var carts = Kind{Name: "cart", Shards: 4}
@@ -231,6 +232,7 @@ func TestMigrationResumes(t *testing.T) {
 
 // Three nodes load, save and delete keys before, during and after the migration, which two of them run at once.
 func TestMigrationUnderTraffic(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, dbs := openCluster(t, 3)

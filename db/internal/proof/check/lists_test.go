@@ -163,6 +163,7 @@ func TestSerial(t *testing.T) {
 
 // TestBroken: an executor that goes wrong now and then is found out, each time.
 func TestBroken(t *testing.T) {
+	needs.Time(t)
 	for name, x := range map[string]executor{"stale reads": {staleReads: 2}, "half commits": {halves: 2}, "lost commits": {skips: 2}, "done too early": {early: 4}} {
 		for seed := range uint64(20) {
 			x.rng = rand.New(rand.NewPCG(seed, 2))

@@ -67,6 +67,7 @@ func TestCalm(t *testing.T) {
 
 // TestSeeds: the nemesis in each of its moods.
 func TestSeeds(t *testing.T) {
+	needs.Time(t)
 	var sum Stats
 	for i := *first; i < *first+*count; i++ {
 		s := seed(t, Options{Seed: i, Single: *single}, fmt.Sprintf("-seed %d -seeds 1 -single=%t", i, *single))
@@ -123,6 +124,7 @@ func TestReplay(t *testing.T) {
 // TestEveryBoundary: a node crashes at each of its first eight syncs under load, before and after it, with all, some or nothing kept of what
 // was not synced; then the same with other seeds. The seed says which boundary it is.
 func TestEveryBoundary(t *testing.T) {
+	needs.Time(t)
 	crashes := 0
 	if raceDetector && *boundaries > 6 {
 		*boundaries = 6
@@ -139,6 +141,7 @@ func TestEveryBoundary(t *testing.T) {
 
 // TestPowerCuts: the power goes for all nodes at once, at a sync of one of them; nothing that was acknowledged is lost.
 func TestPowerCuts(t *testing.T) {
+	needs.Time(t)
 	const each = 10
 	var sum Stats
 	for i := *first; sum.PowerCuts < *cuts && !t.Failed(); i++ {

@@ -36,6 +36,7 @@ func TestTradeInCalm(t *testing.T) {
 
 // TestTrade: transactions over groups, whose coordinators die with their nodes and without, and the nemesis.
 func TestTrade(t *testing.T) {
+	needs.Time(t)
 	n := *trades
 	if raceDetector {
 		n = min(n, 1)
@@ -51,6 +52,7 @@ func TestTrade(t *testing.T) {
 // TestTradePowerCuts: the power goes for all nodes at once, in the middle of transactions over groups; what was acknowledged is there, and what was not is whole or
 // not there.
 func TestTradePowerCuts(t *testing.T) {
+	needs.Time(t)
 	const each = 4
 	var sum Stats
 	for i := *first; sum.PowerCuts < *cuts/8 && !t.Failed(); i++ {

@@ -219,6 +219,7 @@ func once(t *testing.T, r Report, nodes int) {
 
 // A node alone does all.
 func TestAlone(t *testing.T) {
+	needs.Time(t)
 	c := testConfig(t, 0)
 	c.Expect = 1
 	n := startNode(t, c.as(0))
