@@ -2,7 +2,7 @@
 
 // Interop measures a Banyan node and an Erlang node as the peer of one and the same Erlang client, alternating, in one run.
 //
-//	go run -C bench ./interop [--rounds 5] [--raw results/interop.txt]
+//	go run -C bench ./interop [--rounds 5] [--raw FILE]
 package main
 
 import (
