@@ -4,44 +4,171 @@ package service
 
 import (
 	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 )
 
-// Each request in progress delays new work by a millisecond. The limit settles below maxDelay, and is lifted when the
-// requests are cheap again.
-func TestAdmissionFollowsSchedulingDelay(t *testing.T) {
+// busyNode simulates one CPU that runs requests and probes in order of arrival.
+type busyNode struct {
+	admission
+	cpu  chan struct{}
+	cost atomic.Int64 // of a request, as a time.Duration
+
+	results  sync.Mutex
+	served   []time.Duration // response times
+	refusals []time.Duration
+	delays   []time.Duration // of probes
+}
+
+func newBusyNode(t *testing.T, cost, queueTimeout time.Duration) *busyNode {
+	n := &busyNode{cpu: make(chan struct{}, 1)}
+	n.busy, n.timeout = make(chan struct{}, 1), queueTimeout
+	n.cost.Store(int64(cost))
+	go n.regulate(t.Context(), func() {
+		began := time.Now()
+		n.cpu <- struct{}{}
+		<-n.cpu
+		n.record(&n.delays, began)
+	})
+	return n
+}
+
+func (n *busyNode) record(list *[]time.Duration, began time.Time) {
+	n.results.Lock()
+	defer n.results.Unlock()
+	*list = append(*list, time.Since(began))
+}
+
+func (n *busyNode) reset() {
+	n.results.Lock()
+	defer n.results.Unlock()
+	n.served, n.refusals, n.delays = nil, nil, nil
+}
+
+func (n *busyNode) run(d time.Duration) {
+	n.cpu <- struct{}{}
+	<-time.After(d)
+	<-n.cpu
+}
+
+func (n *busyNode) request() {
+	began := time.Now()
+	if !n.enter(context.Background()) {
+		n.record(&n.refusals, began)
+		return
+	}
+	n.run(time.Duration(n.cost.Load()))
+	n.leave()
+	n.record(&n.served, began)
+}
+
+// offer starts requests at random times, regardless of their responses.
+func (n *busyNode) offer(work *sync.WaitGroup, random *rand.Rand, perSecond float64, d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		work.Go(n.request)
+		<-time.After(time.Duration(random.ExpFloat64() / perSecond * float64(time.Second)))
+	}
+}
+
+func (n *busyNode) checkDelays(t *testing.T) {
+	t.Helper()
+	n.results.Lock()
+	defer n.results.Unlock()
+	if worst := slices.Max(n.delays); worst > 2*maxDelay {
+		t.Errorf("a heartbeat would have waited %v", worst)
+	}
+}
+
+func TestAdmissionQueuesClosedLoopClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &admission{busy: make(chan struct{}, 1)}
-		ctx, cancel := context.WithCancel(t.Context())
-		defer cancel()
-		cost := make(chan time.Duration, 1)
-		cost <- time.Millisecond
-		go a.regulate(ctx, func() {
-			each := <-cost
-			cost <- each
-			select {
-			case <-time.After(time.Duration(a.active.Load()) * each):
-			case <-ctx.Done():
-			}
-		})
-		offer := func(d time.Duration) (admitted int) {
-			for end := time.Now().Add(d); time.Now().Before(end); <-time.After(7 * time.Millisecond) {
-				a.active.Store(0)
-				for admitted = 0; admitted < 1000 && a.enter(); {
-					admitted++
+		n := newBusyNode(t, 3*time.Millisecond, defaultQueueTimeout)
+		var work sync.WaitGroup
+		end := time.Now().Add(20 * time.Second)
+		for range 256 {
+			work.Go(func() {
+				for time.Now().Before(end) && n.refused.Load() == 0 {
+					n.request()
 				}
+			})
+		}
+		<-time.After(5 * time.Second)
+		n.run(900 * time.Millisecond) // a stall
+		<-time.After(5 * time.Second)
+		n.reset()
+		work.Wait()
+		if refused := n.refused.Load(); refused != 0 {
+			t.Fatalf("%d requests were refused", refused)
+		}
+		n.checkDelays(t)
+	})
+}
+
+func TestAdmissionShedsOpenLoopOverload(t *testing.T) {
+	for _, timeout := range []time.Duration{0, 500 * time.Millisecond, defaultQueueTimeout} {
+		for _, perSecond := range []float64{300, 2000} { // the node serves 200
+			synctest.Test(t, func(t *testing.T) {
+				n, random := newBusyNode(t, 5*time.Millisecond, timeout), rand.New(rand.NewPCG(1, 2))
+				var work sync.WaitGroup
+				n.offer(&work, random, perSecond, 8*time.Second)
+				n.reset()
+				n.offer(&work, random, perSecond, 5*time.Second)
+				work.Wait()
+				n.checkDelays(t)
+				if len(n.served) < 950 || slices.Max(n.served) > timeout+2*maxDelay {
+					t.Errorf("timeout %v, %v/s: %d were served, in up to %v", timeout, perSecond, len(n.served), slices.Max(n.served))
+				}
+				if len(n.refusals) == 0 || slices.Max(n.refusals) != 0 {
+					t.Errorf("timeout %v, %v/s: want only immediate refusals, got %v", timeout, perSecond, slices.Compact(n.refusals))
+				}
+
+				n.cost.Store(int64(time.Microsecond))
+				n.offer(&work, random, 100, time.Second)
+				n.mu.Lock()
+				limit := n.limit
+				n.mu.Unlock()
+				if work.Wait(); limit != 0 || n.active.Load() != 0 {
+					t.Errorf("after the overload, the limit is %d and %d are active", limit, n.active.Load())
+				}
+			})
+		}
+	}
+}
+
+func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := &admission{timeout: time.Second, limit: 1}
+		a.enter(t.Context())
+		results := make([]chan bool, maxQueued)
+		gone, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for i := range results {
+			ctx := t.Context()
+			if i == 0 {
+				ctx = gone
 			}
-			return admitted
+			results[i] = make(chan bool, 1)
+			go func() { results[i] <- a.enter(ctx) }()
+			synctest.Wait()
 		}
-		if n := offer(10 * time.Second); n < minAdmitted || n > 120 {
-			t.Errorf("%d of 1000 expensive requests are admitted", n)
+		if began := time.Now(); a.enter(t.Context()) || time.Since(began) != 0 {
+			t.Error("a full queue did not refuse at once")
 		}
-		<-cost
-		cost <- time.Microsecond
-		if n := offer(5 * time.Second); n != 1000 || a.limit.Load() != 0 {
-			t.Errorf("%d of 1000 cheap requests are admitted, and the limit is %d", n, a.limit.Load())
+		if cancel(); <-results[0] {
+			t.Error("a canceled request was admitted")
+		}
+		a.leave()
+		for i, result := range results[1:] { // all but the first time out
+			if admitted := <-result; admitted != (i == 0) {
+				t.Fatalf("request %d: admitted = %v", i+1, admitted)
+			}
+		}
+		if a.active.Load() != 1 || a.queue.Len() != 0 || a.refused.Load() != maxQueued-1 {
+			t.Errorf("%d active, %d queued, %d refused", a.active.Load(), a.queue.Len(), a.refused.Load())
 		}
 	})
 }

@@ -36,6 +36,7 @@ type config struct {
 
 	admin, adminAuth string
 	limits           httpLimits
+	queueTimeout     time.Duration
 	stopTimeout      time.Duration
 
 	logFormat, logLevel string
@@ -101,6 +102,8 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 		"the `time` that a client may stall while it sends a request or reads a response; 0 for no limit")
 	f.DurationVar(&c.limits.idleTimeout, "http-idle-timeout", 2*time.Minute,
 		"the `time` after which an idle connection is closed; 0 for never")
+	f.DurationVar(&c.queueTimeout, "http-queue-timeout", defaultQueueTimeout,
+		"the `time` that a request may wait while the node is short of CPU; 0 to refuse it at once")
 	f.DurationVar(&c.stopTimeout, "http-stop-timeout", 5*time.Second, "the `time` that requests get to finish after the drain")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to hand over its work; 0 if all nodes stop at once")
 
@@ -262,6 +265,7 @@ func (c *config) checkOperations() (errs []error) {
 	require(c.limits.maxBody >= 0, "http-max-body", "0 or more")
 	require(c.limits.stallTimeout >= 0, "http-stall-timeout", "0 or more")
 	require(c.limits.idleTimeout >= 0, "http-idle-timeout", "0 or more")
+	require(c.queueTimeout >= 0, "http-queue-timeout", "0 or more")
 	require(c.stopTimeout >= 0, "http-stop-timeout", "0 or more")
 	require(c.backupEvery >= time.Second, "backup-every", "1s or more")
 	require(c.backupKeep >= 1, "backup-keep", "1 or more")

@@ -83,12 +83,12 @@ func (s *Service) handler(l httpLimits) http.Handler {
 			Answer(w, nil, errStarting)
 			return
 		}
-		if !s.admission.enter() {
+		began := recorder.Start() // the wait in the queue is part of the latency
+		if !s.admission.enter(r.Context()) {
 			Answer(w, nil, errOverloaded)
 			return
 		}
 		defer s.admission.leave()
-		began := recorder.Start()
 		r.Pattern = "" // the program's mux sets its own
 		s.routes.ServeHTTP(w, r)
 		if r.Header.Get("Upgrade") == "" && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/event-stream") {

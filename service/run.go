@@ -111,7 +111,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	s.watchOutbox(monitor)
 	s.watchClock(monitor)
-	s.watchLoad(ctx, monitor)
+	s.watchLoad(ctx, monitor, c.queueTimeout)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, view)
 		if errors.Is(err, observer.ErrOpen) {
