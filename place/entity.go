@@ -62,7 +62,8 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 }
 
 // Idle stops an entity that has received no message for this duration, and runs its Terminate. The next message starts
-// it again. Timers count as messages. Without Idle an entity keeps running.
+// it again. Timers count as messages. Without Idle an entity keeps running, unless its state is saved and memory is
+// short.
 func Idle(after time.Duration) Option { return option{"Idle", func(d *declaration) { d.idle = after }} }
 
 // Shards is in how many parts the keys of Entities are shared out; 256 if it is not given. A shard moves as a

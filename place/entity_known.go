@@ -15,6 +15,7 @@ import (
 // knownEntities remembers where entities were lately. That may be wrong: who finds nobody there asks the shard.
 type knownEntities struct {
 	recent     [maxRecent]atomic.Pointer[knownEntity] // by hash: found without a lock
+	limit      *knownLimit
 	mu         sync.RWMutex
 	young, old map[string]*knownEntity
 }
@@ -60,9 +61,47 @@ func (e *knownEntity) takesCast() bool {
 }
 
 const (
-	maxKnown  = 1 << 16 // in each of the two maps
+	maxKnown  = 1 << 16 // in each of a node's other caches of processes
 	maxRecent = 1 << 10
+
+	// The known entities of all kinds take up to 1/knownShare of a node's memory budget, at knownSize bytes each.
+	knownShare = 16
+	knownSize  = 450
+	// The bounds of a generation. The lower one keeps an entry until its casts have arrived: see knownEntity.cast.
+	minGeneration = 1 << 12
+	maxGeneration = 1 << 17
 )
+
+// knownLimit bounds the known entities of all kinds on a node. When their young generations together reach the limit,
+// every kind drops its old one. So a busy kind gets the capacity that the others do not use.
+type knownLimit struct {
+	kinds      []*knownEntities // fixed before the node starts
+	young      atomic.Int64
+	generation atomic.Int64 // 0: maxGeneration
+}
+
+// resize sets the limit from a memory budget, which is 0 if there is none.
+func (l *knownLimit) resize(budget uint64) {
+	n := uint64(maxGeneration)
+	if budget != 0 {
+		n = min(max(budget/knownShare/knownSize/2, minGeneration), n)
+	}
+	l.generation.Store(int64(n))
+}
+
+// added counts a new entry of a young generation. No kind's lock may be held.
+func (l *knownLimit) added() {
+	if n := l.young.Add(1); n < cmp.Or(l.generation.Load(), maxGeneration) || !l.young.CompareAndSwap(n, 0) {
+		return
+	}
+	for _, k := range l.kinds {
+		k.mu.Lock()
+		k.young, k.old = nil, k.young
+		k.mu.Unlock()
+	}
+}
+
+func (l *knownLimit) include(k *knownEntities) { k.limit, l.kinds = l, append(l.kinds, k) }
 
 var keySeed = maphash.MakeSeed()
 
@@ -90,30 +129,52 @@ func (k *knownEntities) get(key string) (e *knownEntity, there bool) {
 	}
 	if !young { // it is in use
 		k.mu.Lock()
-		if k.young[key] == nil {
-			k.add(e)
+		added := k.young[key] == nil && k.old[key] == e && k.add(e)
+		if k.mu.Unlock(); added {
+			k.limit.added()
 		}
-		k.mu.Unlock()
 	}
 	return e, !e.gone.Load()
 }
 
 func (k *knownEntities) put(e *knownEntity) {
 	k.mu.Lock()
-	defer k.mu.Unlock()
 	if before := cmp.Or(k.young[e.key], k.old[e.key]); before != nil {
 		before.gone.Store(true) // a handle that has it must not go on casting there
 	}
-	k.add(e)
-	k.slot(e.key).Store(e)
+	added := k.add(e)
+	if before := k.slot(e.key).Swap(e); before != nil && before.key == e.key { // it may have outlived both generations
+		before.gone.Store(true)
+	}
+	if k.mu.Unlock(); added {
+		k.limit.added()
+	}
 }
 
-// add puts it into the young ones. mu is held.
-func (k *knownEntities) add(e *knownEntity) {
-	if k.young == nil || len(k.young) >= maxKnown {
-		k.young, k.old = map[string]*knownEntity{}, k.young
+// add moves an entry to the young generation, and reports whether that has grown. With mu held.
+func (k *knownEntities) add(e *knownEntity) bool {
+	if k.young == nil {
+		k.young = map[string]*knownEntity{}
 	}
+	before := len(k.young)
 	k.young[e.key] = e
+	delete(k.old, e.key)
+	return len(k.young) > before
+}
+
+// remove drops the entry of a local process that has exited, because it keeps the process's memory alive.
+func (k *knownEntities) remove(key string, pid banyan.PID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if e := cmp.Or(k.young[key], k.old[key]); e != nil && e.pid == pid {
+		e.gone.Store(true)
+		delete(k.young, key)
+		delete(k.old, key)
+	}
+	if e := k.slot(key).Load(); e != nil && e.pid == pid {
+		e.gone.Store(true)
+		k.slot(key).CompareAndSwap(e, nil)
+	}
 }
 
 // forget notes that nobody was found there.

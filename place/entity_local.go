@@ -68,6 +68,7 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	for _, c := range l.tree.shards {
 		c.space, c.kindFormat = l.space, f
 	}
+	p.known.include(&l.known)
 	p.kinds[k] = l
 	return nil
 }

@@ -5,100 +5,178 @@ package place
 import (
 	"context"
 	"math"
-	"runtime/metrics"
 	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
+
+// Under memory pressure, idle entities are evicted, least recently used first:
+//
+//  1. watchMemory compares the live memory with the budget, once per garbage collection.
+//  2. idleEntities lists the candidates.
+//  3. Each candidate decides on a turn of its own whether it stops. So no handler is interrupted and no deferred reply
+//     is lost. Calls that arrive later are resent to the next activation.
+//  4. A candidate with unsaved changes saves them and keeps running. It is asked again at the next poll.
+//
+// The collector's cost grows with used/(budget-used), so eviction begins long before the budget is exhausted.
 
 const (
-	memoryLook  = time.Second
-	memoryFull  = 0.8  // of Go's soft limit: from there on entities fall asleep
-	memoryGoal  = 0.75 // and so many of them as to come down to this
-	leastAsleep = 0.05 // of those that may sleep, each time
-	mostAsleep  = 0.5
+	// Parts of the budget. Above evictFrom, entities are evicted to get down to evictTo.
+	evictFrom = 0.5
+	evictTo   = 0.45
+	// Below evictAllFrom, minResident candidates stay: if so few are left, something else holds the memory.
+	evictAllFrom = 0.8
+	minResident  = 1000
+
+	// The part of the candidates that one pass evicts.
+	minEvicted = 0.05
+	maxEvicted = 0.5
+
+	memoryPoll     = time.Second
+	fastMemoryPoll = 250 * time.Millisecond // while collections run near evictFrom
+
+	// Evictions are rate-limited, so that calls and heartbeats do not wait behind them.
+	evictBatch = 128
+	evictPause = 2 * time.Millisecond
+
+	pressureLogEvery = 10 * time.Minute
 )
 
-// memory is what the program holds, as far as the garbage collector cannot free it.
-type memory struct{ used, limit, cycle uint64 }
-
-// readMemory asks Go's runtime. What is alive is known from the last collection, which cycle numbers.
-func readMemory() (m memory) {
-	s := []metrics.Sample{{Name: "/gc/gomemlimit:bytes"}}
-	if metrics.Read(s); s[0].Value.Kind() != metrics.KindUint64 || s[0].Value.Uint64() >= math.MaxInt64 {
-		return m // there is none
-	}
-	m.limit = s[0].Value.Uint64()
-	names := []string{"/gc/cycles/total:gc-cycles", "/gc/heap/live:bytes", "/memory/classes/total:bytes", "/memory/classes/heap/released:bytes",
-		"/memory/classes/heap/objects:bytes", "/memory/classes/heap/unused:bytes", "/memory/classes/heap/free:bytes"}
-	s = make([]metrics.Sample, len(names))
-	for i, n := range names {
-		s[i].Name = n
-	}
-	metrics.Read(s)
-	v := func(i int) uint64 { return s[i].Value.Uint64() }
-	m.cycle = v(0)
-	m.used = v(1) + v(2) - min(v(2), v(3)+v(4)+v(5)+v(6))
-	return m
+// candidate is an idle entity. It stays if it has had another turn since it was listed.
+type candidate struct {
+	a         *activation
+	turn      uint64
+	idleSince time.Time
 }
 
-// excess is which part of what is used should go; 0: there is room.
-func (m memory) excess() float64 {
-	if m.limit == 0 || float64(m.used) < memoryFull*float64(m.limit) {
-		return 0
-	}
-	return 1 - memoryGoal*float64(m.limit)/float64(m.used)
-}
-
-// watchMemory puts entities to sleep when memory is short, those first that have had nothing to do for longest. After
-// each collection it looks what that has brought.
+// watchMemory returns when ctx is done.
 func (p *Placer) watchMemory(ctx context.Context) {
-	cycle, told := uint64(0), false
-	for sleep(ctx, memoryLook) {
-		m := readMemory()
-		excess := m.excess()
-		if excess == 0 {
-			told = told && m.limit > 0 && float64(m.used) > memoryGoal*float64(m.limit)
+	meter := memlimit.Open()
+	defer meter.Close()
+	read := func() memlimit.Usage {
+		if f, ok := memlimit.Injected.Load(p.node); ok {
+			return f.(func() memlimit.Usage)()
+		}
+		return meter.Read()
+	}
+	var (
+		cycle  uint64 // that has been acted on
+		saving []candidate
+		logged time.Time
+	)
+	for wait := time.Duration(0); sleep(ctx, wait); {
+		if len(saving) > 0 {
+			evict(ctx, saving)
+			cycle = read().Cycle
+		}
+		saving, wait = nil, memoryPoll
+		u := read()
+		p.known.resize(u.Budget)
+		if u.Budget == 0 || u.Cycle == cycle {
 			continue
 		}
-		if m.cycle == cycle {
+		cycle = u.Cycle
+		load := float64(u.Used) / float64(u.Budget)
+		if load > evictFrom*3/4 {
+			wait = fastMemoryPoll
+		}
+		if load < evictFrom {
 			continue
 		}
-		cycle = m.cycle
-		n, of := p.longestIdle(min(max(2*excess, leastAsleep), mostAsleep))
-		if !told {
-			p.node.Logger().Warn("place: memory pressure, stopping idle entities", "now", n, "of", of, "used", m.used, "limit", m.limit)
-			told = true
+		list := p.idleEntities(u.Explicit)
+		n := evictCount(load, len(list))
+		if n == 0 {
+			wait = memoryPoll
+			continue
 		}
+		if time.Since(logged) > pressureLogEvery {
+			p.node.Logger().Warn("place: memory pressure, stopping idle entities", "now", n, "of", len(list), "used", u.Used, "limit", u.Budget)
+			logged = time.Now()
+		}
+		evict(ctx, list[:n])
+		for _, c := range list[:n] {
+			if c.turn++; c.a.d.saving.lazy() {
+				saving = append(saving, c)
+			}
+		}
+		cycle = read().Cycle // only a later collection shows the effect
 	}
 }
 
-// longestIdle has a part of the entities fall asleep that lose nothing by it: those with a saved state, and those
-// that may sleep anyhow.
-func (p *Placer) longestIdle(part float64) (n, of int) {
-	type idler struct {
-		a     *activation
-		since time.Time
+// evictCount returns how many of the candidates to evict when load is the used part of the budget.
+func evictCount(load float64, candidates int) int {
+	part := min(max(2*(1-evictTo/load), minEvicted), maxEvicted) // entities are only a part of what is used
+	n := int(math.Ceil(part * float64(candidates)))
+	if load < evictAllFrom {
+		return min(n, max(candidates-minResident, 0))
 	}
-	var list []idler
+	return n
+}
+
+// idleEntities returns the candidates, least recently used first. A kind without a saved state is included only if it
+// has Idle and the user has set the limit.
+func (p *Placer) idleEntities(explicitLimit bool) (list []candidate) {
+	now := time.Now()
 	p.placed.Range(func(pid, v any) bool { //lint:any of sync.Map
 		a := v.(*activation)
-		if a.kind == nil || a.d.saving == unsaved && a.d.idle <= 0 {
+		if a.kind == nil || a.d.saving == unsaved && (!explicitLimit || a.d.idle <= 0) {
 			return true
 		}
-		if i, ok := p.node.Info(pid.(banyan.PID)); ok && atRest(i) && time.Since(later(i.Started, i.Active)) >= minAwake {
-			list = append(list, idler{a, i.Active})
+		a.mu.Lock()
+		turn, ok := a.turn, a.phase == running && a.isDurable()
+		a.mu.Unlock()
+		if !ok {
+			return true
+		}
+		if i, ok := p.node.Info(pid.(banyan.PID)); ok && atRest(i) {
+			if since := later(i.Started, i.Active); now.Sub(since) >= minAwake {
+				list = append(list, candidate{a, turn, since})
+			}
 		}
 		return true
 	})
-	slices.SortFunc(list, func(a, b idler) int { return a.since.Compare(b.since) })
-	n = int(math.Ceil(part * float64(len(list))))
-	for _, i := range list[:n] {
-		i.a.stop(time.Time{})
-	}
-	return n, len(list)
+	slices.SortFunc(list, func(a, b candidate) int { return a.idleSince.Compare(b.idleSince) })
+	return list
 }
+
+func evict(ctx context.Context, list []candidate) {
+	for batch := range slices.Chunk(list, evictBatch) {
+		for _, c := range batch {
+			hooks.Do(c.a.self, func() { c.a.stopIfIdle(c.turn + 1) })
+		}
+		if !sleep(ctx, evictPause) {
+			return
+		}
+	}
+}
+
+// stopIfIdle runs as a turn. It stops the entity if that turn has the given number and nothing would be lost.
+func (a *activation) stopIfIdle(turn uint64) {
+	a.readOnly = true
+	a.mu.Lock()
+	idle := a.turn == turn && a.phase == running && a.isDurable()
+	a.mu.Unlock()
+	if !idle || hooks.Queued(a.self) > 0 || hooks.Owed(a.self) > 0 {
+		return
+	}
+	if a.d.saving.lazy() && a.saved != nil && !a.frozen {
+		a.readOnly = false
+		changed, err := a.updateRecord()
+		if a.readOnly = true; err != nil {
+			return // memory has the only copy
+		}
+		if changed {
+			a.closeTurn(&a.record, false)
+			return
+		}
+	}
+	a.stop(time.Time{})
+}
+
+// isDurable reports whether all that was staged has been saved, and its output has left. With mu held.
+func (a *activation) isDurable() bool { return a.durable.seq == a.staged.seq && len(a.queue) == 0 }
 
 // atRest reports whether a process has nothing to do.
 func atRest(i banyan.ProcessInfo) bool {

@@ -44,6 +44,7 @@ type Placer struct {
 	losses   losses
 	reopened reopenedCalls
 	callees  callees
+	known    knownLimit
 	linger   atomic.Pointer[linger]      // nil unless the node is draining
 	strict   func(error)                 // see turn.Strict; nil outside tests
 	steps    turn.StepFunc               // see turn.Steps; nil outside tests
