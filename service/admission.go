@@ -21,7 +21,7 @@ import (
 //
 // The other requests wait in a queue, in order of arrival. They use no CPU there, so a fixed number of clients only
 // sees longer response times. If requests keep arriving faster than they finish, the queue fills, and a request that
-// would not start within the queue timeout is refused on arrival.
+// would wait for half of the queue timeout is refused on arrival. The other half absorbs stalls.
 
 const (
 	// minAdmitted requests are always admitted, and need no measurements.
@@ -31,12 +31,13 @@ const (
 	maxDelay      = 100 * time.Millisecond
 	probeInterval = 10 * time.Millisecond
 
-	defaultQueueTimeout = 2 * time.Second
+	// defaultQueueTimeout is the default timeout of a call.
+	defaultQueueTimeout = 5 * time.Second
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
 	rateWindow  = 250 * time.Millisecond
-	rateSamples = 8
+	rateSamples = 20
 
 	overloaded sysmon.Kind = "overloaded"
 )
@@ -137,7 +138,7 @@ func (a *admission) queueFull(now time.Time) bool {
 	case n == 0 || now.Sub(a.queuedSince) < min(a.timeout/4, 2*rateWindow):
 		return false
 	}
-	return float64(n) >= a.rate.perSecond()*a.timeout.Seconds()*3/4 // the best sample is optimistic
+	return float64(n) >= a.rate.perSecond()*a.timeout.Seconds()/2
 }
 
 // throughput measures how many requests finish per second.

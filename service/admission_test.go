@@ -88,7 +88,7 @@ func TestAdmissionQueuesClosedLoopClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newBusyNode(t, 3*time.Millisecond, defaultQueueTimeout)
 		var work sync.WaitGroup
-		end := time.Now().Add(20 * time.Second)
+		end := time.Now().Add(25 * time.Second)
 		for range 256 {
 			work.Go(func() {
 				for time.Now().Before(end) && n.refused.Load() == 0 {
@@ -97,7 +97,7 @@ func TestAdmissionQueuesClosedLoopClients(t *testing.T) {
 			})
 		}
 		<-time.After(5 * time.Second)
-		n.run(900 * time.Millisecond) // a stall
+		n.run(3 * time.Second) // a stall
 		<-time.After(5 * time.Second)
 		n.reset()
 		work.Wait()
@@ -114,7 +114,7 @@ func TestAdmissionShedsOpenLoopOverload(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				n, random := newBusyNode(t, 5*time.Millisecond, timeout), rand.New(rand.NewPCG(1, 2))
 				var work sync.WaitGroup
-				n.offer(&work, random, perSecond, 8*time.Second)
+				n.offer(&work, random, perSecond, 15*time.Second)
 				n.reset()
 				n.offer(&work, random, perSecond, 5*time.Second)
 				work.Wait()
