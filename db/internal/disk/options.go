@@ -67,6 +67,8 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("damage in "+i.Path, i.Details) },
 		},
 	}
+	// The default scheduler polls ten times a second for a higher limit of concurrent compactions. Ours is always 1.
+	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
 	if tune != nil {
 		tune(opts)
 	}
