@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/internal/wholefile"
@@ -104,7 +105,7 @@ func (c *Cluster) recall() []acquaintance {
 func (c *Cluster) rememberLoop(old []acquaintance) {
 	var failures repeated.Series
 	for more := true; more; {
-		more = c.sleep(rememberEvery, nil)
+		more = c.sleep(align.Until(rememberEvery), nil)
 		list := c.acquaintances(old, time.Now())
 		if slices.EqualFunc(list, old, func(a, b acquaintance) bool {
 			return a.addr == b.addr && a.name == b.name && a.at.Sub(b.at).Abs() < c.cfg.Keep/24

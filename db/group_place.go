@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 const (
@@ -81,7 +82,7 @@ func (m *member) tend(ctx context.Context) {
 		if awake = nil; m.db.host().Idle() && m.db.ram.host().Idle() && len(r.rows) > 0 {
 			awake, every = m.awake, restEvery
 		}
-		t.Reset(every - time.Duration(time.Now().UnixNano())%every) // in step with the lease's heartbeats
+		t.Reset(align.Until(every))
 	}
 }
 

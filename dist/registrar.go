@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // registrar keeps one name registered.
@@ -166,14 +167,12 @@ func (r *registrar) keep(reg *epmd.Registration) {
 	if retry <= 0 {
 		retry = 2 * time.Second
 	}
-	var look <-chan time.Time
-	if r.real() {
-		t := time.NewTicker(lookEvery)
-		defer t.Stop()
-		look = t.C
-	}
 	for {
 		if reg != nil {
+			var look <-chan time.Time
+			if r.real() {
+				look = align.After(lookEvery)
+			}
 			select {
 			case <-reg.Lost():
 				reg.Close()

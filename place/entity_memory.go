@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
 
@@ -71,7 +72,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 			evict(ctx, saving)
 			cycle = read().Cycle
 		}
-		saving, wait = nil, memoryPoll
+		saving, wait = nil, align.Until(memoryPoll)
 		u := read()
 		p.known.resize(u.Budget)
 		if u.Budget == 0 || u.Cycle == cycle {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -169,13 +170,11 @@ func (o *office) run() {
 	case <-o.life.Done():
 		return
 	}
-	tick := time.NewTicker(officePoll)
-	defer tick.Stop()
 	for {
 		select {
 		case <-o.life.Done():
 			return
-		case <-tick.C:
+		case <-align.After(officePoll):
 		case <-o.kick:
 		}
 		o.poll()

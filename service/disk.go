@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -72,13 +73,11 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 	var drains atomic.Int64
 	s.Cluster.OnDrain(func(context.Context) error { drains.Add(1); return nil })
 	own := int64(0) // the number of this function's drain, while that lasts
-	poll := time.NewTicker(time.Second)
-	defer poll.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-poll.C:
+		case <-align.After(time.Second):
 		}
 		dead, free := errors.Is(s.DB.Err(), db.ErrDead), dbHooks.FreeSpace(s.DB)
 		switch {

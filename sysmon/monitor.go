@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // Monitor watches one node.
@@ -208,7 +209,7 @@ func (m *Monitor) add(list ...Event) {
 
 func (m *Monitor) run(ctx context.Context, g *gauges) {
 	defer close(m.done)
-	t := time.NewTicker(every)
+	t := time.NewTimer(every)
 	defer t.Stop()
 	defer g.supervisors.stop(m.node)
 	for turn := 0; ; turn++ {
@@ -216,6 +217,7 @@ func (m *Monitor) run(ctx context.Context, g *gauges) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
+			t.Reset(every/2 + align.From(time.Now().Add(every/2), every)) // rates need an interval that is not tiny
 			if turn%min(1+m.node.Stats().Processes/manyToSee, maxApart) == 0 {
 				m.look(g, time.Now()) // the tick's own time is old if the program stood still
 			}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 
@@ -33,7 +34,7 @@ type File string
 // The others are found, also then. A file that is there and cannot be read is an error too.
 func (f File) Discover(ctx context.Context, found func([]string)) error {
 	last := ""
-	return every(ctx, lookEvery, func() error {
+	return poll(ctx, lookEvery, align.Until, func() error {
 		text, err := read(string(f))
 		if err != nil || text == last {
 			return unlessMissing(err)
@@ -59,7 +60,7 @@ type Dir string
 
 // Discover finds the addresses that others have left, until ctx ends.
 func (d Dir) Discover(ctx context.Context, found func([]string)) error {
-	return every(ctx, lookEvery, func() error {
+	return poll(ctx, lookEvery, align.Until, func() error {
 		dir, err := os.Open(string(d))
 		if err != nil {
 			return unlessMissing(err)
@@ -110,6 +111,11 @@ func read(path string) (string, error) {
 
 // every does it now, soon again, and then each d, until ctx ends or it fails. Nodes that are started together look before the others have come.
 func every(ctx context.Context, d time.Duration, do func() error) error {
+	return poll(ctx, d, func(pause time.Duration) time.Duration { return pause }, do)
+}
+
+// poll is every with a function that turns each pause into the time to wait.
+func poll(ctx context.Context, d time.Duration, wait func(time.Duration) time.Duration, do func() error) error {
 	pause := min(50*time.Millisecond, d)
 	t := time.NewTimer(pause)
 	defer t.Stop()
@@ -123,6 +129,6 @@ func every(ctx context.Context, d time.Duration, do func() error) error {
 			return nil
 		}
 		pause = min(2*pause, d)
-		t.Reset(pause)
+		t.Reset(wait(pause))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
@@ -168,7 +169,7 @@ func (g *Guard) run(ctx context.Context, decided func()) {
 			timer.Reset(roundPoll)
 		} else {
 			decided()
-			timer.Reset(tick)
+			timer.Reset(align.Until(tick))
 		}
 		select {
 		case <-ctx.Done():

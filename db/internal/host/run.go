@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/state"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // Transport carries frames to other nodes.
@@ -157,10 +158,12 @@ func (h *Host) run(tick time.Duration) {
 		case idle == h.resting.Swap(idle):
 		case idle:
 			since = time.Now()
-			t.Reset(restTicks * tick)
 		default:
 			t.Reset(tick)
 			c.cfg.Awake()
+		}
+		if h.resting.Load() {
+			t.Reset(align.Until(restTicks * tick))
 		}
 		h.wait(t)
 		if h.resting.Load() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // watch is the goroutine that reads the book.
@@ -23,7 +24,7 @@ func (k *Keeper) watch() {
 		if calm < looks || k.cfg.Changed == nil || k.life.Load() == nil {
 			t.Reset(lookEvery)
 		} else {
-			t.Reset(restEvery)
+			t.Reset(align.Until(restEvery))
 		}
 		select {
 		case <-k.ctx.Done():
