@@ -43,6 +43,7 @@ type Cluster struct {
 	// mutex because saying the last word waits for the network.
 	telling chan struct{}
 	nudged  chan struct{} // one slot: the rejoin loop should look again
+	recheck chan struct{} // one slot: the connections should be checked now
 	claims  chan struct{} // one slot: another instance of our name was heard of
 	drains  chan struct{} // one slot, which is filled while this node drains
 	joined  bool          // guarded by mu; the name is ours
@@ -130,7 +131,8 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 	c := &Cluster{node: node, cfg: cfg, begun: make(chan struct{}), done: make(chan struct{}), core: newCore(node.Name()),
 		watchers: map[*watcher]struct{}{}, linking: map[banyan.Atom]context.CancelFunc{}, linked: map[banyan.Atom]time.Time{}, known: newCandidates(),
 		telling: make(chan struct{}, 1), nudged: make(chan struct{}, 1), claims: make(chan struct{}, 1),
-		drains: make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
+		recheck: make(chan struct{}, 1),
+		drains:  make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
 	c.inService, c.undrained = context.WithCancel(context.Background())
 	c.log, c.logs = queuedLogger(node.Logger())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -358,6 +360,7 @@ func (h handler) Silent(id gossip.ID) {
 	}
 	if c.layer != nil && c.heardOnLink(id, c.layer.Links()) {
 		c.disputed[id] = time.Now()
+		poke(c.recheck)
 		return
 	}
 	c.markSilent(id, time.Now())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // Network makes connections and sockets for packets. Its methods may be called from any goroutine.
@@ -102,8 +103,9 @@ const (
 )
 
 func (p Profile) timing() gossip.Timing {
-	t := gossip.Timing{Probe: 250 * time.Millisecond, ProbeTimeout: 100 * time.Millisecond, Gossip: 100 * time.Millisecond,
-		PushPull: 10 * time.Second, Stream: 3 * time.Second, SuspicionMult: 4}
+	// Probe is below IdleProbe so that a tick of memberlist is due at each aligned time.
+	t := gossip.Timing{Probe: 240 * time.Millisecond, ProbeTimeout: 100 * time.Millisecond, Gossip: 100 * time.Millisecond,
+		PushPull: 10 * time.Second, Stream: 3 * time.Second, SuspicionMult: 4, IdleProbe: align.Heartbeat}
 	if p == WAN {
 		t = gossip.Timing{Probe: 3 * time.Second, ProbeTimeout: 1200 * time.Millisecond, Gossip: 300 * time.Millisecond,
 			PushPull: 30 * time.Second, Stream: 10 * time.Second, SuspicionMult: 5}
@@ -114,9 +116,9 @@ func (p Profile) timing() gossip.Timing {
 // beat is how often links show life.
 func (p Profile) beat() time.Duration {
 	if p == WAN {
-		return time.Second
+		return 5 * align.Heartbeat
 	}
-	return 200 * time.Millisecond
+	return align.Heartbeat
 }
 
 // Validate lists everything that is wrong with c. It touches neither files nor the network.

@@ -35,7 +35,7 @@
 //
 //   - Suspect: the connection broke or cannot be opened, which is detected in milliseconds, or it has been silent for
 //     600 ms. That time is longer in clusters of more than five nodes.
-//   - Unreachable: gossip has confirmed the failure, or for 2.5 s the member has answered no probe and no other member
+//   - Unreachable: gossip has confirmed the failure, or for 2.4 s the member has answered no probe and no other member
 //     has heard from it. docs/clustering.md has measured times.
 //
 // An Unreachable member may still be running. Give new work to members that are [Member.Usable], and use package place
@@ -51,7 +51,7 @@
 // the usual guarantees. When the direct connection returns, whatever waits on the relayed one is notified once that it
 // has closed.
 //
-// To distinguish this from a failure, members send a heartbeat every 200 ms. After 600 ms of silence, a node asks up to
+// To distinguish this from a failure, members send a heartbeat every 300 ms. After 600 ms of silence, a node asks up to
 // five others when they last heard from the member. Relaying needs three members and a transport such as that of
 // package dist. Erlang nodes receive only their usual ticks, and do not relay.
 //
@@ -88,10 +88,10 @@
 //
 // # Costs
 //
-// Only programs that import this package link memberlist; see docs/dependencies.md. A node probes one other every 250
-// ms, and gossips changes to three. Members form a full mesh of n*(n-1)/2 connections. On an idle one, both ends send 4
-// bytes every 200 ms. The interval doubles above 64 connections and again above 128, which delays failure detection.
-// See docs/clustering.md.
+// Only programs that import this package link memberlist; see docs/dependencies.md. A node probes one other every 300
+// ms, and gossips to three only while there are changes. Members form a full mesh of n*(n-1)/2 connections. On an idle
+// one, both ends send 4 bytes every 300 ms. The interval doubles above 4 connections, again above 9, and so on, so that
+// an idle node sends about as much in a cluster of any size. See docs/clustering.md.
 //
 // memberlist uses the global generator of math/rand, so the seed of a simulated network does not determine its choices.
 // A test in virtual time must pass for any of them.

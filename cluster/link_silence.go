@@ -9,13 +9,14 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 const (
-	// listenEvery is how often a node looks how long its links have been silent.
+	// listenEvery is how often a node checks its connections while one is in doubt. Otherwise it does once per heartbeat.
 	listenEvery = 100 * time.Millisecond
-	// lateTick: a look that comes so much after the last one says more of this node than of others.
-	lateTick = 3 * listenEvery
+	// lateBy is the delay of a check from which on silence says more about this node than about others.
+	lateBy = 2 * listenEvery
 	// leastQuiet is the shortest silence that means something, whatever beat was promised.
 	leastQuiet = 600 * time.Millisecond
 	// askAtFirst is how often others are asked of a node that is not heard, as long as it is news; askLater afterwards.
@@ -33,11 +34,11 @@ const (
 // silenceDetector tells a node that is cut off from us from one that is silent, by how long each was not heard on its link and what others say of it.
 // It is pure. Not safe for concurrent use.
 //
-//	heard -> silent for 3 beats -> others are asked -> one has heard it since -> cut -> the link is given up -> a detour -> straight again
+//	heard -> silent for 2 beats -> others are asked -> one has heard it since -> cut -> the link is given up -> a detour -> straight again
 //	                               nobody has       -> left to the gossip, and to checkLiveness
 type silenceDetector struct {
 	beat time.Duration // ours
-	last time.Time     // when we looked last
+	due  time.Time     // of the next check
 	from time.Time     // silence before that does not count: we were late ourselves, and may have heard nothing because of that
 	of   map[banyan.Atom]*hearing
 }
@@ -77,10 +78,31 @@ func newSilenceDetector(beat time.Duration) *silenceDetector {
 
 // look is about to go through all members, by member.
 func (e *silenceDetector) look(now time.Time) {
-	if now.Sub(e.last) > lateTick {
+	if now.Sub(e.due) > lateBy {
 		e.from = now
 	}
-	e.last = now
+	e.due = now.Add(listenEvery)
+}
+
+// schedule returns the time until the next check. While all members are heard directly, that is at the next heartbeat,
+// or when a connection would have been silent for too long.
+func (e *silenceDetector) schedule(now time.Time, links []dist.LinkInfo, urgent bool) time.Duration {
+	for _, h := range e.of {
+		urgent = urgent || !h.trouble.IsZero() || h.via != ""
+	}
+	wait := align.From(now, e.beat)
+	if urgent {
+		wait = align.From(now, listenEvery)
+	}
+	for i := range links {
+		if l := &links[i]; !deaf(l) {
+			wait = min(wait, quietAfter(l.Beat)-l.Silent)
+		} else if l.Beat > 0 {
+			wait = min(wait, align.From(now, listenEvery))
+		}
+	}
+	e.due = now.Add(wait)
+	return wait
 }
 
 // forget drops who is no member any more.
@@ -166,7 +188,10 @@ func (e *silenceDetector) tried(me, name banyan.Atom, now time.Time, pause time.
 }
 
 // limit is the silence that means something.
-func (h *hearing) limit() time.Duration { return max(3*h.beat, leastQuiet) }
+func (h *hearing) limit() time.Duration { return quietAfter(h.beat) }
+
+// quietAfter is the silence after which a connection with the given heartbeat interval is in doubt.
+func quietAfter(beat time.Duration) time.Duration { return max(2*beat, leastQuiet) }
 
 // cut reports whether there is evidence that the member lives, and is not heard by us.
 func (h *hearing) cut(now time.Time) bool {
@@ -187,7 +212,7 @@ func (e *silenceDetector) answer(now time.Time, witness, name banyan.Atom, creat
 	if h.hint.IsZero() {
 		h.hint = now
 	}
-	if now.Sub(h.hint) < beat*2/5 {
+	if now.Sub(h.hint) < beat/4 {
 		return false
 	}
 	was := h.cut(now)
@@ -208,7 +233,7 @@ func (e *silenceDetector) testimony(now time.Time, link *dist.LinkInfo) (silent 
 
 // deaf reports whether nothing comes over a link, or can be told to come.
 func deaf(link *dist.LinkInfo) bool {
-	return link == nil || link.Beat == 0 || link.Silent >= max(3*link.Beat, leastQuiet)
+	return link == nil || link.Beat == 0 || link.Silent >= quietAfter(link.Beat)
 }
 
 // linkTo finds a link in a list that is sorted by node.

@@ -23,8 +23,8 @@ type listener struct {
 }
 
 func newListener(me banyan.Atom) *listener {
-	return &listener{me: me, e: newSilenceDetector(250 * time.Millisecond), now: noon, last: noon,
-		link: &dist.LinkInfo{Node: "b@h", Creation: 7, Beat: 250 * time.Millisecond}}
+	return &listener{me: me, e: newSilenceDetector(375 * time.Millisecond), now: noon, last: noon,
+		link: &dist.LinkInfo{Node: "b@h", Creation: 7, Beat: 375 * time.Millisecond}}
 }
 
 // pass looks for so long. While b speaks it does so every 250 ms.
@@ -137,7 +137,7 @@ func TestEars(t *testing.T) {
 				}
 				l.want(t, "cut, ask, detour")
 			}
-			l.link = &dist.LinkInfo{Node: "b@h", Creation: 7, Beat: 250 * time.Millisecond, Via: "c@h"}
+			l.link = &dist.LinkInfo{Node: "b@h", Creation: 7, Beat: 375 * time.Millisecond, Via: "c@h"}
 			l.e.tried(me, "b@h", l.now, time.Second)
 			l.last = l.now
 			l.pass(10*time.Second, true)

@@ -70,6 +70,10 @@ func (c *Cluster) linkIs(name banyan.Atom, up bool) {
 	if l == nil {
 		l = &dist.LinkInfo{}
 	}
+	if !up {
+		poke(c.recheck)
+		c.g.Alert()
+	}
 	c.apply(c.core.link(name, up, l.Creation, l.Via, now))
 	if m, ok := c.core.known(name); ok {
 		c.link(m)

@@ -66,7 +66,7 @@ func (h *hearing) unheard(now time.Time) bool { return !h.trouble.IsZero() && !h
 
 // onTime reports whether this node was never late since a time. One that was may have missed an answer.
 func (e *silenceDetector) onTime(since, now time.Time) bool {
-	return e.from.Before(since) && now.Sub(e.last) <= lateTick
+	return e.from.Before(since) && now.Sub(e.due) <= lateBy
 }
 
 // probed takes this node's own verdict. With mu held.

@@ -92,7 +92,7 @@ func (l Load) differs(old Load) bool {
 		far(float64(l.Queued), float64(old.Queued), 4096) || far(float64(l.Processes), float64(old.Processes), 8) || far(l.Turns, old.Turns, 50)
 }
 
-// loadLoop reports this node's load.
+// loadLoop reports this node's load. It is not aligned: it would count the other periodic work as runnable goroutines.
 func (c *Cluster) loadLoop() {
 	m := newMeter(c.node)
 	var sent Load

@@ -34,21 +34,21 @@ func (c *Cluster) listen() error {
 	c.mu.Unlock()
 	c.run(func() {
 		defer layer.Beat(0)
-		for c.sleep(listenEvery-time.Duration(time.Now().UnixNano())%listenEvery, nil) {
-			c.look()
+		for wait := listenEvery; c.sleep(wait, c.recheck); {
+			wait = c.look()
 		}
 	})
 	return nil
 }
 
-// look goes through all members, and does what follows.
-func (c *Cluster) look() {
+// look goes through all members, and does what follows. It returns the time until it is due again.
+func (c *Cluster) look() time.Duration {
 	links := c.layer.Links()
 	var do todo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.ctx.Err() != nil {
-		return
+		return 0
 	}
 	now := time.Now()
 	c.silence.look(now)
@@ -87,6 +87,7 @@ func (c *Cluster) look() {
 	for _, name := range do.straight {
 		c.run(func() { c.reroute(name, "", c.jitter(time.Second)) })
 	}
+	return c.silence.schedule(now, links, len(c.disputed) > 0)
 }
 
 // heard tells the core how a member is heard. With mu held.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/align"
 )
 
 // LinkInfo is how a link is at one moment.
@@ -42,13 +43,17 @@ const (
 	maxBeat = time.Minute
 	// beatSlack is by what part of a beat a tick may come early.
 	beatSlack = 5
+	// beatLag is by what part of the configured interval the beater runs after other aligned work, whose messages then
+	// serve as heartbeats.
+	beatLag = 128
 )
 
 // Beat makes this node show life on each link to another Banyan node: when it has sent nothing for that long it sends a tick. The peers are
 // told, so that they can see in Links when it fails to. Erlang nodes get no more ticks than before. A node with more than 4 links
 // takes twice as long, with more than 9 four times, and so on. Zero ends it; before Open it is an error.
 //
-// It costs a packet of 4 bytes and its acknowledgement per link and beat, where nothing else is sent.
+// It costs a packet of 4 bytes and its acknowledgement per link and beat, where nothing else is sent. The ticks of an
+// idle node are sent together, at multiples of the interval on the wall clock.
 func (t *Transport) Beat(every time.Duration) error {
 	t.mu.Lock()
 	if !t.open || t.closed {
@@ -85,8 +90,8 @@ func (t *Transport) linksLocked(links []*link) []*link {
 	return links
 }
 
-// beater shows life on all links, in one goroutine: a timer for each would cost more than the ticks. It sleeps until the first is due, and
-// takes those with it that soon would be: idle links come to be due together. It alone announces, so that the last word is the newest.
+// beater shows life on all links, in one goroutine: a timer for each would cost more than the ticks. It runs
+// once per configured interval, on the aligned timer. It alone announces, so that the last word is the newest.
 func (t *Transport) beater() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -102,6 +107,10 @@ func (t *Transport) beater() {
 		every := t.beating()
 		late := time.Since(looked) > 2*max(every, leastChance)
 		looked = time.Now()
+		step, aligned := time.Duration(t.beat.Load()), maxBeat
+		if step > 0 {
+			aligned = align.From(looked.Add(-step/beatLag), step)
+		}
 		next := maxBeat
 		t.mu.Lock()
 		links = t.linksLocked(links[:0])
@@ -109,8 +118,12 @@ func (t *Transport) beater() {
 		for _, l := range links {
 			if l.friend.Load() {
 				l.announceBeats(every)
-				if every > 0 {
-					next = min(next, l.beat(every), every)
+				beating := every > 0 && step > 0
+				if answers := beating && int64(step) <= l.answerAfter(); l.beaterAnswers.Swap(answers) && !answers {
+					l.wakeClock()
+				}
+				if beating {
+					next = min(next, l.beat(every, step, aligned))
 				}
 				switch in, ever := l.doubtful(late); {
 				case !ever:
@@ -127,15 +140,26 @@ func (t *Transport) beater() {
 	}
 }
 
-// beat shows life if it is time, and tells when it will be again.
-func (l *link) beat(every time.Duration) time.Duration {
-	last := l.lastWrite.Load()
-	due := time.Duration(last + int64(every) - l.now())
-	if due > every/beatSlack {
-		return due
+// beat sends a tick if one is due before the beater's next aligned run, and returns when to call it again. every is the
+// promised interval, and step that of the aligned runs.
+func (l *link) beat(every, step, aligned time.Duration) time.Duration {
+	last, now, jitter := l.lastWrite.Load(), l.now(), 2*step/beatLag
+	if l.beaterAnswers.Load() && l.dataSeen.Swap(false) && last < l.lastRead.Load()&^waitsForMore {
+		l.dataSeen.Store(true)
+		every = min(every, time.Duration(l.answerAfter()))
 	}
-	l.showLife(last)
-	return every
+	switch due := time.Duration(last + int64(every) - now); {
+	case due >= aligned-jitter:
+	case every == step && due > every/beatSlack && last > l.beatAt+int64(jitter):
+		return due // the last write was a message, and another may follow in time
+	default:
+		l.beatAt = now
+		if l.beaterAnswers.Load() {
+			l.dataSeen.Store(false) // or two nodes whose ticks cross would answer each other for ever
+		}
+		l.showLife(last)
+	}
+	return aligned
 }
 
 // wakeBeater has the links looked at now.

@@ -38,7 +38,7 @@ func (l *link) clock() {
 		}
 		last, answer := l.lastWrite.Load(), l.answerAfter()
 		quiet := now - last
-		heard := l.dataSeen.Load()
+		heard := l.dataSeen.Load() && !l.beaterAnswers.Load()
 		if heard && quiet <= silent { // we have written since: that was the answer
 			l.dataSeen.Store(false)
 			heard = false
@@ -95,6 +95,10 @@ func (l *link) sawTick() {
 	if l.now()-l.lastWrite.Load() < l.answerAfter() {
 		return
 	}
+	if l.beaterAnswers.Load() {
+		l.sawData()
+		return
+	}
 	l.tickSeen.Store(true)
 	l.wakeClock()
 }
@@ -104,7 +108,9 @@ func (l *link) sawTick() {
 func (l *link) sawData() {
 	if !l.dataSeen.Load() {
 		l.dataSeen.Store(true)
-		l.wakeClock()
+		if !l.beaterAnswers.Load() {
+			l.wakeClock()
+		}
 	}
 }
 

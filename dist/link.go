@@ -50,11 +50,13 @@ type link struct {
 	dataSeen            atomic.Bool    // the reader saw more, and the clock has not answered it
 	clockWake           chan struct{}
 
-	friend    atomic.Bool   // the peer is one of us, and understands our words; see Agreed
-	announced time.Duration // the beater's: how often we have promised it to show life
-	promised  atomic.Int64  // how often it has; written by the reader
-	bulkAt    atomic.Int64  // when a goroutine that is no process last sent something large, on the link's clock; 0: long ago
-	doubtAt   int64         // the beater's: when the peer may be called anew again, if nothing comes
+	friend        atomic.Bool   // the peer is one of us, and understands our words; see Agreed
+	beaterAnswers atomic.Bool   // the beater runs often enough to answer dataSeen, so the clock is not woken for it
+	beatAt        int64         // the beater's: when it last sent a tick, as lastWrite
+	announced     time.Duration // the beater's: how often we have promised it to show life
+	promised      atomic.Int64  // how often it has; written by the reader
+	bulkAt        atomic.Int64  // when a goroutine that is no process last sent something large, on the link's clock; 0: long ago
+	doubtAt       int64         // the beater's: when the peer may be called anew again, if nothing comes
 
 	takesHints atomic.Bool // the peer understands hintedAtom; see Agreed
 

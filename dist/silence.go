@@ -36,10 +36,9 @@ func (l *link) stuck(now int64) int64 {
 const (
 	// missedBeats is after how many beats a link is doubted, leastDoubt the least time; the node with the greater name
 	// waits half as long again, so that not both call at once.
-	missedBeats, leastDoubt = 6, time.Second
-	// secondChance is how many beats the old link has to say something once the peer has answered elsewhere,
-	// leastChance the least time.
-	secondChance, leastChance = 2, 300 * time.Millisecond
+	missedBeats, leastDoubt = 4, time.Second
+	// leastChance is the least time that the old link has to say something once the peer has answered elsewhere.
+	leastChance = 300 * time.Millisecond
 	// renewTime bounds such a call beside that: a cut in the network lets it hang, and others may want to call
 	// meanwhile.
 	renewTime = 2 * time.Second
@@ -85,7 +84,7 @@ func (t *Transport) doubt(old *link) {
 
 // chance is how long the link has to say something once the peer has answered elsewhere.
 func (l *link) chance() time.Duration {
-	return max(secondChance*time.Duration(l.promised.Load()), leastChance)
+	return max(time.Duration(l.promised.Load())*4/3, leastChance)
 }
 
 // isDead reports whether nothing comes over a link although the peer, which has just answered elsewhere, had time

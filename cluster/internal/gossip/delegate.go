@@ -17,6 +17,7 @@ import (
 // delegate is what memberlist calls.
 type delegate struct {
 	h         Handler
+	pacer     *pacer
 	reports   *memberlist.TransmitLimitedQueue
 	lastWords *memberlist.TransmitLimitedQueue // last reports: they go first, and more often, for they do not come again
 
@@ -36,8 +37,9 @@ type delegate struct {
 // lastsKept is how many last reports are kept for those who have missed them.
 const lastsKept = 64
 
-func newDelegate(h Handler, meta []byte, nodes func() int) *delegate {
-	return &delegate{h: h, meta: meta, reports: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 3},
+func newDelegate(h Handler, p *pacer, meta []byte, nodes func() int) *delegate {
+	return &delegate{h: h, pacer: p, meta: meta,
+		reports:   &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 5},
 		lastWords: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 8}, peers: map[string]*memberlist.Node{}}
 }
 
@@ -65,7 +67,12 @@ func (r report) Name() string                          { return r.of }
 func (r report) Message() []byte                       { return r.b }
 func (r report) Finished()                             {}
 
-func (d *delegate) queue(of string, b []byte) { d.reports.QueueBroadcast(report{of, b}) }
+func (d *delegate) queue(of string, b []byte) {
+	d.reports.QueueBroadcast(report{of, b})
+	if !d.pacer.mayWait(d.reports.NumQueued()) {
+		d.pacer.wakeGossip()
+	}
+}
 
 // report tells one of our own.
 func (d *delegate) report(b []byte, last bool) {
@@ -75,6 +82,7 @@ func (d *delegate) report(b []byte, last bool) {
 	if !ok || d.last {
 		return
 	}
+	defer d.pacer.wakeGossip()
 	if d.last = last; last {
 		d.lastWords.QueueBroadcast(report{of, b})
 		return
@@ -107,6 +115,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 	case Last:
 		d.lastWords.QueueBroadcast(report{of, b})
 		d.keep(b)
+		d.pacer.wake()
 	}
 }
 
@@ -117,8 +126,12 @@ func (d *delegate) keep(b []byte) {
 	d.lasts = append(d.lasts[max(0, len(d.lasts)-lastsKept+1):], b)
 }
 
-// GetBroadcasts fills up packets with reports.
+// GetBroadcasts fills up packets with reports. It blocks the gossip loop while there is no news.
 func (d *delegate) GetBroadcasts(overhead, limit int) [][]byte {
+	idle := limit == gossipLimit && d.lastWords.NumQueued() == 0 && d.pacer.mayWait(d.reports.NumQueued())
+	if idle && d.pacer.awaitNews() {
+		return nil // the loop has chosen its targets before the wait, and its next round is due
+	}
 	list := d.lastWords.GetBroadcasts(overhead, limit)
 	for _, b := range list {
 		limit -= overhead + len(b)
@@ -162,6 +175,7 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 }
 
 func (d *delegate) alive(n *memberlist.Node) {
+	d.pacer.wake()
 	if id, ok := parseID(n.Name); ok {
 		d.h.Alive(id, net.JoinHostPort(n.Addr.String(), strconv.Itoa(int(n.Port))), append([]byte(nil), n.Meta...))
 	}
@@ -211,6 +225,7 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.alive(n) }
 
 // NotifyLeave is for both who is given up and who has left.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.pacer.wake()
 	d.count(-1)
 	d.mu.Lock()
 	delete(d.peers, n.Name)

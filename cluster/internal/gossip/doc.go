@@ -10,6 +10,7 @@
 //     does not is refused, and both logs say who it was. Packets are encrypted with a key from the same secret and the
 //     cluster's name, so those of others are dropped unread.
 //   - Who: is the instance that had this address still alive?
+//   - Idle loops: without news, gossip sleeps and probes run on the aligned timer (idle.go).
 //   - The log: memberlist's lines go to slog, at most so many at a time.
 //
 // # Concurrency

@@ -49,6 +49,8 @@ const (
 type Timing struct {
 	Probe, ProbeTimeout, Gossip, PushPull, Stream time.Duration
 	SuspicionMult                                 int
+	// IdleProbe is the aligned interval of probes while they are answered and there is no news. Zero means Probe.
+	IdleProbe time.Duration
 }
 
 // Config says how to take part.
@@ -87,6 +89,10 @@ func Start(ctx context.Context, c Config) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	keys, err := k.packets()
+	if err != nil {
+		return nil, err
+	}
 	l, p, port, err := listen(c.Network, c.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listening at %s: %w", c.Listen, err)
@@ -105,20 +111,22 @@ func Start(ctx context.Context, c Config) (*Gossip, error) {
 		t.me.code = statusProveFirst
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
+	if t.pacer, err = newPacer(c.Timing, keys.GetKeys(), t.ctx.Done()); err != nil {
+		t.Shutdown()
+		return nil, err
+	}
 	t.start()
 	g := &Gossip{t: t, timeout: c.Timing.Stream, probe: c.Timing.Probe, joins: map[chan struct{}]struct{}{}}
 	var created atomic.Pointer[memberlist.Memberlist] // it calls before Create has returned
-	g.d = newDelegate(c.Handler, c.Meta, func() int {
+	g.d = newDelegate(c.Handler, t.pacer, c.Meta, func() int {
 		if l := created.Load(); l != nil {
 			return l.NumMembers()
 		}
 		return 1
 	})
 	config := g.config(c)
-	if config.Keyring, err = k.packets(); err == nil {
-		g.list, err = memberlist.Create(config)
-	}
-	if err != nil {
+	config.Keyring = keys
+	if g.list, err = memberlist.Create(config); err != nil {
 		t.Shutdown()
 		return nil, err
 	}
@@ -131,6 +139,7 @@ func (g *Gossip) config(c Config) *memberlist.Config {
 	m.Name = c.ID.String()
 	m.Transport = g.t
 	m.Delegate, m.Events, m.Alive = g.d, g.d, g.d
+	m.Ping, m.UDPBufferSize = g.t.pacer, packetSize
 	g.d.list = m
 	m.Logger = log.New(&bridge{to: c.Logger, ctx: g.t.ctx}, "", 0)
 	m.ProbeInterval, m.ProbeTimeout = c.Timing.Probe, c.Timing.ProbeTimeout
@@ -167,6 +176,7 @@ func (g *Gossip) Join(ctx context.Context, addr string) error {
 	g.mu.Unlock()
 	go func() { // memberlist knows no contexts; it ends by its own time-outs, and with Stop
 		_, err = g.list.Join([]string{addr})
+		g.t.pacer.wake() // this node may have to refute what it has learned
 		g.mu.Lock()
 		delete(g.joins, ended)
 		g.mu.Unlock()
@@ -241,9 +251,13 @@ func (g *Gossip) Probe(ctx context.Context, id ID, addr string) bool {
 	}
 }
 
+// Alert returns probes to their full rate for a while: there is reason to doubt a member. It does not block.
+func (g *Gossip) Alert() { g.t.pacer.wake() }
+
 // Tell changes what this node says of itself, and begins to spread it; it waits for that at most as long as ctx allows.
 func (g *Gossip) Tell(ctx context.Context, meta []byte) error {
 	g.d.set(meta)
+	g.t.pacer.wake()
 	return g.list.UpdateNode(g.wait(ctx))
 }
 

@@ -28,6 +28,7 @@ type transport struct {
 	port    int
 	log     *slog.Logger
 	refused *limiter
+	pacer   *pacer
 
 	listener net.Listener
 	socket   net.PacketConn
@@ -78,6 +79,7 @@ func (t *transport) receive() {
 		if n == 0 {
 			continue
 		}
+		t.pacer.observe(buf[:n])
 		p := &memberlist.Packet{Buf: append([]byte(nil), buf[:n]...), From: from, Timestamp: time.Now()}
 		select {
 		case t.packets <- p:
@@ -291,6 +293,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if err != nil {
 		return time.Time{}, err
 	}
+	t.pacer.observe(b)
 	now := time.Now()
 	_, err = t.socket.WriteTo(b, to)
 	return now, err
