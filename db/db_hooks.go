@@ -41,10 +41,18 @@ func init() {
 		Identity:        func(d *DB) uint64 { return d.server.rpc.cluster },
 		Oldest:          oldest,
 		DecodeKey:       decodeKey,
+		Counts:          counts,
 		Partition:       func(slot int) []byte { return partitions()[slot] },
 	}
 	dbhook.InMemory = inMemory
 	dbhook.StartExternal = dbhook.StartFunc[*banyan.Node, external.Options, *DB](startExternal)
+}
+
+func counts(d *DB) (c dbhook.Counts) {
+	if d.server == nil {
+		c.Entries, c.Syncs, c.Frames = d.host().Counts()
+	}
+	return c
 }
 
 func freeSpace(d *DB) uint64 {

@@ -130,6 +130,7 @@ func runBanyanNode(args []string) error {
 			}))
 		})
 		addProfileRoutes(mux)
+		addCountsRoute(mux, s.DB)
 		return mux
 	}
 	return service.Run(context.Background(), "bench", args, counters, service.HTTP(routes), backend.Backend())

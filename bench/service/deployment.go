@@ -148,12 +148,13 @@ func (d *deployment) checkRunning() error {
 }
 
 // cpuTime returns the CPU time used so far by the servers and their children, or 0 if the system does not report it.
-func (d *deployment) cpuTime() time.Duration {
-	var pids []int
+func (d *deployment) cpuTime() time.Duration { return treeCPUTime(d.pids()) }
+
+func (d *deployment) pids() (pids []int) {
 	for _, p := range d.processes {
 		pids = append(pids, p.cmd.Process.Pid)
 	}
-	return treeCPUTime(pids)
+	return pids
 }
 
 // logTails returns the last log lines of every server, to append to an error message.

@@ -15,8 +15,9 @@ const bulkClients = 64
 
 // A load is a set of closed-loop clients, distributed round-robin over the servers.
 type load struct {
-	clients  []*client
-	failures *failures
+	clients   []*client
+	failures  *failures
+	perSecond int // see workload
 }
 
 // failures counts failed requests and wrong replies. Read it only while no load is running.
@@ -46,11 +47,21 @@ func newLoad(addrs []string, clients int, f *failures) *load {
 // of the successful requests.
 func (l *load) runFor(ctx context.Context, d time.Duration, request func(*client) error) []time.Duration {
 	latencies := make([][]time.Duration, len(l.clients))
-	deadline := time.Now().Add(d)
+	began := time.Now()
+	deadline := began.Add(d)
+	var slots atomic.Int64
+	// next waits until a client may send, and returns that time.
+	next := func() time.Time {
+		if l.perSecond > 0 {
+			at := began.Add(time.Duration(slots.Add(1)) * time.Second / time.Duration(l.perSecond))
+			time.Sleep(min(time.Until(at), time.Until(deadline)))
+		}
+		return time.Now()
+	}
 	var wg sync.WaitGroup
 	for i, c := range l.clients {
 		wg.Go(func() {
-			for start := time.Now(); start.Before(deadline) && ctx.Err() == nil; start = time.Now() {
+			for start := next(); start.Before(deadline) && ctx.Err() == nil; start = next() {
 				if err := request(c); err != nil {
 					l.failures.add(err)
 					continue

@@ -80,6 +80,7 @@ func runPostgresApp(args []string) error {
 			http.Error(w, fmt.Sprintf("%d of %d connections open", open, cfg.MinConns), http.StatusServiceUnavailable)
 		}
 	})
+	addCountsRoute(mux, nil)
 	server := &http.Server{Addr: *addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second} // as in package service
 	return server.ListenAndServe()
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -28,8 +29,33 @@ const clockTick = 10 * time.Millisecond
 // treeCPUTime returns the user and system time of the given processes and all their descendants, including those
 // that have exited.
 func treeCPUTime(roots []int) (total time.Duration) {
+	for _, used := range tree(roots) {
+		total += used
+	}
+	return total
+}
+
+// treeSwitches returns the context switches of the live threads of the given processes and all their descendants.
+func treeSwitches(roots []int) (total int64) {
+	for pid := range tree(roots) {
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+		for _, path := range threads {
+			status, _ := os.ReadFile(path) // the thread may have exited
+			for line := range strings.Lines(string(status)) {
+				if _, number, ok := strings.Cut(line, "voluntary_ctxt_switches:"); ok { // and nonvoluntary
+					n, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
+					total += n
+				}
+			}
+		}
+	}
+	return total
+}
+
+// tree returns the given processes and all their descendants, with their CPU times.
+func tree(roots []int) map[int]time.Duration {
 	cpu, children := map[int]time.Duration{}, map[int][]int{}
-	entries, _ := os.ReadDir("/proc") // without it the total is 0
+	entries, _ := os.ReadDir("/proc") // without it the totals are 0
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil {
@@ -39,10 +65,11 @@ func treeCPUTime(roots []int) (total time.Duration) {
 			cpu[pid], children[parent] = used, append(children[parent], pid)
 		}
 	}
+	found := map[int]time.Duration{}
 	for pending := roots; len(pending) > 0; pending = append(pending[1:], children[pending[0]]...) {
-		total += cpu[pending[0]]
+		found[pending[0]] = cpu[pending[0]]
 	}
-	return total
+	return found
 }
 
 // readStat returns a process's parent, and the CPU time of the process and of the children that it has waited for.

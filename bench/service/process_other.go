@@ -14,3 +14,6 @@ func processAttributes(command) *syscall.SysProcAttr { return nil }
 
 // treeCPUTime returns 0: CPU time is measured only on Linux.
 func treeCPUTime([]int) time.Duration { return 0 }
+
+// treeSwitches returns 0: only Linux reports context switches here.
+func treeSwitches([]int) int64 { return 0 }

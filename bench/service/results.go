@@ -15,6 +15,7 @@ type measurement struct {
 	rate      float64 // successful requests per second
 	p50, p99  float64 // latency in milliseconds
 	cpuMicros float64 // CPU time of all server processes per successful request
+	counts    counts  // likewise
 
 	failures              *failures
 	acknowledged, counted int64 // increments that succeeded, and the final sum of the counters

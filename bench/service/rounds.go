@@ -78,6 +78,7 @@ func measure(
 	keys := newLedger(w)
 	load := newLoad(d.addrs, w.clients, m.failures)
 	defer load.close()
+	load.perSecond = w.perSecond
 	bulk := newLoad(d.addrs, bulkClients, m.failures)
 	defer bulk.close()
 	next := func(c *client) error { return keys.request(c, w.op, keys.pick()) }
@@ -104,10 +105,19 @@ func measure(
 			return m, err
 		}
 	}
+	countsBefore, err := d.counts(ctx)
+	if err != nil {
+		return m, err
+	}
 	cpuBefore, start := d.cpuTime(), time.Now()
 	latencies := load.runFor(ctx, duration, next)
 	settle() // a transfer counts when both sides have been applied
 	elapsed, cpu := time.Since(start), d.cpuTime()-cpuBefore
+	countsAfter, err := d.counts(ctx)
+	if err != nil {
+		return m, err
+	}
+	m.counts = counts{}.plus(1/float64(len(latencies)), countsAfter.plus(-1, countsBefore))
 	if profilePrefix != "" {
 		if err := saveProfiles(ctx, d.addrs, profilePrefix); err != nil {
 			return m, err

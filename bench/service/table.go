@@ -74,6 +74,7 @@ func printTable(out io.Writer, cfg config, r results) {
 		}
 	}
 	table.Flush()
+	printCounts(out, cfg, r)
 
 	fmt.Fprintln(out)
 	for _, s := range cfg.sides {
@@ -86,4 +87,38 @@ func printTable(out io.Writer, cfg config, r results) {
 		}
 		fmt.Fprintf(out, "%s: %d increments acknowledged, counters sum to %d\n", s.name, acknowledged, counted)
 	}
+}
+
+// countMetrics are the columns of printCounts.
+var countMetrics = []metric{
+	{func(m measurement) float64 { return m.counts.Syncs }, 2},
+	{func(m measurement) float64 { return m.counts.Entries }, 2},
+	{func(m measurement) float64 { return m.counts.Frames }, 2},
+	{func(m measurement) float64 { return m.counts.Switches }, 1},
+	{func(m measurement) float64 { return m.counts.Allocations }, 0},
+}
+
+// printCounts prints the median work per request.
+func printCounts(out io.Writer, cfg config, r results) {
+	fmt.Fprint(out, "\nPer request, on all servers together:\n\n")
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "row\tside\tsyncs\tRaft entries\tframes\tcontext switches\tallocations")
+	for _, w := range cfg.workloads {
+		for _, s := range cfg.sides {
+			rounds := r[cell{w.name, s.name}]
+			if len(rounds) == 0 {
+				continue
+			}
+			fmt.Fprintf(table, "%s\t%s", w.name, s.name)
+			for _, m := range countMetrics {
+				text := m.median(rounds)
+				if rounds.median(m.value) == 0 {
+					text = "-"
+				}
+				fmt.Fprintf(table, "\t%s", text)
+			}
+			fmt.Fprintln(table)
+		}
+	}
+	table.Flush()
 }

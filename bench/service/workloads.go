@@ -29,6 +29,8 @@ type workload struct {
 	keys    int // number of existing keys to choose from uniformly; 0 means a new key for every request
 	clients int
 	filled  bool // each key has been incremented once already
+	// perSecond limits the requests of all clients together, at even intervals. 0 is no limit.
+	perSecond int
 }
 
 // workloads run in this order. The rows that use a new key for every request come last, because they leave many
@@ -38,6 +40,7 @@ var workloads = []workload{
 	{name: "increment-16", op: opIncrement, keys: 1000, clients: 16},
 	{name: "increment-64", op: opIncrement, keys: 1000, clients: 64},
 	{name: "increment-256", op: opIncrement, keys: 1000, clients: 256},
+	{name: "steady-300", op: opIncrement, keys: 1000, clients: 15, perSecond: 300},
 	{name: "hot-key", op: opIncrement, keys: 1, clients: 64},
 	{name: "read-existing", op: opRead, keys: 1000, clients: 64},
 	{name: "once-64", op: opOnce, keys: 1000, clients: 64},

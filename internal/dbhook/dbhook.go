@@ -51,7 +51,12 @@ type API[DB, Tx any] struct {
 	DecodeKey func(stored []byte, into any) bool //lint:any see above
 	// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
 	Partition func(slot int) []byte
+	// Counts returns the work of the node's replicas on disk so far.
+	Counts func(DB) Counts
 }
+
+// Counts has the Raft entries that a node has proposed, the syncs of its log, and the frames that it has sent.
+type Counts struct{ Entries, Syncs, Frames uint64 }
 
 // Slots is the number of slots of a partitioned table.
 const Slots = 4096

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
@@ -40,6 +41,8 @@ type Core struct {
 	flushing          bool
 	ticks             uint64
 	err               error
+
+	proposals atomic.Uint64 // for Host.Counts
 }
 
 // New opens the host on its two stores and starts the replicas that live in them. Replicas that cannot have what they once

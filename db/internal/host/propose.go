@@ -40,6 +40,7 @@ func (c *Core) Propose(group uint64, data []byte, done func(Result)) {
 		done(Result{Err: err})
 		return
 	}
+	c.proposals.Add(1)
 	b := make([]byte, header, header+len(data))
 	c.seq++
 	binary.BigEndian.PutUint64(b, c.run)

@@ -41,6 +41,8 @@ type Host struct {
 	resting    atomic.Bool  // the core is idle, and gets no ticks
 	writeTicks atomic.Int64 // for how long the write of the log has been under way
 
+	syncs, frames atomic.Uint64 // see Counts
+
 	wake    chan struct{} // the core has something to do
 	apply   chan struct{} // pieces has something
 	appends chan *Append
@@ -120,6 +122,11 @@ func (h *Host) Done() <-chan struct{} { return h.done }
 
 // Err says why the host stopped; valid once Done is closed.
 func (h *Host) Err() error { return h.err }
+
+// Counts returns how many entries the host has proposed, how often it has synced its log, and how many frames it has sent.
+func (h *Host) Counts() (entries, syncs, frames uint64) {
+	return h.core.proposals.Load(), h.syncs.Load(), h.frames.Load()
+}
 
 // stallTicks is how long a write of the log may take until the disk counts as stalled.
 const stallTicks = 50
@@ -230,6 +237,7 @@ func (h *Host) work() {
 // carry hands out work. True: it has carried some of it out itself, and there may be more.
 func (h *Host) carry(w Work) bool {
 	if h.transport != nil && !h.Stalled() {
+		h.frames.Add(uint64(len(w.Frames)))
 		for _, f := range w.Frames {
 			h.transport.Send(f)
 		}
@@ -275,6 +283,7 @@ func (h *Host) write() {
 	defer h.lanes.Done()
 	for a := range h.appends {
 		a.Run()
+		h.syncs.Add(1)
 		h.Run(a.entries() == 1, func(c *Core) {
 			h.writeTicks.Store(0)
 			c.Appended(a)
