@@ -25,6 +25,7 @@ func init() {
 		SeedTokens:      func(ctx context.Context, d *DB) error { return seedTokens(ctx, d, false) },
 		RaiseTokens:     func(ctx context.Context, d *DB) error { return seedTokens(ctx, d, true) },
 		Narrow:          func(tx *Tx) { tx.narrow = true },
+		Lazy:            func(tx *Tx) { tx.lazy = true },
 		Reached:         reached,
 		ResolvePrepared: resolvePrepared,
 		CanSplit:        func(d *DB) bool { return d.version() >= txn.VersionSplits },

@@ -183,6 +183,14 @@ func (r *roster) serving() (n int) {
 	return n
 }
 
+// zoneOf returns the zone of a node as of the last roster. It does not read.
+func (m *member) zoneOf(node uint64) string {
+	if r := m.lastRoster.Load(); r != nil {
+		return r.profiles[node].Zone
+	}
+	return ""
+}
+
 // localNodes are the nodes as this node's own replica of the meta group has them: perhaps not the newest.
 func (m *member) localNodes() []nodeRow { return m.roster().rows }
 

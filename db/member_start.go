@@ -344,7 +344,7 @@ func (m *member) join(ctx context.Context, name banyan.Atom) error {
 // config is what both hosts have in common.
 func (m *member) config(number uint64) host.Config {
 	return host.Config{Node: number, Events: m.watch, Prompt: txn.MetaGroup, SnapshotBytes: m.options.SnapshotBytes / int(time.Second/tick), ChunkBytes: 48 << 10,
-		RetainBytes: 1 << 30, Awake: m.wakeTend}
+		RetainBytes: 1 << 30, Awake: m.wakeTend, Lazy: txn.IsLazy, Zone: m.zoneOf}
 }
 
 // serve starts the hosts, and what carries their frames.
@@ -367,7 +367,7 @@ func (m *member) serve(create bool) error {
 	m.cluster, m.number = d.log().Member()
 	m.watch.own(m.number)
 	m.peers.learn(m.number, m.node.Name())
-	// Of heartbeats there is one for each node and tick besides what is answered; entries are bounded by raft, which has 64 messages of a group under way.
+	// Of heartbeats there is one for each node and tick besides what is answered; entries are bounded by raft, which has 256 messages of a group under way.
 	c := &transport{&sender{m: m, name: "banyan_db_beats", limit: 4096}, &sender{m: m, name: "banyan_db_entries", limit: 4096}}
 	m.transport = c
 	if err := m.supervise("banyan_db_senders", c.heartbeats.spec(), c.entries.spec()); err != nil {

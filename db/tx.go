@@ -22,6 +22,7 @@ type Tx struct {
 	fresh   bool                    // it reads the newest state, though it is checked when it commits
 	still   []uint64                // groups that writers are held up in while their views are opened
 	narrow  bool                    // its ranges lie in one slot each
+	lazy    bool                    // see txn.Entry.Lazy
 	long    bool                    // it is a backup
 	only    func(group uint64) bool // the groups that its ranges cover; nil: all
 	after   []func()

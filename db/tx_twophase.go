@@ -58,7 +58,9 @@ func (w *world) Each(ctx context.Context, n int, do func(ctx context.Context, i 
 // coordinated are a transaction's parts, as its coordinator needs them.
 func (tx *Tx) coordinated() (list []twophase.Part) {
 	for _, p := range tx.sorted() {
-		list = append(list, twophase.Part{Group: p.group, Shard: p.shard, Entry: p.entry(txn.KindCommit)})
+		e := p.entry(txn.KindCommit)
+		e.Lazy = tx.lazy && len(tx.parts) == 1
+		list = append(list, twophase.Part{Group: p.group, Shard: p.shard, Entry: e})
 	}
 	return list
 }

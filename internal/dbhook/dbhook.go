@@ -17,6 +17,8 @@ type API[DB, Tx any] struct {
 	RaiseTokens func(context.Context, DB) error
 	// Narrow declares that each range of a transaction lies in the slot of its first key.
 	Narrow func(Tx)
+	// Lazy lets the replicas that a quorum does not need get a transaction up to a tick later.
+	Lazy func(Tx)
 	// CanSplit reports whether the database's version allows groups and shards to split, as far as this node knows.
 	CanSplit func(DB) bool
 	// Group returns the Raft group of a slot as far as this node knows, and GroupIn as a transaction assumes it.

@@ -258,6 +258,7 @@ func (c *Core) Applied(a *Apply) {
 				return
 			}
 		}
+		c.rerank()
 		c.askAgain(r)
 		c.cfg.Events.Conf(r.group, r.applied.Index, r.conf)
 	}

@@ -28,6 +28,10 @@ type Config struct {
 
 	// Prompt is a group whose replicas hear at once of what is committed. Those of others hear of it with what comes next, or a moment later.
 	Prompt uint64
+	// Lazy reports whether followers may get and apply an entry late: see lazy.go. If it is nil, none may.
+	Lazy func(data []byte) bool
+	// Zone returns the zone of a node. It may be nil.
+	Zone func(node uint64) string
 
 	// ElectionTicks without a word from the leader start an election, after as many again at random. 10.
 	ElectionTicks int
@@ -73,6 +77,12 @@ func (c *Config) defaults() {
 	}
 	if c.Awake == nil {
 		c.Awake = func() {}
+	}
+	if c.Lazy == nil {
+		c.Lazy = func([]byte) bool { return false }
+	}
+	if c.Zone == nil {
+		c.Zone = func(uint64) string { return "" }
 	}
 	if c.Level == nil {
 		c.Level = func(uint64, uint8) {}

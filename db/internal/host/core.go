@@ -32,6 +32,8 @@ type Core struct {
 	frames   map[uint64]*Frame
 	held     map[uint64]*held // by node
 	holds    uint64
+	ranking  uint64 // rises when the eager followers must be chosen again
+	lingered bool   // pending was not empty at the last tick, and has not been written since
 
 	outgoing, waiting []*outgoing // snapshots that are sent, and those that wait for a place
 	incoming          map[uint64]*incoming

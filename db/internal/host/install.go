@@ -138,6 +138,7 @@ func (c *Core) install(r *replica, it *item, s *pb.Snapshot) {
 		r.lose(c, "raft took a snapshot that is not here")
 		return
 	}
+	c.catchUp(r)
 	r.staged = nil
 	r.paused = true
 	if !r.holds {
@@ -199,7 +200,7 @@ func (c *Core) destroy(r *replica) {
 	}
 	r.rn, r.ending = nil, true
 	r.why = "it was removed from its group"
-	r.leading, r.quiet = false, true
+	r.leading, r.quiet, r.laziness = false, true, laziness{}
 	r.abandon(ErrUnknown)
 	c.cfg.Events.Gone(r.group, r.id)
 	if in := c.incoming[r.group]; in != nil {

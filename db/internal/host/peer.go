@@ -13,6 +13,7 @@ type peer struct {
 	silent int    // ticks since it was heard, or was last vouched for
 	up     bool
 	origin string // where it was heard from
+	won    uint64 // Core.ranking when it last answered before an eager follower
 	watch  int    // for how many more ticks it is probed, even if it is trusted
 }
 
@@ -125,6 +126,7 @@ func (c *Core) PeerDown(node uint64) {
 // there wake up: a leader that hears nobody must find out and step down, since those who hear it will not ask for
 // another.
 func (c *Core) missed(node uint64) {
+	c.rerank()
 	for _, r := range c.order {
 		for _, m := range r.conf.Members {
 			switch {

@@ -113,6 +113,7 @@ func (c *Core) ReadIndex(group uint64, done func(at state.Applied, err error)) {
 			return
 		}
 		done(r.applied, nil)
+		c.catchUp(r)
 		c.Release(c.holds) // who has asked waits until a replica has heard of it
 	})
 }
@@ -130,6 +131,7 @@ func (c *Core) Await(group uint64, at state.Applied, done func(error)) {
 		done(nil)
 	default:
 		r.reads = append(r.reads, &read{at: at, done: done})
+		c.catchUp(r)
 		c.wake(r)
 	}
 }
@@ -228,5 +230,10 @@ func (c *Core) Transfer(group, to uint64) error {
 	}
 	c.wake(r)
 	c.touch(r)
+	c.turn(r) // the proposals that have come in
+	if r.rn == nil {
+		return ErrNoGroup
+	}
+	c.catchUp(r)
 	return c.safely(func() error { r.rn.TransferLeader(to); return nil })
 }

@@ -187,6 +187,9 @@ func (c *Core) receiveRaft(r *replica, m *Message) {
 			return
 		}
 	}
+	if rm.GetType() == pb.MsgAppResp {
+		c.acknowledged(r, rm)
+	}
 	if err := c.step(r, rm); err != nil || r.rn == nil {
 		return
 	}
@@ -200,6 +203,8 @@ func (c *Core) receiveRaft(r *replica, m *Message) {
 		}
 	case pb.MsgHeartbeatResp:
 		c.confirmRemoval(r, rm.GetFrom())
+	case pb.MsgPreVote:
+		c.outrun(r, rm)
 	case pb.MsgVote:
 		switch s := r.rn.BasicStatus(); {
 		case s.GetVote() == rm.GetFrom():

@@ -49,6 +49,10 @@ type replica struct {
 	contacts         map[uint64]uint64
 	removal          *removal // the last one, until the leader has confirmed it
 
+	former uint64 // the last leader that it knew
+	outran bool   // since then, outrun has brought its campaign forward
+	laziness
+
 	waiters  map[uint64]func(Result) // proposals, by number
 	proposed []proposal              // not handed to raft yet
 	reads    []*read                 // asked for, in order
@@ -107,13 +111,14 @@ func (c *Core) start(r *replica) error {
 	r.laneConf, r.laneAt = r.conf, r.applied
 	h := r.log.Hard()
 	r.term, r.commit, r.seen, r.hard = h.Term, h.Commit, r.log.Last().Index, h
+	r.prompt = r.seen // nothing is known of the entries so far
 	if r.alone() {
 		r.term = max(r.term, c.cfg.Epoch)
 	}
 	rn, err := raft.NewRawNode(&raft.Config{
 		ID: r.id, ElectionTick: c.cfg.ElectionTicks, HeartbeatTick: 1, Storage: storage{r.log, r}, Applied: r.applied.Index,
 		AsyncStorageWrites: true, MaxSizePerMsg: 256 << 10, MaxCommittedSizePerReady: 1 << 20,
-		MaxUncommittedEntriesSize: 64 << 20, MaxInflightMsgs: 64, MaxInflightBytes: 8 << 20,
+		MaxUncommittedEntriesSize: 64 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 8 << 20,
 		CheckQuorum: true, PreVote: true, ReadOnlyOption: raft.ReadOnlySafe, Logger: quietLogger{},
 		DisableProposalForwarding: true,
 	})
@@ -156,7 +161,7 @@ func (r *replica) lose(c *Core, why string) {
 		return
 	}
 	r.rn, r.why = nil, why
-	r.leading, r.quiet = false, true
+	r.leading, r.quiet, r.laziness = false, true, laziness{}
 	r.abandon(ErrUnknown)
 	c.cfg.Events.Lost(r.group, r.id, why)
 }

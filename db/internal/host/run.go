@@ -32,6 +32,9 @@ type Host struct {
 	turn sync.Mutex
 	hold *time.Timer
 	held uint64 // what hold is for; 0: it does not run
+	// overdue runs while the commit that awaited names waits for eager followers.
+	overdue *time.Timer
+	awaited uint64
 
 	mu      sync.Mutex
 	inbox   []func(*Core)
@@ -55,7 +58,8 @@ type Host struct {
 // Stop it, and close its stores afterwards.
 func Start(core *Core, tick time.Duration, transport Transport) *Host {
 	h := &Host{core: core, transport: transport, wake: make(chan struct{}, 1), apply: make(chan struct{}, 1),
-		appends: make(chan *Append, 1), done: make(chan struct{}), hold: time.NewTimer(holdFor), held: 1}
+		appends: make(chan *Append, 1), done: make(chan struct{}), hold: time.NewTimer(holdFor), held: 1,
+		overdue: time.NewTimer(overdueAfter)}
 	h.lanes.Add(2)
 	go h.write()
 	go h.applier()
@@ -145,6 +149,9 @@ func (h *Host) Stop() {
 // holdFor is how long messages wait that nobody waits for. Who writes one row after the other has the next one by then.
 const holdFor = 2 * time.Millisecond
 
+// overdueAfter is how long a commit waits for the eager followers alone.
+const overdueAfter = 10 * time.Millisecond
+
 // restTicks is how many ticks apart an idle core is given its time.
 const restTicks = 10
 
@@ -156,6 +163,7 @@ func (h *Host) run(tick time.Duration) {
 	t := time.NewTicker(tick)
 	defer t.Stop()
 	defer h.hold.Stop()
+	defer h.overdue.Stop()
 	var since time.Time // up to when a resting core has been given its time
 	c := h.core
 	h.turn.Lock()
@@ -193,7 +201,7 @@ func (h *Host) run(tick time.Duration) {
 // wait lets go of the core until something happens, and tells it what.
 func (h *Host) wait(t *time.Ticker) {
 	c := h.core
-	var ticked, due bool
+	var ticked, due, overdue bool
 	var dead error
 	h.turn.Unlock()
 	select {
@@ -203,6 +211,8 @@ func (h *Host) wait(t *time.Ticker) {
 		ticked = true
 	case <-h.hold.C:
 		due = true
+	case <-h.overdue.C:
+		overdue = true
 	case <-c.cfg.Log.Dead():
 		dead = c.cfg.Log.Err()
 	case <-c.cfg.State.Dead():
@@ -218,6 +228,8 @@ func (h *Host) wait(t *time.Ticker) {
 	case due:
 		c.Release(h.held)
 		h.held = 0
+	case overdue:
+		c.Hurry()
 	case dead != nil:
 		c.Fail(dead)
 	}
@@ -230,6 +242,13 @@ func (h *Host) work() {
 	if h.held == 0 {
 		if h.held = h.core.Held(); h.held != 0 {
 			h.hold.Reset(holdFor)
+		}
+	}
+	if awaited := h.core.Awaited(); awaited != h.awaited {
+		if h.awaited = awaited; awaited == 0 {
+			h.overdue.Stop()
+		} else {
+			h.overdue.Reset(overdueAfter)
 		}
 	}
 }

@@ -16,16 +16,17 @@ func (c *Core) Tick() {
 		return
 	}
 	c.ticks++
+	c.ranking++                                                                         // a zone may have changed, or a node may be back
 	c.campaigns, c.allowance = c.cfg.Campaigns, min(c.allowance, 0)+c.cfg.SnapshotBytes // a large row is paid off
 	for _, r := range c.order {
 		if r.rn != nil && !r.quiet {
+			c.tickLazy(r)
 			c.tick(r)
 		}
 	}
 	c.tickPeers()
-	if len(c.pending) > 0 {
-		c.urgent = true // what nobody waits for becomes durable within a tick all the same
-	}
+	c.urgent = c.urgent || c.lingered // what nobody waits for becomes durable within two ticks all the same
+	c.lingered = len(c.pending) > 0
 	c.tickStreams()
 	c.maintain()
 }
@@ -55,6 +56,10 @@ func (c *Core) tick(r *replica) {
 		}
 		return
 	}
+	c.campaign(r)
+}
+
+func (c *Core) campaign(r *replica) {
 	if c.campaigns == 0 {
 		return // the next tick has room again
 	}
@@ -162,6 +167,7 @@ func (c *Core) hushes(r *replica) bool {
 func (c *Core) hush(r *replica, m *Message) {
 	s := r.rn.BasicStatus()
 	if m.Term == s.GetTerm() && r.lead == m.From && s.GetCommit() == m.Index && r.log.Last().Index == m.Index && r.seen == m.Index {
+		c.catchUp(r)
 		r.quiet = true
 		r.log.Forget()
 		return

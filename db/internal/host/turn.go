@@ -80,17 +80,21 @@ func (c *Core) ready(r *replica, rd raft.Ready) {
 	for _, rs := range rd.ReadStates {
 		c.confirm(r, rs)
 	}
-	var write *pb.Message
+	var write, committed *pb.Message
 	var rest []*pb.Message
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
 			write = m
 		case raft.LocalApplyThread:
-			c.apply(r, m)
+			committed = m
 		default:
 			rest = append(rest, m)
 		}
+	}
+	c.notePrompt(r, write.GetEntries())
+	if committed != nil {
+		c.applySoon(r, committed)
 	}
 	if write == nil {
 		for _, m := range rest {
@@ -170,8 +174,12 @@ func (c *Core) follow(r *replica, rd raft.Ready) {
 	}
 	led, before := r.leading, r.lead
 	r.leading, r.lead = s.RaftState == raft.StateLeader, s.Lead
+	if r.lead != 0 {
+		r.former, r.outran = r.lead, false
+	}
 	if r.leading != led {
-		r.own = 0
+		r.own, r.followers = 0, nil
+		c.catchUp(r)
 	}
 	if led && !r.leading {
 		r.abandon(ErrUnknown)

@@ -94,7 +94,7 @@ func (c *Core) takePending() *Append {
 	for _, it := range c.pending {
 		it.taken = true
 	}
-	c.pending, c.urgent, c.writing = nil, false, true
+	c.pending, c.urgent, c.lingered, c.writing = nil, false, false, true
 	return a
 }
 
@@ -156,6 +156,9 @@ func (c *Core) release(r *replica, messages []*pb.Message) {
 func (c *Core) send(r *replica, m *pb.Message) {
 	if m.GetType() == pb.MsgSnap {
 		c.offer(r, m)
+		return
+	}
+	if m.GetType() == pb.MsgApp && c.holdAppend(r, m) {
 		return
 	}
 	c.postIf(r, m.GetTo(), Message{Kind: KindRaft, Raft: m}, c.mayWait(r, m))

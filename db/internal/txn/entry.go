@@ -64,6 +64,7 @@ type Entry struct {
 	Start   uint64 // of a Prepare: when the transaction was first tried; the older one goes first
 	Commit  bool   // of a Resolve: written, not given up
 	Level   uint8  // that the group is assumed to have
+	Lazy    bool   // no reader waits for it on a follower, so it may get there late
 	Reads   []Read
 	Scans   []Scan
 	Writes  []Write
@@ -103,6 +104,19 @@ type Outcome struct {
 // entryFormat is the form of entries, also of those that are prepared. Format 1 is not read any more.
 const entryFormat = 2
 
+// flagLazy lies above the level, where earlier releases do not look.
+const flagLazy = 1 << 9
+
+// IsLazy returns the field Lazy of an encoded entry.
+func IsLazy(b []byte) bool {
+	r := readerOf(b)
+	r.Take(2 + uint64(len(Session{})))
+	for range 5 {
+		r.Number()
+	}
+	return r.Number()&flagLazy != 0 && !r.Bad
+}
+
 // Append encodes the entry.
 func (e *Entry) Append(b []byte) []byte {
 	b = append(b, entryFormat, byte(e.Kind))
@@ -110,6 +124,9 @@ func (e *Entry) Append(b []byte) []byte {
 	flags := uint64(e.Level) << 1
 	if e.Commit {
 		flags |= 1
+	}
+	if e.Lazy {
+		flags |= flagLazy
 	}
 	for _, n := range []uint64{e.Seq, e.Low, e.At, e.Record, e.Start, flags, uint64(len(e.Reads)), uint64(len(e.Scans)), uint64(len(e.Writes))} {
 		b = binary.AppendUvarint(b, n)
@@ -175,7 +192,7 @@ func Decode(b []byte) (*Entry, error) {
 	copy(e.Session[:], r.Take(16))
 	e.Seq, e.Low, e.At, e.Record, e.Start = r.Number(), r.Number(), r.Number(), r.Number(), r.Number()
 	flags := r.Number()
-	e.Commit, e.Level = flags&1 != 0, uint8(flags>>1)
+	e.Commit, e.Level, e.Lazy = flags&1 != 0, uint8(flags>>1), flags&flagLazy != 0
 	reads, scans, writes := r.Number(), r.Number(), r.Number()
 	for ; reads > 0 && !r.Bad; reads-- {
 		e.Reads = append(e.Reads, Read{r.key(), r.Number()})

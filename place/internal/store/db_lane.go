@@ -263,6 +263,9 @@ func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]er
 		fenced, refused = map[*dbRows]bool{}, nil
 		trusted := first // a second run means that something was not as this node remembers it
 		first = false
+		if len(refence) == 0 { // a new holder reads its own replica as soon as that has its fence
+			hooks.Lazy(tx)
+		}
 		group := hooks.GroupIn(tx, batch[0].rows.id.bucket())
 		for _, c := range batch {
 			r := c.rows
