@@ -26,6 +26,8 @@ func init() {
 		RaiseTokens:     func(ctx context.Context, d *DB) error { return seedTokens(ctx, d, true) },
 		Narrow:          func(tx *Tx) { tx.narrow = true },
 		Lazy:            func(tx *Tx) { tx.lazy = true },
+		Leads:           leads,
+		Submit:          submit,
 		Reached:         reached,
 		ResolvePrepared: resolvePrepared,
 		CanSplit:        func(d *DB) bool { return d.version() >= txn.VersionSplits },

@@ -23,6 +23,7 @@ type Tx struct {
 	still   []uint64                // groups that writers are held up in while their views are opened
 	narrow  bool                    // its ranges lie in one slot each
 	lazy    bool                    // see txn.Entry.Lazy
+	blind   bool                    // it may not open a view
 	long    bool                    // it is a backup
 	only    func(group uint64) bool // the groups that its ranges cover; nil: all
 	after   []func()

@@ -46,6 +46,9 @@ func (tx *Tx) open(p *part) error {
 	if p.view != nil {
 		return nil
 	}
+	if tx.blind {
+		return errWouldRead
+	}
 	if s := tx.db.server; s != nil {
 		v, err := s.open(tx)
 		if err == nil {

@@ -19,6 +19,13 @@ type API[DB, Tx any] struct {
 	Narrow func(Tx)
 	// Lazy lets the replicas that a quorum does not need get a transaction up to a tick later.
 	Lazy func(Tx)
+	// Leads reports whether this node leads a group.
+	Leads func(d DB, group uint64) bool
+	// Submit makes one attempt at each of n transactions, which share frames and syncs, and does not wait for them. fn
+	// must not read, and must write to one group on disk that this node leads. done is called once for each, on any
+	// goroutine, and must not block. A version of 0 means that the transaction has failed, or that its outcome is
+	// unknown. If it commits after all, it does so before any transaction that begins later in its group.
+	Submit func(ctx context.Context, d DB, n int, fn func(i int, tx Tx) error, done func(i int, version uint64))
 	// CanSplit reports whether the database's version allows groups and shards to split, as far as this node knows.
 	CanSplit func(DB) bool
 	// Group returns the Raft group of a slot as far as this node knows, and GroupIn as a transaction assumes it.

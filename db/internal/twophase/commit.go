@@ -63,6 +63,14 @@ func (c *Coordinator) commitOne(ctx context.Context, p Part) (txn.Outcome, ID, e
 	return out, ID{e.Seq, p.Group}, err
 }
 
+// Number encodes a transaction of one group for a caller that proposes it once, and never asks for its outcome. The
+// caller calls end when the proposal has been answered.
+func (c *Coordinator) Number(e *txn.Entry) (data []byte, end func()) {
+	seq, low := c.Numbers.Begin()
+	e.Kind, e.Session, e.Seq, e.Low = txn.KindCommit, c.Session, seq, low
+	return e.Append(nil), func() { c.Numbers.end(seq) }
+}
+
 // commitMany commits in several groups: all but one prepare, that one decides, by carrying its own part out, and then the others are told.
 func (c *Coordinator) commitMany(ctx context.Context, start uint64, parts []Part) (txn.Outcome, ID, error) {
 	id := txn.Entry{Session: c.Session, Start: start}

@@ -37,12 +37,13 @@ type DB struct {
 	cancel context.CancelFunc
 	work   sync.WaitGroup
 
-	kick chan struct{} // commits are waiting
+	mu sync.Mutex // orders spawn and Close
 
-	mu    sync.Mutex
-	lanes map[uint64]*lane // by Raft group
+	kick chan struct{} // a lane is wanted
 
-	queues sync.Mutex // guards the waiting commits of all lanes, and dbRows.lane; taken before mu
+	queues sync.Mutex // guards these, the lanes' own fields, and dbRows.lane
+	lanes  []*lane
+	riding bool // the timer for endRides runs
 }
 
 // rowKey is a key of the table of shards.
@@ -93,7 +94,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	seed, cancel := context.WithTimeout(ctx, seedTime)
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
-	s := &DB{db: d, clock: clock, upgraded: newEvent(), lanes: map[uint64]*lane{}, kick: make(chan struct{}, 1)}
+	s := &DB{db: d, clock: clock, upgraded: newEvent(), kick: make(chan struct{}, 1)}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -16,19 +15,15 @@ import (
 )
 
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits
-// that arrive meanwhile share the next one.
-//
-// The lanes of a node start their transactions together, in rounds, so that these also share network frames and disk
-// syncs. A round does not wait for a slow group for longer than maxRound.
+// that arrive meanwhile share the next one. db_rounds.go starts the transactions.
 type lane struct {
 	d     *DB
 	group uint64
-	start chan round // has room for one
 
 	// Guarded by DB.queues.
 	waiting []*commit
-	busy    bool // a round has been started and is not over
-	closed  bool
+	wanted  bool // a waiting commit does not just ride along, or has done so for rideTime
+	busy    bool // a transaction is under way
 }
 
 // Limits of one transaction. A single commit may be larger.
@@ -37,13 +32,8 @@ const (
 	batchBytes   = 256 << 10
 )
 
-// round is a lane's part in one round. The lane sends on done when it has finished.
-type round struct {
-	batch []*commit
-	done  chan<- struct{}
-}
-
-const maxRound = 20 * time.Millisecond
+// rideTime is how long a commit that nobody waits for may wait for another one.
+const rideTime = 50 * time.Millisecond
 
 // retryPause is the wait before a transaction is repeated for want of a quorum.
 const retryPause = 20 * time.Millisecond
@@ -52,6 +42,7 @@ type commit struct {
 	rows     *dbRows
 	writes   []Row
 	refence  bool // rewrite the fence even if it is known
+	rides    bool // see Rows.CommitLater
 	deadline time.Time
 	done     func(error)
 }
@@ -63,140 +54,79 @@ func (c *commit) size() (n int) {
 	return n
 }
 
+// laneOf returns the lane of a group. With queues held.
 func (d *DB) laneOf(group uint64) *lane {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	l := d.lanes[group]
-	if l == nil {
-		l = &lane{d: d, group: group, start: make(chan round, 1), closed: d.life.Err() != nil}
-		d.lanes[group] = l
-		if !l.closed {
-			d.work.Go(l.run)
-		}
+	i := slices.IndexFunc(d.lanes, func(l *lane) bool { return l.group == group })
+	if i < 0 {
+		i, d.lanes = len(d.lanes), append(d.lanes, &lane{d: d, group: group})
 	}
-	return l
+	return d.lanes[i]
 }
 
 func (d *DB) add(c *commit) {
 	d.queues.Lock()
+	if d.life.Err() != nil {
+		d.queues.Unlock()
+		c.done(db.ErrClosed)
+		return
+	}
+	defer d.queues.Unlock()
 	if c.rows.lane == nil {
 		c.rows.lane = d.laneOf(c.rows.group())
 	}
 	l := c.rows.lane
-	closed := l.closed
-	if !closed {
-		l.waiting = append(l.waiting, c)
+	l.waiting = append(l.waiting, c)
+	if !c.rides {
+		l.want()
+	} else if !d.riding {
+		d.riding = true
+		time.AfterFunc(rideTime, d.endRides)
 	}
-	d.queues.Unlock()
-	if closed {
-		c.done(db.ErrClosed)
-		return
-	}
-	d.wake()
 }
 
-// rehome moves the waiting commits of shards that have left the group by a split. With queues held, and no round under
-// way in l, so that the commits of a shard stay in order.
+// want has the lane take part in a round soon. With queues held.
+func (l *lane) want() {
+	if l.wanted = true; l.busy {
+		return
+	}
+	select {
+	case l.d.kick <- struct{}{}:
+	default:
+	}
+}
+
+func (d *DB) endRides() {
+	d.queues.Lock()
+	defer d.queues.Unlock()
+	d.riding = false
+	for _, l := range d.lanes {
+		if len(l.waiting) > 0 {
+			l.want()
+		}
+	}
+}
+
+// rehome moves the waiting commits of shards that have left the group by a split. With queues held, and no transaction
+// under way in l, so that the commits of a shard stay in order.
 func (l *lane) rehome() {
 	l.waiting = slices.DeleteFunc(l.waiting, func(c *commit) bool {
 		if c.rows.lane == l && c.rows.group() != l.group {
-			if to := l.d.laneOf(c.rows.group()); !to.closed {
-				c.rows.lane = to
-			}
+			c.rows.lane = l.d.laneOf(c.rows.group())
 		}
 		if to := c.rows.lane; to != l {
 			to.waiting = append(to.waiting, c)
-			l.d.wake()
+			to.want()
 		}
 		return c.rows.lane != l
 	})
 }
 
-func (d *DB) wake() {
-	select {
-	case d.kick <- struct{}{}:
-	default:
-	}
-}
-
-// runRounds starts a round whenever commits are waiting and the last round is over.
-func (d *DB) runRounds() {
-	overdue := time.NewTimer(maxRound)
-	overdue.Stop()
-	var lanes []*lane
-	for {
-		select {
-		case <-d.kick:
-		case <-d.life.Done():
-			return
-		}
-		d.mu.Lock()
-		lanes = slices.AppendSeq(lanes[:0], maps.Values(d.lanes))
-		d.mu.Unlock()
-		done, started := make(chan struct{}, len(lanes)), 0
-		for _, l := range lanes {
-			if l.begin(done) {
-				started++
-			}
-		}
-		for overdue.Reset(maxRound); started > 0; started-- {
-			select {
-			case <-done:
-			case <-overdue.C:
-				started = 0
-			}
-		}
-		overdue.Stop()
-	}
-}
-
-// begin starts the lane's part in a round, if it has one.
-func (l *lane) begin(done chan<- struct{}) bool {
+// free ends the lane's transaction.
+func (l *lane) free() {
 	l.d.queues.Lock()
 	defer l.d.queues.Unlock()
-	if l.busy || l.closed {
-		return false
-	}
-	if l.rehome(); len(l.waiting) == 0 {
-		return false
-	}
-	l.busy = true
-	l.start <- round{l.next(), done}
-	return true
-}
-
-func (l *lane) run() {
-	for {
-		select {
-		case r := <-l.start:
-			l.commit(r.batch)
-			l.d.queues.Lock()
-			l.busy = false
-			more := len(l.waiting) > 0
-			l.d.queues.Unlock()
-			if r.done <- struct{}{}; more {
-				l.d.wake()
-			}
-		case <-l.d.life.Done():
-			l.close()
-			return
-		}
-	}
-}
-
-// close fails all commits.
-func (l *lane) close() {
-	l.d.queues.Lock()
-	rest := l.waiting
-	l.waiting, l.closed = nil, true
-	l.d.queues.Unlock()
-	select {
-	case r := <-l.start:
-		rest = append(rest, r.batch...)
-	default:
-	}
-	for _, c := range rest {
-		c.done(db.ErrClosed)
+	if l.busy = false; l.wanted {
+		l.want()
 	}
 }
 
@@ -211,7 +141,7 @@ func (l *lane) next() []*commit {
 	}
 	batch := l.waiting[:n:n]
 	if l.waiting = l.waiting[n:]; len(l.waiting) == 0 {
-		l.waiting = nil
+		l.waiting, l.wanted = nil, false
 	}
 	return batch
 }
@@ -247,67 +177,83 @@ func transient(err error) bool {
 	return errors.Is(err, db.ErrUnknown) || errors.Is(err, db.ErrNoQuorum) || errors.Is(err, db.ErrConflict)
 }
 
-// try runs one transaction. It leaves out the commits of shards whose fence refuses them, and returns those shards.
+// attempt is one transaction for a batch. It leaves out the commits of shards whose fence refuses them.
+type attempt struct {
+	batch   []*commit
+	fenced  map[*dbRows]bool // the shards of the batch, and whether the transaction rewrites their fence
+	refused map[*dbRows]error
+	ran     bool // a second run of fill means that something was not as this node remembers it
+}
+
+// try runs an attempt, and returns the shards that it has left out.
 func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]error, err error) {
-	var version uint64
-	var fenced map[*dbRows]bool   // the shards of the batch, and whether the transaction rewrites their fence
-	refence := map[*dbRows]bool{} // decided before any write of the shard enters the transaction
-	for _, c := range batch {
+	a, version := attempt{batch: batch}, uint64(0)
+	err = l.d.db.Update(ctx, func(tx *db.Tx) error {
+		tx.OnCommit(func() { version = tx.Version() })
+		return a.fill(tx)
+	})
+	a.end(version, err == nil)
+	return a.refused, err
+}
+
+// fill is the function of the transaction.
+func (a *attempt) fill(tx *db.Tx) error {
+	var refence map[*dbRows]bool // decided before any write of the shard enters the transaction
+	for _, c := range a.batch {
 		if c.refence {
+			if refence == nil {
+				refence = map[*dbRows]bool{}
+			}
 			refence[c.rows] = true
 		}
 	}
-	first := true
-	err = l.d.db.Update(ctx, func(tx *db.Tx) error {
-		tx.OnCommit(func() { version = tx.Version() })
-		fenced, refused = map[*dbRows]bool{}, nil
-		trusted := first // a second run means that something was not as this node remembers it
-		first = false
-		if len(refence) == 0 { // a new holder reads its own replica as soon as that has its fence
-			hooks.Lazy(tx)
-		}
-		group := hooks.GroupIn(tx, batch[0].rows.id.bucket())
-		for _, c := range batch {
-			r := c.rows
-			if _, seen := fenced[r]; !seen {
-				rewritten, err := false, errOtherGroup
-				if hooks.GroupIn(tx, r.id.bucket()) == group {
-					rewritten, err = r.checkFence(tx, trusted && !refence[r])
-				}
-				if err == errOtherGroup || errors.Is(err, ErrStale) || errors.Is(err, errDamagedFence) {
-					if refused == nil {
-						refused = map[*dbRows]error{}
-					}
-					refused[r] = err
-				} else if err != nil {
-					return err
-				}
-				fenced[r] = rewritten
+	if refence == nil { // a new holder reads its own replica as soon as that has its fence
+		hooks.Lazy(tx)
+	}
+	trusted := !a.ran
+	a.fenced, a.refused, a.ran = map[*dbRows]bool{}, nil, true
+	group := hooks.GroupIn(tx, a.batch[0].rows.id.bucket())
+	for _, c := range a.batch {
+		r := c.rows
+		if _, seen := a.fenced[r]; !seen {
+			rewritten, err := false, errOtherGroup
+			if hooks.GroupIn(tx, r.id.bucket()) == group {
+				rewritten, err = r.checkFence(tx, trusted && !refence[r])
 			}
-			if refused[r] == nil {
-				if err := r.write(tx, c.writes); err != nil {
-					return err
+			if err == errOtherGroup || errors.Is(err, ErrStale) || errors.Is(err, errDamagedFence) {
+				if a.refused == nil {
+					a.refused = map[*dbRows]error{}
 				}
+				a.refused[r] = err
+			} else if err != nil {
+				return err
+			}
+			a.fenced[r] = rewritten
+		}
+		if a.refused[r] == nil {
+			if err := r.write(tx, c.writes); err != nil {
+				return err
 			}
 		}
-		return nil
-	})
-	for r, rewritten := range fenced {
+	}
+	return nil
+}
+
+// end takes note of the outcome of the transaction.
+func (a *attempt) end(version uint64, committed bool) {
+	for r, rewritten := range a.fenced {
 		switch {
-		case err != nil || refused[r] != nil:
+		case !committed || a.refused[r] != nil:
 			r.fence.Store(0)
 		case rewritten:
 			r.fence.Store(version)
 		}
 	}
-	for _, c := range batch {
-		for _, w := range c.writes {
-			if err == nil && refused[c.rows] == nil {
-				c.rows.versionOf(w.Key).Store(version)
-			}
+	for _, c := range a.batch {
+		if committed && a.refused[c.rows] == nil {
+			c.rows.wrote(c.writes, version)
 		}
 	}
-	return refused, err
 }
 
 // errOtherGroup leaves a shard to the next transaction, because the lane's group has split since the round began.

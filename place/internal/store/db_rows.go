@@ -49,6 +49,17 @@ func (r *dbRows) Commit(writes []Row, done func(error)) {
 	r.d.add(&commit{rows: r, writes: writes, deadline: time.Now().Add(Timeout), done: done})
 }
 
+func (r *dbRows) CommitLater(writes []Row, done func(error)) {
+	r.d.add(&commit{rows: r, writes: writes, rides: true, deadline: time.Now().Add(Timeout), done: done})
+}
+
+// wrote takes note of a commit.
+func (r *dbRows) wrote(writes []Row, version uint64) {
+	for _, w := range writes {
+		r.versionOf(w.Key).Store(version)
+	}
+}
+
 // acquire makes sure that this holder has the fence, and that no earlier commit is undecided.
 func (r *dbRows) acquire(ctx context.Context) error {
 	exclusive := r.exclusive()

@@ -27,6 +27,8 @@ type Rows interface {
 	Scan(ctx context.Context, from Key, limit int) ([]Row, error)
 	// Commit applies all writes or none, within Timeout, and then calls done. It does not block. done must not block.
 	Commit(writes []Row, done func(error))
+	// CommitLater is Commit for writes that may wait a moment to share the transaction of another commit.
+	CommitLater(writes []Row, done func(error))
 }
 
 // Key is the key of a row within its shard. Rows are ordered by its fields.

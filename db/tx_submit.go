@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"errors"
+
+	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/db/internal/txn"
+)
+
+// errWouldRead ends a submitted transaction that needs a view, since opening one may block.
+var errWouldRead = errors.New("db: the transaction must read")
+
+// leads implements dbhook.API.Leads.
+func leads(d *DB, group uint64) bool {
+	switch s := d.shards[group].(type) {
+	case *local:
+		return true
+	case *spread:
+		_, here := s.leader()
+		return here
+	}
+	return false
+}
+
+// submission is a transaction that is ready for the log.
+type submission struct {
+	index int // among those of the call
+	group uint64
+	entry []byte
+	end   func()
+}
+
+// submit implements dbhook.API.Submit.
+func submit(ctx context.Context, d *DB, n int, fn func(i int, tx *Tx) error, done func(i int, version uint64)) {
+	list := make([]submission, 0, n)
+	for i := range n {
+		tx := &Tx{db: d, ctx: ctx, blind: true}
+		err := fn(i, tx)
+		tx.end()
+		if err != nil || len(tx.parts) != 1 {
+			done(i, 0)
+			continue
+		}
+		part := tx.coordinated()[0]
+		if s, ok := part.Shard.(*spread); ok {
+			s.uses.note(d.member.node.Name())
+		}
+		entry, end := d.txns().Number(part.Entry)
+		list = append(list, submission{i, part.Group, entry, end})
+	}
+	finish := func(s submission, r host.Result) {
+		out, _ := r.Value.(txn.Outcome)
+		if s.end(); out.Verdict != txn.Committed {
+			out.Version = 0
+		}
+		done(s.index, out.Version)
+	}
+	if len(list) > 0 && !d.host().Run(true, func(c *host.Core) {
+		for _, s := range list {
+			c.Propose(s.group, s.entry, func(r host.Result) { finish(s, r) })
+		}
+	}) {
+		for _, s := range list {
+			finish(s, host.Result{})
+		}
+	}
+}
