@@ -35,6 +35,8 @@ func init() {
 		Queued:        (*Self).queued,
 		StopAfterTurn: (*Self).stopAfterTurn,
 		Interrupt:     func(p *Self, reason error) { p.receiveExit(p.pid, reason, exitStop) },
+		Inert:         (*Self).inert,
+		OnDormant:     func(ctx context.Context, w turn.Waker) func() { return nodeOf(ctx).onDormant(w) },
 		Owed:          (*Self).owed,
 		Do:            (*Self).do,
 		NewLeftover: func(p *Self, name string, fields int) (Leftover, bool) {

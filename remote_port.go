@@ -60,6 +60,9 @@ type Target struct{ server reflect.Type }
 // Target finds out who is addressed; nil if that is no server here.
 func (p *Port) Target(s *Signal) *Target {
 	q := p.n.addressee(s)
+	if _, state := p.n.dormant(s, q); state != nil {
+		return &kindFor(state, "").target
+	}
 	if q == nil || q.kind.server == nil {
 		return nil
 	}
@@ -210,7 +213,9 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 		q = nil // it has come since the message was decoded, and would not understand it
 	}
 	if b.Kind == BodyCall {
-		n.deliverCall(l, s, q, co)
+		if s.Name == "" || !n.holdCall(l, s, q) {
+			n.deliverCall(l, s, q, co)
+		}
 		return
 	}
 	if b.Kind == BodySystem {

@@ -60,6 +60,8 @@ type activation struct {
 	cause  atomic.Pointer[cause] // of the open turn; nil unless that may run again
 	defers atomic.Bool           // it has deferred a reply that a move waits for
 
+	visiting atomic.Bool // it may stop after a read-only call: see endVisit
+
 	mu      sync.Mutex
 	phase   phase
 	self    *banyan.Self      // from Attach on; nil for a process without a gate

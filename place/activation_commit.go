@@ -160,6 +160,7 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 
 // Cast implements turn.Gate.
 func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
+	a.visiting.Store(false)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if n := len(a.pending); n >= maxTurnCasts || n > 0 && a.pendingSize+size > maxTurnSize {

@@ -63,7 +63,8 @@ func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 	}
 	c := &stampedCall{text: r.Stamp()}
 	var err error
-	if c.stamp, err = parseStamp(c.text); err != nil {
+	c.stamp, err = parseStamp(c.text)
+	if a.tenure.p.acked.add(c.caller, c.acks); err != nil {
 		err = fmt.Errorf("invalid stamp: %w", err)
 	} else if rows := a.asTarget().hasRows(); !rows && (c.resent || c.sort == stampOnce) {
 		err = a.asTarget().checkRows("a call that takes effect once")
@@ -308,7 +309,7 @@ func (a *activation) encodeReplies(next *store.Record, all bool) {
 			len(next.Data) < maxOutcome && next.Calls.Size() < maxInlineCalls
 		if inRecord {
 			next.Calls = next.Calls.With(store.Caller{ID: c.caller, Window: c.window, Expires: storedTime(c.expires)},
-				store.Reply{Seq: c.seq, Outcome: outcome}, a.callHorizon())
+				store.Reply{Seq: c.seq, Outcome: outcome}, a.callHorizon(), a.tenure.p.acked.has)
 		}
 		a.mu.Lock()
 		c.outcome, c.inRecord = outcome, inRecord

@@ -284,7 +284,9 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	}
 	a.deleting, a.saveNow, a.atomic, a.restart, a.refused = false, false, false, false, nil
 	a.turnID, a.writingCall, a.failedReminder = "", "", nil
-	a.cause.Store(nil)
+	if a.cause.Store(nil); a.visiting.Load() {
+		a.endVisit()
+	}
 	return err
 }
 

@@ -190,7 +190,7 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		}
 		return tryFromClient[S](ctx, c, clientTarget{d: e.kind.d, key: e.key}, a)
 	}
-	p, known, tries := l.p, &l.known, len(a.Tried)
+	p, known, tries, unknown := l.p, &l.known, len(a.Tried), false
 	if tries > 0 {
 		if self, ok := ctx.(*banyan.Self); ok && a.Tried[tries-1] == self.PID() {
 			return nil, fmt.Errorf("place: %s: %w", e.name(), banyan.ErrCallingSelf) // it will not get better
@@ -204,6 +204,7 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 			if at, ok = known.get(e.key); ok {
 				e.at.Store(at)
 			}
+			unknown = at == nil
 		}
 		if ok && p.reaches(at.pid.Node) && (!a.Cast || at.takesCast()) {
 			return at.trial.(*trial[S]), nil
@@ -226,6 +227,11 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		}
 		wake.Urgent = sender.urgent()
 	}
+	if wake.Visit = unknown && !a.Cast && e.kind.d.saving.gated() && p.recentKeys.add(e.kind, e.key); wake.Visit && sender == nil {
+		if t := byName[S](ctx, l, e.key, a); t != nil {
+			return t, nil
+		}
+	}
 	shard := l.shardOf(e.key)
 	w := search{at: shard, tries: tries, before: pauses(tries), try: a}
 	defer w.end()
@@ -239,7 +245,7 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		}
 		return nil, turn.Verdict{Err: fmt.Errorf("place: %s failed to start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
 	}
-	if wake.Urgent && !a.Cast { // the process may have been started for this call alone
+	if wake.Urgent && !a.Cast || wake.Visit && pid.Node == n.Name() { // the process may have been started for this call alone
 		return trialOf[S](n, pid)
 	}
 	ref, err := banyan.RefOf[S](n, pid)
@@ -277,7 +283,7 @@ func trialOf[S any](n *banyan.Node, pid banyan.PID) (banyan.Trial[S], error) {
 
 // send asks the shard for the entity's process.
 func (m wakeForProcess) send(ctx context.Context, to keyShard) (pid banyan.PID, err error) {
-	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast || m.Blocked {
+	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast || m.Blocked || m.Visit {
 		pid, err = banyan.Call(ctx, to, m)
 	}
 	if errors.Is(err, banyan.ErrNotUnderstood) { // as from a node with an older build

@@ -67,7 +67,9 @@ func (b *balancer) next(s *treeState, see *sight, now time.Time) (changes []chan
 	moves := evenOut(held, members, b.burdens.less, max(want.Size, 1), see.rows)
 	if len(moves) == 0 && want.Apart == planner.Anywhere {
 		maps.DeleteFunc(held, func(node banyan.Atom, _ []int) bool { return !slices.Contains(nodes, node) })
-		moves = see.rows.swaps(held)
+		if moves = see.rows.swaps(held); len(moves) == 0 {
+			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.rows)
+		}
 	}
 	b.moving = len(moves) > 0
 	for _, m := range moves {
@@ -84,11 +86,45 @@ type shardMove struct {
 	to    banyan.Atom
 }
 
+// leaderSlack is by what part of its share a node may exceed that with shards whose groups it leads. Groups do not
+// divide evenly among nodes, and a commit through another node takes a round of its own.
+const leaderSlack = 8
+
+// withinSlack reports whether a member may have more shards than its share, and so many more than now.
+func withinSlack(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, m planner.Member, more int) bool {
+	shards, weights := 0, 0.0
+	for _, other := range members {
+		shards, weights = shards+len(held[other.Name]), weights+weightOf(other)
+	}
+	return less[m.Name] == 0 && float64((len(held[m.Name])+more)*leaderSlack)*weights <= float64(shards*(leaderSlack+1))*weightOf(m)
+}
+
+func weightOf(m planner.Member) float64 { return cmp.Or(max(m.Weight, 0), 1) }
+
+// toLeaders moves shards to the leaders of their groups, as far as leaderSlack allows.
+func toLeaders(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, size int, rows locality) (moves []shardMove) {
+	for _, from := range members {
+		for _, shard := range slices.Clone(held[from.Name]) {
+			i := slices.IndexFunc(members, func(m planner.Member) bool { return rows.leads(m.Name, shard) })
+			if i < 0 || members[i].Name == from.Name || len(moves) == balanceMoves || rows.degraded {
+				continue
+			}
+			to := members[i]
+			if withinSlack(held, members, less, to, 1) && (to.Capacity == 0 || (len(held[to.Name])+1)*size <= to.Capacity) {
+				moves = append(moves, shardMove{shard, to.Name})
+				held[from.Name] = slices.DeleteFunc(held[from.Name], func(n int) bool { return n == shard })
+				held[to.Name] = append(held[to.Name], shard)
+			}
+		}
+	}
+	return moves
+}
+
 // evenOut moves shards from the members that have the most for their weight to those that have the fewest and the
 // capacity for one more of the given size. less is how many fewer than its share a member is to have.
 func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[banyan.Atom]int, size int, rows locality) (moves []shardMove) {
 	load := func(m planner.Member, more int) float64 {
-		return float64(len(held[m.Name])+less[m.Name]+more) / cmp.Or(max(m.Weight, 0), 1)
+		return float64(len(held[m.Name])+less[m.Name]+more) / weightOf(m)
 	}
 	for len(moves) < balanceMoves {
 		byLoad := func(more int) []planner.Member {
@@ -106,6 +142,9 @@ func evenOut(held map[banyan.Atom][]int, members []planner.Member, less map[bany
 					continue
 				}
 				best := rows.cheapest(held, from.Name, to.Name)
+				if rows.leads(from.Name, best) && withinSlack(held, members, less, from, 0) {
+					continue
+				}
 				// While a node is away, its shards stay with their replicas unless that overloads those.
 				if !rows.degraded || rows.cost(rows.groupOf(best), to.Name) < costRemote || load(from, 0) > 2*load(to, 1) {
 					shard = best

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -23,9 +24,11 @@ type localKind struct {
 	format   *format      // likewise
 	known    knownEntities
 	figures  kindFigures
-	dueSlots chan struct{} // see dueStarts
-	indexes  []string      // their ids
-	watched  sync.Map      // store.Part to *watchedKeys, for the shards that run here
+	dueSlots chan struct{}          // see dueStarts
+	indexes  []string               // their ids
+	watched  sync.Map               // store.Part to *watchedKeys, for the shards that run here
+	running  sync.Map               // store.Part to *shard, likewise
+	pristine atomic.Pointer[[]byte] // see startsAlike
 	errors   lastErrors
 
 	// Keys for which kind:key is also the name of another declared process: whole keys, and prefixes of keys.
@@ -124,8 +127,12 @@ func (p *Placer) findSharedNames() {
 // uniqueName names an entity in a user's Store and in its node's registry. It is kind:key, unless that is also the
 // name of another process, as key "draft:7" of kind "order" is beside a kind "order:draft". Then the kind is quoted.
 func (l *localKind) uniqueName(key string) string {
-	if slices.Contains(l.sharedKeys, key) || slices.ContainsFunc(l.sharedPrefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
+	if l.shares(key) {
 		return strconv.Quote(l.kind.d.name) + ":" + key
 	}
 	return l.kind.entityName(key)
+}
+
+func (l *localKind) shares(key string) bool {
+	return slices.Contains(l.sharedKeys, key) || slices.ContainsFunc(l.sharedPrefixes, func(p string) bool { return strings.HasPrefix(key, p) })
 }

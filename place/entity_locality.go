@@ -43,6 +43,11 @@ func (l locality) cost(group uint64, node banyan.Atom) int {
 	return costReplica
 }
 
+// leads reports whether a node should lead the group of a shard.
+func (l locality) leads(node banyan.Atom, shard int) bool {
+	return l.cost(l.groupOf(shard), node) == costLeader
+}
+
 // count counts shards by their group.
 func (l locality) count(shards []int) map[uint64]int {
 	count := map[uint64]int{}

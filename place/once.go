@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -68,6 +69,7 @@ type stamp struct {
 
 	caller, seq uint64
 	window      store.Window
+	acks        []uint64 // see once_acks.go
 }
 
 type stampSort byte
@@ -97,7 +99,11 @@ func (s *stamp) encode() string {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
 	}
-	return string(binary.AppendUvarint(b, flagIf(s.causeOnly, flagCauseOnly)|flagIf(s.idempotent, flagIdempotent)|flagIf(s.reopen, flagReopen)))
+	b = binary.AppendUvarint(b, flagIf(s.causeOnly, flagCauseOnly)|flagIf(s.idempotent, flagIdempotent)|flagIf(s.reopen, flagReopen))
+	if len(s.acks) > 0 {
+		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
+	}
+	return string(b)
 }
 
 func flagIf(set bool, flag uint64) uint64 {
@@ -128,7 +134,10 @@ func parseStamp(text string) (s stamp, err error) {
 		flags := in.Next()
 		s.causeOnly, s.idempotent, s.reopen = flags&flagCauseOnly != 0, flags&flagIdempotent != 0, flags&flagReopen != 0
 	}
-	if max(len(s.id), len(s.stableID)) > maxOnceKey || len(s.digest) > sha256.Size || len(s.detail) > maxDetail || len(s.window.Open) > maxOpen {
+	if len(in.Rest) > 0 && s.sort == stampNumbered {
+		s.acks = in.Window().Open
+	}
+	if len(s.acks) > maxAcks || max(len(s.id), len(s.stableID)) > maxOnceKey || len(s.digest) > sha256.Size || len(s.detail) > maxDetail || len(s.window.Open) > maxOpen {
 		return s, errors.New("too long")
 	}
 	return s, in.Err
@@ -158,6 +167,7 @@ func (s *stamp) reusable() bool { return s.sort == stampOnce || s.stableID != ""
 type ticket struct {
 	stamp
 	lane       *callLane     // of a numbered call
+	pending    *pendingAcks  // likewise, or nil
 	nested     *nestedCall   // of a derived one
 	journal    *journalEntry // likewise, or nil
 	resends    bool          // always so with a key
@@ -180,7 +190,13 @@ func (t *ticket) Journal() turn.Journal {
 
 func (t *ticket) End(err error) error {
 	if t.lane != nil {
-		t.lane.end(t.seq)
+		var stray time.Duration
+		if t.resent || err != nil && isUndecided(err) {
+			stray = t.ttl
+		}
+		if t.lane.end(t.seq, stray) && !t.causeOnly && t.pending != nil {
+			t.pending.add(t.seq)
+		}
 	}
 	if t.nested != nil {
 		t.nested.end(err, !t.causeOnly)
@@ -191,17 +207,29 @@ func (t *ticket) End(err error) error {
 	return &turn.Temporary{Err: err}
 }
 
+// isUndecided reports whether a call that has failed may still be on its way.
+func isUndecided(err error) bool {
+	_, fromRuntime := err.(*banyan.OpError)
+	return fromRuntime && !errors.Is(err, banyan.ErrNotDelivered) || errors.Is(err, context.Canceled)
+}
+
 // caller is a node in the stamps of its calls.
 type caller struct {
 	id    uint64
+	last  atomic.Uint64 // the number of its last call
 	lanes [callLanes]callLane
+
+	acks       sync.Map // banyan.Atom to *pendingAcks
+	ackedNodes atomic.Int64
 }
 
-// callLane numbers a node's calls to a part of all destinations, so that a slow call keeps few others remembered.
+// callLane tracks a node's calls to a part of all destinations, so that a slow call keeps few others remembered.
 type callLane struct {
 	mu   sync.Mutex
-	last uint64
 	open []uint64 // in order
+	// strayUntil is how long an attempt at a call that has ended may still arrive. Records recognize it by the lane's
+	// window, which they drop with the last acknowledged reply.
+	strayUntil time.Time
 }
 
 const (
@@ -211,21 +239,28 @@ const (
 
 var laneSeed = maphash.MakeSeed()
 
-func (l *callLane) begin() (seq uint64, w store.Window) {
+func (l *callLane) begin(c *caller) (seq uint64, w store.Window) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last++
-	l.open = append(l.open, l.last)
+	seq = c.last.Add(1)
+	l.open = append(l.open, seq)
 	n := min(len(l.open)-1, maxOpen)
-	return l.last, store.Window{Floor: l.open[n], Open: append([]uint64(nil), l.open[:n]...)}
+	return seq, store.Window{Floor: l.open[n], Open: append([]uint64(nil), l.open[:n]...)}
 }
 
-func (l *callLane) end(seq uint64) {
+// end closes a call of which an attempt may arrive for so much longer. It reports whether it may be acknowledged.
+func (l *callLane) end(seq uint64, stray time.Duration) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if i, ok := slices.BinarySearch(l.open, seq); ok {
 		l.open = slices.Delete(l.open, i, i+1)
 	}
+	if stray > 0 {
+		l.strayUntil = later(l.strayUntil, time.Now().Add(stray))
+	} else if !l.strayUntil.IsZero() && time.Now().After(l.strayUntil) {
+		l.strayUntil = time.Time{}
+	}
+	return l.strayUntil.IsZero()
 }
 
 // These types give the destinations a method Stamp without exporting one.
@@ -284,7 +319,10 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes], resends: resends}
 	t.sort, t.caller, t.ttl = stampNumbered, from.id, time.Until(deadline)+clockSkew
 	t.causeOnly, t.idempotent = readOnly || !to.hasRows(), idempotent
-	t.seq, t.window = t.lane.begin()
+	if t.pending = from.acksFor(to.node); t.pending != nil {
+		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
+	}
+	t.seq, t.window = t.lane.begin(from)
 	return t, nil
 }
 

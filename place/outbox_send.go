@@ -219,7 +219,7 @@ func (c *courier) work(delta int) {
 // remove deletes the row of an item that is done, in the background.
 func (c *courier) remove(p *parcel) {
 	c.work(1)
-	c.t.store.Move([]store.Key{p.Row}, nil, func(err error) {
+	done := func(err error) {
 		defer c.work(-1)
 		if err != nil && c.ctx.Err() == nil {
 			time.AfterFunc(scanRetry, func() { c.remove(p) })
@@ -228,7 +228,12 @@ func (c *courier) remove(p *parcel) {
 			defer c.mu.Unlock()
 			c.forget(p)
 		}
-	})
+	}
+	if p.To != "" {
+		c.t.store.Forget(p.Row, done)
+	} else {
+		c.t.store.Move([]store.Key{p.Row}, nil, done)
+	}
 }
 
 // replace moves an item to another row. It returns when that is durable, or the tenure has ended.

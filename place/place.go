@@ -68,6 +68,8 @@ type Placer struct {
 	closed   chan struct{}
 
 	localMessages localMessages
+	recentKeys    recentKeys
+	acked         ackedCalls
 }
 
 // Start makes this node take part in the placement of processes: it runs those that fall to it, and finds the others.
@@ -173,7 +175,8 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	}
 	if len(p.kinds) > 0 {
 		p.work.Go(func() { p.watchMemory(p.life) })
-		p.fences = append(p.fences, hooks.OnLateCast(p.node.Context(context.Background()), p.takeLate))
+		p.fences = append(p.fences, hooks.OnLateCast(p.node.Context(context.Background()), p.takeLate),
+			hooks.OnDormant(p.node.Context(context.Background()), &waker{p: p}))
 	}
 	p.fences = append(p.fences, p.node.BeforeLink(p.fence), d.OnDown(p.shutOut))
 	c.OnDrain(p.drain)

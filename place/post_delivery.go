@@ -80,15 +80,17 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	if staged || slices.Contains(a.changes.Delivered, id) {
 		return nil
 	}
-	var committed bool
-	if err := aside(a.self, func(ctx context.Context) (err error) {
-		committed, err = a.tenure.store.Delivered(ctx, id, m.Floor)
-		return err
-	}); err != nil {
-		return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
-	}
-	if committed {
-		return nil
+	if !a.tenure.store.IsNew(id, m.Floor) {
+		var committed bool
+		if err := aside(a.self, func(ctx context.Context) (err error) {
+			committed, err = a.tenure.store.Delivered(ctx, id, m.Floor)
+			return err
+		}); err != nil {
+			return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+		}
+		if committed {
+			return nil
+		}
 	}
 	a.atomic = true
 	a.causedBy(m.ID)

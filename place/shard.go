@@ -63,8 +63,14 @@ type entity struct {
 
 // waiter is a caller that needs the entity's process.
 type waiter struct {
-	reply banyan.Later[banyan.PID]
+	reply pidReply
 	wakeForProcess
+}
+
+// pidReply is a banyan.Later or a visit.
+type pidReply interface {
+	Reply(banyan.PID) error
+	Fail(error) error
 }
 
 const (
@@ -97,6 +103,8 @@ type wakeForProcess struct {
 	Cast bool
 	// Blocked says that the caller wants to call, and handles nothing else meanwhile.
 	Blocked bool
+	// Visit says that this is the first call of the caller's node to the key: see entity_first.go.
+	Visit bool
 }
 
 func (wakeEntity) Idempotent() bool     { return true }
@@ -107,9 +115,17 @@ func (m wakeEntity) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 }
 
 func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
+	return s.wake(m, func() pidReply { return banyan.Defer[banyan.PID](self) })
+}
+
+// wake returns the process of a key, or calls later and answers when there is one.
+func (s *shard) wake(m wakeForProcess, later func() pidReply) (banyan.PID, error) {
 	e, err := s.requested(m.Key)
 	if err != nil {
 		return banyan.PID{}, err
+	}
+	if e.a != nil && !m.Visit {
+		e.a.visiting.Store(false)
 	}
 	e.used = time.Now()
 	if e.a == nil && e.used.Before(e.retryAt(lastStartRetry)) {
@@ -121,7 +137,7 @@ func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
 		return pid, nil
 	}
-	e.waiting = append(e.waiting, waiter{banyan.Defer[banyan.PID](self), m})
+	e.waiting = append(e.waiting, waiter{later(), m})
 	s.advance(e)
 	return banyan.PID{}, nil
 }
@@ -137,11 +153,13 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, part: child.part, entities: map[string]*entity{}}
 	s.wakeups, s.watched = newWakeups(s), &watchedKeys{}
 	s.local.watched.Store(s.part, s.watched)
+	s.local.running.Store(s.part, s)
 	s.local.figures.shards.Add(1)
 	self.Go(func(ctx context.Context) error {
 		s.wakeups.run(ctx)
 		s.local.figures.shards.Add(-1)
 		s.local.watched.CompareAndDelete(s.part, s.watched)
+		s.local.running.CompareAndDelete(s.part, s)
 		s.watched.close()
 		return nil
 	})
@@ -304,6 +322,7 @@ func (s *shard) start(e *entity, why purpose) {
 	a := s.tenure.activate(s.kind.d, s.local.format, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
 	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
 	a.admitted, a.watched = s.leaving != nil, s.watched
+	a.visiting.Store(len(e.waiting) > 0 && len(left) == 0 && !slices.ContainsFunc(e.waiting, func(w waiter) bool { return !w.Visit }))
 	var replacement *replaceEntity
 	if why >= forDelete {
 		replacement, a.request = e.deletions[0].replacement, e.deletions[0].stamp

@@ -47,6 +47,7 @@ type target struct {
 	space *store.Space // nil if the state is not saved
 	key   string       // "" for a singleton
 	part  store.Part   // of an entity
+	node  banyan.Atom  // where it probably is, or ""
 }
 
 func (e *Entity[S]) locate(ctx context.Context) (target, error) {
@@ -58,7 +59,9 @@ func (e *Entity[S]) locate(ctx context.Context) (target, error) {
 	if err != nil {
 		return onClient(ctx, e.kind.d, e.key, err)
 	}
-	return target{l.p, nil, e.kind.d, l.space, e.key, l.tree.shardOf(e.key).part}, nil
+	shard := l.tree.shardOf(e.key)
+	node, _ := shard.whereIs()
+	return target{l.p, nil, e.kind.d, l.space, e.key, shard.part, node}, nil
 }
 
 func (s *Single[S]) locate(ctx context.Context) (target, error) {
@@ -66,7 +69,8 @@ func (s *Single[S]) locate(ctx context.Context) (target, error) {
 	if err != nil {
 		return onClient(ctx, s.d, "", err)
 	}
-	return target{slot.p, nil, s.d, slot.space, "", store.Part{}}, nil
+	node, _ := slot.whereIs()
+	return target{p: slot.p, d: s.d, space: slot.space, node: node}, nil
 }
 
 func (d *Destination[S]) locate(ctx context.Context) (target, error) {
@@ -80,7 +84,8 @@ func (d *Destination[S]) locate(ctx context.Context) (target, error) {
 // onClient returns the target if the node of ctx is a client, and otherwise err.
 func onClient(ctx context.Context, d *declaration, key string, err error) (target, error) {
 	if c := clientOf(banyan.NodeOf(ctx)); c != nil {
-		return target{c: c, d: d, key: key}, nil
+		pid, _ := c.recall(clientTarget{d: d, key: key})
+		return target{c: c, d: d, key: key, node: pid.Node}, nil
 	}
 	return target{}, err
 }

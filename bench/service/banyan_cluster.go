@@ -47,7 +47,10 @@ func startNodes(ctx context.Context, d *deployment, count, copies int, env ...st
 	return waitForShards(ctx, d)
 }
 
-// waitForShards waits until every node has shards and none has moved for a second. A node reports ready before that.
+// settleTime exceeds the time after a change of the nodes at which shards begin to move.
+const settleTime = 4 * time.Second
+
+// waitForShards waits until every node has shards and none has moved for settleTime. A node reports ready before that.
 func waitForShards(ctx context.Context, d *deployment) error {
 	var previous []int
 	var changed time.Time
@@ -67,7 +70,7 @@ func waitForShards(ctx context.Context, d *deployment) error {
 		if !slices.Equal(shards, previous) {
 			previous, changed = shards, time.Now()
 		}
-		if slices.Contains(shards, 0) || time.Since(changed) < time.Second {
+		if slices.Contains(shards, 0) || time.Since(changed) < settleTime {
 			return fmt.Errorf("shards per node: %v", shards)
 		}
 		return nil

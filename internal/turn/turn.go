@@ -117,6 +117,11 @@ type Runtime[P, O, L any] struct {
 	Interrupt func(self P, reason error)
 	// Owed returns the number of deferred replies that a caller still waits for.
 	Owed func(P) int
+	// Inert reports whether stopping a server would affect nothing but its state: it has no Terminate, timer, link,
+	// monitor, goroutine or deferred reply, and its turn has sent nothing. Call it on the server's turn.
+	Inert func(P) bool
+	// OnDormant sets the waker of the node of ctx.
+	OnDormant func(ctx context.Context, w Waker) (remove func())
 	// Do queues f as a turn of the server, regardless of the bounds of its mailbox.
 	Do func(self P, f func())
 	// NewLeftover is banyan.NewLeftover for the type of the server's state.

@@ -52,12 +52,13 @@ func (c Calls) Find(id, seq uint64) (outcome []byte, ended bool) {
 	return nil, false
 }
 
-// With returns c with a reply to call added, and without what has ended or expired. call has no replies.
-func (c Calls) With(call Caller, reply Reply, now int64) Calls {
-	next := make(Calls, 0, len(c))
+// With returns c with a reply to call added, and without what has ended or expired, and without the callers
+// that have acknowledged all their replies. call has no replies.
+func (c Calls) With(call Caller, reply Reply, now int64, acked func(id, seq uint64) bool) Calls {
+	next := make(Calls, 0, 1)
 	for _, old := range c {
 		if old.ID != call.ID {
-			if old.Expires > now {
+			if old.Expires > now && slices.ContainsFunc(old.Replies, func(r Reply) bool { return !acked(old.ID, r.Seq) }) {
 				next = append(next, old)
 			}
 			continue

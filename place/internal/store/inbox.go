@@ -25,8 +25,11 @@ func (d Delivery) key() Key { return Key{Family: familyInbox, Name: d.Stream, Su
 
 // inbox caches the streams that this holder has received from.
 type inbox struct {
-	mu      sync.Mutex // also orders the commits that write floors
-	streams map[string]*stream
+	mu      sync.Mutex         // also orders the commits that write floors
+	streams map[string]*stream // nil until the first page of the rows has been read
+	// unread is the name of the stream in which that page ended, or "" if it had all rows. Streams before it that are not
+	// in streams have no rows.
+	unread string
 }
 
 type stream struct {
@@ -37,7 +40,78 @@ type stream struct {
 const (
 	minPrune = 4 // rows
 	maxPrune = 64
+	// inboxPage is how many rows a holder reads for its first post. That is enough for the streams of a few kinds.
+	inboxPage = 4096
 )
+
+// IsNew reports, without a read, whether a post has certainly not been committed here. It then takes note of its
+// sender's floor. Otherwise call Delivered.
+func (s *Shard) IsNew(d Delivery, floor Seq) bool {
+	s.inbox.mu.Lock()
+	defer s.inbox.mu.Unlock()
+	st := s.inbox.known(d.Stream)
+	if st == nil {
+		return false
+	}
+	st.floor = max(st.floor, floor)
+	_, found := slices.BinarySearch(st.rows, d.Seq)
+	return !found && d.Seq >= st.floor
+}
+
+// known returns a stream unless it has to be read. With mu held.
+func (in *inbox) known(name string) *stream {
+	st := in.streams[name]
+	if st == nil && in.streams != nil && (in.unread == "" || name < in.unread) {
+		st = &stream{}
+		in.streams[name] = st
+	}
+	return st
+}
+
+func (st *stream) add(row Row) {
+	if row.Key.Sub == "" {
+		st.floor = Seq(row.Value)
+	} else {
+		st.rows = append(st.rows, Seq(row.Key.Sub))
+	}
+}
+
+// readInbox reads the first page of the rows, once.
+func (s *Shard) readInbox(ctx context.Context) error {
+	in := &s.inbox
+	in.mu.Lock()
+	read := in.streams != nil
+	in.mu.Unlock()
+	if read {
+		return nil
+	}
+	streams, unread, rows := map[string]*stream{}, "", 0
+	for from := (Key{Family: familyInbox}); unread == ""; from.Sub += "\x00" {
+		page, err := s.scan(ctx, from, inboxPage-rows)
+		if err != nil {
+			return err
+		}
+		if len(page) == 0 {
+			break
+		}
+		for _, row := range page {
+			if from = row.Key; streams[from.Name] == nil {
+				streams[from.Name] = &stream{}
+			}
+			streams[from.Name].add(row)
+		}
+		if rows += len(page); rows == inboxPage {
+			unread = from.Name
+			delete(streams, unread)
+		}
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.streams == nil { // else it may have pruned what this scan missed
+		in.streams, in.unread = streams, unread
+	}
+	return nil
+}
 
 // Delivered reports whether a post has been committed here, and takes note of its sender's floor.
 func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, error) {
@@ -69,9 +143,12 @@ func (d *DB) Arrived(ctx context.Context, i Item, post Delivery) (found bool, er
 }
 
 func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
+	if err := s.readInbox(ctx); err != nil {
+		return nil, err
+	}
 	in := &s.inbox
 	in.mu.Lock()
-	st := in.streams[name]
+	st := in.known(name)
 	in.mu.Unlock()
 	if st != nil {
 		return st, nil
@@ -84,13 +161,10 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 		}
 		more = len(page) > 0
 		for _, row := range page {
-			switch from = row.Key; {
-			case row.Key.Name != name:
+			if from = row.Key; from.Name == name {
+				st.add(row)
+			} else {
 				more = false
-			case row.Key.Sub == "":
-				st.floor = Seq(row.Value)
-			default:
-				st.rows = append(st.rows, Seq(row.Key.Sub))
 			}
 		}
 		from.Sub += "\x00"
@@ -100,14 +174,11 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 	if first := in.streams[name]; first != nil { // it may have pruned what this scan missed
 		return first, nil
 	}
-	if in.streams == nil {
-		in.streams = map[string]*stream{}
-	}
 	in.streams[name] = st
 	return st, nil
 }
 
-// writes returns the rows that record posts, for which Delivered has been called, and that prune. With mu held.
+// writes returns the rows that record posts, for which IsNew or Delivered has been called, and that prune. With mu held.
 func (in *inbox) writes(list []Delivery) (writes []Row) {
 	for _, d := range list {
 		st := in.streams[d.Stream]

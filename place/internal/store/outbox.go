@@ -136,6 +136,11 @@ func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
 	s.rows.Commit(writes, done)
 }
 
+// Forget is Move for the row of a post that has been delivered. Its removal can wait, because a resend has no effect.
+func (s *Shard) Forget(post Key, done func(error)) {
+	s.rows.CommitLater([]Row{{Key: post, Delete: true}}, done)
+}
+
 // Address names a shard.
 type Address struct {
 	Space string

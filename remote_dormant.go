@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"reflect"
+	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// A call from another node may be addressed to the name of a server that package place starts on demand. The runtime
+// decodes it for that server, and gives it to the node's [turn.Waker] until the server runs.
+
+func (n *Node) onDormant(w turn.Waker) (remove func()) {
+	n.waker.Store(&w)
+	return func() { n.waker.CompareAndSwap(&w, nil) }
+}
+
+// dormant returns the waker and the type of state if a signal is for such a server. q is its addressee, or nil.
+func (n *Node) dormant(s *Signal, q *Self) (turn.Waker, reflect.Type) {
+	if s.Name == "" || s.Body.Kind != BodyCall || q != nil && q.starting.Load() == nil {
+		return nil, nil
+	}
+	w := n.waker.Load()
+	if w == nil {
+		return nil, nil
+	}
+	return *w, (*w).State(s.Name)
+}
+
+// heldCall implements turn.HeldCall.
+type heldCall struct {
+	l     *remoteNode
+	s     Signal
+	until int64 // on the node's clock
+	over  atomic.Bool
+}
+
+// holdCall reports whether a waker has taken a call.
+func (n *Node) holdCall(l *remoteNode, s *Signal, q *Self) bool {
+	if s.Body.Type == nil || s.Body.Timeout <= 0 {
+		return false
+	}
+	w, state := n.dormant(s, q)
+	if state != s.Body.Type.r.server {
+		return false
+	}
+	w.Wake(s.Name, &heldCall{l: l, s: *s, until: n.in(s.Body.Timeout)})
+	return true
+}
+
+func (c *heldCall) Deliver(to PID) {
+	if !c.over.Swap(true) {
+		n := c.l.n
+		c.s.Body.Timeout = max(n.sched.Time(c.until).Sub(n.sched.Time(n.sched.Exact())), 1)
+		n.deliverCall(c.l, &c.s, n.procs.get(to), nil)
+	}
+}
+
+func (c *heldCall) Return() {
+	if !c.over.Swap(true) {
+		c.l.n.deliverCall(c.l, &c.s, nil, nil)
+	}
+}
+
+// inert implements turn.Runtime.Inert.
+func (p *Self) inert() bool {
+	if _, terminates := p.state.(Terminator); terminates || p.behaved || p.sent > 0 {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.related()
+	for range r.eachWatcher {
+		return false
+	}
+	return r.life == nil && len(r.names) <= 1 &&
+		len(r.links)+len(r.monitors)+len(r.timers)+len(r.tickets)+len(r.aliases)+len(r.nodes) == 0
+}
