@@ -97,9 +97,12 @@ func systemTable[K, V any](name string, id uint32) *Table[K, V] {
 // Name is the table's name.
 func (t *Table[K, V]) Name() string { return t.name }
 
+// keyCapacity is enough for most keys, including those of entities.
+const keyCapacity = 96
+
 // at is where the row of a key is.
 func (t *Table[K, V]) at(k K) []byte {
-	key, ok := plainKey(txn.Prefix(t.slot, t.id), &k)
+	key, ok := plainKey(txn.AppendPrefix(make([]byte, 0, keyCapacity), t.slot, t.id), &k)
 	if !ok {
 		other := k // so that k itself stays off the heap
 		key = t.key.append(key, reflect.ValueOf(&other).Elem())
@@ -107,7 +110,8 @@ func (t *Table[K, V]) at(k K) []byte {
 	if t.part == "" {
 		return key
 	}
-	return txn.InSlot(key, t.slotOf(k, key[txn.PrefixLen:]))
+	txn.AppendPrefix(key[:0], t.slotOf(k, key[txn.PrefixLen:]), t.id)
+	return key
 }
 
 // GroupOf tells in which of the database's groups the row of a key lies, there or not. A transaction whose rows are all of

@@ -3,6 +3,7 @@
 package db
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -99,12 +100,15 @@ func (p *part) entry(k txn.Kind) *txn.Entry {
 	if p.view != nil {
 		e.At = p.view.at()
 	}
-	for _, k := range slices.Sorted(maps.Keys(p.reads)) {
-		e.Reads = append(e.Reads, txn.Read{Key: []byte(k), Version: p.reads[k]})
+	e.Reads, e.Writes = slices.Grow(e.Reads, len(p.reads)), slices.Grow(e.Writes, len(p.writes))
+	for k, version := range p.reads {
+		e.Reads = append(e.Reads, txn.Read{Key: []byte(k), Version: version})
 	}
-	for _, k := range slices.Sorted(maps.Keys(p.writes)) {
-		e.Writes = append(e.Writes, p.writes[k])
+	for _, w := range p.writes {
+		e.Writes = append(e.Writes, w)
 	}
+	slices.SortFunc(e.Reads, func(a, b txn.Read) int { return bytes.Compare(a.Key, b.Key) })
+	slices.SortFunc(e.Writes, func(a, b txn.Write) int { return bytes.Compare(a.Key, b.Key) })
 	return e
 }
 

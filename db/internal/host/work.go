@@ -82,9 +82,10 @@ func (c *Core) Work() Work {
 		w.Append = c.takePending()
 	}
 	w.Apply, c.applies = c.applies, nil
-	for _, node := range sortedKeys(c.frames) {
-		w.Frames = append(w.Frames, c.frames[node])
+	for _, f := range c.frames {
+		w.Frames = append(w.Frames, f)
 	}
+	slices.SortFunc(w.Frames, func(a, b *Frame) int { return cmp.Compare(a.To, b.To) })
 	clear(c.frames)
 	return w
 }

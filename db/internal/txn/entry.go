@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/state"
 )
@@ -119,7 +120,14 @@ func IsLazy(b []byte) bool {
 
 // Append encodes the entry.
 func (e *Entry) Append(b []byte) []byte {
-	b = append(b, entryFormat, byte(e.Kind))
+	size := 64
+	for _, r := range e.Reads {
+		size += len(r.Key) + 8
+	}
+	for _, w := range e.Writes {
+		size += len(w.Key) + len(w.Value) + 8
+	}
+	b = append(slices.Grow(b, size), entryFormat, byte(e.Kind))
 	b = append(b, e.Session[:]...)
 	flags := uint64(e.Level) << 1
 	if e.Commit {
@@ -194,6 +202,8 @@ func Decode(b []byte) (*Entry, error) {
 	flags := r.Number()
 	e.Commit, e.Level, e.Lazy = flags&1 != 0, uint8(flags>>1), flags&flagLazy != 0
 	reads, scans, writes := r.Number(), r.Number(), r.Number()
+	const likely = 1024 // the counts may be damaged
+	e.Reads, e.Writes = slices.Grow(e.Reads, int(min(reads, likely))), slices.Grow(e.Writes, int(min(writes, likely)))
 	for ; reads > 0 && !r.Bad; reads-- {
 		e.Reads = append(e.Reads, Read{r.key(), r.Number()})
 	}

@@ -31,7 +31,12 @@ const PrefixLen = 8
 
 // Prefix is where a table's rows of one slot are: a row's key is the prefix and the encoded key of the table.
 func Prefix(slot uint16, table uint32) []byte {
-	b := binary.BigEndian.AppendUint16([]byte{rowByte}, slot)
+	return AppendPrefix(make([]byte, 0, PrefixLen), slot, table)
+}
+
+// AppendPrefix appends Prefix to b.
+func AppendPrefix(b []byte, slot uint16, table uint32) []byte {
+	b = binary.BigEndian.AppendUint16(append(b, rowByte), slot)
 	return append(binary.BigEndian.AppendUint32(b, table), 'r')
 }
 

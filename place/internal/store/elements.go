@@ -87,6 +87,14 @@ func (e *Entry) garbageKey(id uint64) Key {
 
 // saveAhead is saveRows for changes that may exceed one commit: it first writes the rows of new tables.
 func (e *Entry) saveAhead(r Record, changes Changes, done func(error)) {
+	if len(r.Tables) == 0 {
+		e.saveRows(r, changes, done)
+	} else {
+		e.saveTables(r, changes, done)
+	}
+}
+
+func (e *Entry) saveTables(r Record, changes Changes, done func(error)) {
 	size := r.Size() + e.Size(changes)
 	var fresh []uint64
 	var commits [][]Row
