@@ -257,11 +257,12 @@ func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64)
 	return <-result
 }
 
-// send puts a message onto the link, and waits for room if there is none, as link does for a connection.
-func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64) error {
+// send puts a message onto the link, and waits for room if there is none, as link does for a connection. With
+// timed, a call carries its deadline.
+func (l *remoteNode) send(ctx context.Context, from caller, s *Signal, until int64, timed bool) error {
 	s.MayWait = from.is(ctx) || !noWait(ctx)
 	for {
-		if s.Body.Kind == BodyCall && until != 0 && l.timed.Load() {
+		if timed && s.Body.Kind == BodyCall && until != 0 && l.timed.Load() {
 			s.Body.Timeout = l.n.timeLeft(until)
 		}
 		err := l.trySend(s)
@@ -333,7 +334,7 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 		if l.isFull(s.To) {
 			err = ErrMailboxFull
 		} else {
-			err = l.send(ctx, from, s, 0)
+			err = l.send(ctx, from, s, 0, false)
 		}
 	}
 	if err != nil {
@@ -460,7 +461,7 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	if h.name != nil {
 		s.Op = OpSendName
 	}
-	err = l.send(ctx, from, s, until)
+	err = l.send(ctx, from, s, until, pr.watch.name == "" || system) // see holdCall
 	*s = Signal{}
 	signals.Put(s)
 	if err != nil {

@@ -37,7 +37,8 @@ type heldCall struct {
 	over  atomic.Bool
 }
 
-// holdCall reports whether a waker has taken a call.
+// holdCall reports whether a waker has taken a call. It takes none without a timeout: that caller may have a monitor
+// on the name, from which it has learned that the call was not delivered.
 func (n *Node) holdCall(l *remoteNode, s *Signal, q *Self) bool {
 	if s.Body.Type == nil || s.Body.Timeout <= 0 {
 		return false

@@ -200,7 +200,7 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 		pid = from.self.pid
 	}
 	req.GroupLeader = n.leaderFor(from)
-	if err := l.send(ctx, from, &Signal{Op: OpSpawn, From: pid, Ref: s.ref, Spawn: &req}, 0); err != nil {
+	if err := l.send(ctx, from, &Signal{Op: OpSpawn, From: pid, Ref: s.ref, Spawn: &req}, 0, false); err != nil {
 		l.takeSpawn(s.ref)
 		return nil, err
 	}
