@@ -58,7 +58,7 @@ func submit(ctx context.Context, d *DB, n int, fn func(i int, tx *Tx) error, don
 		}
 		done(s.index, out.Version)
 	}
-	if len(list) > 0 && !d.host().Run(true, func(c *host.Core) {
+	if len(list) > 0 && !d.host().Do(func(c *host.Core) {
 		for _, s := range list {
 			c.Propose(s.group, s.entry, func(r host.Result) { finish(s, r) })
 		}

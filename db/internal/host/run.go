@@ -82,7 +82,11 @@ func (h *Host) Do(f func(*Core)) bool {
 // Run is Do. With single, f is all that there is to do for now: then the caller runs the core itself if that is idle,
 // which saves waking its goroutine. It may wait for the disk then, and must hold no lock. Under load the core's own
 // goroutine is faster, since it takes many things in one turn.
-func (h *Host) Run(single bool, f func(*Core)) bool { return single && h.runIdle(f) || h.Do(f) }
+func (h *Host) Run(single bool, f func(*Core)) {
+	if !single || !h.runIdle(f) {
+		h.Do(f)
+	}
+}
 
 // runIdle runs f and what follows from it, unless the core is busy, has stopped, or has something to do first.
 func (h *Host) runIdle(f func(*Core)) (ran bool) {
