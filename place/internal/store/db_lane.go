@@ -109,10 +109,12 @@ func (d *DB) endRides() {
 // rehome moves the waiting commits of shards that have left the group by a split. With queues held, and no transaction
 // under way in l, so that the commits of a shard stay in order.
 func (l *lane) rehome() {
-	l.waiting = slices.DeleteFunc(l.waiting, func(c *commit) bool {
+	for _, c := range l.waiting { // first, because the node may learn of a split between two commits of a shard
 		if c.rows.lane == l && c.rows.group() != l.group {
 			c.rows.lane = l.d.laneOf(c.rows.group())
 		}
+	}
+	l.waiting = slices.DeleteFunc(l.waiting, func(c *commit) bool {
 		if to := c.rows.lane; to != l {
 			to.waiting = append(to.waiting, c)
 			to.want()
