@@ -16,7 +16,7 @@ import (
 )
 
 // openCore opens the host of a node in a folder. Its stores are closed when the test ends.
-func openCore(tb testing.TB, fs vfs.FS, dir string, node uint64, keep uint64) (*host.Core, *raftlog.Store) {
+func openCore(tb testing.TB, fs vfs.FS, dir string, node uint64, keep uint64, zones ...string) (*host.Core, *raftlog.Store) {
 	tb.Helper()
 	log, err := raftlog.Open(disk.Options{FS: fs, Dir: dir + "log"}, rand.New(rand.NewPCG(9, node)).Uint64)
 	if err != nil {
@@ -31,7 +31,12 @@ func openCore(tb testing.TB, fs vfs.FS, dir string, node uint64, keep uint64) (*
 			tb.Error(err)
 		}
 	})
-	core, err := host.New(host.Config{Node: node, Log: log, State: st, Rand: rand.New(rand.NewPCG(1, node)), KeepEntries: keep})
+	cfg := host.Config{Node: node, Log: log, State: st, Rand: rand.New(rand.NewPCG(1, node)), KeepEntries: keep,
+		Lazy: func(data []byte) bool { return string(data) == lazyEntry }}
+	if len(zones) > 0 {
+		cfg.Zone = func(node uint64) string { return zones[node-1] }
+	}
+	core, err := host.New(cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}
@@ -83,11 +88,11 @@ func newQuietThree(t *testing.T) *three {
 }
 
 // newThree starts three nodes, of which each has a replica of every group.
-func newThree(t *testing.T, groups uint64) *three {
+func newThree(t *testing.T, groups uint64, zones ...string) *three {
 	t.Helper()
 	tr := &three{t: t, frames: map[[2]uint64]int{}}
 	for node := uint64(1); node <= 3; node++ {
-		core, log := openCore(t, vfs.NewMem(), "", node, 2)
+		core, log := openCore(t, vfs.NewMem(), "", node, 2, zones...)
 		t.Cleanup(core.Close)
 		tr.cores, tr.logs = append(tr.cores, core), append(tr.logs, log)
 	}

@@ -4,6 +4,7 @@ package sim
 
 import (
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"time"
 
@@ -35,6 +36,7 @@ type node struct {
 	lane    []*host.Apply
 	laneOn  bool
 	held    uint64            // up to which messages will be released
+	awaited uint64            // the commit for which a timer runs
 	paused  time.Duration     // until then
 	slow    time.Duration     // of each write
 	lag     time.Duration     // of each piece that is applied
@@ -82,7 +84,7 @@ func (n *node) start() {
 	}
 	n.store = n.log.ID()
 	n.life++
-	n.held = 0
+	n.held, n.awaited = 0, 0
 	keep := uint64(8)
 	if s.o.Installing {
 		n.noteInstallations()
@@ -93,6 +95,7 @@ func (n *node) start() {
 	n.core, err = host.New(host.Config{
 		Node: n.id, Log: n.log, State: n.state, Rand: rand.New(rand.NewPCG(s.rng.Uint64(), n.id)), Events: watcher{n},
 		KeepEntries: keep, FlushBytes: s.o.FlushBytes, ChunkBytes: 64, SnapshotBytes: 4 << 10, Campaigns: 2, Epoch: uint64(s.now / time.Second),
+		Lazy: func(data []byte) bool { return crc32.ChecksumIEEE(data)%4 != 0 },
 	})
 	if err != nil {
 		n.openFailed(err)
@@ -192,6 +195,15 @@ func (n *node) drain() {
 	if held := n.core.Held(); held > n.held {
 		n.held = held
 		n.in(2*time.Millisecond, func() { n.do(func() { n.core.Release(held) }) })
+	}
+	if awaited := n.core.Awaited(); awaited != n.awaited {
+		if n.awaited = awaited; awaited != 0 {
+			n.in(10*time.Millisecond, func() {
+				if n.awaited == awaited {
+					n.do(n.core.Hurry)
+				}
+			})
+		}
 	}
 	n.applyNext()
 }
