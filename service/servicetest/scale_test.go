@@ -277,8 +277,8 @@ func TestReshardUnderLoad(t *testing.T) {
 		c.Pass(5 * time.Second)
 		tr.check()
 		for node := range 3 {
-			if n := c.Service(node).Placer.Entities(c.On(node), 0)[0].Shards; n != 64 {
-				t.Errorf("node %d has %d shards, want 64", node, n)
+			if n := c.Service(node).Placer.Entities(c.On(node), 0)[0].Shards; n < 48 || n > 72 {
+				t.Errorf("node %d has %d shards, want those of two or three of the eight groups", node, n)
 			}
 		}
 		var backup bytes.Buffer

@@ -332,6 +332,7 @@ func TestLostReplyErasesNothing(t *testing.T) {
 		} {
 			to := test.kind.Of(test.key)
 			must(t, <-goCall(c.On(0), to, count))
+			must(t, <-goCall(c.On(0), to, Read(get))) // from the second call on, node 0 knows the process
 			c.Sim.Drop("n1@sim", "n0@sim")
 			done := make(chan error, 1)
 			go func() { done <- test.do(test.key) }()
