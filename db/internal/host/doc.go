@@ -28,6 +28,11 @@
 // than its replica has acknowledged is recognized at the start (the state is ahead of it) or by the leader's first
 // heartbeat, and refused as well. The owner of the host hears of it ([Events].Lost) and replaces the replica.
 //
+// # Lazy followers
+//
+// An entry that Config.Lazy accepts goes at once only to the followers that complete the quorum. The runner watches
+// [Core.Awaited], and calls [Core.Hurry] when such a commit is overdue.
+//
 // # Quiet groups
 //
 // A group in which nothing happens stops ticking: its leader says so to replicas that have everything. The groups that
