@@ -12,8 +12,8 @@ import (
 )
 
 // One goroutine commits for all groups that this node leads. It submits a transaction for each, so that they share
-// frames and syncs, waits for them, and completes their commits. That is a round. Whatever needs more than that, such as
-// a read, another node or a second attempt, runs on a goroutine of its own and does not hold up the rounds.
+// frames and syncs, waits for them, and completes their commits. That is a round. Whatever needs more, such as a read,
+// another node or a second attempt, runs on a goroutine of its own and does not hold up the rounds.
 
 // maxRound is how long the next round waits for a slow group.
 const maxRound = 20 * time.Millisecond

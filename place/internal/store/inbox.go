@@ -27,8 +27,8 @@ func (d Delivery) key() Key { return Key{Family: familyInbox, Name: d.Stream, Su
 type inbox struct {
 	mu      sync.Mutex         // also orders the commits that write floors
 	streams map[string]*stream // nil until the first page of the rows has been read
-	// unread is the name of the stream in which that page ended, or "" if it had all rows. Streams before it that are not
-	// in streams have no rows.
+	// unread is the name of the stream in which that page ended, or "" if it had all rows. Streams before it that
+	// are not in streams have no rows.
 	unread string
 }
 
@@ -178,7 +178,7 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 	return st, nil
 }
 
-// writes returns the rows that record posts, for which IsNew or Delivered has been called, and that prune. With mu held.
+// writes returns the rows that record posts, and that prune. IsNew or Delivered has been called for each. With mu held.
 func (in *inbox) writes(list []Delivery) (writes []Row) {
 	for _, d := range list {
 		st := in.streams[d.Stream]
