@@ -37,7 +37,8 @@ var jobTypes sync.Map
 // other system, so that it can recognize the repeat. The context is one of the node, so run can call and post.
 //
 // The name is stored, so it must not change. Declare a job on all nodes before any adds it. If two declarations in one
-// program have the same name, as two builds in a test do, give each to [Start] with its processes.
+// program have the same name, as two builds in a test do, give each to [Start] with its processes. Start
+// refuses two that have the same name.
 func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option) *Job[T] {
 	t := &jobType{d: declare(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {

@@ -4,6 +4,7 @@ package place
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -60,14 +61,20 @@ func newOffice(p *Placer) *office {
 }
 
 // takeJobs removes the jobs from the declarations that Start was given.
-func (o *office) takeJobs(placed []Placed) []Placed {
-	return slices.DeleteFunc(slices.Clone(placed), func(x Placed) bool {
+func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
+	for _, x := range placed {
 		j, ok := x.(interface{ job() *jobType })
-		if ok {
-			o.jobs[j.job().d.name] = j.job()
+		if !ok {
+			rest = append(rest, x)
+			continue
 		}
-		return ok
-	})
+		t := j.job()
+		if first := o.jobs[t.d.name]; first != nil && first != t {
+			return nil, fmt.Errorf("job %q is declared twice, for %v and for %v: give one of them another name", t.d.name, first.arg, t.arg)
+		}
+		o.jobs[t.d.name] = t
+	}
+	return rest, nil
 }
 
 func (o *office) findReceivers() {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -142,6 +143,10 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		if p.uncertain = time.Now(); errors.Is(err, banyan.ErrTimeout) {
 			r.timeouts++
 		}
+		c.logRetry(p, r.retries, err)
+		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
+	case !unreached && plaintext.Mentions(guard.ErrorText(err), ErrOutboxFull.Error()): // back pressure, not a failure
+		p.uncertain = time.Time{}
 		c.logRetry(p, r.retries, err)
 		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
 	case !unreached:

@@ -85,11 +85,14 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	p.cluster = membership{c, clockguard.New(p.node, clockHost{p, time.Now()})}
 	p.store = store.Open(ctx, d, p.clock)
 	p.office, p.caller.id, p.latency = newOffice(p), rand.Uint64(), latency.Of(p.node)
-	placed = p.office.takeJobs(placed)
 	fail := func(err error) (*Placer, error) {
 		p.office.close()
 		p.store.Close()
 		return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err)
+	}
+	placed, err := p.office.takeJobs(placed)
+	if err != nil {
+		return fail(err)
 	}
 	if report, ok := turn.Strict.Load(p.node); ok {
 		p.strict = report.(func(error))
@@ -136,7 +139,6 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
 		}
 	}
-	var err error
 	if p.names, err = db.StartNames(d, p.node); err != nil {
 		return fail(err)
 	}

@@ -82,3 +82,39 @@ func TestPostsWithEqualDelayKeepOrder(t *testing.T) {
 		expectLog(t, c, funds.Of("a"), "0 1 2 3 4 5")
 	}, funds, reserve)
 }
+
+// TestFullOutboxMakesPostWait has a handler add jobs faster than they run, for longer than its attempts would last.
+func TestFullOutboxMakesPostWait(t *testing.T) {
+	needs.Time(t)
+	const turns, perTurn = 5, 5000
+	var ran atomic.Int64
+	var blocked atomic.Bool
+	blocked.Store(true)
+	job := place.Jobs("slow", func(context.Context, int) error {
+		for blocked.Load() {
+			pass(time.Second)
+		}
+		ran.Add(1)
+		return nil
+	})
+	kind := place.Entities("campaign", zeroState[fund], place.Transactional(), place.Shards(1), place.MaxAttempts(2))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		m := newPostedTurn(func(_ *fund, self *banyan.Self) (err error) {
+			for i := 0; i < perTurn && err == nil; i++ {
+				err = job.Add(self, i)
+			}
+			return err
+		})
+		for range turns {
+			must(t, place.Post(c.On(0), kind.Of("a"), m))
+		}
+		c.Pass(10 * time.Second)
+		if s := c.Service(0).Placer.Outbox(); s.Posts != 1 || s.Failures != 0 {
+			t.Errorf("want one post that waits, and no failure: %+v", s)
+		}
+		blocked.Store(false)
+		if c.Pass(20 * time.Second); ran.Load() != turns*perTurn {
+			t.Errorf("%d jobs ran, want %d: %+v", ran.Load(), turns*perTurn, c.Service(0).Placer.Outbox())
+		}
+	}, kind, job)
+}
