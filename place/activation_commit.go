@@ -271,7 +271,7 @@ func (a *activation) stage(r store.Record, changes store.Changes) {
 	a.staged = sequenced{r, a.staged.seq + 1}
 	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
 	if len(changes.Items) > 0 {
-		b.parcels = a.tenure.outbox.stage(changes.Items)
+		b.parcels = a.tenure.outbox.stage(changes.Items, true)
 	}
 	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+r.Size() <= store.MaxCommit {
 		last := &a.batches[n]

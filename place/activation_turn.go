@@ -30,6 +30,10 @@ type turnState struct {
 	resent [][2]uint64
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
+	// refresh says that the entity was woken for its constructor to set its schedules.
+	refresh         bool
+	wakeups         *wakeups // of its shard
+	loadedReminders []store.Reminder
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
 	frozen bool
 	// outlived says that record had expired when Terminate began, whose changes must not renew it.
@@ -41,6 +45,7 @@ type turnState struct {
 	deleting  bool
 	changes   store.Changes    // that have not been staged
 	itemsSize int              // of its posts and jobs
+	attempt   int              // at its post or reminder
 	turnID    string           // "" until TurnID needs one
 	refused   error            // a post or job failed, so the turn must
 	atomic    bool             // it rolls back on an error, also with Saved
@@ -106,7 +111,7 @@ func (a *activation) load(ctx context.Context) error {
 	if err := a.completeIndexes(ctx); err != nil {
 		return err
 	}
-	return entry.Reindex(ctx, a.record, a.purpose == forReminder && !a.reminderDue())
+	return entry.Reindex(ctx, a.record, a.purpose == forReminder && !a.refresh && !a.reminderDue())
 }
 
 func (a *activation) expired(r store.Record) bool {
@@ -174,7 +179,9 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 		}
 	}
 	a.dirty = a.d.saving != transactional && (differs || !stored.Exists && !saved.empty())
-	a.reminders = mergeReminders(stored.Reminders, a.reminders, a.canceled)
+	a.loadedReminders = stored.Reminders
+	a.reportChangedSchedules()
+	a.reminders = mergeReminders(stored.Reminders, a.reminders, a.canceled, a.clock().Now())
 	a.readOnly = true // the constructor's turn ends without a second snapshot
 	a.armReminder()
 	return nil
@@ -283,7 +290,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 		}
 	}
 	a.deleting, a.saveNow, a.atomic, a.restart, a.refused = false, false, false, false, nil
-	a.turnID, a.writingCall, a.failedReminder = "", "", nil
+	a.turnID, a.writingCall, a.failedReminder, a.attempt = "", "", nil, 0
 	if a.cause.Store(nil); a.visiting.Load() {
 		a.endVisit()
 	}

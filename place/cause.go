@@ -96,7 +96,8 @@ func (a *activation) Cause() turn.Cause {
 
 // causedBy sets the cause of a turn that handles a post or a reminder.
 func (a *activation) causedBy(id string) {
-	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(a.d.maxAttempts(), 1<<20))*2*lastItemRetry)
+	policy := a.d.itemRetries()
+	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.attempts, 1<<20))*2*lastItemRetry, 2*policy.period)
 	a.cause.Store(&cause{a: a, item: id, until: time.Now().Add(retried)})
 }
 

@@ -21,8 +21,8 @@ func init() { // they may get fields
 	banyan.RegisterCall[resolveLetter]("")
 }
 
-// DeadLetter is a post or a job that has failed [MaxAttempts] times. It is kept until it is retried or discarded. A
-// post among them has not taken effect.
+// DeadLetter is a post, a job or a reminder that has failed for good: see [MaxAttempts]. It is kept until it is retried
+// or discarded. A post or reminder among them has not taken effect. A reminder has its entity as From and To.
 type DeadLetter struct {
 	ID   string // for RetryDeadLetter and DiscardDeadLetter
 	From string // the sender, such as "wallet:ann"; "" for a post from outside

@@ -29,16 +29,16 @@ type declaration struct {
 	shutdown     time.Duration // as supervisor.Spec.Patience
 
 	retention time.Duration // of receipts; 0: the default
-	attempts  int           // at a job, or at a post to it; likewise
+	// The limits for retries of a job, or of a post or reminder to it; likewise.
+	attempts int
+	retryFor time.Duration
 	// Of Entities and Singleton.
 	deliver deliverer
 	dest    func(key string) any //lint:any a banyan.Dest of the state
 	where   func(ctx context.Context, key string) (banyan.Atom, error)
 	resolve func(ctx context.Context, key string) (banyan.PID, error)
 
-	// Of Jobs only; 0 is the default.
-	jobTimeout  time.Duration
-	concurrency int
+	job jobOptions
 
 	// Of Entities only.
 	idle, expire time.Duration

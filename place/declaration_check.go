@@ -19,17 +19,31 @@ const (
 
 var savingOptions = []string{"Transactional", "Saved", "SavedEvery", "SavedOnMove"}
 
-// ignoredOptions lists the options that each sort of declaration ignores.
+var (
+	jobOnlyOptions = []string{"JobTimeout", "Concurrency", "Grace", "Limit", "LimitBy", "Rate", "OnFailure"}
+	retryOptions   = []string{"MaxAttempts", "RetryFor"}
+)
+
+// ignoredOptions lists the options that each sort of process ignores, besides those of jobs.
 var ignoredOptions = map[string][]string{
-	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index", "JobTimeout", "Concurrency"},
-	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index"},
-	"entities":          {"Count", "Prefer", "Takeover", "Near", "Priority", "JobTimeout", "Concurrency"},
+	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index"},
+	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index", "MaxAttempts", "RetryFor"},
+	"entities":          {"Count", "Prefer", "Takeover", "Near", "Priority"},
+}
+
+func applies(option, sort string) bool {
+	if sort == "a job" {
+		return slices.Contains(jobOnlyOptions, option) || slices.Contains(retryOptions, option) || option == "Role" || option == "Zone"
+	}
+	return !slices.Contains(jobOnlyOptions, option) && !slices.Contains(ignoredOptions[sort], option)
 }
 
 func warnings(x Placed) (list []warning) {
 	switch x := x.(type) {
 	case interface{ kind() *entityKind }:
 		return x.kind().d.warnings(x.kind().d.name, "entities")
+	case interface{ job() *jobType }:
+		return x.job().d.warnings(x.job().d.name, "a job")
 	case *Supervisor:
 		for _, c := range x.children {
 			name := x.Name() + "/" + c.spec.ID
@@ -52,7 +66,7 @@ func (d *declaration) warnings(name, sort string) (list []warning) {
 			return other == o || slices.Contains(savingOptions, o) && slices.Contains(savingOptions, other)
 		})
 		switch {
-		case slices.Contains(ignoredOptions[sort], o):
+		case !applies(o, sort):
 			warn(noEffect, o, "it does not apply to "+sort)
 		case later >= 0:
 			warn(conflict, o, "a later "+d.given[i+1+later]+" replaces it")
@@ -75,6 +89,13 @@ func (d *declaration) pointless(option, sort string) string {
 		return "it needs a Count of 2 or more"
 	case option == "Idle" && d.idle <= 0, option == "ExpireAfter" && d.expire <= 0, option == "StartTimeout" && d.startTimeout < 0:
 		return "its duration is not positive"
+	case option == "JobTimeout" && d.job.timeout <= 0, option == "Grace" && d.job.grace <= 0, option == "RetryFor" && d.retryFor <= 0:
+		return "its duration is not positive"
+	case option == "Concurrency" && d.job.concurrency <= 0, option == "MaxAttempts" && d.attempts <= 0,
+		option == "Limit" && d.job.limits.Total == 0, option == "Rate" && d.job.limits.Starts == 0:
+		return "its value is not positive"
+	case slices.Contains(retryOptions, option) && sort != "a job" && !d.inRows():
+		return "posts and dead letters need Transactional or Saved, in the database"
 	case option == "ExpireAfter" && d.saving == unsaved:
 		return "no state is saved; use Idle"
 	case slices.Contains(savingOptions, option) && len(d.stores) > 1:

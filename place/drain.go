@@ -44,6 +44,8 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 			err = errors.Join(err, fmt.Errorf("place: %w", lost))
 		}
 	}()
+	finishJobs, resumeJobs := p.office.executor.stop(ctx)
+	defer resumeJobs()
 	p.linger.Store(drainLinger(ctx))
 	defer p.linger.Store(nil)
 	p.store.SetStopping(true) // votes move meanwhile
@@ -86,6 +88,7 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 	if err := p.db.HandOverVotes(votes); err != nil {
 		p.node.Logger().Warn("votes were not handed over in time", "error", err)
 	}
+	finishJobs()
 	return nil
 }
 

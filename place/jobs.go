@@ -8,37 +8,38 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // Job is a type of work in the outside world, such as sending mail. See [Jobs].
 type Job[T any] struct{ *jobType }
 
 type jobType struct {
-	d   *declaration
-	arg reflect.Type
-	run func(ctx context.Context, data []byte) error
+	d    *declaration
+	arg  reflect.Type
+	run  func(ctx context.Context, data []byte) error
+	cron string // the schedule, if Cron has declared it
 }
 
 // jobTypes has the latest declaration of each name.
 var jobTypes sync.Map
 
-// Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit, on the node
-// that has the process. If run returns an error, panics or exceeds its [JobTimeout], it is retried with exponential
-// backoff, and after [MaxAttempts] the job becomes a [DeadLetter]. Jobs have no order, and run up to their
-// [Concurrency].
+// Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit: on the node
+// that has the process, or with [Role] or [Zone] on a node that suits. If run returns an error, panics or exceeds its
+// [JobTimeout], it is retried with exponential backoff, and after [MaxAttempts] the job becomes a [DeadLetter]. So does
+// a job that keeps killing its node. Jobs have no order, and run up to their [Concurrency], [Limit] and [Rate].
 //
 // A job runs at least once: if a node dies after run has done its work, another node runs it again. Pass [JobID] to the
 // other system, so that it can recognize the repeat. The context is one of the node, so run can call and post.
 //
-// The name is stored, so it must not change. Declare a job on all nodes before any adds it. If two declarations in one
-// program have the same name, as two builds in a test do, give each to [Start] with its processes. Start
-// refuses two that have the same name.
+// The name is stored, so it must not change. Declare a job on all nodes before any adds it, and give it to [Start] or
+// service.Main, which refuses two that have the same name. [Job.Enqueue] and limits for the cluster need that.
 func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option) *Job[T] {
 	t := &jobType{d: declare(name, opts), arg: reflect.TypeFor[T]()}
 	t.run = func(ctx context.Context, data []byte) error {
@@ -54,8 +55,25 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 	if _, err := codec.ValueType(t.arg); err != nil || name == "" || run == nil {
 		panic(fmt.Sprintf("place: Jobs %q needs a name, a function, and an argument that can be saved: %v", name, err))
 	}
+	for _, arg := range t.d.job.args {
+		if arg != t.arg {
+			panic(fmt.Sprintf("place: Jobs %q: the function of LimitBy or OnFailure takes a %v: use %v", name, arg, t.arg))
+		}
+	}
 	jobTypes.Store(name, t)
 	return &Job[T]{t}
+}
+
+// Cron declares a job that is added once in the cluster at each time of a schedule, which has the syntax of
+// [RemindCron]. Give the result to [Start] or service.Main. run receives the time at which the job was added, and the
+// options are those of [Jobs]. Times that were missed during an outage count as one, and a new job replaces one that
+// has not started or is waiting for a retry. The node that has started last determines the schedule.
+func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...Option) Placed {
+	t := Jobs(name, run, opts...).jobType
+	if t.cron = schedule; schedule == "" {
+		t.cron = " " // Start reports that it is invalid
+	}
+	return t
 }
 
 func (t *jobType) placed() *declaration { return t.d }
@@ -63,171 +81,68 @@ func (t *jobType) placed() *declaration { return t.d }
 func (t *jobType) job() *jobType { return t }
 
 // Add adds a job to the turn of a [Transactional] or [Saved] process. If it fails, so does the turn, even if the
-// handler ignores the error. The limits are those of [Post].
+// handler ignores the error. An argument can have 1 MiB.
 func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
-	a, _ := hooks.Sender(self).(*activation)
-	if a == nil {
-		return fmt.Errorf("place: add job %q: call it from a handler of a placed process", j.d.name)
+	if a, _ := hooks.Sender(self).(*activation); a == nil {
+		return fmt.Errorf("place: add job %q: call it from a handler of a placed process, or use Enqueue", j.d.name)
+	}
+	return j.intercepted(self, arg, opts, true)
+}
+
+// Enqueue adds a job from anywhere on a node, and returns when it is durable. It is a call, so with [Once] a repeated
+// request adds one job. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add.
+func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
+	a, _ := hooks.Sender(ctx).(*activation)
+	return j.intercepted(ctx, arg, opts, a != nil && a.d.saving != unsaved)
+}
+
+func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTurn bool) error {
+	a, _ := hooks.Sender(ctx).(*activation)
+	add := func(ctx context.Context) error {
+		item, err := newItem(ctx, j.d.name, reflect.ValueOf(&arg).Elem())
+		if err == nil && j.d.job.tenant != nil {
+			item.Tenant, err = j.d.job.tenant(item.Data)
+		}
+		if !inTurn {
+			return j.sendToDesk(ctx, item, combine(opts), err)
+		}
+		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
+			err = errJobNotGiven
+		}
+		return a.enqueueItem("job", item, combine(opts), err)
 	}
 	if carry.Users.Load() == 0 {
-		return j.add(self, a, arg, opts)
+		return add(ctx)
 	}
-	return intercept(self, "job", j.d.name, arg, func(ctx context.Context) error { return j.add(ctx, a, arg, opts) })
+	return intercept(ctx, "job", j.d.name, arg, add)
 }
 
-func (j *Job[T]) add(ctx context.Context, a *activation, arg T, opts []PostOption) error {
-	item, err := newItem(ctx, a.clock(), j.d.name, reflect.ValueOf(&arg).Elem(), opts)
-	return a.enqueueItem("job", item, err)
+// Cancel is [Cancel] for a job that Enqueue has added outside a turn.
+func (j *Job[T]) Cancel(ctx context.Context, name string) error {
+	return j.sendToDesk(ctx, store.Item{}, Named(name), nil)
 }
 
-type jobIDKey struct{}
+var errJobNotGiven = errors.New("this node was started without the job type: pass it to service.Main or place.Start")
+
+// runningJob is what the context of a job knows.
+type runningJob struct {
+	id         string
+	attempt    int
+	answerable bool
+	reply      atomic.Pointer[store.Item]
+}
+
+type runningJobKey struct{}
+
+func runningJobOf(ctx context.Context) *runningJob {
+	j, _ := ctx.Value(runningJobKey{}).(*runningJob)
+	return j
+}
 
 // JobID returns the id of the job that ctx belongs to, or "". It is unique, and the same in all attempts.
 func JobID(ctx context.Context) string {
-	id, _ := ctx.Value(jobIDKey{}).(string)
-	return id
-}
-
-// JobTimeout limits one attempt at a job: its context is canceled then. The default is a minute.
-func JobTimeout(d time.Duration) Option {
-	return option{"JobTimeout", func(decl *declaration) { decl.jobTimeout = d }}
-}
-
-// Concurrency limits how many jobs of a type run at a time on each node. The default is 16.
-func Concurrency(n int) Option {
-	return option{"Concurrency", func(d *declaration) { d.concurrency = n }}
-}
-
-const (
-	defaultJobTimeout  = time.Minute
-	defaultConcurrency = 16
-	// jobGrace is how long a job may take to notice that its context is done.
-	jobGrace = time.Second
-)
-
-// jobRunner runs the jobs of one name on a node, in the order in which they became ready.
-type jobRunner struct {
-	o *office
-	t *jobType // nil if this program does not declare it
-
-	mu      sync.Mutex
-	queue   []*parcel
-	running int // functions that have not returned, and workers between two of them
-}
-
-func (o *office) runner(name string) *jobRunner {
-	if r, ok := o.runners.Load(name); ok {
-		return r.(*jobRunner)
+	if j := runningJobOf(ctx); j != nil {
+		return j.id
 	}
-	r := &jobRunner{o: o, t: o.jobs[name]}
-	if t, ok := jobTypes.Load(name); ok && r.t == nil {
-		r.t = t.(*jobType)
-	}
-	stored, _ := o.runners.LoadOrStore(name, r)
-	return stored.(*jobRunner)
-}
-
-func (r *jobRunner) declaration() *declaration {
-	if r.t == nil {
-		return &declaration{}
-	}
-	return r.t.d
-}
-
-func positiveOr[N int | time.Duration](n, otherwise N) N {
-	if n > 0 {
-		return n
-	}
-	return otherwise
-}
-
-func (r *jobRunner) add(p *parcel) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.queue = append(r.queue, p); r.running < positiveOr(r.declaration().concurrency, defaultConcurrency) {
-		r.running++
-		r.o.spawn(r.work)
-	}
-}
-
-func (r *jobRunner) work() {
-	for {
-		r.mu.Lock()
-		if len(r.queue) == 0 {
-			r.running, r.queue = r.running-1, nil
-			r.mu.Unlock()
-			return
-		}
-		p := r.queue[0]
-		r.queue[0], r.queue = nil, r.queue[1:]
-		r.mu.Unlock()
-		if stuck := r.attempt(p); stuck != nil {
-			select { // it still counts toward the concurrency
-			case <-stuck:
-			case <-r.o.life.Done():
-			}
-		}
-	}
-}
-
-var errJobIgnoresContext = errors.New("the job did not return after its timeout")
-
-// attempt runs a job and records the result. If the function has not returned, stuck is ready when it does.
-func (r *jobRunner) attempt(p *parcel) (stuck <-chan *guard.Panic) {
-	c, d := p.c, r.declaration()
-	c.mu.Lock()
-	paused := c.paused
-	if !paused {
-		c.busy++
-	}
-	c.mu.Unlock()
-	if paused {
-		return nil
-	}
-	defer c.work(-1)
-	if c.p.step("before job", p.From); c.ctx.Err() != nil || !c.t.valid() {
-		return nil
-	}
-	err := fmt.Errorf("node %s does not declare this job: call place.Jobs", c.p.node.Name())
-	if r.t != nil {
-		stuck, err = r.call(p, positiveOr(d.jobTimeout, defaultJobTimeout))
-		c.p.step("after job", p.From)
-	}
-	switch {
-	case err == nil:
-		r.o.ran.Add(1)
-		c.remove(p)
-	case c.ctx.Err() != nil: // the next holder runs it
-	case c.failed(p, err, d.maxAttempts()):
-		c.replace(p, p.Dead())
-	default:
-		later := p.Item
-		later.Due = storedTime(c.p.clock.Now().Add(backoff(p.Attempts, firstItemRetry, lastItemRetry)))
-		c.replace(p, later.Delayed(later.ID))
-	}
-	return stuck
-}
-
-func (r *jobRunner) call(p *parcel, timeout time.Duration) (stuck <-chan *guard.Panic, _ error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(carry.Set(p.Carried).Into(p.c.ctx), jobIDKey{}, p.ID), timeout)
-	defer cancel()
-	var err error
-	returned := guard.Go(func() { err = r.t.run(ctx, p.Data) })
-	var panicked *guard.Panic
-	select {
-	case panicked = <-returned:
-	case <-ctx.Done():
-		grace := time.NewTimer(jobGrace)
-		defer grace.Stop()
-		select {
-		case panicked = <-returned:
-		case <-grace.C:
-			return returned, errJobIgnoresContext
-		}
-	}
-	if panicked != nil {
-		p.c.p.node.Logger().Error("job panicked", "job", p.Name, "id", p.ID, "panic", panicked.Value, "stack", panicked.Stack)
-		return nil, &banyan.PanicError{Value: panicked.Value}
-	}
-	return nil, err
+	return ""
 }

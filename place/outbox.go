@@ -27,20 +27,24 @@ import (
 //   - The posts of one sender to one receiver form a route, and only the first of a route is under way.
 //   - A post is in posts until its row is known to be gone, so no number below the first is ever sent again.
 //
-// outbox_send.go delivers posts, jobs.go runs jobs, and outbox_office.go has what all couriers of a node share.
+// outbox_send.go delivers posts, job_runner.go starts jobs, outbox_backlog.go bounds what is in memory, and
+// outbox_office.go has what all couriers of a node share.
 type courier struct {
-	t      *tenure
-	p      *Placer
-	stream string
-	ctx    context.Context // until the tenure ends
-	cancel context.CancelFunc
-	kick   chan struct{}
-	erased atomic.Int64 // when the receipts of the latest deletion expire; 0: they have
+	t        *tenure
+	d        *declaration
+	began    int64     // what was due before, an earlier holder may have attempted
+	firstSeq store.Seq // below all numbers that it gives
+	p        *Placer
+	stream   string
+	ctx      context.Context // until the tenure ends
+	cancel   context.CancelFunc
+	kick     chan struct{}
+	erased   atomic.Int64 // when the receipts of the latest deletion expire; 0: they have
 
 	mu       sync.Mutex
 	loaded   bool
 	early    []*parcel // staged before loaded
-	paused   bool      // the tenure is about to end: nothing more starts
+	phase    courierPhase
 	last     uint64    // the counter of the last number
 	posts    list.List // of *parcel, in the order of their numbers
 	routes   map[routeID]*postRoute
@@ -49,20 +53,38 @@ type courier struct {
 	busy     int // attempts and commits under way
 	settled  news
 
-	bySender    map[string]int
-	count, size int
-	jobs        int
+	// The posts in memory.
+	bySender map[string]int
+	inMemory volume
+
+	queues    map[store.Queue]*queueState
+	uncounted store.Key // the rows of earlier holders in the backlog have been counted up to here; zero: all
+	names     map[store.Key]*nameState
+	runs      map[*parcel]jobRun
 
 	doubts []*parcel
 	due    int64 // no delayed item is due earlier; 0: there is none
 	posted bool  // other nodes may have written items
 }
 
+type courierPhase uint8
+
+const (
+	courierRunning    courierPhase = iota
+	courierPaused                  // the tenure is about to end: nothing more starts
+	courierHandedOver              // the results of running jobs are for the next holder
+)
+
+// parcel is an item in memory. Only its one attempt changes Queued, with the courier's mu held.
 type parcel struct {
 	store.Queued
-	c     *courier
-	state parcelState
-	since time.Time
+	c      *courier
+	size   int
+	loaded bool // from the backlog
+	// inherited says that its next attempt is noted in its row first: a node may have died of the last.
+	inherited bool
+	state     parcelState
+	since     time.Time
 	// uncertain is when the last attempt at a post ended that may have taken effect; zero if there is none.
 	uncertain time.Time
 	inPosts   *list.Element // nil for a job
@@ -76,7 +98,7 @@ const (
 	parcelGone
 )
 
-// An outbox is full at any of these.
+// An outbox is full of posts at any of these.
 const (
 	maxPerSender  = 10_000
 	maxOutbox     = 100_000
@@ -86,78 +108,102 @@ const (
 const itemPage = 256
 
 // newCourier starts the courier of a tenure.
-func newCourier(t *tenure, retention time.Duration) *courier {
+func newCourier(t *tenure, d *declaration) *courier {
 	at := t.store.Address()
 	c := &courier{t: t, p: t.p, stream: at.Stream(), kick: make(chan struct{}, 1),
-		last: uint64(t.p.clock.Now().UnixNano()), routes: map[routeID]*postRoute{}, bySender: map[string]int{}}
-	c.ctx, c.cancel = context.WithCancel(t.p.node.Context(t.p.office.life))
+		last: uint64(t.p.clock.Now().UnixNano()), routes: map[routeID]*postRoute{}, bySender: map[string]int{},
+		d: d, began: t.p.clock.Now().UnixMicro(), queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*parcel]jobRun{}}
+	c.firstSeq = store.NewSeq(t.token.Value(), c.last)
+	c.ctx, c.cancel = context.WithCancel(t.p.office.context)
 	t.p.office.enter(at, c)
 	t.p.office.spawn(func() {
 		defer t.p.office.leave(at, c)
-		c.run(retention)
+		c.run(d.keepsReceipts())
 	})
 	return c
 }
 
-func (c *courier) poke() {
-	select {
-	case c.kick <- struct{}{}:
-	default:
-	}
-}
+func (c *courier) poke() { poke(c.kick) }
 
 // admits returns ErrOutboxFull if a sender may not add an item to the given number that its turn has. A turn that
 // handles a post has twice the limits, because it is what drains an outbox.
-func (c *courier) admits(sender string, inTurn int, handlesPost bool) error {
+func (c *courier) admits(item store.Item, inTurn int, handlesPost bool) error {
 	factor := 1
 	if handlesPost {
 		factor = 2
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch n := c.bySender[sender] + inTurn; {
+	switch n, q := c.bySender[item.From]+inTurn, c.queues[item.Queue()]; {
+	case item.To == "" && q != nil && q.stored.count >= maxBacklog:
+		return fmt.Errorf("%w: %d jobs of this type are waiting in its shard; try again later", ErrOutboxFull, q.stored.count)
+	case item.To == "":
 	case n >= factor*maxPerSender:
-		return fmt.Errorf("%w: %d of its posts and jobs are waiting; try again later, and check their receivers", ErrOutboxFull, n)
-	case c.count >= factor*maxOutbox || c.size >= factor*maxOutboxSize:
-		return fmt.Errorf("%w: %d posts and jobs of its shard are waiting, with %d MiB; try again later, and check their receivers",
-			ErrOutboxFull, c.count, c.size>>20)
+		return fmt.Errorf("%w: %d of its posts are waiting; try again later, and check their receivers", ErrOutboxFull, n)
+	case !c.inMemory.below(volume{factor * maxOutbox, factor * maxOutboxSize}):
+		return fmt.Errorf("%w: %d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",
+			ErrOutboxFull, c.inMemory.count, c.inMemory.size>>20)
 	}
 	return nil
 }
 
-// full reports whether items that are on disk must stay there. They may take only half of the outbox from the turns.
-func (c *courier) full() bool { return c.count >= maxOutbox/2 || c.size >= maxOutboxSize/2 }
-
-// stage gives items their rows, and returns the parcels of those that are not delayed. Call committed afterwards.
-func (c *courier) stage(items []store.Queued) (parcels []*parcel) {
+// stage gives items their rows, and returns the parcels of those that are ready. Call committed afterwards.
+func (c *courier) stage(items []store.Queued, ofTurn bool) (parcels []*parcel) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, q := range items {
-		c.last++
-		q.Stream = "" // it gets a number of this one
-		seq := store.NewSeq(c.t.token.Value(), c.last)
-		if q.Due != 0 {
-			items[i] = q.Delayed(string(seq))
+		if q.IsName() {
+			c.useName(q.Row, 0, 1)
+		}
+		if q.Direct {
 			continue
 		}
-		items[i] = q.Ready(seq)
-		p := c.newParcel(items[i])
-		if parcels = append(parcels, p); c.loaded {
-			c.enqueue(p)
-		} else {
-			c.early = append(c.early, p)
+		c.last++
+		q.Stream = "" // it gets a number of this one
+		seq, queue := store.NewSeq(c.t.token.Value(), c.last), c.queue(q.Queue())
+		switch {
+		case q.Due != 0 && q.Named != "": // see rename
+			items[i] = q.Delayed(q.ID)
+		case q.Due != 0:
+			items[i] = q.Delayed(string(seq))
+		case !q.Waits() && !(ofTurn && q.To != "") && !queue.takesDirectly(q.Lane()):
+			items[i], queue.waits = q.InBacklog(seq), true
+		default:
+			items[i] = q.Ready(seq)
+			p := c.newParcel(items[i], q.Waits())
+			if parcels = append(parcels, p); c.loaded {
+				c.enqueue(p)
+			} else {
+				c.early = append(c.early, p)
+			}
 		}
 	}
 	return parcels
 }
 
 // newParcel returns a parcel that counts toward the limits. With mu held.
-func (c *courier) newParcel(q store.Queued) *parcel {
-	c.bySender[q.From]++
-	if c.count, c.size = c.count+1, c.size+q.Size(); q.To == "" {
-		c.jobs++
+func (c *courier) newParcel(q store.Queued, loaded bool) *parcel {
+	p := &parcel{Queued: q, c: c, size: q.Size(), loaded: loaded, since: time.Now()}
+	c.count(p, 1)
+	return p
+}
+
+// count adds a parcel to the totals, or with sign -1 removes it. With mu held.
+func (c *courier) count(p *parcel, sign int) {
+	if q := c.queue(p.Queue()); q.count(p, sign) {
+		q.hunger()
+		c.poke()
 	}
-	return &parcel{Queued: q, c: c, since: time.Now()}
+	if p.Named != "" {
+		c.useName(c.nameRow(p.Item), sign, 0)
+	}
+	if p.To == "" {
+		return
+	}
+	c.inMemory.add(sign, p.size)
+	if c.bySender[p.From] += sign; c.bySender[p.From] == 0 {
+		delete(c.bySender, p.From)
+	}
 }
 
 // enqueue puts a parcel behind those with lower numbers. With mu held.
@@ -174,7 +220,7 @@ func (c *courier) enqueue(p *parcel) {
 // release lets a parcel that is ready go. With mu held.
 func (c *courier) release(p *parcel) {
 	switch {
-	case !c.loaded:
+	case !c.loaded || c.phase != courierRunning:
 	case p.To == "":
 		c.p.office.runner(p.Name).add(p)
 	default:
@@ -184,22 +230,14 @@ func (c *courier) release(p *parcel) {
 
 // forget removes a parcel whose row is gone, or never was there. With mu held.
 func (c *courier) forget(p *parcel) {
-	wasFull := c.full()
-	if c.bySender[p.From]--; c.bySender[p.From] == 0 {
-		delete(c.bySender, p.From)
-	}
-	if c.count, c.size = c.count-1, c.size-p.Size(); p.To == "" {
-		c.jobs--
-	}
+	c.count(p, -1)
 	if wasStaged := p.state == parcelStaged; p.inPosts != nil {
 		c.posts.Remove(p.inPosts)
 		if p.state = parcelGone; wasStaged {
 			c.schedule(c.route(p))
 		}
 	}
-	if p.state = parcelGone; wasFull && !c.full() {
-		c.poke()
-	}
+	p.state = parcelGone
 }
 
 // committed receives the outcome of the commit of items and their parcels. It does not block.
@@ -207,7 +245,17 @@ func (c *courier) committed(items []store.Queued, parcels []*parcel, err error) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, q := range items {
-		if at := q.Row.At; store.Earlier(c.due, at) != c.due {
+		switch at := q.Row.At; {
+		case q.IsName():
+			n := c.useName(q.Row, 0, -1)
+			n.changes, n.known, n.id = n.changes+1, err == nil, q.ID
+		case q.Direct:
+		case q.Waits():
+			if queue := c.queue(q.Queue()); queue.spilled(q, err == nil) {
+				queue.hunger()
+				c.poke()
+			}
+		case store.Earlier(c.due, at) != c.due:
 			c.due = at
 			c.poke()
 		}
@@ -253,14 +301,14 @@ func (c *courier) run(retention time.Duration) {
 		case <-c.kick:
 		case <-timer.C:
 		}
-		err := errors.Join(c.resolveDoubts(), c.pickUp(), c.promote())
+		err := errors.Join(c.resolveDoubts(), c.pickUp(), c.promote(), c.refill(), c.countBacklog())
 		c.mu.Lock()
-		due, full := c.due, c.full()
+		due := c.due
 		c.mu.Unlock()
 		switch {
 		case err != nil:
 			timer.Reset(scanRetry)
-		case due != 0 && !full:
+		case due != 0:
 			timer.Reset(min(max(c.p.clock.Until(due), minScanPause), maxSleep))
 		}
 	}
@@ -313,17 +361,29 @@ func (c *courier) load() error {
 		}
 		from.Name += "\x00"
 	}
+	backlog, err := c.findBacklog()
+	if err != nil {
+		return err
+	}
+	c.findTenants(left)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.loaded, c.due = true, store.Earlier(c.due, due)
+	for _, first := range backlog {
+		q := c.queue(first.Queue())
+		q.spilled(first, false)
+		q.hunger()
+		c.uncounted = store.FirstBacklog
+	}
 	own := map[store.Key]bool{}
 	for _, p := range c.early {
 		own[p.Row] = true
 	}
 	for _, q := range left {
 		if !own[q.Row] {
-			p := c.newParcel(q)
+			p := c.newParcel(q, false)
 			p.state, p.uncertain = parcelReady, p.since
+			p.inherited = p.To == "" || len(c.route(p).parcels) == 0 // of a route, only the first was under way
 			c.enqueue(p)
 		}
 	}
@@ -362,7 +422,7 @@ func (c *courier) resolveDoubts() error {
 // pickUp moves the items that other nodes have written into the outbox.
 func (c *courier) pickUp() error {
 	c.mu.Lock()
-	wanted := c.posted && !c.full()
+	wanted := c.posted && c.queue(store.Queue{}).stored.count < maxBacklog
 	c.posted = c.posted && !wanted
 	c.mu.Unlock()
 	if !wanted {
@@ -386,7 +446,7 @@ func (c *courier) pickUp() error {
 func (c *courier) promote() error {
 	c.mu.Lock()
 	from := c.due
-	wanted := from != 0 && from <= c.p.clock.Now().UnixMicro() && !c.full()
+	wanted := from != 0 && from <= c.p.clock.Now().UnixMicro()
 	if wanted {
 		c.due = 0
 	}
@@ -427,7 +487,8 @@ func (c *courier) take(items []store.Queued) error {
 			items[i].Due = 0
 		}
 	}
-	parcels, result := c.stage(items), make(chan error, 1)
+	c.findTenants(items)
+	parcels, result := c.stage(items, false), make(chan error, 1)
 	c.t.store.Move(from, items, func(err error) {
 		c.committed(items, parcels, err)
 		result <- err
@@ -435,34 +496,66 @@ func (c *courier) take(items []store.Queued) error {
 	return <-result
 }
 
-// leaveGrace is how long a tenure that ends gracefully waits for its running jobs.
-const leaveGrace = 5 * time.Second
-
-// finish pauses, and waits until what is under way has been recorded, so that the next holder does not repeat it.
+// finish pauses, and waits until what has been done is recorded, so that the next holder does not repeat it. It does
+// not wait for running jobs: it notes where they run.
 func (c *courier) finish(ctx context.Context) {
 	if c == nil {
 		return
 	}
 	c.mu.Lock()
-	c.paused = true
+	c.phase = max(c.phase, courierPaused)
 	c.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, leaveGrace)
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()
 	for {
 		settled := c.settled.wait()
 		c.mu.Lock()
-		busy := c.busy
+		if c.busy == 0 || c.ctx.Err() != nil || ctx.Err() != nil {
+			break
+		}
 		c.mu.Unlock()
-		if busy == 0 || c.ctx.Err() != nil || settled.Wait(ctx) != nil {
+		_ = settled.Wait(ctx) // checked above
+	}
+	var notes []store.Queued
+	for p, run := range c.runs {
+		if q := p.Queued; q.Run != run.id {
+			q.Run, q.RunOn = run.id, string(run.node)
+			notes = append(notes, q)
+		}
+	}
+	if c.ctx.Err() == nil {
+		c.phase = courierHandedOver
+	}
+	c.mu.Unlock()
+	for len(notes) > 0 && c.ctx.Err() == nil {
+		n := 0
+		for size := 0; n < len(notes) && size < maxItem; n++ {
+			size += notes[n].Size()
+		}
+		if c.move(nil, notes[:n]) != nil { // the next holder runs them again
 			return
 		}
+		notes = notes[n:]
 	}
 }
 
-// stop ends the courier with its tenure.
+// stop ends the courier with its tenure. Unless finish has handed them over, it cancels the jobs on this node.
 func (c *courier) stop() {
-	if c != nil {
-		c.cancel()
-		c.settled.tell()
+	if c == nil {
+		return
+	}
+	c.cancel()
+	c.settled.tell()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, run := range c.runs {
+		if run.local != nil && c.phase != courierHandedOver {
+			run.local.cancel(errInterrupted)
+		}
+	}
+	for id, q := range c.queues {
+		if r, ok := c.p.office.runners.Load(id.Job); ok && len(q.lanes) > 0 {
+			r.(*jobRunner).withdraw(c)
+		}
 	}
 }

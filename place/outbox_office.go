@@ -24,11 +24,17 @@ type office struct {
 	// Fixed after Start.
 	receivers map[string]*declaration
 	jobs      map[string]*jobType // those that were given to Start
+	desks     *Kind[*desk]        // nil unless there are such
 	polls     bool                // a process that is declared here has rows
 
-	life   context.Context
-	cancel context.CancelFunc
-	kick   chan struct{}
+	executor *executor
+	pauses   pauseList
+	failing  failing
+
+	life    context.Context
+	context context.Context // life with the node
+	cancel  context.CancelFunc
+	kick    chan struct{}
 
 	// Leaves: they are taken with the lock of a courier held.
 	workMu  sync.Mutex
@@ -57,10 +63,12 @@ func newOffice(p *Placer) *office {
 	o := &office{p: p, receivers: map[string]*declaration{}, jobs: map[string]*jobType{}, kick: make(chan struct{}, 1),
 		couriers: map[store.Address]*courier{}, postedTo: map[store.Address]bool{}}
 	o.life, o.cancel = context.WithCancel(context.Background())
+	o.context, o.pauses.o, o.failing.until = p.node.Context(o.life), o, map[string]time.Time{}
+	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}}
 	return o
 }
 
-// takeJobs removes the jobs from the declarations that Start was given.
+// takeJobs replaces the jobs among the declarations that Start was given by the kind of their desks.
 func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
 	for _, x := range placed {
 		j, ok := x.(interface{ job() *jobType })
@@ -72,7 +80,16 @@ func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
 		if first := o.jobs[t.d.name]; first != nil && first != t {
 			return nil, fmt.Errorf("job %q is declared twice, for %v and for %v: give one of them another name", t.d.name, first.arg, t.arg)
 		}
+		if now := o.p.clock.Now(); t.cron != "" {
+			if _, err := firstOfCron(t.cron, now); err != nil {
+				return nil, fmt.Errorf("job %q: %w", t.d.name, err)
+			}
+		}
 		o.jobs[t.d.name] = t
+	}
+	if len(o.jobs) > 0 {
+		o.desks = newDesks(rest)
+		rest = append(rest, o.desks)
 	}
 	return rest, nil
 }
@@ -163,12 +180,7 @@ func (o *office) notifyHere(at store.Address) bool {
 	return c != nil
 }
 
-func (o *office) poke() {
-	select {
-	case o.kick <- struct{}{}:
-	default:
-	}
-}
+func (o *office) poke() { poke(o.kick) }
 
 // run polls until the office is closed.
 func (o *office) run() {
@@ -176,6 +188,11 @@ func (o *office) run() {
 	case <-o.p.store.WhenUpgraded():
 	case <-o.life.Done():
 		return
+	}
+	for _, t := range o.jobs {
+		if t.cron != "" {
+			o.spawn(func() { o.announceCron(t) })
+		}
 	}
 	for {
 		select {
@@ -207,34 +224,4 @@ func (o *office) poll() {
 		o.notifyHere(at)
 	}
 	o.dead.Store(int64(backlog.Dead))
-}
-
-// OutboxStats describes the posts and jobs of a node.
-type OutboxStats struct {
-	// Posts and Jobs are due in the shards that the node holds, and have not finished.
-	Posts, Jobs int
-	// Oldest is for how long the node has been trying the oldest of these posts.
-	Oldest time.Duration
-	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either that failed.
-	Delivered, Ran, Failures uint64
-	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of. In a
-	// service of up to five nodes these are all. Counting stops at 1,000.
-	DeadLetters int
-}
-
-// Outbox returns the statistics of this node.
-func (p *Placer) Outbox() OutboxStats {
-	o := p.office
-	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load())}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	for _, c := range o.couriers {
-		c.mu.Lock()
-		s.Posts, s.Jobs = s.Posts+c.count-c.jobs, s.Jobs+c.jobs
-		if first := c.posts.Front(); first != nil {
-			s.Oldest = max(s.Oldest, time.Since(first.Value.(*parcel).since))
-		}
-		c.mu.Unlock()
-	}
-	return s
 }

@@ -9,19 +9,11 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// MaxAttempts sets after how many failures a job, or a post to the declared process, becomes a [DeadLetter]. The
-// default is 20. The pause between attempts doubles from 100 ms to a minute, so 20 attempts take about ten minutes.
-func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
-
 const (
-	defaultAttempts = 20
-	storedAttempts  = 4 // from this one on, the failures of a post are counted in its row, and survive a move
-	firstItemRetry  = 100 * time.Millisecond
-	lastItemRetry   = time.Minute
+	storedAttempts = 4 // from this one on, the failures of a post are counted in its row, and survive a move
 	// lastUnreachedRetry is the longest pause after an attempt that did not reach the handler.
 	lastUnreachedRetry = 5 * time.Second
 
@@ -30,15 +22,7 @@ const (
 	lastDeliveryTime  = 10 * time.Minute
 
 	maxDeliveries = 128 // of one shard at a time
-	maxErrorText  = 1000
 )
-
-func (d *declaration) maxAttempts() int {
-	if d == nil {
-		return defaultAttempts
-	}
-	return positiveOr(d.attempts, defaultAttempts)
-}
 
 type routeID struct{ from, to, key string }
 
@@ -86,7 +70,7 @@ func (c *courier) schedule(r *postRoute) {
 func (c *courier) deliverAll() {
 	for {
 		c.mu.Lock()
-		if len(c.runnable) == 0 || c.paused || c.ctx.Err() != nil {
+		if len(c.runnable) == 0 || c.phase != courierRunning || c.ctx.Err() != nil {
 			c.workers--
 			c.mu.Unlock()
 			return
@@ -122,13 +106,33 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 	if p.Stream != "" { // other shards have inherited posts of it, too, so its floor must stay
 		stream, floor = p.Stream, ""
 	}
-	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if c.p.step("before post", p.From); !c.t.valid() {
 		return lastUnreachedRetry
 	}
+	if current, err := c.isCurrent(p); err != nil {
+		return scanRetry
+	} else if !current {
+		c.remove(p)
+		return 0
+	}
+	if p.Run != "" && r.retries == 0 { // the note of an earlier holder
+		c.update(p, func(i *store.Item) { i.Run, i.Deaths = "", i.Deaths+1 })
+	}
+	if x := c.p.office.executor; p.Deaths > 0 && p.Deaths < maxDeaths {
+		if !x.isolate() {
+			return jitter(suspectRetry, p.ID, 0)
+		}
+		defer x.endIsolation()
+	}
+	noted := p.inherited || p.Deaths > 0
+	if noted && c.note(p, "post", "") != nil {
+		r.retries++
+		return scanRetry
+	}
+	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if to != nil {
-		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried},
-			backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
+		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried,
+			p.Attempts, p.Reminder, p.Deaths >= maxDeaths}, backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -137,21 +141,51 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 		return 0
 	}
 	r.retries++
+	c.judge(p, err, noted)
+	return c.retryPost(r, p, to, stream, err)
+}
+
+// judge counts the death of the receiver's node, or clears a post of suspicion.
+func (c *courier) judge(p *parcel, err error, noted bool) {
 	_, fromRuntime := err.(*banyan.OpError)
-	switch unreached := errors.Is(err, banyan.ErrNotDelivered); {
+	switch {
+	case c.ctx.Err() != nil:
+		return
+	case errors.Is(err, banyan.ErrNotDelivered):
+	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
+		if p.inherited = true; noted {
+			c.update(p, func(i *store.Item) { i.Deaths++ })
+		}
+	default:
+		p.inherited = false
+		c.update(p, func(i *store.Item) { i.Deaths = 0 })
+	}
+	if noted {
+		_ = c.note(p, "", "") // if the note stays, a move costs the post one death
+	}
+}
+
+func (c *courier) update(p *parcel, change func(*store.Item)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&p.Item)
+}
+
+// retryPost handles the error of an attempt, and returns as deliver does.
+func (c *courier) retryPost(r *postRoute, p *parcel, to *declaration, stream string, err error) time.Duration {
+	_, fromRuntime := err.(*banyan.OpError)
+	unreached := errors.Is(err, banyan.ErrNotDelivered)
+	again := func() time.Duration { // without counting an attempt
+		c.logRetry(p.Item, r.retries, guard.ErrorText(err))
+		return jitter(backoff(r.retries, firstItemRetry, lastUnreachedRetry), p.ID, r.retries)
+	}
+	switch {
 	case c.ctx.Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
 		if p.uncertain = time.Now(); errors.Is(err, banyan.ErrTimeout) {
 			r.timeouts++
 		}
-		c.logRetry(p, r.retries, err)
-		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
-	case !unreached && plaintext.Mentions(guard.ErrorText(err), ErrOutboxFull.Error()): // back pressure, not a failure
-		p.uncertain = time.Time{}
-		c.logRetry(p, r.retries, err)
-		return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
-	case !unreached:
-		p.uncertain = time.Time{}
-	case !p.uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
+		return again()
+	case unreached && !p.uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
 		settled := time.Since(p.uncertain) > 2*store.Timeout // no commit of that attempt is under way
 		arrived, failed := c.p.store.Arrived(c.ctx, p.Item, store.Delivery{Stream: stream, Seq: p.Seq()})
 		if arrived && failed == nil {
@@ -159,55 +193,54 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 			return 0
 		}
 		if failed != nil || !settled {
-			c.logRetry(p, r.retries, err)
-			return backoff(r.retries, firstItemRetry, lastUnreachedRetry)
+			return again()
 		}
-		p.uncertain = time.Time{}
 	}
-	if c.failed(p, err, to.maxAttempts()) {
-		c.replace(p, p.Dead())
+	p.uncertain = time.Time{}
+	item, s := p.Item, receivedSetback(err)
+	wait, dead := c.failed(&item, s, to)
+	if dead {
+		c.replace(p, item, asDead)
 		return 0
 	}
-	if p.Attempts >= storedAttempts {
-		stored := make(chan error, 1)
-		c.t.store.Move(nil, []store.Queued{p.Queued}, func(err error) { stored <- err })
-		<-stored // if it fails, the next holder makes one more attempt
+	c.update(p, func(i *store.Item) { *i = item })
+	if s.After == 0 && p.Attempts >= storedAttempts {
+		_ = c.note(p, "", "") // if it fails, the next holder makes one more attempt
 	}
-	if errors.Is(err, banyan.ErrNotDelivered) && p.Attempts < to.maxAttempts()/2 { // a failover must not delay it for long
-		return backoff(p.Attempts, firstItemRetry, lastUnreachedRetry)
+	if unreached && p.Attempts < positiveOr(to.itemRetries().attempts, defaultAttempts)/2 { // a failover must not delay it for long
+		return min(wait, lastUnreachedRetry)
 	}
-	return backoff(p.Attempts, firstItemRetry, lastItemRetry)
+	return wait
 }
 
-// failed counts a failure, and reports whether the item is to become a dead letter.
-func (c *courier) failed(p *parcel, err error, limit int) (dead bool) {
-	c.p.office.failures.Add(1)
-	text := guard.ErrorText(err)
-	c.mu.Lock()
-	c.size -= p.Size()
-	p.Attempts, p.Error, p.Failed = p.Attempts+1, text[:min(len(text), maxErrorText)], c.p.clock.Now().UnixMicro()
-	c.size += p.Size()
-	c.mu.Unlock()
-	if p.Attempts < limit {
-		c.logRetry(p, p.Attempts, err)
-		return false
+// failed adds a setback to an item. It returns when to try again, or that the item has failed for good.
+func (c *courier) failed(i *store.Item, s setback, d *declaration) (wait time.Duration, dead bool) {
+	o, now := c.p.office, c.p.clock.Now()
+	history := failures{i.Attempts, i.FirstFailed}
+	wait, dead = d.itemRetries().next(i.ID, &history, s, now)
+	i.Attempts, i.FirstFailed, i.Error, i.Failed = history.count, history.first, s.Text, now.UnixMicro()
+	if s.After == 0 {
+		o.failures.Add(1)
 	}
-	c.p.node.Logger().Error("post or job became a dead letter", append(p.attrs(), "attempts", p.Attempts, "error", p.Error)...)
-	return true
+	if s.After == 0 && !dead {
+		o.failing.note(i.ID, i.Attempts, wait)
+		c.logRetry(*i, i.Attempts, s.Text)
+	}
+	return wait, dead
 }
 
 // logRetry logs the attempts whose number is a power of two.
-func (c *courier) logRetry(p *parcel, attempts int, err error) {
+func (c *courier) logRetry(i store.Item, attempts int, cause string) {
 	if attempts&(attempts-1) == 0 && c.ctx.Err() == nil {
-		c.p.node.Logger().Warn("post or job failed, retrying", append(p.attrs(), "attempts", attempts, "error", guard.ErrorText(err))...)
+		c.p.node.Logger().Warn("post or job failed, retrying", append(attrsOf(i), "attempts", attempts, "error", cause)...)
 	}
 }
 
-func (p *parcel) attrs() []any { //lint:any as slog takes them
-	if p.To == "" {
-		return []any{"id", p.ID, "from", p.From, "job", p.Name} //lint:any likewise
+func attrsOf(i store.Item) []any { //lint:any as slog takes them
+	if i.To == "" {
+		return []any{"id", i.ID, "from", i.From, "job", i.Name} //lint:any likewise
 	}
-	return []any{"id", p.ID, "from", p.From, "to", receiverName(p.To, p.Key), "message", p.Name} //lint:any likewise
+	return []any{"id", i.ID, "from", i.From, "to", receiverName(i.To, i.Key), "message", i.Name} //lint:any likewise
 }
 
 // work counts something that finish waits for.
@@ -234,18 +267,62 @@ func (c *courier) remove(p *parcel) {
 			c.forget(p)
 		}
 	}
-	if p.To != "" {
+	if p.Attempts > 0 {
+		c.p.office.failing.forget(p.ID)
+	}
+	if p.To != "" && p.Named == "" {
 		c.t.store.Forget(p.Row, done)
 	} else {
-		c.t.store.Move([]store.Key{p.Row}, nil, done)
+		c.moveLast(p, nil, done)
 	}
 }
 
-// replace moves an item to another row. It returns when that is durable, or the tenure has ended.
-func (c *courier) replace(p *parcel, with store.Queued) {
+// moveLast deletes the row of an item and gives its name up, and writes other items in the same commit.
+func (c *courier) moveLast(p *parcel, to []store.Queued, done func(error)) {
+	if p.Named == "" {
+		c.t.store.Move([]store.Key{p.Row}, to, done)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.t.store.Move(c.lastRows(p), to, func(err error) { c.p.office.spawn(func() { done(err) }) })
+}
+
+// succession says what replace makes of an item.
+type succession uint8
+
+const (
+	asRetry succession = iota
+	asDead
+	asNew // another item
+)
+
+// replace puts an item in the place of a parcel. It returns when that is durable, or the tenure has ended.
+func (c *courier) replace(p *parcel, item store.Item, as succession) {
+	with := []store.Queued{item.Delayed(item.ID)}
+	var parcels []*parcel
+	switch as {
+	case asDead:
+		item.Named, item.Run = "", ""
+		with[0] = item.Dead()
+		c.p.node.Logger().Error("post or job became a dead letter", append(attrsOf(item), "attempts", item.Attempts, "error", item.Error)...)
+	case asNew:
+		parcels = c.stage(with, false)
+	}
 	for result := make(chan error, 1); ; {
-		c.t.store.Move([]store.Key{p.Row}, []store.Queued{with}, func(err error) { result <- err })
-		stays := <-result != nil
+		if done := func(err error) { result <- err }; as == asRetry {
+			c.t.store.Move([]store.Key{p.Row}, with, done)
+		} else {
+			c.p.office.failing.forget(p.ID)
+			c.moveLast(p, with, done)
+		}
+		var stays bool
+		select {
+		case err := <-result:
+			stays = err != nil
+		case <-c.p.office.life.Done():
+			return
+		}
 		for unknown := stays; unknown; {
 			if !sleep(c.ctx, scanRetry) {
 				return
@@ -261,8 +338,7 @@ func (c *courier) replace(p *parcel, with store.Queued) {
 	c.mu.Lock()
 	c.forget(p)
 	c.mu.Unlock()
-	c.committed([]store.Queued{with}, nil, nil)
-	if with.Row.At == 0 {
+	if c.committed(with, parcels, nil); as == asDead {
 		c.p.office.poke()
 	}
 }

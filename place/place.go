@@ -90,7 +90,8 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		p.store.Close()
 		return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err)
 	}
-	placed, err := p.office.takeJobs(placed)
+	given := placed
+	placed, err := p.office.takeJobs(given)
 	if err != nil {
 		return fail(err)
 	}
@@ -134,7 +135,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	}
 	p.findSharedNames()
 	p.office.findReceivers()
-	for _, x := range placed {
+	for _, x := range given {
 		for _, w := range warnings(x) {
 			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
 		}
@@ -197,6 +198,8 @@ func (p *Placer) Close() {
 		return
 	}
 	defer close(p.closed)
+	finishJobs, _ := p.office.executor.stop(context.Background())
+	finishJobs()
 	p.cancel()
 	p.wake() // nothing is wanted any more: who waits for a constructor must know
 	if !p.tree.IsZero() {
@@ -230,6 +233,7 @@ func (p *Placer) follow(ctx context.Context) {
 			p.cluster.guard.Wake()
 			p.wake()
 			p.resumeVotes()
+			p.office.reconsiderJobs()
 		}
 	})
 	for {

@@ -31,7 +31,7 @@ import (
 // the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
 //
 // Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too
-// many earlier posts and jobs have not been delivered.
+// many earlier posts have not been delivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	if carry.Users.Load() == 0 {
 		return post(ctx, to, m, opts)
@@ -56,9 +56,12 @@ func (a *activation) refuseTurn(err error) {
 }
 
 func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) error {
-	receiver, item, err := newPost(ctx, to, m, opts)
+	receiver, item, err := newPost(ctx, to, m)
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
-		return a.enqueueItem("post", item, err)
+		return a.enqueueItem("post", item, combine(opts), err)
+	}
+	if err == nil {
+		err = combine(opts).applyTo(&item, receiver.p.clock)
 	}
 	if err == nil {
 		warnOfDetachedPost(ctx, reflect.TypeOf(m))
@@ -82,7 +85,10 @@ func PostTx[S any, M banyan.Note[S]](tx *db.Tx, to banyan.Dest[S], m M, opts ...
 }
 
 func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.Dest[S], m M, opts []PostOption) error {
-	receiver, item, err := newPost(ctx, to, m, opts)
+	receiver, item, err := newPost(ctx, to, m)
+	if err == nil {
+		err = combine(opts).applyTo(&item, receiver.p.clock)
+	}
 	if err == nil {
 		err = receiver.p.postIn(tx, receiver, item)
 	}
@@ -93,16 +99,66 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 }
 
 // PostOption changes one post or job.
-type PostOption struct{ due time.Time }
+type PostOption struct {
+	delay         time.Duration
+	name          string
+	named, urgent bool
+}
 
-// After delays a post or a job. It takes its place in the order of its sender's posts when it is due.
-func After(d time.Duration) PostOption { return PostOption{time.Now().Add(d)} }
+// After delays a post or a job by d from when it is added. A post takes its place in the order of its sender's posts
+// when it is due.
+func After(d time.Duration) PostOption { return PostOption{delay: d} }
+
+// Named gives a job, or a post of a turn, a name of up to 200 bytes. It replaces the job or post to which the same
+// process has given that name, as if by [Cancel].
+func Named(name string) PostOption { return PostOption{name: name, named: true} }
+
+// Urgent lets a job start before all waiting jobs of its type that are not urgent.
+func Urgent() PostOption { return PostOption{urgent: true} }
+
+// combine merges options. Of two of the same sort, the later applies.
+func combine(opts []PostOption) (all PostOption) {
+	for _, o := range opts {
+		if o.delay > 0 {
+			all.delay = o.delay
+		}
+		if all.urgent = all.urgent || o.urgent; o.named {
+			all.name, all.named = o.name, true
+		}
+	}
+	return all
+}
+
+func (o PostOption) check() error {
+	if o.named && (o.name == "" || len(o.name) > maxKey) {
+		return fmt.Errorf("invalid name %.50q for place.Named: use 1 to %d bytes", o.name, maxKey)
+	}
+	return nil
+}
+
+// applyTo changes an item, whose From is set if it has a sender.
+func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
+	if item.Named, item.Urgent = o.name, o.urgent; o.delay > 0 {
+		item.Due = storedTime(clock.Now().Add(o.delay))
+	}
+	switch {
+	case o.urgent && item.To != "":
+		return errors.New("place.Urgent is for jobs: posts keep their order")
+	case o.named && item.From == "":
+		return errors.New("place.Named needs a sender: post from a handler, with self")
+	}
+	return o.check()
+}
 
 const maxItem = 1 << 20
 
-func newItem(ctx context.Context, clock *wallclock.Clock, name string, v reflect.Value, opts []PostOption) (store.Item, error) {
+func blankItem(ctx context.Context, name string) (store.Item, error) {
 	carried, err := carry.From(ctx)
-	item := store.Item{ID: rand.Text(), Name: name, Carried: string(carried)}
+	return store.Item{ID: rand.Text(), Name: name, Carried: string(carried)}, err
+}
+
+func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, error) {
+	item, err := blankItem(ctx, name)
 	if err != nil {
 		return item, err
 	}
@@ -116,15 +172,10 @@ func newItem(ctx context.Context, clock *wallclock.Clock, name string, v reflect
 	case len(item.Data) > maxItem:
 		return item, fmt.Errorf("%w: the message has %d bytes, and the limit is %d", ErrStateTooLarge, len(item.Data), maxItem)
 	}
-	for _, o := range opts {
-		if o.due.After(time.Now()) {
-			item.Due = storedTime(clock.At(o.due))
-		}
-	}
 	return item, nil
 }
 
-func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) (t target, item store.Item, err error) {
+func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M) (t target, item store.Item, err error) {
 	r, ok := to.(receiver)
 	if !ok {
 		return t, item, fmt.Errorf("the destination is a %T: use an entity or a singleton", to)
@@ -143,9 +194,16 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 			return t, item, err
 		}
 	}
-	v := reflect.ValueOf(m)
+	item, err = newMessage[S](ctx, reflect.ValueOf(m))
+	shard := t.space.Address(t.part)
+	item.To, item.Key, item.ToSpace, item.ToSlot = t.d.name, t.key, shard.Space, shard.Slot
+	return t, item, err
+}
+
+// newMessage returns a post to a process whose state is an S, without a receiver.
+func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, err error) {
 	if !v.IsValid() {
-		return t, item, errors.New("the message is nil")
+		return item, errors.New("the message is nil")
 	}
 	name, form, ok := typereg.Name(v.Type())
 	fields := 0
@@ -155,34 +213,38 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 		fields = typereg.Fields(v.Type())
 	}
 	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
-		return t, item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
+		return item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
-	item, err = newItem(ctx, t.p.clock, name, v, opts)
-	shard := t.space.Address(t.part)
-	item.To, item.Key, item.Fields, item.ToSpace, item.ToSlot = t.d.name, t.key, fields, shard.Space, shard.Slot
-	return t, item, err
+	item, err = newItem(ctx, name, v)
+	item.Fields = fields
+	return item, err
 }
 
 // enqueueItem adds a post or job to the open turn. If there is an error, the turn will fail.
-func (a *activation) enqueueItem(what string, item store.Item, err error) error {
+func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err error) error {
 	if err == nil {
 		_, err = writingTurn(a.self)
 	}
 	if err == nil {
 		err = a.asTarget().checkRows("a " + what)
 	}
-	item.From = a.name
+	if item.From = a.name; err == nil {
+		err = o.applyTo(&item, a.clock())
+	}
 	if err == nil && a.itemsSize+item.Size() > maxTurnItems {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		err = a.tenure.outbox.admits(a.name, len(a.changes.Items), a.atomic)
+		err = a.tenure.outbox.admits(item, len(a.changes.Items), a.atomic)
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
 		a.refuseTurn(err)
 		return err
+	}
+	if item.Named != "" {
+		a.rename(item.Named, item)
 	}
 	a.changes.Items, a.itemsSize = append(a.changes.Items, store.Queued{Item: item}), a.itemsSize+item.Size()
 	return nil

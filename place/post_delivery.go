@@ -24,6 +24,10 @@ type postCall struct {
 	Fields     int
 	Data       []byte
 	Carried    string `etf:",omitempty"`
+	Failures   int    `etf:",omitempty"`
+	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
+	// Poison says that the post fails for good, unless it has taken effect. Only the receiver can decide that.
+	Poison bool `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it.
@@ -52,6 +56,16 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		return false, errInbox
 	}
 	return true, a.receive(m.Post, func() error {
+		if m.Post.Poison {
+			return errKillsNodes
+		}
+		if m.Post.Reminder {
+			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})
+			if err != nil {
+				return err
+			}
+			return handle(state, self)
+		}
 		l, ok := banyan.NewLeftover[S](m.Post.Name, m.Post.Fields)
 		if !ok {
 			return fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())
@@ -92,7 +106,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 			return nil
 		}
 	}
-	a.atomic = true
+	a.atomic, a.attempt = true, m.Failures+1
 	a.causedBy(m.ID)
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
@@ -100,7 +114,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		a.restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {
-		return errors.New(guard.ErrorText(err)) // what it wraps says nothing about this call
+		return setbackOf(err).asError() // what it wraps says nothing about this call
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
 		return nil

@@ -50,7 +50,7 @@ const (
 // Remind schedules a message to the calling entity. It arrives even if the entity sleeps or all nodes restart in
 // between. The reminder commits with the turn that sets it, and its removal commits with the turn that handles it, so
 // it takes effect once. An entity's reminders fire in the order of their times; a time in the past is due at once. If
-// the handler fails, the reminder is retried with exponential backoff, up to a minute, and others go ahead.
+// the handler fails, the reminder is retried like a post, and others go ahead. See [MaxAttempts].
 //
 // A reminder replaces any other of the same name, and a nil message cancels it. A constructor runs at every wake-up,
 // so there Remind does not postpone a stored reminder. The message's type must be registered by [RegisterReminder].
@@ -72,21 +72,28 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 // RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
 // "@daily". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 * * *".
 //
+// A constructor that sets another schedule replaces the stored one, and sleeping entities are woken to do the same.
+//
 // If both day fields are restricted, a day that matches either is due. "L" is the last day of the month, "15W" the
 // weekday nearest to the 15th, "FRI#3" the third Friday and "FRI#L" the last. When clocks change, a skipped time
 // is due as much later as the clock has jumped. A repeated time is due once, unless the schedule is for every hour.
 func RemindCron(self *banyan.Self, name, schedule string, message any) error { //lint:any as for Remind
-	spec := recurrence.Cron(schedule)
-	now := clockOf(self).Now()
-	first, err := recurrence.Next(spec, now, now)
+	first, err := firstOfCron(schedule, clockOf(self).Now())
+	if err != nil {
+		return noteRemind(self, name, reflect.TypeOf(message), fmt.Errorf("place: remind %q: %w", name, err))
+	}
+	return remind(self, name, recurrence.Cron(schedule), first, message)
+}
+
+func firstOfCron(schedule string, now time.Time) (time.Time, error) {
+	first, err := recurrence.Next(recurrence.Cron(schedule), now, now)
 	if err == nil && first.IsZero() {
 		err = errors.New("it never matches")
 	}
 	if err != nil {
-		return noteRemind(self, name, reflect.TypeOf(message),
-			fmt.Errorf("place: remind %q: invalid cron schedule %q: %w (an example is \"0 9 * * MON-FRI\")", name, schedule, err))
+		return first, fmt.Errorf("invalid cron schedule %q: %w (an example is \"0 9 * * MON-FRI\")", schedule, err)
 	}
-	return remind(self, name, spec, first, message)
+	return first, nil
 }
 
 func remind(self *banyan.Self, name, spec string, when time.Time, message any) (err error) { //lint:any as for Remind
@@ -205,7 +212,7 @@ func withoutReminder(list []store.Reminder, name string) []store.Reminder {
 
 // mergeReminders applies what a constructor has set and canceled to the stored reminders. It returns stored itself if
 // that changes nothing, so that a wake-up does not write.
-func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Reminder {
+func mergeReminders(stored, set []store.Reminder, canceled []string, now time.Time) []store.Reminder {
 	list := stored
 	for _, name := range canceled {
 		if indexOfReminder(set, name) < 0 {
@@ -214,7 +221,7 @@ func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Rem
 	}
 	for _, r := range set {
 		name, spec := splitReminder(r)
-		if i := indexOfReminder(list, name); i >= 0 && list[i].At <= r.At {
+		if i := indexOfReminder(list, name); i >= 0 && list[i].At <= r.At && !replacesTime(list[i], r, now) {
 			old := list[i]
 			if spec == "" || withoutValues(old.Name) == withoutValues(r.Name) && old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
 				continue
@@ -227,6 +234,19 @@ func mergeReminders(stored, set []store.Reminder, canceled []string) []store.Rem
 		list = append(slices.Clip(withoutReminder(list, name)), r)
 	}
 	return list
+}
+
+// replacesTime reports whether r has another cron schedule than old, which then must not fire. The exception is an old
+// one that is overdue, and nearer to a time that the new schedule has missed than to its next.
+func replacesTime(old, r store.Reminder, now time.Time) bool {
+	_, was := splitReminder(old)
+	_, spec := splitReminder(r)
+	if spec == was || was == "" || !recurrence.IsCron(spec) {
+		return false
+	}
+	from := time.UnixMicro(old.At - (r.At - old.At))
+	missed, err := recurrence.Next(spec, from, from)
+	return old.At > now.UnixMicro() || err != nil || missed.After(now)
 }
 
 // sameReminders compares lists that are never modified in place.

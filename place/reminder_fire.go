@@ -17,11 +17,6 @@ import (
 
 // An awake entity has one timer, for its next reminder. Each reminder is a turn of its own.
 
-const (
-	firstReminderRetry = 200 * time.Millisecond
-	lastReminderRetry  = time.Minute
-)
-
 // firing is a reminder whose handler has been called, and the sequence number that its turn stages.
 type firing struct {
 	reminder store.Reminder
@@ -30,9 +25,10 @@ type firing struct {
 
 // retry is the backoff of a failing reminder. The shard passes it from one activation to the next.
 type retry struct {
-	at       int64 // of the reminder: one that is set again starts afresh
-	failures int
-	until    int64
+	at int64 // of the reminder: one that is set again starts afresh
+	failures
+	until   int64
+	givenUp *setback // its next turn makes it a dead letter
 }
 
 // ofProcess marks casts that mean nothing to the next activation.
@@ -135,16 +131,34 @@ func (a *activation) fireReminder(tick uint64) error {
 		next, err = recurrence.Next(spec, time.UnixMicro(r.At), a.clock().Now())
 	}
 	a.mu.Lock()
+	history := a.retries[r.Name]
+	a.mu.Unlock()
+	if history.at != r.At {
+		history = retry{}
+	}
+	if err == nil && history.givenUp == nil {
+		var ended func()
+		if ended, err = a.noteAttempt(r); err == errKillsNodes {
+			history.givenUp = new(setbackOf(err))
+		}
+		defer ended()
+	}
+	if history.givenUp != nil {
+		handle, err = func(any, *banyan.Self) error { a.bury(r, history); return nil }, nil //lint:any the state
+	}
+	a.mu.Lock()
 	if a.reminded = true; err != nil {
-		a.backOff(r)
+		a.backOff(r, err, "reminder cannot be read, retrying")
 	} else {
 		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
 	}
 	a.mu.Unlock()
 	if err != nil {
-		a.tenure.p.node.Logger().Error("reminder cannot be read, retrying", "name", a.name, "reminder", name, "error", err)
 		a.armReminder()
 		return nil
+	}
+	if a.attempt = history.count + 1; history.count > 0 {
+		a.tenure.p.office.failing.forget(a.reminderKey(r)) // until it fails again
 	}
 	a.causedBy(fmt.Sprint("reminder ", reminderID(r), " ", r.At, " ", name))
 	before := a.reminders
@@ -179,20 +193,6 @@ func (a *activation) postponeReminder(list []store.Reminder, r store.Reminder, t
 	a.armReminder()
 }
 
-// backOff delays the next attempt at a reminder. With mu held.
-func (a *activation) backOff(r store.Reminder) {
-	b := a.retries[r.Name]
-	if b.at != r.At {
-		b = retry{at: r.At}
-	}
-	b.failures++
-	b.until = a.clock().Now().Add(backoff(b.failures, firstReminderRetry, lastReminderRetry)).UnixMicro()
-	if a.retries == nil {
-		a.retries = map[string]retry{}
-	}
-	a.retries[r.Name] = b
-}
-
 // wakeTime returns when a stopped entity must be woken, or 0, and the backoffs to pass on. indexed says that the
 // store has exactly that time.
 func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retry) {
@@ -204,10 +204,7 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retr
 		a.fired = append(a.fired, firing{reminder: stored[i]})
 	}
 	for _, f := range a.fired {
-		a.backOff(f.reminder)
-		name, _ := splitReminder(f.reminder)
-		a.tenure.p.node.Logger().Warn("reminder failed, retrying", "name", a.name, "reminder", name,
-			"message", f.reminder.Message, "attempts", a.retries[f.reminder.Name].failures, "error", cmp.Or(a.failed, a.reason))
+		a.backOff(f.reminder, cmp.Or(a.failed, a.reason, banyan.ErrNormal), "reminder failed, retrying")
 	}
 	retries = maps.Clone(a.retries)
 	maps.DeleteFunc(retries, func(name string, b retry) bool {

@@ -51,6 +51,7 @@ type entity struct {
 	woken     bool              // a wake-up is due, and no activation has read the record since
 	unblock   func()            // frees the slot of the wake-up that started a
 	retries   map[string]retry
+	refresh   bool // when woken, it runs its constructor even if nothing is due
 
 	used  time.Time   // when a caller last asked for it
 	timer *time.Timer // the next check: for idleness if it is awake, else for forgetting it
@@ -321,6 +322,7 @@ func (s *shard) start(e *entity, why purpose) {
 	}
 	a := s.tenure.activate(s.kind.d, s.local.format, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
 	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
+	a.refresh, a.wakeups, e.refresh = e.refresh, s.wakeups, false
 	a.admitted, a.watched = s.leaving != nil, s.watched
 	a.visiting.Store(len(e.waiting) > 0 && len(left) == 0 && !slices.ContainsFunc(e.waiting, func(w waiter) bool { return !w.Visit }))
 	var replacement *replaceEntity
@@ -335,7 +337,7 @@ func (s *shard) start(e *entity, why purpose) {
 		if err == nil && why == forReplace {
 			err = a.replace(ctx, *replacement)
 		}
-		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue()) {
+		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.refresh && a.record.Exists)) {
 			err = banyan.ErrNormal
 		}
 		if err == nil {

@@ -25,6 +25,8 @@ type wakeups struct {
 	rewind int64 // a row may have appeared at this time since the last read began; 0: none
 	times  map[string]int64
 	queue  wakeQueue // times by time, and entries that times no longer has
+	// See reminder_schedule.go.
+	rescheduled map[string]bool
 	// See shard_expiry.go.
 	held     []string // keys whose next reminder is not in times yet
 	heldFrom int64    // no due row before this time was held back; 0: none was
@@ -47,7 +49,8 @@ const (
 )
 
 func newWakeups(s *shard) *wakeups {
-	return &wakeups{s: s, kick: make(chan struct{}, 1), cursor: store.FirstWake, times: map[string]int64{}}
+	return &wakeups{s: s, kick: make(chan struct{}, 1), cursor: store.FirstWake, times: map[string]int64{},
+		rescheduled: map[string]bool{}}
 }
 
 // set replaces the wake-up time of a key; 0 is none. indexed says that the store has this time.
@@ -105,6 +108,9 @@ func (w *wakeups) run(ctx context.Context) {
 	if space := w.s.local.space; space != nil {
 		upgraded, migrated = space.Upgraded(), space.Migrated()
 		w.loadHints(ctx)
+	}
+	if len(remindersFor(w.s.kind.d.state)) > 0 && w.s.kind.d.inRows() {
+		w.s.p.office.spawn(func() { w.sampleSchedules(ctx) })
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -210,7 +216,9 @@ func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
 }
 
 // wake hands keys to the shard, each when a start slot is free.
-func (w *wakeups) wake(ctx context.Context, keys []string) {
+func (w *wakeups) wake(ctx context.Context, keys []string) { w.start(ctx, keys, false) }
+
+func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 	s := w.s
 	for _, key := range keys {
 		select {
@@ -227,7 +235,8 @@ func (w *wakeups) wake(ctx context.Context, keys []string) {
 		s.do(func() {
 			e := s.entity(key)
 			asleep := e.a == nil
-			e.woken = s.tenure.store != nil
+			e.refresh = refresh && asleep
+			e.woken = s.tenure.store != nil && (asleep || !refresh) || refresh && e.woken
 			if s.advance(e); asleep && e.a != nil {
 				e.unblock = unblock
 			} else {

@@ -44,7 +44,7 @@ func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.
 	if space != nil {
 		t.store = space.ShardFor(shard, token.Value())
 		if f.d.inRows() {
-			t.outbox = newCourier(t, f.d.keepsReceipts())
+			t.outbox = newCourier(t, f.d)
 		}
 	}
 	return t

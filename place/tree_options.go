@@ -38,12 +38,12 @@ func Near(children ...string) Option {
 	return option{"Near", func(d *declaration) { d.want.Near = children }}
 }
 
-// Role puts a child on nodes that have all of these roles, and on no others: see cluster.Config.
+// Role puts a process, or runs a job, on nodes that have all of these roles, and on no others: see cluster.Config.
 func Role(roles ...string) Option {
 	return option{"Role", func(d *declaration) { d.want.Roles = roles }}
 }
 
-// Zone puts a child on nodes of one of these zones, and on no others: see cluster.Config.
+// Zone puts a process, or runs a job, on nodes of one of these zones, and on no others: see cluster.Config.
 func Zone(zones ...string) Option {
 	return option{"Zone", func(d *declaration) { d.want.Zones = zones }}
 }

@@ -25,6 +25,9 @@ func Every(interval time.Duration) string { return everyPrefix + interval.String
 // Cron returns the schedule of a cron expression. Next validates it.
 func Cron(expression string) string { return cronPrefix + strings.TrimSpace(expression) }
 
+// IsCron reports whether Cron has returned a schedule.
+func IsCron(spec string) bool { return strings.HasPrefix(spec, cronPrefix) }
+
 // Next returns the first time of a schedule after now, given its last one. It is zero if there is none.
 func Next(spec string, last, now time.Time) (time.Time, error) {
 	if text, ok := strings.CutPrefix(spec, everyPrefix); ok {

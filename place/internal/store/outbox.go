@@ -45,35 +45,53 @@ type Item struct {
 	Attempts int    `etf:",omitempty"`
 	Error    string `etf:",omitempty"`
 	Failed   int64  `etf:",omitempty"`
+	// FirstFailed is 0 if an older build has counted the attempts.
+	FirstFailed int64 `etf:",omitempty"`
+
+	Tenant   string `etf:",omitempty"` // of a job, if its type has place.LimitBy
+	Urgent   bool   `etf:",omitempty"`
+	Named    string `etf:",omitempty"` // the item is void unless the NameRow has its ID
+	Reminder bool   `etf:",omitempty"` // the post is a reminder that became a dead letter
+
+	// Run and RunOn identify an attempt that has begun, and has no recorded result. Not every attempt is noted.
+	Run   string `etf:",omitempty"`
+	RunOn string `etf:",omitempty"`
+	// Deaths counts the latest attempts in a row during which their node died.
+	Deaths int `etf:",omitempty"`
 }
 
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
 	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
-		len(i.Carried)
+		len(i.Carried) + 2*len(i.Tenant) + len(i.Named)
 }
 
-// Queued is an item and the key of its row, which is one of four:
+// Queued is an item and the key of its row, which is one of these:
 //
 //	outbox  At=0, Name=Seq     ready: it is in the memory of the shard's holder
 //	outbox  At=Due, Name       delayed
+//	backlog Name=lane, Sub=Seq due, and waiting for space in memory: see Queue
 //	posted  At=time, Name=ID   written by another node; the holder moves it to the outbox
 //	dead    Name=ID            a dead letter
 type Queued struct {
 	Item
 	Row Key
+	// Direct says that a turn writes the row as it is, or with Delete removes it. Its holder gives it no number.
+	Direct, Delete bool
 }
 
 // Ready returns i as the item with the given number.
-func (i Item) Ready(seq Seq) Queued { return Queued{i, Key{Family: familyOutbox, Name: string(seq)}} }
+func (i Item) Ready(seq Seq) Queued {
+	return Queued{Item: i, Row: Key{Family: familyOutbox, Name: string(seq)}}
+}
 
 // Delayed returns i as an item that waits for its Due time. Those of one time are in the order of their names.
 func (i Item) Delayed(name string) Queued {
-	return Queued{i, Key{Family: familyOutbox, At: i.Due, Name: name}}
+	return Queued{Item: i, Row: Key{Family: familyOutbox, At: i.Due, Name: name}}
 }
 
 // Dead returns i as a dead letter.
-func (i Item) Dead() Queued { return Queued{i, Key{Family: familyDead, Name: i.ID}} }
+func (i Item) Dead() Queued { return Queued{Item: i, Row: Key{Family: familyDead, Name: i.ID}} }
 
 // Seq returns the number of a ready item, or "".
 func (q Queued) Seq() Seq {
@@ -84,6 +102,9 @@ func (q Queued) Seq() Seq {
 }
 
 func (q Queued) write() Row {
+	if q.Delete {
+		return Row{Key: q.Row, Delete: true}
+	}
 	value, _ := etf.Marshal(q.Item) // strings and numbers cannot fail
 	return Row{Key: q.Row, Value: value}
 }
@@ -161,11 +182,11 @@ func (a Address) Stream() string { return fmt.Sprintf("%s/%d", a.Space, a.Slot) 
 // Post writes an item for the holder of a shard, or of its successor, to pick up. Items are picked up in the order of
 // their times.
 func (d *DB) Post(tx *db.Tx, to Address, at int64, i Item) error {
-	id, err := d.locate(tx, to, i.owner(to.Space))
+	id, err := d.locate(tx, to, i.Owner(to.Space))
 	if err != nil {
 		return err
 	}
-	return d.write(tx, id, []Row{Queued{i, Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
+	return d.write(tx, id, []Row{Queued{Item: i, Row: Key{Family: familyPosted, At: at, Name: i.ID}}.write()})
 }
 
 // Backlog is what waits in shards for somebody to act.
@@ -254,6 +275,6 @@ func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) error {
 	if err != nil {
 		return err
 	}
-	q.Attempts, q.Error, q.Failed, q.Due = 0, "", 0, 0
+	q.Attempts, q.Error, q.Failed, q.FirstFailed, q.Deaths, q.Due = 0, "", 0, 0, 0, 0
 	return d.Post(tx, shard, d.now(), q.Item)
 }

@@ -50,12 +50,14 @@ func (s *Space) Outbox(ctx context.Context, key string, limit int) (items []Item
 	err = s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) error {
 		items = nil
 		scanned := 0
-		for row, err := range s.d.shards.All(tx, id.from(FirstReady)) {
-			if scanned++; err != nil || len(items) == limit || scanned > maxOutboxScan {
-				return err
-			}
-			if q, err := decodeItem(Row{Value: row.Value}); err == nil && q.From == s.simpleName(key) {
-				items = append(items, q.Item)
+		for _, first := range []Key{FirstReady, FirstBacklog} {
+			for row, err := range s.d.shards.All(tx, id.from(first)) {
+				if scanned++; err != nil || len(items) == limit || scanned > maxOutboxScan {
+					return err
+				}
+				if q, err := decodeItem(Row{Value: row.Value}); err == nil && q.From == s.simpleName(key) {
+					items = append(items, q.Item)
+				}
 			}
 		}
 		return nil

@@ -59,6 +59,9 @@ const (
 	familyReceipt = "receipt"
 	familyInbox   = "inbox"
 	familyOutbox  = "outbox"
+	familyBacklog = "backlog"
+	familyNamed   = "named"
+	familyAttempt = "attempt"
 	// Any node may write these two, so they are only scanned. See shardID.key.
 	familyPosted = "posted"
 	familyDead   = "dead"

@@ -144,7 +144,17 @@ const pageSize = 256
 // Keys returns the keys of one page of records after the given key, as far as keep accepts them. last is where to
 // continue, or "" at the end.
 func (s *Shard) Keys(ctx context.Context, after string, keep func(r Record, wake int64) bool) (keys []string, last string, err error) {
-	rows, err := s.scan(ctx, stateKey(after+"\x00"), pageSize)
+	return s.keys(ctx, after, pageSize, keep)
+}
+
+// Sample is Keys for a few records.
+func (s *Shard) Sample(ctx context.Context, keep func(r Record, wake int64) bool) ([]string, error) {
+	keys, _, err := s.keys(ctx, "", pageSize/8, keep)
+	return keys, err
+}
+
+func (s *Shard) keys(ctx context.Context, after string, limit int, keep func(Record, int64) bool) (keys []string, last string, err error) {
+	rows, err := s.scan(ctx, stateKey(after+"\x00"), limit)
 	for _, row := range rows {
 		last = row.Key.Name
 		if r, wake, err := decodeRecord(row.Value); err == nil && keep(r, wake) { // a damaged record fails its own load

@@ -285,7 +285,7 @@ func (sp *Split) route(row Row) ([]shardID, Row) {
 		return one(BucketOf(row.Key.Sub)), row
 	case family == familyReceipt:
 		return one(int(row.Key.At)), row
-	case family != familyOutbox && family != familyPosted:
+	case family != familyOutbox && family != familyBacklog && family != familyPosted:
 		return one(BucketOf(row.Key.Name)), row
 	case row.Delete: // its sender is no longer known
 		return sp.next, row
@@ -297,11 +297,11 @@ func (sp *Split) route(row Row) ([]shardID, Row) {
 	if q.Seq() != "" && q.Stream == "" {
 		q.Stream = sp.from.address().Stream()
 	}
-	return one(BucketOf(q.owner(sp.from.space))), q.write()
+	return one(BucketOf(q.Owner(sp.from.space))), q.write()
 }
 
-// owner returns the key of the entity whose shard keeps an item: the sender, or else the receiver.
-func (i Item) owner(space string) string {
+// Owner returns the key of the entity whose shard keeps an item: the sender, or else the receiver.
+func (i Item) Owner(space string) string {
 	if i.From == "" {
 		return i.Key
 	}

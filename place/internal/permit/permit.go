@@ -1,0 +1,232 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package permit
+
+import (
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	// Renew is how often a node reports while it has or wants permits.
+	Renew = time.Second
+	// Lease is after how long without a report a node loses its permits.
+	Lease = 4 * time.Second
+	// pickUpTime is how long a permit is reserved for a node that has been woken.
+	pickUpTime = 500 * time.Millisecond
+)
+
+// Limits are those of a job type. Zero is no limit.
+type Limits struct {
+	Total, PerKey int
+	Starts        int // in any Period
+	Period        time.Duration
+}
+
+// pace returns how many starts may coincide, and the time that each takes up. No period then has more than Starts,
+// even if a start follows its permit by 3 % of the period.
+func (l Limits) pace() (burst int, interval time.Duration) {
+	burst = max(1, l.Starts/32)
+	return burst, max((l.Period+l.Period/32)/time.Duration(l.Starts-burst+1), 1)
+}
+
+// Report is what one node runs and wants.
+type Report struct {
+	Node    string
+	Seq     uint64 // rises with each report
+	Running map[string]int
+	Wants   []Want
+	Free    int // how many jobs it can start
+}
+
+// Want is a number of jobs of one key that wait.
+type Want struct {
+	Key    string
+	N      int
+	Urgent bool
+}
+
+// Answer is the result of a report.
+type Answer struct {
+	Granted map[string]int
+	Again   time.Duration // when to report next, unless something changes
+}
+
+// Ledger is what must be durable before an answer is sent.
+type Ledger struct {
+	Held map[string]Holding // by node; none is empty
+	Paid int64              // the rate has been used up until this Unix time in nanoseconds
+}
+
+// Holding is the permits of a node, by key, as of one of its reports.
+type Holding struct {
+	Seq  uint64
+	Keys map[string]int
+}
+
+// Table is the rest of what the granting side knows. It may be lost at any time. The zero value is ready.
+type Table struct {
+	// age counts only the time in which reports arrived, so that a pause of this side expires nobody.
+	age    time.Duration
+	last   time.Time
+	nodes  map[string]*node
+	turn   uint64
+	served map[string]uint64 // the last turn of each key that is wanted
+}
+
+type node struct {
+	seq      uint64
+	seen     time.Duration // an age
+	wants    []Want        // less what is reserved
+	free     int           // likewise
+	reserved map[string]int
+	since    time.Time // of the oldest reservation
+	served   uint64
+}
+
+// Sync handles a report, and returns the other nodes that must report now, because permits are reserved for them. down
+// says whether the cluster has lost a node.
+func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down func(node string) bool) (a Answer, wake []string) {
+	t.expire(book, r.Node, now, down)
+	a = Answer{Granted: map[string]int{}, Again: Renew}
+	n, held := t.nodes[r.Node], book.Held[r.Node]
+	if n == nil {
+		n = &node{}
+		t.nodes[r.Node] = n
+	}
+	if r.Seq <= max(n.seq, held.Seq) { // a repeat gets the same answer
+		for key, count := range held.Keys {
+			if r.Seq == held.Seq && count > r.Running[key] {
+				a.Granted[key] = count - r.Running[key]
+			}
+		}
+		return a, nil
+	}
+	n.seq, n.seen, n.wants, n.free = r.Seq, t.age, slices.Clone(r.Wants), r.Free
+	reserved := n.reserved
+	n.reserved = nil
+	for i := range n.wants {
+		w := &n.wants[i]
+		for ; reserved[w.Key] > 0 && w.N > 0 && n.free > 0; reserved[w.Key]-- {
+			n.reserve(w, now)
+		}
+	}
+	wake, a.Again = t.allocate(book, limits, r, now)
+	keys := map[string]int{}
+	maps.Copy(keys, r.Running)
+	for key, count := range n.reserved {
+		a.Granted[key], keys[key] = count, keys[key]+count
+	}
+	switch n.reserved = nil; {
+	case len(keys) == 0:
+		delete(book.Held, r.Node)
+	case len(a.Granted) > 0 || !maps.Equal(keys, held.Keys):
+		book.Held[r.Node] = Holding{r.Seq, keys}
+	}
+	return a, wake
+}
+
+func (n *node) reserve(w *Want, now time.Time) {
+	if n.reserved == nil {
+		n.reserved, n.since = map[string]int{}, now
+	}
+	n.reserved[w.Key]++
+	w.N--
+	n.free--
+}
+
+func (t *Table) expire(book *Ledger, reporting string, now time.Time, down func(string) bool) {
+	if t.nodes == nil {
+		t.nodes, t.served, t.last = map[string]*node{}, map[string]uint64{}, now
+		for name := range book.Held {
+			t.nodes[name] = &node{}
+		}
+	}
+	if book.Held == nil {
+		book.Held = map[string]Holding{}
+	}
+	t.age, t.last = t.age+min(max(now.Sub(t.last), 0), Renew), now
+	for name, n := range t.nodes {
+		if t.age-n.seen > Lease || name != reporting && down(name) {
+			delete(t.nodes, name)
+			delete(book.Held, name)
+		} else if n.reserved != nil && now.Sub(n.since) > pickUpTime {
+			n.reserved, n.wants = nil, nil
+		}
+	}
+}
+
+// allocate reserves permits while the limits allow: for urgent jobs first, then for the key, and then for the node,
+// that has waited longest.
+func (t *Table) allocate(book *Ledger, limits Limits, r Report, now time.Time) (wake []string, again time.Duration) {
+	used, total, wanted := map[string]int{}, 0, map[string]bool{}
+	names := slices.Sorted(maps.Keys(t.nodes))
+	for _, name := range names {
+		running := book.Held[name].Keys
+		if name == r.Node {
+			running = r.Running
+		}
+		for _, keys := range []map[string]int{running, t.nodes[name].reserved} {
+			for key, count := range keys {
+				used[key], total = used[key]+count, total+count
+			}
+		}
+		for _, w := range t.nodes[name].wants {
+			wanted[w.Key] = true
+		}
+	}
+	maps.DeleteFunc(t.served, func(key string, _ uint64) bool { return !wanted[key] })
+	for limits.Total == 0 || total < limits.Total {
+		var to string
+		var next *Want
+		for _, name := range names {
+			n := t.nodes[name]
+			for i := 0; i < len(n.wants) && n.free > 0; i++ {
+				w := &n.wants[i]
+				if w.N > 0 && (limits.PerKey == 0 || used[w.Key] < limits.PerKey) && (next == nil || t.before(w, n, next, t.nodes[to])) {
+					to, next = name, w
+				}
+			}
+		}
+		if next == nil {
+			break
+		}
+		if wait := book.pay(limits, now); wait > 0 {
+			return wake, min(wait, Renew)
+		}
+		n := t.nodes[to]
+		if to != r.Node && n.reserved == nil {
+			wake = append(wake, to)
+		}
+		t.turn++
+		t.served[next.Key], n.served, used[next.Key], total = t.turn, t.turn, used[next.Key]+1, total+1
+		n.reserve(next, now)
+	}
+	return wake, Renew
+}
+
+func (t *Table) before(a *Want, ofA *node, b *Want, ofB *node) bool {
+	switch {
+	case a.Urgent != b.Urgent:
+		return a.Urgent
+	case t.served[a.Key] != t.served[b.Key]:
+		return t.served[a.Key] < t.served[b.Key]
+	}
+	return ofA.served < ofB.served
+}
+
+// pay takes one start from the rate, or returns how long it is until that is possible.
+func (b *Ledger) pay(limits Limits, now time.Time) (wait time.Duration) {
+	if limits.Starts == 0 {
+		return 0
+	}
+	burst, interval := limits.pace()
+	// The upper bound applies after the rate has been raised, or the clock set back.
+	ahead := min(max(time.Duration(b.Paid-now.UnixNano()), 0), time.Duration(burst)*interval)
+	if wait = ahead - time.Duration(burst-1)*interval; wait <= 0 {
+		ahead += interval
+	}
+	b.Paid = now.Add(ahead).UnixNano()
+	return wait
+}

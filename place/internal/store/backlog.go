@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/banyan-go/banyan/db"
+)
+
+// Queue names the part of a shard's backlog that has the jobs of one type and priority, or all posts.
+type Queue struct {
+	Job    string // "" for posts
+	Urgent bool
+}
+
+const laneMark = "\x1f" // no name of a job type has it
+
+// Queue returns the queue in which i waits.
+func (i Item) Queue() Queue {
+	if i.To != "" {
+		return Queue{}
+	}
+	return Queue{i.Name, i.Urgent}
+}
+
+// Lane returns whose turn the item takes: that of its tenant, its sender, or the receiver of a post from outside.
+func (i Item) Lane() string { return cmp.Or(i.Tenant, i.From, i.Key) }
+
+// First returns the key before all rows of q.
+func (q Queue) First() Key {
+	k := Key{Family: familyBacklog, At: 1, Name: q.Job + laneMark}
+	if q.Urgent {
+		k.At = 0
+	}
+	return k
+}
+
+// End returns the key after all rows of q.
+func (q Queue) End() Key {
+	k := q.First()
+	k.Name = q.Job + "\x20"
+	return k
+}
+
+// FirstBacklog is before all queues.
+var FirstBacklog = Key{Family: familyBacklog}
+
+// InBacklog returns i as the item of its queue and lane that has the given number.
+func (i Item) InBacklog(seq Seq) Queued {
+	k := i.Queue().First()
+	k.Name, k.Sub = k.Name+i.Lane(), string(seq)
+	return Queued{Item: i, Row: k}
+}
+
+// Waits reports whether q is a row of the backlog.
+func (q Queued) Waits() bool { return q.Row.Family == familyBacklog }
+
+// Compare orders the keys of one family.
+func (k Key) Compare(o Key) int {
+	return cmp.Or(cmp.Compare(k.At, o.At), strings.Compare(k.Name, o.Name), strings.Compare(k.Sub, o.Sub))
+}
+
+// Next returns the lowest key after k.
+func (k Key) Next() Key { return Key{k.Family, k.At, k.Name, k.Sub + "\x00"} }
+
+// NextName returns the lowest key after those that differ from k only in Sub.
+func (k Key) NextName() Key { return Key{Family: k.Family, At: k.At, Name: k.Name + "\x00"} }
+
+// NameRow returns the key of the row that says which item has a name that the process of a key has given.
+func NameRow(key, name string) Key { return Key{Family: familyNamed, Name: key, Sub: name} }
+
+// IsName reports whether q is such a row. It has only the ID and Due of its item.
+func (q Queued) IsName() bool { return q.Row.Family == familyNamed }
+
+// AttemptRow returns the key of the row that is written before an entity handles a reminder that may have killed a
+// node. It has only an ID and Deaths.
+func AttemptRow(key string) Key { return Key{Family: familyAttempt, Name: key} }
+
+// Item reads a row that only the holder writes. It returns the zero Item if there is none.
+func (s *Shard) Item(ctx context.Context, k Key) (Item, error) {
+	rows, err := s.Rows(ctx)
+	if err != nil {
+		return Item{}, err
+	}
+	value, ok, err := rows.Get(ctx, k)
+	if err != nil || !ok {
+		return Item{}, err
+	}
+	q, err := decodeItem(Row{Key: k, Value: value})
+	return q.Item, err
+}
+
+func pauseKey(job string) rowKey { return rowKey{Space: "paused", Name: job} }
+
+// SetPaused stores whether the jobs of a type may start.
+func (d *DB) SetPaused(ctx context.Context, job string, paused bool) error {
+	return d.db.Update(ctx, func(tx *db.Tx) error {
+		if paused {
+			return d.shards.Put(tx, pauseKey(job), []byte{1})
+		}
+		return d.shards.Delete(tx, pauseKey(job))
+	})
+}
+
+// Paused returns the paused job types, in order.
+func (d *DB) Paused(ctx context.Context) (jobs []string, err error) {
+	end := pauseKey("")
+	end.At++
+	err = d.db.View(ctx, func(tx *db.Tx) error {
+		hooks.Narrow(tx)
+		page, err := readPage(tx, d.shards, pauseKey(""), end, 0)
+		jobs = nil
+		for _, row := range page {
+			jobs = append(jobs, row.Key.Name)
+		}
+		return err
+	})
+	return jobs, err
+}

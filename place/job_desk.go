@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/permit"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// desk is an entity that does for a job type what is not the business of a user's process. A node declares the kind
+// if it is started with a job type. The keys are:
+//
+//	add/N/TYPE    is the sender of jobs that are added outside a turn
+//	cron/TYPE     has the reminder of a Cron
+//	limit/TYPE    grants permits: see job_permits.go
+type desk struct {
+	Permits permit.Ledger
+	table   *permit.Table `place:"-"`
+}
+
+const (
+	deskKind   = "banyan_jobs"
+	deskShards = 8
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[addJob]("")
+	banyan.RegisterCall[setCron]("")
+	RegisterReminder[cronTime]("%banyan_cron")
+}
+
+// newDesks returns the kind. It runs where the user's data does: it takes the roles that all kinds ask for.
+func newDesks(others []Placed) *Kind[*desk] {
+	var roles []string
+	first := true
+	for _, x := range others {
+		if k, ok := x.(interface{ kind() *entityKind }); ok {
+			if theirs := k.kind().d.want.Roles; first {
+				roles, first = slices.Clone(theirs), false
+			} else {
+				roles = slices.DeleteFunc(roles, func(r string) bool { return !slices.Contains(theirs, r) })
+			}
+		}
+	}
+	return Entities(deskKind, func(context.Context, *banyan.Self) (*desk, error) { return &desk{table: &permit.Table{}}, nil },
+		Transactional(), Shards(deskShards), Role(roles...))
+}
+
+// deskKey fits the limit of a key.
+func deskKey(purpose, job string) string {
+	if len(job) > maxKey/2 {
+		job = fmt.Sprintf("%s#%x", strings.ToValidUTF8(job[:maxKey/2], ""), crc32.ChecksumIEEE([]byte(job)))
+	}
+	return purpose + "/" + job
+}
+
+// sendToDesk adds a job, or without an item cancels one.
+func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption, err error) error {
+	var desks *Kind[*desk]
+	if node := banyan.NodeOf(ctx); node == nil {
+		err = banyan.ErrNoNode
+	} else if p, ok := placers.Load(node); !ok {
+		err = ErrNotStarted
+	} else if office := p.(*Placer).office; office.jobs[t.d.name] == nil {
+		err = errJobNotGiven
+	} else {
+		desks = office.desks
+	}
+	if err = cmp.Or(err, o.check()); err == nil {
+		spread := item.Data // a repeat of the call must reach the same desk
+		if o.named {
+			spread = []byte(o.name)
+		}
+		key := deskKey(fmt.Sprint("add/", crc32.ChecksumIEEE(spread)%deskShards), t.d.name)
+		_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent})
+	}
+	if err != nil {
+		return fmt.Errorf("place: job %q: %w", t.d.name, err)
+	}
+	return nil
+}
+
+type addJob struct {
+	Job          string // "" to cancel
+	Data         []byte
+	Tenant, Name string
+	Delay        time.Duration
+	Urgent       bool
+}
+
+func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
+	if m.Job == "" {
+		return true, Cancel(self, m.Name)
+	}
+	item, err := blankItem(self, m.Job)
+	item.Data, item.Tenant = m.Data, m.Tenant
+	return true, activationOf(self).enqueueItem("job", item, PostOption{m.Delay, m.Name, m.Name != "", m.Urgent}, err)
+}
+
+// announceCron gives the desk of a Cron its schedule. It retries until the office is closed.
+func (o *office) announceCron(t *jobType) {
+	ctx := o.p.node.Context(o.life)
+	for tries := 1; ; tries++ {
+		_, err := banyan.Call(ctx, o.desks.Of(deskKey("cron", t.d.name)), setCron{t.d.name, t.cron})
+		if err == nil || !sleep(ctx, backoff(tries, firstItemRetry, lastUnreachedRetry)) {
+			return
+		}
+		if tries%60 == 10 {
+			o.p.node.Logger().Warn("cron schedule is not set, retrying", "job", t.d.name, "error", err)
+		}
+	}
+}
+
+type setCron struct{ Job, Schedule string }
+
+func (setCron) Idempotent() bool { return true }
+
+func (m setCron) Call(_ *desk, self *banyan.Self) (bool, error) {
+	a := activationOf(self)
+	stored := a.reminders
+	a.reminders = nil
+	err := RemindCron(self, "cron", m.Schedule, cronTime{m.Job})
+	a.reminders = mergeReminders(stored, a.reminders, nil, a.clock().Now()) // as in a constructor
+	return true, err
+}
+
+type cronTime struct{ Job string }
+
+func (m cronTime) Cast(_ *desk, self *banyan.Self) error {
+	a := activationOf(self)
+	t := a.tenure.p.office.jobs[m.Job]
+	if t == nil || t.cron == "" { // the reminder stays, since this may be the old build of a deploy
+		a.tenure.p.node.Logger().Info("cron job skipped: this build does not declare it", "job", m.Job)
+		return nil
+	}
+	return (&Job[time.Time]{t}).Add(self, a.clock().Now().UTC(), Named("cron"))
+}
+
+// answerable reports whether the sender of a job takes posts about it.
+func (c *courier) answerable() bool {
+	return c.d.name != deskKind && c.p.office.receivers[c.d.name] == c.d
+}
+
+// toSender addresses a message to the sender of a job.
+func (c *courier) toSender(job, m store.Item) store.Item {
+	at := c.t.store.Address()
+	m.From, m.To, m.ToSpace, m.ToSlot = job.From, c.d.name, at.Space, at.Slot
+	if job.From != c.d.name {
+		m.Key = job.Owner(at.Space)
+	}
+	return m
+}

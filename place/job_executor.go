@@ -1,0 +1,297 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { banyan.RegisterCall[runJob]("") } // it may get fields
+
+// executor runs the functions of jobs on a node. An execution does not belong to a shard: when the shard moves, the
+// next holder fetches the result.
+type executor struct {
+	o *office
+
+	mu       sync.Mutex // a leaf
+	runs     map[string]*execution
+	active   map[string]int // functions that have not returned, by job type
+	suspect  bool           // one is running: see maxDeaths
+	stopping int            // drains and stops under way
+	changed  news           // that an execution has finished, or its result has been fetched
+}
+
+type execution struct {
+	id      string
+	t       *jobType
+	suspect bool
+	ctx     context.Context
+	cancel  context.CancelCauseFunc
+	done    chan struct{}
+	result  jobResult // set before done is closed
+	fetched bool      // guarded by executor.mu
+}
+
+// jobResult is what a node knows of an execution.
+type jobResult struct {
+	State   runState
+	Setback setback
+	Reply   *store.Item
+}
+
+type runState uint8
+
+const (
+	runUnknown runState = iota // its node has died
+	runRefused                 // there is no capacity
+	runRunning
+	runSucceeded
+	runFailed
+	runInterrupted // by a drain, or by the loss of its shard
+)
+
+const (
+	// jobCancelTime is how long a job may take to notice that its context is done.
+	jobCancelTime = time.Second
+	// keepResult is how long a result waits for a holder; keepFetched, for one whose answer was lost.
+	keepResult  = time.Minute
+	keepFetched = 5 * time.Second
+	// fetchTime is how long a node that stops waits for holders to fetch results.
+	fetchTime = 2 * time.Second
+)
+
+var (
+	errJobIgnoresContext = errors.New("the job did not return after its timeout")
+	errInterrupted       = errors.New("the node is stopping, or has lost the job's shard")
+)
+
+// open reports whether the node starts jobs.
+func (x *executor) open() bool {
+	x.mu.Lock()
+	stopping := x.stopping > 0
+	x.mu.Unlock()
+	return !stopping && x.o.p.cluster.Cluster.Self().State <= cluster.Up
+}
+
+// reserve returns an execution that the caller must run, or nil.
+func (x *executor) reserve(id string, t *jobType, suspect bool) *execution {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.stopping > 0 || x.active[t.d.name] >= positiveOr(t.d.job.concurrency, defaultConcurrency) || suspect && x.suspect {
+		return nil
+	}
+	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{})}
+	e.ctx, e.cancel = context.WithCancelCause(x.o.context)
+	x.runs[id], x.suspect = e, x.suspect || suspect
+	x.active[t.d.name]++
+	return e
+}
+
+// isolate reserves the node for a post or a reminder that is a suspect. If it succeeds, call endIsolation.
+func (x *executor) isolate() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	free := !x.suspect
+	x.suspect = true
+	return free
+}
+
+func (x *executor) endIsolation() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.suspect = false
+}
+
+// run calls the function, unless e has been canceled. It calls finished with the result, and returns when the function
+// has, or the office is closed.
+func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
+	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, answerable: answerable}
+	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
+	if err == nil {
+		stuck, err = x.call(e, job, item)
+	}
+	switch {
+	case err == nil:
+		e.result = jobResult{State: runSucceeded, Reply: job.reply.Load()}
+	case e.ctx.Err() != nil:
+		e.result = jobResult{State: runInterrupted}
+	default:
+		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
+	}
+	e.cancel(nil)
+	release := func() {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.active[e.t.d.name]--
+	}
+	if e.suspect {
+		x.endIsolation()
+	}
+	if stuck == nil {
+		release()
+	}
+	close(e.done)
+	x.changed.tell()
+	if finished(); stuck != nil {
+		select { // it still counts toward the limits
+		case <-stuck:
+		case <-x.o.life.Done():
+		}
+		release()
+	}
+}
+
+// call runs the function. If that has not returned, stuck is ready when it does.
+func (x *executor) call(e *execution, job *runningJob, item store.Item) (stuck <-chan *guard.Panic, _ error) {
+	ctx := context.WithValue(carry.Set(item.Carried).Into(e.ctx), runningJobKey{}, job)
+	ctx, cancel := context.WithTimeout(ctx, positiveOr(e.t.d.job.timeout, defaultJobTimeout))
+	defer cancel()
+	var err error
+	returned := guard.Go(func() { err = e.t.run(ctx, item.Data) })
+	var panicked *guard.Panic
+	select {
+	case panicked = <-returned:
+	case <-ctx.Done():
+		late := time.NewTimer(jobCancelTime)
+		defer late.Stop()
+		select {
+		case panicked = <-returned:
+		case <-late.C:
+			return returned, errJobIgnoresContext
+		}
+	}
+	if panicked != nil {
+		x.o.p.node.Logger().Error("job panicked", "job", item.Name, "id", item.ID, "panic", panicked.Value, "stack", panicked.Stack)
+		return nil, &banyan.PanicError{Value: panicked.Value}
+	}
+	return nil, err
+}
+
+// forget drops an execution that has finished, after some time or at once.
+func (x *executor) forget(e *execution, after time.Duration) {
+	if after > 0 {
+		time.AfterFunc(after, func() { x.forget(e, 0) })
+		return
+	}
+	x.mu.Lock()
+	delete(x.runs, e.id)
+	x.mu.Unlock()
+	x.changed.tell()
+}
+
+// stop refuses further jobs until resume is called, and cancels those that outlast their grace or the deadline of ctx.
+// wait returns when all have finished and their results have been fetched.
+func (x *executor) stop(ctx context.Context) (wait, resume func()) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.stopping++
+	var timers []*time.Timer
+	for _, e := range x.runs {
+		grace := positiveOr(e.t.d.job.grace, defaultGrace)
+		if deadline, ok := ctx.Deadline(); ok {
+			grace = min(grace, time.Until(deadline)-jobCancelTime-fetchTime/2)
+		}
+		timers = append(timers, time.AfterFunc(grace, func() { e.cancel(errInterrupted) }))
+	}
+	wait = func() {
+		x.await(ctx, (*execution).finished)
+		fetching, cancel := context.WithTimeout(ctx, fetchTime)
+		defer cancel()
+		x.await(fetching, func(e *execution) bool { return e.fetched })
+	}
+	return wait, func() {
+		for _, t := range timers {
+			t.Stop()
+		}
+		x.mu.Lock()
+		x.stopping--
+		x.mu.Unlock()
+		x.o.reconsiderJobs()
+	}
+}
+
+func (e *execution) finished() bool {
+	select {
+	case <-e.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// await returns when all executions satisfy a condition, or ctx is done.
+func (x *executor) await(ctx context.Context, satisfies func(*execution) bool) {
+	for {
+		changed, all := x.changed.wait(), true
+		x.mu.Lock()
+		for _, e := range x.runs {
+			all = all && satisfies(e)
+		}
+		x.mu.Unlock()
+		if all || changed.Wait(ctx) != nil {
+			return
+		}
+	}
+}
+
+// runJob returns the state of an execution after at most Wait. With an Item it first starts it.
+type runJob struct {
+	Run        string
+	Item       *store.Item
+	Answerable bool
+	Wait       time.Duration
+}
+
+func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
+	o := s.p.office
+	x := o.executor
+	x.mu.Lock()
+	e := x.runs[m.Run]
+	x.mu.Unlock()
+	if e == nil && m.Item == nil {
+		return jobResult{State: runUnknown}, nil
+	}
+	if e == nil {
+		t := o.jobType(m.Item.Name)
+		if t == nil {
+			return jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(o))}, nil
+		}
+		if x.open() {
+			e = x.reserve(m.Run, t, m.Item.Deaths > 0)
+		}
+		if e == nil {
+			return jobResult{State: runRefused}, nil
+		}
+		o.spawn(func() { x.run(e, *m.Item, m.Answerable, func() { x.forget(e, keepResult) }) })
+	}
+	answerAside(self, func(ctx context.Context) (jobResult, error) {
+		ctx, cancel := context.WithTimeout(ctx, m.Wait)
+		defer cancel()
+		select {
+		case <-ctx.Done():
+			return jobResult{State: runRunning}, nil
+		case <-e.done:
+		}
+		x.mu.Lock()
+		e.fetched = true
+		x.mu.Unlock()
+		x.forget(e, keepFetched)
+		x.changed.tell()
+		return e.result, nil
+	})
+	return jobResult{}, nil
+}
+
+func errUndeclaredJob(o *office) error {
+	return fmt.Errorf("node %s does not declare this job: call place.Jobs, and pass the result to service.Main", o.p.node.Name())
+}

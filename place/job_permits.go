@@ -1,0 +1,149 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/place/internal/fair"
+	"github.com/banyan-go/banyan/place/internal/permit"
+)
+
+// A runner whose type has Limit, LimitBy or Rate starts jobs only as the desk of the type grants permits. Package
+// permit has the protocol.
+
+func init() { // they may get fields
+	banyan.RegisterCall[askPermits]("")
+	banyan.RegisterCast[permitsReserved]("")
+}
+
+const (
+	maxWants     = 256 // keys in one report
+	permitTime   = 2 * time.Second
+	freshPermits = 250 * time.Millisecond
+)
+
+type askPermits struct {
+	Job    string
+	Limits permit.Limits
+	Report permit.Report
+}
+
+func (askPermits) Idempotent() bool { return true }
+
+func (m askPermits) Call(d *desk, self *banyan.Self) (permit.Answer, error) {
+	p := activationOf(self).tenure.p
+	answer, wake := d.table.Sync(&d.Permits, m.Limits, m.Report, p.clock.Now(), func(node string) bool {
+		member, known := p.cluster.Member(banyan.Atom(node))
+		return known && (member.State.Over() || member.Reach >= cluster.Unreachable)
+	})
+	ctx := banyan.NoConnect(banyan.NoWait(p.node.Context(context.Background())))
+	for _, node := range wake {
+		_ = banyan.Cast(ctx, At(banyan.Atom(node)).at, permitsReserved{m.Job}) // the node reports soon in any case
+	}
+	return answer, nil
+}
+
+type permitsReserved struct{ Job string }
+
+func (m permitsReserved) Cast(s *remoteServer, _ *banyan.Self) error {
+	if r, ok := s.p.office.runners.Load(m.Job); ok {
+		poke(r.(*jobRunner).report)
+	}
+	return nil
+}
+
+// permitKey returns the key under which a job counts.
+func (r *jobRunner) permitKey(lane string) string {
+	if r.d.job.tenant == nil {
+		return ""
+	}
+	return lane
+}
+
+// nextReport returns what the runner has and wants. With mu held.
+func (r *jobRunner) nextReport() permit.Report {
+	r.reports++
+	report := permit.Report{Node: string(r.o.p.node.Name()), Seq: r.reports, Running: maps.Clone(r.running), Free: r.free()}
+	at := map[fair.Lane]int{}
+	for lane, jobs := range r.queue.Lanes() {
+		if lane.Key = r.permitKey(lane.Key); report.Free <= 0 || len(at) == maxWants {
+			break
+		}
+		i, ok := at[lane]
+		if !ok {
+			i, at[lane] = len(at), len(at)
+			report.Wants = append(report.Wants, permit.Want{Key: lane.Key, Urgent: lane.Urgent})
+		}
+		if report.Wants[i].N += len(jobs); lane.Key == "" && report.Wants[i].N >= report.Free {
+			break
+		}
+	}
+	return report
+}
+
+// askForPermits reports and starts jobs until the runner has nothing left to report.
+func (r *jobRunner) askForPermits() {
+	o, limits := r.o, r.d.job.limits
+	ctx, to := o.p.node.Context(o.life), o.desks.Of(deskKey("limit", r.name))
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for settled, failures := false, 0; ctx.Err() == nil; {
+		r.mu.Lock()
+		report := r.nextReport()
+		idle := len(report.Running)+len(report.Wants) == 0
+		if r.asking = !idle || !settled; !r.asking {
+			r.mu.Unlock()
+			return
+		}
+		r.mu.Unlock()
+		asked := time.Now()
+		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report}, banyan.Timeout(permitTime))
+		if settled = idle; err != nil {
+			if failures++; failures%60 == 10 {
+				o.p.node.Logger().Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
+			}
+			sleep(ctx, backoff(failures, firstItemRetry/4, permit.Renew/2))
+			continue
+		}
+		failures = 0
+		// A late permit would start too close to the next.
+		if late := limits.Starts > 0 && time.Since(asked) > max(limits.Period/32, freshPermits); idle || late || !r.usePermits(report, answer) {
+			continue
+		}
+		timer.Reset(answer.Again)
+		select {
+		case <-ctx.Done():
+		case <-r.report:
+		case <-timer.C:
+		}
+	}
+}
+
+// usePermits starts jobs, and reports whether it had one for each permit.
+func (r *jobRunner) usePermits(report permit.Report, answer permit.Answer) (all bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all = true
+	for key, n := range answer.Granted {
+		for ; n > 0 && r.free() > 0; n-- {
+			p, ok := r.queue.PopKey(key)
+			if key == "" {
+				p, ok = r.queue.Pop()
+			}
+			if !ok {
+				break
+			}
+			r.start(p)
+		}
+		all = all && n == 0
+	}
+	for i := 0; len(report.Wants) == maxWants && i < maxWants/2; i++ { // other keys may not be at their limit
+		r.queue.Skip(fair.Lane{Key: report.Wants[i].Key, Urgent: report.Wants[i].Urgent})
+	}
+	return all
+}

@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/fair"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// jobRunner decides when the jobs of one type start that the shards of a node have in memory. Their lanes take turns.
+// job_attempt.go has what follows, and job_executor.go runs the functions, on this node or on a worker.
+type jobRunner struct {
+	o      *office
+	name   string
+	t      *jobType     // nil if this program does not declare it
+	d      *declaration // never nil
+	report chan struct{}
+
+	mu      sync.Mutex // taken with the lock of a courier held
+	queue   fair.Queue[*parcel]
+	active  int            // attempts under way
+	running map[string]int // the same by permitKey, if the type has limits
+	workers []banyan.Atom  // the nodes that suit a type with Role or Zone
+	asking  bool           // askForPermits runs
+	reports uint64
+}
+
+func (o *office) runner(name string) *jobRunner {
+	if r, ok := o.runners.Load(name); ok {
+		return r.(*jobRunner)
+	}
+	r := &jobRunner{o: o, name: name, t: o.jobType(name), d: &declaration{}, report: make(chan struct{}, 1),
+		reports: uint64(o.p.clock.Now().UnixNano())}
+	if r.t != nil {
+		r.d = r.t.d
+	}
+	if r.d.job.limited() && o.desks != nil {
+		r.running = map[string]int{}
+	}
+	stored, known := o.runners.LoadOrStore(name, r)
+	if !known && r.remote() {
+		o.spawn(r.reconsider)
+	}
+	return stored.(*jobRunner)
+}
+
+// jobType returns nil if this program does not declare the name.
+func (o *office) jobType(name string) *jobType {
+	if t := o.jobs[name]; t != nil {
+		return t
+	}
+	if t, ok := jobTypes.Load(name); ok && (o.desks != nil || !t.(*jobType).d.job.limited()) {
+		return t.(*jobType)
+	}
+	return nil
+}
+
+// remote reports whether only some nodes may run the jobs.
+func (r *jobRunner) remote() bool { return len(r.d.want.Roles)+len(r.d.want.Zones) > 0 }
+
+// reconsider is called when the members or the paused types have changed.
+func (r *jobRunner) reconsider() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.remote() {
+		r.workers = r.o.p.candidates(r.d)
+	}
+	r.dispatch(true)
+}
+
+func (o *office) reconsiderJobs() {
+	for _, r := range o.runners.Range {
+		r.(*jobRunner).reconsider()
+	}
+}
+
+func (r *jobRunner) add(p *parcel) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if p.Run != "" { // it may be running, so it counts at once
+		r.start(p)
+		r.dispatch(true)
+	} else if p.c.ctx.Err() == nil {
+		n := r.queue.Push(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
+		r.dispatch(n <= r.capacity())
+	}
+}
+
+// withdraw drops the waiting jobs of a courier.
+func (r *jobRunner) withdraw(c *courier) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.queue.DeleteFunc(func(p *parcel) bool { return p.c == c })
+}
+
+// capacity returns how many attempts may be under way. With mu held.
+func (r *jobRunner) capacity() int {
+	n := positiveOr(r.d.job.concurrency, defaultConcurrency)
+	if r.remote() {
+		return n * len(r.workers)
+	}
+	return n
+}
+
+// free returns how many jobs may start now. With mu held.
+func (r *jobRunner) free() int {
+	if r.queue.Empty() || r.active >= r.capacity() || !r.o.executor.open() || r.o.pauses.holds(r.name) {
+		return 0
+	}
+	return r.capacity() - r.active
+}
+
+// dispatch starts what may start. news says that the desk may have to know. With mu held.
+func (r *jobRunner) dispatch(news bool) {
+	switch {
+	case r.running == nil:
+		for n := r.free(); n > 0 && !r.queue.Empty(); n-- {
+			p, _ := r.queue.Pop()
+			r.start(p)
+		}
+	case r.asking && news:
+		poke(r.report)
+	case !r.asking && (r.active > 0 || r.free() > 0):
+		r.asking = true
+		r.o.spawn(r.askForPermits)
+	}
+}
+
+// start begins an attempt. With mu held.
+func (r *jobRunner) start(p *parcel) {
+	key := r.permitKey(p.Lane())
+	if r.active++; r.running != nil {
+		r.running[key]++
+	}
+	r.o.spawn(func() {
+		r.attempt(p)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.active--; r.running != nil {
+			if r.running[key]--; r.running[key] == 0 {
+				delete(r.running, key)
+			}
+		}
+		r.dispatch(true)
+	})
+}
+
+// shuffledWorkers returns the nodes to which a job may be offered.
+func (r *jobRunner) shuffledWorkers() []banyan.Atom {
+	r.mu.Lock()
+	list := slices.Clone(r.workers)
+	r.mu.Unlock()
+	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
+}
+
+// pauseList is a node's copy of the list of paused job types. It is read only while there are jobs to start.
+type pauseList struct {
+	o *office
+
+	mu      sync.Mutex // a leaf
+	jobs    []string
+	read    time.Time // when the read of jobs began; zero: it must be read again
+	changes int       // that were announced
+	reading bool
+	waking  bool // a timer will have the runners ask again
+}
+
+const (
+	pausesRefresh = 3 * time.Second
+	pausesValid   = 5 * time.Second
+)
+
+// holds reports whether jobs of a type must wait. If so, the runners reconsider when that may have changed.
+func (s *pauseList) holds(job string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	age, paused := time.Since(s.read), slices.Contains(s.jobs, job)
+	if age > pausesRefresh && !s.reading {
+		s.reading = true
+		s.o.spawn(s.refresh)
+	} else if paused && !s.waking {
+		s.waking = true
+		time.AfterFunc(pausesValid, func() { // in case the announcement of a resume is lost
+			s.mu.Lock()
+			s.waking = false
+			s.mu.Unlock()
+			s.o.reconsiderJobs()
+		})
+	}
+	return paused || age > pausesValid
+}
+
+func (s *pauseList) refresh() {
+	s.mu.Lock()
+	changes := s.changes
+	s.mu.Unlock()
+	ctx, cancel := context.WithTimeout(s.o.life, store.Timeout)
+	defer cancel()
+	jobs, err := s.o.p.store.Paused(ctx)
+	if err != nil {
+		sleep(s.o.life, scanRetry)
+	}
+	s.mu.Lock()
+	if s.reading = false; err == nil && changes == s.changes {
+		s.jobs, s.read = jobs, time.Now()
+	} else if !s.read.IsZero() { // a part of the database is unavailable: keep the last list
+		s.read = time.Now()
+	}
+	s.mu.Unlock()
+	s.o.reconsiderJobs()
+}
+
+func (s *pauseList) changed() {
+	s.mu.Lock()
+	s.read, s.changes = time.Time{}, s.changes+1
+	s.mu.Unlock()
+	s.o.reconsiderJobs()
+}
+
+func poke(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A shard keeps only a share of each lane in memory. Further items that are due wait in the backlog, on disk, from
+// which the lanes are refilled in turns. Posts of a turn never wait there: they are bounded by ErrOutboxFull.
+
+// volume measures items.
+type volume struct{ count, size int }
+
+func (v volume) below(limit volume) bool { return v.count < limit.count && v.size < limit.size }
+
+func (v volume) half() volume { return volume{v.count / 2, v.size / 2} }
+
+func (v *volume) add(sign, size int) { v.count, v.size = v.count+sign, v.size+sign*size }
+
+var (
+	laneShare = volume{512, 1 << 20}
+	// A queue takes this much directly, and as much again from the backlog.
+	queueWindow = volume{2048, 4 << 20}
+	// Beyond its window it takes one item for each lane that has none, up to this limit. The lanes in memory may all be
+	// waiting for permits.
+	queueLimit = volume{8192, 32 << 20}
+	// postWindow is in place of both for posts, whose lanes wait for their receivers.
+	postWindow = volume{maxOutbox / 4, maxOutboxSize / 4}
+)
+
+// maxBacklog is the number of jobs of one type and priority in a shard at which adding fails.
+const maxBacklog = 10_000_000
+
+// queueState is the state of a store.Queue. It is guarded by the courier's mu.
+type queueState struct {
+	id             store.Queue
+	lanes          map[string]*volume // in memory; none is empty
+	direct, loaded volume             // in memory, by whether they came from the backlog
+
+	// waits says that the backlog may have rows, and stored how many there are, once they have been counted.
+	waits  bool
+	stored volume
+	// floor is before all rows of the backlog, so that a scan need not step over deleted ones.
+	floor  store.Key
+	cursor store.Key // where the next refill begins; zero: at floor
+	laps   int       // how often the refill must still reach the end
+	page   int
+}
+
+// queue returns the state of a queue. With mu held.
+func (c *courier) queue(id store.Queue) *queueState {
+	q := c.queues[id]
+	if q == nil {
+		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End()}
+		c.queues[id] = q
+	}
+	return q
+}
+
+func (q *queueState) limits() (window, limit volume) {
+	if q.id.Job == "" {
+		return postWindow, postWindow
+	}
+	return queueWindow, queueLimit
+}
+
+// takesDirectly reports whether an item need not go through the backlog. Posts keep their order, and a job overtakes
+// only those of other lanes.
+func (q *queueState) takesDirectly(lane string) bool {
+	window, _ := q.limits()
+	v := q.lanes[lane]
+	if v == nil {
+		return q.direct.below(window) && (q.id.Job != "" || !q.waits)
+	}
+	return q.direct.below(window) && !q.waits && v.below(laneShare)
+}
+
+// count adds a parcel to what is in memory, or with sign -1 removes it. It reports whether a refill is now due.
+func (q *queueState) count(p *parcel, sign int) bool {
+	lane := p.Lane()
+	v, total := q.lanes[lane], &q.direct
+	if v == nil {
+		v = &volume{}
+		q.lanes[lane] = v
+	}
+	if p.loaded {
+		total = &q.loaded
+	}
+	window, _ := q.limits()
+	laneWas, totalWas := v.below(laneShare.half()), q.loaded.below(window.half())
+	v.add(sign, p.size)
+	if total.add(sign, p.size); v.count == 0 {
+		delete(q.lanes, lane)
+	}
+	return q.waits && (v.count == 0 || !laneWas && v.below(laneShare.half()) || !totalWas && q.loaded.below(window.half()))
+}
+
+// hunger has the whole backlog considered for a refill.
+func (q *queueState) hunger() {
+	if q.laps = 1; q.cursor != (store.Key{}) {
+		q.laps = 2
+	}
+}
+
+// spilled notes a row of the backlog whose commit has ended, and reports whether a refill is now due.
+func (q *queueState) spilled(row store.Queued, committed bool) bool {
+	if q.waits = true; row.Row.Compare(q.floor) < 0 {
+		q.floor = row.Row
+	}
+	if committed {
+		q.stored.add(1, row.Size())
+	}
+	v := q.lanes[row.Lane()]
+	return v == nil || v.below(laneShare.half())
+}
+
+// findBacklog returns the first row of each queue that has one.
+func (c *courier) findBacklog() (first []store.Queued, _ error) {
+	for from := store.FirstBacklog; ; {
+		page, err := c.t.store.Items(c.ctx, from, 1)
+		if err != nil || len(page) == 0 {
+			return first, err
+		}
+		first, from = append(first, page[0]), page[0].Queue().End()
+	}
+}
+
+// own reports whether this courier has written a row of the backlog.
+func (c *courier) own(row store.Key) bool {
+	return row.Sub > string(c.firstSeq) && strings.HasPrefix(row.Sub, string(c.firstSeq[:len(c.firstSeq)/2]))
+}
+
+// countBacklog counts a page of the rows that earlier holders have left.
+func (c *courier) countBacklog() error {
+	if c.uncounted == (store.Key{}) {
+		return nil
+	}
+	page, err := c.t.store.Items(c.ctx, c.uncounted, 4*itemPage)
+	if err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.uncounted = store.Key{}
+	for _, row := range page {
+		if c.uncounted = row.Row.Next(); !c.own(row.Row) {
+			c.queue(row.Queue()).stored.add(1, row.Size())
+		}
+	}
+	c.poke()
+	return nil
+}
+
+// refill moves a page of each hungry queue into memory.
+func (c *courier) refill() error {
+	c.mu.Lock()
+	queues := slices.DeleteFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool {
+		_, limit := q.limits()
+		return q.laps == 0 || !q.waits || !q.loaded.below(volume{limit.count * 7 / 8, limit.size}) || c.phase != courierRunning
+	})
+	c.mu.Unlock()
+	for _, q := range queues {
+		if err := c.refillPage(q); err != nil {
+			return err
+		}
+		c.poke()
+	}
+	return nil
+}
+
+func (c *courier) refillPage(q *queueState) error {
+	c.mu.Lock()
+	from, end := q.cursor, q.id.End()
+	fromFloor := from == store.Key{}
+	if q.page = max(q.page, itemPage/8); fromFloor {
+		from, q.floor = q.floor, end // spilled lowers it again
+	}
+	limit := q.page
+	c.mu.Unlock()
+	page, err := c.t.store.Items(c.ctx, from, limit)
+	page = slices.DeleteFunc(page, func(row store.Queued) bool { return row.Row.Compare(end) >= 0 })
+	c.findTenants(page)
+
+	c.mu.Lock()
+	if len(page) > 0 {
+		from = page[0].Row
+	}
+	if fromFloor && (err != nil || len(page) > 0) && from.Compare(q.floor) < 0 {
+		q.floor = from
+	}
+	switch {
+	case err != nil:
+		page = nil
+	case len(page) > 0:
+		page = q.choose(page)
+	case fromFloor && q.floor == end:
+		q.waits, q.stored, q.laps = false, volume{}, 0
+	default:
+		q.cursor, q.laps = store.Key{}, q.laps-1
+	}
+	var counted volume
+	for _, row := range page {
+		if c.own(row.Row) || c.uncounted == (store.Key{}) || row.Row.Compare(c.uncounted) < 0 {
+			counted.add(1, row.Size())
+		}
+	}
+	c.mu.Unlock()
+	if err == nil {
+		err = c.take(page)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		q.cursor = store.Key{} // posts must not overtake those that were not taken
+		return err
+	}
+	q.stored = volume{max(q.stored.count-counted.count, 0), max(q.stored.size-counted.size, 0)}
+	return nil
+}
+
+// choose returns the rows of a page that fit, and advances the cursor. With mu held.
+func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
+	window, limit := q.limits()
+	total, lanes := q.loaded, map[string]volume{}
+	q.page = min(2*q.page, itemPage)
+	for _, row := range page {
+		v, seen := lanes[row.Lane()]
+		if in := q.lanes[row.Lane()]; !seen && in != nil {
+			v = *in
+		}
+		switch {
+		case !total.below(limit):
+			return chosen
+		case row.Row.Compare(q.cursor) < 0: // its lane has been skipped
+		case v.count == 0 || v.below(laneShare) && total.below(window):
+			chosen, q.cursor = append(chosen, row), row.Row.Next()
+			v.add(1, row.Size())
+			total.add(1, row.Size())
+			lanes[row.Lane()] = v
+		default:
+			q.cursor, q.page = row.Row.NextName(), 0
+		}
+	}
+	return chosen
+}
+
+// findTenants completes jobs that were added before their type had LimitBy.
+func (c *courier) findTenants(items []store.Queued) {
+	for i, q := range items {
+		if q.To != "" || q.Tenant != "" {
+			continue
+		}
+		if t := c.p.office.jobType(q.Name); t != nil && t.d.job.tenant != nil {
+			items[i].Tenant, _ = t.d.job.tenant(q.Data) // the job fails with the same error
+		}
+	}
+}

@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[outboxQuery]("")
+	banyan.RegisterCall[jobsQuery]("")
+	banyan.RegisterCall[workQuery]("")
+	banyan.RegisterCall[pauseJobs]("")
+	banyan.RegisterCast[pausesChanged]("")
+}
+
+// OutboxStats describes the posts, jobs and reminders of a node.
+type OutboxStats struct {
+	// Posts and Jobs are due in the shards that the node holds, and have not finished. That includes those on disk.
+	Posts, Jobs int
+	// Oldest is for how long the node has been trying the oldest of these posts.
+	Oldest time.Duration
+	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either or at a reminder
+	// that failed.
+	Delivered, Ran, Failures uint64
+	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of. In a
+	// service of up to five nodes these are all. Counting stops at 1,000.
+	DeadLetters int
+	// Failing is the number of posts, jobs and reminders that have failed at least eight times and are still being
+	// retried. Counting stops at 1,000.
+	Failing int
+	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused.
+	OldestJob time.Duration
+}
+
+// Outbox returns the statistics of this node.
+func (p *Placer) Outbox() OutboxStats {
+	o := p.office
+	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
+		Failing: o.failing.count()}
+	for _, c := range o.allCouriers() {
+		c.mu.Lock()
+		if q := c.queues[store.Queue{}]; q != nil {
+			s.Posts += q.due()
+		}
+		if first := c.posts.Front(); first != nil {
+			s.Oldest = max(s.Oldest, time.Since(first.Value.(*parcel).since))
+		}
+		c.mu.Unlock()
+	}
+	for _, j := range o.jobStats(o.pauses.known()) {
+		if s.Jobs += j.Waiting + j.Running; !j.Paused {
+			s.OldestJob = max(s.OldestJob, j.Oldest)
+		}
+	}
+	return s
+}
+
+func (q *queueState) due() int { return q.direct.count + q.loaded.count + q.stored.count }
+
+func (s *pauseList) known() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.jobs
+}
+
+func (o *office) allCouriers() []*courier {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Values(o.couriers))
+}
+
+// Outbox is [Placer.Outbox] of that node.
+func (r Remote) Outbox(ctx context.Context) (OutboxStats, error) {
+	stats, err := banyan.Call(ctx, r.at, outboxQuery{})
+	return stats, notStarted(err)
+}
+
+type outboxQuery struct{}
+
+func (outboxQuery) Call(s *remoteServer, _ *banyan.Self) (OutboxStats, error) {
+	return s.p.Outbox(), nil
+}
+
+// JobStats describes the jobs of one type in the shards that a node holds. The sum over all nodes is the cluster's.
+type JobStats struct {
+	Name string
+	// Waiting jobs are due. Delayed ones, and those that wait for a retry, are not counted.
+	Waiting, Running int
+	// Oldest is the longest time for which a waiting job has been in the node's memory.
+	Oldest time.Duration
+	Paused bool
+}
+
+// Jobs returns the job types that the node was started with, has had jobs of, or that are paused, by name.
+func (r Remote) Jobs(ctx context.Context) ([]JobStats, error) {
+	list, err := banyan.Call(ctx, r.at, jobsQuery{})
+	return list, notStarted(err)
+}
+
+type jobsQuery struct{}
+
+func (jobsQuery) Call(s *remoteServer, self *banyan.Self) ([]JobStats, error) {
+	if !s.p.office.polls {
+		return nil, nil
+	}
+	answerAside(self, func(ctx context.Context) ([]JobStats, error) {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		paused, err := s.p.store.Paused(ctx)
+		if err != nil { // the numbers matter most when the database is slow
+			paused = s.p.office.pauses.known()
+		}
+		return s.p.office.jobStats(paused), nil
+	})
+	return nil, nil
+}
+
+func (o *office) jobStats(paused []string) (list []JobStats) {
+	all := map[string]*JobStats{}
+	of := func(name string) *JobStats {
+		if all[name] == nil {
+			all[name] = &JobStats{Name: name}
+		}
+		return all[name]
+	}
+	for name := range o.jobs {
+		of(name)
+	}
+	for _, name := range paused {
+		of(name).Paused = true
+	}
+	for _, c := range o.allCouriers() {
+		c.mu.Lock()
+		for id, q := range c.queues {
+			if id.Job != "" {
+				of(id.Job).Waiting += q.due()
+			}
+		}
+		for p := range c.runs {
+			j := of(p.Name)
+			j.Waiting, j.Running = j.Waiting-1, j.Running+1
+		}
+		c.mu.Unlock()
+	}
+	for _, r := range o.runners.Range {
+		r := r.(*jobRunner)
+		j := of(r.name)
+		r.mu.Lock()
+		for _, jobs := range r.queue.Lanes() {
+			j.Oldest = max(j.Oldest, time.Since(jobs[0].since))
+		}
+		r.mu.Unlock()
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		list = append(list, *all[name])
+	}
+	return list
+}
+
+// PauseJobs stops all nodes from starting jobs of a type, also after a restart. Running jobs finish, and jobs can
+// still be added. A node that misses the announcement follows within five seconds.
+func (r Remote) PauseJobs(ctx context.Context, name string) error {
+	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
+	return notStarted(err)
+}
+
+// ResumeJobs is the reverse of [Remote.PauseJobs].
+func (r Remote) ResumeJobs(ctx context.Context, name string) error {
+	_, err := banyan.Call(ctx, r.at, pauseJobs{name, false})
+	return notStarted(err)
+}
+
+type pauseJobs struct {
+	Job    string
+	Paused bool
+}
+
+func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+	p, o := s.p, s.p.office
+	if !o.polls {
+		return false, fmt.Errorf("place: node %s has no jobs", p.node.Name())
+	}
+	answerAside(self, func(ctx context.Context) (bool, error) {
+		paused, err := p.store.Paused(ctx)
+		if err == nil && o.jobType(m.Job) == nil && !slices.ContainsFunc(o.jobStats(paused), func(j JobStats) bool { return j.Name == m.Job }) {
+			err = errors.New(`there is no such type: "banyan job ls" lists them`)
+		}
+		if err == nil {
+			err = p.store.SetPaused(ctx, m.Job, m.Paused)
+		}
+		if err != nil {
+			return false, fmt.Errorf("place: job %q: %w", m.Job, err)
+		}
+		p.node.Logger().Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
+		o.pauses.changed()
+		for member := range p.cluster.Members() {
+			if !member.State.Over() && member.Name != p.node.Name() {
+				_ = banyan.Cast(banyan.NoWait(o.context), At(member.Name).at, pausesChanged{}) // see pausesValid
+			}
+		}
+		return true, nil
+	})
+	return false, nil
+}
+
+type pausesChanged struct{}
+
+func (pausesChanged) Cast(s *remoteServer, _ *banyan.Self) error {
+	s.p.office.pauses.changed()
+	return nil
+}
+
+// WorkState is the state of a post or a job that has not finished.
+type WorkState string
+
+// The states of work.
+const (
+	WorkRunning WorkState = "running" // only jobs
+	WorkWaiting WorkState = "waiting" // it is due
+	WorkDelayed WorkState = "delayed" // by After, or a job until its retry
+)
+
+// Work is a post or a job that has not finished, for tools. The fields that it shares with [DeadLetter] mean the same.
+type Work struct {
+	ID, From, To, Name, JSON string
+
+	State WorkState
+	Node  banyan.Atom // that runs it
+	Time  time.Time   // when it started, or when it will be due; zero if it is waiting
+	Named string
+
+	Attempts int // that have failed
+	Error    string
+}
+
+// WorkFilter selects work or dead letters. A field that is empty matches all.
+type WorkFilter struct {
+	Name  string    // of the job or the message
+	From  string    // a sender, such as "wallet:ann", or a kind
+	Error string    // a part of the last error
+	State WorkState // it does not apply to dead letters
+}
+
+// Matches reports whether f selects a dead letter.
+func (f WorkFilter) Matches(l DeadLetter) bool { return f.matches(l.Name, l.From, l.Error) }
+
+func (f WorkFilter) matches(name, from, cause string) bool {
+	kind, _, _ := strings.Cut(from, ":")
+	return (f.Name == "" || f.Name == name) && (f.From == "" || f.From == from || f.From == kind) && strings.Contains(cause, f.Error)
+}
+
+const (
+	maxWorkList = 1000
+	maxWorkScan = 50_000
+)
+
+// Work lists up to limit, but at most 1,000, of the posts and jobs in the shards that the node holds: first the running
+// ones. It searches 50,000 stored items. complete says that it has found all that match.
+func (r Remote) Work(ctx context.Context, f WorkFilter, limit int) (list []Work, complete bool, err error) {
+	found, err := banyan.Call(ctx, r.at, workQuery{f, limit})
+	return found.List, found.Complete, notStarted(err)
+}
+
+type workQuery struct {
+	Filter WorkFilter
+	Limit  int
+}
+
+type workList struct {
+	List     []Work
+	Complete bool
+}
+
+func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
+	answerAside(self, func(ctx context.Context) (workList, error) {
+		ctx, cancel := context.WithTimeout(ctx, store.Timeout*3/5) // the caller gets what has been found by then
+		defer cancel()
+		search := workSearch{workQuery: workQuery{m.Filter, min(positiveOr(m.Limit, maxWorkList), maxWorkList)}, running: map[string]bool{}}
+		search.Complete = true
+		couriers := s.p.office.allCouriers()
+		slices.SortFunc(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
+		for _, c := range couriers {
+			search.addRunning(c)
+		}
+		for _, c := range couriers {
+			search.addStored(ctx, c)
+		}
+		return search.workList, nil
+	})
+	return workList{}, nil
+}
+
+type workSearch struct {
+	workQuery
+	workList
+	running map[string]bool
+	scanned int
+}
+
+func (s *workSearch) add(i store.Item, state WorkState, node banyan.Atom, at time.Time) {
+	switch {
+	case !s.Filter.matches(i.Name, i.From, i.Error) || s.Filter.State != "" && s.Filter.State != state:
+	case len(s.List) == s.Limit:
+		s.Complete = false
+	default:
+		s.List = append(s.List, Work{i.ID, i.From, receiverName(i.To, i.Key), i.Name, shortJSON(i.Data), state, node, at, i.Named, i.Attempts, i.Error})
+	}
+}
+
+func (s *workSearch) addRunning(c *courier) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p, run := range c.runs {
+		s.running[p.ID] = true
+		s.add(p.Item, WorkRunning, run.node, run.began)
+	}
+}
+
+func (s *workSearch) addStored(ctx context.Context, c *courier) {
+	var starts []store.Key
+	c.mu.Lock()
+	if queues := slices.Collect(maps.Values(c.queues)); s.Filter.State == "" || s.Filter.State == WorkWaiting {
+		if slices.ContainsFunc(queues, func(q *queueState) bool { return len(q.lanes) > 0 }) {
+			starts = append(starts, store.FirstReady)
+		}
+		for _, q := range queues {
+			if q.waits && (s.Filter.Name == "" || q.id.Job == "" || q.id.Job == s.Filter.Name) {
+				starts = append(starts, q.id.First())
+			}
+		}
+	}
+	if c.due != 0 && (s.Filter.State == "" || s.Filter.State == WorkDelayed) {
+		starts = append(starts, store.DelayedFrom(1))
+	}
+	c.mu.Unlock()
+	for _, start := range starts {
+		s.addRange(ctx, c, start)
+	}
+}
+
+// addRange adds the ready items, the delayed ones, or those of one queue of the backlog.
+func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) {
+	for from := start; s.Complete; {
+		page, err := c.t.store.Items(ctx, from, itemPage)
+		if s.scanned += len(page); err != nil || s.scanned > maxWorkScan {
+			s.Complete = false
+		}
+		if err != nil || len(page) == 0 {
+			return
+		}
+		for _, q := range page {
+			if start == store.FirstReady && q.Seq() == "" || q.Waits() && q.Queue().First() != start {
+				return
+			}
+			if from = q.Row.Next(); q.Named != "" {
+				if holder, err := c.t.store.Item(ctx, c.nameRow(q.Item)); err == nil && holder.ID != q.ID {
+					continue
+				}
+			}
+			if !q.Waits() && q.Seq() == "" {
+				s.add(q.Item, WorkDelayed, "", micro(q.Due))
+			} else if !s.running[q.ID] {
+				s.add(q.Item, WorkWaiting, "", time.Time{})
+			}
+		}
+	}
+}

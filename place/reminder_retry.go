@@ -1,0 +1,101 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A reminder is stored with its entity, and not in the outbox. When it fails, the rules of posts apply: see retry.go.
+
+// reminderKey identifies one occurrence of a reminder.
+func (a *activation) reminderKey(r store.Reminder) string {
+	return fmt.Sprint(a.name, " ", r.At, " ", withoutValues(r.Name))
+}
+
+// backOff delays the next attempt at a reminder, or gives it up. With mu held.
+func (a *activation) backOff(r store.Reminder, cause error, message string) {
+	b, o := a.retries[r.Name], a.tenure.p.office
+	if b.at != r.At {
+		b = retry{at: r.At}
+	}
+	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
+	wait, giveUp := a.d.reminderRetries().next(key, &b.failures, s, now)
+	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
+		wait, b.givenUp = 0, &s
+	} else if giveUp {
+		wait = lastItemRetry
+	}
+	if b.until = now.Add(wait).UnixMicro(); a.retries == nil {
+		a.retries = map[string]retry{}
+	}
+	if a.retries[r.Name] = b; s.After > 0 {
+		return
+	}
+	o.failures.Add(1)
+	o.failing.note(key, b.count, wait)
+	if name, _ := splitReminder(r); b.count&(b.count-1) == 0 {
+		o.p.node.Logger().Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.count, "error", s.Text)
+	}
+}
+
+// bury adds the dead letter of a reminder to the open turn.
+func (a *activation) bury(r store.Reminder, history retry) {
+	at, o := a.tenure.store.Address(), a.tenure.p.office
+	_, carried, _ := strings.Cut(withoutID(r).Name, carriedMark)
+	letter := store.Item{ID: rand.Text(), From: a.name, To: a.d.name, Key: a.key, ToSpace: at.Space, ToSlot: at.Slot,
+		Name: r.Message, Data: r.Data, Carried: carried, Reminder: true,
+		Attempts: history.count, Error: history.givenUp.Text, Failed: a.clock().Now().UnixMicro()}.Dead()
+	letter.Direct = true
+	a.changes.Items, a.itemsSize = append(a.changes.Items, letter), a.itemsSize+letter.Size()
+	name, _ := splitReminder(r)
+	o.p.node.Logger().Error("reminder became a dead letter", "name", a.name, "reminder", name, "id", letter.ID,
+		"attempts", letter.Attempts, "error", letter.Error)
+}
+
+var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
+
+// noteAttempt stores that a reminder is being handled, if an earlier holder may have died of it. It returns
+// errKillsNodes if that has happened too often. Call ended after the handler in any case.
+func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
+	c := a.tenure.outbox
+	if c == nil || r.At >= c.began || !a.asTarget().hasRows() || !slices.ContainsFunc(a.loadedReminders, func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At }) {
+		return func() {}, nil
+	}
+	note := store.Queued{Item: store.Item{ID: a.reminderKey(r)}, Row: store.AttemptRow(a.key)}
+	var isolated, stored bool
+	err = aside(a.self, func(ctx context.Context) error {
+		last, err := c.t.store.Item(ctx, note.Row)
+		if last.ID == note.ID {
+			note.Deaths = last.Deaths + 1
+		}
+		switch {
+		case err != nil:
+			return err
+		case note.Deaths >= maxDeaths:
+			stored = true
+			return errKillsNodes
+		case note.Deaths > 0:
+			if isolated = c.p.office.executor.isolate(); !isolated {
+				return errOtherSuspect
+			}
+		}
+		stored = true
+		return c.move(nil, []store.Queued{note})
+	})
+	return func() {
+		if isolated {
+			c.p.office.executor.endIsolation()
+		}
+		if stored {
+			c.t.store.Forget(note.Row, func(error) {}) // a note that stays costs this occurrence one death
+		}
+	}, err
+}
