@@ -39,8 +39,9 @@ const (
 	workersBusy = 50 * time.Millisecond
 )
 
-// attempt runs a job, or waits for the attempt that its row names, and records the result.
-func (r *jobRunner) attempt(p *parcel) {
+// attempt runs a job, or waits for the attempt that its row names, and records the result. It calls started when
+// the function is being called.
+func (r *jobRunner) attempt(p *parcel, started func()) {
 	c := p.c
 	if !c.begin() {
 		return
@@ -62,11 +63,11 @@ func (r *jobRunner) attempt(p *parcel) {
 	case r.t == nil:
 		r.record(p, jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(r.o))})
 	case r.remote():
-		r.offer(p, run)
+		r.offer(p, run, started)
 		return
 	default:
-		if run.local = r.o.executor.reserve(run.id, r.t, p.Deaths > 0); run.local != nil {
-			r.runHere(p, run)
+		if run.local = r.o.executor.reserve(run.id, r.t, r.deaths(p.Item) > 0); run.local != nil {
+			r.runHere(p, run, started)
 			return
 		}
 		r.requeue(p, jitter(suspectRetry, run.id, 0))
@@ -74,17 +75,26 @@ func (r *jobRunner) attempt(p *parcel) {
 	c.work(-1)
 }
 
+// deaths returns the number that is compared with maxDeaths. A holder sees even the first death of a worker.
+func (r *jobRunner) deaths(i store.Item) int {
+	if r.remote() {
+		return i.Deaths - 1
+	}
+	return i.Deaths
+}
+
 func (r *jobRunner) requeue(p *parcel, after time.Duration) {
 	time.AfterFunc(after, func() { r.add(p) })
 }
 
-func (r *jobRunner) runHere(p *parcel, run jobRun) {
+func (r *jobRunner) runHere(p *parcel, run jobRun, started func()) {
 	c, x, e := p.c, r.o.executor, run.local
 	if (p.inherited || p.Deaths > 0) && c.note(p, run.id, run.node) != nil {
 		e.cancel(errInterrupted)
 	}
 	item := p.Item
 	c.track(p, run)
+	started()
 	x.run(e, item, c.answerable(), func() {
 		c.p.step("after job", p.From)
 		if r.finish(p, run, e.result) || !c.handsOver() {
@@ -96,17 +106,17 @@ func (r *jobRunner) runHere(p *parcel, run jobRun) {
 }
 
 // offer starts a job on a worker that has capacity.
-func (r *jobRunner) offer(p *parcel, run jobRun) {
+func (r *jobRunner) offer(p *parcel, run jobRun, started func()) {
 	c, item := p.c, p.Item
 	for _, run.node = range r.shuffledWorkers() {
 		if (p.inherited || p.Deaths > 0) && c.note(p, run.id, run.node) != nil { // the worker may be this node
 			break
 		}
-		result, err := banyan.Call(r.o.context, At(run.node).at, runJob{run.id, &item, c.answerable(), firstWait})
+		result, err := banyan.Call(r.o.context, At(run.node).at, runJob{run.id, &item, c.answerable(), r.deaths(item) > 0, firstWait})
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
 			continue
 		}
-		if err == nil && result.State != runRunning {
+		if started(); err == nil && result.State != runRunning {
 			r.record(p, result)
 			c.work(-1)
 			return
@@ -122,7 +132,7 @@ func (r *jobRunner) offer(p *parcel, run jobRun) {
 		_ = c.note(p, "", "") // if the note stays, it costs the job one death
 	}
 	c.work(-1)
-	if p.Deaths > 0 {
+	if r.deaths(item) > 0 {
 		r.requeue(p, jitter(suspectRetry, run.id, 0))
 	} else if sleep(c.ctx, jitter(workersBusy, run.id, 0)) {
 		r.add(p)
@@ -184,7 +194,7 @@ func (r *jobRunner) record(p *parcel, result jobResult) {
 		item.Deaths = 0
 		wait, dead = c.failed(&item, result.Setback, r.d)
 	case runUnknown:
-		if item.Deaths++; item.Deaths >= maxDeaths {
+		if item.Deaths++; r.deaths(item) >= maxDeaths {
 			wait, dead = c.failed(&item, setbackOf(errKillsNodes), r.d)
 		}
 	}

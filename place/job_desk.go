@@ -64,7 +64,7 @@ func deskKey(purpose, job string) string {
 }
 
 // sendToDesk adds a job, or without an item cancels one.
-func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption, err error) error {
+func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption, err error, once ...banyan.CallOption) error {
 	var desks *Kind[*desk]
 	if node := banyan.NodeOf(ctx); node == nil {
 		err = banyan.ErrNoNode
@@ -79,9 +79,11 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 		spread := item.Data // a repeat of the call must reach the same desk
 		if o.named {
 			spread = []byte(o.name)
+		} else if len(once) > 0 {
+			spread = nil
 		}
 		key := deskKey(fmt.Sprint("add/", crc32.ChecksumIEEE(spread)%deskShards), t.d.name)
-		_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent})
+		_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent}, once...)
 	}
 	if err != nil {
 		return fmt.Errorf("place: job %q: %w", t.d.name, err)

@@ -249,6 +249,7 @@ type runJob struct {
 	Run        string
 	Item       *store.Item
 	Answerable bool
+	Suspect    bool
 	Wait       time.Duration
 }
 
@@ -267,7 +268,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			return jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(o))}, nil
 		}
 		if x.open() {
-			e = x.reserve(m.Run, t, m.Item.Deaths > 0)
+			e = x.reserve(m.Run, t, m.Suspect)
 		}
 		if e == nil {
 			return jobResult{State: runRefused}, nil

@@ -22,9 +22,8 @@ func init() { // they may get fields
 }
 
 const (
-	maxWants     = 256 // keys in one report
-	permitTime   = 2 * time.Second
-	freshPermits = 250 * time.Millisecond
+	maxWants   = 256 // keys in one report
+	permitTime = 2 * time.Second
 )
 
 type askPermits struct {
@@ -68,7 +67,8 @@ func (r *jobRunner) permitKey(lane string) string {
 // nextReport returns what the runner has and wants. With mu held.
 func (r *jobRunner) nextReport() permit.Report {
 	r.reports++
-	report := permit.Report{Node: string(r.o.p.node.Name()), Seq: r.reports, Running: maps.Clone(r.running), Free: r.free()}
+	report := permit.Report{Node: string(r.o.p.node.Name()), Seq: r.reports, Running: maps.Clone(r.running), Starting: r.starting,
+		Free: r.free()}
 	at := map[fair.Lane]int{}
 	for lane, jobs := range r.queue.Lanes() {
 		if lane.Key = r.permitKey(lane.Key); report.Free <= 0 || len(at) == maxWants {
@@ -101,7 +101,6 @@ func (r *jobRunner) askForPermits() {
 			return
 		}
 		r.mu.Unlock()
-		asked := time.Now()
 		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report}, banyan.Timeout(permitTime))
 		if settled = idle; err != nil {
 			if failures++; failures%60 == 10 {
@@ -111,8 +110,7 @@ func (r *jobRunner) askForPermits() {
 			continue
 		}
 		failures = 0
-		// A late permit would start too close to the next.
-		if late := limits.Starts > 0 && time.Since(asked) > max(limits.Period/32, freshPermits); idle || late || !r.usePermits(report, answer) {
+		if idle || !r.usePermits(report, answer) {
 			continue
 		}
 		timer.Reset(answer.Again)

@@ -23,13 +23,14 @@ type jobRunner struct {
 	d      *declaration // never nil
 	report chan struct{}
 
-	mu      sync.Mutex // taken with the lock of a courier held
-	queue   fair.Queue[*parcel]
-	active  int            // attempts under way
-	running map[string]int // the same by permitKey, if the type has limits
-	workers []banyan.Atom  // the nodes that suit a type with Role or Zone
-	asking  bool           // askForPermits runs
-	reports uint64
+	mu       sync.Mutex // taken with the lock of a courier held
+	queue    fair.Queue[*parcel]
+	active   int            // attempts under way
+	running  map[string]int // the same by permitKey, if the type has limits
+	starting int            // of these, with a Rate: see permit.Report
+	workers  []banyan.Atom  // the nodes that suit a type with Role or Zone
+	asking   bool           // askForPermits runs
+	reports  uint64
 }
 
 func (o *office) runner(name string) *jobRunner {
@@ -139,8 +140,19 @@ func (r *jobRunner) start(p *parcel) {
 	if r.active++; r.running != nil {
 		r.running[key]++
 	}
+	started := func() {}
+	if r.d.job.limits.Starts > 0 && p.Run == "" {
+		r.starting++
+		started = sync.OnceFunc(func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.starting--
+			r.dispatch(true)
+		})
+	}
 	r.o.spawn(func() {
-		r.attempt(p)
+		r.attempt(p, started)
+		started()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.active--; r.running != nil {

@@ -89,14 +89,20 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	return j.intercepted(self, arg, opts, true)
 }
 
-// Enqueue adds a job from anywhere on a node, and returns when it is durable. It is a call, so with [Once] a repeated
-// request adds one job. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add.
+// Enqueue adds a job from anywhere on a node, and returns when it is durable. With the self of a [Transactional] or
+// [Saved] process as ctx, Enqueue is Add.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	a, _ := hooks.Sender(ctx).(*activation)
 	return j.intercepted(ctx, arg, opts, a != nil && a.d.saving != unsaved)
 }
 
-func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTurn bool) error {
+// EnqueueOnce is Enqueue outside a turn with an idempotency key, which [Once] or service.Once returns: a repeated
+// request adds one job.
+func (j *Job[T]) EnqueueOnce(ctx context.Context, key banyan.CallOption, arg T, opts ...PostOption) error {
+	return j.intercepted(ctx, arg, opts, false, key)
+}
+
+func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTurn bool, key ...banyan.CallOption) error {
 	a, _ := hooks.Sender(ctx).(*activation)
 	add := func(ctx context.Context) error {
 		item, err := newItem(ctx, j.d.name, reflect.ValueOf(&arg).Elem())
@@ -104,7 +110,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
 		if !inTurn {
-			return j.sendToDesk(ctx, item, combine(opts), err)
+			return j.sendToDesk(ctx, item, combine(opts), err, key...)
 		}
 		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
 			err = errJobNotGiven

@@ -53,9 +53,9 @@ type courier struct {
 	busy     int // attempts and commits under way
 	settled  news
 
-	// The posts in memory.
-	bySender map[string]int
-	inMemory volume
+	inMemory volume // posts
+	// What counts toward maxPerSender: in memory, and in the backlog. The latter has only senders with many items.
+	bySender, spilled map[string]int
 
 	queues    map[store.Queue]*queueState
 	uncounted store.Key // the rows of earlier holders in the backlog have been counted up to here; zero: all
@@ -98,7 +98,7 @@ const (
 	parcelGone
 )
 
-// An outbox is full of posts at any of these.
+// An outbox is full at any of these. Only the first applies to jobs.
 const (
 	maxPerSender  = 10_000
 	maxOutbox     = 100_000
@@ -111,7 +111,7 @@ const itemPage = 256
 func newCourier(t *tenure, d *declaration) *courier {
 	at := t.store.Address()
 	c := &courier{t: t, p: t.p, stream: at.Stream(), kick: make(chan struct{}, 1),
-		last: uint64(t.p.clock.Now().UnixNano()), routes: map[routeID]*postRoute{}, bySender: map[string]int{},
+		last: uint64(t.p.clock.Now().UnixNano()), routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{},
 		d: d, began: t.p.clock.Now().UnixMicro(), queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*parcel]jobRun{}}
 	c.firstSeq = store.NewSeq(t.token.Value(), c.last)
 	c.ctx, c.cancel = context.WithCancel(t.p.office.context)
@@ -134,17 +134,32 @@ func (c *courier) admits(item store.Item, inTurn int, handlesPost bool) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch n, q := c.bySender[item.From]+inTurn, c.queues[item.Queue()]; {
-	case item.To == "" && q != nil && q.stored.count >= maxBacklog:
-		return fmt.Errorf("%w: %d jobs of this type are waiting in its shard; try again later", ErrOutboxFull, q.stored.count)
-	case item.To == "":
-	case n >= factor*maxPerSender:
-		return fmt.Errorf("%w: %d of its posts are waiting; try again later, and check their receivers", ErrOutboxFull, n)
-	case !c.inMemory.below(volume{factor * maxOutbox, factor * maxOutboxSize}):
+	switch n, q := c.bySender[item.From]+c.spilled[item.From]+inTurn, c.queues[item.Queue()]; {
+	case item.To == "" && q != nil && q.stored >= maxBacklog:
+		return fmt.Errorf("%w: %d jobs of this type are waiting in its shard; try again later", ErrOutboxFull, q.stored)
+	case n >= factor*maxPerSender && c.limitsSender(item):
+		return fmt.Errorf("%w: %d of its posts and jobs are waiting; try again later, and check their receivers", ErrOutboxFull, n)
+	case item.To != "" && !c.inMemory.below(volume{factor * maxOutbox, factor * maxOutboxSize}):
 		return fmt.Errorf("%w: %d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",
 			ErrOutboxFull, c.inMemory.count, c.inMemory.size>>20)
 	}
 	return nil
+}
+
+// limitsSender reports whether an item counts toward maxPerSender.
+func (c *courier) limitsSender(i store.Item) bool { return i.Tenant == "" && c.d.name != deskKind }
+
+// countSpilled counts a job that enters the backlog, or with sign -1 leaves it. With mu held.
+func (c *courier) countSpilled(i store.Item, sign int) {
+	const many = 4096
+	n, known := c.spilled[i.From]
+	switch {
+	case i.To != "" || !c.limitsSender(i):
+	case n+sign <= 0:
+		delete(c.spilled, i.From)
+	case known || c.bySender[i.From] > 0 && len(c.spilled) < many:
+		c.spilled[i.From] = n + sign
+	}
 }
 
 // stage gives items their rows, and returns the parcels of those that are ready. Call committed afterwards.
@@ -168,6 +183,7 @@ func (c *courier) stage(items []store.Queued, ofTurn bool) (parcels []*parcel) {
 			items[i] = q.Delayed(string(seq))
 		case !q.Waits() && !(ofTurn && q.To != "") && !queue.takesDirectly(q.Lane()):
 			items[i], queue.waits = q.InBacklog(seq), true
+			c.countSpilled(q.Item, 1)
 		default:
 			items[i] = q.Ready(seq)
 			p := c.newParcel(items[i], q.Waits())
@@ -197,10 +213,12 @@ func (c *courier) count(p *parcel, sign int) {
 	if p.Named != "" {
 		c.useName(c.nameRow(p.Item), sign, 0)
 	}
-	if p.To == "" {
+	if p.To != "" {
+		c.inMemory.add(sign, p.size)
+	}
+	if !c.limitsSender(p.Item) {
 		return
 	}
-	c.inMemory.add(sign, p.size)
 	if c.bySender[p.From] += sign; c.bySender[p.From] == 0 {
 		delete(c.bySender, p.From)
 	}
@@ -251,6 +269,9 @@ func (c *courier) committed(items []store.Queued, parcels []*parcel, err error) 
 			n.changes, n.known, n.id = n.changes+1, err == nil, q.ID
 		case q.Direct:
 		case q.Waits():
+			if err != nil {
+				c.countSpilled(q.Item, -1)
+			}
 			if queue := c.queue(q.Queue()); queue.spilled(q, err == nil) {
 				queue.hunger()
 				c.poke()
@@ -422,7 +443,7 @@ func (c *courier) resolveDoubts() error {
 // pickUp moves the items that other nodes have written into the outbox.
 func (c *courier) pickUp() error {
 	c.mu.Lock()
-	wanted := c.posted && c.queue(store.Queue{}).stored.count < maxBacklog
+	wanted := c.posted && c.queue(store.Queue{}).stored < maxBacklog
 	c.posted = c.posted && !wanted
 	c.mu.Unlock()
 	if !wanted {

@@ -44,7 +44,7 @@ type queueState struct {
 
 	// waits says that the backlog may have rows, and stored how many there are, once they have been counted.
 	waits  bool
-	stored volume
+	stored int
 	// floor is before all rows of the backlog, so that a scan need not step over deleted ones.
 	floor  store.Key
 	cursor store.Key // where the next refill begins; zero: at floor
@@ -113,7 +113,7 @@ func (q *queueState) spilled(row store.Queued, committed bool) bool {
 		q.floor = row.Row
 	}
 	if committed {
-		q.stored.add(1, row.Size())
+		q.stored++
 	}
 	v := q.lanes[row.Lane()]
 	return v == nil || v.below(laneShare.half())
@@ -149,7 +149,8 @@ func (c *courier) countBacklog() error {
 	c.uncounted = store.Key{}
 	for _, row := range page {
 		if c.uncounted = row.Row.Next(); !c.own(row.Row) {
-			c.queue(row.Queue()).stored.add(1, row.Size())
+			c.queue(row.Queue()).stored++
+			c.countSpilled(row.Item, 1)
 		}
 	}
 	c.poke()
@@ -199,14 +200,17 @@ func (c *courier) refillPage(q *queueState) error {
 	case len(page) > 0:
 		page = q.choose(page)
 	case fromFloor && q.floor == end:
-		q.waits, q.stored, q.laps = false, volume{}, 0
+		q.waits, q.stored, q.laps = false, 0, 0
+		if !slices.ContainsFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool { return q.waits }) {
+			clear(c.spilled) // commits with an unknown outcome may have left it too high
+		}
 	default:
 		q.cursor, q.laps = store.Key{}, q.laps-1
 	}
-	var counted volume
+	var counted []store.Item
 	for _, row := range page {
 		if c.own(row.Row) || c.uncounted == (store.Key{}) || row.Row.Compare(c.uncounted) < 0 {
-			counted.add(1, row.Size())
+			counted = append(counted, row.Item)
 		}
 	}
 	c.mu.Unlock()
@@ -219,7 +223,10 @@ func (c *courier) refillPage(q *queueState) error {
 		q.cursor = store.Key{} // posts must not overtake those that were not taken
 		return err
 	}
-	q.stored = volume{max(q.stored.count-counted.count, 0), max(q.stored.size-counted.size, 0)}
+	for _, item := range counted {
+		q.stored = max(q.stored-1, 0)
+		c.countSpilled(item, -1)
+	}
 	return nil
 }
 

@@ -66,7 +66,7 @@ func (p *Placer) Outbox() OutboxStats {
 	return s
 }
 
-func (q *queueState) due() int { return q.direct.count + q.loaded.count + q.stored.count }
+func (q *queueState) due() int { return q.direct.count + q.loaded.count + q.stored }
 
 func (s *pauseList) known() []string {
 	s.mu.Lock()

@@ -183,7 +183,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	}
 	p.fences = append(p.fences, p.node.BeforeLink(p.fence), d.OnDown(p.shutOut))
 	c.OnDrain(p.drain)
-	p.node.AtStop(func(context.Context) { p.Close() })
+	p.node.AtStop(p.closeBy)
 	return p, nil
 }
 
@@ -192,14 +192,19 @@ func (p *Placer) Names() *db.Names { return p.names }
 
 // Close stops the placed processes of this node, in order, and lets other nodes have their places. It waits for a
 // Close that goes on.
-func (p *Placer) Close() {
+func (p *Placer) Close() { p.closeBy(context.Background()) }
+
+// closeBy is Close that waits for jobs only until ctx is done.
+func (p *Placer) closeBy(jobs context.Context) {
 	if p.closing.Swap(true) {
 		<-p.closed
 		return
 	}
 	defer close(p.closed)
-	finishJobs, _ := p.office.executor.stop(context.Background())
-	finishJobs()
+	finishJobs, _ := p.office.executor.stop(jobs)
+	if finishJobs(); jobs.Err() != nil {
+		p.office.cancel()
+	}
 	p.cancel()
 	p.wake() // nothing is wanted any more: who waits for a constructor must know
 	if !p.tree.IsZero() {

@@ -31,7 +31,7 @@ import (
 // the same sender wait. After [MaxAttempts] it becomes a [DeadLetter].
 //
 // Both processes must be saved in the database. A message can have 1 MiB. Post fails with [ErrOutboxFull] while too
-// many earlier posts have not been delivered.
+// many earlier posts and jobs have not been delivered.
 func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts ...PostOption) error {
 	if carry.Users.Load() == 0 {
 		return post(ctx, to, m, opts)

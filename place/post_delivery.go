@@ -30,10 +30,9 @@ type postCall struct {
 	Poison bool `etf:",omitempty"`
 }
 
-// delivery is the call that delivers a post. Its reply waits for the commit that records it.
+// delivery is the call that delivers a post. Its reply waits for the commit that records it. It is not
+// banyan.Idempotent, because the courier must see each death of a receiver's node.
 type delivery[S any] struct{ Post postCall }
-
-func (delivery[S]) Idempotent() bool { return true }
 
 // deliverer sends a delivery to the process of a declaration with the given key.
 type deliverer func(ctx context.Context, key string, m postCall, timeout time.Duration) error

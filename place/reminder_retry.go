@@ -94,7 +94,7 @@ func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
 		if isolated {
 			c.p.office.executor.endIsolation()
 		}
-		if stored {
+		if stored && c.ctx.Err() == nil {
 			c.t.store.Forget(note.Row, func(error) {}) // a note that stays costs this occurrence one death
 		}
 	}, err

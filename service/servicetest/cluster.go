@@ -57,6 +57,7 @@ type Cluster struct {
 	ends      []func()               // each stops what runs on one node; nil while the node is down
 	starting  map[int]bool           // nodes whose next incarnation is starting
 	instances []servicehook.Instance // of all incarnations
+	roles     map[int][]string       // of the nodes that AddWithRoles has started
 	builds    [][]place.Placed       // the distinct sets of declarations so far; the index is the version of a node
 }
 
@@ -183,8 +184,11 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		seeds = append(seeds, c.gossipAddress(name))
 		expect = append(expect, banyan.Atom(name))
 	}
+	c.mu.Lock()
+	roles := c.roles[i]
+	c.mu.Unlock()
 	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(placed),
-		Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
+		Roles: roles, Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
 		return err
 	}

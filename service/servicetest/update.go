@@ -57,8 +57,18 @@ func (c *Cluster) Restart(node int) error {
 // the node does not start.
 func (c *Cluster) Add() int {
 	c.t.Helper()
+	return c.AddWithRoles()
+}
+
+// AddWithRoles is [Cluster.Add] for a node that has roles, as with the flag -role. See place.Role.
+func (c *Cluster) AddWithRoles(roles ...string) int {
+	c.t.Helper()
 	c.mu.Lock()
 	node := len(c.nodes)
+	if c.roles == nil {
+		c.roles = map[int][]string{}
+	}
+	c.roles[node] = roles
 	c.nodes, c.ends, c.startDB = append(c.nodes, nil), append(c.ends, nil), append(c.startDB, inMemory())
 	c.mu.Unlock()
 	c.Sim.Start(nodeName(node))

@@ -24,20 +24,14 @@ type Limits struct {
 	Period        time.Duration
 }
 
-// pace returns how many starts may coincide, and the time that each takes up. No period then has more than Starts,
-// even if a start follows its permit by 3 % of the period.
-func (l Limits) pace() (burst int, interval time.Duration) {
-	burst = max(1, l.Starts/32)
-	return burst, max((l.Period+l.Period/32)/time.Duration(l.Starts-burst+1), 1)
-}
-
 // Report is what one node runs and wants.
 type Report struct {
-	Node    string
-	Seq     uint64 // rises with each report
-	Running map[string]int
-	Wants   []Want
-	Free    int // how many jobs it can start
+	Node     string
+	Seq      uint64 // rises with each report
+	Running  map[string]int
+	Starting int // of Running, those whose function may not have been called yet
+	Wants    []Want
+	Free     int // how many jobs it can start
 }
 
 // Want is a number of jobs of one key that wait.
@@ -56,13 +50,16 @@ type Answer struct {
 // Ledger is what must be durable before an answer is sent.
 type Ledger struct {
 	Held map[string]Holding // by node; none is empty
-	Paid int64              // the rate has been used up until this Unix time in nanoseconds
+	// Of a rate: see rate.go. Times are Unix nanoseconds.
+	Paced  int64
+	Recent []Starts
 }
 
 // Holding is the permits of a node, by key, as of one of its reports.
 type Holding struct {
-	Seq  uint64
-	Keys map[string]int
+	Seq      uint64
+	Keys     map[string]int
+	Starting int // permits of a rate whose start has not been reported
 }
 
 // Table is the rest of what the granting side knows. It may be lost at any time. The zero value is ready.
@@ -88,7 +85,7 @@ type node struct {
 // Sync handles a report, and returns the other nodes that must report now, because permits are reserved for them. down
 // says whether the cluster has lost a node.
 func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down func(node string) bool) (a Answer, wake []string) {
-	t.expire(book, r.Node, now, down)
+	t.expire(book, limits, r.Node, now, down)
 	a = Answer{Granted: map[string]int{}, Again: Renew}
 	n, held := t.nodes[r.Node], book.Held[r.Node]
 	if n == nil {
@@ -104,6 +101,9 @@ func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down 
 		return a, nil
 	}
 	n.seq, n.seen, n.wants, n.free = r.Seq, t.age, slices.Clone(r.Wants), r.Free
+	if held.Starting > r.Starting {
+		book.started(limits, held.Starting-r.Starting, now)
+	}
 	reserved := n.reserved
 	n.reserved = nil
 	for i := range n.wants {
@@ -115,14 +115,18 @@ func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down 
 	wake, a.Again = t.allocate(book, limits, r, now)
 	keys := map[string]int{}
 	maps.Copy(keys, r.Running)
+	starting := r.Starting
 	for key, count := range n.reserved {
-		a.Granted[key], keys[key] = count, keys[key]+count
+		a.Granted[key], keys[key], starting = count, keys[key]+count, starting+count
+	}
+	if limits.Starts == 0 {
+		starting = 0
 	}
 	switch n.reserved = nil; {
 	case len(keys) == 0:
 		delete(book.Held, r.Node)
-	case len(a.Granted) > 0 || !maps.Equal(keys, held.Keys):
-		book.Held[r.Node] = Holding{r.Seq, keys}
+	case len(a.Granted) > 0 || starting != held.Starting || !maps.Equal(keys, held.Keys):
+		book.Held[r.Node] = Holding{r.Seq, keys, starting}
 	}
 	return a, wake
 }
@@ -136,7 +140,7 @@ func (n *node) reserve(w *Want, now time.Time) {
 	n.free--
 }
 
-func (t *Table) expire(book *Ledger, reporting string, now time.Time, down func(string) bool) {
+func (t *Table) expire(book *Ledger, limits Limits, reporting string, now time.Time, down func(string) bool) {
 	if t.nodes == nil {
 		t.nodes, t.served, t.last = map[string]*node{}, map[string]uint64{}, now
 		for name := range book.Held {
@@ -150,6 +154,7 @@ func (t *Table) expire(book *Ledger, reporting string, now time.Time, down func(
 	for name, n := range t.nodes {
 		if t.age-n.seen > Lease || name != reporting && down(name) {
 			delete(t.nodes, name)
+			book.started(limits, book.Held[name].Starting, now)
 			delete(book.Held, name)
 		} else if n.reserved != nil && now.Sub(n.since) > pickUpTime {
 			n.reserved, n.wants = nil, nil
@@ -162,10 +167,15 @@ func (t *Table) expire(book *Ledger, reporting string, now time.Time, down func(
 func (t *Table) allocate(book *Ledger, limits Limits, r Report, now time.Time) (wake []string, again time.Duration) {
 	used, total, wanted := map[string]int{}, 0, map[string]bool{}
 	names := slices.Sorted(maps.Keys(t.nodes))
+	starting := 0
 	for _, name := range names {
-		running := book.Held[name].Keys
+		running, its := book.Held[name].Keys, book.Held[name].Starting
 		if name == r.Node {
-			running = r.Running
+			running, its = r.Running, r.Starting
+		}
+		starting += its
+		for _, count := range t.nodes[name].reserved {
+			starting += count
 		}
 		for _, keys := range []map[string]int{running, t.nodes[name].reserved} {
 			for key, count := range keys {
@@ -192,7 +202,7 @@ func (t *Table) allocate(book *Ledger, limits Limits, r Report, now time.Time) (
 		if next == nil {
 			break
 		}
-		if wait := book.pay(limits, now); wait > 0 {
+		if wait := book.take(limits, starting, now); wait > 0 {
 			return wake, min(wait, Renew)
 		}
 		n := t.nodes[to]
@@ -200,6 +210,7 @@ func (t *Table) allocate(book *Ledger, limits Limits, r Report, now time.Time) (
 			wake = append(wake, to)
 		}
 		t.turn++
+		starting++
 		t.served[next.Key], n.served, used[next.Key], total = t.turn, t.turn, used[next.Key]+1, total+1
 		n.reserve(next, now)
 	}
@@ -214,19 +225,4 @@ func (t *Table) before(a *Want, ofA *node, b *Want, ofB *node) bool {
 		return t.served[a.Key] < t.served[b.Key]
 	}
 	return ofA.served < ofB.served
-}
-
-// pay takes one start from the rate, or returns how long it is until that is possible.
-func (b *Ledger) pay(limits Limits, now time.Time) (wait time.Duration) {
-	if limits.Starts == 0 {
-		return 0
-	}
-	burst, interval := limits.pace()
-	// The upper bound applies after the rate has been raised, or the clock set back.
-	ahead := min(max(time.Duration(b.Paid-now.UnixNano()), 0), time.Duration(burst)*interval)
-	if wait = ahead - time.Duration(burst-1)*interval; wait <= 0 {
-		ahead += interval
-	}
-	b.Paid = now.Add(ahead).UnixNano()
-	return wait
 }
