@@ -70,6 +70,29 @@ func (m credit) Cast(c *counter, _ *banyan.Self) error {
 	return nil
 }
 
+// jobsRunHere has the jobs that ran on this node.
+var jobsRunHere jobTally
+
+var noopJobs = place.Jobs("noop", func(_ context.Context, j noopJob) error {
+	jobsRunHere.add(j)
+	return nil
+}, place.Concurrency(jobWorkers/replicas))
+
+type incrementWithJobs struct {
+	Key  string
+	Jobs int
+}
+
+func (m incrementWithJobs) Call(c *counter, self *banyan.Self) (int64, error) {
+	c.Value++
+	for i := range m.Jobs {
+		if err := noopJobs.Add(self, noopJob{m.Key, c.Value, i}); err != nil {
+			return 0, err
+		}
+	}
+	return c.Value, nil
+}
+
 type read struct{}
 
 func (read) Call(c *counter, _ *banyan.Self) (int64, error) { return c.Value, nil }
@@ -83,6 +106,7 @@ func runBanyanNode(args []string) error {
 	banyan.RegisterCall[create]("create")
 	banyan.RegisterCall[read]("read")
 	banyan.RegisterCall[transfer]("transfer")
+	banyan.RegisterCall[incrementWithJobs]("increment-with-jobs")
 	banyan.RegisterCast[credit]("credit")
 
 	routes := func(s *service.Service) http.Handler {
@@ -98,6 +122,12 @@ func runBanyanNode(args []string) error {
 			},
 			opTransfer: func(ctx context.Context, key string) (int64, error) {
 				return banyan.Call(ctx, counters.Of(key), transfer{To: receiverKey(rand.IntN(receivers))})
+			},
+			opJob: func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{key, opJob.jobs()})
+			},
+			opJobs: func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{key, opJobs.jobs()})
 			},
 			opSettle: func(ctx context.Context, _ string) (int64, error) {
 				for s.Placer.Outbox().Posts > 0 && ctx.Err() == nil {
@@ -128,6 +158,12 @@ func runBanyanNode(args []string) error {
 				_, err := banyan.Call(r.Context(), counters.Of(key), read{})
 				return err
 			}))
+		})
+		addJobRoutes(mux, &jobsRunHere, func(context.Context) error { return nil }, func(ctx context.Context) error {
+			for s.Placer.Outbox().Jobs > 0 && ctx.Err() == nil {
+				time.Sleep(jobPollInterval)
+			}
+			return ctx.Err()
 		})
 		addProfileRoutes(mux)
 		addCountsRoute(mux, s.DB)

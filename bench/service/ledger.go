@@ -20,6 +20,7 @@ type ledger struct {
 	workload workload
 	existing []tally      // by key; empty if every request uses a new key
 	nextKey  atomic.Int64 // the next unused key
+	jobs     jobTally     // of the acknowledged requests
 
 	mu      sync.Mutex
 	created map[int]*tally // the new keys that were incremented
@@ -89,6 +90,7 @@ func (l *ledger) checkedValue(c *client, op operation, key int) (int64, error) {
 	}
 	if op != opRead {
 		t.acknowledged.Add(1)
+		l.jobs.addRequest(name, value, op.jobs())
 	}
 	if highest := t.sent.Load(); value < lowest || value > highest {
 		return value, fmt.Errorf("%s%s: wrong value %d, want %d to %d", op, name, value, lowest, highest)

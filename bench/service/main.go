@@ -3,7 +3,7 @@
 // Service compares an HTTP service on three Banyan nodes with the same service written in plain Go on PostgreSQL with
 // a synchronous quorum of three.
 //
-//	go run -C bench ./service                       # all rows, about 5 minutes
+//	go run -C bench ./service                       # all rows, about 8 minutes
 //	go run -C bench ./service -only hot -rounds 1   # one row
 //	go run -C bench ./service -sides banyan -cpuprofile /tmp/profiles
 //	go run -C bench ./service -on-postgres 3        # three nodes on postgres.Backend, against plain Go

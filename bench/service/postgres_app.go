@@ -22,8 +22,9 @@ const databaseURLVariable = "BENCH_DATABASE_URL"
 // poolSize is the number of connections to the primary. Fewer limit group commit, and more contend for a hot row.
 const poolSize = 32
 
-// Each request is one statement in autocommit mode. pgx prepares a statement once per connection, so a request takes
-// one round trip. The "C" collation makes key comparisons cheap, and the fill factor leaves space for HOT updates.
+// Except in the job rows, each request is one statement in autocommit mode. pgx prepares a statement once per
+// connection, so a request takes one round trip. The "C" collation makes key comparisons cheap, and the fill factor
+// leaves space for HOT updates.
 const (
 	schemaSQL = `CREATE TABLE counters (key text COLLATE "C" PRIMARY KEY, value bigint NOT NULL)
 		WITH (fillfactor = 70);
@@ -54,6 +55,11 @@ func runPostgresApp(args []string) error {
 		return err
 	}
 	defer pool.Close()
+	jobs, err := newRiverQueue(context.Background(), pool)
+	if err != nil {
+		return err
+	}
+	defer jobs.pool.Close()
 	query := func(sql string, second func() string) counterFunc {
 		return func(ctx context.Context, key string) (value int64, err error) {
 			if second == nil {
@@ -74,12 +80,15 @@ func runPostgresApp(args []string) error {
 		opOnce:      query(onceSQL, newIdempotencyKey),
 		opTransfer:  query(transferSQL, func() string { return receiverKey(rand.IntN(receivers)) }),
 		opSettle:    func(context.Context, string) (int64, error) { return 0, nil },
+		opJob:       jobs.incrementWithJobs(opJob.jobs()),
+		opJobs:      jobs.incrementWithJobs(opJobs.jobs()),
 	})
 	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if open := pool.Stat().IdleConns(); open < cfg.MinConns {
 			http.Error(w, fmt.Sprintf("%d of %d connections open", open, cfg.MinConns), http.StatusServiceUnavailable)
 		}
 	})
+	addJobRoutes(mux, &jobs.ran, jobs.start, jobs.stop)
 	addCountsRoute(mux, nil)
 	server := &http.Server{Addr: *addr, Handler: mux, ReadHeaderTimeout: 10 * time.Second} // as in package service
 	return server.ListenAndServe()

@@ -12,6 +12,7 @@ import (
 
 // A measurement is the result of one row on one side in one round. A value that could not be measured is NaN.
 type measurement struct {
+	jobs      int     // per request; if it is positive, rate, cpuMicros and counts refer to jobs instead of requests
 	rate      float64 // successful requests per second
 	p50, p99  float64 // latency in milliseconds
 	cpuMicros float64 // CPU time of all server processes per successful request
@@ -21,9 +22,12 @@ type measurement struct {
 	acknowledged, counted int64 // increments that succeeded, and the final sum of the counters
 }
 
+// units returns the number of jobs in so many requests of a job row, and otherwise the number of requests.
+func (m measurement) units(requests int) int { return requests * max(m.jobs, 1) }
+
 // summarize fills in the statistics. cpu is 0 on systems that do not report it.
 func (m *measurement) summarize(latencies []time.Duration, elapsed, cpu time.Duration) {
-	m.rate = float64(len(latencies)) / elapsed.Seconds()
+	m.rate = float64(m.units(len(latencies))) / elapsed.Seconds()
 	m.p50, m.p99, m.cpuMicros = math.NaN(), math.NaN(), math.NaN()
 	if len(latencies) == 0 {
 		return
@@ -32,13 +36,17 @@ func (m *measurement) summarize(latencies []time.Duration, elapsed, cpu time.Dur
 	percentile := func(p int) float64 { return latencies[(len(latencies)*p+99)/100-1].Seconds() * 1e3 } // nearest rank
 	m.p50, m.p99 = percentile(50), percentile(99)
 	if cpu > 0 {
-		m.cpuMicros = cpu.Seconds() * 1e6 / float64(len(latencies))
+		m.cpuMicros = cpu.Seconds() * 1e6 / float64(m.units(len(latencies)))
 	}
 }
 
 func (m measurement) String() string {
-	return fmt.Sprintf("%6.0f req/s  p50 %6.2f ms  p99 %7.2f ms  CPU %5.0f µs/req  %d errors",
-		m.rate, m.p50, m.p99, m.cpuMicros, m.failures.count)
+	unit := "req"
+	if m.jobs > 0 {
+		unit = "job"
+	}
+	return fmt.Sprintf("%6.0f %s/s  p50 %6.2f ms  p99 %7.2f ms  CPU %5.0f µs/%s  %d errors",
+		m.rate, unit, m.p50, m.p99, m.cpuMicros, unit, m.failures.count)
 }
 
 // A cell identifies one row on one side.

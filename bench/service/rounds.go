@@ -74,7 +74,7 @@ func runSide(ctx context.Context, cfg config, s side, round int, all results) (e
 func measure(
 	ctx context.Context, d *deployment, w workload, duration time.Duration, profilePrefix string,
 ) (measurement, error) {
-	m := measurement{failures: new(failures)}
+	m := measurement{failures: new(failures), jobs: w.op.jobs()}
 	keys := newLedger(w)
 	load := newLoad(d.addrs, w.clients, m.failures)
 	defer load.close()
@@ -97,6 +97,16 @@ func measure(
 			}
 		}
 	}
+	if w.op.jobs() > 0 {
+		if err := controlJobs(ctx, d.addrs, "start"); err != nil {
+			return m, err
+		}
+		settle = func() {
+			if err := waitForJobs(ctx, d.addrs, keys.jobs.load(), jobStallTimeout); err != nil {
+				m.failures.add(err)
+			}
+		}
+	}
 	load.runFor(ctx, min(duration, maxWarmUp), next)
 	settle()
 
@@ -111,13 +121,13 @@ func measure(
 	}
 	cpuBefore, start := d.cpuTime(), time.Now()
 	latencies := load.runFor(ctx, duration, next)
-	settle() // a transfer counts when both sides have been applied
+	settle() // a transfer counts when both sides have been applied, and a job when it has run
 	elapsed, cpu := time.Since(start), d.cpuTime()-cpuBefore
 	countsAfter, err := d.counts(ctx)
 	if err != nil {
 		return m, err
 	}
-	m.counts = counts{}.plus(1/float64(len(latencies)), countsAfter.plus(-1, countsBefore))
+	m.counts = counts{}.plus(1/float64(m.units(len(latencies))), countsAfter.plus(-1, countsBefore))
 	if profilePrefix != "" {
 		if err := saveProfiles(ctx, d.addrs, profilePrefix); err != nil {
 			return m, err
@@ -125,6 +135,11 @@ func measure(
 	}
 	m.summarize(latencies, elapsed, cpu)
 
+	if w.op.jobs() > 0 {
+		if err := controlJobs(ctx, d.addrs, "stop"); err != nil {
+			return m, err
+		}
+	}
 	m.acknowledged, m.counted = keys.audit(ctx, bulk)
 	if w.op == opTransfer {
 		var received atomic.Int64

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"runtime"
+	"slices"
 	"strconv"
 	"text/tabwriter"
 )
@@ -48,7 +49,11 @@ func printTable(out io.Writer, cfg config, r results) {
 			fmt.Fprintf(out, ", %s", s.version)
 		}
 	}
-	fmt.Fprintf(out, "\nMedians over rounds of %v. Ratios are banyan / postgres.\n\n", cfg.duration)
+	fmt.Fprintf(out, "\nMedians over rounds of %v. Ratios are banyan / postgres.\n", cfg.duration)
+	if slices.ContainsFunc(cfg.workloads, func(w workload) bool { return w.op.jobs() > 0 }) {
+		fmt.Fprintln(out, "The jobs rows count jobs instead of requests, except in the latencies. On postgres, River runs them.")
+	}
+	fmt.Fprintln(out)
 
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "row\tclients\tside\trounds\treq/s\tmin-max\tp50 ms\tp99 ms\tCPU µs/req\terrors")

@@ -16,9 +16,26 @@ const (
 	opTransfer operation = "POST /transfers/"
 	// opSettle returns when the server has no transfer that is only half applied.
 	opSettle operation = "GET /settle/"
+	// opJob and opJobs increment the key and add 1 or jobsPerBatch no-op jobs, all or nothing.
+	opJob  operation = "POST /job/"
+	opJobs operation = "POST /job-batch/"
 )
 
-const receivers = 1000
+const (
+	receivers    = 1000
+	jobsPerBatch = 100
+)
+
+// jobs returns the number of jobs that a request adds.
+func (op operation) jobs() int {
+	switch op {
+	case opJob:
+		return 1
+	case opJobs:
+		return jobsPerBatch
+	}
+	return 0
+}
 
 func receiverKey(i int) string { return "receiver-" + strconv.Itoa(i) }
 
@@ -45,6 +62,8 @@ var workloads = []workload{
 	{name: "read-existing", op: opRead, keys: 1000, clients: 64},
 	{name: "once-64", op: opOnce, keys: 1000, clients: 64},
 	{name: "transfer-64", op: opTransfer, keys: 1000, clients: 64},
+	{name: "jobs-1", op: opJob, keys: 1000, clients: 64},
+	{name: "jobs-100", op: opJobs, keys: 1000, clients: 64},
 	{name: "first-write", op: opIncrement, keys: 0, clients: 64},
 	{name: "read-absent", op: opRead, keys: 0, clients: 64},
 }

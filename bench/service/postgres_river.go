@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/riverqueue/river"
+	"github.com/riverqueue/river/riverdriver/riverpgxv5"
+	"github.com/riverqueue/river/rivermigrate"
+)
+
+// Keep bench/README.md in step with River's settings.
+const (
+	riverFetchCooldown = time.Millisecond
+	// River rate-limits its notifications, so the last jobs of a row may have to wait for a poll.
+	riverPollInterval = 20 * time.Millisecond
+	riverPoolSize     = 8
+)
+
+// Kind implements [river.JobArgs].
+func (noopJob) Kind() string { return "noop" }
+
+// riverQueue is the job queue of the postgres side. It runs only during a job row, so that its polls and maintenance
+// do not slow down the other rows.
+type riverQueue struct {
+	requests *pgxpool.Pool
+	pool     *pgxpool.Pool // River's own, so that a fetch does not wait behind requests for a connection
+	client   atomic.Pointer[river.Client[pgx.Tx]]
+	ran      jobTally
+}
+
+func newRiverQueue(ctx context.Context, requests *pgxpool.Pool) (*riverQueue, error) {
+	cfg := requests.Config()
+	cfg.MinConns, cfg.MaxConns = 0, riverPoolSize
+	pool, err := pgxpool.NewWithConfig(ctx, cfg)
+	return &riverQueue{requests: requests, pool: pool}, err
+}
+
+func (q *riverQueue) start(ctx context.Context) error {
+	driver := riverpgxv5.New(q.pool)
+	migrator, err := rivermigrate.New(driver, nil)
+	if err != nil {
+		return err
+	}
+	if _, err := migrator.Migrate(ctx, rivermigrate.DirectionUp, nil); err != nil {
+		return err
+	}
+	workers := river.NewWorkers()
+	river.AddWorker(workers, river.WorkFunc(func(_ context.Context, job *river.Job[noopJob]) error {
+		q.ran.add(job.Args)
+		return nil
+	}))
+	client, err := river.NewClient(driver, &river.Config{
+		FetchCooldown:     riverFetchCooldown,
+		FetchPollInterval: riverPollInterval,
+		Queues:            map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: jobWorkers}},
+		Workers:           workers,
+	})
+	if err != nil {
+		return err
+	}
+	q.client.Store(client)
+	return client.Start(context.WithoutCancel(ctx))
+}
+
+// stop checks that River has recorded every job as completed. It empties the table, so that no vacuum of it runs
+// during a later row.
+func (q *riverQueue) stop(ctx context.Context) error {
+	if err := q.client.Load().Stop(ctx); err != nil {
+		return err
+	}
+	var unfinished int
+	err := q.pool.QueryRow(ctx, `SELECT count(*) FROM river_job WHERE state <> 'completed'`).Scan(&unfinished)
+	if err != nil {
+		return err
+	}
+	if unfinished > 0 {
+		return fmt.Errorf("%d jobs are not recorded as completed", unfinished)
+	}
+	_, err = q.pool.Exec(ctx, `TRUNCATE river_job`)
+	q.pool.Reset()
+	return err
+}
+
+// incrementWithJobs returns an operation that increments a counter and inserts n jobs in one transaction.
+func (q *riverQueue) incrementWithJobs(n int) counterFunc {
+	return func(ctx context.Context, key string) (value int64, err error) {
+		err = pgx.BeginFunc(ctx, q.requests, func(tx pgx.Tx) error {
+			if err := tx.QueryRow(ctx, incrementSQL, key).Scan(&value); err != nil {
+				return err
+			}
+			if n == 1 {
+				_, err := q.client.Load().InsertTx(ctx, tx, noopJob{key, value, 0}, nil)
+				return err
+			}
+			jobs := make([]river.InsertManyParams, n)
+			for i := range jobs {
+				jobs[i].Args = noopJob{key, value, i}
+			}
+			_, err := q.client.Load().InsertManyFastTx(ctx, tx, jobs)
+			return err
+		})
+		return value, err
+	}
+}
