@@ -57,7 +57,7 @@
 //
 // [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton; it commits with the
 // sender's turn and takes effect exactly once. [Jobs] run external work after the commit, with retries. A post or job
-// that keeps failing becomes a [DeadLetter]. See docs/exactly-once.md.
+// that keeps failing becomes a [DeadLetter]. See docs/exactly-once.md and docs/jobs.md.
 //
 // # Query and watch
 //

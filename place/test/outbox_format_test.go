@@ -8,6 +8,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -58,6 +59,59 @@ func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
 			pass(40 * time.Second)
 			if got, _ := banyan.Call(ctx, funds.Of("ann"), readFund{}); got.Cents != 11115 || first.Cents != 5 || mailed.Load() != 3 || err != nil {
 				t.Errorf("%s: got %v, the reply %v, %d mailed, %v", name, got, first, mailed.Load(), err)
+			}
+		})
+	}
+}
+
+var writeJobsSample = flag.String("write-jobs-sample", "", "file to which TestBackupHasScheduledWork writes its backup")
+
+// TestBackupHasScheduledWork restores a new backup, and a sample of the stored format.
+func TestBackupHasScheduledWork(t *testing.T) {
+	needs.Time(t)
+	var ran events
+	var fixed atomic.Bool
+	handlers.Store(int64(-1), func(*fund, *banyan.Self) error {
+		if !fixed.Load() {
+			return place.Permanent(errors.New("no"))
+		}
+		ran.add("reminder")
+		return nil
+	})
+	job := ran.job("import", place.LimitBy(itself, 100))
+	cron := place.Cron("tick", "1 0 1 1 *", func(context.Context, time.Time) error { ran.add("cron"); return nil })
+	var backup bytes.Buffer
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), "import"))
+		addJobs(t, c, funds.Of("ann"), job, "backlog", 520)
+		inTurn(t, c, funds.Of("ann"), func(self *banyan.Self) error {
+			return errors.Join(job.Add(self, "old", place.Named("n")), job.Add(self, "new", place.Named("n")),
+				place.Remind(self, "r", time.Now(), postedReminder{-1}))
+		})
+		c.Pass(2 * time.Second)
+		must(t, c.Service(0).DB.Backup(c.On(0), &backup))
+	}, funds, job, cron)
+	if *writeJobsSample != "" {
+		must(t, os.WriteFile(*writeJobsSample, backup.Bytes(), 0o644))
+	}
+	sample, err := os.ReadFile("../testdata/format-5-jobs.backup")
+	must(t, err)
+	fixed.Store(true)
+	for name, backup := range map[string][]byte{"new": backup.Bytes(), "sample": sample} {
+		synctest.Test(t, func(t *testing.T) {
+			ran = events{}
+			s := restored(t, three, backup, funds, job, cron)
+			node := s.sim.Node(three[0])
+			ctx := node.Context(t.Context())
+			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
+			}
+			pass(70 * time.Second)
+			ran.expect(t, "reminder", "cron")
+			must(t, place.At(node.Name()).ResumeJobs(ctx, "import"))
+			pass(10 * time.Second)
+			if all := ran.all(); len(all) != 523 || !slices.Contains(all, "new") {
+				t.Errorf("%s: %d of 523 ran", name, len(all))
 			}
 		})
 	}

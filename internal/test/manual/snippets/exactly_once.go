@@ -44,6 +44,6 @@ func AddJob(self *banyan.Self, m Purchase) error {
 		return service.Use[Mailer](ctx).Send(ctx, place.JobID(ctx), r)
 	}, place.Concurrency(4), place.JobTimeout(10*time.Second))
 
-	err := receipts.Add(self, Receipt{m.Order}) // commits with the turn; also takes place.After
+	err := receipts.Add(self, Receipt{m.Order}) // commits with the turn
 	return err
 }
