@@ -35,8 +35,8 @@ const (
 	// firstWait is how long a job on a worker may take without being noted.
 	firstWait = 20 * time.Millisecond
 	pollWait  = 10 * time.Second
-	// workersBusy is the pause after all workers have refused a job.
-	workersBusy = 50 * time.Millisecond
+	// workersBusy is the longest pause after all workers have refused a job.
+	workersBusy = 250 * time.Millisecond
 )
 
 // attempt runs a job, or waits for the attempt that its row names, and records the result. It calls started when
@@ -48,8 +48,7 @@ func (r *jobRunner) attempt(p *parcel, started func()) {
 	}
 	run := jobRun{id: p.Run, node: banyan.Atom(p.RunOn), began: time.Now()}
 	if run.id != "" {
-		c.track(p, run)
-		r.finish(p, run, r.await(p, run))
+		r.follow(p, run)
 		return
 	}
 	current, err := c.isCurrent(p)
@@ -109,23 +108,25 @@ func (r *jobRunner) runHere(p *parcel, run jobRun, started func()) {
 func (r *jobRunner) offer(p *parcel, run jobRun, started func()) {
 	c, item := p.c, p.Item
 	for _, run.node = range r.shuffledWorkers() {
-		if (p.inherited || p.Deaths > 0) && c.note(p, run.id, run.node) != nil { // the worker may be this node
-			break
+		if here := run.node == c.p.node.Name(); here && (p.inherited || p.Deaths > 0) &&
+			(!r.o.executor.hasCapacity(r.t, r.deaths(item) > 0) || c.note(p, run.id, run.node) != nil) {
+			continue
 		}
-		result, err := banyan.Call(r.o.context, At(run.node).at, runJob{run.id, &item, c.answerable(), r.deaths(item) > 0, firstWait})
+		result, err := banyan.Call(r.o.context, At(run.node).at, runJob{run.id, &item, c.answerable(), r.deaths(item) > 0, firstWait, false})
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
 			continue
 		}
+		r.refusals.Store(0)
 		if started(); err == nil && result.State != runRunning {
 			r.record(p, result)
 			c.work(-1)
+			r.outwait(run, result)
 			return
 		}
 		if p.Run != run.id {
 			_ = c.note(p, run.id, run.node) // without the note, a crash of this node repeats the job
 		}
-		c.track(p, run)
-		r.finish(p, run, r.await(p, run))
+		r.follow(p, run)
 		return
 	}
 	if p.Run != "" { // it never started
@@ -134,16 +135,31 @@ func (r *jobRunner) offer(p *parcel, run jobRun, started func()) {
 	c.work(-1)
 	if r.deaths(item) > 0 {
 		r.requeue(p, jitter(suspectRetry, run.id, 0))
-	} else if sleep(c.ctx, jitter(workersBusy, run.id, 0)) {
+	} else if sleep(c.ctx, jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.id, 0)) {
 		r.add(p)
 	}
 }
 
+// follow waits for an execution on any node, and records its result.
+func (r *jobRunner) follow(p *parcel, run jobRun) {
+	p.c.track(p, run)
+	result := r.await(run, false)
+	r.finish(p, run, result)
+	r.outwait(run, result)
+}
+
+// outwait keeps the permit of a job until its function has returned.
+func (r *jobRunner) outwait(run jobRun, result jobResult) {
+	if result.Stuck {
+		r.await(run, true)
+	}
+}
+
 // await waits for an execution on any node. It does so even if the shard has left, because the job holds a permit.
-func (r *jobRunner) await(p *parcel, run jobRun) jobResult {
+func (r *jobRunner) await(run jobRun, returned bool) jobResult {
 	o := r.o
 	for failures := 0; ; {
-		result, err := banyan.Call(o.context, At(run.node).at, runJob{Run: run.id, Wait: pollWait}, banyan.Timeout(pollWait+store.Timeout))
+		result, err := banyan.Call(o.context, At(run.node).at, runJob{Run: run.id, Wait: pollWait, Returned: returned}, banyan.Timeout(pollWait+store.Timeout))
 		if err == nil && result.State != runRunning {
 			return result
 		} else if err == nil {

@@ -32,20 +32,22 @@ type executor struct {
 }
 
 type execution struct {
-	id      string
-	t       *jobType
-	suspect bool
-	ctx     context.Context
-	cancel  context.CancelCauseFunc
-	done    chan struct{}
-	result  jobResult // set before done is closed
-	fetched bool      // guarded by executor.mu
+	id       string
+	t        *jobType
+	suspect  bool
+	ctx      context.Context
+	cancel   context.CancelCauseFunc
+	done     chan struct{}
+	result   jobResult     // set before done is closed
+	returned chan struct{} // closed when the function has; it stays in runs until then
+	fetched  bool          // guarded by executor.mu
 }
 
 // jobResult is what a node knows of an execution.
 type jobResult struct {
 	State   runState
 	Setback setback
+	Stuck   bool // the function has not returned
 	Reply   *store.Item
 }
 
@@ -83,14 +85,25 @@ func (x *executor) open() bool {
 	return !stopping && x.o.p.cluster.Cluster.Self().State <= cluster.Up
 }
 
+func (x *executor) hasCapacity(t *jobType, suspect bool) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.fits(t, suspect)
+}
+
+// fits is hasCapacity with mu held.
+func (x *executor) fits(t *jobType, suspect bool) bool {
+	return x.stopping == 0 && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency) && !(suspect && x.suspect)
+}
+
 // reserve returns an execution that the caller must run, or nil.
 func (x *executor) reserve(id string, t *jobType, suspect bool) *execution {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.stopping > 0 || x.active[t.d.name] >= positiveOr(t.d.job.concurrency, defaultConcurrency) || suspect && x.suspect {
+	if !x.fits(t, suspect) {
 		return nil
 	}
-	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{})}
+	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{}), returned: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancelCause(x.o.context)
 	x.runs[id], x.suspect = e, x.suspect || suspect
 	x.active[t.d.name]++
@@ -128,11 +141,13 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	default:
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
 	}
+	e.result.Stuck = stuck != nil
 	e.cancel(nil)
 	release := func() {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.active[e.t.d.name]--
+		close(e.returned)
 	}
 	if e.suspect {
 		x.endIsolation()
@@ -148,6 +163,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		case <-x.o.life.Done():
 		}
 		release()
+		x.forget(e, keepResult)
 	}
 }
 
@@ -184,7 +200,9 @@ func (x *executor) forget(e *execution, after time.Duration) {
 		return
 	}
 	x.mu.Lock()
-	delete(x.runs, e.id)
+	if e.fetched = true; isClosed(e.returned) {
+		delete(x.runs, e.id)
+	}
 	x.mu.Unlock()
 	x.changed.tell()
 }
@@ -204,7 +222,7 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 		timers = append(timers, time.AfterFunc(grace, func() { e.cancel(errInterrupted) }))
 	}
 	wait = func() {
-		x.await(ctx, (*execution).finished)
+		x.await(ctx, func(e *execution) bool { return isClosed(e.done) })
 		fetching, cancel := context.WithTimeout(ctx, fetchTime)
 		defer cancel()
 		x.await(fetching, func(e *execution) bool { return e.fetched })
@@ -220,9 +238,9 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 	}
 }
 
-func (e *execution) finished() bool {
+func isClosed(c chan struct{}) bool {
 	select {
-	case <-e.done:
+	case <-c:
 		return true
 	default:
 		return false
@@ -251,6 +269,7 @@ type runJob struct {
 	Answerable bool
 	Suspect    bool
 	Wait       time.Duration
+	Returned   bool // wait for the function, and not only for the result
 }
 
 func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
@@ -278,10 +297,15 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
 		defer cancel()
-		select {
-		case <-ctx.Done():
-			return jobResult{State: runRunning}, nil
-		case <-e.done:
+		for i, event := range []chan struct{}{e.done, e.returned} {
+			if i > 0 && !m.Returned {
+				break
+			}
+			select {
+			case <-ctx.Done():
+				return jobResult{State: runRunning}, nil
+			case <-event:
+			}
 		}
 		x.mu.Lock()
 		e.fetched = true

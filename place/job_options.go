@@ -56,8 +56,8 @@ func Limit(n int) Option {
 	return option{"Limit", func(d *declaration) { d.job.limits.Total = max(n, 0) }}
 }
 
-// Rate limits how many attempts at jobs of a type start in the whole cluster in any period. The starts are spread evenly
-// over the period.
+// Rate limits how many attempts at jobs of a type start in the cluster in any period. The starts are spread
+// over the period, after a small burst.
 func Rate(n int, period time.Duration) Option {
 	return option{"Rate", func(d *declaration) {
 		if d.job.limits.Starts, d.job.limits.Period = n, period; n <= 0 || period <= 0 {

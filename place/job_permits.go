@@ -30,6 +30,8 @@ type askPermits struct {
 	Job    string
 	Limits permit.Limits
 	Report permit.Report
+	// Workers says that the jobs outlive the node that has their permits. These must last until another adopts them.
+	Workers bool
 }
 
 func (askPermits) Idempotent() bool { return true }
@@ -38,7 +40,7 @@ func (m askPermits) Call(d *desk, self *banyan.Self) (permit.Answer, error) {
 	p := activationOf(self).tenure.p
 	answer, wake := d.table.Sync(&d.Permits, m.Limits, m.Report, p.clock.Now(), func(node string) bool {
 		member, known := p.cluster.Member(banyan.Atom(node))
-		return known && (member.State.Over() || member.Reach >= cluster.Unreachable)
+		return !m.Workers && known && (member.State.Over() || member.Reach >= cluster.Unreachable)
 	})
 	ctx := banyan.NoConnect(banyan.NoWait(p.node.Context(context.Background())))
 	for _, node := range wake {
@@ -68,7 +70,8 @@ func (r *jobRunner) permitKey(lane string) string {
 func (r *jobRunner) nextReport() permit.Report {
 	r.reports++
 	report := permit.Report{Node: string(r.o.p.node.Name()), Seq: r.reports, Running: maps.Clone(r.running), Starting: r.starting,
-		Free: r.free()}
+		Unused: r.unused, Free: r.free()}
+	r.unused = 0
 	at := map[fair.Lane]int{}
 	for lane, jobs := range r.queue.Lanes() {
 		if lane.Key = r.permitKey(lane.Key); report.Free <= 0 || len(at) == maxWants {
@@ -101,7 +104,7 @@ func (r *jobRunner) askForPermits() {
 			return
 		}
 		r.mu.Unlock()
-		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report}, banyan.Timeout(permitTime))
+		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report, r.remote()}, banyan.Timeout(permitTime))
 		if settled = idle; err != nil {
 			if failures++; failures%60 == 10 {
 				o.p.node.Logger().Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
@@ -138,7 +141,7 @@ func (r *jobRunner) usePermits(report permit.Report, answer permit.Answer) (all 
 			}
 			r.start(p)
 		}
-		all = all && n == 0
+		all, r.unused = all && n == 0, r.unused+n
 	}
 	for i := 0; len(report.Wants) == maxWants && i < maxWants/2; i++ { // other keys may not be at their limit
 		r.queue.Skip(fair.Lane{Key: report.Wants[i].Key, Urgent: report.Wants[i].Urgent})

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -28,6 +29,8 @@ type jobRunner struct {
 	active   int            // attempts under way
 	running  map[string]int // the same by permitKey, if the type has limits
 	starting int            // of these, with a Rate: see permit.Report
+	unused   int            // likewise
+	refusals atomic.Int32   // offers in a row that no worker has taken
 	workers  []banyan.Atom  // the nodes that suit a type with Role or Zone
 	asking   bool           // askForPermits runs
 	reports  uint64
@@ -94,6 +97,13 @@ func (r *jobRunner) add(p *parcel) {
 	}
 }
 
+// take removes a job from the queue, and reports whether it was there.
+func (r *jobRunner) take(p *parcel) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
+}
+
 // withdraw drops the waiting jobs of a courier.
 func (r *jobRunner) withdraw(c *courier) {
 	r.mu.Lock()
@@ -140,19 +150,21 @@ func (r *jobRunner) start(p *parcel) {
 	if r.active++; r.running != nil {
 		r.running[key]++
 	}
-	started := func() {}
-	if r.d.job.limits.Starts > 0 && p.Run == "" {
+	rated := r.d.job.limits.Starts > 0 && p.Run == ""
+	if rated {
 		r.starting++
-		started = sync.OnceFunc(func() {
+	}
+	settle := func(unused int) {
+		if rated {
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			r.starting--
+			rated, r.starting, r.unused = false, r.starting-1, r.unused+unused
 			r.dispatch(true)
-		})
+		}
 	}
 	r.o.spawn(func() {
-		r.attempt(p, started)
-		started()
+		r.attempt(p, func() { settle(0) })
+		settle(1)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if r.active--; r.running != nil {
@@ -181,6 +193,7 @@ type pauseList struct {
 	jobs    []string
 	read    time.Time // when the read of jobs began; zero: it must be read again
 	changes int       // that were announced
+	since   time.Time // jobs has been the same
 	reading bool
 	waking  bool // a timer will have the runners ask again
 }
@@ -222,6 +235,9 @@ func (s *pauseList) refresh() {
 	}
 	s.mu.Lock()
 	if s.reading = false; err == nil && changes == s.changes {
+		if !slices.Equal(s.jobs, jobs) {
+			s.since = time.Now()
+		}
 		s.jobs, s.read = jobs, time.Now()
 	} else if !s.read.IsZero() { // a part of the database is unavailable: keep the last list
 		s.read = time.Now()

@@ -38,6 +38,8 @@ type courier struct {
 	stream   string
 	ctx      context.Context // until the tenure ends
 	cancel   context.CancelFunc
+	running  context.Context // until the phase is no longer courierRunning
+	pause    context.CancelFunc
 	kick     chan struct{}
 	erased   atomic.Int64 // when the receipts of the latest deletion expire; 0: they have
 
@@ -115,6 +117,7 @@ func newCourier(t *tenure, d *declaration) *courier {
 		d: d, began: t.p.clock.Now().UnixMicro(), queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*parcel]jobRun{}}
 	c.firstSeq = store.NewSeq(t.token.Value(), c.last)
 	c.ctx, c.cancel = context.WithCancel(t.p.office.context)
+	c.running, c.pause = context.WithCancel(c.ctx)
 	t.p.office.enter(at, c)
 	t.p.office.spawn(func() {
 		defer t.p.office.leave(at, c)
@@ -139,7 +142,7 @@ func (c *courier) admits(item store.Item, inTurn int, handlesPost bool) error {
 		return fmt.Errorf("%w: %d jobs of this type are waiting in its shard; try again later", ErrOutboxFull, q.stored)
 	case n >= factor*maxPerSender && c.limitsSender(item):
 		return fmt.Errorf("%w: %d of its posts and jobs are waiting; try again later, and check their receivers", ErrOutboxFull, n)
-	case item.To != "" && !c.inMemory.below(volume{factor * maxOutbox, factor * maxOutboxSize}):
+	case item.To != "" && !c.inMemory.below(bound{count: factor * maxOutbox, size: factor * maxOutboxSize}):
 		return fmt.Errorf("%w: %d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",
 			ErrOutboxFull, c.inMemory.count, c.inMemory.size>>20)
 	}
@@ -168,7 +171,7 @@ func (c *courier) stage(items []store.Queued, ofTurn bool) (parcels []*parcel) {
 	defer c.mu.Unlock()
 	for i, q := range items {
 		if q.IsName() {
-			c.useName(q.Row, 0, 1)
+			c.useName(q.Row, nil, 1)
 		}
 		if q.Direct {
 			continue
@@ -211,7 +214,7 @@ func (c *courier) count(p *parcel, sign int) {
 		c.poke()
 	}
 	if p.Named != "" {
-		c.useName(c.nameRow(p.Item), sign, 0)
+		c.useName(c.nameRow(p.Item), p, sign)
 	}
 	if p.To != "" {
 		c.inMemory.add(sign, p.size)
@@ -239,6 +242,8 @@ func (c *courier) enqueue(p *parcel) {
 func (c *courier) release(p *parcel) {
 	switch {
 	case !c.loaded || c.phase != courierRunning:
+	case p.To == "" && p.Run == "" && c.isVoid(p):
+		c.p.office.spawn(func() { c.remove(p) })
 	case p.To == "":
 		c.p.office.runner(p.Name).add(p)
 	default:
@@ -265,8 +270,9 @@ func (c *courier) committed(items []store.Queued, parcels []*parcel, err error) 
 	for _, q := range items {
 		switch at := q.Row.At; {
 		case q.IsName():
-			n := c.useName(q.Row, 0, -1)
+			n := c.useName(q.Row, nil, -1)
 			n.changes, n.known, n.id = n.changes+1, err == nil, q.ID
+			c.dropVoid(n)
 		case q.Direct:
 		case q.Waits():
 			if err != nil {
@@ -526,6 +532,7 @@ func (c *courier) finish(ctx context.Context) {
 	c.mu.Lock()
 	c.phase = max(c.phase, courierPaused)
 	c.mu.Unlock()
+	c.pause()
 	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()
 	for {

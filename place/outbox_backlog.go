@@ -16,29 +16,51 @@ import (
 // volume measures items.
 type volume struct{ count, size int }
 
-func (v volume) below(limit volume) bool { return v.count < limit.count && v.size < limit.size }
+// bound limits a volume.
+type bound struct {
+	count, size int
+	least       int // this many items may have any size
+}
 
-func (v volume) half() volume { return volume{v.count / 2, v.size / 2} }
+func (v volume) below(b bound) bool {
+	return v.count < b.count && (v.size < b.size || v.count < b.least)
+}
+
+// half is where a refill begins.
+func (b bound) half() bound { return bound{b.count / 2, b.size / 2, b.least * 2 / 3} }
 
 func (v *volume) add(sign, size int) { v.count, v.size = v.count+sign, v.size+sign*size }
 
-var (
-	laneShare = volume{512, 1 << 20}
-	// A queue takes this much directly, and as much again from the backlog.
-	queueWindow = volume{2048, 4 << 20}
-	// Beyond its window it takes one item for each lane that has none, up to this limit. The lanes in memory may all be
-	// waiting for permits.
-	queueLimit = volume{8192, 32 << 20}
-	// postWindow is in place of both for posts, whose lanes wait for their receivers.
-	postWindow = volume{maxOutbox / 4, maxOutboxSize / 4}
-)
+// queueBounds limit what a queue has in memory.
+type queueBounds struct {
+	lane bound
+	// A queue takes window directly, and as much again from the backlog.
+	window bound
+	// Beyond that it takes one item for each lane that has none, up to limit. The lanes in memory may all be waiting
+	// for permits or receivers.
+	limit bound
+}
+
+// A sender whose lane is full cannot post, so its later posts seldom overtake those in the backlog.
+var postBounds = queueBounds{bound{maxPerSender, 8 << 20, 0}, bound{maxOutbox / 4, maxOutboxSize / 4, 0}, bound{maxOutbox / 2, maxOutboxSize / 2, 0}}
+
+// jobBounds lets one lane fill the concurrency of a type, which may be nil.
+func jobBounds(t *jobType) queueBounds {
+	n := defaultConcurrency
+	if t != nil {
+		n = positiveOr(t.d.job.concurrency, n)
+	}
+	count, least := max(512, 2*n), n+(n+1)/2
+	return queueBounds{bound{count, 1 << 20, least}, bound{4 * count, 4 << 20, least}, bound{16 * count, 32 << 20, least}}
+}
 
 // maxBacklog is the number of jobs of one type and priority in a shard at which adding fails.
 const maxBacklog = 10_000_000
 
 // queueState is the state of a store.Queue. It is guarded by the courier's mu.
 type queueState struct {
-	id             store.Queue
+	id store.Queue
+	queueBounds
 	lanes          map[string]*volume // in memory; none is empty
 	direct, loaded volume             // in memory, by whether they came from the backlog
 
@@ -56,28 +78,23 @@ type queueState struct {
 func (c *courier) queue(id store.Queue) *queueState {
 	q := c.queues[id]
 	if q == nil {
-		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End()}
+		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End(), queueBounds: postBounds}
+		if id.Job != "" {
+			q.queueBounds = jobBounds(c.p.office.jobType(id.Job))
+		}
 		c.queues[id] = q
 	}
 	return q
 }
 
-func (q *queueState) limits() (window, limit volume) {
-	if q.id.Job == "" {
-		return postWindow, postWindow
-	}
-	return queueWindow, queueLimit
-}
-
 // takesDirectly reports whether an item need not go through the backlog. Posts keep their order, and a job overtakes
 // only those of other lanes.
 func (q *queueState) takesDirectly(lane string) bool {
-	window, _ := q.limits()
 	v := q.lanes[lane]
 	if v == nil {
-		return q.direct.below(window) && (q.id.Job != "" || !q.waits)
+		return q.direct.below(q.window) && (q.id.Job != "" || !q.waits)
 	}
-	return q.direct.below(window) && !q.waits && v.below(laneShare)
+	return q.direct.below(q.window) && !q.waits && v.below(q.lane)
 }
 
 // count adds a parcel to what is in memory, or with sign -1 removes it. It reports whether a refill is now due.
@@ -91,13 +108,12 @@ func (q *queueState) count(p *parcel, sign int) bool {
 	if p.loaded {
 		total = &q.loaded
 	}
-	window, _ := q.limits()
-	laneWas, totalWas := v.below(laneShare.half()), q.loaded.below(window.half())
+	laneWas, totalWas := v.below(q.lane.half()), q.loaded.below(q.window.half())
 	v.add(sign, p.size)
 	if total.add(sign, p.size); v.count == 0 {
 		delete(q.lanes, lane)
 	}
-	return q.waits && (v.count == 0 || !laneWas && v.below(laneShare.half()) || !totalWas && q.loaded.below(window.half()))
+	return q.waits && (v.count == 0 || !laneWas && v.below(q.lane.half()) || !totalWas && q.loaded.below(q.window.half()))
 }
 
 // hunger has the whole backlog considered for a refill.
@@ -116,7 +132,7 @@ func (q *queueState) spilled(row store.Queued, committed bool) bool {
 		q.stored++
 	}
 	v := q.lanes[row.Lane()]
-	return v == nil || v.below(laneShare.half())
+	return v == nil || v.below(q.lane.half())
 }
 
 // findBacklog returns the first row of each queue that has one.
@@ -161,8 +177,7 @@ func (c *courier) countBacklog() error {
 func (c *courier) refill() error {
 	c.mu.Lock()
 	queues := slices.DeleteFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool {
-		_, limit := q.limits()
-		return q.laps == 0 || !q.waits || !q.loaded.below(volume{limit.count * 7 / 8, limit.size}) || c.phase != courierRunning
+		return q.laps == 0 || !q.waits || !q.loaded.below(bound{q.limit.count * 7 / 8, q.limit.size, q.limit.least}) || c.phase != courierRunning
 	})
 	c.mu.Unlock()
 	for _, q := range queues {
@@ -232,7 +247,6 @@ func (c *courier) refillPage(q *queueState) error {
 
 // choose returns the rows of a page that fit, and advances the cursor. With mu held.
 func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
-	window, limit := q.limits()
 	total, lanes := q.loaded, map[string]volume{}
 	q.page = min(2*q.page, itemPage)
 	for _, row := range page {
@@ -241,10 +255,10 @@ func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 			v = *in
 		}
 		switch {
-		case !total.below(limit):
+		case !total.below(q.limit):
 			return chosen
 		case row.Row.Compare(q.cursor) < 0: // its lane has been skipped
-		case v.count == 0 || v.below(laneShare) && total.below(window):
+		case v.count == 0 || v.below(q.lane) && total.below(q.window):
 			chosen, q.cursor = append(chosen, row), row.Row.Next()
 			v.add(1, row.Size())
 			total.add(1, row.Size())

@@ -39,7 +39,7 @@ type OutboxStats struct {
 	// Failing is the number of posts, jobs and reminders that have failed at least eight times and are still being
 	// retried. Counting stops at 1,000.
 	Failing int
-	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused.
+	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused, since the last pause or resume.
 	OldestJob time.Duration
 }
 
@@ -63,6 +63,9 @@ func (p *Placer) Outbox() OutboxStats {
 			s.OldestJob = max(s.OldestJob, j.Oldest)
 		}
 	}
+	o.pauses.mu.Lock()
+	defer o.pauses.mu.Unlock()
+	s.OldestJob = min(s.OldestJob, time.Since(o.pauses.since))
 	return s
 }
 

@@ -17,8 +17,8 @@ import (
 // attempt.
 
 // Cancel cancels what the calling process has scheduled under a name: a job or a post with [Named], and a reminder.
-// That commits with the turn. It is no error if there is none. A job that is running, or a post that is being delivered,
-// is not interrupted, but it is not retried.
+// That commits with the turn. It is no error if there is none. A job that is running, or a post that is being
+// delivered, is not interrupted, but it is not retried.
 func Cancel(self *banyan.Self, name string) error {
 	a, err := writingTurn(self)
 	if err == nil && !a.d.saving.gated() {
@@ -55,10 +55,11 @@ func (a *activation) rename(name string, to store.Item) {
 // nameState is what a courier knows of the row of a name. It exists while parcels have the name or a turn is writing
 // it.
 type nameState struct {
-	parcels, writes int
-	changes         int  // writes that have ended
-	known           bool // id is what the row has, or "" if there is none
-	id              string
+	parcels map[*parcel]struct{}
+	writes  int
+	changes int  // writes that have ended
+	known   bool // id is what the row has, or "" if there is none
+	id      string
 }
 
 func (c *courier) nameRow(i store.Item) store.Key {
@@ -68,17 +69,43 @@ func (c *courier) nameRow(i store.Item) store.Key {
 	return store.NameRow(i.Owner(c.t.store.Address().Space), i.Named)
 }
 
-// useName counts parcels and writes, and returns the state. With mu held.
-func (c *courier) useName(row store.Key, parcels, writes int) *nameState {
+// useName counts a parcel, or if that is nil a write. It does the reverse if sign is -1. With mu held.
+func (c *courier) useName(row store.Key, p *parcel, sign int) *nameState {
 	n := c.names[row]
 	if n == nil {
-		n = &nameState{}
+		n = &nameState{parcels: map[*parcel]struct{}{}}
 		c.names[row] = n
 	}
-	if n.parcels, n.writes = n.parcels+parcels, n.writes+writes; n.parcels+n.writes == 0 {
+	switch {
+	case p == nil:
+		n.writes += sign
+	case sign > 0:
+		n.parcels[p] = struct{}{}
+	default:
+		delete(n.parcels, p)
+	}
+	if len(n.parcels)+n.writes == 0 {
 		delete(c.names, row)
 	}
 	return n
+}
+
+// isVoid is the reverse of isCurrent, as far as that is known. With mu held.
+func (c *courier) isVoid(p *parcel) bool {
+	if p.Named == "" {
+		return false
+	}
+	n := c.names[c.nameRow(p.Item)]
+	return n.known && n.id != p.ID
+}
+
+// dropVoid removes the waiting jobs that have lost a name. With mu held.
+func (c *courier) dropVoid(n *nameState) {
+	for p := range n.parcels {
+		if p.To == "" && p.state == parcelReady && c.phase == courierRunning && c.isVoid(p) && c.p.office.runner(p.Name).take(p) {
+			c.p.office.spawn(func() { c.remove(p) })
+		}
+	}
 }
 
 var errNameChanging = errors.New("its name is being changed")

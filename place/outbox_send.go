@@ -118,21 +118,21 @@ func (c *courier) deliver(r *postRoute, p *parcel, floor store.Seq) time.Duratio
 	if p.Run != "" && r.retries == 0 { // the note of an earlier holder
 		c.update(p, func(i *store.Item) { i.Run, i.Deaths = "", i.Deaths+1 })
 	}
-	if x := c.p.office.executor; p.Deaths > 0 && p.Deaths < maxDeaths {
-		if !x.isolate() {
-			return jitter(suspectRetry, p.ID, 0)
+	noted, ctx := p.inherited || p.Deaths > 0, c.ctx
+	if noted { // finish interrupts it, and waits until the note is gone
+		if !c.begin() {
+			return lastUnreachedRetry
 		}
-		defer x.endIsolation()
-	}
-	noted := p.inherited || p.Deaths > 0
-	if noted && c.note(p, "post", "") != nil {
-		r.retries++
-		return scanRetry
+		defer c.work(-1)
+		if ctx = c.running; c.note(p, "post", "") != nil {
+			r.retries++
+			return scanRetry
+		}
 	}
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if to != nil {
-		err = to.deliver(c.ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried,
-			p.Attempts, p.Reminder, p.Deaths >= maxDeaths}, backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
+		err = to.deliver(ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried,
+			p.Attempts, p.Reminder, p.Deaths}, backoff(1+r.timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -151,11 +151,12 @@ func (c *courier) judge(p *parcel, err error, noted bool) {
 	switch {
 	case c.ctx.Err() != nil:
 		return
-	case errors.Is(err, banyan.ErrNotDelivered):
+	case c.running.Err() != nil, errors.Is(err, banyan.ErrNotDelivered), receivedSetback(err).Text == errOtherSuspect.Error():
 	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
 		if p.inherited = true; noted {
 			c.update(p, func(i *store.Item) { i.Deaths++ })
 		}
+	case fromRuntime: // the handler may still be running
 	default:
 		p.inherited = false
 		c.update(p, func(i *store.Item) { i.Deaths = 0 })
@@ -180,7 +181,7 @@ func (c *courier) retryPost(r *postRoute, p *parcel, to *declaration, stream str
 		return jitter(backoff(r.retries, firstItemRetry, lastUnreachedRetry), p.ID, r.retries)
 	}
 	switch {
-	case c.ctx.Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
+	case c.running.Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
 		if p.uncertain = time.Now(); errors.Is(err, banyan.ErrTimeout) {
 			r.timeouts++
 		}
@@ -231,7 +232,7 @@ func (c *courier) failed(i *store.Item, s setback, d *declaration) (wait time.Du
 
 // logRetry logs the attempts whose number is a power of two.
 func (c *courier) logRetry(i store.Item, attempts int, cause string) {
-	if attempts&(attempts-1) == 0 && c.ctx.Err() == nil {
+	if attempts&(attempts-1) == 0 && c.running.Err() == nil {
 		c.p.node.Logger().Warn("post or job failed, retrying", append(attrsOf(i), "attempts", attempts, "error", cause)...)
 	}
 }

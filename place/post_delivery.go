@@ -26,8 +26,8 @@ type postCall struct {
 	Carried    string `etf:",omitempty"`
 	Failures   int    `etf:",omitempty"`
 	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
-	// Poison says that the post fails for good, unless it has taken effect. Only the receiver can decide that.
-	Poison bool `etf:",omitempty"`
+	// See maxDeaths. Only the receiver can isolate a post, or know that it has not taken effect.
+	Deaths int `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it. It is not
@@ -55,8 +55,13 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		return false, errInbox
 	}
 	return true, a.receive(m.Post, func() error {
-		if m.Post.Poison {
+		if x := a.tenure.p.office.executor; m.Post.Deaths >= maxDeaths {
 			return errKillsNodes
+		} else if m.Post.Deaths > 0 {
+			if !x.isolate() {
+				return errOtherSuspect
+			}
+			defer x.endIsolation()
 		}
 		if m.Post.Reminder {
 			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})

@@ -5,10 +5,10 @@ package place
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -60,8 +60,6 @@ func (a *activation) bury(r store.Reminder, history retry) {
 		"attempts", letter.Attempts, "error", letter.Error)
 }
 
-var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
-
 // noteAttempt stores that a reminder is being handled, if an earlier holder may have died of it. It returns
 // errKillsNodes if that has happened too often. Call ended after the handler in any case.
 func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
@@ -69,33 +67,31 @@ func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
 	if c == nil || r.At >= c.began || !a.asTarget().hasRows() || !slices.ContainsFunc(a.loadedReminders, func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At }) {
 		return func() {}, nil
 	}
-	note := store.Queued{Item: store.Item{ID: a.reminderKey(r)}, Row: store.AttemptRow(a.key)}
-	var isolated, stored bool
-	err = aside(a.self, func(ctx context.Context) error {
-		last, err := c.t.store.Item(ctx, note.Row)
-		if last.ID == note.ID {
-			note.Deaths = last.Deaths + 1
-		}
-		switch {
-		case err != nil:
-			return err
-		case note.Deaths >= maxDeaths:
-			stored = true
-			return errKillsNodes
-		case note.Deaths > 0:
-			if isolated = c.p.office.executor.isolate(); !isolated {
-				return errOtherSuspect
-			}
-		}
-		stored = true
-		return c.move(nil, []store.Queued{note})
-	})
-	return func() {
+	note := store.Queued{Item: store.Item{ID: a.reminderKey(r), Run: string(c.firstSeq)}, Row: store.AttemptRow(a.key)}
+	var last store.Item
+	if err := aside(a.self, func(ctx context.Context) (err error) {
+		last, err = c.t.store.Item(ctx, note.Row)
+		return err
+	}); err != nil {
+		return func() {}, RetryAfter(err, time.Second)
+	}
+	if last.ID == note.ID && last.Run != note.Run {
+		note.Deaths = last.Deaths + 1
+	}
+	x, isolated := c.p.office.executor, note.Deaths > 0 && note.Deaths < maxDeaths
+	if isolated && !x.isolate() {
+		return func() {}, errOtherSuspect
+	}
+	ended = func() {
 		if isolated {
-			c.p.office.executor.endIsolation()
+			x.endIsolation()
 		}
-		if stored && c.ctx.Err() == nil {
-			c.t.store.Forget(note.Row, func(error) {}) // a note that stays costs this occurrence one death
+		if c.ctx.Err() == nil {
+			c.t.store.Move([]store.Key{note.Row}, nil, func(error) {}) // a note that stays costs this occurrence one death
 		}
-	}, err
+	}
+	if note.Deaths >= maxDeaths {
+		return ended, errKillsNodes
+	}
+	return ended, RetryAfter(aside(a.self, func(context.Context) error { return c.move(nil, []store.Queued{note}) }), time.Second)
 }

@@ -84,6 +84,8 @@ const (
 
 var errKillsNodes = Permanent(fmt.Errorf("its node died in each of the last %d attempts: look for a crash or a lack of memory in the log", maxDeaths))
 
+var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
+
 // setback is the error of an attempt, in a form that crosses nodes.
 type setback struct {
 	Text      string

@@ -320,25 +320,25 @@ func TestPostBacklogKeepsOrder(t *testing.T) {
 	kind := place.Entities("reader", zeroState[fund], place.Transactional(), place.Shards(1))
 	var want []string
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
-		inTurn(t, c, kind.Of("a"), func(self *banyan.Self) (err error) {
-			for i := 0; i < 1500 && err == nil; i++ {
-				want = append(want, fmt.Sprint(i))
-				err = place.Post(self, kind.Of("slow"), newPostedTurn(func(*fund, *banyan.Self) error {
-					if stuck.Load() {
-						return place.RetryAfter(errors.New("later"), time.Second)
-					}
-					got.add(i)
-					return nil
-				}), place.After(time.Second))
-			}
-			return err
-		})
+		for i := range 150 {
+			m := newPostedTurn(func(*fund, *banyan.Self) error {
+				if stuck.Load() {
+					return place.RetryAfter(errors.New("later"), time.Second)
+				}
+				got.add(i)
+				return nil
+			})
+			m.Padding, want = strings.Repeat("x", 100<<10), append(want, fmt.Sprint(i))
+			inTurn(t, c, kind.Of("a"), func(self *banyan.Self) error { return place.Post(self, kind.Of("slow"), m, place.After(time.Second)) })
+		}
 		c.Pass(2 * time.Second)
-		must(t, place.Post(c.On(0), kind.Of("b"), credit{1, "neighbor"}))
+		inTurn(t, c, kind.Of("a"), func(self *banyan.Self) error {
+			return place.Post(self, kind.Of("b"), credit{1, "neighbor"}, place.After(time.Millisecond))
+		})
 		c.Pass(time.Second)
 		expectLog(t, c, kind.Of("b"), "neighbor")
 		must(t, c.Update(0, kind))
-		if s := c.Service(0).Placer.Outbox(); s.Posts != 1500 {
+		if s := c.Service(0).Placer.Outbox(); s.Posts != 150 {
 			t.Errorf("%+v", s)
 		}
 		stuck.Store(false)

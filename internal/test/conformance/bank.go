@@ -21,6 +21,7 @@ type Bank struct {
 	byCity     *place.KeyIndex[string]
 	ledger     *place.Single[*ledger]
 	statements *place.Job[statement]
+	audits     audits
 	mailed     sync.Map // by account: the balance in its last statement
 }
 
@@ -52,12 +53,13 @@ func newBank() *Bank {
 		b.mailed.Store(s.Account, s.Balance)
 		return nil
 	})
+	b.audits.declare()
 	return b
 }
 
 func (b *Bank) parts() []any { //lint:any the arguments of service.Main
 	self := func(context.Context, *service.Service) (*Bank, error) { return b, nil }
-	return []any{b.Accounts, b.ledger, b.statements, service.Provide(self)} //lint:any likewise
+	return []any{b.Accounts, b.ledger, b.statements, b.audits.job, service.Provide(self)} //lint:any likewise
 }
 
 // Deposit adds to the balance, and returns it.

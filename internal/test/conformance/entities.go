@@ -30,6 +30,7 @@ func Run(t *testing.T, b Backend) {
 
 	c.Fill()
 	c.Verify()
+	c.queueAudits()
 	c.Stop(0)
 	c.StartAll()
 	c.Verify()
@@ -41,6 +42,7 @@ func Run(t *testing.T, b Backend) {
 	c.StartAll()
 	c.Verify()
 	c.awaitStatement("restart")
+	c.finishAudits()
 }
 
 // Move fills a service on one backend, and restores its backup on another.

@@ -107,6 +107,23 @@ func (q *Queue[T]) Lanes() iter.Seq2[Lane, []T] {
 	}
 }
 
+// Remove removes a value from a lane, and reports whether it was there.
+func (q *Queue[T]) Remove(from Lane, v T) bool {
+	e := q.lanes[from]
+	if e == nil {
+		return false
+	}
+	l := e.Value.(*lane[T])
+	i := slices.Index(l.values, v)
+	if i >= 0 {
+		l.values = slices.Delete(l.values, i, i+1)
+	}
+	if len(l.values) == 0 {
+		q.drop(e)
+	}
+	return i >= 0
+}
+
 // DeleteFunc removes the values for which del returns true.
 func (q *Queue[T]) DeleteFunc(del func(T) bool) {
 	for _, e := range q.lanes {

@@ -30,6 +30,7 @@ type Report struct {
 	Seq      uint64 // rises with each report
 	Running  map[string]int
 	Starting int // of Running, those whose function may not have been called yet
+	Unused   int // permits of a rate that have started nothing, since the last report
 	Wants    []Want
 	Free     int // how many jobs it can start
 }
@@ -101,8 +102,9 @@ func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down 
 		return a, nil
 	}
 	n.seq, n.seen, n.wants, n.free = r.Seq, t.age, slices.Clone(r.Wants), r.Free
-	if held.Starting > r.Starting {
-		book.started(limits, held.Starting-r.Starting, now)
+	if ended := held.Starting - r.Starting; ended > 0 {
+		book.started(limits, max(ended-r.Unused, 0), now)
+		book.refund(limits, min(ended, r.Unused))
 	}
 	reserved := n.reserved
 	n.reserved = nil

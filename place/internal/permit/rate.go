@@ -26,6 +26,12 @@ func (b *Ledger) started(limits Limits, n int, now time.Time) {
 	}
 }
 
+func (b *Ledger) refund(limits Limits, n int) {
+	if limits.Starts > 0 {
+		b.Paced -= int64(n) * int64(limits.Period) / int64(limits.Starts)
+	}
+}
+
 // take takes one start from the rate, or returns how long it is until that may be possible. starting is the number of
 // permits whose start has not been reported.
 func (b *Ledger) take(limits Limits, starting int, now time.Time) (wait time.Duration) {

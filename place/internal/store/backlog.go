@@ -26,8 +26,13 @@ func (i Item) Queue() Queue {
 	return Queue{i.Name, i.Urgent}
 }
 
-// Lane returns whose turn the item takes: that of its tenant, its sender, or the receiver of a post from outside.
-func (i Item) Lane() string { return cmp.Or(i.Tenant, i.From, i.Key) }
+// Lane returns whose turn the item takes: that of a job's tenant or sender, or of a post's sender and receiver.
+func (i Item) Lane() string {
+	if i.To != "" {
+		return i.From + laneMark + i.To + laneMark + i.Key
+	}
+	return cmp.Or(i.Tenant, i.From)
+}
 
 // First returns the key before all rows of q.
 func (q Queue) First() Key {

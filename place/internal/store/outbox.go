@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
@@ -62,7 +64,7 @@ type Item struct {
 
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
-	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
+	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + 2*len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
 		len(i.Carried) + 2*len(i.Tenant) + len(i.Named)
 }
 
@@ -234,15 +236,36 @@ type Letter struct {
 	Address
 }
 
-// Letters returns a page of the dead letters of all shards that follow after, which may be zero.
+// Letters returns a page of the dead letters of all shards that follow after, which may be zero. It may miss those of
+// the last moment. One view of all groups would conflict with every commit, so it glances at the replicas, and then
+// checks in each group that the letters are still there.
 func (d *DB) Letters(ctx context.Context, after Letter, limit int) (list []Letter, err error) {
 	from, end := sharedRange(familyDead)
 	if after.ID != "" {
 		from = shardID{after.Space, after.Slot}.key(Key{Family: familyDead, Name: after.ID + "\x00"})
 	}
-	err = d.db.View(ctx, func(tx *db.Tx) error {
-		list = nil
-		page, err := readPage(tx, d.shards, from, end, limit)
+	slots := make([]int, Buckets)
+	for i := range slots {
+		slots[i] = i
+	}
+	for len(list) == 0 {
+		var page []db.Row[rowKey, []byte]
+		err = hooks.Glance(ctx, d.db, slots, func(tx *db.Tx) (err error) {
+			page, err = readPage(tx, d.shards, from, end, limit)
+			return err
+		})
+		if err == nil && len(page) == 0 { // a node that is cut off must not say that there are none
+			_, err = d.Paused(ctx)
+			return nil, err
+		}
+		if err == nil {
+			from = page[len(page)-1].Key
+			from.Name += "\x00"
+			page, err = d.present(ctx, page)
+		}
+		if err != nil {
+			return nil, err
+		}
 		for _, row := range page {
 			q, damage := decodeItem(Row{Value: row.Value})
 			if damage != nil {
@@ -250,9 +273,35 @@ func (d *DB) Letters(ctx context.Context, after Letter, limit int) (list []Lette
 			}
 			list = append(list, Letter{q.Item, Address{row.Key.Family, row.Key.Slot}})
 		}
-		return err
+	}
+	return list, nil
+}
+
+// present returns the rows that still exist.
+func (d *DB) present(ctx context.Context, rows []db.Row[rowKey, []byte]) ([]db.Row[rowKey, []byte], error) {
+	groups := map[uint64][]int{}
+	for i, row := range rows {
+		g := hooks.Group(d.db, row.Key.Slot%Buckets)
+		groups[g] = append(groups[g], i)
+	}
+	exists := make([]bool, len(rows))
+	err := inParallel(slices.Collect(maps.Values(groups)), func(group []int) error {
+		return d.db.View(ctx, func(tx *db.Tx) (err error) {
+			for _, i := range group {
+				if _, exists[i], err = d.shards.Lookup(tx, rows[i].Key); err != nil {
+					break
+				}
+			}
+			return err
+		})
 	})
-	return list, err
+	var kept []db.Row[rowKey, []byte]
+	for i, row := range rows {
+		if exists[i] {
+			kept = append(kept, row)
+		}
+	}
+	return kept, err
 }
 
 // ErrNoLetter is place.ErrNoDeadLetter.
