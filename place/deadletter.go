@@ -36,7 +36,8 @@ type DeadLetter struct {
 }
 
 const (
-	letterPage    = 100
+	// letterPage is large because each page is a transaction over all groups, which takes long in a busy cluster.
+	letterPage    = 1000
 	maxLetterJSON = 4 << 10
 )
 
