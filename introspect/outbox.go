@@ -18,12 +18,18 @@ type OutboxStorage interface {
 
 // Outbox describes the posts and jobs of one node.
 type Outbox struct {
-	// Posts and Jobs are due on the node, and have not finished.
+	// Posts and Jobs are due on the node, and have not finished. That includes those on disk.
 	Posts, Jobs int
 	// Oldest is how long the node has been trying to deliver the oldest of these posts.
 	Oldest time.Duration
 	// Since the node started: posts that it delivered, jobs that succeeded, and attempts at either that failed.
 	Delivered, Ran, Failures uint64
-	// DeadLetters is the number in the whole cluster as of a few seconds ago. Counting stops at 1,000.
+	// DeadLetters is the number, as of a few seconds ago, in the shards that the node holds or has a replica of.
+	// Counting stops at 1,000.
 	DeadLetters int
+	// Failing is the number of posts, jobs and reminders that have failed at least eight times and are still being
+	// retried. Counting stops at 1,000.
+	Failing int
+	// OldestJob is the longest wait of a job whose type is not paused.
+	OldestJob time.Duration
 }

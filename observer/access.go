@@ -26,7 +26,7 @@ const (
 	// Inspector sees what processes and tables hold, logs and profiles, too.
 	Inspector
 	// Operator ends, suspends and resumes processes, drains nodes, and moves placed processes. It also sees the
-	// stored state of entities, and retries and discards dead letters.
+	// stored state of entities, pauses and resumes job types, and retries and discards dead letters.
 	Operator
 )
 

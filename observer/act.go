@@ -8,21 +8,28 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
 )
 
 // move is done by a Storage: it knows placed processes.
 const move introspect.Action = "move"
 
-// deed is what somebody wants to be done, to a process, a node, a placed process or a dead letter.
+// deed is what somebody wants to be done, to a process, a node, a placed process, a job type or dead letters.
 type deed struct {
 	Do     introspect.Action
 	PID    banyan.PID
 	Node   banyan.Atom // of drain and undrain; of move: where to
 	Placed string      // the name of a placed process
 	Letter string      // the ID of a dead letter
+	Job    string      // the name of a job type
+	// Of retryAll and discardAll: the letters that match Filter and had failed by Until, in Unix microseconds.
+	Filter entityview.Filter
+	Until  int64
 }
 
 // confirmation is the page between a button and what it does.
@@ -36,7 +43,7 @@ type confirmation struct {
 
 // Danger tells whether something ends that does not come back by the opposite button.
 func (c confirmation) Danger() bool {
-	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard
+	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard || c.Do == discardAll
 }
 
 // Back is the page that the button was on.
@@ -44,6 +51,10 @@ func (c confirmation) Back() string {
 	switch {
 	case c.Letter != "":
 		return "dead-letters"
+	case c.Bulk():
+		return strings.TrimSuffix("dead-letters?"+filterQuery(c.Filter).Encode(), "?")
+	case c.Job != "":
+		return jobsPath
 	case c.Placed != "":
 		return "groups"
 	case c.Node != "":
@@ -74,6 +85,15 @@ func deedOf(get func(string) string) (d deed, err error) {
 		if d.Letter = get("letter"); d.Letter == "" {
 			return d, errNoDeed
 		}
+	case retryAll, discardAll:
+		d.Until, _ = strconv.ParseInt(get("until"), 10, 64) // only the confirmed form has it
+		if d.Filter = filterOf(get); d.Do == discardAll && !searches(d.Filter) {
+			return d, errDiscardAll
+		}
+	case pauseJobs, resumeJobs:
+		if d.Job = get("job"); d.Job == "" {
+			return d, errNoDeed
+		}
 	default:
 		return d, errNoDeed
 	}
@@ -87,6 +107,10 @@ func loadAct(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, er
 		return nil, err
 	case d.Letter != "":
 		return o.confirmLetter(ctx, d)
+	case d.Bulk():
+		return o.confirmLetters(ctx, d)
+	case d.Job != "":
+		return o.confirmPause(ctx, d)
 	case d.Placed != "":
 		return o.confirmMove(ctx, d)
 	case d.Node != "":

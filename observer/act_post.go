@@ -22,11 +22,18 @@ func (o *Observer) act(w http.ResponseWriter, r *http.Request, v visitor) {
 	if err == nil && d.Do == move && d.Node == "" {
 		err = trouble{What: "No node selected", Why: "Choose a destination node."}
 	}
+	if err == nil && d.Bulk() && d.Until == 0 {
+		err = trouble{What: "Not confirmed", Why: "Choose the action on the page of the dead letters."}
+	}
 	if t, ok := err.(trouble); ok {
 		o.problem(w, v, http.StatusBadRequest, t.What, t.Why)
 		return
 	}
-	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
+	timeout := patience
+	if d.Bulk() {
+		timeout = bulkTime + patience
+	}
+	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), timeout)
 	defer cancel()
 	if err := o.checkNodes(ctx, r.PostFormValue); err != nil {
 		o.problem(w, v, http.StatusConflict, "Action failed", reason(err))
@@ -54,6 +61,10 @@ func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
 	switch {
 	case d.Letter != "":
 		return o.resolveLetter(ctx, d, v)
+	case d.Bulk():
+		return o.resolveLetters(ctx, d, v)
+	case d.Job != "":
+		return o.setPaused(ctx, d, v)
 	case d.Do == move:
 		if o.opts.Storage == nil {
 			return errNoDeed

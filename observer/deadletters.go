@@ -3,10 +3,15 @@
 package observer
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
@@ -18,10 +23,22 @@ const (
 	discard introspect.Action = "discard"
 )
 
+// The actions on all dead letters that match a filter.
+const (
+	retryAll   introspect.Action = "retry-all"
+	discardAll introspect.Action = "discard-all"
+)
+
+var errDiscardAll = trouble{What: "No filter", Link: "dead-letters", Text: "See all dead letters",
+	Why: `Filter the dead letters first. To delete all of them, run "banyan dead discard --all --confirm".`}
+
 const (
 	maxLetters = 100 // on the page
 	// maxLetterSearch limits how many dead letters are read to describe one on its confirmation page.
 	maxLetterSearch = 10 * maxLetters
+	// maxBulk and bulkTime limit one retryAll or discardAll. Proxies commonly time out after 30 s or a minute.
+	maxBulk  = 10_000
+	bulkTime = 20 * time.Second
 )
 
 // lettersPage lists dead letters, the most recent failure first.
@@ -29,17 +46,33 @@ type lettersPage struct {
 	Letters  []entityview.DeadLetter
 	More     bool
 	Redacted bool // payloads are empty, because the role is below Operator
+	Filter   entityview.Filter
+	// Incomplete is the error that has cut the search short.
+	Incomplete string
 }
 
-func loadDeadLetters(ctx context.Context, o *Observer, _ url.Values, who visitor) (any, error) { //lint:any page.load
+// Filtered reports whether the list is a selection.
+func (v lettersPage) Filtered() bool { return searches(v.Filter) }
+
+// Action returns the URL of the page that confirms an action on all letters that match.
+func (v lettersPage) Action(do string) string {
+	q := filterQuery(v.Filter)
+	q.Set("do", do)
+	return "act?" + q.Encode()
+}
+
+func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
 	if o.entities == nil {
 		return nil, errNoEntities
 	}
-	list, err := o.entities.DeadLetters(ctx, o.via(), maxLetters+1)
-	if err != nil {
+	v := lettersPage{Filter: filterOf(q.Get), Redacted: who.role < Operator}
+	list, err := o.entities.DeadLetters(ctx, o.via(), v.Filter, maxLetters+1)
+	if err != nil && len(list) == 0 && !v.Filtered() {
 		return nil, err
 	}
-	v := lettersPage{list[:min(len(list), maxLetters)], len(list) > maxLetters, who.role < Operator}
+	if v.Letters, v.More = list[:min(len(list), maxLetters)], len(list) > maxLetters; err != nil {
+		v.Incomplete = reason(err)
+	}
 	slices.SortStableFunc(v.Letters, func(a, b entityview.DeadLetter) int { return b.Failed.Compare(a.Failed) })
 	if v.Redacted {
 		for i := range v.Letters {
@@ -59,7 +92,7 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 	if want.Do == discard {
 		c.Title, c.Then = "Discard", "It is deleted permanently, and is not attempted again."
 	}
-	list, err := o.entities.DeadLetters(ctx, o.via(), maxLetterSearch)
+	list, err := o.entities.DeadLetters(ctx, o.via(), entityview.Filter{}, maxLetterSearch)
 	if err != nil {
 		return c, err
 	}
@@ -89,4 +122,87 @@ func (o *Observer) resolveLetter(ctx context.Context, d deed, who visitor) error
 	}
 	text := fmt.Sprintf("%s of dead letter %.200q by %s", d.Do, d.Letter, who.name)
 	return o.logged(ctx, "dead letters", text, func() error { return do(ctx, o.via(), d.Letter) })
+}
+
+// Bulk reports whether the action applies to all dead letters that match a filter.
+func (d deed) Bulk() bool { return d.Do == retryAll || d.Do == discardAll }
+
+// confirmLetters counts the dead letters that match. It sets Until, so that the action spares those that fail while the
+// operator reads the page.
+func (o *Observer) confirmLetters(ctx context.Context, want deed) (confirmation, error) {
+	c := confirmation{deed: want, Kind: describeFilter(want.Filter), Title: "Retry",
+		Then: "They are queued again, and their attempts count from zero."}
+	if o.entities == nil {
+		return c, errNoEntities
+	}
+	if want.Do == discardAll {
+		c.Title, c.Then = "Discard", "They are deleted permanently, and are not attempted again."
+	}
+	list, err := o.entities.DeadLetters(ctx, o.via(), want.Filter, maxBulk)
+	if len(list) == 0 {
+		return c, cmp.Or[error](err, trouble{What: "No dead letters match", Link: "dead-letters", Text: "See all dead letters",
+			Why: "They may have been retried or discarded already."})
+	}
+	c.Name = number(len(list)) + plural(len(list), " dead letter", " dead letters")
+	if c.Until = slices.MaxFunc(list, byFailure).Failed.UnixMicro(); c.Until == 0 {
+		c.Until = 1 // a damaged letter has no time
+	}
+	if err != nil {
+		c.Name = "at least " + c.Name
+		c.Consequence = []string{"Not all could be counted. " + reason(err)}
+	} else if len(list) == maxBulk {
+		c.Consequence = []string{"That is the limit of one action. Repeat it if more match."}
+	}
+	return c, nil
+}
+
+func byFailure(a, b entityview.DeadLetter) int { return a.Failed.Compare(b.Failed) }
+
+func describeFilter(f entityview.Filter) string {
+	var parts []string
+	for _, field := range [][2]string{{"Name", f.Name}, {"Sender", f.From}, {"Error contains", f.Error}} {
+		if field[1] != "" {
+			parts = append(parts, fmt.Sprintf("%s %q.", field[0], field[1]))
+		}
+	}
+	return cmp.Or(strings.Join(parts, " "), "No filter.")
+}
+
+// resolveLetters retries or discards the dead letters that were confirmed. Viewers can read the event, so it does not
+// have the sender or the error of the filter.
+func (o *Observer) resolveLetters(ctx context.Context, d deed, who visitor) error {
+	if o.entities == nil {
+		return errNoEntities
+	}
+	defer o.pages.forget() // also after an error, because some may be gone
+	do, verb := o.entities.RetryDeadLetter, retry
+	if d.Do == discardAll {
+		do, verb = o.entities.DiscardDeadLetter, discard
+	}
+	work, cancel := context.WithTimeout(ctx, bulkTime)
+	defer cancel()
+	list, err := o.entities.DeadLetters(work, o.via(), d.Filter, maxBulk)
+	if err != nil {
+		return fmt.Errorf("nothing was changed, because the dead letters could not be read: %s", reason(err))
+	}
+	list = slices.DeleteFunc(list, func(l entityview.DeadLetter) bool { return l.Failed.UnixMicro() > d.Until })
+	slices.SortStableFunc(list, byFailure)
+	text := fmt.Sprintf("%s of %d %s", verb, len(list), plural(len(list), "dead letter", "dead letters"))
+	if d.Filter.Name != "" {
+		text += fmt.Sprintf(" named %.200q", d.Filter.Name)
+	}
+	return o.logged(ctx, "dead letters", text+" by "+who.name, func() error {
+		var done atomic.Int64
+		err := entityview.ResolveAll(work, list, verb == retry, func(i int) error {
+			if err := do(work, o.via(), list[i].Letter); err != nil && !errors.Is(err, entityview.ErrResolved) {
+				return err
+			}
+			done.Add(1)
+			return nil
+		})
+		if err != nil { // not wrapped: the page for a timeout would hide the count
+			return fmt.Errorf("stopped after %d of %d dead letters; repeat the action for the rest: %s", done.Load(), len(list), reason(err))
+		}
+		return nil
+	})
 }

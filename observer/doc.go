@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // Package observer serves a web UI for a whole cluster: nodes and their connectivity, supervision trees, processes and
-// their state, tables, the database, entities, groups, names, alarms and events.
+// their state, tables, the database, entities, jobs, groups, names, alarms and events.
 //
 //	s, err := observer.Start(node, "127.0.0.1:4040", observer.Options{})   // on its own listener
 //	http.Handle("/observer/", observer.New(node, observer.Options{Prefix: "/observer"}))   // or in your server
@@ -14,7 +14,7 @@
 //
 // A [Viewer] sees nodes, processes and alarms, including the reasons and stacks of crashes. An [Inspector] also sees
 // process state, table contents, logs and profiles. An [Operator] can also stop, suspend and resume processes. On the
-// entity pages, keys and errors require an Inspector; stored states, payloads and retries require an Operator.
+// pages of entities and jobs, keys and errors require an Inspector; stored states, payloads and actions an Operator.
 //
 // Local requests need no password and have the Viewer role, unless [Options.Local] grants more. Remote requests are
 // refused unless [Options.Users] or [Options.Authenticate] is set.

@@ -24,9 +24,13 @@ type entitiesPage struct {
 	Kinds []entityKind
 	// HotSkipped is set if hot keys were not measured because too many entities are running.
 	HotSkipped bool
-	// DeadLetters is counted up to maxLetters. It is negative if unknown.
+	// DeadLetters is the highest count of a node, as of a few seconds ago. It is negative if unknown.
 	DeadLetters int
-	Silent      []introspect.Failure
+	// MoreDeadLetters is set if the count has reached its limit, or if not all nodes have reported the same.
+	MoreDeadLetters bool
+	// DeadLettersError says why the count is unknown.
+	DeadLettersError string
+	Silent           []introspect.Failure
 }
 
 type entityKind struct {
@@ -53,13 +57,14 @@ const (
 	// maxAutoHot is the number of running entities on a node above which hot keys are measured only on request. A
 	// measurement scans all processes twice.
 	maxAutoHot = 20_000
+	// maxDeadCount is where introspect.Outbox stops counting.
+	maxDeadCount = 1000
+	// jobsKind is the kind that package place adds to a service with job types.
+	jobsKind = "banyan_jobs"
 )
 
 var errNoEntities = trouble{What: "Entities are not available",
 	Why: "Set Options.Storage to storage.New(node), from package introspect/storage."}
-
-// MoreDeadLetters reports whether the count has reached its limit.
-func (v entitiesPage) MoreDeadLetters() bool { return v.DeadLetters >= maxLetters }
 
 // via is the node that the entity pages ask.
 func (o *Observer) via() string { return string(o.view.Via()) }
@@ -81,7 +86,7 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 	}
 	v.Kinds, v.Silent = byKind(list), silent
 
-	// The rest is read from the database. A shorter timeout keeps the page useful without a quorum.
+	// The indexes are read from the database. A shorter timeout keeps the page useful without a quorum.
 	ctx, cancel := context.WithTimeout(ctx, introspect.Patience)
 	defer cancel()
 	var wg sync.WaitGroup
@@ -89,20 +94,54 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 		wg.Go(func() {
 			k := &v.Kinds[i]
 			var err error
-			if k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name); err == nil {
-				return
-			}
-			if k.IndexError = "The reason needs the inspector role."; who.role >= Inspector {
-				k.IndexError = reason(err)
+			if k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name); err != nil {
+				k.IndexError = reasonFor(who, err)
 			}
 		})
 	}
-	letters, err := o.entities.DeadLetters(ctx, o.via(), maxLetters)
-	if v.DeadLetters = len(letters); err != nil {
-		v.DeadLetters = -1
+	if v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, list); err != nil {
+		v.DeadLettersError = reasonFor(who, err)
 	}
 	wg.Wait()
 	return v, nil
+}
+
+// reasonFor is like reason, but keeps from viewers the errors that may contain a key.
+func reasonFor(who visitor, err error) string {
+	if who.role < Inspector && !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, banyan.ErrTimeout) {
+		return "The reason needs the inspector role."
+	}
+	return reason(err)
+}
+
+// countDeadLetters returns the highest count that the nodes of the kinds have in memory, or -1 if none answers. It does
+// not read the letters: that is a transaction over all groups of the database, which takes seconds in a busy cluster.
+func (o *Observer) countDeadLetters(ctx context.Context, kinds []introspect.EntityKind) (n int, more bool, _ error) {
+	s, ok := o.opts.Storage.(introspect.OutboxStorage)
+	if !ok {
+		return -1, false, errNoEntities
+	}
+	nodes := []banyan.Atom{cmp.Or(o.view.Via(), o.node.Name())}
+	for _, k := range kinds {
+		nodes = append(nodes, k.Node)
+	}
+	slices.Sort(nodes)
+	nodes = slices.Compact(nodes)
+	counts, errs := make([]int, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		wg.Go(func() {
+			stats, err := s.Outbox(ctx, node)
+			if counts[i] = stats.DeadLetters; err != nil && !errors.Is(err, banyan.ErrNoProcess) {
+				counts[i], errs[i] = -1, err
+			}
+		})
+	}
+	wg.Wait()
+	if n = slices.Max(counts); n < 0 {
+		return n, false, errs[0]
+	}
+	return n, n >= maxDeadCount || n > 0 && slices.Min(counts) < n, nil
 }
 
 // mostRunning returns the highest number of running entities on one node.
@@ -115,7 +154,7 @@ func mostRunning(list []introspect.EntityKind) (most int) {
 	return most
 }
 
-// byKind merges the statistics of all nodes, which are sorted by kind.
+// byKind merges the statistics of all nodes, which are sorted by kind. The program's own kinds come first.
 func byKind(list []introspect.EntityKind) (kinds []entityKind) {
 	for _, f := range list {
 		if len(kinds) == 0 || kinds[len(kinds)-1].Name != f.Name {
@@ -130,6 +169,9 @@ func byKind(list []introspect.EntityKind) (kinds []entityKind) {
 			return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue))
 		})
 		k.Hot = k.Hot[:min(len(k.Hot), maxHotKeys)]
+	}
+	if i := slices.IndexFunc(kinds, func(k entityKind) bool { return k.Name == jobsKind }); i >= 0 {
+		kinds = slices.Concat(kinds[:i], kinds[i+1:], kinds[i:i+1])
 	}
 	return kinds
 }

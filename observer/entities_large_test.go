@@ -18,6 +18,11 @@ type largeStorage struct {
 	introspect.Storage
 	introspect.EntityStorage
 	entityview.Provider
+	outboxErr error
+}
+
+func (s largeStorage) Outbox(context.Context, banyan.Atom) (introspect.Outbox, error) {
+	return introspect.Outbox{DeadLetters: maxDeadCount}, s.outboxErr
 }
 
 func (largeStorage) AllEntities(_ context.Context, _ banyan.Atom, hottest int) ([]introspect.EntityKind, []introspect.Failure, error) {
@@ -35,20 +40,27 @@ func (largeSource) Indexes(context.Context, string, string) ([]entityview.Index,
 	return []entityview.Index{{Name: "total", Built: 64, Shards: 256}}, nil
 }
 
-func (largeSource) DeadLetters(_ context.Context, _ string, limit int) ([]entityview.DeadLetter, error) {
+func (largeSource) DeadLetters(_ context.Context, _ string, _ entityview.Filter, limit int) ([]entityview.DeadLetter, error) {
 	return make([]entityview.DeadLetter, limit), nil
 }
 
 func TestEntitiesOfALargeCluster(t *testing.T) {
 	h := New(banyantest.Node(t), Options{Local: Inspector, Storage: largeStorage{Provider: entityview.Provide(largeSource{})}})
 	says(t, h, "/entities", 200, "64 of 256 shards")
-	says(t, h, "/entities", 200, "100 or more")
+	says(t, h, "/entities", 200, "1,000 or more")
 	says(t, h, "/entities", 200, "Measure once")
 	says(t, h, "/entities?hot=1", 200, "bestseller")
 	says(t, h, "/dead-letters", 200, "Only 100 are shown")
 	if strings.Contains(request(h, "GET", "/entities?hot=1", here, nil).Body.String(), "data-live") {
 		t.Error("the page repeats the measurement")
 	}
+}
+
+func TestEntitiesSayWhyDeadLettersAreNotCounted(t *testing.T) {
+	s := largeStorage{Provider: entityview.Provide(largeSource{}), outboxErr: banyan.ErrTimeout}
+	h := New(banyantest.Node(t), Options{Storage: s})
+	says(t, h, "/entities", 200, "could not be counted. The request timed out.")
+	says(t, h, "/entities", 200, "64 of 256 shards")
 }
 
 func TestEntitiesNeedASource(t *testing.T) {
@@ -58,7 +70,7 @@ func TestEntitiesNeedASource(t *testing.T) {
 		if strings.Contains(request(h, "GET", "/tree", here, nil).Body.String(), "/entities") {
 			t.Errorf("the menu has Entities with the storage %T", s)
 		}
-		for _, path := range []string{"/entities", "/keys", "/entity", "/dead-letters", "/act?do=retry&letter=x"} {
+		for _, path := range []string{"/entities", "/keys", "/entity", "/dead-letters", "/job-queues", "/act?do=retry&letter=x"} {
 			says(t, h, path, 404, "Entities are not available")
 		}
 	}

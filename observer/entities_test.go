@@ -207,7 +207,7 @@ func TestEntityPagesByRole(t *testing.T) {
 		}
 		close(stop)
 		<-stopped
-		s.get(observer.Viewer, "/entities", 200, ">Entities</a>", ">ready<", "1 post or job has failed")
+		s.get(observer.Viewer, "/entities", 200, ">Entities</a>", ">ready<", "1 post, job or reminder has failed")
 	})
 }
 

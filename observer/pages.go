@@ -44,6 +44,7 @@ var pages = []page{
 	{path: "tables", menu: "Tables", load: loadTables},
 	{path: "database", menu: "Database", load: loadDatabase},
 	{path: "entities", menu: "Entities", load: loadEntities},
+	{path: jobsPath, menu: "Jobs", load: loadJobs},
 	{path: "latency", menu: "Latency", load: loadLatency},
 	{path: "groups", menu: "Groups, pools, names", load: loadGroups},
 	{path: "events", menu: "Alarms and events", load: loadEvents},
@@ -94,7 +95,7 @@ func (o *Observer) routes() {
 	}
 	var menu []page
 	for _, p := range list {
-		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != "latency" || o.entities != nil) {
+		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != jobsPath && p.path != "latency" || o.entities != nil) {
 			menu = append(menu, p)
 		}
 	}
@@ -198,6 +199,10 @@ func (p page) pause(q url.Values) time.Duration {
 	case p.path == "act", p.path == "table", p.path == "rows", q.Has("stack"):
 		return 0
 	case p.path == "keys", p.path == "entity", p.path == "entities" && q.Has("hot"): // too expensive to repeat
+		return 0
+	case p.path == jobsPath && searches(filterOf(q.Get)): // likewise
+		return 0
+	case p.path == "dead-letters": // in a busy cluster, reading them holds up commits for a moment
 		return 0
 	}
 	return every

@@ -251,7 +251,8 @@ func orders() []choice {
 func yes(do introspect.Action) string {
 	return map[introspect.Action]string{introspect.Exit: "Stop it", introspect.Kill: "Kill it", introspect.Suspend: "Suspend it", introspect.Resume: "Resume it",
 		introspect.Drain: "Take it out of service", introspect.Undrain: "Return it to service", move: "Move it",
-		retry: "Retry it", discard: "Discard it"}[do]
+		retry: "Retry it", discard: "Discard it", retryAll: "Retry them", discardAll: "Discard them",
+		pauseJobs: "Pause them", resumeJobs: "Resume them"}[do]
 }
 
 type button struct {

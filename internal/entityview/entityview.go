@@ -10,8 +10,8 @@ import (
 	"github.com/banyan-go/banyan/internal/latency"
 )
 
-// Source reads the entities and dead letters of a cluster. No method starts an entity, and none takes longer with the
-// number of keys. via is the node to ask; "" is the local one.
+// Source reads the entities, jobs and dead letters of a cluster. No method starts an entity, and none takes longer
+// with the number of keys. via is the node to ask; "" is the local one.
 type Source interface {
 	// Indexes returns the indexes of a kind.
 	Indexes(ctx context.Context, via, kind string) ([]Index, error)
@@ -21,12 +21,18 @@ type Source interface {
 	Status(ctx context.Context, via, kind, key string) (Status, error)
 	// Stored returns what is committed for a key.
 	Stored(ctx context.Context, via, kind, key string) (Stored, error)
-	// DeadLetters returns up to limit dead letters.
-	DeadLetters(ctx context.Context, via string, limit int) ([]DeadLetter, error)
+	// DeadLetters returns up to limit dead letters that match. With an error, it returns those read before it.
+	DeadLetters(ctx context.Context, via string, f Filter, limit int) ([]DeadLetter, error)
 	// RetryDeadLetter sends a post, or runs a job, again.
 	RetryDeadLetter(ctx context.Context, via, id string) error
 	// DiscardDeadLetter deletes a dead letter.
 	DiscardDeadLetter(ctx context.Context, via, id string) error
+	// Jobs returns the job types by name, summed over the nodes that answer before ctx is done.
+	Jobs(ctx context.Context, nodes []string) ([]JobType, []Silent)
+	// Work returns up to limit posts and jobs of the nodes that answer before ctx is done.
+	Work(ctx context.Context, nodes []string, f Filter, limit int) (WorkList, []Silent)
+	// SetPaused pauses or resumes a job type in the whole cluster. It tries the nodes until one knows the type.
+	SetPaused(ctx context.Context, nodes []string, job string, paused bool) error
 	// Latencies returns the recent latencies of all nodes, and the nodes that did not answer.
 	Latencies(ctx context.Context, via string) (reports []latency.Report, silent []string, err error)
 }
@@ -34,6 +40,12 @@ type Source interface {
 var (
 	// ErrUnknownKind means that no node declares the kind.
 	ErrUnknownKind = errors.New("unknown kind")
+	// ErrUnknownJob means that no node has the job type.
+	ErrUnknownJob = errors.New("no such job type")
+	// ErrOlderBuild means that a node lacks the calls for jobs.
+	ErrOlderBuild = errors.New("the node runs an older build that cannot list or pause jobs")
+	// ErrResolved means that a dead letter does not exist, usually because it has been retried or discarded.
+	ErrResolved = errors.New("no such dead letter")
 	// ErrNotSaved means that the states of a kind cannot be read from the database.
 	ErrNotSaved = errors.New("the kind has no readable state in the database")
 )
@@ -98,7 +110,7 @@ type Scheduled struct {
 	Due     time.Time // zero: immediately
 }
 
-// DeadLetter is a post or a job that has failed on every attempt.
+// DeadLetter is a post, a job or a reminder that has failed on every attempt.
 type DeadLetter struct {
 	Letter   string // its ID
 	From     string // "" for a post from outside an entity

@@ -120,13 +120,17 @@ func scheduled(all []place.Scheduled) (list []entityview.Scheduled) {
 	return list
 }
 
-func (s entitySource) DeadLetters(ctx context.Context, via string, limit int) (list []entityview.DeadLetter, _ error) {
+func (s entitySource) DeadLetters(ctx context.Context, via string, f entityview.Filter, limit int) ([]entityview.DeadLetter, error) {
+	var list []entityview.DeadLetter
 	for l, err := range s.at(via).DeadLetters(s.node.Context(ctx)) {
 		if errors.Is(err, place.ErrNotStarted) {
 			return nil, nil
 		}
 		if err != nil {
-			return nil, err
+			return list, err
+		}
+		if !workFilter(f).Matches(l) {
+			continue
 		}
 		list = append(list, entityview.DeadLetter{Letter: l.ID, From: l.From, To: l.To, Name: l.Name,
 			Payload: l.JSON, Attempts: l.Attempts, Error: l.Error, Failed: l.Failed})
@@ -138,11 +142,18 @@ func (s entitySource) DeadLetters(ctx context.Context, via string, limit int) (l
 }
 
 func (s entitySource) RetryDeadLetter(ctx context.Context, via, id string) error {
-	return s.at(via).RetryDeadLetter(s.node.Context(ctx), id)
+	return resolved(s.at(via).RetryDeadLetter(s.node.Context(ctx), id))
 }
 
 func (s entitySource) DiscardDeadLetter(ctx context.Context, via, id string) error {
-	return s.at(via).DiscardDeadLetter(s.node.Context(ctx), id)
+	return resolved(s.at(via).DiscardDeadLetter(s.node.Context(ctx), id))
+}
+
+func resolved(err error) error {
+	if errors.Is(err, place.ErrNoDeadLetter) {
+		return entityview.ErrResolved
+	}
+	return err
 }
 
 func (s entitySource) Latencies(ctx context.Context, via string) ([]latency.Report, []string, error) {

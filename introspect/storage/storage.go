@@ -141,7 +141,7 @@ func entityKinds(list []place.EntityFigures) (kinds []introspect.EntityKind) {
 func (s *Storage) Outbox(ctx context.Context, node banyan.Atom) (introspect.Outbox, error) {
 	o, err := place.At(s.own(node)).Outbox(s.node.Context(ctx))
 	return introspect.Outbox{Posts: o.Posts, Jobs: o.Jobs, Oldest: o.Oldest, Delivered: o.Delivered, Ran: o.Ran,
-		Failures: o.Failures, DeadLetters: o.DeadLetters}, err
+		Failures: o.Failures, DeadLetters: o.DeadLetters, Failing: o.Failing, OldestJob: o.OldestJob}, err
 }
 
 // Candidates are the nodes that may run a placed process.
