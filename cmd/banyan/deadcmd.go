@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -24,7 +26,8 @@ func deadCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dead",
 		Short: "List, retry and discard dead letters",
-		Long: `A dead letter is a post or a job that failed on every attempt. It is kept until you retry or discard it.
+		Long: `A dead letter is a post, a job or a reminder that failed on every attempt. It is kept until you retry or
+discard it.
 
 The commands cover the whole cluster. They connect to one node that runs the service, and need the cluster's cookie.
 
@@ -40,12 +43,13 @@ Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such dead letter or the n
 func deadListCommand() *cobra.Command {
 	var k connection
 	var f format
-	var filter nameFilter
+	var filter workFilter
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List dead letters, oldest first", Args: cobra.NoArgs,
 		Long: `Ls lists the dead letters of the cluster, oldest first. A job has no receiver, and a post from outside a process
 has no sender. -o wide and -o json show the whole error, and the first 4 KiB of the message or the job's argument.`,
 		Example: `  banyan dead ls --node a@127.0.0.1
+  banyan dead ls --from wallet --error "connection refused" --node a@127.0.0.1
   banyan dead ls --name send_receipt -o json --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if err := filter.check(c); err != nil {
@@ -62,7 +66,7 @@ has no sender. -o wide and -o json show the whole error, and the first 4 KiB of 
 	}
 	k.flags(c, time.Minute)
 	f.flags(c)
-	filter.flags(c)
+	filter.flags(c, &k)
 	return strict(c)
 }
 
@@ -72,7 +76,8 @@ func deadRetryCommand() *cobra.Command {
 		Long: `Retry puts dead letters back into the outbox, with a new set of attempts. It does not wait for the outcome: one
 that keeps failing returns to the list. A job keeps its id. A post arrives after those that were delivered meanwhile.
 
---all retries the dead letters that exist when the command starts, oldest first.`,
+--all retries the dead letters that exist when the command starts, several at a time. Posts from one sender to one
+receiver are retried oldest first.`,
 		Example: `  banyan dead retry --all --name send_receipt --node a@127.0.0.1
   banyan dead retry "$(banyan dead ls -o name | head -1)"      # the oldest, with BANYAN_NODE set`,
 	})
@@ -89,28 +94,35 @@ func deadDiscardCommand() *cobra.Command {
 	})
 }
 
-// nameFilter selects dead letters by the name of their message or job. "" selects all.
-type nameFilter struct{ name string }
+// workFilter selects dead letters or pending work. The zero value selects all.
+type workFilter entityview.Filter
 
-func (n *nameFilter) flags(c *cobra.Command) {
-	c.Flags().StringVar(&n.name, "name", "", "select only the message or job with this name, as ls prints it")
+func (w *workFilter) flags(c *cobra.Command, k *connection) {
+	c.Flags().StringVar(&w.Name, "name", "", "select only the message or job with this name, as it is listed")
+	c.Flags().StringVar(&w.From, "from", "", "select only this sender, such as wallet:ann, or all senders of a kind")
+	c.Flags().StringVar(&w.Error, "error", "", "select only those whose last error contains this text")
+	_ = c.RegisterFlagCompletionFunc("name", k.completeJobs) // the flag exists
+	offer(c, "from")
+	offer(c, "error")
 }
 
-// check refuses an empty --name, so that an unset shell variable does not select everything.
-func (n *nameFilter) check(c *cobra.Command) error {
-	if n.name == "" && c.Flags().Changed("name") {
-		return usage("--name is empty: give the name of a message or job, or omit the flag")
+// check refuses an empty filter, so that an unset shell variable does not select everything.
+func (w *workFilter) check(c *cobra.Command) error {
+	for _, name := range []string{"name", "from", "error"} {
+		if f := c.Flags().Lookup(name); f.Changed && strings.TrimSpace(f.Value.String()) == "" {
+			return usage("--%s is empty: give a value, or omit the flag", name)
+		}
 	}
 	return nil
 }
 
 // letters returns the selected dead letters, oldest first.
-func (n *nameFilter) letters(ctx context.Context, node banyan.Atom) (list []place.DeadLetter, _ error) {
+func (w *workFilter) letters(ctx context.Context, node banyan.Atom) (list []place.DeadLetter, _ error) {
 	for l, err := range place.At(node).DeadLetters(ctx) {
 		if err != nil {
 			return nil, deadError(node, err)
 		}
-		if n.name == "" || l.Name == n.name {
+		if (place.WorkFilter{Name: w.Name, From: w.From, Error: w.Error}).Matches(l) {
 			list = append(list, l)
 		}
 	}
@@ -131,7 +143,7 @@ type resolution struct {
 func (r resolution) command(c *cobra.Command) *cobra.Command {
 	var k connection
 	var f format
-	var filter nameFilter
+	var filter workFilter
 	var all, confirm bool
 	c.Args = cobra.ArbitraryArgs
 	c.RunE = func(c *cobra.Command, ids []string) error {
@@ -140,22 +152,19 @@ func (r resolution) command(c *cobra.Command) *cobra.Command {
 			return err
 		case all == (len(ids) > 0):
 			return usage(`%s needs either ids from "banyan dead ls" or --all`, c.Name())
-		case filter.name != "" && !all:
-			return usage("--name needs --all")
+		case filter != workFilter{} && !all:
+			return usage("--name, --from and --error need --all")
 		case all && r.final && !confirm:
 			return usage(`--all deletes dead letters permanently: check them with "banyan dead ls", then add --confirm`)
 		}
 		return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+			var resolved []resolvedJSON
+			var err error
 			if all {
-				list, err := filter.letters(ctx, node)
-				if err != nil {
-					return err
-				}
-				for _, l := range list {
-					ids = append(ids, l.ID)
-				}
+				resolved, err = r.applyAll(ctx, node, filter)
+			} else {
+				resolved, err = r.apply(ctx, node, ids)
 			}
-			resolved, err := r.apply(ctx, node, ids, all)
 			if err != nil && len(resolved) == 0 {
 				return err
 			}
@@ -164,17 +173,40 @@ func (r resolution) command(c *cobra.Command) *cobra.Command {
 	}
 	k.flags(c, deadTime)
 	f.flags(c)
-	filter.flags(c)
-	c.Flags().BoolVar(&all, "all", false, "select all dead letters, or all that match --name")
+	filter.flags(c, &k)
+	c.Flags().BoolVar(&all, "all", false, "select all dead letters, or all that match --name, --from and --error")
 	if r.final {
 		c.Flags().BoolVar(&confirm, "confirm", false, "allow --all")
 	}
 	return strict(c)
 }
 
+// applyAll resolves the dead letters that match, and stops at the first error. One that no longer exists is not an
+// error: another operator has resolved it.
+func (r resolution) applyAll(ctx context.Context, node banyan.Atom, filter workFilter) ([]resolvedJSON, error) {
+	list, err := filter.letters(ctx, node)
+	if err != nil {
+		return nil, err
+	}
+	routes := make([]entityview.DeadLetter, len(list))
+	for i, l := range list {
+		routes[i] = entityview.DeadLetter{From: l.From, To: l.To}
+	}
+	resolved := make([]resolvedJSON, len(list))
+	err = entityview.ResolveAll(ctx, routes, !r.final, func(i int) error {
+		err := r.do(place.At(node), ctx, list[i].ID)
+		if err == nil {
+			resolved[i] = resolvedJSON{list[i].ID, r.done}
+		} else if errors.Is(err, place.ErrNoDeadLetter) {
+			return nil
+		}
+		return err
+	})
+	return slices.DeleteFunc(resolved, func(r resolvedJSON) bool { return r.ID == "" }), deadError(node, err)
+}
+
 // apply resolves the dead letters in order. It continues after an id that does not exist, and stops at any other error.
-// If the ids were listed by the command, a missing one is not an error: another operator has resolved it.
-func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string, listed bool) ([]resolvedJSON, error) {
+func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string) ([]resolvedJSON, error) {
 	var resolved []resolvedJSON
 	var missing error
 	for _, id := range ids {
@@ -183,7 +215,7 @@ func (r resolution) apply(ctx context.Context, node banyan.Atom, ids []string, l
 			resolved = append(resolved, resolvedJSON{id, r.done})
 		case !errors.Is(err, place.ErrNoDeadLetter):
 			return resolved, errors.Join(missing, deadError(node, err))
-		case !listed:
+		default:
 			missing = errors.Join(missing, fmt.Errorf("%q: %w", id, place.ErrNoDeadLetter))
 		}
 	}
@@ -215,15 +247,19 @@ type letterJSON struct {
 // narrowError is how many characters of an error the default table shows.
 const narrowError = 60
 
+func errorColumn(text string, f format) string {
+	if r := []rune(text); len(r) > narrowError && f.name != "wide" {
+		return string(r[:narrowError-3]) + "..."
+	}
+	return text
+}
+
 func printLetters(list []place.DeadLetter, out io.Writer, f format) error {
 	now := time.Now()
 	r := rows[letterJSON]{narrow: 7, name: func(l letterJSON) string { return l.ID },
 		head: []string{"ID", "NAME", "FROM", "TO", "ATTEMPTS", "AGE", "ERROR", "PAYLOAD"},
 		cols: func(l letterJSON) []string {
-			if text := []rune(l.Error); len(text) > narrowError && f.name != "wide" {
-				l.Error = string(text[:narrowError-3]) + "..."
-			}
-			return []string{l.ID, l.Name, l.From, l.To, fmt.Sprint(l.Attempts), age(l.Failed, now), l.Error, l.Payload}
+			return []string{l.ID, l.Name, l.From, l.To, fmt.Sprint(l.Attempts), age(l.Failed, now), errorColumn(l.Error, f), l.Payload}
 		}}
 	for _, l := range list {
 		r.list = append(r.list, letterJSON{l.ID, l.Name, l.From, l.To, l.Attempts, l.Failed.UTC(), l.Error, l.JSON})

@@ -108,11 +108,18 @@ func TestDeadLetters(t *testing.T) {
 	for _, args := range [][]string{
 		{}, {"retry"}, {"retry", "--all", all[0].ID}, {"retry", "--name", "mail", all[0].ID}, {"discard", "--all"},
 		{"discard", "--all", "--name", "fax"}, {"discard", "--all", "--confirm", "--name", ""}, {"ls", "-o", "xml"},
+		{"discard", "--all", "--confirm", "--from", ""}, {"discard", "--all", "--confirm", "--error", " "},
+		{"discard", "--error", "refused"}, {"discard", "--from", "room", all[0].ID},
 	} {
 		want(exitUsage, "", args...)
 	}
 	want(exitNotFound, "no such dead letter", "retry", "nonsense\x1b[2J")
 	want(0, "no dead letters match", "retry", "--all", "--name", "telex")
+	want(0, "no dead letters match", "discard", "--all", "--confirm", "--name", "mail", "--from", "room:attic")
+	want(0, "no dead letters match", "discard", "--all", "--confirm", "--from", "room", "--error", "timeout")
+	if n := len(list("--from", "room", "--error", "refused", "--name", "fax")); n != 3 {
+		t.Errorf("%d dead letters match all three filters, want 3", n)
+	}
 	if n := len(list()); n != 6 {
 		t.Fatalf("%d dead letters after commands that were refused, want 6", n)
 	}

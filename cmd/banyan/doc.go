@@ -10,6 +10,7 @@
 //	banyan entity    inspect, edit, export and import entities
 //	banyan events    list recent alarms, crashes, connection changes and operator actions
 //	banyan groups    list process groups
+//	banyan job       list jobs and pending posts; pause and resume job types
 //	banyan links     list connections between nodes, with latency and throughput
 //	banyan logs      print recent log records
 //	banyan names     list global names

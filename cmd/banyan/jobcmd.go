@@ -1,0 +1,262 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/introspect"
+	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/place"
+)
+
+const (
+	jobTime    = 10 * time.Second // a node searches its work for up to three seconds
+	maxPending = 1000             // the limit of place.Remote.Work
+)
+
+func jobCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "job", Aliases: []string{"jobs"},
+		Short: "List jobs and pending posts; pause and resume job types",
+		Long: `The job commands cover the whole cluster. Ls and pending connect to every node. For work that has failed on
+every attempt, see "banyan dead".
+
+Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such job type, 4 unreachable or timed out, 5 denied,
+6 some nodes did not respond.`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return usage("job needs a subcommand: ls, pending, pause or resume")
+		},
+	}
+	c.AddCommand(jobListCommand(), jobPendingCommand(), pauseCommand(true, &cobra.Command{
+		Use: "pause NAME", Short: "Stop starting jobs of a type",
+		Long: `Pause stops all nodes from starting jobs of a type, within five seconds. Running jobs finish, and jobs can
+still be added. The pause lasts until "banyan job resume", also across restarts.`,
+		Example: "  banyan job pause send_receipt --node a@127.0.0.1",
+	}), pauseCommand(false, &cobra.Command{
+		Use: "resume NAME", Short: "Start jobs of a paused type again",
+		Example: "  banyan job resume send_receipt --node a@127.0.0.1",
+	}))
+	return strict(c)
+}
+
+// askJobs is like ask, but passes all members of the cluster, the connected one first.
+func (k *connection) askJobs(ctx context.Context, f *format, do func(context.Context, entityview.Source, []string) error) error {
+	return k.ask(ctx, f, nil, func(ctx context.Context, via banyan.Atom) error {
+		members, err := cluster.At(via).Members(ctx)
+		if err != nil {
+			return explain(via, err)
+		}
+		nodes := []string{string(via)}
+		for _, m := range members {
+			if !m.State.Over() && m.Name != via {
+				nodes = append(nodes, string(m.Name))
+			}
+		}
+		return do(ctx, entityview.Of(storage.New(banyan.NodeOf(ctx))), nodes)
+	})
+}
+
+// printPartial prints what the nodes answered, and reports those that did not. If none did, it prints nothing.
+func printPartial(nodes []string, silent []entityview.Silent, print func() error) error {
+	if len(silent) == len(nodes) {
+		return explain(banyan.Atom(silent[0].Node), silent[0].Err)
+	}
+	if err := print(); err != nil {
+		return err
+	}
+	var failures []introspect.Failure
+	for _, s := range silent {
+		failures = append(failures, introspect.Failure{Node: banyan.Atom(s.Node), Why: cause(s.Err).Error()})
+	}
+	return partly(failures)
+}
+
+func jobListCommand() *cobra.Command {
+	var k connection
+	var f format
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List job types with their backlog", Args: cobra.NoArgs,
+		Long: `Ls lists the job types, summed over all nodes. WAITING counts the jobs that are due, also those on disk, but not
+those that are delayed or wait for a retry. OLDEST is the longest time that a waiting job has been in a node's memory.`,
+		Example: "  banyan job ls --node a@127.0.0.1",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
+				types, silent := s.Jobs(ctx, nodes)
+				return printPartial(nodes, silent, func() error { return printJobTypes(types, c.OutOrStdout(), f) })
+			})
+		},
+	}
+	k.flags(c, answerTime)
+	f.flags(c)
+	return strict(c)
+}
+
+// jobTypeJSON is the output for a job type. Its fields are a contract.
+type jobTypeJSON struct {
+	Name    string  `json:"name"`
+	Waiting int     `json:"waiting"`
+	Running int     `json:"running"`
+	Oldest  float64 `json:"oldest_seconds"`
+	Paused  bool    `json:"paused"`
+}
+
+func printJobTypes(types []entityview.JobType, out io.Writer, f format) error {
+	now := time.Now()
+	r := rows[jobTypeJSON]{narrow: 5, name: func(j jobTypeJSON) string { return j.Name },
+		head: []string{"NAME", "WAITING", "RUNNING", "OLDEST", "PAUSED"},
+		cols: func(j jobTypeJSON) []string {
+			oldest := ""
+			if j.Oldest > 0 {
+				oldest = age(now.Add(-time.Duration(j.Oldest*float64(time.Second))), now)
+			}
+			return []string{j.Name, fmt.Sprint(j.Waiting), fmt.Sprint(j.Running), oldest, yes(j.Paused)}
+		}}
+	for _, j := range types {
+		r.list = append(r.list, jobTypeJSON{j.Name, j.Waiting, j.Running, j.Oldest.Seconds(), j.Paused})
+	}
+	return r.print(out, f)
+}
+
+func jobPendingCommand() *cobra.Command {
+	var k connection
+	var f format
+	var filter workFilter
+	var most int
+	states := []string{string(place.WorkRunning), string(place.WorkWaiting), string(place.WorkDelayed)}
+	c := &cobra.Command{
+		Use: "pending", Short: "List running, waiting and delayed jobs and posts", Args: cobra.NoArgs,
+		Long: `Pending lists the jobs and posts that have not finished, the running ones first. A job has no receiver. A delayed
+one is not due yet, or waits for a retry. TIME is how long a job has been running, or when it will be due. ATTEMPTS
+counts those that have failed. -o wide and -o json add the id, the whole error and the payload.
+
+Each node searches up to 50,000 items. A message on standard error says if the list may be incomplete.`,
+		Example: `  banyan job pending --state running --node a@127.0.0.1
+  banyan job pending --name send_receipt --error timeout -o wide --node a@127.0.0.1`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			switch err := filter.check(c); {
+			case err != nil:
+				return err
+			case c.Flags().Changed("state") && !slices.Contains(states, filter.State):
+				return usage("invalid --state %q: want running, waiting or delayed", filter.State)
+			case most == 0 || most > maxPending:
+				most = maxPending
+			}
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
+				work, silent := s.Work(ctx, nodes, entityview.Filter(filter), most)
+				if work.More {
+					defer c.PrintErrln("banyan: there may be more: raise -n, or filter with --name or --state")
+				}
+				return printPartial(nodes, silent, func() error { return printWork(work.List, c.OutOrStdout(), f) })
+			})
+		},
+	}
+	k.flags(c, jobTime)
+	f.flags(c)
+	filter.flags(c, &k)
+	c.Flags().StringVar(&filter.State, "state", "", "select only this state: running, waiting or delayed")
+	offer(c, "state", states...)
+	c.Flags().IntVarP(&most, "most", "n", 100, "maximum number of jobs and posts, up to 1000")
+	return strict(c)
+}
+
+// workJSON is the output for a job or a post that has not finished. Its fields are a contract.
+type workJSON struct {
+	ID       string    `json:"id"`
+	Name     string    `json:"name"`
+	State    string    `json:"state"`
+	From     string    `json:"from"`
+	To       string    `json:"to"`            // "" for a job
+	Node     string    `json:"node"`          // "" unless it is running
+	Time     time.Time `json:"time,omitzero"` // when it started, or will be due
+	Named    string    `json:"named"`
+	Attempts int       `json:"attempts"`
+	Error    string    `json:"error"`
+	Payload  string    `json:"payload"` // JSON as a string, because it may be truncated
+}
+
+func printWork(list []entityview.Work, out io.Writer, f format) error {
+	now := time.Now()
+	r := rows[workJSON]{narrow: 8, name: func(w workJSON) string { return w.ID },
+		head: []string{"NAME", "STATE", "FROM", "TO", "NODE", "TIME", "ATTEMPTS", "ERROR", "ID", "NAMED", "PAYLOAD"},
+		cols: func(w workJSON) []string {
+			when := age(w.Time, now)
+			if w.State == string(place.WorkDelayed) {
+				when = "in " + age(now, w.Time)
+			}
+			return []string{w.Name, w.State, w.From, w.To, w.Node, when, fmt.Sprint(w.Attempts), errorColumn(w.Error, f),
+				w.ID, w.Named, w.Payload}
+		}}
+	for _, w := range list {
+		r.list = append(r.list, workJSON{w.ID, w.Name, w.State, w.From, w.To, w.Node, w.Time.UTC(), w.Named, w.Attempts, w.Error, w.Payload})
+	}
+	return r.print(out, f)
+}
+
+// pausedJSON is the output of pause and resume. Its fields are a contract.
+type pausedJSON struct {
+	Name   string `json:"name"`
+	Result string `json:"result"`
+}
+
+// pauseCommand adds the flags and the action of pause, or of resume, to c.
+func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
+	var k connection
+	var f format
+	result := "resumed"
+	if pause {
+		result = "paused"
+	}
+	c.Args = cobra.ExactArgs(1)
+	c.ValidArgsFunction = func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+		if len(args) > 0 {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		return k.completeJobs(c, args, typed)
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
+			switch err := s.SetPaused(ctx, nodes, args[0], pause); {
+			case errors.Is(err, entityview.ErrUnknownJob):
+				return coded{exitNotFound, fmt.Errorf(`%w ("banyan job ls" lists them)`, err)}
+			case errors.Is(err, banyan.ErrNotDelivered): // it names the node
+				return err
+			case err != nil:
+				return explain(banyan.Atom(nodes[0]), err)
+			}
+			return rows[pausedJSON]{list: []pausedJSON{{args[0], result}}, bare: true, narrow: 2,
+				name: func(p pausedJSON) string { return p.Name },
+				cols: func(p pausedJSON) []string { return []string{p.Result, p.Name} }}.print(c.OutOrStdout(), f)
+		})
+	}
+	k.flags(c, jobTime)
+	f.flags(c)
+	return strict(c)
+}
+
+// completeJobs offers the names of the job types.
+func (k *connection) completeJobs(c *cobra.Command, _ []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	k.timeout = completeTime
+	offerTypes := func(ctx context.Context, s entityview.Source, nodes []string) error {
+		types, _ := s.Jobs(ctx, nodes)
+		for _, j := range types {
+			if printable(j.Name) == j.Name {
+				names = append(names, j.Name)
+			}
+		}
+		return nil
+	}
+	_ = k.askJobs(c.Context(), &format{name: "name"}, offerTypes) // without an answer there is nothing to offer
+	return names, cobra.ShellCompDirectiveNoFileComp
+}
