@@ -116,6 +116,28 @@ tests:
         exp_samples:
           - { value: 1, labels: '{alertname="BanyanDeadLetters",cluster="east"}' }
           - { value: 1, labels: '{alertname="BanyanPostWaiting",cluster="west"}' }
+  - name: failing work, a slow job type and a paused one
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x400' }
+      - { series: 'banyan_outbox_failing{instance="a"}', values: '0+0x20 3+0x30 0+0x350' }
+      - { series: 'banyan_jobs_oldest_seconds{instance="a",name="mail"}', values: '0+60x50 0+0x350' }
+      - { series: 'banyan_jobs_paused{instance="a",name="mail"}', values: '0+0x400' }
+      - { series: 'banyan_jobs_oldest_seconds{instance="a",name="fax"}', values: '0+60x400' }
+      - { series: 'banyan_jobs_paused{instance="a",name="fax"}', values: '1+0x400' }
+    promql_expr_test:
+      - expr: 'count by (alertname, name) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: []
+      - expr: 'count by (alertname, name) (ALERTS{alertstate="firing"})'
+        eval_time: 40m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanWorkFailing"}' }
+          - { value: 1, labels: '{alertname="BanyanJobWaiting",name="mail"}' }
+      - expr: 'count by (alertname, name) (ALERTS{alertstate="firing"})'
+        eval_time: 370m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanJobsPaused",name="fax"}' }
   - name: a node that left gracefully, and an old backup
     interval: 1m
     input_series:

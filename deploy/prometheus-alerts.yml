@@ -83,13 +83,35 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster has {{ $value }} dead letters"
-          description: "These posts or jobs failed on every attempt. \"banyan dead ls\" shows the errors. Fix the cause, then retry or discard them."
+          description: "These posts, jobs or reminders failed on every attempt. \"banyan dead ls\" shows the errors. Fix the cause, then retry or discard them."
       - alert: BanyanPostWaiting
         expr: banyan_outbox_oldest_post_seconds > 60
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }}: a post has been waiting for {{ $value | humanizeDuration }}"
           description: "Its receiver is unavailable or keeps failing. Check \"banyan logs\" and \"banyan node ls\"."
+      - alert: BanyanWorkFailing
+        expr: sum without (instance, pod) (banyan_outbox_failing) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} posts, jobs or reminders keep failing"
+          description: "They are retried until they become dead letters. Check \"banyan job pending\" and \"banyan logs\"."
+      - alert: BanyanJobWaiting
+        # A backlog is normal. Lower the threshold for the types that are urgent.
+        expr: max without (instance, pod) (banyan_jobs_oldest_seconds and banyan_jobs_paused == 0) > 1800
+        labels: { severity: warning }
+        annotations:
+          summary: "A job {{ $labels.name }} has been waiting for {{ $value | humanizeDuration }}"
+          description: "Jobs are added faster than they finish, or no node can run them. Check \"banyan job ls\"."
+      - alert: BanyanJobsPaused
+        # A paused type raises no other alert, and its backlog grows.
+        expr: max without (instance, pod) (banyan_jobs_paused) > 0
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: "The job type {{ $labels.name }} has been paused for six hours"
+          description: "\"banyan job ls\" shows its backlog, and \"banyan job resume\" resumes it."
       - alert: BanyanNodeNotBack
         # A node that stops gracefully is not unreachable, and service discovery drops its target.
         expr: max without (instance, pod) (banyan_db_nodes_absent) > 0

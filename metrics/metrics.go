@@ -89,12 +89,13 @@ var (
 	entityMoves = desc("entity_moves_total", "Entity shards moved to this node, by kind.", "kind")
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
+		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused,
 		tolerated, absentNodes, backupAge}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
 	outboxCompleted = desc("outbox_completed_total", "Posts that this node delivered, and jobs that succeeded on it.", "type")
-	outboxFailures  = desc("outbox_failures_total", "Failed attempts to deliver a post or run a job.")
+	outboxFailures  = desc("outbox_failures_total", "Failed attempts to deliver a post or a reminder, or to run a job.")
 	deadLetters     = desc("dead_letters", "Dead letters in the whole cluster, up to 1,000. Aggregate with max, not sum.")
 )
 
@@ -168,7 +169,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.latencies(out)
 	c.backups(out)
 	c.clock(out)
-	askAll(ctx, out, c.members, c.database, c.entities, c.outbox)
+	askAll(ctx, out, c.members, c.database, c.entities, c.outbox, c.jobs)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}
 		for _, k := range sysmon.Kinds {

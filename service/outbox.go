@@ -10,15 +10,19 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-// The alarms about posts and jobs.
+// The alarms about posts, jobs and reminders.
 const (
 	deadLetters sysmon.Kind = "dead letters"
 	postWaiting sysmon.Kind = "post is waiting"
+	jobWaiting  sysmon.Kind = "job is waiting"
+	workFailing sysmon.Kind = "work keeps failing"
 )
 
 const (
 	maxPostWait = time.Minute
-	// maxDeadCount is where place.OutboxStats stops counting.
+	// maxJobWait is long, because a backlog of jobs is normal.
+	maxJobWait = 30 * time.Minute
+	// maxDeadCount is where place.OutboxStats stops counting dead letters and failing work.
 	maxDeadCount = 1000
 )
 
@@ -37,7 +41,7 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 			text += " or more"
 		}
 		list = append(list, sysmon.Reading{Kind: deadLetters, On: "outbox", Over: true, Text: text,
-			Advice: `These posts or jobs failed on every attempt. "banyan dead ls" shows the errors. ` +
+			Advice: `These posts, jobs or reminders failed on every attempt. "banyan dead ls" shows the errors. ` +
 				`Fix the cause, then run "banyan dead retry" or "banyan dead discard".`})
 	}
 	if o.Oldest > maxPostWait {
@@ -45,6 +49,23 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 			Text: fmt.Sprintf("a post has been waiting for %v (%d pending on this node)", o.Oldest.Round(time.Second), o.Posts),
 			Advice: "Its receiver is unavailable or keeps failing, and later posts from the same sender to it wait too. " +
 				`Check "banyan logs" and "banyan node ls".`})
+	}
+	if o.Failing > 0 {
+		text := fmt.Sprintf("%d posts, jobs or reminders have", o.Failing)
+		if o.Failing == 1 {
+			text = "1 post, job or reminder has"
+		} else if o.Failing >= maxDeadCount {
+			text = "at least " + text
+		}
+		list = append(list, sysmon.Reading{Kind: workFailing, On: "outbox", Over: true, Text: text + " failed eight times or more",
+			Advice: `They are retried until they become dead letters. "banyan job pending" shows the errors of posts and jobs, ` +
+				`and "banyan logs" those of reminders. "banyan job pause" stops the attempts of a job type.`})
+	}
+	if o.OldestJob > maxJobWait {
+		list = append(list, sysmon.Reading{Kind: jobWaiting, On: "outbox", Over: true,
+			Text: fmt.Sprintf("a job has been waiting for %v (%d pending on this node)", o.OldestJob.Round(time.Minute), o.Jobs),
+			Advice: `Jobs are added faster than they finish, or no node can run them. "banyan job ls" shows the type. ` +
+				"Check its Concurrency, Limit, Rate and Role."})
 	}
 	return list
 }

@@ -21,7 +21,10 @@ func TestOutboxReadings(t *testing.T) {
 		stats place.OutboxStats
 		want  string
 	}{
-		{place.OutboxStats{Posts: 500, Jobs: 500, Failures: 9, Oldest: time.Minute}, ""},
+		{place.OutboxStats{Posts: 500, Jobs: 500, Failures: 9, Oldest: time.Minute, OldestJob: 30 * time.Minute}, ""},
+		{place.OutboxStats{Failing: 1}, "work keeps failing: 1 post, job or reminder has failed eight times or more"},
+		{place.OutboxStats{Failing: 1000}, "work keeps failing: at least 1000 posts, jobs or reminders have failed eight times or more"},
+		{place.OutboxStats{Jobs: 7, OldestJob: 31 * time.Minute}, "job is waiting: a job has been waiting for 31m0s (7 pending on this node)"},
 		{place.OutboxStats{DeadLetters: 1}, "dead letters: the cluster has 1 dead letter"},
 		{place.OutboxStats{DeadLetters: 1000}, "dead letters: the cluster has 1000 dead letters or more"},
 		{place.OutboxStats{DeadLetters: 2, Posts: 3, Oldest: 61 * time.Second},
@@ -49,20 +52,38 @@ func (sendMail) Call(_ *mailer, self *banyan.Self) (bool, error) {
 	return true, failingMail.Add(self, "ann")
 }
 
-func init() { banyan.RegisterCall[sendMail]("%test_send_mail") }
+type remindMailer struct{}
 
-func TestDeadLetterRaisesAlarm(t *testing.T) {
+func (remindMailer) Call(_ *mailer, self *banyan.Self) (bool, error) {
+	return true, place.Remind(self, "digest", time.Now(), failingDigest{})
+}
+
+type failingDigest struct{}
+
+func (failingDigest) Cast(*mailer, *banyan.Self) error { return errors.New("refused") }
+
+func init() {
+	banyan.RegisterCall[sendMail]("%test_send_mail")
+	banyan.RegisterCall[remindMailer]("%test_remind_mailer")
+	place.RegisterReminder[failingDigest]("%test_failing_digest")
+}
+
+func TestDeadLetterRaisesAlarm(t *testing.T) { expectOutboxAlarm(t, sendMail{}, deadLetters) }
+
+func TestFailingReminderRaisesAlarm(t *testing.T) { expectOutboxAlarm(t, remindMailer{}, workFailing) }
+
+func expectOutboxAlarm[M banyan.Query[*mailer, bool]](t *testing.T, m M, kind sysmon.Kind) {
 	needs.Time(t)
 	t.Parallel()
 	mailers := place.Entities("mailer", func(context.Context, *banyan.Self) (*mailer, error) { return &mailer{}, nil },
 		place.Transactional(), place.Shards(2))
 	raised := errors.New("raised")
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := Run(ctx, "alarmed", alone(t), mailers, Start(func(ctx context.Context, s *Service) error {
-		_, err := banyan.Call(ctx, mailers.Of("ann"), sendMail{})
+		_, err := banyan.Call(ctx, mailers.Of("ann"), m)
 		for ; err == nil; err = ctx.Err() {
-			if slices.ContainsFunc(sysmon.Of(s.Node).Alarms(), func(a sysmon.Alarm) bool { return a.Kind == deadLetters }) {
+			if slices.ContainsFunc(sysmon.Of(s.Node).Alarms(), func(a sysmon.Alarm) bool { return a.Kind == kind }) {
 				return raised
 			}
 			time.Sleep(20 * time.Millisecond) //lint:sleep polls the alarms
