@@ -202,7 +202,7 @@ func (p page) pause(q url.Values) time.Duration {
 		return 0
 	case p.path == jobsPath && searches(filterOf(q.Get)): // likewise
 		return 0
-	case p.path == "dead-letters": // in a busy cluster, reading them holds up commits for a moment
+	case p.path == "dead-letters": // reading them involves all groups
 		return 0
 	}
 	return every

@@ -208,7 +208,11 @@ func TestPoisonIsSetAside(t *testing.T) {
 							quiet = true
 						}
 					}
-					if list := deadLetters(t, c); deaths > 5 || len(list) != 1 || !strings.Contains(list[0].Error, "its node died") {
+					limit := 4
+					if sort == "post" && nodes > 1 { // these kills come so late that some follow the timeout of a delivery
+						limit = 9
+					}
+					if list := deadLetters(t, c); deaths > limit || len(list) != 1 || !strings.Contains(list[0].Error, "its node died") {
 						t.Errorf("%d deaths, dead letters: %+v", deaths, list)
 					}
 					if n := len(done.all()); n < 3 {
