@@ -9,6 +9,7 @@ import (
 	"flag"
 	"fmt"
 	"net"
+	"runtime/debug"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -25,8 +26,12 @@ import (
 // db.TestIdleTrafficIsFlat counts the messages of the database.
 func TestIdleMessagesAreFlat(t *testing.T) {
 	needs.Nightly(t)
-	if few, many := idleMessages(t, 20), idleMessages(t, 200); many > 1.2*few {
-		t.Errorf("a node sends %.1f messages per second among 200, and %.1f among 20", many, few)
+	// Each end of a connection has about 210 KB of buffers and atom caches, and this process holds all of them:
+	// 1.3 GB for 80 nodes, and 8 GB for 200. Both sizes are the last before the heartbeat interval doubles.
+	const small, large = 20, 80
+	defer debug.SetGCPercent(debug.SetGCPercent(50))
+	if few, many := idleMessages(t, small), idleMessages(t, large); many > 1.2*few {
+		t.Errorf("a node sends %.1f messages per second among %d, and %.1f among %d", many, large, few, small)
 	}
 }
 
