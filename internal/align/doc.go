@@ -10,5 +10,7 @@
 // wrong or stepping clock costs wake-ups and nothing else. The package has no state and no goroutine, and works under
 // testing/synctest.
 //
+// A loop that runs in simulated clusters aligns its timer through package doze.
+//
 // Do not align requests to a server that all nodes share, or samples of the node's own load.
 package align
