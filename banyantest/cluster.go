@@ -141,6 +141,8 @@ func (s *Sim) start(name string) *banyan.Node {
 		done()
 		s.t.Fatalf("banyantest: %v", err)
 	}
+	host.DozeClock().Attach(n)
+	host.DozeClock().Disturb()
 	m := &member{n: n, stopped: make(chan struct{})}
 	s.mu.Lock()
 	s.nodes[name] = m

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/internal/clockguard"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/repeated"
 )
 
@@ -27,7 +28,8 @@ type Cluster struct {
 	log    *slog.Logger
 	g      *gossip.Gossip
 	id     gossip.ID
-	server banyan.PID // answers for this node's part
+	doze   *doze.Clock // nil outside a simulation
+	server banyan.PID  // answers for this node's part
 
 	stopClock func() // stops the server for clock comparisons; nil before it has started
 
@@ -131,8 +133,8 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 	c := &Cluster{node: node, cfg: cfg, begun: make(chan struct{}), done: make(chan struct{}), core: newCore(node.Name()),
 		watchers: map[*watcher]struct{}{}, linking: map[banyan.Atom]context.CancelFunc{}, linked: map[banyan.Atom]time.Time{}, known: newCandidates(),
 		telling: make(chan struct{}, 1), nudged: make(chan struct{}, 1), claims: make(chan struct{}, 1),
-		recheck: make(chan struct{}, 1),
-		drains:  make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
+		recheck: make(chan struct{}, 1), doze: doze.Of(node),
+		drains: make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
 	c.inService, c.undrained = context.WithCancel(context.Background())
 	c.log, c.logs = queuedLogger(node.Logger())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
@@ -149,7 +151,7 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 func (c *Cluster) start(ctx context.Context) (err error) {
 	c.g, err = gossip.Start(ctx, gossip.Config{Cluster: c.cfg.Cluster, Secret: []byte(c.cfg.Secret), OtherSecret: []byte(c.cfg.OtherSecret), ID: c.id, Network: c.cfg.Network,
 		Listen: c.cfg.Listen, Advertise: c.cfg.Advertise, Meta: c.me.encode(), Handler: handler{c}, Logger: c.log, Timing: c.cfg.Profile.timing(),
-		CallersProveFirst: c.cfg.CallersProveFirst})
+		CallersProveFirst: c.cfg.CallersProveFirst, Doze: c.doze})
 	if err != nil {
 		return err
 	}
@@ -420,9 +422,9 @@ func poke(ch chan struct{}) {
 	}
 }
 
-// sleep waits; false: c ends.
+// sleep is the wait of a periodic loop; false: c ends.
 func (c *Cluster) sleep(d time.Duration, or <-chan struct{}) bool {
-	t := time.NewTimer(d)
+	t := c.doze.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:

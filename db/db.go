@@ -25,6 +25,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // tick is the length of the host's ticks.
@@ -47,6 +48,7 @@ type DB struct {
 	format atomic.Int32 // of dir; see folderFormats
 
 	clock   func() time.Duration // goes on while the machine sleeps
+	doze    *doze.Clock          // nil outside a simulation
 	names   nameCache
 	leasing sync.Mutex                      // guards leases
 	leases  *liveness.Keeper                // nil until they are of use: see lease
@@ -142,7 +144,7 @@ func (d *DB) startRAM(c host.Config, t host.Transport) error {
 // newCore makes the core of a host on stores.
 func (d *DB) newCore(c host.Config, on *running) (*host.Core, error) {
 	c.Log, c.State, c.Rand, c.Epoch = on.log, on.state, newRand(), uint64(max(time.Now().Unix(), 0))
-	c.Level = d.layout.learn
+	c.Level, c.Doze = d.layout.learn, d.doze
 	return host.New(c)
 }
 

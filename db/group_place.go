@@ -12,7 +12,6 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/internal/align"
 )
 
 const (
@@ -45,7 +44,7 @@ func (m *member) wakeTend() {
 func (m *member) tend(ctx context.Context) {
 	k, b := newKeeper(m), &cleanup{m: m, seen: map[uint64]time.Time{}}
 	var nextUpgrade time.Time
-	t := time.NewTimer(tick)
+	t := m.db.doze.NewTimer(tick)
 	defer t.Stop()
 	leads, lost := map[uint64]*leadership{}, strays{}
 	var awake <-chan struct{} // nil unless it rests
@@ -82,7 +81,7 @@ func (m *member) tend(ctx context.Context) {
 		if awake = nil; m.db.host().Idle() && m.db.ram.host().Idle() && len(r.rows) > 0 {
 			awake, every = m.awake, restEvery
 		}
-		t.Reset(align.Until(every))
+		t.Reset(m.db.doze.Align(every))
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -86,7 +87,7 @@ func start(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB,
 	}
 	m := &member{db: d, node: node, options: o, began: time.Now(), ready: make(chan struct{}), watch: newWatch(d.tellLeases), strangers: map[banyan.Atom]uint64{},
 		views: map[uint64]*servedView{}, moving: map[uint64]bool{}, awake: make(chan struct{}, 1)}
-	d.member = m
+	d.member, d.doze = m, doze.Of(node)
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
 	defer func() {

@@ -24,17 +24,17 @@ type trust struct {
 	page   *liveness.Page
 	on     bool
 	disk   *host.Host           // it is replaced after a disk failure
-	heard  map[uint64]time.Time // the last lease message of each node
+	heard  map[uint64]time.Time // the last lease message of each node, by DB.doze
 	called map[uint64]time.Time // when a node was last watched for the sake of a call
 }
 
-func (t *trust) heardLease(node uint64) {
+func (t *trust) heardLease(node uint64, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.heard == nil {
 		t.heard = map[uint64]time.Time{}
 	}
-	t.heard[node] = time.Now()
+	t.heard[node] = now
 }
 
 // vouch passes on to the hosts what the leases say.
@@ -70,7 +70,7 @@ func (m *member) vouch(k *liveness.Keeper) {
 		}
 	}
 	for _, node := range slices.Concat(page.Conf.Lists...) {
-		late := time.Since(t.heard[node])
+		late := m.db.doze.Since(t.heard[node])
 		if node != m.number && late > overdueAfter && m.health.silence(node) < silentTicks {
 			m.db.eachCore(func(c *host.Core) { c.Watch(node, int(min(late, time.Second)/tick)) })
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
-	"github.com/banyan-go/banyan/internal/align"
 )
 
 var (
@@ -353,7 +352,7 @@ func (n *Names) nudge() {
 // release is the goroutine that gives names back: those that were dropped here, and, where the meta group is led, those of lives that are over.
 func (n *Names) release() {
 	for {
-		retry := time.NewTimer(align.Until(time.Second))
+		retry := n.db.doze.NewTimer(n.db.doze.Align(time.Second))
 		select {
 		case <-n.ctx.Done():
 			retry.Stop()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
@@ -57,6 +58,10 @@ func (d *DB) lease(name string, log *slog.Logger) (*liveness.Keeper, error) {
 		return d.leases, nil
 	}
 	cfg := liveness.Config{Node: founder, Name: name, Book: book{d}, FS: d.fs, Dir: d.dir, Tell: d.tellDowns, Log: log, Clock: d.clock, Changed: d.news}
+	if d.doze != nil {
+		began := d.doze.Now()
+		cfg.Doze, cfg.Clock = d.doze, func() time.Duration { return d.doze.Since(began) + 1 }
+	}
 	if d.member != nil {
 		cfg.Node, cfg.Send, cfg.Tick = d.member.number, d.member.sendLease, d.member.vouch
 	}
@@ -115,7 +120,7 @@ func (n leaseNote) Cast(d *leaseServer, _ *banyan.Self) error {
 	if n.Cluster != d.m.cluster || n.From == d.m.number || d.l.Receive(n.From, n.Data) != nil {
 		d.m.badFrames.Add(1)
 	} else {
-		d.m.trust.heardLease(n.From)
+		d.m.trust.heardLease(n.From, d.m.db.doze.Now())
 	}
 	return nil
 }

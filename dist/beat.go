@@ -93,10 +93,10 @@ func (t *Transport) linksLocked(links []*link) []*link {
 // beater shows life on all links, in one goroutine: a timer for each would cost more than the ticks. It runs
 // once per configured interval, on the aligned timer. It alone announces, so that the last word is the newest.
 func (t *Transport) beater() {
-	timer := time.NewTimer(0)
+	timer := t.doze.NewTimer(0)
 	defer timer.Stop()
 	var links []*link
-	looked := time.Now()
+	looked := t.doze.Now()
 	for {
 		select {
 		case <-t.ctx.Done():
@@ -105,8 +105,8 @@ func (t *Transport) beater() {
 		case <-timer.C:
 		}
 		every := t.beating()
-		late := time.Since(looked) > 2*max(every, leastChance)
-		looked = time.Now()
+		late := t.doze.Since(looked) > 2*max(every, leastChance)
+		looked = t.doze.Now()
 		step, aligned := time.Duration(t.beat.Load()), maxBeat
 		if step > 0 {
 			aligned = align.From(looked.Add(-step/beatLag), step)

@@ -12,7 +12,7 @@ const tickSize = 4
 // ourselves: a peer with a shorter tick time expects that, be it ticks that it sends or a stream that we only listen to.
 func (l *link) clock() {
 	t := int64(l.t.cfg.TickTime)
-	timer := time.NewTimer(time.Duration(t / 4))
+	timer := l.doze.NewTimer(time.Duration(t / 4))
 	defer timer.Stop()
 	for {
 		select {

@@ -51,7 +51,7 @@ func TestWhoWrites(t *testing.T) {
 		l.lastWrite.Store(now - wrote)
 		l.lastRead.Store(now - read)
 	}
-	l.born = l.born.AddDate(2000, 0, 0)
+	l.began = l.began.AddDate(2000, 0, 0)
 	const long, short = int64(1e9), -int64(1e12) // "short": not quiet, whatever this machine does between
 	at(long, 2*long)
 	if !l.lies() {

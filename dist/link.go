@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/dist/internal/frame"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
 	"github.com/banyan-go/banyan/dist/internal/socket"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // link is one connection after its handshake; it implements banyan.Peer. Three goroutines work on it: the writer, the
@@ -41,10 +42,12 @@ type link struct {
 	spare  []byte         // for direct; owned by who has writing
 	rings  rings
 
-	lastRead, lastWrite atomic.Int64 // nanoseconds since born; written by reader and writer. See silence.go
+	lastRead, lastWrite atomic.Int64 // nanoseconds since began; written by reader and writer. See silence.go
 	atWork              atomic.Int64 // when somebody last found the reader at work
 	bytesIn, bytesOut   atomic.Uint64
 	born                time.Time
+	doze                *doze.Clock    // the transport's
+	began               time.Time      // born, by doze
 	others              sync.WaitGroup // writer and clock
 	tickSeen            atomic.Bool    // the reader saw a tick, the clock has not answered it
 	dataSeen            atomic.Bool    // the reader saw more, and the clock has not answered it
@@ -80,6 +83,7 @@ func (t *Transport) newLink(conn net.Conn, p handshake.Peer) *link {
 		via: viaOf(conn), plain: !p.Flags.Has(handshake.DistHdrAtomCache), simple: !p.Flags.Has(ofErlang),
 		forms: control.Forms{Sender: p.Flags.Has(handshake.SendSender), Payload: p.Flags.Has(handshake.ExitPayload)},
 		end:   make(chan struct{}), gone: make(chan struct{}), wake: make(chan struct{}, 1), clockWake: make(chan struct{}, 1), writing: true}
+	l.doze, l.began = t.doze, t.doze.Now()
 	l.lastRead.Store(waitsForMore)
 	l.direct = socket.NewDirect(conn)
 	l.q.limit, l.q.spares = t.cfg.LinkBuffer, &t.spares
@@ -247,4 +251,4 @@ func (l *link) whenDrained() <-chan struct{} {
 }
 
 // now is the time for lastRead and lastWrite.
-func (l *link) now() int64 { return int64(time.Since(l.born)) }
+func (l *link) now() int64 { return int64(l.doze.Since(l.began)) }

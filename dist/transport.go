@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/cookiefile"
 	"github.com/banyan-go/banyan/dist/internal/handshake"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Transport is the links of one node. Make it with New and give it to banyan.Start; after Close it is of no use.
@@ -31,6 +32,7 @@ type Transport struct {
 	relays    relays
 	spares    spareBuffers
 	rings     ringCount
+	doze      *doze.Clock // nil outside a simulation
 
 	refusedAt  atomic.Int64 // when a refusal was logged last, Unix nanoseconds
 	unlinkedAt atomic.Int64 // likewise, a node that cannot be linked because of TLS
@@ -92,6 +94,7 @@ func New(cfg Config) *Transport {
 	ctx, cancel := context.WithCancel(context.Background())
 	t := &Transport{cfg: cfg, ctx: ctx, cancel: cancel, beatWake: make(chan struct{}, 1), encode: newEncoderPool(),
 		nodes: make(map[banyan.Atom]*node), setups: make(map[net.Conn]struct{})}
+	t.doze = doze.OfNetwork(cfg.Network)
 	t.relays = relays{t: t, ends: make(map[leg]passage)}
 	return t
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -86,7 +87,11 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 	for _, node := range n.Nodes() {
 		s.step(self, func() { core.nodeUp(node, !slices.Contains(visible, node)) })
 	}
-	self.Every(checkEvery, check{})
+	if clock, pid := doze.Of(n), self.PID(); clock != nil {
+		self.Go(clock.Repeat(checkEvery, func(ctx context.Context) { _ = banyan.Send(ctx, pid, check{}) }))
+	} else {
+		self.Every(checkEvery, check{})
+	}
 	s.startSeeking(self)
 	return s, nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -136,7 +137,7 @@ func (c *client) learn(info memberInfo) {
 }
 
 func (c *client) ping(ctx context.Context) {
-	for sleep(ctx, pingEvery) {
+	for clock := doze.Of(c.node); clock.Sleep(ctx, pingEvery); {
 		if time.Since(time.Unix(0, c.used.Load())) > pingFor {
 			continue
 		}

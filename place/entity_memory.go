@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
 
@@ -67,12 +67,13 @@ func (p *Placer) watchMemory(ctx context.Context) {
 		saving []candidate
 		logged time.Time
 	)
-	for wait := time.Duration(0); sleep(ctx, wait); {
+	clock := doze.Of(p.node)
+	for wait := time.Duration(0); clock.Sleep(ctx, wait); {
 		if len(saving) > 0 {
 			evict(ctx, saving)
 			cycle = read().Cycle
 		}
-		saving, wait = nil, align.Until(memoryPoll)
+		saving, wait = nil, clock.Align(memoryPoll)
 		u := read()
 		p.known.resize(u.Budget)
 		if u.Budget == 0 || u.Cycle == cycle {

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/hint"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -102,13 +103,14 @@ func (p *Placer) lostLate(id entityID, n int, err error) {
 
 // sendAfter sends late notes after their entities. Those of a shard stay in order.
 func (p *Placer) sendAfter(life context.Context) {
-	tick := time.NewTicker(formerTime)
+	tick := doze.Of(p.node).NewTimer(formerTime)
 	defer tick.Stop()
 	for {
 		select {
 		case <-life.Done():
 			return
 		case <-tick.C:
+			tick.Reset(formerTime)
 			p.former.age()
 			if _, dropped := p.left.sweep(); dropped > 0 {
 				p.node.Logger().Error("casts lost: the next holder did not fetch them", "messages", dropped)

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -106,7 +107,7 @@ func (w *wakeups) run(ctx context.Context) {
 		upgraded, migrated = space.Upgraded(), space.Migrated()
 		w.loadHints(ctx)
 	}
-	timer := time.NewTimer(0)
+	timer := doze.Of(w.s.p.node).NewTimer(0)
 	defer timer.Stop()
 	for {
 		restart := false
@@ -131,7 +132,7 @@ func (w *wakeups) run(ctx context.Context) {
 		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {
 			timer.Stop()
 		} else {
-			timer.Reset(min(w.s.p.clock.Until(next), maxSleep))
+			timer.ResetDeadline(w.s.p.clock.Until(next), maxSleep)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -177,6 +178,11 @@ func (s *slot) compete(self *banyan.Self) (token db.Token, wait time.Duration, e
 
 // next waits for a wakeUp. An exit signal is an error.
 func (s *slot) next(self *banyan.Self, wait time.Duration) error {
+	if clock, pid := doze.Of(s.p.node), self.PID(); clock != nil && wait == idleTime { // a poll, which may be paused
+		ctx := s.p.node.Context(context.Background())
+		defer clock.AfterFunc(wait, func() { _ = banyan.Send(ctx, pid, wakeUp{}) }).Stop()
+		wait = maxTTL
+	}
 	ctx, cancel := context.WithTimeout(self, max(wait, 0))
 	defer cancel()
 	m, err := self.Receive(ctx)

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/clockguard"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -78,7 +79,11 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	if pl.state.head.Rest == restFailed {
 		pl.resumeLater(self)
 	}
-	self.Every(idleTime, wakeUp{})
+	if clock := doze.Of(p.node); clock != nil {
+		self.Go(clock.Repeat(idleTime, func(context.Context) { pl.local.wake() }))
+	} else {
+		self.Every(idleTime, wakeUp{})
+	}
 	if k := p.kindWith(t); k != nil && p.kinds[k].space != nil {
 		self.Go(func(ctx context.Context) error {
 			p.kinds[k].space.Migrate(ctx, p.node.Logger())
@@ -148,6 +153,7 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 			pl.answer()
 			return nil
 		}
+		doze.Of(pl.p.node).RunFor(time.Minute) // more changes may follow, each after a poll
 		if err := pl.write(self, changes); err != nil {
 			return err
 		}

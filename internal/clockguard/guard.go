@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
@@ -162,14 +162,15 @@ func (g *Guard) run(ctx context.Context, decided func()) {
 	defer decided()
 	g.refreshed = time.Now()
 	g.beginRound()
-	timer := time.NewTimer(tick)
+	polls := doze.Of(g.node)
+	timer := polls.NewTimer(tick)
 	defer timer.Stop()
 	for {
 		if g.step(ctx); g.waiting || g.clock.Setting() == nil {
 			timer.Reset(roundPoll)
 		} else {
 			decided()
-			timer.Reset(align.Until(tick))
+			timer.Reset(polls.Align(tick))
 		}
 		select {
 		case <-ctx.Done():

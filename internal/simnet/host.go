@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Addr is host:port.
@@ -51,6 +53,9 @@ func (n *Network) Host(name string) *Host {
 
 // Name is the host's name.
 func (h *Host) Name() string { return h.name }
+
+// DozeClock returns the clock of the network. See [doze.OfNetwork].
+func (h *Host) DozeClock() *doze.Clock { return h.n.doze }
 
 // Kill ends the host's program without a goodbye: its streams break at once on its own side and are reset at the other
 // once the reset has travelled there, its listeners are gone, and until Revive it can neither dial nor listen.

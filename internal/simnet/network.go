@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Link says how one direction between two hosts is.
@@ -27,6 +29,7 @@ const DefaultBuffer = 256 << 10
 // Network connects hosts. Make one with New.
 type Network struct {
 	seed uint64
+	doze *doze.Clock // is told of writes and faults
 
 	mu      sync.Mutex
 	buffer  int
@@ -36,6 +39,7 @@ type Network struct {
 	paths   map[way]*path
 	streams map[*stream]struct{} // both directions of all that are open
 	number  map[way]uint64       // connections made so far
+	faulty  bool                 // a path is cut or lossy
 	changed chan struct{}        // closed and replaced when a path or host changes
 }
 
@@ -53,7 +57,8 @@ type path struct {
 
 // New makes a network without hosts. The seed decides all latencies.
 func New(seed uint64) *Network {
-	return &Network{seed: seed, buffer: DefaultBuffer, def: DefaultLink, hosts: map[string]*Host{}, byIP: map[string]*Host{}, paths: map[way]*path{},
+	return &Network{seed: seed, doze: doze.New(), buffer: DefaultBuffer, def: DefaultLink,
+		hosts: map[string]*Host{}, byIP: map[string]*Host{}, paths: map[way]*path{},
 		streams: map[*stream]struct{}{}, number: map[way]uint64{}, changed: make(chan struct{})}
 }
 
@@ -62,6 +67,7 @@ func (n *Network) SetDefault(l Link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.def = l
+	n.disturb()
 }
 
 // SetBuffer changes the buffer of streams made from now on.
@@ -79,6 +85,7 @@ func (n *Network) SetLink(a, b string, l Link) {
 		p := n.path(w)
 		p.link, p.own = l, true
 	}
+	n.disturb()
 }
 
 func both(a, b string) []way { return []way{{a, b}, {b, a}} }
@@ -197,6 +204,7 @@ func (n *Network) Reset(a, b string) {
 			s.breakNow()
 		}
 	}
+	n.disturb()
 }
 
 // Forget lets everything vanish that streams between two hosts carry from now on, as behind a firewall that has forgotten them:
@@ -209,12 +217,31 @@ func (n *Network) Forget(a, b string) {
 			s.lose()
 		}
 	}
+	n.disturb()
 }
 
 // tell wakes all who wait for a change of paths or hosts. With mu held.
 func (n *Network) tell() {
 	close(n.changed)
 	n.changed = make(chan struct{})
+	n.disturb()
+}
+
+// disturb reports a change to the clock, which must not pause while a path is cut or lossy. With mu held.
+func (n *Network) disturb() {
+	n.doze.Disturb()
+	faulty := false
+	for _, p := range n.paths {
+		if faulty = p.blocked || p.loss > 0; faulty {
+			break
+		}
+	}
+	if faulty && !n.faulty {
+		n.doze.Hold()
+	} else if !faulty && n.faulty {
+		n.doze.Release()
+	}
+	n.faulty = faulty
 }
 
 // random is the generator for one direction of a new connection.

@@ -78,6 +78,7 @@ func (n *Network) SetLoss(a, b string, probability float64) {
 	for _, w := range both(a, b) {
 		n.path(w).loss = probability
 	}
+	n.disturb()
 }
 
 // find is the host of a name or address, nil if there is none. With mu held.
@@ -109,6 +110,7 @@ func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
 	if peer == nil {
 		return len(b), nil // nobody there: the packet is lost
 	}
+	n.doze.Touch()
 	w := way{c.h.name, peer.name}
 	r := c.random[peer.name]
 	if r == nil {

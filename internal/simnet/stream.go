@@ -63,6 +63,7 @@ func (s *stream) tell() {
 
 // put sends a segment on its way. With mu held.
 func (s *stream) put(seg segment, l Link) {
+	s.n.doze.Touch()
 	now := time.Now()
 	leave := now
 	if l.Bandwidth > 0 {

@@ -22,6 +22,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -36,6 +37,7 @@ var inMemory = dbhook.InMemory.(func() startDBFunc)
 
 type serviceParts struct {
 	servicehook.Parts[*service.Service, place.Placed, banyan.Option]
+	skewed  bool               // offsets were passed
 	offsets *wallclock.Offsets // only this module's tests can pass them
 }
 
@@ -49,6 +51,7 @@ type Cluster struct {
 	t     *testing.T
 	names []string // of the nodes that the cluster begins with
 	parts serviceParts
+	doze  *doze.Clock
 	crash *crashRun // nil outside EveryCrash
 
 	mu        sync.Mutex
@@ -85,6 +88,8 @@ const (
 	propagationTime = 10 * time.Millisecond
 	// requestGrace is how long a graceful stop waits for HTTP requests, as a service does.
 	requestGrace = 5 * time.Second
+	// longPass is far more than it takes to stop what runs on a killed node.
+	longPass = 10 * time.Minute
 )
 
 // Run starts a cluster of the given number of nodes that all declare placed, and calls f. Each node keeps its database
@@ -114,7 +119,7 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 	list = slices.DeleteFunc(slices.Clone(list), func(part any) bool { //lint:any as above
 		offsets, ok := part.(*wallclock.Offsets)
 		if ok {
-			parts.offsets = offsets
+			parts.offsets, parts.skewed = offsets, true
 		}
 		return ok
 	})
@@ -144,6 +149,10 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 			options = append(options, banyantest.LogFilter(c.keepRecord))
 		}
 		c.Sim = banyantest.Cluster(t, options...)
+		c.doze = c.Sim.Host(nodeName(0)).DozeClock()
+		if parts.skewed {
+			c.doze.Hold() // only polls detect a step of a wall clock
+		}
 		defer func() {
 			for i := range c.nodes {
 				c.end(i)
@@ -354,5 +363,29 @@ func (c *Cluster) Kill(node int) {
 	c.Pass(3 * time.Second)
 }
 
-// Pass lets virtual time go by.
-func (c *Cluster) Pass(d time.Duration) { <-time.After(d) }
+// Pass advances virtual time by d. Timers, reminders, posts and jobs fire in order, each at its time.
+//
+// While the cluster is healthy and idle, Pass skips its heartbeats and polls, so months take seconds. It skips nothing
+// during a partition, packet loss or loss of the majority, and for six minutes after a fault or the start of a node.
+func (c *Cluster) Pass(d time.Duration) {
+	end := time.Now().Add(d)
+	if d > longPass && c.crash == nil {
+		c.doze.Pass(time.Millisecond) // a node that was just killed through Sim has begun to stop by then
+		for _, i := range c.killed() {
+			c.end(i) // its database would try to reach the others for ever
+		}
+	}
+	c.doze.Pass(time.Until(end))
+}
+
+// killed returns the nodes that were killed, and are not restarting.
+func (c *Cluster) killed() (nodes []int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, in := range c.nodes {
+		if in != nil && in.killed.Load() && !c.starting[i] {
+			nodes = append(nodes, i)
+		}
+	}
+	return nodes
+}

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Handler hears of others, and of ourselves. Its methods are called with a lock held: they must return soon and not call Gossip.
@@ -66,6 +68,7 @@ type Config struct {
 	Handler           Handler
 	Logger            *slog.Logger
 	Timing            Timing
+	Doze              *doze.Clock // nil outside a simulation
 }
 
 // MaxMeta is how much an instance may say of itself.
@@ -111,7 +114,7 @@ func Start(ctx context.Context, c Config) (*Gossip, error) {
 		t.me.code = statusProveFirst
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	if t.pacer, err = newPacer(c.Timing, keys.GetKeys(), t.ctx.Done()); err != nil {
+	if t.pacer, err = newPacer(c.Timing, c.Doze, keys.GetKeys(), t.ctx.Done()); err != nil {
 		t.Shutdown()
 		return nil, err
 	}

@@ -24,7 +24,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Parts of memberlist's wire format. An encrypted packet is a version byte, a nonce, and the message sealed with
@@ -48,6 +48,7 @@ const maxWaitingReports = 24
 // pacer slows down memberlist's loops while there is no news. Its methods are safe for concurrent use.
 type pacer struct {
 	timing  Timing
+	doze    *doze.Clock
 	ciphers []cipher.AEAD
 	stopped <-chan struct{}
 	began   time.Time
@@ -63,8 +64,8 @@ type alertness struct {
 
 var _ memberlist.PingDelegate = (*pacer)(nil)
 
-func newPacer(timing Timing, keys [][]byte, stopped <-chan struct{}) (*pacer, error) {
-	p := &pacer{timing: timing, stopped: stopped, began: time.Now()}
+func newPacer(timing Timing, clock *doze.Clock, keys [][]byte, stopped <-chan struct{}) (*pacer, error) {
+	p := &pacer{timing: timing, doze: clock, stopped: stopped, began: time.Now()}
 	p.gossip.raised, p.probes.raised = make(chan struct{}, 1), make(chan struct{}, 1)
 	for _, key := range keys {
 		block, err := aes.NewCipher(key)
@@ -165,6 +166,12 @@ func (p *pacer) AckPayload() []byte { return nil }
 // NotifyPingComplete delays the next probe.
 func (p *pacer) NotifyPingComplete(*memberlist.Node, time.Duration, []byte) {
 	if p.timing.IdleProbe > 0 {
-		p.rest(&p.probes, align.After(p.timing.IdleProbe))
+		t := p.doze.NewTimer(p.doze.Align(p.timing.IdleProbe))
+		defer t.Stop()
+		tick := time.Now().Add(p.timing.Probe) // by then memberlist's ticker has fired, and the next probe is sent
+		p.rest(&p.probes, t.C)
+		if left := time.Until(tick); left > 0 {
+			p.doze.RunFor(left)
+		}
 	}
 }

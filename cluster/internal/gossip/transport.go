@@ -309,6 +309,9 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 
 // DialAddressTimeout opens a stream to a node. If another instance answers, the one that was meant is gone.
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+	if p := t.pacer; p.doze.Paused() { // memberlist's timer for push/pull cannot be paused, so its loop waits here
+		p.doze.Sleep(t.ctx, p.timing.PushPull)
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, timeout)
 	defer cancel()
 	c, id, err := t.dial(ctx, a.Addr, purposeGossip)

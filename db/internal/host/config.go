@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 // Config is what a core stands on, and its measures. Zero values are the defaults given with each field; ticks are of
@@ -25,6 +26,8 @@ type Config struct {
 	Level func(group uint64, level uint8)
 	// Awake is called when a Host is no longer idle. It must not block, and may be nil.
 	Awake func()
+	// Doze is held while a Host is not idle. It is nil outside a simulation.
+	Doze *doze.Clock
 
 	// Prompt is a group whose replicas hear at once of what is committed. Those of others hear of it with what comes next, or a moment later.
 	Prompt uint64

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/state"
-	"github.com/banyan-go/banyan/internal/align"
 )
 
 // Transport carries frames to other nodes.
@@ -165,24 +164,36 @@ func (h *Host) run(tick time.Duration) {
 	defer h.hold.Stop()
 	defer h.overdue.Stop()
 	var since time.Time // up to when a resting core has been given its time
-	c := h.core
+	c, clock := h.core, h.core.cfg.Doze
+	rest := clock.NewTimer(restTicks * tick) // runs instead of t while the core is idle
+	rest.Stop()
+	clock.Hold()
+	defer func() {
+		if rest.Stop(); !h.resting.Load() {
+			clock.Release()
+		}
+	}()
 	h.turn.Lock()
 	defer h.turn.Unlock()
 	for c.Err() == nil {
 		switch idle := c.Idle(); {
 		case idle == h.resting.Swap(idle):
 		case idle:
-			since = time.Now()
+			t.Stop()
+			since = clock.Now()
+			clock.Release()
 		default:
+			clock.Hold()
+			rest.Stop()
 			t.Reset(tick)
 			c.cfg.Awake()
 		}
 		if h.resting.Load() {
-			t.Reset(align.Until(restTicks * tick))
+			rest.Reset(clock.Align(restTicks * tick))
 		}
-		h.wait(t)
+		h.wait(t.C, rest.C)
 		if h.resting.Load() {
-			ticks := time.Since(since) / tick
+			ticks := clock.Since(since) / tick
 			since = since.Add(ticks * tick)
 			c.Rest(int(ticks))
 		}
@@ -199,7 +210,7 @@ func (h *Host) run(tick time.Duration) {
 }
 
 // wait lets go of the core until something happens, and tells it what.
-func (h *Host) wait(t *time.Ticker) {
+func (h *Host) wait(ticks, rest <-chan time.Time) {
 	c := h.core
 	var ticked, due, overdue bool
 	var dead error
@@ -207,8 +218,9 @@ func (h *Host) wait(t *time.Ticker) {
 	select {
 	case <-h.wake:
 		runtime.Gosched() // goroutines that are about to propose get into the same turn
-	case <-t.C:
+	case <-ticks:
 		ticked = true
+	case <-rest:
 	case <-h.hold.C:
 		due = true
 	case <-h.overdue.C:

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
+	"github.com/banyan-go/banyan/internal/doze"
 )
 
 const (
@@ -53,6 +54,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Clock must go on while the machine sleeps, and never be 0. Nil: NewClock's.
 	Clock func() time.Duration
+	// Doze drives heartbeats and polls. Clock must pause with it. It is nil outside a simulation.
+	Doze *doze.Clock
 }
 
 // Keeper is this node's lease, and its vote on those of others.
@@ -96,7 +99,7 @@ func New(cfg Config) (*Keeper, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.core, err = lease.New(lease.Config{Node: cfg.Node, Phase: time.Duration(time.Now().UnixNano()) - k.cfg.Clock()}, k.cfg.Clock(), saved); err != nil {
+	if k.core, err = lease.New(lease.Config{Node: cfg.Node, Phase: time.Duration(cfg.Doze.Now().UnixNano()) - k.cfg.Clock()}, k.cfg.Clock(), saved); err != nil {
 		return nil, err
 	}
 	if cfg.FS == vfs.Default {
@@ -117,7 +120,7 @@ func (k *Keeper) Start() {
 
 // heartbeat is the goroutine that keeps time.
 func (k *Keeper) heartbeat() {
-	t := time.NewTimer(0)
+	t := k.cfg.Doze.NewTimer(0)
 	defer t.Stop()
 	for told := false; ; {
 		select {
@@ -139,6 +142,9 @@ func (k *Keeper) heartbeat() {
 		case told && k.Valid(k.term.Load()):
 			told = false
 			k.cfg.Log.Info("db: lease reacquired")
+		}
+		if k.cfg.Doze != nil && !k.Valid(k.term.Load()) {
+			k.cfg.Doze.Disturb()
 		}
 		t.Reset(every)
 	}

@@ -6,15 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
-	"github.com/banyan-go/banyan/internal/align"
 )
 
 // watch is the goroutine that reads the book.
 func (k *Keeper) watch() {
-	t := time.NewTimer(lookEvery)
+	t := k.cfg.Doze.NewTimer(lookEvery)
 	defer t.Stop()
 	changed, quick := k.cfg.Changed, quickLooks
 	for calm := 0; ; calm++ {
@@ -24,7 +22,7 @@ func (k *Keeper) watch() {
 		if calm < looks || k.cfg.Changed == nil || k.life.Load() == nil {
 			t.Reset(lookEvery)
 		} else {
-			t.Reset(align.Until(restEvery))
+			t.Reset(k.cfg.Doze.Align(restEvery))
 		}
 		select {
 		case <-k.ctx.Done():
