@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -244,7 +245,7 @@ func (c *courier) run(retention time.Duration) {
 		}
 	}
 	c.p.office.spawn(func() { c.expireReceipts(retention) })
-	timer := time.NewTimer(0)
+	timer := doze.Of(c.p.node).NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
@@ -259,9 +260,9 @@ func (c *courier) run(retention time.Duration) {
 		c.mu.Unlock()
 		switch {
 		case err != nil:
-			timer.Reset(scanRetry)
+			timer.ResetDeadline(scanRetry, maxSleep)
 		case due != 0 && !full:
-			timer.Reset(min(max(c.p.clock.Until(due), minScanPause), maxSleep))
+			timer.ResetDeadline(max(c.p.clock.Until(due), minScanPause), maxSleep)
 		}
 	}
 }
@@ -270,7 +271,7 @@ func (c *courier) run(retention time.Duration) {
 func (c *courier) expireReceipts(retention time.Duration) {
 	period := min(max(retention/4, time.Second), time.Hour)
 	next := time.Now().Add(min(period, time.Minute))
-	for sleep(c.ctx, min(period, time.Minute)) {
+	for doze.Of(c.p.node).Sleep(c.ctx, min(period, time.Minute)) {
 		now := time.Now()
 		if erased := c.erased.Load(); c.p.clock.Expired(erased, store.ReceiptLifetime) {
 			c.erased.CompareAndSwap(erased, 0)

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -140,6 +140,7 @@ func (m itemPosted) Cast(s *remoteServer, _ *banyan.Self) error {
 
 // notify tells the holder of a shard that it has an item to pick up. If that is lost, the next poll finds the item.
 func (o *office) notify(to target, at store.Address) {
+	doze.Of(o.p.node).RunFor(2 * officePoll) // one poll may find the item, and the next must find it gone
 	ctx := banyan.NoConnect(banyan.NoWait(o.p.node.Context(context.Background())))
 	if node, err := to.d.where(ctx, to.key); !o.notifyHere(at) && err == nil {
 		_ = banyan.Cast(ctx, At(node).at, itemPosted(at))
@@ -170,13 +171,7 @@ func (o *office) run() {
 	case <-o.life.Done():
 		return
 	}
-	for {
-		select {
-		case <-o.life.Done():
-			return
-		case <-align.After(officePoll):
-		case <-o.kick:
-		}
+	for doze.Of(o.p.node).Await(o.life, officePoll, o.kick) {
 		o.poll()
 		sleep(o.life, scanRetry)
 	}
