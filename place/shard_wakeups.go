@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -112,7 +113,7 @@ func (w *wakeups) run(ctx context.Context) {
 	if len(remindersFor(w.s.kind.d.state)) > 0 && w.s.kind.d.inRows() {
 		w.s.p.office.spawn(func() { w.sampleSchedules(ctx) })
 	}
-	timer := time.NewTimer(0)
+	timer := doze.Of(w.s.p.node).NewTimer(0)
 	defer timer.Stop()
 	for {
 		restart := false
@@ -137,7 +138,7 @@ func (w *wakeups) run(ctx context.Context) {
 		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {
 			timer.Stop()
 		} else {
-			timer.Reset(min(w.s.p.clock.Until(next), maxSleep))
+			timer.ResetDeadline(w.s.p.clock.Until(next), maxSleep)
 		}
 	}
 }
