@@ -53,7 +53,7 @@ func (d *Destination[S]) find(ctx context.Context) (*localChild, error) {
 			return nil, fmt.Errorf("place: tree %q has no child %q: %w", d.t.Name(), d.id, ErrNoChild)
 		}
 	}
-	return nil, fmt.Errorf("place: %q on %s: %w", d.t.Name(), n.Name(), ErrNotStarted)
+	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", d.t.Name(), n.Name(), ErrNotStarted)
 }
 
 // Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.

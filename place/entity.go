@@ -134,7 +134,7 @@ func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
 			return l, nil
 		}
 	}
-	return nil, fmt.Errorf("place: %q on %s: %w", k.d.name, n.Name(), ErrNotStarted)
+	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", k.d.name, n.Name(), ErrNotStarted)
 }
 
 // Entity is the process of one key, wherever it is, for Call and Cast.

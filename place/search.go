@@ -26,7 +26,7 @@ func slotOf(ctx context.Context, d *declaration) (*slot, error) {
 			return s, nil
 		}
 	}
-	return nil, fmt.Errorf("place: %q on %s: %w", d.name, n.Name(), ErrNotStarted)
+	return nil, fmt.Errorf("place: %q on %s: %w: pass it to service.Main", d.name, n.Name(), ErrNotStarted)
 }
 
 const (

@@ -243,8 +243,11 @@ func (s *subscription) read(ctx context.Context) (storedState, error) {
 	defer cancel()
 	for {
 		stored, err := s.r.peek(ctx, s.key)
-		if err == nil || !isUnavailable(err) || !sleep(ctx, watchRetry) {
+		if err == nil || !isUnavailable(err) && ctx.Err() == nil {
 			return stored, err
+		}
+		if !sleep(ctx, watchRetry) {
+			return stored, fmt.Errorf("the database has been unavailable from this node for %v: %w", watchTimeout, err)
 		}
 	}
 }
