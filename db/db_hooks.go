@@ -34,6 +34,7 @@ func init() {
 		Group:           func(d *DB, slot int) uint64 { return d.layout.get().GroupOfSlot(uint16(slot)) },
 		GroupIn:         func(tx *Tx, slot int) uint64 { return tx.layout().GroupOfSlot(uint16(slot)) },
 		Glance:          glance,
+		Snapshot:        snapshot,
 		Holders:         groupHolders,
 		SetStopping:     setStopping,
 		CaughtUp:        caughtUp,
@@ -181,6 +182,26 @@ func glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) error) error {
 		}
 	}
 	return err
+}
+
+func snapshot(ctx context.Context, d *DB, fn func(*Tx, func() error) error) error {
+	if !d.users.enter() {
+		return ErrClosed
+	}
+	defer d.users.leave()
+	tx, err := d.freeze(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.end()
+	touched := time.Now()
+	return fn(tx, func() error {
+		if tx.forgetReads(); time.Since(touched) < touchEvery {
+			return ctx.Err()
+		}
+		touched = time.Now()
+		return tx.touch()
+	})
 }
 
 func groupHolders(d *DB) map[uint64][]string {

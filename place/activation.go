@@ -406,7 +406,9 @@ func (a *activation) finish() {
 	a.mu.Lock()
 	unsaved := a.batches
 	a.mu.Unlock()
+	a.tenure.registrar.leave(a)
 	for _, b := range unsaved {
+		a.tenure.logbook.committed(b.Log)
 		if len(b.Items) > 0 {
 			a.tenure.outbox.committed(b.Items, b.parcels, ErrNotSaved)
 		}

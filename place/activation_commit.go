@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -55,6 +56,9 @@ type commitState struct {
 	served          []*stampedCall          // by the open turn
 	deferred        map[string]*stampedCall // by their receipts' ids
 	pruneDeferredAt int
+
+	claimed []pendingValue
+	claims  atomic.Bool // it has claimed a unique value
 
 	fired    []firing // reminders whose turn is not durable yet
 	retries  map[string]retry
@@ -268,7 +272,9 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 
 // stage makes r, with changes, the next record to be saved. With mu held.
 func (a *activation) stage(r store.Record, changes store.Changes) {
+	changes.Log = a.tenure.logbook.stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
 	a.staged = sequenced{r, a.staged.seq + 1}
+	a.stageClaims()
 	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
 	if len(changes.Items) > 0 {
 		b.parcels = a.tenure.outbox.stage(changes.Items, true)
@@ -505,6 +511,9 @@ func (a *activation) committed(r batch, err error) {
 	failed, failures := a.failed, a.failures
 	a.mu.Unlock()
 	a.watched.changed(a.key)
+	if err == nil {
+		a.tenure.logbook.committed(r.Log)
+	}
 	if err == nil && len(r.Items) > 0 {
 		a.tenure.outbox.committed(r.Items, r.parcels, nil)
 	}

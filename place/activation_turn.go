@@ -134,8 +134,10 @@ func (a *activation) erase(receipts []store.Receipt) error {
 // saveWithoutProcess replaces the loaded record before the first turn.
 func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) error {
 	result := make(chan error, 1)
+	changes.Log = a.tenure.logbook.stage(nil, a.key, !r.Exists && a.durable.Exists)
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result
+	a.tenure.logbook.committed(changes.Log)
 	if a.watched.changed(a.key); err != nil {
 		return err
 	}
@@ -289,6 +291,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 			a.warnOfFailedReminder()
 		}
 	}
+	a.settleClaims()
 	a.deleting, a.saveNow, a.atomic, a.restart, a.refused = false, false, false, false, nil
 	a.turnID, a.writingCall, a.failedReminder, a.attempt = "", "", nil, 0
 	if a.cause.Store(nil); a.visiting.Load() {
@@ -370,12 +373,19 @@ func (e refusedChange) Unwrap() error { return e.error }
 func (a *activation) updateRecord() (changed bool, err error) {
 	r := &a.record
 	changed = a.dirty && a.turn > 1
+	appended := len(a.changes.Log) > 0
 	reminded := !sameReminders(a.reminders, r.Reminders)
-	if force := changed || reminded; force || !a.readOnly {
+	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
 			if index, err = a.d.indexEntries(a.state); err != nil && (force || a.saved.changed()) {
 				return false, refusedChange{err}
+			}
+			if len(newValues(r.Index, index)) > 0 && (force || a.saved.changed()) {
+				old := r.Index
+				if err := aside(a.self, func(ctx context.Context) error { return a.claimValues(ctx, old, index, false) }); err != nil {
+					return false, refusedChange{err}
+				}
 			}
 		}
 		c, differs, err := a.saved.capture(a.target(), force)
@@ -393,7 +403,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	if !changed && !reminded && a.itemsSize > 0 && r.Size()+a.itemsSize > store.MaxCommit { // else the capture has checked
 		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
-	if changed && !a.outlived || reminded && r.Changed == 0 {
+	if changed = changed || appended; changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {

@@ -354,4 +354,6 @@ func (k clientKind) holder(ctx context.Context, key string) (banyan.Atom, error)
 	return node, err
 }
 
+func (k clientKind) declaration() *declaration { return k.d }
+
 func (k clientKind) subscriptions() *subscriptions { return &k.watching }

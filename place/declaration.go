@@ -43,6 +43,7 @@ type declaration struct {
 	// Of Entities only.
 	idle, expire time.Duration
 	shards       int
+	logs         []*logType
 	indexes      []*index
 
 	isShard bool // of the children of the tree behind Entities

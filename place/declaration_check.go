@@ -26,8 +26,8 @@ var (
 
 // ignoredOptions lists the options that each sort of process ignores, besides those of jobs.
 var ignoredOptions = map[string][]string{
-	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index"},
-	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index", "MaxAttempts", "RetryFor"},
+	"a singleton":       {"Count", "Spread", "Apart", "Near", "Capacity", "Priority", "Shards", "Idle", "ExpireAfter", "Index", "Log"},
+	"a child of a tree": {"Shards", "Idle", "ExpireAfter", "Index", "Log", "MaxAttempts", "RetryFor"},
 	"entities":          {"Count", "Prefer", "Takeover", "Near", "Priority"},
 }
 
@@ -44,6 +44,8 @@ func warnings(x Placed) (list []warning) {
 		return x.kind().d.warnings(x.kind().d.name, "entities")
 	case interface{ job() *jobType }:
 		return x.job().d.warnings(x.job().d.name, "a job")
+	case *consumer:
+		return nil
 	case *Supervisor:
 		for _, c := range x.children {
 			name := x.Name() + "/" + c.spec.ID

@@ -58,6 +58,9 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	for _, x := range d.indexes {
 		x.kinds = append(x.kinds, k)
 	}
+	for _, l := range d.logs {
+		l.kinds = append(l.kinds, k)
+	}
 	return kind
 }
 

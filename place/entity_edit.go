@@ -270,6 +270,12 @@ func (a *activation) replace(ctx context.Context, m replaceEntity) error {
 	if r.Index, err = a.d.indexEntries(state.value); err != nil {
 		return err
 	}
+	defer a.settleClaims()
+	if err := a.claimValues(ctx, a.record.Index, r.Index, false); errors.Is(err, ErrTaken) {
+		return fmt.Errorf("%w: %w", ErrInvalidState, err)
+	} else if err != nil {
+		return err
+	}
 	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
 	if err := a.saveWithoutProcess(r, store.Changes{Elements: c.Rows, Receipts: receipts}); err != nil {
 		log.Warn("entity state may have been set by an operator", "error", err)

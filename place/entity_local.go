@@ -17,6 +17,8 @@ import (
 
 // localKind is this node's part in a kind of entities.
 type localKind struct {
+	feeders  []*feeder // fixed after Start
+	complete sync.Map  // the ids of the unique indexes that have been seen complete
 	p        *Placer
 	kind     *entityKind
 	tree     *localTree
@@ -44,6 +46,11 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	f, err := p.addFormat(ctx, d, d.name, true)
 	if err != nil {
 		return err
+	}
+	if len(d.logs) > 0 {
+		if err := errors.Join(target{p: p, d: d}.checkRows("a log"), d.checkReadable()); err != nil {
+			return err
+		}
 	}
 	if d.expire > 0 && len(d.stores) > 0 {
 		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")

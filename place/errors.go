@@ -39,6 +39,10 @@ var (
 	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not
 	// declare it has shards of the kind. Its text has the progress.
 	ErrIndexIncomplete = errors.New("the index is not complete yet")
+	// ErrTaken is the error of a turn that takes a value of a [Unique] index which another entity has.
+	ErrTaken = errors.New("the value is taken")
+	// ErrInvalidPage is returned for a page of a log or an index whose cursor or limit is invalid.
+	ErrInvalidPage = errors.New("invalid page")
 	// ErrChanged is returned by [Remote.Set] if the entity does not have the expected version.
 	ErrChanged = errors.New("the stored state is not the expected one")
 	// ErrInvalidState is returned by [Remote.Set] for JSON that does not fit the type of the state.

@@ -28,7 +28,8 @@ type format struct {
 	// state is nil if the constructor returns an interface. Each type in it is then checked when it first occurs.
 	state     *storedType
 	reminders map[*reminderType]*storedType // lacks those that are stored as Erlang terms
-	dynamic   sync.Map                      // reflect.Type to *storedType
+	logs      map[*logType]*storedType
+	dynamic   sync.Map // reflect.Type to *storedType
 
 	warnedLossy atomic.Bool
 	warnedSize  atomic.Int64 // the largest size that was reported
@@ -45,6 +46,9 @@ func newFormat(d *declaration, name string, entities bool, db *store.DB, log *sl
 	}
 	if err == nil && entities && d.saving.gated() {
 		f.reminders, err = d.checkReminders(f.owner, warn)
+	}
+	if err == nil && entities {
+		f.logs, err = d.checkLogs(f.owner)
 	}
 	return f, err
 }
@@ -68,6 +72,11 @@ func (f *format) builds() (list []store.Build) {
 	}
 	for _, s := range slices.SortedFunc(maps.Values(f.reminders), func(a, b *storedType) int { return strings.Compare(a.prefix, b.prefix) }) {
 		list = append(list, s.build(f.name))
+	}
+	for _, l := range f.d.logs {
+		if s := f.logs[l]; s != nil {
+			list = append(list, s.build(f.name))
+		}
 	}
 	return list
 }

@@ -36,6 +36,7 @@ type index struct {
 	id       string
 	state    reflect.Type
 	evaluate func(state any) (value string, listed bool) //lint:any of the type state
+	show     func(value string) string                   // of a unique one
 	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
 	kinds []*entityKind
 }
@@ -77,8 +78,10 @@ func isNaN[V cmp.Ordered](v V) bool {
 	return r.CanFloat() && math.IsNaN(r.Float())
 }
 
-func (k *KeyIndex[V]) apply(d *declaration) {
-	if d.indexes = append(d.indexes, k.x); !slices.Contains(d.given, "Index") {
+func (k *KeyIndex[V]) apply(d *declaration) { k.x.addTo(d) }
+
+func (x *index) addTo(d *declaration) {
+	if d.indexes = append(d.indexes, x); !slices.Contains(d.given, "Index") {
 		d.given = append(d.given, "Index")
 	}
 }
@@ -104,7 +107,7 @@ func (k *KeyIndex[V]) From(ctx context.Context, from V) iter.Seq2[Hit[V], error]
 func (k *KeyIndex[V]) query(ctx context.Context, q store.Query) iter.Seq2[Hit[V], error] {
 	q.Index = k.x.id
 	return func(yield func(Hit[V], error) bool) {
-		r, err := k.x.reader(ctx)
+		r, err := readerAmong(ctx, k.x.kinds)
 		if err == nil {
 			err = listAll(ctx, r, q, func(p store.Position) bool { return yield(Hit[V]{p.Sub, decodeOrdered[V](p.Name)}, nil) })
 		}
@@ -114,10 +117,10 @@ func (k *KeyIndex[V]) query(ctx context.Context, q store.Query) iter.Seq2[Hit[V]
 	}
 }
 
-// reader returns that of the kind which has the index on the node of ctx.
-func (x *index) reader(ctx context.Context) (r reader, err error) {
+// readerAmong returns the reader of the one of several builds of a kind that the node of ctx has.
+func readerAmong(ctx context.Context, kinds []*entityKind) (r reader, err error) {
 	err = errors.New("no kind has it: pass it to place.Entities")
-	for _, k := range x.kinds {
+	for _, k := range kinds {
 		if r, err = k.reader(ctx); !errors.Is(err, ErrNotStarted) {
 			break
 		}
@@ -243,7 +246,11 @@ func (a *activation) completeIndexes(ctx context.Context) error {
 			"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
 		return nil
 	}
-	if err := a.saveWithoutProcess(r, store.Changes{}); err != nil {
+	defer a.settleClaims()
+	if err = a.claimValues(ctx, a.record.Index, r.Index, true); err == nil {
+		err = a.saveWithoutProcess(r, store.Changes{})
+	}
+	if err != nil {
 		return fmt.Errorf("place: %s: save index entries: %w", a.name, err)
 	}
 	return nil

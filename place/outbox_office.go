@@ -68,9 +68,13 @@ func newOffice(p *Placer) *office {
 	return o
 }
 
-// takeJobs replaces the jobs among the declarations that Start was given by the kind of their desks.
+// takeJobs replaces the jobs among the declarations that Start was given by the kind of their desks. It also removes
+// the consumers.
 func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
 	for _, x := range placed {
+		if _, ok := x.(*consumer); ok {
+			continue
+		}
 		j, ok := x.(interface{ job() *jobType })
 		if !ok {
 			rest = append(rest, x)

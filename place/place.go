@@ -39,6 +39,7 @@ type Placer struct {
 	office   *office
 	latency  *latency.Recorder
 	caller   caller
+	exports  exports
 	watching subscriptions
 	placed   sync.Map // banyan.PID to *activation
 	losses   losses
@@ -131,6 +132,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		}
 	}
 	if err := p.recordSchemas(ctx); err != nil {
+		return fail(err)
+	}
+	if err := p.addConsumers(given); err != nil {
 		return fail(err)
 	}
 	p.findSharedNames()

@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -81,6 +83,11 @@ type reader interface {
 	lister
 	peek(ctx context.Context, key string) (storedState, error)
 	count(ctx context.Context) (int, error)
+	rows(ctx context.Context, q rowsQuery) (rowsPage, error)
+	find(ctx context.Context, x store.IndexEntry) (key string, _ error)
+	log(ctx context.Context, q store.LogQuery) (store.LogPage, error)
+	export(ctx context.Context, w io.Writer) error
+	declaration() *declaration
 	decode(ctx context.Context, stored storedState) (decodedState, error)
 	// holder returns the node of a key's shard.
 	holder(ctx context.Context, key string) (banyan.Atom, error)
@@ -129,7 +136,7 @@ const (
 
 // listAll calls yield for the rows of all pages, until that returns false.
 func listAll(ctx context.Context, r lister, q store.Query, yield func(store.Position) bool) error {
-	q.Limit = firstPage
+	q.Limit = positiveOr(q.Limit, firstPage)
 	for waited := time.Duration(0); ; {
 		page, err := r.list(ctx, q)
 		switch {
@@ -223,10 +230,24 @@ func (l *localKind) record(ctx context.Context, key string) (store.Record, []sto
 		return store.Record{}, nil, err
 	}
 	r, elements, err := l.space.Peek(ctx, key)
-	if expire := l.kind.d.expire; l.p.clock.Expired(r.Expires(expire), expire) {
+	if l.expired(r) {
 		return store.Record{}, nil, err
 	}
 	return r, elements, err
+}
+
+func (l *localKind) expired(r store.Record) bool {
+	return l.p.clock.Expired(r.Expires(l.kind.d.expire), l.kind.d.expire)
+}
+
+func (l *localKind) declaration() *declaration { return l.kind.d }
+
+// checkDeclared refuses the query of a client for an index that this node does not have.
+func (l *localKind) checkDeclared(index string) error {
+	if !slices.Contains(l.indexes, index) {
+		return unknownKindError(fmt.Sprintf("%s does not declare it; its indexes are %q", l.p.node.Name(), l.indexes))
+	}
+	return nil
 }
 
 func (l *localKind) peek(ctx context.Context, key string) (storedState, error) {

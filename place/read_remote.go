@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -71,8 +70,8 @@ type pageQuery struct {
 
 func (m pageQuery) Call(s *remoteServer, self *banyan.Self) (store.Page, error) {
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (store.Page, error) {
-		if m.Query.Index != "" && !slices.Contains(l.indexes, m.Query.Index) {
-			return store.Page{}, unknownKindError(fmt.Sprintf("%s does not declare it; its indexes are %q", s.p.node.Name(), l.indexes))
+		if err := l.checkDeclared(m.Query.Index); m.Query.Index != "" && err != nil {
+			return store.Page{}, err
 		}
 		return l.list(ctx, m.Query)
 	})

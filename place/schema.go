@@ -97,11 +97,7 @@ func (d *declaration) checkReminders(owner string, warn func(error)) (map[*remin
 	for _, r := range remindersFor(d.state) {
 		s := &storedType{key: store.SchemaKey{Owner: owner, Part: "reminder " + r.name}, prefix: r.name + ":",
 			title: fmt.Sprintf("reminder %q (%v)", r.name, r.message)}
-		for _, path := range d.dropped {
-			if path, ok := strings.CutPrefix(path, s.prefix); ok {
-				s.dropped = append(s.dropped, path)
-			}
-		}
+		s.dropped = d.droppedUnder(s.prefix)
 		var err error
 		if s.typ, err = codec.ValueType(r.message); err == nil {
 			found[r] = s
@@ -110,6 +106,15 @@ func (d *declaration) checkReminders(owner string, warn func(error)) (map[*remin
 		}
 	}
 	return found, nil
+}
+
+func (d *declaration) droppedUnder(prefix string) (paths []string) {
+	for _, path := range d.dropped {
+		if path, ok := strings.CutPrefix(path, prefix); ok {
+			paths = append(paths, path)
+		}
+	}
+	return paths
 }
 
 func (s *storedType) schema() codec.Schema {

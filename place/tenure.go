@@ -27,7 +27,10 @@ type tenure struct {
 	token  db.Token
 	store  *store.Shard // nil if nothing is saved
 	outbox *courier     // nil unless its processes commit rows
-	lost   atomic.Bool
+	// Both are nil unless it is a shard that has an outbox.
+	logbook   *logbook
+	registrar *registrar
+	lost      atomic.Bool
 
 	linger atomic.Pointer[linger] // nil unless a move has asked for the tenure to end
 	owed   owedReplies
@@ -45,6 +48,12 @@ func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.
 		t.store = space.ShardFor(shard, token.Value())
 		if f.d.inRows() {
 			t.outbox = newCourier(t, f.d)
+		}
+		for _, l := range p.kinds {
+			if l.format == f && t.outbox != nil {
+				t.logbook, t.registrar = newLogbook(t.outbox, l), newRegistrar(t.outbox, l, shard)
+				t.store.OnRelease = func() { t.registrar.release() }
+			}
 		}
 	}
 	return t

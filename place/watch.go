@@ -40,7 +40,7 @@ func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 			err = checkKey(k.d.name, key)
 		}
 		if err == nil {
-			err = r.subscriptions().watch(ctx, r, watchedID{k.d, key}, func(v *version) bool {
+			err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, func(v *version) bool {
 				state, _ = v.state.(S)
 				return yield(state, nil)
 			})
@@ -71,6 +71,7 @@ const (
 type watchedID struct {
 	d   *declaration
 	key string
+	log string // "" for the state
 }
 
 // subscriptions are those of one node.
@@ -208,7 +209,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		s.reads++
 		all.mu.Unlock()
 		began := time.Now()
-		stored, err := s.read(ctx)
+		stored, err := persist(ctx, func(ctx context.Context) (storedState, error) { return s.r.peek(ctx, s.key) })
 		var decoded decodedState
 		differs := last == nil || last.Exists != stored.Exists || last.Version != stored.Version || !bytes.Equal(last.Data, stored.Data)
 		if err == nil && differs && stored.Exists {
@@ -237,12 +238,12 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 	}
 }
 
-// read retries for watchTimeout.
-func (s *subscription) read(ctx context.Context) (storedState, error) {
+// persist retries a read for watchTimeout.
+func persist[T any](ctx context.Context, read func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
 	for {
-		stored, err := s.r.peek(ctx, s.key)
+		stored, err := read(ctx)
 		if err == nil || !isUnavailable(err) && ctx.Err() == nil {
 			return stored, err
 		}

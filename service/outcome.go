@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -90,6 +91,10 @@ func refusal(err error) (outcome, bool) {
 		status, text = http.StatusBadRequest, invalidKeyText
 	case errors.Is(err, place.ErrInvalidEntityKey):
 		status, text = http.StatusBadRequest, "invalid key: use 1 to 200 bytes of UTF-8"
+	case errors.Is(err, place.ErrTaken):
+		status, text = http.StatusConflict, cmp.Or(takenText.FindString(err.Error()), place.ErrTaken.Error())
+	case errors.Is(err, place.ErrInvalidPage):
+		status, text = http.StatusBadRequest, "invalid cursor or limit"
 	case errors.Is(err, place.ErrKeyReused):
 		text = place.ErrKeyReused.Error()
 	case errors.Is(err, place.ErrStateTooLarge), errors.Is(err, db.ErrTooLarge),
@@ -104,6 +109,7 @@ func refusal(err error) (outcome, bool) {
 var (
 	// callPrefix matches what a banyan.OpError puts before its cause.
 	callPrefix = regexp.MustCompile(`\b(?:call|cast|send)(?: \S+)? \(\S+\): `)
+	takenText  = regexp.MustCompile(`index "[^"]+": the value is taken`)
 	pid        = regexp.MustCompile(`<[^<>\s]+@[^<>\s]+\.\d+\.\d+/\d+>`)
 )
 

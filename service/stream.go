@@ -23,6 +23,9 @@ import (
 // The id of an event is a hash of its data, so a browser that reconnects, to any node, gets the current state unless it
 // has that already. A state that equals the last one is not sent. An idle stream has a comment every 15 seconds.
 //
+// For the entries of place.KeyLog.Follow, the id is the cursor. Pass the header Last-Event-ID to Follow, and a browser
+// gets each entry once.
+//
 // If the sequence fails, Stream sends an event of the type "problem" with a [Problem]. It then returns, as it does when
 // the service stops or the reader takes nothing for 10 seconds, and the browser reconnects after a second. An error
 // before the first state is an ordinary [Answer], unless it is temporary.
@@ -32,6 +35,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 	ctx, cancel := context.WithCancel(r.Context())
 	type next struct {
 		data []byte
+		id   string
 		err  error
 	}
 	states := make(chan next)
@@ -54,7 +58,11 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", banyan.ErrReplyLost, err)
 					}
 				}
-				if !send(next{data, err}) {
+				id := fmt.Sprintf("%.8x", sha256.Sum256(data))
+				if entry, ok := any(state).(interface{ LogCursor() string }); ok && err == nil { //lint:any to ask a type parameter
+					id = entry.LogCursor()
+				}
+				if !send(next{data, id, err}) {
 					return
 				}
 			}
@@ -71,7 +79,7 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 	for ok := true; ok; {
 		select {
 		case n, more := <-states:
-			switch id := fmt.Sprintf("%.8x", sha256.Sum256(n.data)); {
+			switch id := n.id; {
 			case !more:
 				out.write("")
 				return

@@ -36,6 +36,9 @@ type API[DB, Tx any] struct {
 	// Glance is DB.View for periodic checks. It reads the local replicas as they are, which wakes no group. Its ranges
 	// skip the groups that have no replica here, except those of the given slots.
 	Glance func(ctx context.Context, d DB, slots []int, fn func(Tx) error) error
+	// Snapshot runs fn once on a read-only view of all groups at one moment, as a backup has. fn must call progress
+	// every few seconds.
+	Snapshot func(ctx context.Context, d DB, fn func(tx Tx, progress func() error) error) error
 	// Holders returns the nodes that should have a replica of each group, the one that should lead it first. It is
 	// empty while that is not known.
 	Holders func(DB) map[uint64][]string

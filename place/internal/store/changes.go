@@ -10,17 +10,19 @@ type Changes struct {
 	Receipts  []Receipt
 	Items     []Queued
 	Delivered []Delivery
+	Log       []LogEntry
 }
 
 // Empty reports whether there are none.
 func (c Changes) Empty() bool {
-	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered) == 0
+	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered)+len(c.Log) == 0
 }
 
 // Add appends later changes.
 func (c *Changes) Add(later Changes) {
 	c.Elements, c.Receipts = append(c.Elements, later.Elements...), append(c.Receipts, later.Receipts...)
 	c.Items, c.Delivered = append(c.Items, later.Items...), append(c.Delivered, later.Delivered...)
+	c.Log = append(c.Log, later.Log...)
 }
 
 // rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
@@ -55,6 +57,9 @@ func (e *Entry) Size(c Changes) (n int) {
 	for _, q := range c.Items {
 		n += q.Size()
 	}
+	for _, entry := range c.Log {
+		n += entry.Size()
+	}
 	for _, d := range c.Delivered {
 		n += (1 + minPrune) * e.rowSize(d.Stream, len(d.Seq))
 	}
@@ -65,6 +70,9 @@ func (e *Entry) Size(c Changes) (n int) {
 func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
 	for _, q := range c.Items {
 		writes = append(writes, q.write())
+	}
+	for _, entry := range c.Log {
+		writes = entry.appendWrites(writes)
 	}
 	if in := &e.shard.inbox; len(c.Delivered) > 0 {
 		in.mu.Lock()

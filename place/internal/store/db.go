@@ -7,6 +7,7 @@ import (
 	"errors"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/db"
@@ -32,6 +33,8 @@ type DB struct {
 
 	// building has the garbage rows of the new tables that are being written. Two Shards may have the same token.
 	building sync.Map // of rowKey
+
+	secret atomic.Pointer[[]byte]
 
 	life   context.Context
 	cancel context.CancelFunc

@@ -23,6 +23,7 @@ type Entry struct {
 	// listed has the index entries that the key may have rows for. Unless unsettled is set, it has them.
 	listed    []IndexEntry
 	unsettled bool
+	releases  bool // the save under way gives a unique value up
 }
 
 // Load reads the record of a key. In the table of shards it writes nothing.
@@ -155,6 +156,10 @@ func (e *Entry) saveRows(r Record, changes Changes, done func(error)) {
 		if err == nil {
 			e.indexed, e.tables, e.written = append(e.indexed[:0], wake), r.Tables, nil
 			e.listed, e.unsettled = r.Index, false
+		}
+		if e.releases {
+			e.releases = false
+			e.shard.OnRelease()
 		}
 		if garbage {
 			e.shard.Sweep()

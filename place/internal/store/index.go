@@ -4,6 +4,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -75,13 +76,15 @@ func (r Record) Evaluated(indexes []string) bool {
 // indexWrites appends the rows that give the key the index rows of r, and notes that these may exist from now on.
 func (e *Entry) indexWrites(writes []Row, r Record) []Row {
 	for _, x := range e.listed {
-		if x.Listed && !slices.Contains(r.Index, x) {
+		if x.Unique() && !slices.Contains(r.Index, x) {
+			writes, e.releases = append(writes, Release{e.key, x, rand.Text()}.row()), true
+		} else if x.Listed && !slices.Contains(r.Index, x) {
 			writes = append(writes, Row{Key: x.row(e.key), Delete: true})
 		}
 	}
 	for _, x := range r.Index {
 		known := slices.Contains(e.listed, x)
-		if x.Listed && (!known || e.unsettled) {
+		if x.Listed && !x.Unique() && (!known || e.unsettled) {
 			writes = append(writes, Row{Key: x.row(e.key)})
 		}
 		if !known {

@@ -244,16 +244,8 @@ func (d *DB) Letters(ctx context.Context, after Letter, limit int) (list []Lette
 	if after.ID != "" {
 		from = shardID{after.Space, after.Slot}.key(Key{Family: familyDead, Name: after.ID + "\x00"})
 	}
-	slots := make([]int, Buckets)
-	for i := range slots {
-		slots[i] = i
-	}
 	for len(list) == 0 {
-		var page []db.Row[rowKey, []byte]
-		err = hooks.Glance(ctx, d.db, slots, func(tx *db.Tx) (err error) {
-			page, err = readPage(tx, d.shards, from, end, limit)
-			return err
-		})
+		page, err := d.glance(ctx, from, end, limit)
 		if err == nil && len(page) == 0 { // a node that is cut off must not say that there are none
 			_, err = d.Paused(ctx)
 			return nil, err

@@ -18,28 +18,35 @@ import (
 // that the shard has not been split. The space must be Indexed.
 
 // Peek returns the record of a key and the rows of its tables, as of one moment.
-func (s *Space) Peek(ctx context.Context, key string) (r Record, elements []Element, err error) {
-	d := s.d
-	err = s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) error {
-		r, elements = Record{}, nil
-		value, ok, err := d.shards.Lookup(tx, id.key(stateKey(key)))
-		if err != nil || !ok {
-			return err
-		}
-		if r, _, err = decodeRecord(value); err != nil {
-			return err
-		}
-		for _, table := range r.Tables {
-			for row, err := range d.shards.All(tx, id.from(Key{Family: tableFamily(table), Name: key})) {
-				if err != nil {
-					return err
-				}
-				elements = append(elements, Element{Table: table, Key: row.Key.Sub, Value: row.Value})
-			}
-		}
-		return nil
+func (s *Space) Peek(ctx context.Context, key string) (Record, []Element, error) {
+	return s.peek(ctx, key, true)
+}
+
+// Record is Peek without the tables.
+func (s *Space) Record(ctx context.Context, key string) (Record, error) {
+	r, _, err := s.peek(ctx, key, false)
+	return r, err
+}
+
+func (s *Space) peek(ctx context.Context, key string, tables bool) (Record, []Element, error) {
+	var found Stored
+	err := s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) (err error) {
+		found, err = s.d.lookup(tx, id, key, tables)
+		return err
 	})
-	return r, elements, err
+	return found.Record, found.Elements, cmp.Or(err, found.Err)
+}
+
+func (d *DB) lookup(tx *db.Tx, id shardID, key string, tables bool) (s Stored, _ error) {
+	value, ok, err := d.shards.Lookup(tx, id.key(stateKey(key)))
+	switch s.Key = key; {
+	case err != nil || !ok:
+		return s, err
+	case tables:
+		return d.stored(tx, id, key, value)
+	}
+	s.Record, _, s.Err = decodeRecord(value)
+	return s, nil
 }
 
 // maxOutboxScan bounds the rows that Outbox looks at.

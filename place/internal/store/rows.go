@@ -56,6 +56,14 @@ const (
 	familyIndex   = "index/" // and the id of the index
 	familyIndexes = "indexes"
 
+	// See log.go.
+	familyLog      = "log"
+	familyFeed     = "feed/" // and the name of the log
+	familyConsumer = "consumer"
+	familyCut      = "cut"
+
+	familyRelease = "release" // see UniqueMark
+
 	familyReceipt = "receipt"
 	familyInbox   = "inbox"
 	familyOutbox  = "outbox"

@@ -18,6 +18,9 @@ type Shard struct {
 	part  Part
 	token uint64
 
+	// OnRelease is called after a commit that may have stored a Release. It must not block. Set it before the first save.
+	OnRelease func()
+
 	mu sync.Mutex
 	// rows is set once the shard uses the table of shards. It must not be used before simpleOps has dropped to 0.
 	rows      Rows
@@ -40,7 +43,7 @@ func (s *Space) Shard(number int, token uint64) *Shard {
 
 // ShardFor is Shard for a part that a split may have created.
 func (s *Space) ShardFor(part Part, token uint64) *Shard {
-	return &Shard{space: s, part: part, token: token, slots: make(chan struct{}, simpleSaves)}
+	return &Shard{space: s, part: part, token: token, OnRelease: func() {}, slots: make(chan struct{}, simpleSaves)}
 }
 
 func (s *Shard) id() shardID { return s.space.partID(s.part) }

@@ -279,9 +279,9 @@ func journalKeys(journal []Row) (keys []Key, err error) {
 func (sp *Split) route(row Row) ([]shardID, Row) {
 	one := func(bucket int) []shardID { return sp.next[bucket*sp.into/Buckets%len(sp.next):][:1] }
 	switch family := row.Key.Family; {
-	case family == familyInbox || family == familyExpiry || family == familyIndexes:
+	case family == familyInbox || family == familyExpiry || family == familyIndexes || family == familyConsumer:
 		return sp.next, row
-	case strings.HasPrefix(family, familyIndex):
+	case strings.HasPrefix(family, familyIndex) || strings.HasPrefix(family, familyFeed):
 		return one(BucketOf(row.Key.Sub)), row
 	case family == familyReceipt:
 		return one(int(row.Key.At)), row

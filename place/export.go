@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
+
+// Export writes the states of all entities to w, as they were at one moment between the call and its return. Turns
+// continue meanwhile. Each line is a JSON object with "key" and "state", which has the form of [Remote.Get]. The lines
+// are in no particular order. After an error, what has been written is incomplete.
+//
+// The database keeps the old versions of rows until Export returns. It fails if w takes nothing for 10 seconds.
+func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
+	r, err := k.reader(ctx)
+	if err == nil {
+		err = r.export(ctx, w)
+	}
+	if err != nil {
+		return fmt.Errorf("place: export %q: %w", k.d.name, err)
+	}
+	return nil
+}
+
+func (l *localKind) export(ctx context.Context, w io.Writer) error {
+	if err := l.checkReadable(); err != nil {
+		return err
+	}
+	out := bufio.NewWriterSize(w, 64<<10)
+	var line bytes.Buffer
+	err := l.space.Snapshot(ctx, func(s store.Stored) error {
+		if s.Err == nil && l.expired(s.Record) {
+			return nil
+		}
+		stored, err := expand(s.Record, s.Elements)
+		var state decodedState
+		if err = errors.Join(s.Err, err); err == nil {
+			state, err = l.decode(ctx, stored)
+		}
+		var text []byte
+		if err == nil {
+			text, err = state.toJSON(stored)
+		}
+		key, _ := json.Marshal(s.Key) // a string cannot fail
+		line.Reset()
+		if fmt.Fprintf(&line, `{"key":%s,"state":`, key); err == nil {
+			err = json.Compact(&line, text)
+		}
+		if err != nil {
+			return fmt.Errorf("key %q: %w", s.Key, err)
+		}
+		line.WriteString("}\n")
+		_, err = out.Write(line.Bytes())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return out.Flush()
+}
+
+func (k clientKind) export(ctx context.Context, w io.Writer) error {
+	node, err := k.holder(ctx, "any")
+	if err != nil {
+		return err
+	}
+	return At(node).Export(ctx, k.d.name, w)
+}
+
+// Export is [Kind.Export] for a kind that the node has declared. A node serves four at a time.
+func (r Remote) Export(ctx context.Context, kind string, w io.Writer) error {
+	for m := (exportQuery{Kind: kind}); ; {
+		piece, err := banyan.Call(ctx, r.at, m, banyan.Timeout(exportIdle))
+		if err == nil {
+			_, err = w.Write(piece.Data)
+		}
+		if m.ID = piece.ID; err != nil && m.ID != 0 {
+			m.Stop = true
+			_, _ = banyan.Call(ctx, r.at, m) // it also stops when nobody asks
+		}
+		if err != nil || m.ID == 0 {
+			return notStarted(err)
+		}
+	}
+}
+
+// exportQuery asks for the next piece of an export. Without an ID it begins one.
+type exportQuery struct {
+	Kind string
+	ID   uint64
+	Stop bool
+}
+
+type exportPiece struct {
+	ID   uint64 // 0: it is the last
+	Data []byte
+}
+
+// exports are those that other nodes are reading from this one.
+type exports struct {
+	mu   sync.Mutex
+	open map[uint64]*export
+}
+
+type export struct {
+	*io.PipeReader
+	idle *time.Timer
+}
+
+const (
+	maxExports      = 4
+	exportIdle      = 30 * time.Second
+	exportPieceSize = 512 << 10
+)
+
+func (m exportQuery) Call(s *remoteServer, self *banyan.Self) (exportPiece, error) {
+	return answerFor(s, self, m.Kind, func(_ context.Context, l *localKind) (exportPiece, error) {
+		all := &s.p.exports
+		id, e, err := all.get(l, m.ID)
+		if err != nil {
+			return exportPiece{}, err
+		}
+		var data []byte
+		if !m.Stop {
+			data, err = io.ReadAll(io.LimitReader(e, exportPieceSize))
+		}
+		if e.idle.Reset(exportIdle); err != nil || len(data) < exportPieceSize {
+			all.close(id)
+			id = 0
+		}
+		return exportPiece{id, data}, err
+	})
+}
+
+func (all *exports) get(l *localKind, id uint64) (uint64, *export, error) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	switch e := all.open[id]; {
+	case e != nil:
+		e.idle.Reset(exportIdle)
+		return id, e, nil
+	case id != 0:
+		return 0, nil, fmt.Errorf("the export has ended, because nothing was read for %v: begin again", exportIdle)
+	case len(all.open) >= maxExports:
+		return 0, nil, Temporary(fmt.Errorf("the node is serving %d exports: try again later", maxExports))
+	case all.open == nil:
+		all.open = map[uint64]*export{}
+	}
+	id = rand.Uint64()>>1 + 1
+	r, w := io.Pipe()
+	all.open[id] = &export{r, time.AfterFunc(exportIdle, func() { all.close(id) })}
+	o := l.p.office
+	stop := context.AfterFunc(o.life, func() { all.close(id) })
+	o.spawn(func() {
+		defer stop()
+		w.CloseWithError(l.export(o.context, w))
+	})
+	return id, all.open[id], nil
+}
+
+func (all *exports) close(id uint64) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	if e := all.open[id]; e != nil {
+		e.idle.Stop()
+		e.Close()
+		delete(all.open, id)
+	}
+}

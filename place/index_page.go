@@ -1,0 +1,303 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { banyan.RegisterCall[rowsQuery]("") } // it may get fields
+
+// Sortable lists the types of columns.
+type Sortable interface {
+	cmp.Ordered | ~bool | time.Time
+}
+
+// Column is a part of an index of [IndexBy].
+type Column[S any] struct {
+	columnType
+	value  func(S) string
+	filter func(S) bool
+}
+
+type columnType struct {
+	sort       string
+	descending bool
+}
+
+// Asc is a column in ascending order.
+func Asc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, false) }
+
+// Desc is a column in descending order.
+func Desc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, true) }
+
+// Where is no column: it lists only the entities for which it returns true.
+func Where[S any](listed func(S) bool) Column[S] { return Column[S]{filter: listed} }
+
+func columnOf[S any, V Sortable](of func(S) V, descending bool) Column[S] {
+	sort, _ := encodeColumn(reflect.ValueOf(*new(V)))
+	t := columnType{sort, descending}
+	return Column[S]{columnType: t, value: func(state S) string {
+		v := reflect.ValueOf(of(state))
+		if v.CanFloat() && isNaN(v.Float()) {
+			panic("the value is NaN")
+		}
+		_, encoded := encodeColumn(v)
+		return t.directed(encoded)
+	}}
+}
+
+// encodeColumn returns bytes that compare as the values do, and of which none is the prefix of another. Stored rows
+// depend on it. sort is "" for a value that is not Sortable.
+func encodeColumn(v reflect.Value) (sort, encoded string) {
+	switch {
+	case !v.IsValid():
+	case v.CanInt():
+		return "int", encodeOrdered(v.Int())
+	case v.CanUint():
+		return "uint", encodeOrdered(v.Uint())
+	case v.CanFloat():
+		return "float", encodeOrdered(v.Float())
+	case v.Kind() == reflect.Bool && v.Bool():
+		return "bool", "t"
+	case v.Kind() == reflect.Bool:
+		return "bool", "f"
+	case v.Kind() == reflect.String:
+		return "string", strings.ReplaceAll(v.String(), "\x00", "\x00\xff") + "\x00\x01"
+	case v.Type() == reflect.TypeFor[time.Time]():
+		t := v.Interface().(time.Time)
+		return "time", encodeOrdered(t.Unix()) + string(binary.BigEndian.AppendUint32(nil, uint32(t.Nanosecond())))
+	}
+	return "", ""
+}
+
+func (t columnType) directed(encoded string) string {
+	if !t.descending {
+		return encoded
+	}
+	b := []byte(encoded)
+	for i := range b {
+		b[i] = ^b[i]
+	}
+	return string(b)
+}
+
+// PageIndex lists the entities of a kind in the order of several columns. It is an [Option] of [Entities].
+type PageIndex[S any] struct {
+	x       *index
+	columns []columnType
+}
+
+// Row is an entity that a [PageIndex] lists. Its state is read as by [Kind.Peek].
+type Row[S any] struct {
+	Key   string `json:"key"`
+	State S      `json:"state"`
+}
+
+// IndexBy declares an [Index] with several columns, which together can have 512 bytes. Entities that are equal in all
+// are in the order of their keys.
+//
+//	var byDue = place.IndexBy("due",
+//		place.Asc(func(a *Account) string { return a.Status }),
+//		place.Desc(func(a *Account) int64 { return a.Due }))
+//
+// A change to the types or directions of the columns builds the index again. For any other change, give it a new name.
+func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
+	columns = slices.Clone(columns)
+	p := &PageIndex[S]{x: &index{name: name, id: name + ":", state: reflect.TypeFor[S]()}}
+	for _, c := range columns {
+		if c.value == nil {
+			continue
+		}
+		if p.columns, p.x.id = append(p.columns, c.columnType), p.x.id+"+"+c.sort; c.descending {
+			p.x.id += "-"
+		}
+	}
+	p.x.evaluate = func(state any) (value string, listed bool) { //lint:any as in index
+		if slices.ContainsFunc(columns, func(c Column[S]) bool { return c.filter != nil && !c.filter(state.(S)) }) {
+			return "", false
+		}
+		for _, c := range columns {
+			if c.value != nil {
+				value += c.value(state.(S))
+			}
+		}
+		return value, true
+	}
+	return p
+}
+
+func (p *PageIndex[S]) apply(d *declaration) { p.x.addTo(d) }
+
+// Page returns up to limit entities, at most 1,000, whose first columns have the values in prefix. It starts no
+// process. cursor is "" for the first page, and then the next of the one before. next is "" if there are no more.
+//
+// A cursor is encrypted, so it reveals nothing, and is valid on all nodes for this index and prefix only. Any other is
+// an [ErrInvalidPage]. An entity whose columns change between two pages may be seen twice or not at all. A page ends
+// early if its states exceed 4 MiB.
+func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefix ...any) (rows []Row[S], next string, err error) { //lint:any Sortable
+	q := rowsQuery{Index: p.x.id, Cursor: cursor, Limit: limit}
+	r, err := readerAmong(ctx, p.x.kinds)
+	for i, value := range prefix {
+		sort, encoded := encodeColumn(reflect.ValueOf(value))
+		if i >= len(p.columns) {
+			err = fmt.Errorf("the prefix has %d values, and the index has %d columns", len(prefix), len(p.columns))
+		} else if q.Prefix = append(q.Prefix, p.columns[i].directed(encoded)...); sort != p.columns[i].sort {
+			err = fmt.Errorf("value %d of the prefix is a %T, and its column has the type %s", i+1, value, p.columns[i].sort)
+		}
+	}
+	var page rowsPage
+	if err == nil {
+		q.Kind = r.declaration().name
+		page, err = r.rows(ctx, q)
+	}
+	rows = make([]Row[S], len(page.Keys))
+	for i := 0; i < len(rows) && err == nil; i++ {
+		var decoded decodedState
+		if decoded, err = r.decode(ctx, page.States[i]); err != nil {
+			err = fmt.Errorf("key %q: %w", page.Keys[i], err)
+		}
+		rows[i].Key = page.Keys[i]
+		rows[i].State, _ = decoded.value.(S)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("place: index %q: %w", p.x.name, err)
+	}
+	return rows, page.Next, nil
+}
+
+type rowsQuery struct {
+	Kind, Index string
+	Prefix      []byte
+	Cursor      string
+	Limit       int
+}
+
+type rowsPage struct {
+	Keys   []string
+	States []storedState
+	Next   string
+}
+
+const (
+	maxPageSize = 4 << 20
+	// peekBatch bounds how far a page of large states exceeds maxPageSize while it is read.
+	peekBatch = 64
+)
+
+func (m rowsQuery) Call(s *remoteServer, self *banyan.Self) (rowsPage, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (rowsPage, error) {
+		if err := l.checkDeclared(m.Index); err != nil {
+			return rowsPage{}, err
+		}
+		return l.rows(ctx, m)
+	})
+}
+
+func (k clientKind) rows(ctx context.Context, q rowsQuery) (rowsPage, error) {
+	return ask(ctx, k.client, q, patience)
+}
+
+func (l *localKind) rows(ctx context.Context, m rowsQuery) (page rowsPage, err error) {
+	if err := checkLimit(m.Limit); err != nil {
+		return page, err
+	}
+	q := store.Query{Index: m.Index, From: store.Position{Name: string(m.Prefix)}, To: prefixEnd(m.Prefix), Limit: m.Limit + 1}
+	if q.Bounded = q.To != ""; m.Cursor != "" {
+		if q.From, err = l.openCursor(ctx, m); err != nil {
+			return page, err
+		}
+	}
+	var found []store.Position
+	if err := listAll(ctx, l, q, func(p store.Position) bool { found = append(found, p); return len(found) <= m.Limit }); err != nil {
+		return page, err
+	}
+	done, size := 0, 0
+	for want := min(len(found), m.Limit); done < want && size < maxPageSize; {
+		var keys []string
+		for _, p := range found[done:min(done+peekBatch, want)] {
+			keys = append(keys, p.Sub)
+		}
+		list, err := l.space.PeekAll(ctx, keys, l.partOf, true)
+		for i := 0; i < len(list) && err == nil && size < maxPageSize; i, done = i+1, done+1 {
+			r, listed := list[i].Record, store.IndexEntry{Index: m.Index, Listed: true, Value: found[done].Name}
+			if err = list[i].Err; err != nil || !slices.Contains(r.Index, listed) || l.expired(r) { // it has changed meanwhile
+				continue
+			}
+			var state storedState
+			state, err = expand(r, list[i].Elements)
+			page.Keys, page.States, size = append(page.Keys, keys[i]), append(page.States, state), size+len(state.Data)
+		}
+		if err != nil {
+			return rowsPage{}, err
+		}
+	}
+	if done < len(found) {
+		last := found[done-1]
+		page.Next, err = l.sealCursor(ctx, m, store.Position{Name: last.Name, Sub: last.Sub + "\x00"})
+	}
+	return page, err
+}
+
+// prefixEnd returns the lowest string after all that have a prefix, or "" if there is none.
+func prefixEnd(prefix []byte) string {
+	for i, b := range slices.Backward(prefix) {
+		if b != 0xff {
+			return string(prefix[:i]) + string([]byte{b + 1})
+		}
+	}
+	return ""
+}
+
+// cursorCipher also returns the data to which a cursor is bound.
+func (l *localKind) cursorCipher(ctx context.Context, m rowsQuery) (cipher.AEAD, []byte, error) {
+	secret, err := l.p.store.Secret(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, nil, err
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
+	return aead, fmt.Appendf(nil, "%q %q %q", m.Kind, m.Index, m.Prefix), err
+}
+
+func (l *localKind) sealCursor(ctx context.Context, m rowsQuery, at store.Position) (string, error) {
+	aead, scope, err := l.cursorCipher(ctx, m)
+	if err != nil {
+		return "", err
+	}
+	plain := append(append(binary.AppendUvarint(nil, uint64(len(at.Name))), at.Name...), at.Sub...)
+	return base64.RawURLEncoding.EncodeToString(aead.Seal(nil, nil, plain, scope)), nil
+}
+
+func (l *localKind) openCursor(ctx context.Context, m rowsQuery) (at store.Position, _ error) {
+	aead, scope, err := l.cursorCipher(ctx, m)
+	if err != nil {
+		return at, err
+	}
+	plain, err := base64.RawURLEncoding.DecodeString(m.Cursor)
+	if err == nil {
+		plain, err = aead.Open(nil, nil, plain, scope)
+	}
+	if err != nil {
+		return at, fmt.Errorf("%w: the cursor is not one of this list", ErrInvalidPage)
+	}
+	in := store.Varints{Rest: plain}
+	name := in.Bytes()
+	return store.Position{Name: string(name), Sub: string(in.Rest)}, in.Err
+}

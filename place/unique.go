@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[findQuery]("")
+	banyan.RegisterCall[duplicatesQuery]("")
+	banyan.RegisterError("place.taken", ErrTaken)
+	banyan.RegisterError("place.invalid_page", ErrInvalidPage)
+}
+
+// UniqueIndex gives each value to one entity of a kind. It is an [Option] of [Entities]. See [Unique].
+type UniqueIndex[V cmp.Ordered] struct{ x *index }
+
+// Unique declares an [Index] whose values no two entities can have:
+//
+//	var byMail = place.Unique("mail", func(a *Account) (string, bool) { return a.Mail, a.Mail != "" })
+//
+// A turn that takes a value which another entity has fails with [ErrTaken] when its handler returns, and is rolled
+// back. A value is free once the turn that gives it up, or the deletion of its entity, has committed. Only turns that
+// take a value pay for the index, with one more commit before their own.
+//
+// Entities that are stored already keep their values when the index is added. If several have the same, that is
+// logged, and [Remote.Duplicates] lists them. Turns are checked against all entities once the index is complete.
+func Unique[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *UniqueIndex[V] {
+	x := Index(name, of).x
+	x.id += store.UniqueMark
+	x.show = func(value string) string { return fmt.Sprint(decodeOrdered[V](value)) }
+	return &UniqueIndex[V]{x}
+}
+
+func (u *UniqueIndex[V]) apply(d *declaration) { u.x.addTo(d) }
+
+func (x *index) unique() bool { return strings.HasSuffix(x.id, store.UniqueMark) }
+
+// Find returns the key of the entity that has a value. It starts no process, and sees every turn that was acknowledged
+// before it began. While the index is being built, it returns [ErrIndexIncomplete] for a value that it does not find.
+func (u *UniqueIndex[V]) Find(ctx context.Context, v V) (key string, found bool, err error) {
+	r, err := readerAmong(ctx, u.x.kinds)
+	if err == nil && !isNaN(v) {
+		key, err = r.find(ctx, store.IndexEntry{Index: u.x.id, Listed: true, Value: encodeOrdered(v)})
+	}
+	if err != nil {
+		return "", false, fmt.Errorf("place: index %q: %w", u.x.name, err)
+	}
+	return key, key != "", nil
+}
+
+func (l *localKind) find(ctx context.Context, x store.IndexEntry) (string, error) {
+	if len(x.Value) > store.MaxIndexValue {
+		return "", nil
+	}
+	_, complete := l.complete.Load(x.Index)
+	var incomplete error
+	if !complete { // before the claim is read
+		incomplete = listAll(ctx, l, store.Query{Index: x.Index, Bounded: true}, nil)
+	}
+	if !complete && incomplete == nil {
+		l.complete.Store(x.Index, true)
+	}
+	claim, err := l.space.Claim(ctx, x)
+	if err != nil {
+		return "", err
+	}
+	keys, err := l.holders(ctx, x, claim)
+	if err != nil || len(keys) == 0 {
+		return "", cmp.Or(err, incomplete)
+	}
+	return keys[0], nil
+}
+
+// holders returns the owners of a claim whose committed records have the value.
+func (l *localKind) holders(ctx context.Context, x store.IndexEntry, c store.Claim) (keys []string, _ error) {
+	for _, o := range c.Owners {
+		r, err := l.space.Record(ctx, o.Key)
+		if err != nil {
+			return nil, err
+		}
+		if slices.Contains(r.Index, x) {
+			keys = append(keys, o.Key)
+		}
+	}
+	return keys, nil
+}
+
+func (k clientKind) find(ctx context.Context, x store.IndexEntry) (string, error) {
+	return ask(ctx, k.client, findQuery{k.d.name, x.Index, []byte(x.Value)}, patience)
+}
+
+type findQuery struct {
+	Kind, Index string
+	Value       []byte
+}
+
+func (m findQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (string, error) {
+		if err := l.checkDeclared(m.Index); err != nil {
+			return "", err
+		}
+		return l.find(ctx, store.IndexEntry{Index: m.Index, Listed: true, Value: string(m.Value)})
+	})
+}
+
+// Duplicate is a value of a [Unique] index that several entities had when the index was added. No other entity can take
+// it. Change or delete all but one of them.
+type Duplicate struct {
+	Index, Value string
+	Keys         []string
+}
+
+// Duplicates returns up to 1,000 duplicates of a kind that the node has declared.
+func (r Remote) Duplicates(ctx context.Context, kind string) ([]Duplicate, error) {
+	list, err := banyan.Call(ctx, r.at, duplicatesQuery{kind})
+	return list, notStarted(err)
+}
+
+type duplicatesQuery struct{ Kind string }
+
+func (m duplicatesQuery) Call(s *remoteServer, self *banyan.Self) ([]Duplicate, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (list []Duplicate, _ error) {
+		for after := (store.IndexEntry{}); l.hasUnique() && len(list) < maxPageRows; {
+			page, err := l.space.Claims(ctx, true, after)
+			if err != nil || len(page) == 0 {
+				return list, err
+			}
+			for _, c := range page {
+				after = c.IndexEntry
+				if x := l.kind.d.indexByID(c.Index); x != nil && len(list) < maxPageRows {
+					d := Duplicate{Index: x.name, Value: x.show(c.Value)}
+					for _, o := range c.Owners {
+						d.Keys = append(d.Keys, o.Key)
+					}
+					list = append(list, d)
+				}
+			}
+		}
+		return list, nil
+	})
+}
+
+func (l *localKind) hasUnique() bool { return slices.ContainsFunc(l.kind.d.indexes, (*index).unique) }
+
+// indexByID returns nil if there is none.
+func (d *declaration) indexByID(id string) *index {
+	if i := slices.IndexFunc(d.indexes, func(x *index) bool { return x.id == id }); i >= 0 {
+		return d.indexes[i]
+	}
+	return nil
+}

@@ -1,0 +1,381 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// An entity has a unique value if its committed record says so. The row of the value's claim only says whom to ask,
+// and orders those who want it:
+//
+//  1. The entity notes the value as pending, in the memory of its shard's holder.
+//  2. It writes the claim, with a new nonce. If that names another entity, it first asks the holder of that whether
+//     the value is committed or pending there. If neither, it replaces the claim, provided that the nonce is the same.
+//  3. It commits its record. The value is pending until that has ended.
+//
+// A holder answers only if its token is at least that of the claim, and reads behind its fence. So its "neither" holds
+// until the entity claims again, which changes the nonce. A claim that is left behind therefore blocks nobody. It is
+// deleted in the background, by the same question.
+
+func init() { banyan.RegisterCall[holdsQuery]("") } // it may get fields
+
+type valueState uint8
+
+const (
+	valueFree valueState = iota
+	valuePending
+	valueHeld
+)
+
+// pendingValue is a value that an activation is taking. It is guarded by activation.mu.
+type pendingValue struct {
+	store.IndexEntry
+	seq uint64 // of the first staged record that has it; 0: there is none yet
+}
+
+const (
+	// claimTime is how long a turn tries to claim its values.
+	claimTime = 4 * time.Second
+	// The first shard of a kind looks for the claims that crashes have left.
+	firstClaimSweep = 10 * time.Minute
+	claimSweep      = 24 * time.Hour
+	maxAbandoned    = 4096
+)
+
+var errContended = errors.New("another entity is taking a unique value, or its node is unavailable; try again")
+
+// claimValues claims the unique values that next has and old has not. With share it joins the entities that have them
+// already. Call settleClaims when the record has been staged or saved, or given up.
+func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEntry, share bool) error {
+	values := newValues(old, next)
+	if len(values) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(a.tenure.p.node.Context(ctx), claimTime)
+	defer cancel()
+	a.tenure.registrar.enter(a)
+	for tries := 1; ; tries++ {
+		a.mu.Lock()
+		for _, x := range values {
+			a.claimed = append(a.claimed, pendingValue{IndexEntry: x})
+		}
+		a.mu.Unlock()
+		errs := make([]error, len(values))
+		var claims sync.WaitGroup
+		for i := range values[1:] {
+			claims.Go(func() { errs[i+1] = a.claim(ctx, values[i+1], share) })
+		}
+		errs[0] = a.claim(ctx, values[0], share)
+		claims.Wait()
+		if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ErrTaken) }); i >= 0 {
+			return errs[i]
+		}
+		err := cmp.Or(errs...)
+		if err == nil {
+			a.tenure.p.step("after claim", a.name)
+			return nil
+		}
+		a.settleClaims() // or two entities that each have one of two values would wait for each other
+		if !sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, scanRetry))+time.Millisecond) {
+			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))
+		}
+	}
+}
+
+func newValues(old, next []store.IndexEntry) (values []store.IndexEntry) {
+	for _, x := range next {
+		if x.Unique() && !slices.Contains(old, x) {
+			values = append(values, x)
+		}
+	}
+	return values
+}
+
+func (a *activation) claim(ctx context.Context, x store.IndexEntry, share bool) error {
+	l, me := a.kind, store.Owner{Key: a.key, Token: a.tenure.token.Value()}
+	isMe := func(o store.Owner) bool { return o.Key == me.Key }
+	var checked store.Claim
+	for owners := []store.Owner{me}; ; {
+		old, set, err := l.space.SetClaim(ctx, x, owners, func(c store.Claim) bool {
+			if i := slices.IndexFunc(c.Owners, isMe); i >= 0 && c.Owners[i].Token > me.Token { // this holder is stale
+				return false
+			}
+			return c.Nonce == checked.Nonce || len(owners) == 1 && (len(c.Owners) == 0 || len(c.Owners) == 1 && isMe(c.Owners[0]))
+		})
+		if set && err == nil && len(owners) > 1 {
+			l.p.node.Logger().Error("unique value is a duplicate", "name", a.name, "index", a.d.indexByID(x.Index).name,
+				"other", owners[0].Key, "remedy", `change or delete all entities but one; "banyan entity duplicates" lists them`)
+		}
+		if set || err != nil {
+			return err
+		}
+		owners, checked = nil, old
+		for _, o := range old.Owners {
+			if isMe(o) && o.Token > me.Token {
+				return ErrStale
+			} else if isMe(o) {
+				continue
+			}
+			switch state, err := l.stateOf(ctx, o, x); {
+			case err != nil:
+				return err
+			case state == valuePending:
+				return errContended
+			case state == valueHeld && !share:
+				return fmt.Errorf("index %q: %w", a.d.indexByID(x.Index).name, ErrTaken)
+			case state == valueHeld:
+				owners = append(owners, o)
+			}
+		}
+		owners = append(owners, me)
+	}
+}
+
+// stageClaims notes which pending values a record has. With mu held.
+func (a *activation) stageClaims() {
+	for i, v := range a.claimed {
+		if v.seq == 0 && slices.Contains(a.staged.Index, v.IndexEntry) {
+			a.claimed[i].seq = a.staged.seq
+		}
+	}
+}
+
+// settleClaims gives up the pending values that have not been staged.
+func (a *activation) settleClaims() { a.dropClaims(func(v pendingValue) bool { return v.seq == 0 }) }
+
+func (a *activation) dropClaims(drop func(pendingValue) bool) {
+	if !a.claims.Load() {
+		return
+	}
+	var abandoned []store.Release
+	a.mu.Lock()
+	a.claimed = slices.DeleteFunc(a.claimed, func(v pendingValue) bool {
+		durable := v.seq != 0 && v.seq <= a.durable.seq
+		if drop(v) && !slices.Contains(a.durable.Index, v.IndexEntry) {
+			abandoned = append(abandoned, store.Release{Key: a.key, Value: v.IndexEntry})
+		}
+		return durable || drop(v)
+	})
+	a.mu.Unlock()
+	if len(abandoned) > 0 {
+		a.tenure.registrar.release(abandoned...)
+	}
+}
+
+// stateOf returns whether the owner of a claim has its value.
+func (l *localKind) stateOf(ctx context.Context, o store.Owner, x store.IndexEntry) (valueState, error) {
+	if keys, err := l.holders(ctx, x, store.Claim{Owners: []store.Owner{o}}); err != nil || len(keys) > 0 {
+		return valueHeld, err
+	}
+	node, err := l.holder(ctx, o.Key)
+	if err != nil {
+		return valuePending, err
+	}
+	return banyan.Call(ctx, At(node).at, holdsQuery{l.kind.d.name, o, x.Index, []byte(x.Value)}, banyan.Timeout(time.Second))
+}
+
+type holdsQuery struct {
+	Kind  string
+	Owner store.Owner
+	Index string
+	Value []byte
+}
+
+func (m holdsQuery) Call(s *remoteServer, self *banyan.Self) (valueState, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (valueState, error) {
+		running, ok := l.running.Load(l.shardOf(m.Owner.Key).now().part)
+		if !ok {
+			return valuePending, nil
+		}
+		return running.(*shard).tenure.registrar.stateOf(ctx, m.Owner, store.IndexEntry{Index: m.Index, Listed: true, Value: string(m.Value)})
+	})
+}
+
+// registrar knows the pending values of one shard for one tenure, and deletes the claims of those that were given up.
+type registrar struct {
+	c *courier
+	l *localKind
+
+	mu        sync.Mutex
+	takers    map[string]*activation // by key: those that have claimed, until they have stopped
+	abandoned []store.Release        // that have no row
+	wanted    bool                   // there may be releases
+	working   bool
+}
+
+func newRegistrar(c *courier, l *localKind, part store.Part) *registrar {
+	r := &registrar{c: c, l: l, takers: map[string]*activation{}}
+	if l.hasUnique() {
+		r.release()
+	}
+	if l.hasUnique() && part.Number == 0 {
+		c.p.office.spawn(r.sweep)
+	}
+	return r
+}
+
+func (r *registrar) enter(a *activation) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	a.claims.Store(true)
+	if phase, _ := a.status(); phase != stopped { // else its successor may have entered
+		r.takers[a.key] = a
+	}
+}
+
+// leave is called when the last commit of an activation has ended.
+func (r *registrar) leave(a *activation) {
+	if !a.claims.Load() {
+		return
+	}
+	a.dropClaims(func(pendingValue) bool { return true })
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.takers[a.key] == a {
+		delete(r.takers, a.key)
+	}
+}
+
+func (r *registrar) stateOf(ctx context.Context, o store.Owner, x store.IndexEntry) (valueState, error) {
+	if r == nil || r.c.t.token.Value() < o.Token || !r.c.t.valid() {
+		return valuePending, nil
+	}
+	r.mu.Lock()
+	a := r.takers[o.Key]
+	r.mu.Unlock()
+	if a != nil {
+		a.mu.Lock()
+		pending := slices.ContainsFunc(a.claimed, func(v pendingValue) bool { return v.IndexEntry == x && (v.seq == 0 || v.seq > a.durable.seq) })
+		a.mu.Unlock()
+		if pending {
+			return valuePending, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	if held, err := r.c.t.store.Holds(ctx, o.Key, x); err != nil || held {
+		return valueHeld, err
+	}
+	return valueFree, nil
+}
+
+// release has the claims of these values deleted, and those of the stored releases. It does not block.
+func (r *registrar) release(abandoned ...store.Release) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.wanted = true; len(r.abandoned) < maxAbandoned { // sweep finds the rest
+		r.abandoned = append(r.abandoned, abandoned...)
+	}
+	if !r.working {
+		r.working = true
+		r.c.p.office.spawn(r.work)
+	}
+}
+
+func (r *registrar) work() {
+	ctx, shard := r.c.ctx, r.c.t.store
+	for sleep(ctx, scanRetry) {
+		r.mu.Lock()
+		wanted, abandoned := r.wanted, r.abandoned
+		r.working, r.wanted, r.abandoned = wanted, false, nil
+		r.mu.Unlock()
+		if !wanted {
+			return
+		}
+		stored, err := shard.Releases(ctx)
+		for _, v := range slices.Concat(abandoned, stored) {
+			if err == nil {
+				err = r.unclaim(ctx, v.Key, v.Value, r.stateOf)
+			}
+		}
+		if err == nil {
+			err, abandoned = shard.Released(ctx, stored), nil
+		}
+		if err != nil || len(stored) > 0 {
+			r.release(abandoned...)
+		}
+	}
+}
+
+type valueOracle func(context.Context, store.Owner, store.IndexEntry) (valueState, error)
+
+// unclaim removes a key from the claim of a value, unless it has or is taking that.
+func (r *registrar) unclaim(ctx context.Context, key string, x store.IndexEntry, stateOf valueOracle) error {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	for {
+		claim, err := r.l.space.Claim(ctx, x)
+		i := slices.IndexFunc(claim.Owners, func(o store.Owner) bool { return o.Key == key })
+		if err != nil || i < 0 {
+			return err
+		}
+		if state, err := stateOf(ctx, claim.Owners[i], x); err != nil || state != valueFree {
+			return cmp.Or(err, r.c.ctx.Err(), r.checkValid())
+		}
+		_, set, err := r.l.space.SetClaim(ctx, x, slices.Delete(claim.Owners, i, i+1), func(c store.Claim) bool { return c.Nonce == claim.Nonce })
+		if set || err != nil {
+			return err
+		}
+	}
+}
+
+func (r *registrar) checkValid() error {
+	if !r.c.t.valid() {
+		return ErrStale
+	}
+	return nil
+}
+
+// sweep checks all claims of the kind now and then. What fails waits for the next time.
+func (r *registrar) sweep() {
+	ctx, timer := r.c.ctx, doze.Of(r.c.p.node).NewTimer(claimSweep)
+	defer timer.Stop()
+	for wait := firstClaimSweep; ; wait = claimSweep {
+		for due := time.Now().Add(wait); time.Now().Before(due); {
+			timer.ResetDeadline(time.Until(due), claimSweep)
+			select {
+			case <-timer.C:
+			case <-ctx.Done():
+				return
+			}
+		}
+		for after := (store.IndexEntry{}); ctx.Err() == nil; sleep(ctx, scanRetry) {
+			page, _ := r.l.space.Claims(ctx, false, after)
+			if len(page) == 0 {
+				break
+			}
+			after = page[len(page)-1].IndexEntry
+			r.sweepPage(ctx, page)
+		}
+	}
+}
+
+func (r *registrar) sweepPage(ctx context.Context, page []store.Claimed) {
+	var keys []string
+	var values []store.IndexEntry
+	for _, c := range page {
+		for _, o := range c.Owners {
+			keys, values = append(keys, o.Key), append(values, c.IndexEntry)
+		}
+	}
+	records, err := r.l.space.PeekAll(ctx, keys, r.l.partOf, false)
+	for i := 0; err == nil && i < len(keys); i++ {
+		if !slices.Contains(records[i].Record.Index, values[i]) {
+			_ = r.unclaim(ctx, keys[i], values[i], r.l.stateOf) // see sweep
+		}
+	}
+}
+
+func (l *localKind) partOf(key string) store.Part { return l.shardOf(key).now().part }
