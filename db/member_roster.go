@@ -20,10 +20,11 @@ var profilesTable = systemTable[uint64, profileRow]("profiles", 60)
 // profileRow is what the process of a node says about itself for the placement of replicas. RAM names the process, as
 // in buildRow. Released builds write none.
 type profileRow struct {
-	RAM    uint64
-	Zone   string
-	Copies int
-	Phase  phase
+	RAM        uint64
+	Zone       string
+	Copies     int
+	Phase      phase
+	NoReplicas bool `etf:",omitempty"`
 }
 
 // phase is how far a process is with stopping gracefully. It stays in the row until the node starts again.
@@ -47,6 +48,7 @@ type roster struct {
 	// modern says that all nodes that are up have a profile. Until then, replicas are placed and heartbeats are sent as
 	// released builds do it, because leaders that disagreed would undo each other's changes.
 	modern  bool
+	stored  bool                       // a node that takes replicas is a member
 	copies  int                        // of the default class
 	homes   map[uint64]uint64          // of its groups; nil unless modern
 	holders func() map[uint64][]string // computes dbhook.API.Holders once
@@ -119,6 +121,7 @@ func (r *roster) derive(old *roster) {
 		} else if n.state == placement.Up {
 			copies = max(copies, p.Copies)
 		}
+		r.stored = r.stored || !p.NoReplicas && (n.state == placement.Up || n.state == placement.Dead)
 	}
 	if !r.modern {
 		return
@@ -161,6 +164,9 @@ func (r *roster) nodes(group uint64) (list []placement.Node) {
 		}
 		if p := r.profiles[n.ID]; r.modern {
 			n.Zone, n.Ends, n.Done, n.Home = p.Zone, p.Phase >= stopping, p.Phase == stopped, r.homes[group] == n.ID
+			if p.NoReplicas && n.State == placement.Up && r.stored { // which only learns the meta group
+				n.State = placement.Leaving
+			}
 		}
 		list = append(list, n)
 	}
@@ -176,7 +182,7 @@ func (r *roster) defaultCopies() int {
 // serving counts the nodes that are members and are not stopping.
 func (r *roster) serving() (n int) {
 	for _, row := range r.rows {
-		if (row.state == placement.Up || row.state == placement.Dead) && r.profiles[row.number].Phase == serving {
+		if p := r.profiles[row.number]; (row.state == placement.Up || row.state == placement.Dead) && p.Phase == serving && !(p.NoReplicas && r.stored) {
 			n++
 		}
 	}
@@ -208,7 +214,8 @@ func (m *member) places(r *roster, group uint64) []placement.Node {
 
 // profile is this process's row.
 func (m *member) profile() profileRow {
-	return profileRow{RAM: m.db.ram.log().ID(), Zone: m.options.Zone, Copies: m.options.Copies, Phase: m.phase()}
+	return profileRow{RAM: m.db.ram.log().ID(), Zone: m.options.Zone, Copies: m.options.Copies, Phase: m.phase(),
+		NoReplicas: m.options.NoReplicas}
 }
 
 func (m *member) tellProfile(tx *Tx) error {

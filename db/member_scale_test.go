@@ -169,3 +169,29 @@ func TestQuietLeaderDies(t *testing.T) {
 		l.verify()
 	})
 }
+
+// TestNodesWithoutReplicas loses three of five nodes, of which two have no replicas.
+func TestNodesWithoutReplicas(t *testing.T) {
+	needs.Time(t)
+	synctest.Test(t, func(t *testing.T) {
+		p := newParty(t, 5, Options{Copies: 5, Expect: []banyan.Atom{"n1@sim", "n2@sim", "n3@sim"}})
+		p.start(p.names[:3]...)
+		p.opts.NoReplicas = true
+		p.start(p.names[3:]...)
+		l := newLedger(p)
+		stop := l.run(p.names[3])
+		<-time.After(40 * time.Second)
+		l.progress()
+		stop()
+		l.verify()
+		lost := p.names[2:]
+		for _, name := range lost {
+			p.sim.PowerOff(name)
+		}
+		p.stop(lost...)
+		stop = l.run(p.names[0])
+		l.progress()
+		stop()
+		l.verify()
+	})
+}

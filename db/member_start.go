@@ -38,6 +38,9 @@ type Options struct {
 	Copies int
 	// Zone names the node's failure domain. The replicas of a group are spread evenly over the zones.
 	Zone string
+	// NoReplicas says that the node stores no rows and does not vote, so that its loss costs no quorum. It reads and
+	// writes through other nodes, and keeps a copy of the catalog. It needs all nodes to be newer than f29c4384.
+	NoReplicas bool
 }
 
 func (o *Options) defaults() error {

@@ -175,7 +175,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	}
 	a.saved = saved
 	if a.purpose == forPrune {
-		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders) == 0 {
+		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders)+len(a.d.logs) == 0 {
 			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
 			return nil
 		}

@@ -114,6 +114,16 @@ func (p *Placer) DiscardDeadLetter(ctx context.Context, id string) error {
 
 func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	l, err := parseLetterID(id)
+	if err != nil && id != "" && !strings.Contains(id, ".") { // as JobID and the log have it
+		for letter, failed := range p.DeadLetters(ctx) {
+			if failed != nil {
+				return failed
+			} else if strings.HasPrefix(letter.ID, id+".") {
+				l, err = parseLetterID(letter.ID)
+				break
+			}
+		}
+	}
 	switch {
 	case err != nil:
 	case !p.office.polls:

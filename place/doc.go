@@ -61,6 +61,8 @@
 //
 // # Query and watch
 //
+// [Log] gives each entity a history, [Unique] keeps a value to one entity, and [IndexBy] lists entities in pages.
+//
 // [Kind.Peek], [Kind.Keys], [Kind.Count] and [Kind.Watch] read committed states from any node, without starting a
 // process. [Index] finds keys by a value in their state. See docs/queries.md.
 //

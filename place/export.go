@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -24,7 +25,7 @@ func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
 // continue meanwhile. Each line is a JSON object with "key" and "state", which has the form of [Remote.Get]. The lines
 // are in no particular order. After an error, what has been written is incomplete.
 //
-// The database keeps the old versions of rows until Export returns. It fails if w takes nothing for 10 seconds.
+// The database keeps the old versions of rows until Export returns. It may fail if w pauses for 10 seconds.
 func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
 	r, err := k.reader(ctx)
 	if err == nil {
@@ -36,7 +37,31 @@ func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
 	return nil
 }
 
+// export reads through a pipe, so that a writer that stalls does not keep the database from closing.
 func (l *localKind) export(ctx context.Context, w io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
+	defer cancel()
+	r := l.startExport(ctx)
+	defer r.Close()
+	_, err := io.Copy(w, r)
+	return err
+}
+
+// startExport writes to a pipe until that is closed, ctx is done or the node stops.
+func (l *localKind) startExport(ctx context.Context) *io.PipeReader {
+	r, w := io.Pipe()
+	go func() { // exits with the pipe; the database waits for it
+		defer context.AfterFunc(ctx, func() { w.CloseWithError(context.Cause(ctx)) })()
+		defer context.AfterFunc(l.p.office.life, func() { w.CloseWithError(banyan.ErrNodeStopped) })()
+		var err error
+		defer func() { w.CloseWithError(err) }()
+		defer guard.Catch(&err, "the export")
+		err = l.writeExport(ctx, w)
+	}()
+	return r
+}
+
+func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 	if err := l.checkReadable(); err != nil {
 		return err
 	}
@@ -161,14 +186,7 @@ func (all *exports) get(l *localKind, id uint64) (uint64, *export, error) {
 		all.open = map[uint64]*export{}
 	}
 	id = rand.Uint64()>>1 + 1
-	r, w := io.Pipe()
-	all.open[id] = &export{r, time.AfterFunc(exportIdle, func() { all.close(id) })}
-	o := l.p.office
-	stop := context.AfterFunc(o.life, func() { all.close(id) })
-	o.spawn(func() {
-		defer stop()
-		w.CloseWithError(l.export(o.context, w))
-	})
+	all.open[id] = &export{l.startExport(l.p.office.context), time.AfterFunc(exportIdle, func() { all.close(id) })}
 	return id, all.open[id], nil
 }
 

@@ -186,7 +186,7 @@ func (r *jobRunner) finish(p *parcel, run jobRun, result jobResult) bool {
 	}
 	defer p.c.work(-1)
 	if result.State == runUnknown {
-		r.o.p.node.Logger().Warn("node died while it ran a job", append(attrsOf(p.Item), "node", run.node, "deaths", p.Deaths+1)...)
+		r.o.p.node.Logger().Warn("node died while it ran a job", append(attrsOf(p.Item), "ran_on", run.node, "deaths", p.Deaths+1)...)
 	}
 	r.record(p, result)
 	return true
@@ -226,6 +226,7 @@ func (r *jobRunner) record(p *parcel, result jobResult) {
 	if report := r.d.job.onFailure; report != nil && c.answerable() {
 		m, err := report(carry.Set(item.Carried).Into(context.Background()), item.Data, errors.New(item.Error))
 		if err == nil {
+			c.p.node.Logger().Warn("job failed for good, reporting to its sender", append(attrsOf(item), "error", item.Error)...)
 			c.replace(p, c.toSender(item, m), asNew)
 			return
 		}

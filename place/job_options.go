@@ -105,6 +105,7 @@ func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M)
 
 // Reply sets the message that a job posts to the entity or singleton that added it. The post commits with the job's
 // completion, so it is sent once however often the job runs, and only if the job returns nil. ctx is that of the job.
+// If no entity or singleton has added the job, Reply does nothing. Its errors are [Permanent].
 func Reply[M banyan.Note[S], S any](ctx context.Context, m M) error {
 	j := runningJobOf(ctx)
 	item, err := newMessage[S](ctx, reflect.ValueOf(m))
@@ -112,12 +113,12 @@ func Reply[M banyan.Note[S], S any](ctx context.Context, m M) error {
 	case j == nil:
 		err = errors.New("call it with the context of a job")
 	case !j.answerable:
-		err = errors.New("no entity or singleton has added this job: use place.Post")
+		return nil
 	case err == nil:
 		j.reply.Store(&item)
 		return nil
 	}
-	return fmt.Errorf("place: reply %T: %w", m, err)
+	return Permanent(fmt.Errorf("place: reply %T: %w", m, err))
 }
 
 func (o *jobOptions) limited() bool {

@@ -166,8 +166,8 @@ func (a *activation) appendEntry(l *logType, v reflect.Value) error {
 }
 
 // Page returns up to limit entries of the log of a key: at most 1,000, and fewer if they exceed 1 MiB. It starts no
-// process, and sees every turn that was acknowledged before it began. cursor is "" for the first page, and then the next
-// of the one before, or the Cursor of an entry. next is "" if there are no more.
+// process, and sees every turn that was acknowledged before it began. cursor is "" for the first page, and then the
+// next of the one before, or the Cursor of an entry. next is "" if there are no more.
 func (k *KeyLog[T]) Page(ctx context.Context, key, cursor string, limit int, order Order) (page []Logged[T], next string, err error) {
 	r, q, err := k.l.query(ctx, key, cursor)
 	var found store.LogPage

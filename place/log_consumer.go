@@ -28,9 +28,11 @@ func (c *consumer) placed() *declaration { return c.d }
 // Consume declares a consumer of the entries of all keys. Give the result to [Start] or service.Main.
 //
 // Each node calls run with batches of up to 1,000 entries of the shards that it holds, one batch at a time. The entries
-// of a key come in order, at least once: after a crash or a move, the latest may come again. Use Key and Cursor to
-// recognize them. If run fails, panics or takes more than a minute, it gets the entries again after a pause, without
-// limit. Nothing is skipped, and no entry is deleted before run has had it, not even with its entity.
+// of a key come in order, at least once: after a crash or a move, the latest may come again. The context is canceled
+// then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a late write.
+// If run fails or panics, it gets the entries again after a pause, without limit.
+//
+// Nothing is skipped, and no entry is deleted before run has had it, not even with its entity.
 //
 // The name is stored. A consumer with a new name starts from the oldest entry.
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
@@ -184,7 +186,7 @@ func (f *feeder) deliver(ctx context.Context, shares []share) (full bool, err er
 	}
 	if batch = slices.DeleteFunc(batch, func(e store.LogEntry) bool { return e.Data == nil }); len(batch) > 0 {
 		f.l.p.step("before consumer", f.id.Name)
-		if err := f.call(ctx, batch); err != nil {
+		if err := f.call(ctx, batch, shares); err != nil {
 			return false, err
 		}
 		f.l.p.step("after consumer", f.id.Name)
@@ -226,9 +228,20 @@ func (f *feeder) read(s *share, of int) {
 }
 
 // call returns when the function has, or the office is closed.
-func (f *feeder) call(life context.Context, batch []store.LogEntry) error {
+func (f *feeder) call(life context.Context, batch []store.LogEntry, shares []share) error {
 	ctx, cancel := context.WithTimeout(life, batchTime)
 	defer cancel()
+	for _, s := range shares {
+		if len(s.entries) > 0 { // the next holder gets them too
+			defer context.AfterFunc(s.b.c.ctx, cancel)()
+		}
+	}
+	defer time.AfterFunc(batchTime+jobCancelTime, func() {
+		f.l.p.node.Logger().Error("consumer did not return after its timeout", "log", f.id.Log, "consumer", f.id.Name)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.failure = "it did not return after its timeout"
+	}).Stop()
 	var err error
 	select {
 	case p := <-guard.Go(func() { err = f.run(ctx, f.l, batch) }):

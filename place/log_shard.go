@@ -20,14 +20,15 @@ type logbook struct {
 	c    *courier
 	l    *localKind
 	kick chan struct{}
-	used atomic.Bool // the shard has or may get entries
+	used atomic.Bool // the shard may have entries, or get some
 
 	mu   sync.Mutex
 	last uint64
-	// open has the first number of each batch whose commit has not ended, in order. Commits of different entities end in
-	// any order, so consumers and retention stop before the first of these.
+	// open has the first number of each batch whose commit has not ended, in order. Commits of different entities
+	// end in any order, so consumers and retention stop before the first of these.
 	open     []store.Seq
 	consumed map[store.Consumer]store.Seq // nil until it has been loaded
+	staged   bool                         // an entry or a cut has been
 	cuts     bool                         // there may be some
 	idle     bool                         // no entry waits for its retention
 	held     bool                         // consumers keep entries from being deleted
@@ -41,7 +42,7 @@ const forgetConsumer = 7 * 24 * time.Hour
 
 func newLogbook(c *courier, l *localKind) *logbook {
 	b := &logbook{c: c, l: l, kick: make(chan struct{}, 1), last: uint64(c.p.clock.Now().UnixNano()), cuts: true, trimmed: map[string]store.Seq{}}
-	b.used.Store(len(c.d.logs) > 0)
+	b.used.Store(true)
 	c.p.office.spawn(b.run)
 	return b
 }
@@ -60,7 +61,7 @@ func (b *logbook) stage(entries []store.LogEntry, key string, deletes bool) []st
 		b.last++
 		entries[i].Seq = store.NewSeq(b.c.t.token.Value(), b.last)
 	}
-	b.open = append(b.open, entries[0].Seq)
+	b.open, b.staged = append(b.open, entries[0].Seq), true
 	return entries
 }
 
@@ -70,7 +71,7 @@ func (b *logbook) committed(entries []store.LogEntry) {
 		return
 	}
 	b.mu.Lock()
-	wake := b.idle || b.held
+	wake := b.idle
 	for _, e := range entries {
 		if i, found := slices.BinarySearch(b.open, e.Seq); found {
 			b.open = slices.Delete(b.open, i, i+1)
@@ -152,23 +153,30 @@ func (b *logbook) run() {
 		case <-b.kick:
 		case <-timer.C:
 		}
+		began := time.Now()
 		next, err := b.clean()
 		if timer.Stop(); err != nil {
 			timer.ResetDeadline(time.Second, maxSleep)
 		} else if next != 0 {
 			timer.ResetDeadline(b.c.p.clock.Until(next), maxSleep)
 		}
-		sleep(ctx, scanRetry)
+		sleep(ctx, max(scanRetry, 4*time.Since(began))) // a pass reads all cuts that wait for a consumer
 	}
 }
 
 func (b *logbook) load() error {
 	ctx, shard := b.c.ctx, b.c.t.store
-	if !b.used.Load() { // an earlier build may have had a log
-		if has, err := shard.HasLogs(ctx); err != nil || !has {
+	if len(b.c.d.logs) == 0 { // an earlier build may have had one
+		has, err := shard.HasLogs(ctx)
+		if err != nil {
 			return err
 		}
-		b.used.Store(true)
+		b.mu.Lock()
+		b.used.Store(has || b.staged)
+		b.mu.Unlock()
+		if !b.used.Load() {
+			return nil
+		}
 	}
 	consumed, err := shard.Consumers(ctx)
 	if err != nil {
@@ -193,7 +201,6 @@ func (b *logbook) load() error {
 // cleaning is one pass over what can be deleted.
 type cleaning struct {
 	*logbook
-	now       int64
 	positions map[store.Consumer]store.Seq
 	next      int64 // when there is more to delete; 0: not known
 	waits     bool  // for a consumer
@@ -203,7 +210,7 @@ type cleaning struct {
 // clean deletes what it can, and returns when to call it again, or 0.
 func (b *logbook) clean() (int64, error) {
 	b.mu.Lock()
-	pass := cleaning{logbook: b, now: b.c.p.clock.Now().UnixMicro(), positions: maps.Clone(b.consumed)}
+	pass := cleaning{logbook: b, positions: maps.Clone(b.consumed)}
 	cuts := b.cuts
 	b.cuts, b.idle, b.held = false, true, true // until the pass knows better, everything causes another
 	b.mu.Unlock()
@@ -228,6 +235,17 @@ func (b *logbook) clean() (int64, error) {
 	return pass.next, err
 }
 
+// expired reports whether an entry has certainly reached an age, and otherwise notes when to look again.
+func (p *cleaning) expired(e store.LogEntry, age time.Duration) bool {
+	clock, at := p.c.p.clock, e.At+age.Microseconds()
+	if clock.Expired(at, age) {
+		return true
+	}
+	slack := min(age/64, time.Hour) // so that entries go in batches
+	p.next = store.Earlier(p.next, clock.Now().Add(clock.UntilExpired(at, age)+slack).UnixMicro())
+	return false
+}
+
 // free reports whether no consumer needs an entry.
 func (p *cleaning) free(e store.LogEntry) bool {
 	for c, last := range p.positions {
@@ -235,10 +253,8 @@ func (p *cleaning) free(e store.LogEntry) bool {
 			continue
 		}
 		declared := slices.ContainsFunc(p.l.feeders, func(f *feeder) bool { return f.id == c })
-		if until := e.At + forgetConsumer.Microseconds(); declared || until > p.now {
-			if p.waits = true; !declared {
-				p.next = store.Earlier(p.next, until)
-			}
+		if declared || !p.expired(e, forgetConsumer) {
+			p.waits = true
 			return false
 		}
 		p.c.p.node.Logger().Warn("log entries are deleted although a consumer has not had them", "kind", p.c.d.name, "log", c.Log,
@@ -267,18 +283,13 @@ func (p *cleaning) sweep() (left bool, _ error) {
 
 // trim deletes the expired entries of a log, and reports whether it has none left.
 func (p *cleaning) trim(l *logType) (empty bool, _ error) {
-	slack := min(l.keep/64, time.Hour).Microseconds() // so that entries go in batches
 	for limit := 1; ; limit = itemPage {
 		list, _, err := p.feed(l.name, p.trimmed[l.name], limit)
 		if err != nil || len(list) == 0 {
 			return true, err
 		}
 		n := slices.IndexFunc(list, func(e store.LogEntry) bool {
-			expires := e.At + l.keep.Microseconds()
-			if expires > p.now {
-				p.next = store.Earlier(p.next, expires+slack)
-			}
-			return expires > p.now || !p.free(e)
+			return !p.expired(e, l.keep) || !p.free(e)
 		})
 		if n >= 0 {
 			list = list[:n]

@@ -82,7 +82,7 @@ const (
 	suspectRetry = time.Second
 )
 
-var errKillsNodes = Permanent(fmt.Errorf("its node died in each of the last %d attempts: look for a crash or a lack of memory in the log", maxDeaths))
+var errKillsNodes = Permanent(errors.New("its node died in each of its last attempts: look for a crash or a lack of memory in the log"))
 
 var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
 

@@ -73,25 +73,14 @@ func (l *localKind) find(ctx context.Context, x store.IndexEntry) (string, error
 	if err != nil {
 		return "", err
 	}
-	keys, err := l.holders(ctx, x, claim)
-	if err != nil || len(keys) == 0 {
-		return "", cmp.Or(err, incomplete)
-	}
-	return keys[0], nil
-}
-
-// holders returns the owners of a claim whose committed records have the value.
-func (l *localKind) holders(ctx context.Context, x store.IndexEntry, c store.Claim) (keys []string, _ error) {
-	for _, o := range c.Owners {
-		r, err := l.space.Record(ctx, o.Key)
-		if err != nil {
-			return nil, err
-		}
-		if slices.Contains(r.Index, x) {
-			keys = append(keys, o.Key)
+	for _, o := range claim.Owners {
+		if r, err := l.space.Record(ctx, o.Key); err != nil {
+			return "", err
+		} else if slices.Contains(r.Index, x) && !l.expired(r) {
+			return o.Key, nil
 		}
 	}
-	return keys, nil
+	return "", incomplete
 }
 
 func (k clientKind) find(ctx context.Context, x store.IndexEntry) (string, error) {

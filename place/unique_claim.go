@@ -108,15 +108,20 @@ func (a *activation) claim(ctx context.Context, x store.IndexEntry, share bool) 
 	isMe := func(o store.Owner) bool { return o.Key == me.Key }
 	var checked store.Claim
 	for owners := []store.Owner{me}; ; {
-		old, set, err := l.space.SetClaim(ctx, x, owners, func(c store.Claim) bool {
+		next := owners
+		old, set, err := l.space.SetClaim(ctx, x, func(c store.Claim) ([]store.Owner, bool) {
 			if i := slices.IndexFunc(c.Owners, isMe); i >= 0 && c.Owners[i].Token > me.Token { // this holder is stale
-				return false
+				return nil, false
 			}
-			return c.Nonce == checked.Nonce || len(owners) == 1 && (len(c.Owners) == 0 || len(c.Owners) == 1 && isMe(c.Owners[0]))
+			if next = owners; share && len(c.Owners) > 1 { // joining drops nobody, so nobody need be asked
+				next = append(slices.DeleteFunc(slices.Clone(c.Owners), isMe), me)
+				return next, true
+			}
+			return next, c.Nonce == checked.Nonce || len(owners) == 1 && (len(c.Owners) == 0 || len(c.Owners) == 1 && isMe(c.Owners[0]))
 		})
-		if set && err == nil && len(owners) > 1 {
+		if set && err == nil && len(next) > 1 {
 			l.p.node.Logger().Error("unique value is a duplicate", "name", a.name, "index", a.d.indexByID(x.Index).name,
-				"other", owners[0].Key, "remedy", `change or delete all entities but one; "banyan entity duplicates" lists them`)
+				"other", next[0].Key, "remedy", `change or delete all entities but one; "banyan entity duplicates" lists them`)
 		}
 		if set || err != nil {
 			return err
@@ -163,7 +168,7 @@ func (a *activation) dropClaims(drop func(pendingValue) bool) {
 	a.mu.Lock()
 	a.claimed = slices.DeleteFunc(a.claimed, func(v pendingValue) bool {
 		durable := v.seq != 0 && v.seq <= a.durable.seq
-		if drop(v) && !slices.Contains(a.durable.Index, v.IndexEntry) {
+		if (durable || drop(v)) && !slices.Contains(a.durable.Index, v.IndexEntry) {
 			abandoned = append(abandoned, store.Release{Key: a.key, Value: v.IndexEntry})
 		}
 		return durable || drop(v)
@@ -176,7 +181,7 @@ func (a *activation) dropClaims(drop func(pendingValue) bool) {
 
 // stateOf returns whether the owner of a claim has its value.
 func (l *localKind) stateOf(ctx context.Context, o store.Owner, x store.IndexEntry) (valueState, error) {
-	if keys, err := l.holders(ctx, x, store.Claim{Owners: []store.Owner{o}}); err != nil || len(keys) > 0 {
+	if r, err := l.space.Record(ctx, o.Key); err != nil || slices.Contains(r.Index, x) {
 		return valueHeld, err
 	}
 	node, err := l.holder(ctx, o.Key)
@@ -324,7 +329,9 @@ func (r *registrar) unclaim(ctx context.Context, key string, x store.IndexEntry,
 		if state, err := stateOf(ctx, claim.Owners[i], x); err != nil || state != valueFree {
 			return cmp.Or(err, r.c.ctx.Err(), r.checkValid())
 		}
-		_, set, err := r.l.space.SetClaim(ctx, x, slices.Delete(claim.Owners, i, i+1), func(c store.Claim) bool { return c.Nonce == claim.Nonce })
+		_, set, err := r.l.space.SetClaim(ctx, x, func(c store.Claim) ([]store.Owner, bool) {
+			return slices.Delete(slices.Clone(claim.Owners), i, i+1), c.Nonce == claim.Nonce
+		})
 		if set || err != nil {
 			return err
 		}

@@ -31,6 +31,7 @@ type config struct {
 
 	port                            int
 	advertise, zone, roles, version string
+	noReplicas                      bool
 	copies, transferRate            int
 	replaceAfter                    time.Duration
 
@@ -88,6 +89,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false, "use TCP for large messages also to nodes on this machine")
 
 	f.StringVar(&c.data, "data", name+"-data", "the `directory` for the node's part of the database")
+	f.BoolVar(&c.noReplicas, "no-replicas", false, "store no rows and do not vote, as a worker for jobs should")
 	f.IntVar(&c.copies, "copies", servicehook.Copies, "the replication factor: how many `nodes` store each row (3, 5 or 7), at most the size of the cluster")
 	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
 	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")

@@ -160,7 +160,7 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 		return err
 	}
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
-		ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20})
+		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20})
 	return err
 }
 

@@ -11,10 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
-	"github.com/banyan-go/banyan/service"
 )
 
 // TestMillionJobs queues them for one tenant, on a real node. It logs how long the job of another tenant then takes
@@ -32,10 +30,7 @@ func TestMillionJobs(t *testing.T) {
 		}
 		return nil
 	}, place.LimitBy(itself, 0))
-	args := append(conformance.NodeArgs(t), "-node", "jobs@127.0.0.1", "-data", t.TempDir(), "-meet", t.TempDir(), "-log-level", "warn")
-	node, err := service.Open(t.Context(), "jobs", args, kind, job)
-	must(t, err)
-	defer node.Close()
+	node := openNode(t, kind, job)
 	ctx := node.Context(t.Context())
 	add := func(key, tenant string, n int) error {
 		return turnOf(ctx, kind.Of(key), func(_ *fund, self *banyan.Self) (err error) {

@@ -103,6 +103,9 @@ func TestLogCommitsWithItsTurn(t *testing.T) {
 		if _, _, err := log.Page(c.On(0), "a", "x", 1, place.Oldest); !errors.Is(err, place.ErrInvalidPage) {
 			t.Error(err)
 		}
+		if n, err := kind.Prune(c.On(0)); n != 0 || err != nil {
+			t.Error("pruned:", n, err)
+		}
 		must(t, kind.Delete(c.On(0), "a"))
 		if got := entriesOf(t, c.On(1), log, "a", place.Newest); len(got) > 0 {
 			t.Error("after a deletion:", got)

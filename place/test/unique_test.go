@@ -235,6 +235,23 @@ func TestUniqueIndexReportsDuplicates(t *testing.T) {
 	}, before)
 }
 
+func TestManyDuplicates(t *testing.T) {
+	needs.Time(t)
+	mail, _ := uniques()
+	before, after := signups(), signups(mail)
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for i := range 300 {
+			must(t, signUp(c.On(0), before, fmt.Sprint(i), "n/a", ""))
+		}
+		must(t, c.Update(0, after))
+		c.Pass(30 * time.Second)
+		if list, err := nodeOf(c, 0).Duplicates(c.On(0), "signup"); err != nil || len(list) != 1 || len(list[0].Keys) != 300 {
+			t.Fatal(len(list), err)
+		}
+		must(t, signUp(c.On(0), after, "7", "fixed@x", ""))
+	}, before)
+}
+
 func TestPagesOfSeveralColumns(t *testing.T) {
 	index := place.IndexBy("due", place.Desc(func(s *signup) string { return s.Slug }), place.Desc(func(s *signup) int64 { return s.Due }),
 		place.Asc(func(s *signup) time.Time { return s.Since }), place.Where(func(s *signup) bool { return s.Due != 0 }))

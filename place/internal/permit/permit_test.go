@@ -89,7 +89,7 @@ func TestPermitsOfASilentNodeExpire(t *testing.T) {
 		a, _ := table.Sync(&book, Limits{Total: 1}, Report{Node: node, Seq: seq, Wants: []Want{{N: 1}}, Free: 1}, now, never)
 		return a.Granted[""]
 	}
-	if ask("a", 1) != 1 || ask("a", 1) != 1 {
+	if first, repeat := ask("a", 1), ask("a", 1); first != 1 || repeat != 1 {
 		t.Fatal("a report, or its repeat, got no permit")
 	}
 	now = now.Add(time.Hour) // the granting side was paused

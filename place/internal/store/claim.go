@@ -74,14 +74,15 @@ func (s *Space) Claim(ctx context.Context, x IndexEntry) (c Claim, err error) {
 	return c, err
 }
 
-// SetClaim gives a value to owners, if allowed accepts its claim. It returns that claim.
-func (s *Space) SetClaim(ctx context.Context, x IndexEntry, owners []Owner, allowed func(Claim) bool) (old Claim, set bool, err error) {
+// SetClaim gives a value to the owners that change returns for its claim, if that says so. It returns the old claim.
+func (s *Space) SetClaim(ctx context.Context, x IndexEntry, change func(Claim) ([]Owner, bool)) (old Claim, set bool, err error) {
 	d := s.d
 	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
 		if old, err = s.readClaim(tx, x); err != nil {
 			return err
 		}
-		if set = allowed(old); !set {
+		var owners []Owner
+		if owners, set = change(old); !set {
 			return nil
 		}
 		hooks.Lazy(tx)

@@ -18,7 +18,7 @@ type Shard struct {
 	part  Part
 	token uint64
 
-	// OnRelease is called after a commit that may have stored a Release. It must not block. Set it before the first save.
+	// OnRelease is called after a commit that may have stored a Release. It must not block. Set it first.
 	OnRelease func()
 
 	mu sync.Mutex
