@@ -10,7 +10,7 @@
 //
 // # The chapters
 //
-// Each is a small program about one thing. They lead to the last two, which are complete services.
+// Each is a small program about one thing. They lead to the last three, which are complete services.
 //
 //	00-service             the durable service of the README
 //	01-hello               a process, and a call
@@ -28,4 +28,5 @@
 //	13-observer            see what runs
 //	14-auctions            a whole service
 //	15-tickets             money between entities, exactly once
+//	16-billing             unique values, a history, lists and exports
 package main

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Chapter 16: a billing service. docs/billing.md explains the program and shows how to run it. Start with
+// billing/plumbing.go.
+package main
+
+import (
+	"github.com/banyan-go/banyan/examples/16-billing/billing"
+	"github.com/banyan-go/banyan/service"
+)
+
+func main() { service.Main("billing", billing.Parts...) }
