@@ -6,6 +6,7 @@ import (
 	"cmp"
 	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 
@@ -40,9 +41,17 @@ func routes(s *service.Service) http.Handler {
 func call[Q banyan.Query[*Account, R], R any](r *http.Request) (none R, _ error) {
 	var m Q
 	if err := json.NewDecoder(r.Body).Decode(&m); err != nil {
-		return none, fmt.Errorf("%w body: %w", ErrInvalid, err)
+		return none, invalidBody(err)
 	}
 	return banyan.Call(r.Context(), accounts.Of(r.PathValue("id")), m, service.Once(r))
+}
+
+// invalidBody leaves a body that is too large to Answer, which responds with 413.
+func invalidBody(err error) error {
+	if _, large := errors.AsType[*http.MaxBytesError](err); large {
+		return err
+	}
+	return fmt.Errorf("%w body: %w", ErrInvalid, err)
 }
 
 func erase(r *http.Request) (bool, error) {
@@ -77,7 +86,8 @@ func entries(r *http.Request) (Page[place.Logged[string]], error) {
 }
 
 func live(w http.ResponseWriter, r *http.Request) {
-	service.Stream(w, r, history.Follow(r.Context(), r.PathValue("id"), r.Header.Get("Last-Event-ID")))
+	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), r.FormValue("cursor"))
+	service.Stream(w, r, history.Follow(r.Context(), r.PathValue("id"), cursor))
 }
 
 // list returns the accounts that have a status, those with the highest debt first.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/csv"
 	"errors"
-	"fmt"
 	"net/http"
 	"sync"
 
@@ -29,7 +28,7 @@ func importCSV(r *http.Request) (Imported, error) {
 	reader.FieldsPerRecord = 4
 	records, err := reader.ReadAll()
 	if err != nil {
-		return Imported{}, fmt.Errorf("%w CSV: %w", ErrInvalid, err)
+		return Imported{}, invalidBody(err)
 	}
 	ctx, fail := context.WithCancelCause(r.Context())
 	defer fail(nil)
