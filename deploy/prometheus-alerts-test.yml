@@ -138,6 +138,23 @@ tests:
         eval_time: 370m
         exp_samples:
           - { value: 1, labels: '{alertname="BanyanJobsPaused",name="fax"}' }
+  - name: a consumer that lags on one node, and catches up
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x30' }
+      - { series: 'banyan_consumer_lag_seconds{instance="a",kind="account",log="history",consumer="audit"}', values: '0+60x15 0+0x15' }
+      - { series: 'banyan_consumer_lag_seconds{instance="b",kind="account",log="history",consumer="audit"}', values: '200+0x30' }
+    promql_expr_test:
+      - expr: 'count by (alertname, consumer) (ALERTS{alertstate="firing"})'
+        eval_time: 5m
+        exp_samples: []
+      - expr: 'count by (alertname, consumer) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanConsumerBehind",consumer="audit"}' }
+      - expr: 'count by (alertname, consumer) (ALERTS{alertstate="firing"})'
+        eval_time: 20m
+        exp_samples: []
   - name: a node that left gracefully, and an old backup
     interval: 1m
     input_series:

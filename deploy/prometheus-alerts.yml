@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "The job type {{ $labels.name }} has been paused for six hours"
           description: "\"banyan job ls\" shows its backlog, and \"banyan job resume\" resumes it."
+      - alert: BanyanConsumerBehind
+        expr: max without (instance, pod) (banyan_consumer_lag_seconds) > 300
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The consumer {{ $labels.consumer }} of {{ $labels.kind }}/{{ $labels.log }} is {{ $value | humanizeDuration }} behind"
+          description: "It keeps failing, or is slower than entries are appended. Check \"banyan entity consumers\"."
       - alert: BanyanNodeNotBack
         # A node that stops gracefully is not unreachable, and service discovery drops its target.
         expr: max without (instance, pod) (banyan_db_nodes_absent) > 0

@@ -89,7 +89,7 @@ var (
 	entityMoves = desc("entity_moves_total", "Entity shards moved to this node, by kind.", "kind")
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
-		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused,
+		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
 		tolerated, absentNodes, backupAge}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
@@ -169,7 +169,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.latencies(out)
 	c.backups(out)
 	c.clock(out)
-	askAll(ctx, out, c.members, c.database, c.entities, c.outbox, c.jobs)
+	askAll(ctx, out, c.members, c.database, c.entities, c.outbox, c.jobs, c.consumers)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}
 		for _, k := range sysmon.Kinds {

@@ -26,10 +26,11 @@ const (
 	maxDeadCount = 1000
 )
 
-// watchOutbox raises these alarms while the service runs.
+// watchOutbox raises these alarms, and those about consumers, while the service runs.
 func (s *Service) watchOutbox(m *sysmon.Monitor) {
 	p := s.Placer
 	m.AddSource(func(time.Time) []sysmon.Reading { return outboxReadings(p.Outbox()) })
+	s.watchConsumers(m, maxConsumerLag)
 }
 
 func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {

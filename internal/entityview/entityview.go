@@ -21,6 +21,14 @@ type Source interface {
 	Status(ctx context.Context, via, kind, key string) (Status, error)
 	// Stored returns what is committed for a key.
 	Stored(ctx context.Context, via, kind, key string) (Stored, error)
+	// Logs returns the names of the logs of a kind. An older build has none.
+	Logs(ctx context.Context, via, kind string) ([]string, error)
+	// Log returns up to limit entries of a key that are older than cursor, or the latest if that is "".
+	Log(ctx context.Context, via, kind, log, key, cursor string, limit int) (LogPage, error)
+	// Consumers returns the consumers of logs by kind, log and name, merged over the nodes that answer before ctx is done.
+	Consumers(ctx context.Context, nodes []string) ([]Consumer, []Silent)
+	// Duplicates returns up to MaxDuplicates values of unique indexes that several entities have.
+	Duplicates(ctx context.Context, via, kind string) ([]Duplicate, error)
 	// DeadLetters returns up to limit dead letters that match. With an error, it returns those read before it.
 	DeadLetters(ctx context.Context, via string, f Filter, limit int) ([]DeadLetter, error)
 	// RetryDeadLetter sends a post, or runs a job, again.

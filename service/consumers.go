@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+const consumerBehind sysmon.Kind = "consumer is behind"
+
+const (
+	maxConsumerLag = 5 * time.Minute
+	// consumerPollTimeout is below the monitor's interval of one second.
+	consumerPollTimeout = 500 * time.Millisecond
+)
+
+// watchConsumers raises an alarm for each consumer of a log that lags by more than limit on this node.
+func (s *Service) watchConsumers(m *sysmon.Monitor, limit time.Duration) {
+	node := s.Node
+	var last []sysmon.Reading // a failed poll does not clear an alarm
+	var none bool             // consumers are declared at startup
+	m.AddSource(func(time.Time) []sysmon.Reading {
+		if none {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(node.Context(context.Background()), consumerPollTimeout)
+		defer cancel()
+		if list, err := place.At(node.Name()).Consumers(ctx); err == nil {
+			last, none = consumerReadings(list, limit), len(list) == 0
+		}
+		return last
+	})
+}
+
+func consumerReadings(consumers []place.ConsumerStats, limit time.Duration) (list []sysmon.Reading) {
+	for _, c := range consumers {
+		if c.Lag <= limit {
+			continue
+		}
+		r := sysmon.Reading{Kind: consumerBehind, On: c.Kind + "/" + c.Log + "/" + c.Name, Over: true,
+			Text: fmt.Sprintf("consumer %q of log %q of %q is %v behind", c.Name, c.Log, c.Kind, c.Lag.Round(time.Second)),
+			Advice: "It is slower than entries are appended, or is new and reads the old entries first. " +
+				`"banyan entity consumers" shows whether it is catching up.`}
+		if c.Error != "" {
+			r.Text += fmt.Sprintf("; its last batch failed: %.300s", c.Error)
+			r.Advice = "The batch is retried until it succeeds, and later entries wait. Fix the cause of the error."
+		}
+		list = append(list, r)
+	}
+	return list
+}
