@@ -18,21 +18,32 @@ import (
 func entityExportCommand() *cobra.Command {
 	var k connection
 	var prefix string
+	var snapshot bool
 	c := &cobra.Command{
 		Use: "export KIND [FILE|-]", Short: "Write the states of a kind as JSON Lines", Args: cobra.RangeArgs(1, 2),
 		Long: `Export writes one line {"key":KEY,"state":STATE} for each stored entity of a kind, in key order, to FILE or standard
 output. It starts no entity. Progress goes to standard error. FILE is replaced only after all keys have been read.
 
-An export is not a snapshot: each state is read at a different time, and keys that are deleted meanwhile are skipped.
-It contains no reminders and no outbox. For a consistent copy of everything, use "banyan db backup".
+By default each state is read at a different time, and keys that are deleted meanwhile are skipped. An export contains
+no reminders, outbox or logs. For a consistent copy of everything, use "banyan db backup".
 
 A state that cannot be exported exactly, for example one with fields that the node's build does not know, is written as
-far as possible and reported. FILE is still replaced, and the exit code is 1.`,
+far as possible and reported. FILE is still replaced, and the exit code is 1.
+
+With --snapshot, all states are from one moment, in no particular order. The export fails if the output blocks for 10
+seconds, and is not retried once it has begun. After a failure, FILE is unchanged, and standard output ends with a line
+that is not JSON. Fields that the node's build does not know are omitted without a warning.`,
 		Example: "  banyan entity export cart carts.jsonl --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
+			if snapshot && prefix != "" {
+				return usage("--snapshot exports the whole kind: omit --prefix")
+			}
 			return k.withKind(c, args[0], func(ctx context.Context, client *kindClient) error {
-				x := exporter{client: client}
 				path := fileArg(args, 1)
+				if snapshot {
+					return exportSnapshot(ctx, c, client, path)
+				}
+				x := exporter{client: client}
 				if err := writeOutput(c, path, func(w io.Writer) error { return x.run(ctx, prefix, w) }); err != nil {
 					return err
 				}
@@ -47,6 +58,7 @@ far as possible and reported. FILE is still replaced, and the exit code is 1.`,
 	}
 	k.requestFlags(c)
 	c.Flags().StringVar(&prefix, "prefix", "", "only keys that start with this text")
+	c.Flags().BoolVar(&snapshot, "snapshot", false, "read all states as of one moment, in no particular order")
 	return strict(c)
 }
 

@@ -35,12 +35,13 @@ Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such kind or stored key, 
 run package place, 4 unreachable or timed out, 5 denied, 6 some nodes did not respond.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("entity needs a subcommand: ls, get, keys, state, set, export, import, indexes, delete, prune or reshard")
+			return usage("entity needs a subcommand: ls, get, keys, state, set, log, consumers, export, import, indexes, " +
+				"duplicates, delete, prune or reshard")
 		},
 	}
 	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand(), entityReshardCommand())
 	c.AddCommand(entityKeysCommand(), entityStateCommand(), entitySetCommand(), entityExportCommand(),
-		entityImportCommand(), entityIndexesCommand())
+		entityImportCommand(), entityIndexesCommand(), entityLogCommand(), entityConsumersCommand(), entityDuplicatesCommand())
 	return strict(c)
 }
 

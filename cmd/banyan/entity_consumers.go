@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/banyan-go/banyan/internal/entityview"
+)
+
+func entityConsumersCommand() *cobra.Command {
+	var k connection
+	var f format
+	c := &cobra.Command{
+		Use: "consumers", Short: "List the consumers of logs with their lag", Args: cobra.NoArgs,
+		Long: `Consumers lists the consumers of all logs. It connects to every node. LAG is the age of the oldest entry that a
+consumer has not processed, on the NODE where it is highest. ERROR is set if the last batch failed on any node.
+-o wide and -o json show the whole error.`,
+		Example: "  banyan entity consumers --node a@127.0.0.1",
+		RunE: func(c *cobra.Command, _ []string) error {
+			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
+				list, silent := s.Consumers(ctx, nodes)
+				return printPartial(nodes, silent, func() error { return consumerTable(list, f).print(jsonOutput(c.OutOrStdout()), f) })
+			})
+		},
+	}
+	k.flags(c, answerTime)
+	f.flags(c)
+	return strict(c)
+}
+
+// consumerJSON is the output for a consumer. Its fields are a contract.
+type consumerJSON struct {
+	Kind  string  `json:"kind"`
+	Log   string  `json:"log"`
+	Name  string  `json:"name"`
+	Lag   float64 `json:"lag_seconds"`
+	Node  string  `json:"node"` // "" if there is no lag
+	Error string  `json:"error"`
+}
+
+func consumerTable(list []entityview.Consumer, f format) rows[consumerJSON] {
+	r := rows[consumerJSON]{narrow: 6, head: []string{"KIND", "LOG", "CONSUMER", "LAG", "NODE", "ERROR"},
+		name: func(c consumerJSON) string { return c.Name },
+		cols: func(c consumerJSON) []string {
+			lag := time.Duration(c.Lag * float64(time.Second)).Round(time.Second)
+			return []string{c.Kind, c.Log, c.Name, lag.String(), c.Node, errorColumn(c.Error, f)}
+		}}
+	for _, c := range list {
+		r.list = append(r.list, consumerJSON{c.Kind, c.Log, c.Name, c.Lag.Seconds(), c.Node, c.Error})
+	}
+	return r
+}
