@@ -30,6 +30,8 @@ type entitiesPage struct {
 	MoreDeadLetters bool
 	// DeadLettersError says why the count is unknown.
 	DeadLettersError string
+	// ConsumersUnknown names the nodes that have reported their kinds, but not their consumers.
+	ConsumersUnknown []string
 	Silent           []introspect.Failure
 }
 
@@ -39,6 +41,7 @@ type entityKind struct {
 	Hot        []hotKey
 	Indexes    []entityview.Index
 	IndexError string
+	Consumers  []entityview.Consumer
 }
 
 type kindOnNode struct {
@@ -99,11 +102,37 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 			}
 		})
 	}
+	var consumers []entityview.Consumer
+	var noConsumers []entityview.Silent
+	wg.Go(func() { consumers, noConsumers = o.entities.Consumers(ctx, nodesOfKinds(list)) })
 	if v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, list); err != nil {
 		v.DeadLettersError = reasonFor(who, err)
 	}
 	wg.Wait()
+	v.setConsumers(consumers, noConsumers, who)
 	return v, nil
+}
+
+func nodesOfKinds(kinds []introspect.EntityKind) (nodes []string) {
+	for _, k := range kinds {
+		nodes = append(nodes, string(k.Node))
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func (v *entitiesPage) setConsumers(consumers []entityview.Consumer, silent []entityview.Silent, who visitor) {
+	for _, c := range consumers {
+		if c.Error != "" && who.role < Inspector {
+			c.Error = "The reason needs the inspector role."
+		}
+		if i := slices.IndexFunc(v.Kinds, func(k entityKind) bool { return k.Name == c.Kind }); i >= 0 {
+			v.Kinds[i].Consumers = append(v.Kinds[i].Consumers, c)
+		}
+	}
+	for _, s := range silent {
+		v.ConsumersUnknown = append(v.ConsumersUnknown, s.Node)
+	}
 }
 
 // reasonFor is like reason, but keeps from viewers the errors that may contain a key.

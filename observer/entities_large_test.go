@@ -40,6 +40,10 @@ func (largeSource) Indexes(context.Context, string, string) ([]entityview.Index,
 	return []entityview.Index{{Name: "total", Built: 64, Shards: 256}}, nil
 }
 
+func (largeSource) Consumers(_ context.Context, nodes []string) ([]entityview.Consumer, []entityview.Silent) {
+	return nil, []entityview.Silent{{Node: nodes[0], Err: banyan.ErrTimeout}}
+}
+
 func (largeSource) DeadLetters(_ context.Context, _ string, _ entityview.Filter, limit int) ([]entityview.DeadLetter, error) {
 	return make([]entityview.DeadLetter, limit), nil
 }
@@ -49,6 +53,7 @@ func TestEntitiesOfALargeCluster(t *testing.T) {
 	says(t, h, "/entities", 200, "64 of 256 shards")
 	says(t, h, "/entities", 200, "1,000 or more")
 	says(t, h, "/entities", 200, "Measure once")
+	says(t, h, "/entities", 200, "a@host did not report the lag")
 	says(t, h, "/entities?hot=1", 200, "bestseller")
 	says(t, h, "/dead-letters", 200, "Only 100 are shown")
 	if strings.Contains(request(h, "GET", "/entities?hot=1", here, nil).Body.String(), "data-live") {

@@ -92,15 +92,17 @@ type site struct {
 func withSite(t *testing.T, f func(site)) {
 	mailWorks.Store(false)
 	mailed.Store(0)
-	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
-		n := c.Service(0).Node
-		sysmon.Start(c.Service(1).Node) // records the actions
-		o := observer.Options{Storage: storage.New(n), Through: []banyan.Atom{c.Service(1).Node.Name()}}
-		for _, role := range []observer.Role{observer.Viewer, observer.Inspector, observer.Operator} {
-			o.Users = append(o.Users, observer.User{Name: "the " + role.String(), Secret: secretOf(role), Role: role})
-		}
-		f(site{c, t, observer.New(n, o)})
-	}, wallets, unsaved)
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) { f(newSite(t, c)) }, wallets, unsaved)
+}
+
+func newSite(t *testing.T, c *servicetest.Cluster) site {
+	n := c.Service(0).Node
+	sysmon.Start(c.Service(1).Node) // records the actions
+	o := observer.Options{Storage: storage.New(n), Through: []banyan.Atom{c.Service(1).Node.Name()}}
+	for _, role := range []observer.Role{observer.Viewer, observer.Inspector, observer.Operator} {
+		o.Users = append(o.Users, observer.User{Name: "the " + role.String(), Secret: secretOf(role), Role: role})
+	}
+	return site{c, t, observer.New(n, o)}
 }
 
 func secretOf(role observer.Role) string { return "the password of " + role.String() }

@@ -27,9 +27,11 @@ type entityPage struct {
 	Changed   time.Time
 	Reminders []entityview.Scheduled
 	Outbox    []entityview.Scheduled
+	Logs      []entityLog
+	LogsError string // why the names of the logs could not be read
 
-	// Redacted is set for roles below Operator. Payloads and the fields below are then empty. That includes the
-	// version: it is a hash, from which a small state can be guessed.
+	// Redacted is set for roles below Operator. Payloads, the contents of log entries and the fields below are then
+	// empty. That includes the version: it is a hash, from which a small state can be guessed.
 	Redacted   bool
 	Version    string
 	State      string // indented JSON, up to maxStateBytes
@@ -63,6 +65,7 @@ func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (an
 		v.ReadError = reason(err)
 	default:
 		v.setStored(s)
+		o.loadEntityLogs(ctx, &v, q)
 	}
 	return v, nil
 }
