@@ -34,12 +34,19 @@ type Cluster struct {
 	t       *testing.T
 	backend Backend
 	args    []string
+	extra   []any //lint:any further arguments of service.Main
 	starts  int
 }
 
 // Start starts a cluster on a new database. It stops with the test.
 func Start(t *testing.T, b Backend, nodes int, args ...string) *Cluster {
 	t.Helper()
+	c := newCluster(t, b, nodes, args...)
+	c.StartAll()
+	return c
+}
+
+func newCluster(t *testing.T, b Backend, nodes int, args ...string) *Cluster {
 	dir := t.TempDir()
 	c := &Cluster{t: t, backend: b, Nodes: make([]*service.Embedded, nodes), Bank: newBank()}
 	c.args = append([]string{"-data", filepath.Join(dir, "data"), "-log-level", "warn", "-drain", "10s"}, args...)
@@ -58,7 +65,6 @@ func Start(t *testing.T, b Backend, nodes int, args ...string) *Cluster {
 			t.Errorf("only the embedded database may have a data directory: %v", err)
 		}
 	})
-	c.StartAll()
 	return c
 }
 
@@ -92,7 +98,7 @@ func (c *Cluster) StartAll() {
 		if n != nil {
 			continue
 		}
-		parts := c.Bank.parts()
+		parts := append(c.Bank.parts(), c.extra...)
 		if c.backend.Option != nil {
 			parts = append(parts, c.backend.Option)
 		}

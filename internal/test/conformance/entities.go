@@ -19,6 +19,8 @@ import (
 
 // Run runs the suite.
 func Run(t *testing.T, b Backend) {
+	t.Run("logs and indexes", func(t *testing.T) { testLogs(t, b) })
+
 	c := Start(t, b, 3)
 	for _, test := range []struct {
 		name string
