@@ -143,6 +143,10 @@ type Shown struct {
 	Kind, Key string
 	Element   []byte // JSON: the key of an element of a place.Map; nil for a state
 	JSON      []byte // may be nil
+
+	// With a Cursor the row is an entry of a log. If it has no Log, it hides the earlier entries of its key.
+	Log, Cursor string
+	UnixMicro   int64
 }
 
 // Outcome is the result of a commit.

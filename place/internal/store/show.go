@@ -15,17 +15,28 @@ func init() { external.Shows.Store(shardsTable, showRow) }
 
 const shardsTable = "banyan_place_shards"
 
-// showRow renders states and the elements of their maps, for an engine whose tables people query.
+func isShown(family string) bool {
+	return family == familyState || family == familyLog || family == familyCut || strings.HasPrefix(family, familyTable)
+}
+
+// showRow renders states, the elements of their maps and the entries of logs, for an engine whose tables people query.
 func showRow(key, value []byte) (s external.Shown) {
 	var k rowKey
 	var stored []byte
-	if !hooks.DecodeKey(key, &k) || k.Family != familyState && !strings.HasPrefix(k.Family, familyTable) ||
-		etf.Unmarshal(value, &stored) != nil {
+	if !hooks.DecodeKey(key, &k) || !isShown(k.Family) || etf.Unmarshal(value, &stored) != nil {
 		return s
 	}
 	_, s.Kind, _ = strings.Cut(k.Space, "/")
 	s.Key = k.Name
-	if k.Family != familyState {
+	switch {
+	case k.Family == familyCut:
+		s.Cursor = k.Sub
+		return s
+	case k.Family == familyLog:
+		e := decodeLogEntry(k.Name, k.Sub, stored)
+		s.Log, s.Cursor, s.UnixMicro, s.JSON = e.Log, string(e.Seq), e.At, codec.JSON(e.Data)
+		return s
+	case k.Family != familyState:
 		if s.Element, s.JSON = codec.ItemJSON([]byte(k.Sub)), codec.ItemJSON(stored); s.Element == nil {
 			return external.Shown{}
 		}

@@ -18,7 +18,8 @@ type dialect struct {
 	beginRead, beginBackup string
 	beforeWrite            string // precedes the statements of a request that writes
 	migrations             []migration
-	stepwise               bool // nodes may repeat each other's statements of a migration
+	views                  map[string]string // by name: the queries of views that no node needs, and so no migration has
+	stepwise               bool              // nodes may repeat each other's statements of a migration
 	// migrate returns the requests that apply the statements of a migration, and record that.
 	migrate func(lock int64, record string, statements []string) []string
 	commit  func(prefix string, c *external.Commit) string
@@ -41,6 +42,16 @@ func firstSchema(storage string) []string {
 	}
 }
 
+// logsView shows the entries of logs. Their rows have no kind, which keeps them out of the views of firstSchema: it is in
+// the column element, with the log, the cursor and the time. A row without a log hides the earlier entries of a deleted
+// entity. DISTINCT removes the copies that a split makes. CASE keeps a condition on the time from casting other rows.
+const logsView = `SELECT DISTINCT e.element->>'kind' AS kind, e.name AS key, e.element->>'log' AS log, e.element->>'cursor' AS cursor,
+		(CASE WHEN e.kind IS NULL THEN e.element->>'time' END)::timestamptz AS time, e.state AS entry
+	FROM @rows e WHERE e.kind IS NULL AND e.element->>'log' IS NOT NULL AND NOT EXISTS (
+		SELECT FROM @rows cut WHERE cut.kind IS NULL AND cut.element IS NOT NULL AND cut.element->>'log' IS NULL
+			AND cut.name = e.name AND cut.element->>'kind' = e.element->>'kind'
+			AND cut.element->>'cursor' > (e.element->>'cursor') COLLATE "C")`
+
 // On PostgreSQL a commit is a function, whose plans each connection caches. It runs at READ COMMITTED under the locks
 // of locks.go, because SERIALIZABLE would abort commits that merely share an index page.
 var postgreSQL = dialect{
@@ -53,6 +64,7 @@ var postgreSQL = dialect{
 	beforeWrite: readCommitted + "SELECT " + durable + ";",
 	migrations: []migration{{1, append(firstSchema(" WITH (fillfactor = 70)"),
 		`CREATE INDEX @rows_entity ON @rows (kind, name) WHERE kind IS NOT NULL`, commitFunction)}},
+	views: map[string]string{"@logs": logsView},
 	migrate: func(lock int64, record string, statements []string) []string {
 		first := []string{fmt.Sprintf("%sSELECT pg_advisory_xact_lock(%d)", readCommitted, lock), schemaTable, record}
 		return []string{strings.Join(append(first, statements...), ";\n")} // one transaction

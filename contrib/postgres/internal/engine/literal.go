@@ -4,9 +4,11 @@ package engine
 
 import (
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan/contrib/postgres/internal/jsonb"
 	"github.com/banyan-go/banyan/internal/external"
@@ -29,7 +31,20 @@ func shownColumns(s external.Shown) (columns [4][]byte) {
 	if columns = [4][]byte{textBytes(s.Kind), textBytes(s.Key), s.Element, nil}; jsonb.Accepts(s.JSON) {
 		columns[3] = s.JSON
 	}
+	if s.Cursor != "" {
+		columns[0], columns[2] = nil, logElement(s)
+	}
 	return columns
+}
+
+// logElement returns the column element of a row of a log. See logsView.
+func logElement(s external.Shown) []byte {
+	object := map[string]string{"kind": string(textBytes(s.Kind)), "cursor": string(textBytes(s.Cursor))}
+	if s.Log != "" {
+		object["log"], object["time"] = string(textBytes(s.Log)), time.UnixMicro(s.UnixMicro).UTC().Format(time.RFC3339Nano)
+	}
+	data, _ := json.Marshal(object) // it has only strings
+	return data
 }
 
 func within(r external.Range) string {

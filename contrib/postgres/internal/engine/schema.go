@@ -24,7 +24,7 @@ type migration struct {
 	statements []string
 }
 
-// Prepare implements external.Engine. With a current schema it only reads.
+// Prepare implements external.Engine. With a current schema and all views it only reads.
 func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
 	results, err := e.query(ctx, e.pool, "SELECT version(), current_setting('server_encoding')")
 	if err != nil {
@@ -42,13 +42,29 @@ func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
 	}
 	for {
 		applied, id, err := e.readSchema(ctx)
-		if err != nil || applied >= len(e.dialect.migrations) {
-			return id, err
+		if err != nil {
+			return 0, err
+		}
+		if applied >= len(e.dialect.migrations) {
+			return id, e.addViews(ctx)
 		}
 		if err := e.migrate(ctx, applied+1); err != nil {
 			return 0, fmt.Errorf("migrate the tables %s_* to version %d: %w", e.prefix, applied+1, err)
 		}
 	}
+}
+
+// addViews creates the views that are missing. The server may refuse, because the role lacks the privilege or another
+// node was faster: only a failure to reach it is an error.
+func (e *Engine) addViews(ctx context.Context) error {
+	for name, query := range e.dialect.views {
+		_, err := e.query(ctx, e.pool, e.named(fmt.Sprintf(
+			"DO $$ BEGIN IF to_regclass('%s') IS NULL THEN CREATE VIEW %[1]s AS %s; END IF; END $$", name, query)))
+		if err != nil && code(err) == "" {
+			return fmt.Errorf("create the view %s: %w", e.named(name), err)
+		}
+	}
+	return nil
 }
 
 func refuse(format string, args ...any) error { //lint:any as fmt.Errorf
