@@ -20,6 +20,8 @@ import (
 type checker struct {
 	problems []string
 	byID     map[string]Turn
+	replied  map[string]time.Time // by id: when a call has succeeded
+	holdings []holding
 }
 
 func (c *checker) fail(format string, args ...any) { //lint:any for Sprintf
@@ -47,7 +49,12 @@ func (r *run) check() []string {
 	ctx, cancel := context.WithTimeout(r.c.On(0), 20*time.Second)
 	defer cancel()
 
-	c := &checker{byID: map[string]Turn{}}
+	c := &checker{byID: map[string]Turn{}, replied: map[string]time.Time{}}
+	for _, q := range r.requests {
+		if q.err == nil && !q.posted {
+			c.replied[q.op.ID] = q.end
+		}
+	}
 	model := map[string]state{}
 	for key, list := range c.group(turns) {
 		if !strings.HasPrefix(key, "k") {
@@ -62,6 +69,8 @@ func (r *run) check() []string {
 			}
 		}
 		c.checkDeletions(key, list, stored != nil, r.deletions)
+		c.addHoldings(key, list, stored != nil, r.deletions)
+		r.checkLog(ctx, c, key, list, model[key].result)
 		var got state
 		if stored != nil {
 			got.result = stored.result()
@@ -72,6 +81,7 @@ func (r *run) check() []string {
 		}
 	}
 	c.checkRequests(r.requests)
+	c.checkSeats(ctx, r.requests)
 	c.checkReads(turns, reads)
 	for key, seen := range watched {
 		if seen != model[key].result {
@@ -215,7 +225,7 @@ func (c *checker) checkRequests(requests []request) {
 		switch t, done := c.byID[q.op.ID]; {
 		case q.err == nil && (!done || !q.posted && t.Result != q.result):
 			c.fail("%s was acknowledged with %v, and the history has %v", q.op.ID, q.result, t)
-		case done && (errors.Is(q.err, errRefused) || errors.Is(q.err, banyan.ErrNotDelivered)):
+		case done && (isRefusal(q.err) || errors.Is(q.err, banyan.ErrNotDelivered)):
 			c.fail("%s took effect, but failed with %v", q.op.ID, q.err)
 		}
 	}

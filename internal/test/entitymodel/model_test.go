@@ -29,6 +29,7 @@ var (
 const (
 	nodes, clients  = 5, 6
 	keys, slots     = 10, 6
+	seats           = 4
 	watchedKeys     = 3
 	settleAttempts  = 8
 	settleIncrement = 12 * time.Second
@@ -40,10 +41,10 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Setenv("BANYAN_SEED", fmt.Sprint(seed))
 			history.Lock()
-			history.byJob = map[string]Turn{}
+			history.byJob, history.consumed = map[string]Turn{}, map[string][]logged{}
 			history.Unlock()
-			r := &run{t: t, seed: seed, clocks: &wallclock.Offsets{}, watched: map[string]Result{}}
-			servicetest.RunService(t, nodes, r.run, newer.kind, wallets, hub, r.clocks)
+			r := &run{t: t, seed: seed, clocks: &wallclock.Offsets{}, watched: map[string]Result{}, followed: map[string][]logged{}}
+			servicetest.RunService(t, nodes, r.run, newer.kind, wallets, hub, consumer, r.clocks)
 		})
 	}
 }
@@ -63,6 +64,7 @@ type run struct {
 	deletions []request
 	reads     []read
 	watched   map[string]Result
+	followed  map[string][]logged // it has all watched keys
 }
 
 // request is what a client has asked for, and learned.
@@ -91,6 +93,9 @@ func (r *run) run(c *servicetest.Cluster) {
 		n.inject("update", 1, 0)
 		n.inject("update", 3, 0)
 	}
+	for i := range watchedKeys {
+		r.followed[keyName(i)] = nil
+	}
 	var callers, watchers sync.WaitGroup
 	for i := range clients {
 		callers.Go(func() { r.client(i) })
@@ -98,6 +103,7 @@ func (r *run) run(c *servicetest.Cluster) {
 	watching, endWatching := context.WithCancel(context.Background())
 	for i := range watchedKeys {
 		watchers.Go(func() { r.watch(watching, i) })
+		watchers.Go(func() { r.follow(watching, i) })
 	}
 	for range *steps {
 		n.step()
@@ -120,7 +126,14 @@ func (r *run) run(c *servicetest.Cluster) {
 	}
 	history.Lock()
 	defer history.Unlock()
-	r.t.Logf("%d requests, %d deletions, %d turns; faults: %v", len(r.requests), len(r.deletions), len(history.byJob), n.events)
+	taken := 0
+	for _, q := range r.requests {
+		if errors.Is(q.err, place.ErrTaken) {
+			taken++
+		}
+	}
+	r.t.Logf("%d requests, %d with ErrTaken, %d deletions, %d turns; faults: %v", len(r.requests), taken, len(r.deletions),
+		len(history.byJob), n.events)
 }
 
 func (r *run) client(number int) {
@@ -144,6 +157,11 @@ func (r *run) client(number int) {
 					op.To = hubKey
 				}
 			}
+			if oneIn(2) {
+				if op.Seat = 1 + random.IntN(seats); oneIn(3) {
+					op.Seat = -1
+				}
+			}
 			node, how := random.IntN(nodes), random.IntN(20)
 			calls.Go(func() { r.send(request{key: key, op: op, began: time.Now()}, node, how) })
 		}
@@ -159,7 +177,7 @@ func (r *run) send(q request, node, how int) {
 	case how < 1:
 		list, q.err = &r.deletions, buildOf(ctx).kind.Delete(ctx, q.key)
 	case how < 3:
-		q.op.Fail, q.posted = false, true
+		q.op.Fail, q.op.Seat, q.posted = false, min(q.op.Seat, 0), true // a post must not be refused
 		q.err = buildOf(ctx).post(ctx, q.key, q.op)
 	case how < 5:
 		q.key, q.op = hubKey, Op{ID: q.op.ID, To: q.key, Hops: q.op.Hops, Pay: q.op.Pay}
@@ -178,6 +196,8 @@ func (r *run) send(q request, node, how int) {
 	}
 }
 
+func isRefusal(err error) bool { return errors.Is(err, errRefused) || errors.Is(err, place.ErrTaken) }
+
 // callWithKey repeats a call through one node, and so one build, after another.
 func (r *run) callWithKey(q request, node int) (result Result, err error) {
 	attempt := func(node int) (Result, error) {
@@ -189,7 +209,7 @@ func (r *run) callWithKey(q request, node int) (result Result, err error) {
 		return result, err
 	}
 	for try := range 30 {
-		if result, err = attempt(node + try); errors.Is(err, errRefused) {
+		if result, err = attempt(node + try); isRefusal(err) {
 			return result, err
 		} else if err == nil {
 			if again, err := attempt(node + 2); err == nil && again != result {

@@ -163,7 +163,7 @@ func (n *nemesis) restart(node int) {
 
 func update(c *servicetest.Cluster, node int, b *build) (err error) {
 	for range 3 {
-		if err = c.Update(node, b.kind, wallets, hub); err == nil {
+		if err = c.Update(node, b.kind, wallets, hub, consumer); err == nil {
 			break
 		}
 	}

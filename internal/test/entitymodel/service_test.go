@@ -30,6 +30,7 @@ type Account[B any] struct {
 type Ledger struct {
 	Incarnation string // the first operation since the last deletion
 	Turns, Sum  int
+	Seat        int // unique, unless it is 0
 	Items       place.Map[int, Item]
 }
 
@@ -49,6 +50,7 @@ func (l *Ledger) items() (items map[int]int, sum int) {
 type Op struct {
 	ID          string
 	Slot, Value int // Value 0 deletes the slot, and -1 clears the map
+	Seat        int // to take; 0 keeps the seat, and -1 gives it up
 	Fail, Erase bool
 	Remind, Pay bool
 
@@ -74,10 +76,11 @@ type Result struct {
 
 // Turn is an element of the history.
 type Turn struct {
-	Key    string
-	Op     Op
-	Result Result
-	At     time.Time
+	Key      string
+	Op       Op
+	Result   Result
+	At       time.Time
+	Recorded time.Time // when its job first ran
 }
 
 type (
@@ -105,15 +108,23 @@ var (
 // history is that of the running seed.
 var history struct {
 	sync.Mutex
-	byJob map[string]Turn
+	byJob    map[string]Turn
+	consumed map[string][]logged // by key
 }
 
 var record = place.Jobs("record", func(ctx context.Context, t Turn) error {
 	history.Lock()
 	defer history.Unlock()
-	history.byJob[place.JobID(ctx)] = t
+	if _, repeat := history.byJob[place.JobID(ctx)]; !repeat {
+		t.Recorded = time.Now()
+		history.byJob[place.JobID(ctx)] = t
+	}
 	return nil
 })
+
+func recordTurn(self *banyan.Self, key string, op Op, r Result) error {
+	return record.Add(self, Turn{Key: key, Op: op, Result: r, At: time.Now()})
+}
 
 // build is what clients need of one build, without its types.
 type build struct {
@@ -126,6 +137,7 @@ type build struct {
 		Count(context.Context) (int, error)
 		Keys(context.Context, string) iter.Seq2[string, error]
 	}
+	bySeat *place.UniqueIndex[int]
 	call   func(context.Context, string, Op, ...banyan.CallOption) (Result, error)
 	post   func(context.Context, string, Op, ...place.PostOption) error
 	remind func(*banyan.Self, Op) error
@@ -162,11 +174,13 @@ func declare[B any](extra B, opts ...place.Option) *build {
 	banyan.RegisterCall[Call[B]]("%call")
 	banyan.RegisterCast[Post[B]]("%post")
 	place.RegisterReminder[Reminder[B]]("%reminder")
+	bySeat := place.Unique("seat", func(a *Account[B]) (int, bool) { return a.Seat, a.Seat != 0 })
 	// Nothing is old enough to expire, unless a clock is wrong.
-	k := place.Entities("account", zero[Account[B]], append(opts, place.Transactional(), place.Shards(4),
+	k := place.Entities("account", zero[Account[B]], append(opts, place.Transactional(), place.Shards(4), journal, bySeat,
 		place.Idle(1500*time.Millisecond), place.ExpireAfter(30*time.Minute))...)
 	return &build{
-		kind: k,
+		kind:   k,
+		bySeat: bySeat,
 		call: func(ctx context.Context, key string, op Op, opts ...banyan.CallOption) (Result, error) {
 			return banyan.Call(ctx, k.Of(key), Call[B]{op, extra}, opts...)
 		},
@@ -235,8 +249,11 @@ func (l *Ledger) apply(self *banyan.Self, op Op) (Result, error) {
 		l.Items.Set(op.Slot, Item{&op.Value})
 		l.Sum += op.Value
 	}
+	if op.Seat != 0 {
+		l.Seat = max(op.Seat, 0)
+	}
 	key, r := place.Key(self), l.result()
-	err := errors.Join(record.Add(self, Turn{key, op, r, time.Now()}), forward(self, key, op, r))
+	err := errors.Join(recordTurn(self, key, op, r), journal.Append(self, Entry{op.ID, r}), forward(self, key, op, r))
 	if op.Remind && err == nil {
 		due := time.Now().Add(time.Duration(op.Slot) * 2 * time.Second)
 		err = buildOf(self).remind(self, Op{ID: op.ID + reminderSuffix, Slot: op.Slot, Value: 3, Pay: op.Value%2 == 0, Due: due})
@@ -291,7 +308,7 @@ func (m HubCall) Call(h *Hub, self *banyan.Self) (Result, error) {
 	h.Turns++
 	m.Op.Erase = false
 	r := Result{"hub", h.Turns, 0}
-	err := errors.Join(record.Add(self, Turn{hubKey, m.Op, r, time.Now()}), forward(self, hubKey, m.Op, r))
+	err := errors.Join(recordTurn(self, hubKey, m.Op, r), forward(self, hubKey, m.Op, r))
 	if m.Op.Pay && err == nil {
 		err = pay(self, m.Op)
 	}
@@ -314,5 +331,5 @@ func (m TopUp) Call(w *Wallet, self *banyan.Self) (int, error) { return w.change
 
 func (w *Wallet) change(self *banyan.Self, id string, by int) (int, error) {
 	w.Turns, w.Credit = w.Turns+1, w.Credit+by
-	return w.Credit, record.Add(self, Turn{place.Key(self), Op{ID: id}, Result{"wallet", w.Turns, 0}, time.Now()})
+	return w.Credit, recordTurn(self, place.Key(self), Op{ID: id}, Result{"wallet", w.Turns, 0})
 }
