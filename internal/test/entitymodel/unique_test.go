@@ -12,8 +12,8 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// The history has no times of commits. A turn commits between its handler and the first evidence of it: its reply or its
-// job. So there is a period in which an account certainly has a seat, within one in which it possibly does.
+// The history has no times of commits. A turn commits between its handler and the first evidence of it: its reply or
+// its job. So there is a period in which an account certainly has a seat, within one in which it possibly does.
 
 type period struct{ from, to time.Time }
 

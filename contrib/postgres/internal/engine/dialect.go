@@ -42,9 +42,10 @@ func firstSchema(storage string) []string {
 	}
 }
 
-// logsView shows the entries of logs. Their rows have no kind, which keeps them out of the views of firstSchema: it is in
-// the column element, with the log, the cursor and the time. A row without a log hides the earlier entries of a deleted
-// entity. DISTINCT removes the copies that a split makes. CASE keeps a condition on the time from casting other rows.
+// logsView shows the entries of logs. Their rows have no kind, which keeps them out of the views of firstSchema: it
+// is in the column element, with the log, the cursor and the time. A row without a log hides the earlier entries of a
+// deleted entity. DISTINCT removes the copies that a split makes. CASE keeps a condition on the time from casting
+// other rows.
 const logsView = `SELECT DISTINCT e.element->>'kind' AS kind, e.name AS key, e.element->>'log' AS log, e.element->>'cursor' AS cursor,
 		(CASE WHEN e.kind IS NULL THEN e.element->>'time' END)::timestamptz AS time, e.state AS entry
 	FROM @rows e WHERE e.kind IS NULL AND e.element->>'log' IS NOT NULL AND NOT EXISTS (
