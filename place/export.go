@@ -113,7 +113,10 @@ func (r Remote) Export(ctx context.Context, kind string, w io.Writer) error {
 		if err == nil {
 			_, err = w.Write(piece.Data)
 		}
-		if m.ID = piece.ID; err != nil && m.ID != 0 {
+		if err == nil || piece.Data != nil {
+			m.ID = piece.ID
+		}
+		if err != nil && m.ID != 0 {
 			m.Stop = true
 			_, _ = banyan.Call(ctx, r.at, m) // it also stops when nobody asks
 		}
