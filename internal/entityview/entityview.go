@@ -25,7 +25,8 @@ type Source interface {
 	Logs(ctx context.Context, via, kind string) ([]string, error)
 	// Log returns up to limit entries of a key that are older than cursor, or the latest if that is "".
 	Log(ctx context.Context, via, kind, log, key, cursor string, limit int) (LogPage, error)
-	// Consumers returns the consumers of logs by kind, log and name, merged over the nodes that answer before ctx is done.
+	// Consumers returns the consumers of logs by kind, log and name, merged over the nodes that answer
+	// before ctx is done.
 	Consumers(ctx context.Context, nodes []string) ([]Consumer, []Silent)
 	// Duplicates returns up to MaxDuplicates values of unique indexes that several entities have.
 	Duplicates(ctx context.Context, via, kind string) ([]Duplicate, error)
