@@ -171,6 +171,7 @@ func TestSelfIsAContext(t *testing.T) {
 		}}, banyan.Timeout(2*time.Second))
 		errorIs(t, err, banyan.ErrTimeout)
 		next(t, after)
+		synctest.Wait() // a context cancels its children in no particular order
 		if kept.Err() == nil {
 			t.Error("a derived context outlives the turn")
 		}
