@@ -182,10 +182,16 @@ func (c *courier) retryPost(r *postRoute, p *parcel, to *declaration, stream str
 	}
 	switch {
 	case c.running.Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
-		if p.uncertain = time.Now(); errors.Is(err, banyan.ErrTimeout) {
+		p.uncertain = time.Now()
+		wait := again()
+		switch {
+		case fromRuntime && errors.Is(err, banyan.ErrTimeout):
+			// The handler may still be running, and only a pending call sees it kill its node.
+			r.timeouts, wait = r.timeouts+1, time.Nanosecond
+		case errors.Is(err, banyan.ErrNoConnection): // the next attempt also has to wait for a failover
 			r.timeouts++
 		}
-		return again()
+		return wait
 	case unreached && !p.uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
 		settled := time.Since(p.uncertain) > 2*store.Timeout // no commit of that attempt is under way
 		arrived, failed := c.p.store.Arrived(c.ctx, p.Item, store.Delivery{Stream: stream, Seq: p.Seq()})

@@ -198,11 +198,21 @@ func TestDelayedPostsKeepTheirPlace(t *testing.T) {
 
 func TestPoisonPostSparesJobsOfItsReceiver(t *testing.T) {
 	needs.Time(t)
+	checkPoisonPost(t, 3*time.Second)
+}
+
+func TestPostThatKillsItsNodeJustAfterItsTimeout(t *testing.T) {
+	needs.Time(t)
+	checkPoisonPost(t, 10*time.Second+50*time.Millisecond)
+}
+
+// checkPoisonPost runs a job alongside a post whose handler kills its node after a delay.
+func checkPoisonPost(t *testing.T, delay time.Duration) {
 	var g gauge
 	var done events
 	var victims chan banyan.Atom
 	m := newPostedTurn(func(_ *fund, self *banyan.Self) error {
-		pass(3 * time.Second)
+		pass(delay)
 		victims <- self.Node().Name()
 		<-self.Context().Done()
 		return errors.New("x")
@@ -230,7 +240,7 @@ func TestPoisonPostSparesJobsOfItsReceiver(t *testing.T) {
 				deaths++
 				c.Kill(c.Number(v))
 				must(t, c.Restart(c.Number(v)))
-			case <-time.After(time.Minute):
+			case <-time.After(90 * time.Second):
 				quiet = true
 			}
 		}
