@@ -121,12 +121,7 @@ func (l *localKind) show(ctx context.Context, r store.Record, elements []store.E
 		e.Version, e.Problem = versionOf(e.JSON), err.Error()
 		return e, nil
 	}
-	if fields, ok := state.saved.(*fieldState); ok && fields.HasUnknown() {
-		e.Problem = "it has fields that this build does not know; they are not shown, and setting the state keeps them"
-	} else if ok && state.partial {
-		e.Problem = "an earlier build stored it; fields that it lacks are shown as zero, and not with the constructor's values"
-	}
-	e.Version = versionOf(e.JSON)
+	e.Version, e.Problem = versionOf(e.JSON), state.inexact()
 	return e, &state
 }
 

@@ -23,7 +23,8 @@ func init() { banyan.RegisterCall[exportQuery]("") } // it may get fields
 
 // Export writes the states of all entities to w, as they were at one moment between the call and its return. Turns
 // continue meanwhile. Each line is a JSON object with "key" and "state", which has the form of [Remote.Get]. The lines
-// are in no particular order. After an error, what has been written is incomplete.
+// are in no particular order. After an error, what has been written is incomplete. If another build has stored a
+// state with other fields, its line begins with a member "warning".
 //
 // The database keeps the old versions of rows until Export returns. It may fail if w pauses for 10 seconds.
 func (k *Kind[S]) Export(ctx context.Context, w io.Writer) error {
@@ -82,7 +83,11 @@ func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 		}
 		key, _ := json.Marshal(s.Key) // a string cannot fail
 		line.Reset()
-		if fmt.Fprintf(&line, `{"key":%s,"state":`, key); err == nil {
+		line.WriteByte('{')
+		if warning := state.inexact(); warning != "" {
+			fmt.Fprintf(&line, `"warning":%q,`, warning)
+		}
+		if fmt.Fprintf(&line, `"key":%s,"state":`, key); err == nil {
 			err = json.Compact(&line, text)
 		}
 		if err != nil {

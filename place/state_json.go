@@ -41,6 +41,17 @@ func (s decodedState) toJSON(stored storedState) ([]byte, error) {
 	return t.ToJSON(v)
 }
 
+// inexact returns why toJSON does not show exactly the stored state, or "".
+func (s decodedState) inexact() string {
+	switch fields, ok := s.saved.(*fieldState); {
+	case ok && fields.HasUnknown():
+		return "it has fields that this build does not know; they are not shown, and setting the state keeps them"
+	case ok && s.partial:
+		return "an earlier build stored it; fields that it lacks are shown as zero, and not with the constructor's values"
+	}
+	return ""
+}
+
 // fromJSON sets a zero state. For one with a Snapshot method it returns what that stores.
 func (s decodedState) fromJSON(text []byte) (storedState, error) {
 	own, ok := s.saved.(*snapshotState)

@@ -32,7 +32,7 @@ far as possible and reported. FILE is still replaced, and the exit code is 1.
 
 With --snapshot, all states are from one moment, in no particular order. The export fails if the output blocks for 10
 seconds, and is not retried once it has begun. After a failure, FILE is unchanged, and standard output ends with a line
-that is not JSON. Fields that the node's build does not know are omitted without a warning.`,
+that is not JSON. The line of a state that is not exact has a member "warning".`,
 		Example: "  banyan entity export cart carts.jsonl --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if snapshot && prefix != "" {
@@ -48,11 +48,7 @@ that is not JSON. Fields that the node's build does not know are omitted without
 					return err
 				}
 				client.log.print(fmt.Sprintf("exported %d", x.exported))
-				if x.lossy > 0 {
-					return fmt.Errorf("the export is lossy: %d of %d states cannot be imported exactly; see the warnings",
-						x.lossy, x.exported)
-				}
-				return nil
+				return lossyExport(x.lossy, x.exported)
 			})
 		},
 	}
@@ -60,6 +56,13 @@ that is not JSON. Fields that the node's build does not know are omitted without
 	c.Flags().StringVar(&prefix, "prefix", "", "only keys that start with this text")
 	c.Flags().BoolVar(&snapshot, "snapshot", false, "read all states as of one moment, in no particular order")
 	return strict(c)
+}
+
+func lossyExport(lossy, all int) error {
+	if lossy == 0 {
+		return nil
+	}
+	return fmt.Errorf("the export is lossy: %d of %d states cannot be imported exactly; see the warnings", lossy, all)
 }
 
 // writeOutput writes to standard output for "-", and otherwise replaces a file if fill succeeds.

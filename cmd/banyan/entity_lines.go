@@ -134,7 +134,7 @@ func parseEntityLine(text []byte) (key string, state []byte, _ error) {
 		switch name, _ := token.(string); {
 		case err != nil:
 			return "", nil, syntax(err)
-		case name != "key" && name != "state":
+		case name != "key" && name != "state" && name != "warning":
 			return "", nil, fmt.Errorf("unknown member %.40q: %s", name, wantLine)
 		case members[name] != nil:
 			return "", nil, fmt.Errorf("duplicate member %q: %s", name, wantLine)

@@ -41,10 +41,11 @@ func exportSnapshot(ctx context.Context, c *cobra.Command, client *kindClient, p
 		}
 		return err
 	})
-	if err == nil {
-		client.log.print(fmt.Sprintf("exported %d", lines.count))
+	if err != nil {
+		return err
 	}
-	return err
+	client.log.print(fmt.Sprintf("exported %d", lines.count))
+	return lossyExport(lines.lossy, lines.count)
 }
 
 // lineWriter passes on whole lines, and counts them. The pieces of an export can end within a character.
@@ -53,6 +54,7 @@ type lineWriter struct {
 	log     *progressLog
 	begun   bool
 	count   int
+	lossy   int
 	partial []byte
 }
 
@@ -60,8 +62,14 @@ func (l *lineWriter) Write(piece []byte) (int, error) {
 	l.begun = true
 	end := bytes.LastIndexByte(piece, '\n') + 1
 	if end > 0 {
-		if _, err := l.w.Write(append(l.partial, piece[:end]...)); err != nil {
+		whole := append(l.partial, piece[:end]...)
+		if _, err := l.w.Write(whole); err != nil {
 			return 0, err
+		}
+		for line := range bytes.Lines(whole) {
+			if bytes.HasPrefix(line, []byte(`{"warning":`)) {
+				l.lossy++
+			}
 		}
 		l.partial = l.partial[:0]
 		l.count += bytes.Count(piece, []byte{'\n'})

@@ -101,6 +101,10 @@ func TestSetKeepsFieldsOfOtherBuilds(t *testing.T) {
 		update(b.Kind)
 		b.visit(t, c.On(0), "ann", visit{Cents: 5, City: "Oslo", Book: "Emma"})
 		update(early)
+		var lines strings.Builder
+		if err := early.Export(c.On(0), &lines); err != nil || !strings.HasPrefix(lines.String(), `{"warning":"it has fields`) {
+			t.Errorf("exported %s, %v", &lines, err)
+		}
 		was := get(t, c, "patron", "ann")
 		if _, err := place.At(name(0)).Set(c.On(0), "patron", "ann", []byte(`{"Cents":6}`), was.Version); err != nil || was.Problem == "" {
 			t.Fatalf("%+v, %v", was, err)
