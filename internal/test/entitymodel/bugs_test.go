@@ -16,6 +16,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 	if !*bugs {
 		t.Skip("needs -bugs")
 	}
+	const lostEntry = "the consumer (got .* after|of .* has missed)"
 	for name, bug := range map[string]struct {
 		inject.Bug
 		faults, symptom string
@@ -27,6 +28,15 @@ func TestInjectedBugsAreFound(t *testing.T) {
 			"clock", "(fired early|no deletion explains that)"},
 		"a deletion has no receipt": {inject.Bug{File: "place/delete.go", Correct: "done, err := a.storedReceipt(ctx, s.receiptID(), s)", Broken: "done, err := a.storedReceipt(ctx, \"-\", s)"},
 			"reset", "no deletion explains that"},
+		"a failed batch is skipped": {inject.Bug{File: "place/log_consumer.go",
+			Correct: "f.call(ctx, batch, shares); err != nil", Broken: "f.call(ctx, batch, shares); err != nil && ctx.Err() != nil"},
+			"move", lostEntry},
+		"a deletion does not wait for consumers": {inject.Bug{File: "place/log_shard.go",
+			Correct: "c.Log != e.Log || e.Seq <= last", Broken: "true || e.Seq <= last"},
+			"move", lostEntry},
+		// Without latency, a consumer rarely reads between two commits that finish out of order.
+		"a consumer overtakes an open commit": {inject.Bug{File: "place/log_shard.go", Correct: "end = b.open[0]", Broken: "_ = b.open[0]"},
+			"slow", lostEntry},
 	} {
 		t.Run(name, func(t *testing.T) {
 			out := bug.Test(t, "-run", "TestModel", ".", "-seeds", "40", "-faults", bug.faults)

@@ -19,11 +19,18 @@ type Entry struct {
 
 type logged = place.Logged[Entry]
 
+// The consumer fails one batch in failEvery.
+const failEvery = 8
+
 var (
 	journal  = place.Log[Entry]("journal")
 	consumer = journal.Consume("model", func(_ context.Context, batch []logged) error {
 		history.Lock()
 		defer history.Unlock()
+		// A consumer that always succeeds is never retried, and is rarely behind when an entity is deleted or moves.
+		if history.batches++; history.batches%failEvery == 0 {
+			return errRefused
+		}
 		for _, e := range batch {
 			if list := history.consumed[e.Key]; !slices.Contains(list, e) { // repeats are allowed
 				history.consumed[e.Key] = append(list, e)

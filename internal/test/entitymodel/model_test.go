@@ -41,7 +41,7 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Setenv("BANYAN_SEED", fmt.Sprint(seed))
 			history.Lock()
-			history.byJob, history.consumed = map[string]Turn{}, map[string][]logged{}
+			history.byJob, history.consumed, history.batches = map[string]Turn{}, map[string][]logged{}, 0
 			history.Unlock()
 			r := &run{t: t, seed: seed, clocks: &wallclock.Offsets{}, watched: map[string]Result{}, followed: map[string][]logged{}}
 			servicetest.RunService(t, nodes, r.run, newer.kind, wallets, hub, consumer, r.clocks)

@@ -110,6 +110,7 @@ var history struct {
 	sync.Mutex
 	byJob    map[string]Turn
 	consumed map[string][]logged // by key
+	batches  int                 // calls of the consumer
 }
 
 var record = place.Jobs("record", func(ctx context.Context, t Turn) error {
