@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Chapter 15: a ticket shop. docs/money.md explains the program and shows how to run it. Start with shop/purchase.go.
+// Chapter 15: a ticket shop. README.md explains the program and shows how to run it. Start with shop/purchase.go.
 package main
 
 import (

@@ -13,6 +13,11 @@ import (
 
 var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
 
+// inManual reports whether a file is in a directory that has pages of the manual.
+func inManual(name string) bool {
+	return strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "examples/")
+}
+
 // TestCodeInPages checks that each Go block of the manual appears, line by line, in a Go file of this repository, and
 // therefore compiles. ADRs are exempt because they record past designs, and so is docs/erlang.md.
 func TestCodeInPages(t *testing.T) {
@@ -23,7 +28,7 @@ func TestCodeInPages(t *testing.T) {
 		}
 	}
 	for _, f := range readTree(t) {
-		if !strings.HasPrefix(f.path, "docs/") || path.Ext(f.path) != ".md" ||
+		if !inManual(f.path) || path.Ext(f.path) != ".md" ||
 			strings.HasPrefix(f.path, "docs/adr/") || f.path == "docs/erlang.md" {
 			continue
 		}
@@ -57,7 +62,7 @@ func TestLinksInPages(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#:\s]*)(#[^)\s]*)?\)`)
 	code := regexp.MustCompile("(?s)```.*?```|`[^`\n]*`") // where brackets are types
 	for _, f := range files {
-		if path.Ext(f.path) != ".md" || !strings.HasPrefix(f.path, "docs/") && strings.Contains(f.path, "/") {
+		if path.Ext(f.path) != ".md" || !inManual(f.path) && strings.Contains(f.path, "/") {
 			continue
 		}
 		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(f.text, ""), -1) {

@@ -12,7 +12,7 @@ import (
 )
 
 // Each step of a purchase is a post, which commits with the turn that sends it and takes effect exactly once, so no
-// handler checks for duplicates. Only the last step decrements Pending. docs/money.md lists the three paths.
+// handler checks for duplicates. Only the last step decrements Pending. ../README.md lists the three paths.
 
 // Call holds the seat and asks the wallet to pay.
 func (m Buy) Call(e *Event, self *banyan.Self) (Order, error) {
