@@ -3,79 +3,20 @@
 package db
 
 import (
-	"bufio"
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/backupfile"
 )
-
-// A backup is a head and frames. A frame is kind(1), the length(4) of its data, the data, and the CRC-32C(4) of all
-// that. Numbers are big-endian; docs/formats.md has the data of each kind.
-const (
-	backupHead = "banyan db backup 1\n"
-	// backupHeadShards has the same frames. It marks a backup of version 2, whose entities older builds would not find.
-	backupHeadShards = "banyan db backup 2\n"
-	// backupHeadSplits marks one of version 3, in which shards may have been split.
-	backupHeadSplits = "banyan db backup 3\n"
-	frameTable       = 'T' // name(string) definition: the rows behind it are of that table
-	frameRows        = 'R' // of each row: slot(2), and key and value with their lengths(4)
-	frameEnd         = 'E' // tables(8) rows(8)
-	backupBytes      = 256 << 10
-	backupMost       = 64 << 20
-	backupWords      = "banyan db backup"
-)
-
-// backupHeads are by the database's version.
-var backupHeads = []string{backupHead, backupHead, backupHeadShards, backupHeadSplits}
 
 // ErrBackup: what was given is not a whole backup, or not one that this build reads. Nothing was restored.
-var ErrBackup = errors.New("not a backup that can be restored")
-
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-// backupWriter writes frames.
-type backupWriter struct {
-	w            io.Writer
-	buf          []byte // rows that wait
-	tables, rows uint64
-}
-
-func (b *backupWriter) frame(kind byte, data []byte) error {
-	f := binary.BigEndian.AppendUint32([]byte{kind}, uint32(len(data)))
-	f = append(f, data...)
-	_, err := b.w.Write(binary.BigEndian.AppendUint32(f, crc32.Checksum(f, castagnoli)))
-	return err
-}
-
-func (b *backupWriter) row(slot uint16, key, value []byte) error {
-	b.rows++
-	b.buf = binary.BigEndian.AppendUint16(b.buf, slot)
-	for _, x := range [][]byte{key, value} {
-		b.buf = append(binary.BigEndian.AppendUint32(b.buf, uint32(len(x))), x...)
-	}
-	if len(b.buf) < backupBytes {
-		return nil
-	}
-	return b.flush()
-}
-
-func (b *backupWriter) flush() error {
-	if len(b.buf) == 0 {
-		return nil
-	}
-	err := b.frame(frameRows, b.buf)
-	b.buf = b.buf[:0]
-	return err
-}
+var ErrBackup = backupfile.ErrInvalid
 
 // touchEvery is how often a long read shows that it still needs its views, some of which other nodes may keep for it.
 const touchEvery = viewIdle / 5
@@ -84,59 +25,12 @@ const touchEvery = viewIdle / 5
 // read and write on: they are held up for a few milliseconds at the beginning. What is written can be restored into a
 // database of any number of nodes, by this build and later ones; its end says that it is whole.
 func (d *DB) Backup(ctx context.Context, w io.Writer) error {
-	if !d.users.enter() {
-		return ErrClosed
-	}
-	defer d.users.leave()
-	tx, err := d.freeze(ctx)
-	if err != nil {
-		return fmt.Errorf("db: backup: %w", err)
-	}
-	defer tx.end()
-	type table struct {
-		name string
-		def  definition
-	}
-	var tables []table
-	err = tx.definitions(func(name string, def definition) error {
-		if !strings.HasSuffix(name, halfRestored) {
-			tables = append(tables, table{name, def})
-		}
-		return nil
-	})
-	buffered := bufio.NewWriterSize(w, backupBytes)
-	b := &backupWriter{w: buffered, tables: uint64(len(tables))}
-	var version versionRow
-	if err == nil {
-		version, err = versionTable.Get(tx, versionKey)
+	s, err := d.openBackup(ctx)
+	if err == ErrClosed {
+		return err
 	}
 	if err == nil {
-		_, err = io.WriteString(buffered, backupHeads[min(version.Now, newestVersion)])
-	}
-	touched := time.Now()
-	for _, t := range tables {
-		if err != nil {
-			break
-		}
-		if err = b.frame(frameTable, append(appendString(nil, t.name), t.def.encode()...)); err != nil {
-			break
-		}
-		ref := t.def.ref(t.name)
-		var bad error
-		err = tx.rows(ref.ranges(tx.layout()), false, func(key, value []byte) bool {
-			if bad = b.row(binary.BigEndian.Uint16(key[1:])-ref.class.Base(), key[txn.PrefixLen:], value); bad == nil && time.Since(touched) > touchEvery {
-				touched, bad = time.Now(), tx.touch()
-			}
-			return bad == nil
-		})
-		tx.forgetReads()
-		err = errors.Join(err, bad, b.flush())
-	}
-	if err == nil {
-		err = b.frame(frameEnd, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, b.tables), b.rows))
-	}
-	if err == nil {
-		err = buffered.Flush()
+		err = s.write(w)
 	}
 	if err != nil {
 		return fmt.Errorf("db: backup: %w", err)
@@ -217,86 +111,40 @@ func (d *DB) Restore(ctx context.Context, r io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("db: restore: %w", err)
 	}
-	if err := d.restore(ctx, bufio.NewReaderSize(r, backupBytes)); err != nil {
+	if err := d.restore(ctx, r); err != nil {
 		return fmt.Errorf("db: restore: %w", err)
 	}
 	return nil
 }
 
 func (d *DB) restore(ctx context.Context, r io.Reader) error {
-	head := make([]byte, len(backupHead))
-	if _, err := io.ReadFull(r, head); err != nil || !slices.Contains(backupHeads, string(head)) {
-		if strings.HasPrefix(string(head), backupWords) {
-			return fmt.Errorf("%w: it was written by a newer build", ErrBackup)
-		}
-		return fmt.Errorf("%w: it does not begin with %q", ErrBackup, backupWords)
+	in, err := backupfile.NewReader(r)
+	if err != nil {
+		return err
+	}
+	if in.Increment {
+		return fmt.Errorf("%w: it is an increment: restore from the directory or URL that has its full backup", ErrBackup)
 	}
 	var staged []tableRef
-	var ref tableRef
-	rows := uint64(0)
-	for {
-		kind, data, err := readFrame(r)
+	for t, ok := in.NextTable(); ok; t, ok = in.NextTable() {
+		ref, err := d.restoreTable(ctx, t.Name, t.Definition)
+		for more := true; more && err == nil; {
+			more, err = d.restoreRows(ctx, &ref, in)
+		}
 		if err != nil {
+			return fmt.Errorf("table %q: %w", t.Name, err)
+		}
+		staged = append(staged, ref)
+	}
+	if err := in.Err(); err != nil {
+		return err
+	}
+	if in.Version > txn.VersionHolds {
+		if err := d.upgradeTo(ctx, in.Version); err != nil {
 			return err
 		}
-		switch kind {
-		case frameTable:
-			name, rest, err := cutString(data)
-			if err != nil {
-				return fmt.Errorf("%w: the name of a table is damaged", ErrBackup)
-			}
-			if ref, err = d.restoreTable(ctx, name, rest); err != nil {
-				return fmt.Errorf("table %q: %w", name, err)
-			}
-			staged = append(staged, ref)
-		case frameRows:
-			n, err := d.restoreRows(ctx, &ref, data)
-			if err != nil {
-				return fmt.Errorf("table %q: %w", strings.TrimSuffix(ref.name, halfRestored), err)
-			}
-			rows += n
-		case frameEnd:
-			if len(data) != 16 || binary.BigEndian.Uint64(data) != uint64(len(staged)) || binary.BigEndian.Uint64(data[8:]) != rows {
-				return fmt.Errorf("%w: it has %d tables and %d rows, which does not match its trailer", ErrBackup, len(staged), rows)
-			}
-			if version := slices.Index(backupHeads, string(head)); version > txn.VersionFirst {
-				if err := d.upgradeTo(ctx, version); err != nil {
-					return err
-				}
-			}
-			return d.nameRestored(ctx, staged)
-		default:
-			return fmt.Errorf("%w: it has a section of unknown kind %q, written by a newer build", ErrBackup, kind)
-		}
 	}
-}
-
-func readFrame(r io.Reader) (kind byte, data []byte, err error) {
-	head := make([]byte, 5)
-	if _, err := io.ReadFull(r, head); err != nil {
-		return 0, nil, cutOff(err)
-	}
-	n := binary.BigEndian.Uint32(head[1:])
-	if n > backupMost {
-		return 0, nil, fmt.Errorf("%w: it is damaged: a part of %d bytes", ErrBackup, n)
-	}
-	var body bytes.Buffer // it grows by what is there, whatever the length says
-	if _, err := io.CopyN(&body, r, int64(n)+4); err != nil {
-		return 0, nil, cutOff(err)
-	}
-	data, sum := body.Bytes()[:n], binary.BigEndian.Uint32(body.Bytes()[n:])
-	if crc32.Update(crc32.Checksum(head, castagnoli), castagnoli, data) != sum {
-		return 0, nil, fmt.Errorf("%w: it is damaged", ErrBackup)
-	}
-	return head[0], data, nil
-}
-
-// cutOff is the error of a backup that ends too early.
-func cutOff(err error) error {
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it is truncated", ErrBackup)
-	}
-	return err
+	return d.nameRestored(ctx, staged)
 }
 
 // restoreTable makes a table under the name that it has until all is there.
@@ -317,32 +165,23 @@ func (tx *Tx) absent(name string) error {
 	return err
 }
 
-// restoreRows writes the rows of a frame, a transaction for each group.
-func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uint64, err error) {
+// restoreRows writes the next rows of a table, with a transaction for each group.
+func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Reader) (more bool, err error) {
 	writes, layout := map[uint64][]txn.Write{}, d.layout.get()
-	cut := func() (b []byte) {
-		if len(data) < 4 || uint64(len(data)-4) < uint64(binary.BigEndian.Uint32(data)) {
-			err, data = ErrBackup, nil
-			return nil
+	for size := 0; size < backupfile.FrameBytes; {
+		var r backupfile.Row
+		if r, more = in.NextRow(); !more {
+			break
 		}
-		end := 4 + binary.BigEndian.Uint32(data)
-		b, data = data[4:end], data[end:]
-		return b
-	}
-	for ; len(data) > 0 && err == nil; n++ {
-		if len(data) < 2 || ref.id == 0 {
-			return n, ErrBackup
+		if r.Slot >= txn.Slots {
+			return false, ErrBackup
 		}
-		slot := binary.BigEndian.Uint16(data)
-		data = data[2:]
-		key, value := cut(), cut()
-		if slot >= txn.Slots {
-			err = ErrBackup
-		}
-		if slot += ref.class.Base(); ref.part == "" { // it follows the table's number
+		slot := r.Slot + ref.class.Base()
+		if ref.part == "" { // it follows the table's number
 			slot = txn.TableSlot(ref.class, ref.id)
 		}
-		w := txn.Write{Key: append(txn.Prefix(slot, ref.id), key...), Value: value}
+		w := txn.Write{Key: append(txn.Prefix(slot, ref.id), r.Key...), Value: r.Value}
+		size += len(w.Key) + len(w.Value)
 		writes[layout.GroupOfSlot(slot)] = append(writes[layout.GroupOfSlot(slot)], w)
 	}
 	for _, list := range writes {
@@ -360,7 +199,7 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, data []byte) (n uin
 			})
 		})
 	}
-	return n, err
+	return more, err
 }
 
 // nameRestored gives all restored tables their names.

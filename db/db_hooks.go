@@ -35,6 +35,7 @@ func init() {
 		GroupIn:         func(tx *Tx, slot int) uint64 { return tx.layout().GroupOfSlot(uint16(slot)) },
 		Glance:          glance,
 		Snapshot:        snapshot,
+		NewBackupChain:  newBackupChain,
 		Holders:         groupHolders,
 		SetStopping:     setStopping,
 		CaughtUp:        caughtUp,

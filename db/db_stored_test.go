@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/proof/samples"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/backupfile"
 )
 
 // TestStoredForm: keys, definitions, the rows that the database keeps for itself, and backups have the bytes that
@@ -46,13 +47,15 @@ func TestStoredForm(t *testing.T) {
 	samples.Check(t, "envelope", appendEnvelope(nil, isFrame, 7, "a@b"))
 
 	var out bytes.Buffer
-	b := &backupWriter{w: &out}
-	for _, err := range []error{b.frame(frameTable, append(appendString(nil, "orders"), def.encode()...)), b.row(7, []byte("key"), []byte("value")), b.flush()} {
+	b := backupfile.NewWriter(&out, backupfile.Header{Version: 1})
+	for _, err := range []error{b.Table(backupfile.Table{Name: "orders", Definition: def.encode()}),
+		b.Row(backupfile.Row{Slot: 7, Key: []byte("key"), Value: []byte("value")}), b.Close()} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	samples.Check(t, "frames of a backup", out.Bytes())
+	const trailer = 25
+	samples.Check(t, "frames of a backup", out.Bytes()[len("banyan db backup 1\n"):out.Len()-trailer])
 }
 
 // stored is for rows that are terms.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
 
@@ -63,6 +64,7 @@ func (l *local) Consult(_ context.Context, _ bool, e *txn.Entry) (txn.Seen, erro
 }
 
 func (l *local) view(context.Context, bool) (view, error) {
+	store := l.state()
 	snap, index, err := l.open()
 	if err != nil {
 		return nil, err
@@ -71,11 +73,12 @@ func (l *local) view(context.Context, bool) (view, error) {
 	if err != nil {
 		return nil, errors.Join(err, snap.Close())
 	}
-	return &localView{group: l.group, snap: snap, index: index, splits: level}, nil
+	return &localView{store: store, group: l.group, snap: snap, index: index, splits: level}, nil
 }
 
 // localView is a snapshot of this process's state store.
 type localView struct {
+	store  *state.Store
 	group  uint64
 	snap   *pebble.Snapshot
 	it     *pebble.Iterator // made when it is needed, and then moved about

@@ -3,182 +3,270 @@
 package service
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"net/url"
-	"os"
-	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/backup"
+	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
 const (
 	backupFailed sysmon.Kind = "backup failed"
 
-	backupStamp = "20060102T150405Z"
-	// backupPoll is how often the directory is read, and the first pause after a failure.
+	// backupPoll is how often the store is listed at least, and the first pause after a failure.
 	backupPoll = time.Minute
-	// abandonedAfter is how long a temporary file must have been unchanged before it is deleted.
+	// abandonedAfter is how long a temporary object must have been unchanged before it is deleted.
 	abandonedAfter = time.Hour
 )
 
-// backupSchedule writes a backup whenever the newest one in a directory is too old. The directory is all its state, so
-// restarts do not delay it, and nodes that share the directory take turns.
+// backupSchedule writes a backup whenever the newest one in a store is too old. So restarts do not delay it, and nodes
+// that share the store take turns. Increments come from the node that wrote the newest full backup. If they stop,
+// another node begins a new chain. Two nodes that write at once waste work, but damage nothing.
 type backupSchedule struct {
-	dir, prefix string
-	every       time.Duration
-	keep        int
-	write       func(context.Context, io.Writer) error
-	found       func(newest time.Time)
-	log         *slog.Logger
-	clock       *wallclock.Clock // nil: the machine's
+	store             backup.Store
+	service           string
+	every, increments time.Duration // increments may be 0
+	keep              int
+	compress          bool
+	chain             dbhook.BackupChain
+	found             func(newest time.Time)
+	log               *slog.Logger
+	// now is the cluster's time, so that the nodes agree on the order and age of backups.
+	now func() time.Time
+
+	base, last backupset.Point // the first and the last point of this node's chain
+	unpruned   bool            // old backups remain to be deleted
 
 	failure atomic.Pointer[string]    // of the last attempt
 	began   atomic.Pointer[time.Time] // of the attempt under way
 }
 
+// fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
+type fullBackups func(context.Context, io.Writer) error
+
+func (f fullBackups) Next(ctx context.Context, _ bool, save func(func(io.Writer) error) error) error {
+	return save(func(w io.Writer) error { return f(ctx, w) })
+}
+
 // scheduleBackups runs the schedule until ctx is done.
 func (s *Service) scheduleBackups(ctx context.Context, service string, c *config, m *sysmon.Monitor) {
 	defer servicehook.NewestBackup.Delete(s.Node)
-	b := &backupSchedule{dir: c.backupDir, prefix: url.PathEscape(service) + "-", every: c.backupEvery, keep: c.backupKeep,
-		write: s.DB.Backup, log: s.Node.Logger(), found: func(t time.Time) { servicehook.NewestBackup.Store(s.Node, t) }}
-	b.clock = wallclock.Of(s.Node)
+	b := &backupSchedule{store: c.backupStore, service: service, every: c.backupEvery, increments: c.backupIncrements,
+		keep: c.backupKeep, compress: backupset.Scheme(c.backupDir) != "", chain: fullBackups(s.DB.Backup),
+		log: s.Node.Logger().With("dir", c.backupDir), now: wallclock.Of(s.Node).Now,
+		found: func(t time.Time) { servicehook.NewestBackup.Store(s.Node, t) }}
+	if b.increments > 0 {
+		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)
+	}
 	m.AddSource(b.readings)
 	b.run(ctx)
 }
 
-// now is the cluster's time, so that nodes which share the directory agree on the order and age of its files.
-func (b *backupSchedule) now() time.Time {
-	if b.clock == nil {
-		return time.Now()
-	}
-	return b.clock.Now()
-}
+// interval is the time between two restore points.
+func (b *backupSchedule) interval() time.Duration { return cmp.Or(b.increments, b.every) }
 
 // limit bounds an attempt.
 func (b *backupSchedule) limit() time.Duration { return max(b.every, time.Hour) }
 
 func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
-	text := b.failure.Load()
-	if began := b.began.Load(); began != nil && now.Sub(*began) > b.limit() {
-		text = new(fmt.Sprintf("it has not finished after %v", b.limit()))
+	text, overdue := b.failure.Load(), max(b.interval(), time.Hour)
+	if began := b.began.Load(); began != nil && now.Sub(*began) > overdue {
+		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
 	if text != nil {
 		return []sysmon.Reading{{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
-			Advice: "Check the free space and the permissions of -backup-dir. Earlier backups are kept."}}
+			Advice: "Check that -backup-dir is reachable and writable, and has free space. Earlier backups are kept."}}
 	}
 	return nil
 }
 
 func (b *backupSchedule) run(ctx context.Context) {
-	if taken, _, _ := b.scan(b.now()); len(taken) > 0 { // step reports an error
-		b.found(taken[len(taken)-1])
-	} else {
-		b.found(b.now())
-	}
+	b.found(b.now())
+	_, _, _ = b.scan(ctx, "") // finds the age of the newest backup; step reports an error
+	poll := min(b.interval(), backupPoll)
 	// A new cluster cannot be backed up in its first moments.
-	for wait, failures := min(b.every, 10*time.Second), 0; ; {
+	for wait, failures := min(poll, 10*time.Second), 0; ; {
+		if b.increments == 0 || b.last.Chain == "" { // nodes that compete for the next backup must not be in step
+			wait += rand.N(poll / 10)
+		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(wait + rand.N(min(b.every, backupPoll)/10)): // nodes that share the directory must not be in step
+		case <-time.After(wait):
 		}
 		b.began.Store(new(time.Now()))
 		attempt, cancel := context.WithTimeout(ctx, b.limit())
 		due, err := b.step(attempt)
+		if err == nil && b.unpruned {
+			err = b.prune(attempt)
+		}
 		cancel()
 		b.began.Store(nil)
-		if wait = min(due, backupPoll); err == nil {
+		if wait = min(due.Sub(b.now()), poll); err == nil {
 			b.failure.Store(nil)
 			failures = 0
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
-			b.log.Error("backup failed", "dir", b.dir, "error", err)
-			wait = min(b.every, backupPoll<<min(failures, 4))
+			b.log.Error("backup failed", "error", err)
+			wait = min(b.interval(), backupPoll<<min(failures, 4))
 			failures++
 		}
 	}
 }
 
-// copy writes a backup through a pipe, so that a volume that hangs cannot keep the database from closing.
-func (b *backupSchedule) copy(ctx context.Context, file io.Writer) error {
-	r, w := io.Pipe()
-	defer r.Close()
-	defer context.AfterFunc(ctx, func() { w.CloseWithError(ctx.Err()) })()
-	go func() { w.CloseWithError(b.write(ctx, w)) }() // exits when the pipe is closed
-	_, err := io.Copy(file, r)
-	return err
-}
-
-// step writes a backup if one is due, and returns the time until the next.
-func (b *backupSchedule) step(ctx context.Context) (time.Duration, error) {
-	if err := os.MkdirAll(b.dir, 0o700); err != nil {
-		return 0, err
+// step writes a backup if one is due, and returns when the next one is.
+func (b *backupSchedule) step(ctx context.Context) (due time.Time, _ error) {
+	recent := backupset.Point{Service: b.service, Time: b.now().Add(-b.limit() - 2*b.interval())}
+	points, busy, err := b.scan(ctx, recent.Name())
+	if err != nil {
+		return due, err
+	}
+	if !b.continues(points) {
+		b.base, b.last = backupset.Point{}, backupset.Point{}
 	}
 	now := b.now()
-	taken, busy, err := b.scan(now)
+	switch {
+	case b.last.Chain != "":
+		due = b.last.Time.Add(b.increments)
+	case busy:
+		due = now.Add(b.interval())
+	case len(points) > 0:
+		due = points[len(points)-1].Time.Add(b.interval() + b.increments) // their writer gets time to be late
+	}
+	if due.After(now) {
+		return due, nil
+	}
+	err = b.take(ctx, now.Sub(b.base.Time) >= b.every)
+	return b.last.Time.Add(b.interval()), err
+}
+
+// continues reports whether this node's chain is the newest one, and is still complete in the store.
+func (b *backupSchedule) continues(points []backupset.Point) bool {
+	last := slices.IndexFunc(points, func(p backupset.Point) bool { return p.Chain == b.last.Chain && p.Time.Equal(b.last.Time) })
+	if b.increments == 0 || last < 0 {
+		return false
+	}
+	_, err := backupset.Chain(points[:last+1])
+	return err == nil && !slices.ContainsFunc(points, func(p backupset.Point) bool {
+		return p.Since == 0 && p.Chain != "" && p.Name() > b.base.Name()
+	})
+}
+
+func (b *backupSchedule) take(ctx context.Context, full bool) error {
+	defer b.announce(ctx, full)()
+	p := backupset.Point{Service: b.service}
+	err := b.chain.Next(ctx, full, func(write func(io.Writer) error) (err error) {
+		// The time is rounded up, so that the point has nothing that happened after it.
+		p.Time = b.now().Truncate(time.Millisecond).Add(time.Millisecond)
+		if !full {
+			p.Chain, p.Since = b.last.Chain, max(p.Time.Sub(b.last.Time), time.Millisecond)
+			p.Time = b.last.Time.Add(p.Since)
+		} else if b.compress {
+			p.Chain = fmt.Sprintf("%08x", rand.Uint32())
+		}
+		p.Size, err = backupset.Put(ctx, b.store, p, write)
+		return err
+	})
 	if err != nil {
-		return 0, err
+		return err
 	}
-	if len(taken) > 0 {
-		newest := taken[len(taken)-1]
-		b.found(newest)
-		if left := b.every - now.Sub(newest); left > 0 {
-			return left, nil
-		}
+	level := slog.LevelDebug
+	if b.last = p; full {
+		b.base, b.unpruned, level = p, true, slog.LevelInfo
 	}
-	if busy {
-		return b.every, nil
-	}
-	if err := wholefile.Write(b.file(now), func(w io.Writer) error { return b.copy(ctx, w) }); err != nil {
-		return 0, err
-	}
-	b.found(now)
-	b.log.Info("backup written", "file", b.file(now), "took", b.now().Sub(now))
-	for _, old := range taken[:max(len(taken)+1-b.keep, 0)] {
-		if err := os.Remove(b.file(old)); err != nil && !errors.Is(err, os.ErrNotExist) {
-			return 0, fmt.Errorf("delete an old backup: %w", err)
-		}
-	}
-	return b.every - b.now().Sub(now), nil
+	b.found(p.Time)
+	b.log.Log(ctx, level, "backup written", "file", p.Name(), "bytes", p.Size, "took", b.now().Sub(p.Time))
+	return nil
 }
 
-func (b *backupSchedule) file(t time.Time) string {
-	return filepath.Join(b.dir, b.prefix+t.UTC().Format(backupStamp)+".backup")
+// busyFor is how long other nodes wait after a sign that a backup is being written.
+func (b *backupSchedule) busyFor() time.Duration {
+	return min(max(b.interval(), 5*time.Second), backupPoll)
 }
 
-// scan returns the times of the backups, oldest first, and whether another node is writing one. It deletes what a crash
-// has left. A file from the future is ignored, because it would suspend the schedule.
-func (b *backupSchedule) scan(now time.Time) (taken []time.Time, busy bool, err error) {
-	entries, err := os.ReadDir(b.dir)
-	for _, e := range entries {
-		rest, ours := strings.CutPrefix(e.Name(), b.prefix)
-		stamp, suffix, isBackup := strings.Cut(rest, ".backup")
-		at, invalid := time.Parse(backupStamp, stamp)
-		switch {
-		case !ours || !isBackup || invalid != nil || at.After(now.Add(backupPoll)):
-		case suffix == "":
-			taken = append(taken, at)
-		case strings.HasSuffix(suffix, ".new"):
-			info, err := e.Info()
-			if err != nil {
-				continue // it has just been renamed
+// announce keeps an empty temporary object fresh until stop is called. A quick increment needs none.
+func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func()) {
+	name := fmt.Sprintf("%s.%d.new", backupset.Point{Service: b.service, Time: b.now()}.Name(), rand.Uint32())
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		for put := now; ; put = true {
+			if put {
+				_ = b.store.Put(ctx, name, strings.NewReader("")) // the backup reports a store that fails
 			}
-			idle := now.Sub(info.ModTime()).Abs()
-			if busy = busy || idle < min(b.every, backupPoll); idle > abandonedAfter {
-				_ = os.Remove(filepath.Join(b.dir, e.Name())) // the next scan tries again
+			select {
+			case <-time.After(min(b.interval(), backupPoll) / 3):
+			case <-done:
+				if put {
+					_ = b.store.Delete(ctx, name) // a later scan tries again
+				}
+				return
+			}
+		}
+	})
+	return func() { close(done); running.Wait() }
+}
+
+// scan returns the points whose names sort after the given one, and whether another node is writing a backup or has
+// just finished one. It deletes what a crash has left. A point from the future is ignored, because it would suspend the
+// schedule.
+func (b *backupSchedule) scan(ctx context.Context, after string) (points []backupset.Point, busy bool, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*backupPoll)
+	defer cancel()
+	objects, err := b.store.List(ctx, after)
+	now := b.now()
+	for _, o := range objects {
+		name, temporary := backupset.CutTemporary(o.Name)
+		if p, ok := backupset.ParseName(name); !ok || p.Service != b.service {
+			continue
+		}
+		idle := now.Sub(o.Modified).Abs()
+		if busy = busy || idle < b.busyFor() && (temporary || b.increments > 0); temporary && idle > abandonedAfter {
+			_ = b.store.Delete(ctx, o.Name) // the next scan tries again
+		}
+	}
+	points = slices.DeleteFunc(backupset.PointsOf(objects, b.service), func(p backupset.Point) bool { return p.Time.After(now.Add(backupPoll)) })
+	if len(points) > 0 {
+		b.found(points[len(points)-1].Time)
+	}
+	return points, busy, err
+}
+
+// prune deletes all but the newest full backups, with their increments. With increments, a restart causes an extra full
+// backup, which must not shorten the history: so what is younger than the retention stays too.
+func (b *backupSchedule) prune(ctx context.Context) error {
+	points, _, err := b.scan(ctx, "")
+	if err != nil {
+		return err
+	}
+	chainOf := func(p backupset.Point) string { return cmp.Or(p.Chain, p.Name()) }
+	kept := map[string]bool{}
+	slices.Reverse(points) // an interrupted run leaves no increment without its base
+	for _, p := range points {
+		if p.Since == 0 && (len(kept) < b.keep || b.increments > 0 && int64(b.now().Sub(p.Time)/b.every) < int64(b.keep)) {
+			kept[chainOf(p)] = true
+		}
+	}
+	for _, p := range points {
+		if !kept[chainOf(p)] {
+			if err := b.store.Delete(ctx, p.Name()); err != nil {
+				return fmt.Errorf("delete an old backup: %w", err)
 			}
 		}
 	}
-	return taken, busy, err
+	b.unpruned = false
+	return nil
 }

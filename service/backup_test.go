@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/backupset"
 )
 
 func TestBackupSchedule(t *testing.T) {
@@ -27,14 +29,14 @@ func TestBackupSchedule(t *testing.T) {
 		var broken atomic.Bool
 		var written atomic.Int64
 		start := func() *backupSchedule {
-			b := &backupSchedule{dir: dir, prefix: "shop-", every: time.Hour, keep: 3, log: slog.New(slog.DiscardHandler),
-				found: func(time.Time) {}, write: func(_ context.Context, w io.Writer) error {
+			b := &backupSchedule{store: backupset.Dir(dir), service: "shop", now: time.Now, every: time.Hour, keep: 3, log: slog.New(slog.DiscardHandler),
+				found: func(time.Time) {}, chain: fullBackups(func(_ context.Context, w io.Writer) error {
 					if _, err := io.WriteString(w, "rows"); err != nil || broken.Load() {
 						return errors.New("no quorum")
 					}
 					written.Add(1)
 					return nil
-				}}
+				})}
 			go b.run(t.Context())
 			return b
 		}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -39,7 +40,7 @@ func TestCheckStateFindsUnreadableKeys(t *testing.T) {
 		{withSchemas, accountsOf[same](place.Shards(8)), 1, []string{"\naccount: Shards is 8 here", "checked 2 states: 1 problem,"}},
 	} {
 		out := new(strings.Builder)
-		err := (&parts{placed: []place.Placed{c.placed}}).checkState(t.Context(), c.backup, out)
+		err := (&parts{placed: []place.Placed{c.placed}}).checkState(t.Context(), backupset.Source{Location: c.backup}, out)
 		for _, want := range c.want {
 			if !strings.Contains("\n"+out.String(), want) || status(err, io.Discard) != c.code {
 				t.Errorf("got %v and\n%s\nwant exit code %d and %q", err, out, c.code, want)

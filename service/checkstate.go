@@ -17,6 +17,7 @@ import (
 	"unicode"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/statecheck"
 	"github.com/banyan-go/banyan/place"
 )
@@ -29,16 +30,11 @@ const shorterThanAnyBackup = 32
 
 // checkState implements -check-state. It restores a backup into a temporary database, checks its states against the
 // declarations, and writes the findings and a summary to out. It starts no node.
-func (p *parts) checkState(ctx context.Context, file string, out io.Writer) (err error) {
+func (p *parts) checkState(ctx context.Context, source backupset.Source, out io.Writer) (err error) {
 	check, ok := statecheck.Check.(statecheck.Func[*db.DB, place.Placed])
 	if !ok {
 		return errors.New("package place provides no check")
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
 
 	// From here on a signal must not kill the program, or a copy of the data would stay on disk.
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -51,14 +47,17 @@ func (p *parts) checkState(ctx context.Context, file string, out io.Writer) (err
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE) // with "| head", a write returns an error instead
 	defer signal.Stop(brokenPipe)
-	defer context.AfterFunc(ctx, func() { _ = f.Close() })() // interrupts a read from a pipe
 
 	r := &stateReport{out: out, abort: cancel}
 	var checked int
-	err = withRestored(ctx, f, func(d *db.DB) (err error) {
-		checked, err = check(ctx, d, p.placed, r.add)
-		return err
-	})
+	f, _, err := source.Open(ctx)
+	if err == nil {
+		defer f.Close()
+		err = withRestored(ctx, f, func(d *db.DB) (err error) {
+			checked, err = check(ctx, d, p.placed, r.add)
+			return err
+		})
+	}
 	if ctx.Err() != nil {
 		return fmt.Errorf("interrupted: %w", context.Cause(ctx))
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/statecheck"
 	"github.com/banyan-go/banyan/place"
 )
@@ -91,7 +92,7 @@ checked 7 states: 5 problems, 0 warnings
 		t.Run(name, func(t *testing.T) {
 			fakeCheck(t, reporting(c.findings...))
 			var out strings.Builder
-			err := new(parts).checkState(t.Context(), sampleBackup, &out)
+			err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out)
 			if out.String() != c.want || status(err, io.Discard) != c.code {
 				t.Errorf("got %v and\n%s\nwant exit code %d and\n%s", err, &out, c.code, c.want)
 			}
@@ -181,7 +182,7 @@ func TestCheckStateIncomplete(t *testing.T) {
 			return 1, broken
 		})
 		var out strings.Builder
-		if err := new(parts).checkState(t.Context(), sampleBackup, &out); !errors.Is(err, broken) || out.Len() > 0 {
+		if err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out); !errors.Is(err, broken) || out.Len() > 0 {
 			t.Errorf("got %v and %q", err, &out)
 		}
 	})
@@ -208,7 +209,7 @@ func TestCheckStateIncomplete(t *testing.T) {
 		fakeCheck(t, reporting(statecheck.Finding{Name: "cart", Warning: true, Err: errors.New("bad")}))
 		r, w := io.Pipe()
 		_ = r.Close()
-		if err := new(parts).checkState(t.Context(), sampleBackup, w); !errors.Is(err, io.ErrClosedPipe) {
+		if err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, w); !errors.Is(err, io.ErrClosedPipe) {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -24,10 +24,10 @@ import (
 
 // config is the command line and the environment.
 type config struct {
-	node, nodes, meet, gossip, data, http, observer, cookieFile, otherCookieFile, tls, restore string
-	epmd                                                                                       int
-	drain                                                                                      time.Duration
-	print, cookieGroup, noSharedMemory                                                         bool
+	node, nodes, meet, gossip, data, http, observer, cookieFile, otherCookieFile, tls string
+	epmd                                                                              int
+	drain                                                                             time.Duration
+	print, cookieGroup, noSharedMemory                                                bool
 
 	port                            int
 	advertise, zone, roles, version string
@@ -44,9 +44,7 @@ type config struct {
 	level               slog.Level // parsed from logLevel
 	stderr              io.Writer
 
-	backupDir   string
-	backupEvery time.Duration
-	backupKeep  int
+	backupConfig
 
 	driver   *external.Driver // nil: there is no -postgres
 	postgres string
@@ -93,10 +91,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.IntVar(&c.copies, "copies", servicehook.Copies, "the replication factor: how many `nodes` store each row (3, 5 or 7), at most the size of the cluster")
 	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
 	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")
-	f.StringVar(&c.restore, "restore", "", "a backup `file` to restore if the database is empty; - waits for \"banyan db restore\"")
-	f.StringVar(&c.backupDir, "backup-dir", "", "a `directory` for scheduled backups; by default none are taken")
-	f.DurationVar(&c.backupEvery, "backup-every", 6*time.Hour, "the `time` between scheduled backups")
-	f.IntVar(&c.backupKeep, "backup-keep", 28, "the `number` of scheduled backups to keep")
+	c.addBackupFlags()
 
 	f.StringVar(&c.http, "http", "127.0.0.1:8080", "the listen `address` for requests")
 	f.Int64Var(&c.limits.maxBody, "http-max-body", defaultMaxBody, "the size limit of a request body in `bytes`; 0 for none")
@@ -271,11 +266,7 @@ func (c *config) checkOperations() (errs []error) {
 	require(c.stopTimeout >= 0, "http-stop-timeout", "0 or more")
 	require(c.backupEvery >= time.Second, "backup-every", "1s or more")
 	require(c.backupKeep >= 1, "backup-keep", "1 or more")
-	for _, name := range []string{"backup-every", "backup-keep"} {
-		if c.backupDir == "" && c.sources[name] != "" {
-			errs = append(errs, fmt.Errorf("%s has no effect without -backup-dir", c.sources[name]))
-		}
-	}
+	errs = append(errs, c.checkBackups()...)
 	if err := (cluster.Config{Zone: c.zone, Roles: commaList(c.roles), Version: c.version}).Validate(); err != nil {
 		errs = append(errs, fmt.Errorf("invalid -zone, -role or -version: %w", err))
 	}

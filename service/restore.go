@@ -6,11 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/backupset"
 )
 
 // restoreLook is how often a node looks whether another one has restored the backup.
@@ -39,7 +39,7 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 				log.Info(`waiting for "banyan db restore"`)
 			}
 		case err == nil && first == s.Node.Name():
-			return s.restoreFile(ctx, c.restore)
+			return s.restoreFrom(ctx, c.restoreSource)
 		case !told:
 			log.Info("waiting for the first node to restore the backup", "first", first)
 		}
@@ -62,10 +62,14 @@ func (s *Service) hasTables(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-func (s *Service) restoreFile(ctx context.Context, name string) error {
-	f, err := os.Open(name)
+func (s *Service) restoreFrom(ctx context.Context, source backupset.Source) error {
+	name := source.Location
+	f, point, err := source.Open(ctx)
 	if err != nil {
-		return fmt.Errorf("-restore: %w", err)
+		return fmt.Errorf("-restore %s: %w", name, err)
+	}
+	if !point.Time.IsZero() {
+		s.Node.Logger().Info("restoring backup", "name", point.Name(), "taken", point.Time)
 	}
 	defer f.Close()
 	began := time.Now()

@@ -60,6 +60,8 @@ type parts struct {
 	middleware func(*Service, http.Handler) http.Handler // of otel.Tracing, or nil
 	driver     *external.Driver                          // of postgres.Backend, or nil
 
+	backupStores backupStores
+
 	systemd     notifier
 	ownsProgram bool            // Main: -log-format and -log-level apply to slog.Default too
 	running     chan<- *Service // Open: receives the service when it is ready
@@ -143,6 +145,7 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	c := newConfig(name, p.nodes, os.Stderr)
+	c.backupStores = p.backupStores
 	if p.driver != nil {
 		c.addDriver(p.driver)
 	}
@@ -157,7 +160,7 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 		return nil
 	}
 	if c.checkState != "" {
-		if err := p.checkState(ctx, c.checkState, os.Stdout); err != nil {
+		if err := p.checkState(ctx, c.backupSource(c.checkState), os.Stdout); err != nil {
 			return fmt.Errorf("%s: -check-state %s: %w", name, c.checkState, err)
 		}
 		return nil

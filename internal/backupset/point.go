@@ -59,6 +59,16 @@ func ParseName(name string) (p Point, ok bool) {
 	return p, p.Name() == name
 }
 
+var temporarySuffix = regexp.MustCompile(`(\.\d+\.new)+$`)
+
+// CutTemporary returns the name of the point for which a temporary object was created.
+func CutTemporary(name string) (_ string, ok bool) {
+	if !strings.HasSuffix(name, ".new") {
+		return name, false
+	}
+	return temporarySuffix.ReplaceAllString(name, ""), true
+}
+
 // List returns the points of a service, or with "" of all services, oldest first.
 func List(ctx context.Context, s backup.Store, service string) ([]Point, error) {
 	objects, err := s.List(ctx, "")

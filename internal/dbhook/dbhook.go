@@ -2,7 +2,10 @@
 
 package dbhook
 
-import "context"
+import (
+	"context"
+	"io"
+)
 
 // API is implemented by package db. DB is *db.DB and Tx is *db.Tx.
 type API[DB, Tx any] struct {
@@ -39,6 +42,8 @@ type API[DB, Tx any] struct {
 	// Snapshot runs fn once on a read-only view of all groups at one moment, as a backup has. fn must call progress
 	// every few seconds.
 	Snapshot func(ctx context.Context, d DB, fn func(tx Tx, progress func() error) error) error
+	// NewBackupChain returns a chain without any backup.
+	NewBackupChain func(DB) BackupChain
 	// Holders returns the nodes that should have a replica of each group, the one that should lead it first. It is
 	// empty while that is not known.
 	Holders func(DB) map[uint64][]string
@@ -65,6 +70,13 @@ type API[DB, Tx any] struct {
 	Partition func(slot int) []byte
 	// Counts returns the work of the node's replicas on disk so far.
 	Counts func(DB) Counts
+}
+
+// BackupChain takes consecutive backups, one at a time.
+type BackupChain interface {
+	// Next takes a snapshot and calls save, which may call write once, on any goroutine, and must wait for it. Unless
+	// the backup is full, it is an increment to the last one for which save returned nil.
+	Next(ctx context.Context, full bool, save func(write func(io.Writer) error) error) error
 }
 
 // Counts has the Raft entries that a node has proposed, the syncs of its log, and the frames that it has sent.

@@ -3,6 +3,7 @@
 package state
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -17,7 +18,8 @@ type Entries struct {
 	group  uint64
 	hot    *hot
 	b      *pebble.Batch
-	read   int // bytes of the batch that hot has seen
+	read   int    // bytes of the batch that hot has seen
+	first  uint64 // the index of the first entry
 	at     Applied
 	some   bool // an entry had data
 	closed bool
@@ -43,7 +45,7 @@ func (e *Entries) Apply(at Applied, data []byte, conf *Conf) (result any, err er
 		}
 		e.some = true
 	}
-	e.at = at
+	e.first, e.at = cmp.Or(e.first, at.Index), at
 	if conf == nil {
 		return result, nil
 	}
@@ -67,6 +69,7 @@ func (e *Entries) Commit() error {
 	if err := e.s.mark(e.b, e.group, e.at); err != nil {
 		return err
 	}
+	e.s.trackers.record(e.group, e.first, e.at.Index, e.b)
 	if err := e.s.commit(e.b); err != nil {
 		return err
 	}

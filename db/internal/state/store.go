@@ -53,6 +53,8 @@ type Store struct {
 
 	reached sync.Map // group to *atomic.Uint64; see Reached
 
+	trackers trackers
+
 	hotMu sync.Mutex
 	hots  map[uint64]*hot // by group; see Warmer
 }

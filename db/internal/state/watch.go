@@ -17,6 +17,7 @@ func (s *Store) Watch(w Watcher) { s.watcher = w }
 
 func (s *Store) replaced(group uint64) {
 	s.cool(group)
+	s.trackers.stop(group)
 	s.reachedOf(group).Store(0)
 	if s.watcher != nil {
 		s.watcher.Replaced(group)
