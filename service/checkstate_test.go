@@ -145,7 +145,7 @@ func TestCheckStateBadFiles(t *testing.T) {
 	missing, dir := filepath.Join(t.TempDir(), "missing"), t.TempDir()
 	for file, want := range map[string]string{
 		missing:                              "open " + missing,
-		dir:                                  "read " + dir,
+		dir:                                  "no scheduled backups",
 		writeTemp(t, nil):                    "the file is empty",
 		writeTemp(t, sample[:17]):            "the file has only 17 bytes",
 		writeTemp(t, sample[:len(sample)/2]): "it is truncated",

@@ -42,8 +42,10 @@ func Scheme(location string) string {
 // Store returns the store at the location. If the location names one object, it also returns that name.
 func (s Source) Store() (store backup.Store, name string, err error) {
 	if Scheme(s.Location) == "" {
-		if info, err := os.Stat(s.Location); err != nil || info.IsDir() {
-			return Dir(s.Location), "", err
+		if info, err := os.Stat(s.Location); err == nil && info.IsDir() {
+			return Dir(s.Location), "", nil
+		} else if err != nil {
+			return nil, "", fmt.Errorf("open %s: %w", s.Location, errors.Unwrap(err))
 		}
 		return Dir(filepath.Dir(s.Location)), filepath.Base(s.Location), nil
 	}
