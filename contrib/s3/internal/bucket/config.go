@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bucket
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+// config is what a URL and the environment specify.
+type config struct {
+	bucket     string
+	prefix     string // empty, or ends with a slash
+	endpoint   *url.URL
+	region     string
+	addressing minio.BucketLookupType
+	timeout    time.Duration
+	attempts   int
+}
+
+func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
+
+// parse never repeats a value in an error, because it may be a misplaced secret.
+func parse(location string) (config, error) {
+	c := config{region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")), timeout: 30 * time.Second, attempts: 6}
+	u, err := url.Parse(strings.TrimSpace(location))
+	switch {
+	case err != nil || u.Scheme != "s3" || u.Host == "" || u.Fragment != "":
+		return c, errors.New("invalid URL: want s3://BUCKET/PREFIX")
+	case u.User != nil:
+		return c, errors.New("the URL contains credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY instead")
+	case u.Port() != "" || s3utils.CheckValidBucketName(u.Host) != nil:
+		return c, errors.New("invalid bucket name: want s3://BUCKET/PREFIX, with a server as ?endpoint=https://HOST:PORT")
+	case strings.Contains(u.Path, "&"):
+		return c, errors.New(`the prefix contains "&": options begin with "?"`)
+	}
+	c.bucket, c.prefix = u.Host, strings.TrimLeft(path.Clean("/"+u.Path)+"/", "/")
+	options, err := url.ParseQuery(u.RawQuery)
+	if err != nil {
+		return c, errors.New("invalid options: want ?NAME=VALUE&NAME=VALUE")
+	}
+	if !options.Has("endpoint") {
+		options.Set("endpoint", cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	}
+	for name, values := range options {
+		if len(values) != 1 || values[0] == "" {
+			return c, fmt.Errorf("option %q needs exactly one value", name)
+		}
+		if err := c.set(name, values[0]); err != nil {
+			return c, err
+		}
+	}
+	return c, nil
+}
+
+func (c *config) set(name, value string) (err error) {
+	switch name {
+	case "endpoint":
+		u, err := url.Parse(strings.TrimSuffix(value, "/"))
+		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.String() != u.Scheme+"://"+u.Host {
+			return errors.New("invalid endpoint in the URL or AWS_ENDPOINT_URL: want https://HOST or http://HOST:PORT")
+		}
+		c.endpoint = u
+	case "region":
+		if c.region = value; strings.ContainsAny(value, "?=/, ") {
+			return errors.New(`invalid region: separate options with "&"`)
+		}
+	case "addressing":
+		switch value {
+		case "path":
+			c.addressing = minio.BucketLookupPath
+		case "virtual":
+			c.addressing = minio.BucketLookupDNS
+		default:
+			return errors.New(`invalid addressing: want "path" or "virtual"`)
+		}
+	case "timeout":
+		if c.timeout, err = time.ParseDuration(value); err != nil || c.timeout <= 0 {
+			return errors.New("invalid timeout: want a duration such as 30s")
+		}
+	case "attempts":
+		if c.attempts, err = strconv.Atoi(value); err != nil || c.attempts < 1 {
+			return errors.New("invalid attempts: want 1 or more")
+		}
+	default:
+		return fmt.Errorf("unknown option %q: want endpoint, region, addressing, timeout or attempts", name)
+	}
+	return nil
+}

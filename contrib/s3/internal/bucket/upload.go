@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const (
+	partSize     = 8 << 20
+	maxParts     = 10000 // a limit of S3
+	abortTimeout = 10 * time.Second
+	// uploadHeader identifies the upload that created an object.
+	uploadHeader = "X-Amz-Meta-Banyan-Upload"
+)
+
+type part struct {
+	data        []byte
+	md5, sha256 string
+}
+
+// readPart reads the part that follows n others. Each has its own buffer, which a failed request may still be reading.
+func readPart(r io.Reader, n int) (part, error) {
+	data, err := io.ReadAll(io.LimitReader(r, partSize*int64(1+n/1000)))
+	m, s := md5.Sum(data), sha256.Sum256(data)
+	return part{data, base64.StdEncoding.EncodeToString(m[:]), hex.EncodeToString(s[:])}, err
+}
+
+func (s *store) Put(ctx context.Context, name string, r io.Reader) error {
+	p, err := readPart(r, 0)
+	switch {
+	case err != nil:
+	case len(p.data) == partSize:
+		err = s.putMultipart(ctx, s.prefix+name, p, r)
+	default:
+		err = s.retry(ctx, func() error {
+			// DisableContentSha256 turns off only the chunked signature. The request signs p.sha256 instead.
+			_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, bytes.NewReader(p.data), int64(len(p.data)),
+				p.md5, p.sha256, minio.PutObjectOptions{DisableContentSha256: true})
+			return err
+		})
+	}
+	return s.explain("put", name, err)
+}
+
+func (s *store) putMultipart(ctx context.Context, key string, first part, rest io.Reader) error {
+	var id string
+	token := rand.Text()
+	err := s.retry(ctx, func() (err error) {
+		options := minio.PutObjectOptions{UserMetadata: map[string]string{uploadHeader: token}}
+		id, err = s.client.NewMultipartUpload(ctx, s.bucket, key, options)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	parts, err := s.putParts(ctx, key, id, first, rest)
+	if err == nil {
+		err = s.retry(ctx, func() error { return s.complete(ctx, key, id, token, parts) })
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+		defer cancel()
+		_ = s.client.AbortMultipartUpload(ctx, s.bucket, key, id) // otherwise the bucket's lifecycle rule does it
+	}
+	return err
+}
+
+func (s *store) putParts(ctx context.Context, key, id string, p part, rest io.Reader) (parts []minio.CompletePart, err error) {
+	for err == nil && len(p.data) > 0 {
+		if len(parts) == maxParts {
+			return nil, errors.New("the backup is larger than 429 GiB: use a directory")
+		}
+		err = s.retry(ctx, func() error {
+			stored, err := s.client.PutObjectPart(ctx, s.bucket, key, id, len(parts)+1, bytes.NewReader(p.data), int64(len(p.data)),
+				minio.PutObjectPartOptions{Md5Base64: p.md5, Sha256Hex: p.sha256, DisableContentSha256: true})
+			if err == nil {
+				parts = append(parts, minio.CompletePart{PartNumber: stored.PartNumber, ETag: stored.ETag})
+			}
+			return err
+		})
+		if err == nil {
+			p, err = readPart(rest, len(parts))
+		}
+	}
+	return parts, err
+}
+
+// complete also succeeds if the response to an earlier attempt was lost.
+func (s *store) complete(ctx context.Context, key, id, token string, parts []minio.CompletePart) error {
+	_, err := s.client.CompleteMultipartUpload(ctx, s.bucket, key, id, parts, minio.PutObjectOptions{})
+	if minio.ToErrorResponse(err).Code != "NoSuchUpload" {
+		return err
+	}
+	info, statErr := s.client.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{})
+	if statErr != nil && temporary(statErr) || info.Metadata.Get(uploadHeader) == token {
+		return statErr
+	}
+	return err
+}
