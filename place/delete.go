@@ -263,9 +263,9 @@ func (m deleteEntity) Call(s *shard, _ *banyan.Self) (bool, error) {
 type deletion struct {
 	purpose     purpose
 	reply       banyan.Later[bool]
-	replacement *replaceEntity // for forReplace
-	stamp       *stamp         // nil unless the request may be repeated
-	retries     bool           // its caller understands errMoving
+	replacement replacer // for forReplace
+	stamp       *stamp   // nil unless the request may be repeated
+	retries     bool     // its caller understands errMoving
 }
 
 // queueDeletion defers the reply to the call that the shard is handling until d is done.

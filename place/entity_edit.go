@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"strings"
 	"time"
@@ -79,10 +80,7 @@ func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error)
 			return e, err
 		}
 		e, _ = l.show(ctx, r, elements)
-		for _, reminder := range r.Reminders {
-			name := strings.Replace(withoutValues(reminder.Name), scheduleMark, ", ", 1)
-			e.Reminders = append(e.Reminders, Scheduled{name, reminder.Message, shortJSON(reminder.Data), micro(reminder.At)})
-		}
+		e.Reminders = showReminders(r.Reminders)
 		if !m.Outbox {
 			return e, nil
 		}
@@ -96,6 +94,14 @@ func (m getQuery) Call(s *remoteServer, self *banyan.Self) (StoredEntity, error)
 		}
 		return e, err
 	})
+}
+
+func showReminders(reminders []store.Reminder) (list []Scheduled) {
+	for _, r := range reminders {
+		name := strings.Replace(withoutValues(r.Name), scheduleMark, ", ", 1)
+		list = append(list, Scheduled{name, r.Message, shortJSON(r.Data), micro(r.At)})
+	}
+	return list
 }
 
 func shortJSON(data []byte) string { return fmt.Sprintf("%.4096s", codec.JSON(data)) }
@@ -144,17 +150,23 @@ const AnyVersion = "*"
 func (r Remote) Set(ctx context.Context, kind, key string, json []byte, version string) (string, error) {
 	m := setQuery{kind, replaceEntity{Key: key, JSON: json, Version: version}}
 	version, err := atMostOnce(ctx, receiverName(kind, key), reflect.ValueOf(m), func() (string, error) {
-		if n := banyan.NodeOf(ctx); n != nil {
-			m.Replace.By = n.Name()
-		}
-		if attempt := turn.AttemptOf(ctx); attempt.ID != 0 {
-			deadline, _ := ctx.Deadline()
-			s := stamp{sort: stampNumbered, caller: attempt.ID, resent: attempt.Resent, ttl: max(time.Until(deadline), 0) + clockSkew}
-			m.Replace.Stamp = []byte(s.encode())
-		}
+		m.Replace.By, m.Replace.Stamp = requester(ctx)
 		return banyan.Call(ctx, r.at, m)
 	})
 	return version, notStarted(err)
+}
+
+// requester returns the calling node, and the stamp of a request that may be repeated.
+func requester(ctx context.Context) (by banyan.Atom, encoded []byte) {
+	if n := banyan.NodeOf(ctx); n != nil {
+		by = n.Name()
+	}
+	if attempt := turn.AttemptOf(ctx); attempt.ID != 0 {
+		deadline, _ := ctx.Deadline()
+		s := stamp{sort: stampNumbered, caller: attempt.ID, resent: attempt.Resent, ttl: max(time.Until(deadline), 0) + clockSkew}
+		encoded = []byte(s.encode())
+	}
+	return by, encoded
 }
 
 type setQuery struct {
@@ -178,11 +190,15 @@ func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 		if err == nil && needed {
 			_, err = callShard(ctx, l.shardOf(m.Replace.Key), m.Replace, banyan.Timeout(leaveTime))
 		}
-		if errors.Is(err, banyan.ErrNotUnderstood) {
-			err = errors.New("the node of the key runs an older build: finish the update first")
-		}
-		return versionOf(json), err
+		return versionOf(json), olderHolder(err)
 	})
+}
+
+func olderHolder(err error) error {
+	if errors.Is(err, banyan.ErrNotUnderstood) {
+		return errors.New("the node of the key runs an older build: finish the update first")
+	}
+	return err
 }
 
 // parse returns the state that JSON describes, and the JSON that Get would return for it.
@@ -213,7 +229,7 @@ type replaceEntity struct {
 }
 
 func (m replaceEntity) Call(s *shard, _ *banyan.Self) (bool, error) {
-	return false, s.queueStamped(m.Key, m.Stamp, deletion{purpose: forReplace, replacement: &m})
+	return false, s.queueStamped(m.Key, m.Stamp, deletion{purpose: forReplace, replacement: m})
 }
 
 // compare reports whether the stored state is to be replaced. equal says that it is the new one already.
@@ -229,8 +245,12 @@ func (m replaceEntity) compare(name string, stored StoredEntity, equal bool) (ne
 	return false, fmt.Errorf("%w: %s has version %s, not %s", ErrChanged, name, stored.Version, m.Version)
 }
 
-// replace commits a new state in place of the loaded one, while there is no process.
-func (a *activation) replace(ctx context.Context, m replaceEntity) error {
+// replacer commits a new state in place of the loaded one, while there is no process.
+type replacer interface {
+	apply(context.Context, *activation) error
+}
+
+func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	next, json, err := a.kind.parse(ctx, m.JSON)
 	if err != nil {
 		return err
@@ -243,9 +263,8 @@ func (a *activation) replace(ctx context.Context, m replaceEntity) error {
 	if needed, err := m.compare(a.name, was, old != nil && bytes.Equal(was.JSON, json)); err != nil || !needed {
 		return err
 	}
-	if receipts == nil && a.request != nil && a.request.resent && m.Version == AnyVersion {
-		return fmt.Errorf("place: %s: an earlier attempt may have set the state, and it may have changed since; check it, and "+
-			"repeat the request", a.name)
+	if err := a.checkResent(receipts); err != nil && m.Version == AnyVersion {
+		return err
 	}
 	state := next
 	if _, fields := next.saved.(*fieldState); fields && old != nil { // its tracker keeps the fields of other builds
@@ -261,18 +280,34 @@ func (a *activation) replace(ctx context.Context, m replaceEntity) error {
 		return unsavable(err)
 	}
 	r := a.record
-	r.Exists, r.Version, r.Data, r.Tables, r.Changed = true, c.version, c.Data, c.Tables, a.clock().Now().UnixMicro()
+	r.Version, r.Data, r.Tables = c.version, c.Data, c.Tables
 	if r.Index, err = a.d.indexEntries(state.value); err != nil {
 		return err
 	}
-	defer a.settleClaims()
-	if err := a.claimValues(ctx, a.record.Index, r.Index, false); errors.Is(err, ErrTaken) {
+	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
+	if err = a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log); errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)
-	} else if err != nil {
+	}
+	return err
+}
+
+// checkResent refuses a repeated request that leaves no receipt.
+func (a *activation) checkResent(receipts []store.Receipt) error {
+	if receipts == nil && a.request != nil && a.request.resent {
+		return fmt.Errorf("place: %s: an earlier attempt may have set the state, and it may have changed since; check it, and "+
+			"repeat the request", a.name)
+	}
+	return nil
+}
+
+// commitReplacement claims the unique values of r, and saves it.
+func (a *activation) commitReplacement(ctx context.Context, r store.Record, changes store.Changes, log *slog.Logger) error {
+	r.Exists, r.Changed = true, a.clock().Now().UnixMicro()
+	defer a.settleClaims()
+	if err := a.claimValues(ctx, a.record.Index, r.Index, false); err != nil {
 		return err
 	}
-	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
-	if err := a.saveWithoutProcess(r, store.Changes{Elements: c.Rows, Receipts: receipts}); err != nil {
+	if err := a.saveWithoutProcess(r, changes); err != nil {
 		log.Warn("entity state may have been set by an operator", "error", err)
 		return fmt.Errorf("place: %s: the state may or may not have been set; repeat the request: %w", a.name, err)
 	}

@@ -325,7 +325,7 @@ func (s *shard) start(e *entity, why purpose) {
 	a.refresh, a.wakeups, e.refresh = e.refresh, s.wakeups, false
 	a.admitted, a.watched = s.leaving != nil, s.watched
 	a.visiting.Store(len(e.waiting) > 0 && len(left) == 0 && !slices.ContainsFunc(e.waiting, func(w waiter) bool { return !w.Visit }))
-	var replacement *replaceEntity
+	var replacement replacer
 	if why >= forDelete {
 		replacement, a.request = e.deletions[0].replacement, e.deletions[0].stamp
 	}
@@ -335,7 +335,7 @@ func (s *shard) start(e *entity, why purpose) {
 	s.self.Go(func(ctx context.Context) error {
 		err := a.load(ctx)
 		if err == nil && why == forReplace {
-			err = a.replace(ctx, *replacement)
+			err = replacement.apply(ctx, a)
 		}
 		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.refresh && a.record.Exists)) {
 			err = banyan.ErrNormal

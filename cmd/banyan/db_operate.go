@@ -72,10 +72,12 @@ unchanged.`,
 }
 
 func dbRestoreCommand() *cobra.Command {
+	var source backupSource
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore tables from a backup", Args: cobra.ExactArgs(1),
 		Long: `Restore creates the tables of a backup in a database of any number of nodes. The tables must not
 exist yet. They appear atomically, after the backup has been verified. Use - for standard input.
+FILE may be compressed, or be a directory or URL with scheduled backups: see "banyan backup".
 
 A service creates its tables at startup. To restore into a service, start it with an empty -data
 directory and "-restore -" before you run this command, or let it read the file itself with
@@ -85,17 +87,9 @@ The exit code is 2 if the file is not a complete backup or a table already exist
 restored in that case.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",
 	}
+	source.flags(c)
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
-		var from io.Reader = c.InOrStdin()
-		if args[0] != "-" {
-			f, err := os.Open(args[0])
-			if err != nil {
-				return coded{exitUsage, err}
-			}
-			defer f.Close()
-			from = f
-		}
-		err := i.Restore(ctx, from)
+		err := source.read(ctx, c, args[0], func(r io.Reader) error { return i.Restore(ctx, r) })
 		if errors.Is(err, db.ErrExists) {
 			err = fmt.Errorf("%w: nothing was restored. Restore into a new database: start the service with an empty -data directory and with -restore FILE or -restore -", err)
 		} else if err == nil {

@@ -100,6 +100,16 @@ func isRetryable(err error) bool {
 	return slices.ContainsFunc(temporary, func(t error) bool { return errors.Is(err, t) })
 }
 
+// check reports a wrong node or kind, which would otherwise look like an error of the first key.
+func (c *kindClient) check(ctx context.Context) error {
+	for _, err := range c.keys(ctx, "", 1) {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // keys yields up to limit keys in order, or all if limit is 0. It reads them in batches, so the time that the caller
 // takes does not count against the timeout.
 func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Seq2[string, error] {

@@ -38,10 +38,8 @@ The input is UTF-8, or UTF-16 with a byte order mark. Blank lines are ignored. A
 					return err
 				}
 				defer in.Close()
-				for _, err := range client.keys(ctx, "", 1) { // a wrong node or kind is not an error of line 1
-					if err != nil {
-						return err
-					}
+				if err := client.check(ctx); err != nil {
+					return err
 				}
 				x := importer{client: client, name: name}
 				if overwrite {

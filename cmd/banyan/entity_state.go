@@ -85,15 +85,16 @@ type scheduledJSON struct {
 	Due     *time.Time `json:"due,omitempty"`
 }
 
-func storedOf(kind, key string, e place.StoredEntity) storedJSON {
-	convert := func(list []place.Scheduled) []scheduledJSON {
-		out := []scheduledJSON{}
-		for _, s := range list {
-			out = append(out, scheduledJSON{s.Name, s.Message, s.JSON, timeJSON(s.Due)})
-		}
-		return out
+func scheduledOf(list []place.Scheduled) []scheduledJSON {
+	out := []scheduledJSON{}
+	for _, s := range list {
+		out = append(out, scheduledJSON{s.Name, s.Message, s.JSON, timeJSON(s.Due)})
 	}
-	return storedJSON{kind, key, e.Version, timeJSON(e.Changed), e.Problem, e.JSON, convert(e.Reminders), convert(e.Outbox)}
+	return out
+}
+
+func storedOf(kind, key string, e place.StoredEntity) storedJSON {
+	return storedJSON{kind, key, e.Version, timeJSON(e.Changed), e.Problem, e.JSON, scheduledOf(e.Reminders), scheduledOf(e.Outbox)}
 }
 
 func printStored(w io.Writer, log *progressLog, s storedJSON, f format) error {

@@ -36,11 +36,11 @@ run package place, 4 unreachable or timed out, 5 denied, 6 some nodes did not re
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			return usage("entity needs a subcommand: ls, get, keys, state, set, log, consumers, export, import, indexes, " +
-				"duplicates, delete, prune or reshard")
+				"duplicates, restore, delete, prune or reshard")
 		},
 	}
 	c.AddCommand(entityListCommand(), entityGetCommand(), entityDeleteCommand(), entityPruneCommand(), entityReshardCommand())
-	c.AddCommand(entityKeysCommand(), entityStateCommand(), entitySetCommand(), entityExportCommand(),
+	c.AddCommand(entityKeysCommand(), entityStateCommand(), entitySetCommand(), entityExportCommand(), entityRestoreCommand(),
 		entityImportCommand(), entityIndexesCommand(), entityLogCommand(), entityConsumersCommand(), entityDuplicatesCommand())
 	return strict(c)
 }

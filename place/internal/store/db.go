@@ -117,7 +117,7 @@ func (d *DB) Close() {
 
 func (d *DB) openKinds(ctx context.Context) (err error) {
 	if d.kinds == nil {
-		d.kinds, err = db.NewTable[string, kindRow](ctx, d.db, "banyan_place_kinds")
+		d.kinds, err = db.NewTable[string, kindRow](ctx, d.db, kindsTable)
 	}
 	return err
 }
@@ -141,7 +141,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 	if err := errors.Join(d.openKinds(ctx), d.openHints(ctx)); err != nil {
 		return err
 	}
-	d.legacy, err = db.NewTable[string, legacyRow](ctx, d.db, "banyan_place", db.Partitioned(), db.ValueType("place.stateRow"))
+	d.legacy, err = db.NewTable[string, legacyRow](ctx, d.db, legacyTable, db.Partitioned(), db.ValueType("place.stateRow"))
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/backup"
+	"github.com/banyan-go/banyan/internal/backupset"
+)
+
+// pluginStore reads a backup.Store through the program banyan-SCHEME, so that this command needs no storage clients.
+type pluginStore struct{ program, url string }
+
+func openPlugin(url string) (backup.Store, error) {
+	scheme := backupset.Scheme(url)
+	program, err := exec.LookPath("banyan-" + scheme)
+	if err == nil {
+		return pluginStore{program, url}, nil
+	}
+	remedy := "install it, or give the path of a local copy of the backups"
+	if scheme == "s3" {
+		remedy = `run "go install -C contrib/s3 ./cmd/banyan-s3" in a checkout of Banyan`
+	}
+	return nil, fmt.Errorf("%s:// needs the program banyan-%[1]s in PATH: %s", scheme, remedy)
+}
+
+func (pluginStore) Put(context.Context, string, io.Reader) error { return errors.ErrUnsupported }
+func (pluginStore) Delete(context.Context, string) error         { return errors.ErrUnsupported }
+
+func (p pluginStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	return p.run(ctx, "get", p.url, name)
+}
+
+func (p pluginStore) List(ctx context.Context, after string) (list []backup.Object, _ error) {
+	r, err := p.run(ctx, "list", p.url)
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	for in := json.NewDecoder(r); ; {
+		var o backup.Object
+		switch err := in.Decode(&o); {
+		case err == io.EOF:
+			return list, nil
+		case err != nil:
+			return nil, coded{exitFailed, fmt.Errorf("list backups: %w", err)}
+		case o.Name > after:
+			list = append(list, o)
+		}
+	}
+}
+
+// run returns the program's output, which ends with an error if the program fails.
+func (p pluginStore) run(ctx context.Context, args ...string) (io.ReadCloser, error) {
+	var message errorText
+	cmd := exec.CommandContext(ctx, p.program, args...)
+	cmd.Stderr, cmd.WaitDelay = &message, time.Second
+	out, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &pluginOutput{out: out, kill: cmd.Process.Kill, wait: sync.OnceValue(func() error {
+		if err := cmd.Wait(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+			return coded{exitFailed, fmt.Errorf("%s %s: %s (%w)", p.program, args[0], bytes.TrimSpace(message), err)}
+		}
+		return nil
+	})}, nil
+}
+
+type pluginOutput struct {
+	out        io.Reader
+	kill, wait func() error
+	err        error // of the last read
+}
+
+func (o *pluginOutput) Read(b []byte) (n int, _ error) {
+	if o.err == nil {
+		if n, o.err = o.out.Read(b); o.err == io.EOF {
+			o.err = cmp.Or(o.wait(), io.EOF)
+		}
+	}
+	return n, o.err
+}
+
+func (o *pluginOutput) Close() error {
+	_ = o.kill() // it may have exited
+	_ = o.wait() // Read reports failures
+	return nil
+}
+
+// errorText keeps the first 4 KiB that are written to it.
+type errorText []byte
+
+func (t *errorText) Write(b []byte) (int, error) {
+	*t = append(*t, b[:min(len(b), 4<<10-len(*t))]...)
+	return len(b), nil
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+const maxKeyFile = 64 << 20
+
+// keyLine returns a key as parseKeys reads it.
+func keyLine(key string) string {
+	if strings.HasPrefix(key, `"`) || strings.TrimSpace(key) != key {
+		return strconv.Quote(key)
+	}
+	return printable(key)
+}
+
+func readKeyFile(c *cobra.Command, path string) ([]string, error) {
+	in, name, err := openText(c, path)
+	if err != nil {
+		return nil, usage("--keys: %w", err)
+	}
+	defer in.Close()
+	text, err := io.ReadAll(io.LimitReader(in, maxKeyFile+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > maxKeyFile {
+		return nil, usage("%s is larger than %d MiB: split it, or use --prefix", name, maxKeyFile>>20)
+	}
+	keys, err := parseKeys(string(text))
+	if err != nil {
+		return nil, usage("%s: %w", name, err)
+	}
+	return keys, nil
+}
+
+// parseKeys reads one key per line, plain or quoted as in JSON or Go. It refuses space around a plain key, because a
+// wrong guess would overwrite another entity.
+func parseKeys(text string) (keys []string, _ error) {
+	number := 0
+	for line := range strings.SplitSeq(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n") {
+		number++
+		line = strings.TrimPrefix(line, byteOrderMark) // concatenated files have several
+		key, err := strings.TrimSpace(line), checkText([]byte(line))
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("line %d: %w", number, err)
+		case key == "":
+			continue
+		case key[0] != '"' && key != line:
+			return nil, fmt.Errorf("line %d: %.200q begins or ends with white space: remove it, or quote the key", number, line)
+		case key[0] == '"' && json.Unmarshal([]byte(key), &key) != nil:
+			if key, err = strconv.Unquote(key); err != nil {
+				return nil, fmt.Errorf("line %d: invalid quoted key %.200s: want one key per line", number, line)
+			}
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}

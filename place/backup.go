@@ -1,0 +1,75 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// BackupKinds reads a backup that db.DB.Backup wrote, and returns the number of entities of each kind. For entities that
+// had not been migrated, the name of the kind ends at its first colon. A damaged backup is db.ErrBackup.
+func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
+
+// ReadBackup yields the entities of a kind in a backup that db.DB.Backup wrote, in key order. match selects keys, and
+// may be nil. It needs no node. It reads and verifies all of r before it yields an entity, and keeps the selected ones
+// in a temporary file if they exceed 16 MiB.
+//
+// An error is the last element: db.ErrBackup for a damaged backup, or [ErrNotStarted] if it lacks the kind.
+func ReadBackup(r io.Reader, kind string, match func(key string) bool) iter.Seq2[BackupEntity, error] {
+	return func(yield func(BackupEntity, error) bool) {
+		err := store.ReadBackup(r, kind, match, func(s store.Stored) bool {
+			state, err := expand(s.Record, s.Elements)
+			if err = cmp.Or(s.Err, err); err != nil {
+				yield(BackupEntity{}, fmt.Errorf("key %q in the backup: %w", s.Key, err))
+				return false
+			}
+			record := backupRecord{state, len(s.Record.Tables) > 0, s.Record.Reminders}
+			return yield(BackupEntity{kind, s.Key, micro(s.Record.Changed), record}, nil)
+		})
+		if errors.Is(err, store.ErrNoKind) {
+			err = unknownKindError(err.Error())
+		}
+		if err != nil {
+			yield(BackupEntity{}, err)
+		}
+	}
+}
+
+// BackupEntity is an entity that [ReadBackup] has read. [Remote.Restore] puts it back.
+type BackupEntity struct {
+	Kind, Key string
+	Changed   time.Time // zero if unknown
+	record    backupRecord
+}
+
+type backupRecord struct {
+	State     storedState
+	HasTables bool
+	Reminders []store.Reminder
+}
+
+// JSON renders the state without knowing its Go type, so it is not the form that [Remote.Set] takes. Bytes appear as
+// text or in hexadecimal, and the content of an interface as [type, value].
+func (e BackupEntity) JSON() []byte {
+	s := e.record.State
+	if text := codec.JSON(codec.Inline(s.Data)); text != nil && s.Version == 0 {
+		return text
+	}
+	return snapshotJSON(s.Version, s.Data)
+}
+
+// Reminders returns the reminders that were pending.
+func (e BackupEntity) Reminders() []Scheduled { return showReminders(e.record.Reminders) }
+
+// Size returns the approximate number of bytes that e holds.
+func (e BackupEntity) Size() int {
+	return len(e.Key) + len(e.record.State.Data) + store.RemindersSize(e.record.Reminders)
+}

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/backupfile"
+	"github.com/banyan-go/banyan/internal/extsort"
+)
+
+// A backup has the rows of an entity in several places: in the legacy table, in a family for each place.Map, and during
+// a split in two shards. So the rows are collected, sorted by key, and then assembled.
+
+const (
+	kindsTable  = "banyan_place_kinds"
+	legacyTable = "banyan_place"
+
+	sortMemory = 16 << 20
+)
+
+// backupIndex is what one pass over a backup learns about its kinds.
+type backupIndex struct {
+	kinds  map[string]kindRow
+	splits map[shardID]int // as DB.splitInto
+	states map[shardID]int // the number of records
+	legacy map[string]int  // likewise, by the name up to its first colon
+}
+
+// backupRow is a record or an element.
+type backupRow struct {
+	Slot             int
+	Key, Family, Sub string // Family is "" in the legacy table
+	Value            []byte
+}
+
+func (r backupRow) compare(o backupRow) int {
+	if c := strings.Compare(r.Key, o.Key); c != 0 {
+		return c
+	}
+	return cmp.Or(strings.Compare(r.Family, o.Family), strings.Compare(r.Sub, o.Sub))
+}
+
+var errBackupRow = fmt.Errorf("%w: a row cannot be decoded", backupfile.ErrInvalid)
+
+// scanBackup verifies a backup, and passes the rows of a kind to visit.
+func scanBackup(r io.Reader, kind string, visit func(backupRow) error) (backupIndex, error) {
+	x := backupIndex{map[string]kindRow{}, map[shardID]int{}, map[shardID]int{}, map[string]int{}}
+	in, err := backupfile.NewReader(r)
+	if err != nil {
+		return x, err
+	}
+	if in.Increment {
+		return x, fmt.Errorf("%w: it is an increment: name the directory that has its full backup", backupfile.ErrInvalid)
+	}
+	for table, ok := in.NextTable(); ok; table, ok = in.NextTable() {
+		for row, ok := in.NextRow(); ok; row, ok = in.NextRow() {
+			switch table.Name {
+			case kindsTable:
+				err = x.addKind(row)
+			case legacyTable:
+				err = x.addLegacy(row, kind, visit)
+			case shardsTable:
+				err = x.addShardRow(row, kind, visit)
+			}
+			if err != nil {
+				return x, err
+			}
+		}
+	}
+	return x, in.Err()
+}
+
+func (x backupIndex) addKind(row backupfile.Row) error {
+	var name string
+	var k kindRow
+	if !hooks.DecodeKey(row.Key, &name) || etf.Unmarshal(row.Value, &k) != nil || k.Shards > Buckets {
+		return errBackupRow
+	}
+	if k.InDB && k.Shards > 0 {
+		x.kinds[name] = k
+	}
+	return nil
+}
+
+func (x backupIndex) addLegacy(row backupfile.Row, kind string, visit func(backupRow) error) error {
+	var name string
+	var old legacyRow
+	if !hooks.DecodeKey(row.Key, &name) || etf.Unmarshal(row.Value, &old) != nil {
+		return errBackupRow
+	}
+	if first, _, ok := strings.Cut(name, ":"); ok && old.Saved && !slices.Contains(old.Copied, first) {
+		x.legacy[first]++
+	}
+	if key, ok := strings.CutPrefix(name, kind+":"); ok && old.Saved && !slices.Contains(old.Copied, kind) {
+		return visit(backupRow{Key: key, Value: row.Value})
+	}
+	return nil
+}
+
+func (x backupIndex) addShardRow(row backupfile.Row, kind string, visit func(backupRow) error) error {
+	var k rowKey
+	if !hooks.DecodeKey(row.Key, &k) {
+		return errBackupRow
+	}
+	name, entities := strings.CutPrefix(k.Space, entitySpace)
+	switch id := (shardID{k.Space, k.Slot}); {
+	case !entities:
+		return nil
+	case k.Family == familySplit:
+		var value []byte
+		if etf.Unmarshal(row.Value, &value) != nil || len(value) != 8 {
+			return errBackupRow
+		}
+		if x.splits[id] = int(binary.BigEndian.Uint64(value)); x.splits[id] > Buckets || x.splits[id] <= id.slot/Buckets {
+			return errBackupRow
+		}
+	case k.Family == familyState:
+		x.states[id]++
+	}
+	if name == kind && (k.Family == familyState || strings.HasPrefix(k.Family, familyTable)) {
+		return visit(backupRow{k.Slot, k.Name, k.Family, k.Sub, row.Value})
+	}
+	return nil
+}
+
+// current returns the slots of the shards whose rows are valid: not those of a shard that has been split, nor those of
+// its successors before that.
+func (x backupIndex) current(kind string) map[int]bool {
+	slots, space := map[int]bool{}, Space{name: kind, shards: x.kinds[kind].Shards}
+	for todo := space.firstParts(); len(todo) > 0; todo = todo[1:] {
+		if id := space.partID(todo[0]); x.splits[id] > todo[0].Of {
+			todo = append(todo, todo[0].Successors(x.splits[id])...)
+		} else {
+			slots[id.slot] = true
+		}
+	}
+	return slots
+}
+
+func (x backupIndex) counts() map[string]int {
+	counts := maps.Clone(x.legacy)
+	for kind, row := range x.kinds {
+		if row.Migrated {
+			counts[kind] = 0
+		}
+		for slot := range x.current(kind) {
+			counts[kind] += x.states[shardID{entitySpace + kind, slot}]
+		}
+	}
+	return counts
+}
+
+// BackupKinds returns the number of records of each kind in a backup.
+func BackupKinds(r io.Reader) (map[string]int, error) {
+	x, err := scanBackup(r, "", func(backupRow) error { return nil })
+	if err != nil {
+		return nil, err
+	}
+	return x.counts(), nil
+}
+
+// ErrNoKind is returned by ReadBackup.
+var ErrNoKind = errors.New("the backup has no kind")
+
+// ReadBackup verifies a backup, and then yields the matching records of a kind in the order of their keys.
+func ReadBackup(r io.Reader, kind string, match func(key string) bool, yield func(Stored) bool) error {
+	sorter := extsort.Sorter[backupRow]{Compare: backupRow.compare, Memory: sortMemory}
+	defer sorter.Close()
+	found := false
+	x, err := scanBackup(r, kind, func(row backupRow) error {
+		if found = true; match != nil && !match(row.Key) {
+			return nil
+		}
+		row.Value = bytes.Clone(row.Value) // or it would keep its frame in memory
+		return sorter.Add(row, 128+len(row.Key)+len(row.Sub)+len(row.Value))
+	})
+	if err != nil {
+		return err
+	}
+	if !found && !x.kinds[kind].InDB {
+		return fmt.Errorf("%w %q: its kinds are %q", ErrNoKind, kind, slices.Sorted(maps.Keys(x.counts())))
+	}
+	var rows []backupRow // of one key
+	flush := func() bool {
+		s := assemble(rows)
+		rows = nil
+		return !s.Record.Exists && s.Err == nil || yield(s)
+	}
+	current := x.current(kind)
+	for row, err := range sorter.All() {
+		if err != nil || len(rows) > 0 && row.Key != rows[0].Key && !flush() {
+			return err
+		}
+		if row.Family == "" && !x.kinds[kind].Migrated || row.Family != "" && current[row.Slot] {
+			rows = append(rows, row)
+		}
+	}
+	flush()
+	return nil
+}
+
+// assemble decodes the sorted rows of one key. It ignores elements that were waiting to be swept.
+func assemble(rows []backupRow) (s Stored) {
+	value := func(row backupRow) (b []byte) {
+		s.Err = cmp.Or(s.Err, etf.Unmarshal(row.Value, &b))
+		return b
+	}
+	for _, row := range rows {
+		switch s.Key = row.Key; row.Family {
+		case "":
+			var old legacyRow
+			s.Err = etf.Unmarshal(row.Value, &old)
+			s.Record = old.record()
+		case familyState:
+			s.Record, _, s.Err = decodeRecord(value(row))
+		}
+	}
+	for _, table := range s.Record.Tables {
+		family := tableFamily(table)
+		for _, row := range rows {
+			if row.Family == family {
+				s.Elements = append(s.Elements, Element{Table: table, Key: row.Sub, Value: value(row)})
+			}
+		}
+	}
+	return s
+}
