@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist/epmd"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 // EPMD finds nodes through Erlang's port mapper daemon: the one that runs, or this program itself if none does. Where that is a Banyan
@@ -43,7 +44,7 @@ func (e *EPMD) port() (string, error) {
 	if e.Port != 0 {
 		return strconv.Itoa(e.Port), nil
 	}
-	s := os.Getenv("ERL_EPMD_PORT")
+	s := setting.Getenv("ERL_EPMD_PORT")
 	if s == "" {
 		return strconv.Itoa(epmd.DefaultPort), nil
 	}

@@ -55,6 +55,32 @@ func (k *keyring) remind(now time.Time) {
 	}
 }
 
+// FirstToExpire returns the certificate that expires first among those that this node presents and their authority.
+// It returns nil without TLS, or if the configuration lists no certificate. It reloads files that have changed, or
+// calls TLS.Provider. Call it after the node has started, and do not modify the result.
+func (t *Transport) FirstToExpire() (first *x509.Certificate) {
+	if t.keys == nil {
+		return nil
+	}
+	consider := func(list []*x509.Certificate) {
+		for _, c := range list {
+			if first == nil || c.NotAfter.Before(first.NotAfter) {
+				first = c
+			}
+		}
+	}
+	for _, accept := range []bool{true, false} {
+		cfg, err := t.keys.config(accept)
+		if err != nil {
+			continue // handshakes report it
+		}
+		if consider(chainOf(cfg)); first != nil {
+			consider(expiringAuthority(cfg, first.NotAfter))
+		}
+	}
+	return first
+}
+
 // expiringAuthority is the authority of a configuration's own certificate, if that has expired at a time and no other
 // one takes its place. Other authorities in the same file are of no concern.
 func expiringAuthority(cfg *tls.Config, at time.Time) []*x509.Certificate {

@@ -11,10 +11,12 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 
@@ -26,6 +28,7 @@ type keyring struct {
 	mu           sync.Mutex
 	accept, dial *tls.Config // guarded by mu; what was read last
 	seen         stamps      // guarded by mu; the files at that time, or when reading them failed last
+	keyFiles     []string    // guarded by mu
 }
 
 // stamp is how a file looked; the zero value is a file that is not there.
@@ -108,11 +111,21 @@ func (k *keyring) read() (accept, dial *tls.Config, err error) {
 	for _, f := range []string{a.cert, a.key, a.ca, d.cert, d.key, d.ca} {
 		k.seen.add(f)
 	}
+	k.keyFiles = slices.Compact([]string{a.key, d.key})
 	if accept, err = a.build(true); err != nil {
 		return nil, nil, err
 	}
 	dial, err = d.build(false)
 	return accept, dial, err
+}
+
+// warnOfExposedKeys applies the cookie's permission check to the private keys.
+func (k *keyring) warnOfExposedKeys(group bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, file := range k.keyFiles {
+		setting.WarnIfExposed(k.log, file, group)
+	}
 }
 
 func stampOf(name string) stamp {

@@ -126,6 +126,7 @@ func (t *Transport) start(ctx context.Context, port port) error {
 		if keys, err = newKeyring(*t.cfg.TLS, port.Logger()); err != nil {
 			return err
 		}
+		keys.warnOfExposedKeys(t.cfg.CookieGroup)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

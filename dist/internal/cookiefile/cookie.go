@@ -11,11 +11,11 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 
@@ -58,13 +58,11 @@ func Read(path string, group bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("dist: reading the cookie: %w", err)
 	}
-	if mode := info.Mode().Perm(); runtime.GOOS != "windows" {
-		switch {
-		case mode&0o037 != 0:
-			return "", fmt.Errorf("dist: the cookie file %s can be read or written by others (mode %04o): chmod 400 it, and change the cookie", path, mode)
-		case mode&0o040 != 0 && !group:
-			return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): chmod 400 it, or set CookieGroup", path, mode)
-		}
+	switch mode := info.Mode().Perm(); {
+	case !setting.Private(mode, true):
+		return "", fmt.Errorf("dist: the cookie file %s can be read or written by others (mode %04o): chmod 400 it, and change the cookie", path, mode)
+	case !setting.Private(mode, group):
+		return "", fmt.Errorf("dist: the cookie file %s can be read by its group (mode %04o): chmod 400 it, or set CookieGroup", path, mode)
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxCookieFile {
 		return "", fmt.Errorf("dist: invalid cookie file %s: it has %d bytes and mode %v", path, info.Size(), info.Mode())
