@@ -10,7 +10,6 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 // connection is the flags that say which node to ask, and how to reach it.
@@ -41,13 +41,13 @@ const unread = -1
 func (k *connection) flags(c *cobra.Command, timeout time.Duration) {
 	f := c.PersistentFlags()
 	k.given = f.Changed
-	f.StringVar(&k.node, "node", os.Getenv("BANYAN_NODE"), "node to connect to, as name@host; of a comma-separated list, the first reachable one (BANYAN_NODE)")
+	f.StringVar(&k.node, "node", setting.Getenv("BANYAN_NODE"), "node to connect to, as name@host; of a comma-separated list, the first reachable one (BANYAN_NODE)")
 	if words := strings.Fields(c.Use); len(words) > 1 && strings.Trim(words[1], "[].") == "NODE" {
 		c.ValidArgsFunction = k.completeNodes
 	}
-	f.StringVar(&k.cookieFile, "cookie-file", os.Getenv("BANYAN_COOKIE_FILE"), "file that contains the cluster's cookie (BANYAN_COOKIE_FILE; default ~/.erlang.cookie)")
+	f.StringVar(&k.cookieFile, "cookie-file", setting.Getenv("BANYAN_COOKIE_FILE"), "file that contains the cluster's cookie (BANYAN_COOKIE_FILE; default ~/.erlang.cookie)")
 	f.BoolVar(&k.cookieGroup, "cookie-group", fromEnv(k, "cookie-group", "BANYAN_COOKIE_GROUP", false, false, strconv.ParseBool), "allow a group-readable cookie file, such as a Kubernetes secret (BANYAN_COOKIE_GROUP)")
-	f.StringVar(&k.tls, "tls", os.Getenv("BANYAN_TLS"), "TLS configuration file, in the format of Erlang's -ssl_dist_optfile (BANYAN_TLS)")
+	f.StringVar(&k.tls, "tls", setting.Getenv("BANYAN_TLS"), "TLS configuration file, in the format of Erlang's -ssl_dist_optfile (BANYAN_TLS)")
 	f.IntVar(&k.epmdPort, "epmd-port", fromEnv(k, "epmd-port", "BANYAN_EPMD_PORT", 0, unread, strconv.Atoi), "port of the port mapper, epmd (BANYAN_EPMD_PORT; default ERL_EPMD_PORT, or 4369)")
 	f.IntVar(&k.port, "port", fromEnv(k, "port", "BANYAN_PORT", 0, unread, parsePort), "fixed port of nodes that run without a port mapper (BANYAN_PORT)")
 	f.DurationVar(&k.timeout, "timeout", fromEnv(k, "timeout", "BANYAN_TIMEOUT", timeout, unread, time.ParseDuration), "how long to wait for a response (BANYAN_TIMEOUT)")
@@ -56,7 +56,7 @@ func (k *connection) flags(c *cobra.Command, timeout time.Duration) {
 // fromEnv is what an environment variable says, or def if it is empty. One that cannot be read gives bad, and is an error
 // when the value is used: a flag may take its place.
 func fromEnv[T any](k *connection, flag, env string, def, bad T, read func(string) (T, error)) T {
-	text := os.Getenv(env)
+	text := setting.Getenv(env)
 	if text == "" {
 		return def
 	}
@@ -100,11 +100,12 @@ func (k *connection) check() error {
 
 // asked are the nodes to ask: the first one that is reached answers.
 func (k *connection) asked() (nodes []banyan.Atom, err error) {
-	if k.node == "" {
+	names := setting.Nodes(k.node)
+	if len(names) == 0 {
 		return nil, usage("no node to connect to: set --node name@host or BANYAN_NODE")
 	}
-	for name := range strings.SplitSeq(k.node, ",") {
-		node, err := fullName(strings.TrimSpace(name))
+	for _, name := range names {
+		node, err := fullName(name)
 		if err != nil {
 			return nil, err
 		}
@@ -136,6 +137,7 @@ const reachTime = 2 * time.Second
 
 // fullName checks a node's name.
 func fullName(name string) (banyan.Atom, error) {
+	name = setting.Clean(name)
 	if i := strings.IndexByte(name, '@'); i <= 0 || i == len(name)-1 {
 		return "", usage("invalid node name %q: want name@host", name)
 	}
@@ -147,6 +149,7 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	if err := k.check(); err != nil {
 		return err
 	}
+	k.cookieFile, k.tls = setting.Clean(k.cookieFile), setting.Clean(k.tls)
 	quiet := slog.New(slog.NewTextHandler(io.Discard, nil)) // the error says what went wrong
 	host := "127.0.0.1"
 	cfg := dist.Config{CookieFile: k.cookieFile, CookieGroup: k.cookieGroup, NoListen: true, Names: &dist.EPMD{Port: k.epmdPort}}
