@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 // Ready says why this node can run no placed processes at the moment, nil if it can. It is for a probe of readiness: a
@@ -39,5 +40,12 @@ func (p *Placer) Ready() error {
 	case !p.names.Held():
 		return errors.New("place: the node has no lease: it cannot reach a quorum of the database")
 	}
+	if err := p.store.CommitsRefused(); err != nil {
+		return fmt.Errorf("place: %w", err)
+	}
 	return nil
+}
+
+func init() {
+	placehook.CommitsOf = func(p any) placehook.Commits { return p.(*Placer).store } //lint:any a *Placer
 }

@@ -32,3 +32,14 @@ type Target struct {
 
 // TargetOf describes a place.Placed that takes messages. It is set when package place is initialized.
 var TargetOf func(placed any) (Target, bool) //lint:any a place.Placed
+
+// Commits reports whether a node can save states.
+type Commits interface {
+	// ProbeCommits starts a check, as a failed commit does.
+	ProbeCommits()
+	// CommitsRefused returns an error while all commits fail.
+	CommitsRefused() error
+}
+
+// CommitsOf returns the Commits of a *place.Placer. It is set when package place is initialized.
+var CommitsOf func(placer any) Commits //lint:any a *place.Placer

@@ -36,6 +36,9 @@ type DB struct {
 
 	secret atomic.Pointer[[]byte]
 
+	outage  atomic.Pointer[outage] // nil while commits succeed
+	suspect chan struct{}          // an outage has begun
+
 	life   context.Context
 	cancel context.CancelFunc
 	work   sync.WaitGroup
@@ -97,7 +100,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	seed, cancel := context.WithTimeout(ctx, seedTime)
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
-	s := &DB{db: d, clock: clock, upgraded: newEvent(), kick: make(chan struct{}, 1)}
+	s := &DB{db: d, clock: clock, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }
@@ -152,6 +155,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 		db.PartitionBy("slot", func(k rowKey) []byte { return hooks.Partition(k.Slot & (Buckets - 1)) }))
 	if err == nil {
 		d.work.Go(d.runRounds)
+		d.work.Go(d.runProbes)
 		d.watchUpgrade()
 	}
 	return err

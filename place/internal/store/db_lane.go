@@ -243,6 +243,9 @@ func (a *attempt) fill(tx *db.Tx) error {
 
 // end takes note of the outcome of the transaction.
 func (a *attempt) end(version uint64, committed bool) {
+	if !committed {
+		a.batch[0].rows.d.ProbeCommits()
+	}
 	for r, rewritten := range a.fenced {
 		switch {
 		case !committed || a.refused[r] != nil:
@@ -254,6 +257,7 @@ func (a *attempt) end(version uint64, committed bool) {
 	for _, c := range a.batch {
 		if committed && a.refused[c.rows] == nil {
 			c.rows.wrote(c.writes, version)
+			c.rows.d.endOutage()
 		}
 	}
 }
