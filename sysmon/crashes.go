@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -56,14 +57,26 @@ func (c *crashed) forgetOld(now time.Time) {
 	}
 }
 
+// entityKind returns "place/KIND" for the crash of an entity, and otherwise "". A bug in a kind crashes many keys, so
+// they count as one.
+func entityKind(c banyan.Crash) string {
+	if kind, _, keyed := strings.Cut(string(c.Name), ":"); keyed && c.Label == "" && strings.HasPrefix(kind, "place/") {
+		return kind
+	}
+	return ""
+}
+
 func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Event) {
 	g.crashed.forgetOld(now)
 	for _, c := range g.crashed.unseen(g.node.Crashes()) {
 		who := cmp.Or(string(c.Name), c.Label, c.Kind)
-		if n := g.crashed.add(now, who, c); l.Crashes <= 0 || n <= l.Crashes { // after that the alarm says it all
+		if n := g.crashed.add(now, cmp.Or(entityKind(c), who), c); l.Crashes <= 0 || n <= l.Crashes { // after that the alarm says it all
 			text := who + " crashed: "
 			if n == l.Crashes && n > 0 {
 				text = who + " crashed (further crashes are not listed while it keeps crashing): "
+				if entityKind(c) != "" {
+					text = who + " crashed (further crashes of its kind are not listed while they continue): "
+				}
 			}
 			events = append(events, Event{At: c.At, Node: g.node.Name(), What: Crash, On: who, PID: c.PID,
 				Text: text + c.Reason, Evidence: c.Stack})
@@ -76,11 +89,15 @@ func (g *gauges) crashes(now time.Time, l *Limits) (list []Reading, events []Eve
 			crashing[last.Label] = true
 		}
 		if l.Crashes > 0 && now.Sub(last.At) < lastTime {
-			list = append(list, Reading{Kind: Crashing, On: who, Over: n >= l.Crashes,
+			text := fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, n, last.Reason)
+			advice := "If it has a supervisor, that gives up when the restart intensity is exceeded."
+			if entityKind(last) != "" {
+				text = fmt.Sprintf("entities of one kind have crashed at least %d times in ten seconds, last %s: %s", n, last.Name, last.Reason)
+				advice = "If the crashes began with a release, roll it back."
+			}
+			list = append(list, Reading{Kind: Crashing, On: who, Over: n >= l.Crashes, Text: text,
 				evidence: func() string { return last.Stack },
-				Text:     fmt.Sprintf("%s has crashed %d times in ten seconds: %s", who, n, last.Reason),
-				Advice: "Its last message was " + cmp.Or(last.LastMessage, "none") +
-					". If it has a supervisor, that gives up when the restart intensity is exceeded."})
+				Advice:   "Its last message was " + cmp.Or(last.LastMessage, "none") + ". " + advice})
 		}
 	}
 	return append(list, g.supervisors.warnings(now, crashing)...), events
