@@ -41,6 +41,7 @@ func init() {
 		CaughtUp:        caughtUp,
 		Removed:         removed,
 		FreeSpace:       freeSpace,
+		DiskSize:        diskSize,
 		Unavailable:     unavailable,
 		Discovery:       func(d *DB) dbhook.Discovery { return d.server.leases },
 		Identity:        func(d *DB) uint64 { return d.server.rpc.cluster },
@@ -67,6 +68,15 @@ func freeSpace(d *DB) uint64 {
 		}
 	}
 	return math.MaxUint64
+}
+
+func diskSize(d *DB) uint64 {
+	if d.fs != nil {
+		if usage, err := d.fs.GetDiskUsage(d.dir); err == nil {
+			return usage.TotalBytes
+		}
+	}
+	return 0
 }
 
 func unavailable(d *DB) error {

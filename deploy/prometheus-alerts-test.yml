@@ -179,3 +179,33 @@ tests:
       - expr: 'count by (alertname) (ALERTS{alertstate="firing"})'
         eval_time: 7m
         exp_samples: [ { value: 1, labels: '{alertname="BanyanClockWrong"}' } ]
+  - name: node a heads for an outage, and node b stays healthy
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x60' }
+      - { series: 'banyan_disk_free_bytes{instance="a"}', values: '390-5x60' }
+      - { series: 'banyan_disk_size_bytes{instance="a"}', values: '1000+0x60' }
+      - { series: 'banyan_disk_free_bytes{instance="b"}', values: '300+0x60' }
+      - { series: 'banyan_disk_size_bytes{instance="b"}', values: '1000+0x60' }
+      - { series: 'banyan_tls_certificate_expiry_timestamp_seconds{instance="a"}', values: '1211400+0x60' }
+      - { series: 'banyan_tls_certificate_expiry_timestamp_seconds{instance="b"}', values: '9000000+0x60' }
+      - { series: 'banyan_http_responses_total{code="200",instance="a"}', values: '0+100x60' }
+      - { series: 'banyan_http_responses_total{code="200",instance="b"}', values: '0+100x60' }
+      - { series: 'banyan_http_responses_total{code="500",instance="a"}', values: '0+0x20 10+10x39' }
+      - { series: 'banyan_http_responses_total{code="500",instance="b"}', values: '0+1x60' }
+      - { series: 'banyan_http_shed_total{instance="a"}', values: '0+0x20 1+1x39' }
+      - { series: 'banyan_http_shed_total{instance="b"}', values: '7+0x60' }
+      - { series: 'banyan_alarms{kind="commits are refused",instance="a"}', values: '0+0x20 1+0x39' }
+      - { series: 'banyan_alarms{kind="commits are refused",instance="b"}', values: '0+0x60' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 10m, exp_samples: [ { value: 0, labels: '{}' } ] }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 58m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanAlarm",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanDiskLow",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanDiskFilling",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanCertificateExpires",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanHTTPErrors",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanRequestsShed",instance="a"}' }
+          - { value: 1, labels: '{alertname="BanyanCommitsRefused",instance="a"}' }

@@ -141,3 +141,49 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: wall clocks disagree, so the node takes no work or has paused expiry"
           description: "banyan_clock_offset_seconds shows which machines are off. Check their time service."
+      - alert: BanyanDiskLow
+        expr: banyan_disk_free_bytes / banyan_disk_size_bytes < 0.15
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of the disk is free"
+          description: "Enlarge the volume or free space on it. The node drains when the disk is full."
+      - alert: BanyanDiskFilling
+        expr: >
+          predict_linear(banyan_disk_free_bytes[1h], 4 * 3600) < 0
+          and banyan_disk_free_bytes / banyan_disk_size_bytes < 0.4
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: the disk will be full within four hours"
+          description: "Enlarge the volume or free space on it. The node drains when the disk is full."
+      - alert: BanyanCertificateExpires
+        # Lower the threshold for short-lived certificates.
+        expr: banyan_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: a TLS certificate has {{ $value | humanizeDuration }} left"
+          description: "New connections between nodes fail after that. Renew the node's certificate or its authority."
+      - alert: BanyanHTTPErrors
+        expr: >
+          sum without (code) (rate(banyan_http_responses_total{code=~"5.."}[3m]))
+          / sum without (code) (rate(banyan_http_responses_total[3m])) > 0.05
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: {{ $value | humanizePercentage }} of requests fail"
+          description: "The log has the errors. If they began with a release, roll it back."
+      - alert: BanyanRequestsShed
+        expr: rate(banyan_http_shed_total[3m]) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: requests are refused for overload"
+          description: "Add nodes or CPU, or reduce the load."
+      - alert: BanyanCommitsRefused
+        expr: banyan_alarms{kind="commits are refused"} > 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: the database refuses all commits"
+          description: "The node's /health/ready reports the cause."

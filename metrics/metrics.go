@@ -90,7 +90,7 @@ var (
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
 		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
-		tolerated, absentNodes, backupAge}
+		tolerated, absentNodes, backupAge, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
@@ -169,6 +169,8 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.latencies(out)
 	c.backups(out)
 	c.clock(out)
+	c.service(out)
+	c.certificate(out)
 	askAll(ctx, out, c.members, c.database, c.entities, c.outbox, c.jobs, c.consumers)
 	if m := sysmon.Of(c.node); m != nil {
 		n := map[sysmon.Kind]int{}

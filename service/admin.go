@@ -26,6 +26,7 @@ const minSecret = 16
 // parseUsers parses the file of -admin-auth. Its errors never quote a line, which may be a secret.
 func parseUsers(text string) (users []observer.User, err error) {
 	roles := map[string]observer.Role{"viewer": observer.Viewer, "inspector": observer.Inspector, "operator": observer.Operator}
+	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
 	for i, line := range strings.Split(text, "\n") {
 		f := strings.Fields(line)
 		switch {

@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 // config is the command line and the environment.
@@ -82,7 +84,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 
 	f.StringVar(&c.cookieFile, "cookie-file", "", "the `file` with the cluster's secret; by default ~/.erlang.cookie")
 	f.StringVar(&c.otherCookieFile, "other-cookie-file", "", "the `file` with a second secret that is accepted during a rotation")
-	f.BoolVar(&c.cookieGroup, "cookie-group", false, "allow the cookie file to be group-readable, as under Kubernetes and systemd")
+	f.BoolVar(&c.cookieGroup, "cookie-group", false, "allow the cookie and other credential files to be group-readable, as under Kubernetes and systemd")
 	f.StringVar(&c.tls, "tls", "", "encrypt connections between nodes: a `file` like that of Erlang's -ssl_dist_optfile")
 	f.BoolVar(&c.noSharedMemory, "no-shared-memory", false, "use TCP for large messages also to nodes on this machine")
 
@@ -165,7 +167,7 @@ func isServiceLink(value string) bool { return strings.Contains(value, "://") }
 
 // read takes the settings in: flags before variables.
 func (c *config) read(args []string, lookup func(string) (string, bool)) error {
-	if err := c.flags.Parse(args); err != nil {
+	if err := c.flags.Parse(setting.Args(args)); err != nil {
 		return err
 	}
 	if c.flags.NArg() > 0 {
@@ -188,8 +190,9 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 		if !ok && f.Name == "epmd" {
 			source = erlangEPMDPort
 			v, _ = lookup(source)
-			ok = v != ""
+			ok = setting.Clean(v) != ""
 		}
+		v = setting.Clean(v)
 		if !ok || c.sources[f.Name] != "" || !isSetting(f) || f.Name == "port" && isServiceLink(v) {
 			return
 		}
@@ -209,12 +212,23 @@ func (c *config) read(args []string, lookup func(string) (string, bool)) error {
 
 func (c *config) check() error {
 	var errs []error
+	if own := setting.Nodes(c.node); len(own) > 1 {
+		return fmt.Errorf("invalid -node %q: want one name@host; the list belongs in -nodes", c.node)
+	} else if len(own) == 1 {
+		c.node = own[0]
+	}
 	names := append(c.members(), banyan.Atom(c.node))
 	slices.Sort(names)
 	for _, n := range slices.Compact(names) {
 		name, host, _ := strings.Cut(string(n), "@")
-		if name == "" || host == "" || strings.ContainsAny(string(n), `/\[]`) || strings.Count(host, ":") == 1 {
-			errs = append(errs, fmt.Errorf("invalid node name %q: want name@host without a port, such as shop@10.0.0.1 or shop@fd00::1", n))
+		if name == "" || host == "" || strings.ContainsAny(string(n), `/\[]`) || strings.Count(host, ":") == 1 ||
+			strings.Contains(host, "@") {
+			source := cmp.Or(c.sources["nodes"], "-nodes")
+			if string(n) == c.node {
+				source = cmp.Or(c.sources["node"], "-node")
+			}
+			errs = append(errs, fmt.Errorf("%s: invalid node name %q: want name@host without a port, such as shop@10.0.0.1 or shop@fd00::1",
+				source, n))
 		}
 	}
 	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" && c.postgres == "" {
@@ -297,7 +311,7 @@ func commaList(text string) (list []string) {
 
 // members are the nodes that create the database together.
 func (c *config) members() (list []banyan.Atom) {
-	for _, n := range commaList(c.nodes) {
+	for _, n := range setting.Nodes(c.nodes) {
 		list = append(list, banyan.Atom(n))
 	}
 	if list == nil {

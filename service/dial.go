@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 // DialOptions says how to reach a service. An empty field is taken from the variable of the flag that it is named
@@ -117,10 +117,10 @@ func checkAdmission(ctx context.Context, node *banyan.Node, members []string) (r
 
 func (o *DialOptions) readEnvironment() (err error) {
 	if len(o.Nodes) == 0 {
-		o.Nodes = strings.FieldsFunc(os.Getenv(variable("nodes")), func(r rune) bool { return r == ',' || r == ' ' })
+		o.Nodes = setting.Nodes(setting.Getenv(variable("nodes")))
 	}
-	o.CookieFile, o.TLS = cmp.Or(o.CookieFile, os.Getenv(variable("cookie-file"))), cmp.Or(o.TLS, os.Getenv(variable("tls")))
-	if text := os.Getenv(variable("cookie-group")); text != "" && !o.CookieGroup {
+	o.CookieFile, o.TLS = cmp.Or(o.CookieFile, setting.Getenv(variable("cookie-file"))), cmp.Or(o.TLS, setting.Getenv(variable("tls")))
+	if text := setting.Getenv(variable("cookie-group")); text != "" && !o.CookieGroup {
 		if o.CookieGroup, err = strconv.ParseBool(text); err != nil {
 			return fmt.Errorf("%s=%s: want true or false", variable("cookie-group"), text)
 		}
@@ -129,7 +129,7 @@ func (o *DialOptions) readEnvironment() (err error) {
 		return nil
 	}
 	for flag, port := range map[string]*int{"epmd": &o.EPMDPort, "port": &o.Port} {
-		if text := os.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
+		if text := setting.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
 			if *port, err = strconv.Atoi(text); err != nil {
 				return fmt.Errorf("%s=%s: want a port", variable(flag), text)
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/global"
 	"github.com/banyan-go/banyan/internal/erltools"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/rpc"
 )
 
@@ -31,7 +32,7 @@ func (c *config) addErlangFlags() {
 func (c *config) servesErlang() bool { return c.erlang != "" || c.erlangNodes != "" }
 
 func (c *config) erlangPeers() (nodes []banyan.Atom) {
-	for _, name := range commaList(c.erlangNodes) {
+	for _, name := range setting.Nodes(c.erlangNodes) {
 		nodes = append(nodes, banyan.Atom(name))
 	}
 	return nodes
@@ -44,8 +45,8 @@ func (c *config) checkErlang() error {
 	}
 	for _, node := range c.erlangPeers() {
 		if name, host, _ := strings.Cut(string(node), "@"); name == "" || host == "" || strings.Count(host, ":") == 1 ||
-			strings.ContainsAny(name, `:'"`) || strings.ContainsAny(host, `'"`) {
-			errs = append(errs, fmt.Errorf("invalid name %q in -erlang-nodes: use name@host, without quotes or a port", node))
+			strings.ContainsAny(name, ":[") || strings.Contains(host, "@") {
+			errs = append(errs, fmt.Errorf("invalid name %q in -erlang-nodes: use name@host, without a leading colon, brackets or a port", node))
 		}
 	}
 	return errors.Join(errs...)

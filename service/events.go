@@ -26,6 +26,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 	ending, _ := r.Context().Value(endingKey{}).(chan struct{})
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold the events back
 	out := http.NewResponseController(w)
 	silent := time.NewTicker(quietTime)
 	defer silent.Stop()

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/introspect/storage"
 )
@@ -78,7 +79,7 @@ func (s *Service) stopper(srv server, timeout time.Duration) func() error {
 func (s *Service) handler(l httpLimits) http.Handler {
 	mux, recorder := http.NewServeMux(), latency.Of(s.Node)
 	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("/", s.countResponses(func(w http.ResponseWriter, r *http.Request) {
 		if !s.ready.Load() {
 			Answer(w, nil, errStarting)
 			return
@@ -94,7 +95,7 @@ func (s *Service) handler(l httpLimits) http.Handler {
 		if r.Header.Get("Upgrade") == "" && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/event-stream") {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}
-	})
+	}))
 	return withLimits(mux, l)
 }
 
@@ -108,6 +109,9 @@ func (s *Service) healthOptions() health.Options {
 			}
 			if err := s.isolated.Load(); err != nil {
 				return *err
+			}
+			if err := placehook.CommitsOf(s.Placer).CommitsRefused(); err != nil {
+				return err
 			}
 			return dbHooks.CaughtUp(s.DB)
 		}}}

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -51,7 +52,8 @@ type exchangeKey struct{}
 // the body: when one expires, the server cancels the request.
 type exchange struct {
 	http.ResponseWriter
-	conn *http.ResponseController
+	conn   *http.ResponseController
+	status atomic.Int32 // 0 until the header is written
 
 	mu      sync.Mutex // a handler may leave a goroutine behind, as http.TimeoutHandler does
 	maxBody int64
@@ -117,7 +119,15 @@ func (x *exchange) beforeWrite() {
 	}
 }
 
+func (x *exchange) WriteHeader(status int) {
+	x.ResponseWriter.WriteHeader(status)
+	if status >= http.StatusOK || status == http.StatusSwitchingProtocols {
+		x.status.CompareAndSwap(0, int32(status))
+	}
+}
+
 func (x *exchange) Write(p []byte) (n int, err error) {
+	x.status.CompareAndSwap(0, http.StatusOK)
 	for first := true; err == nil && (first || n < len(p)); first = false {
 		x.beforeWrite()
 		var written int
@@ -138,6 +148,7 @@ func (x *exchange) afterWrite() {
 }
 
 func (x *exchange) FlushError() error {
+	x.status.CompareAndSwap(0, http.StatusOK)
 	x.beforeWrite()
 	defer x.afterWrite()
 	return x.conn.Flush()
@@ -147,6 +158,7 @@ func (x *exchange) Flush() { _ = x.FlushError() }
 
 func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	x.lift()
+	x.status.CompareAndSwap(0, http.StatusSwitchingProtocols)
 	return x.conn.Hijack()
 }
 

@@ -20,6 +20,8 @@ import (
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
@@ -54,6 +56,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
+	s.stats.Name, s.stats.Shed = name, &s.admission.refused
+	defer servicehook.Publish(s.Node, &s.stats)()
+	setting.WarnIfExposed(s.Node.Logger(), c.adminAuth, c.cookieGroup)
+	s.watchCertificate(monitor) // before the join, which an expired one blocks
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
@@ -93,6 +99,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer stopWatching() // processes that wait for ctx must see it done before the node stops
 	defer end(s.DB.Close)
 	s.watchDisk(monitor)
+	s.watchDiskSpace(monitor)
 	s.watchServer(monitor)
 	s.watchReplicas(monitor)
 	s.watchConflicts(monitor)
@@ -110,6 +117,8 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return s.brokenOff(ctx, err)
 	}
 	s.watchOutbox(monitor)
+	s.watchCommits(monitor)
+	s.watchResponses(monitor)
 	s.watchClock(monitor)
 	s.watchLoad(ctx, monitor, c.queueTimeout)
 	if c.observer != "" {

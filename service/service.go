@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
 )
@@ -33,6 +34,7 @@ type Service struct {
 	RPC *rpc.Server
 
 	admission admission
+	stats     servicehook.Stats
 	ready     atomic.Bool
 	waiting   atomic.Pointer[string] // what the start is waiting for
 	isolated  atomic.Pointer[error]  // see watchGossip

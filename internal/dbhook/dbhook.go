@@ -57,6 +57,8 @@ type API[DB, Tx any] struct {
 	ResolvePrepared func(context.Context, DB) error
 	// FreeSpace returns the free bytes on the disk of the database, or the highest number if it has none.
 	FreeSpace func(DB) uint64
+	// DiskSize returns the size of that disk in bytes, or 0.
+	DiskSize func(DB) uint64
 	// Unavailable returns why a node on an external engine has no lease. Otherwise it returns nil.
 	Unavailable func(DB) error
 	// Discovery finds the nodes on an external engine, and Identity tells its data from that of all others.

@@ -1,0 +1,104 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+func TestWarningThresholds(t *testing.T) {
+	const day = 24 * time.Hour
+	now := time.Now()
+	certificate := func(age, left time.Duration) []sysmon.Reading {
+		return certificateReadings(&x509.Certificate{NotBefore: now.Add(-age), NotAfter: now.Add(left)}, now)
+	}
+	for want, cases := range map[bool][][]sysmon.Reading{
+		true: {spaceReadings(900<<20, 10<<30), spaceReadings(50<<20, 200<<20), responseReadings(20, 400),
+			certificate(300*day, 13*day), certificate(day, time.Hour), certificate(day, -time.Hour)},
+		false: {spaceReadings(2<<30, 10<<30), spaceReadings(50<<30, 1<<40), spaceReadings(0, 0), responseReadings(19, 19),
+			responseReadings(40, 1000), certificate(300*day, 15*day), certificate(16*time.Hour, 8*time.Hour)},
+	} {
+		for i, list := range cases {
+			if raised := len(list) == 1 && list[0].Over; raised != want {
+				t.Errorf("case %d: got %v, want an alarm: %v", i, list, want)
+			}
+		}
+	}
+}
+
+type panicking struct{}
+
+func (panicking) Call(*cart, *banyan.Self) (int, error) { panic("a bug in this release") }
+
+func TestWarningsOfABadRelease(t *testing.T) {
+	t.Parallel()
+	carts := place.Entities("cart", newCart, place.Transactional(), place.Shards(2))
+	routes := func(*Service) http.Handler {
+		mux := http.NewServeMux()
+		mux.Handle("/cart/{user}", Handle(func(r *http.Request) (int, error) {
+			return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), panicking{})
+		}))
+		return mux
+	}
+	address, admin := free(t), free(t)
+	n, err := Open(t.Context(), "shop", []string{"-data", t.TempDir(), "-cookie-file", writeFile(t, "a-secret-of-this-test"),
+		"-port", portOf(free(t)), "-http", address, "-admin", admin, "-log-level", "error+1"}, carts, HTTP(routes))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	get("http://" + address + "/missing")
+	key := 0
+	eventually(t, func() error {
+		key++
+		get(fmt.Sprint("http://", address, "/cart/", key))
+		_, text := get("http://" + admin + "/metrics")
+		for _, want := range []string{`alarms{kind="crashes repeatedly"} 1` + "\n", `alarms{kind="requests are failing"} 1`,
+			`http_responses_total{code="404"} 1`, "http_shed_total 0", "disk_free_bytes ", "disk_size_bytes "} {
+			if !strings.Contains(text, "\nbanyan_"+want) {
+				return fmt.Errorf("no metric %s", want)
+			}
+		}
+		if all := sysmon.Of(n.Node).Alarms(); !slices.ContainsFunc(all, func(a sysmon.Alarm) bool { return a.On == "place/cart" }) {
+			return fmt.Errorf("no alarm for the kind: %v", all)
+		}
+		return n.Ready(t.Context())
+	})
+}
+
+func TestExposedUsersFileIsLogged(t *testing.T) {
+	t.Parallel()
+	users := writeFile(t, "ann operator 0123456789abcdef")
+	if err := os.Chmod(users, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, parts{}, "-data", t.TempDir(), "-cookie-file", writeFile(t, "a-secret-of-this-test"),
+		"-port", portOf(free(t)), "-http", free(t), "-admin-auth", users)
+	n.ready()
+	if log := n.log.String(); !strings.Contains(log, "credential file is accessible") || !strings.Contains(log, users) {
+		t.Error(log)
+	}
+}
+
+func TestEventsAreNotBuffered(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	w := httptest.NewRecorder()
+	Events(w, httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil), make(chan int))
+	if w.Header().Get("X-Accel-Buffering") != "no" {
+		t.Error(w.Header())
+	}
+}
