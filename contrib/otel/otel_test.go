@@ -126,7 +126,6 @@ func TestOneTrace(t *testing.T) {
 	collector := httptest.NewServer(c)
 	defer collector.Close()
 	t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", collector.URL)
-	t.Setenv("OTEL_SERVICE_NAME", "shop")
 
 	names, dir := []string{"a@127.0.0.1", "b@127.0.0.1"}, t.TempDir()
 	nodes, errs := make([]*service.Embedded, 2), make([]error, 2)

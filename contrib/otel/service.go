@@ -8,8 +8,11 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"reflect"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp"
@@ -22,27 +25,30 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/service"
 )
 
 // Tracing traces the routes and messages of a service.
 //
-// If OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
+// If the program has set the global provider of package go.opentelemetry.io/otel, all spans go there. Otherwise, if
+// OTEL_EXPORTER_OTLP_ENDPOINT, OTEL_EXPORTER_OTLP_TRACES_ENDPOINT or OTEL_TRACES_EXPORTER=otlp is set, it exports by
 // OTLP over HTTP, as the standard OTEL_* variables say, and flushes when the service stops. It then also sets the
-// global provider and propagator, unless the program has. Otherwise it uses the global provider of package
-// go.opentelemetry.io/otel, which by default records nothing.
+// global provider, and the propagator unless the program has. An invalid or unsupported variable is logged, and does
+// not stop the service.
 func Tracing() service.Option {
 	declare()
 	intercept := func(ctx context.Context, s banyan.Step, next func(context.Context) error) error {
-		if e, ok := exporters.Load(banyan.NodeOf(ctx)); ok {
+		if e, ok := exporters.Load(banyan.NodeOf(ctx)); ok && !programHasProvider() {
 			return traced(ctx, e.(*exporter).tracer, s, next)
 		}
 		return traced(ctx, global.Tracer(scope), s, next)
 	}
 	middleware := func(s *service.Service, routes http.Handler) http.Handler {
 		provider := global.GetTracerProvider()
-		if e, ok := exporters.Load(s.Node); ok {
+		if e, ok := exporters.Load(s.Node); ok && !programHasProvider() {
 			provider = e.(*exporter).provider
 		}
 		return traceRoutes(provider, routes)
@@ -71,7 +77,19 @@ func spanName(_ string, r *http.Request) string {
 	return r.Method
 }
 
-var unsetProvider = global.GetTracerProvider()
+// installed is the provider that this package has made the global one.
+var installed atomic.Pointer[sdk.TracerProvider]
+
+// programHasProvider reports whether the program has set the global provider. It recognizes the default by its type,
+// because another package's init may replace it before this package is initialized.
+func programHasProvider() bool {
+	p := global.GetTracerProvider()
+	if p == trace.TracerProvider(installed.Load()) {
+		return false
+	}
+	t := reflect.TypeOf(p)
+	return t.Kind() != reflect.Pointer || t.Elem().PkgPath() != "go.opentelemetry.io/otel/internal/global"
+}
 
 var exporters sync.Map // *banyan.Node to *exporter
 
@@ -84,47 +102,64 @@ type exporter struct {
 }
 
 // wantsExporter reads the variables that the SDK leaves to its caller.
-func wantsExporter(env func(string) string) (bool, error) {
+func wantsExporter(getenv func(string) string) (bool, error) {
+	env := func(name string) string { return strings.ToLower(strings.TrimSpace(setting.Clean(getenv(name)))) }
 	kind := env("OTEL_TRACES_EXPORTER")
 	protocol := cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), env("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf")
 	switch {
-	case strings.EqualFold(env("OTEL_SDK_DISABLED"), "true"), kind == "none",
+	case env("OTEL_SDK_DISABLED") == "true", kind == "none",
 		cmp.Or(kind, env("OTEL_EXPORTER_OTLP_ENDPOINT"), env("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT")) == "":
 		return false, nil
-	case kind != "" && kind != "otlp":
+	case kind != "" && !slices.Contains(strings.Fields(strings.ReplaceAll(kind, ",", " ")), "otlp"):
 		return false, fmt.Errorf("otel: OTEL_TRACES_EXPORTER=%q is not supported: use otlp or none", kind)
-	case protocol != "http/protobuf":
+	case protocol != "http/protobuf" && protocol != "http/json": // collectors serve both at one address
 		return false, fmt.Errorf("otel: the OTLP protocol %q is not supported: use http/protobuf, which collectors serve on port 4318", protocol)
 	}
 	return true, nil
 }
 
 func startExporter(ctx context.Context, s *service.Service) (service.Running, error) {
-	if wanted, err := wantsExporter(os.Getenv); !wanted {
-		return nil, err
+	wanted, err := wantsExporter(os.Getenv)
+	if wanted && len(global.GetTextMapPropagator().Fields()) == 0 {
+		global.SetTextMapPropagator(propagation.TraceContext{})
+	}
+	if programHasProvider() || !wanted && err == nil {
+		return nil, nil
+	}
+	e := &exporter{node: s.Node, done: make(chan struct{})}
+	if wanted {
+		e.provider, err = newProvider(ctx, s.Node)
+	}
+	if err != nil {
+		s.Node.Logger().Warn("traces are not exported", "error", err,
+			"remedy", "correct the OTEL_* variables, or set the global provider in main")
+		return nil, nil
+	}
+	e.tracer = e.provider.Tracer(scope)
+	exporters.Store(s.Node, e)
+	if installed.CompareAndSwap(nil, e.provider) { // for the program's own spans
+		global.SetTracerProvider(e.provider)
+	}
+	return e, nil
+}
+
+func newProvider(ctx context.Context, node *banyan.Node) (_ *sdk.TracerProvider, err error) {
+	defer guard.Catch(&err, "the OpenTelemetry SDK") // as for a negative OTEL_BSP_MAX_QUEUE_SIZE
+	name := "unknown_service"
+	if stats := servicehook.StatsOf(node); stats != nil {
+		name = stats.Name
 	}
 	origin, err := resource.New(ctx, resource.WithTelemetrySDK(),
-		resource.WithAttributes(attribute.String("service.instance.id", string(s.Node.Name()))), resource.WithFromEnv())
-	if err != nil {
-		return nil, fmt.Errorf("otel: OTEL_RESOURCE_ATTRIBUTES: %w", err)
-	}
-	if origin, err = resource.Merge(resource.Default(), origin); err != nil {
-		return nil, fmt.Errorf("otel: %w", err)
+		resource.WithAttributes(attribute.String("service.name", name), attribute.String("service.instance.id", string(node.Name()))),
+		resource.WithFromEnv())
+	if err != nil { // origin has the valid ones
+		node.Logger().Warn("ignoring invalid entries of OTEL_RESOURCE_ATTRIBUTES", "error", err)
 	}
 	client, err := otlptracehttp.New(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("otel: %w", err)
+		return nil, err
 	}
-	e := &exporter{node: s.Node, provider: sdk.NewTracerProvider(sdk.WithBatcher(validText{client}), sdk.WithResource(origin)), done: make(chan struct{})}
-	e.tracer = e.provider.Tracer(scope)
-	exporters.Store(s.Node, e)
-	if global.GetTracerProvider() == unsetProvider { // for the program's own spans
-		global.SetTracerProvider(e.provider)
-	}
-	if len(global.GetTextMapPropagator().Fields()) == 0 {
-		global.SetTextMapPropagator(propagation.TraceContext{})
-	}
-	return e, nil
+	return sdk.NewTracerProvider(sdk.WithBatcher(validText{client}), sdk.WithResource(origin)), nil
 }
 
 func (e *exporter) Done() <-chan struct{} { return e.done }
