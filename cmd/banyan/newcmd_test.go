@@ -60,7 +60,7 @@ func TestNew(t *testing.T) {
 	}
 	manifest, err := os.ReadFile("store/deploy/kubernetes.yaml")
 	if text := string(manifest); !strings.Contains(text, "kind: Deployment") || !strings.Contains(text, "BANYAN_POSTGRES") ||
-		strings.Contains(text, "/data") || strings.Contains(text, "BANYAN_NODES") {
+		strings.Contains(text, "/data") || strings.Contains(text, "BANYAN_NODES") || strings.Contains(text, "replicas:") {
 		t.Errorf("%v\n%s", err, text)
 	}
 	needs.Time(t)

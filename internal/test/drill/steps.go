@@ -105,6 +105,10 @@ func drill(work string) {
 		check(unless(lines <= 5, text))
 	}
 	o.planned("Grow to five nodes")
+	o.step("Apply the manifest again", true, func() {
+		o.run(`kubectl apply -f deploy/kubernetes.yaml
+			test "$(kubectl get statefulset/shop -o jsonpath='{.spec.replicas}')" = 5`)
+	})
 	o.planned("Roll out a new version")
 	o.step("Recover from a crash", false, func() {
 		k.pod("shop-0").hold(true)
