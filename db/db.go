@@ -3,6 +3,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	crand "crypto/rand"
 	"encoding/binary"
@@ -60,6 +61,8 @@ type DB struct {
 	marks  marks
 
 	conflicts atomic.Uint64
+
+	reopenDamage atomic.Pointer[error] // found by revive
 
 	coordinator atomic.Pointer[twophase.Coordinator] // of this process's session; see txns
 	world       *world                               // of the coordinator
@@ -171,7 +174,7 @@ func openStores(fs vfs.FS, dir string) (_ *DB, err error) {
 	d := &DB{closed: make(chan struct{}), news: make(chan struct{}, 1), clock: liveness.NewClock()}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("db: %w", errors.Join(err, d.closeStores()))
+			err = fmt.Errorf("db: %w", errors.Join(d.identify(err), d.closeStores()))
 		}
 	}()
 	if fs == vfs.Default {
@@ -184,6 +187,12 @@ func openStores(fs vfs.FS, dir string) (_ *DB, err error) {
 		return nil, err
 	}
 	d.format.Store(int32(version))
+	if err := finishSetAside(fs, dir); err != nil {
+		return nil, err
+	}
+	if err := recordedDamage(fs, dir); err != nil {
+		return nil, err
+	}
 	if fs == vfs.Default {
 		if err := disk.Private(filepath.Join(dir, "log"), filepath.Join(dir, "state")); err != nil {
 			return nil, err
@@ -201,7 +210,10 @@ func openStores(fs vfs.FS, dir string) (_ *DB, err error) {
 	}
 	d.world = &world{DB: d}
 	d.coordinator.Store(&twophase.Coordinator{World: d.world, Session: sessionOf(d.log().ID(), d.log().Run()), Expiry: twophase.Expiry})
-	return d, d.names.load(d)
+	if err := d.names.load(d); err != nil {
+		return nil, cmp.Or(d.damage(), err)
+	}
+	return d, nil
 }
 
 // openDisk opens the stores on the disk. After an error some of them may be open.
@@ -327,6 +339,9 @@ func (d *DB) Close() error {
 		d.ram.stop()
 		d.left.wait()
 		d.users.wait()
+		if d.member != nil {
+			d.seal()
+		}
 		d.closeErr = d.closeStores()
 	})
 	return d.closeErr
@@ -384,6 +399,9 @@ func (d *DB) stopped() error {
 	case <-d.closed:
 		return ErrClosed
 	default:
+	}
+	if err := d.damage(); err != nil {
+		return errors.Join(ErrDead, err)
 	}
 	return errors.Join(ErrDead, d.log().Err(), d.state().Err(), d.ram.log().Err(), d.ram.state().Err())
 }

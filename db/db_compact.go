@@ -8,6 +8,7 @@ package db
 //  2. It applies everything that the leaders have committed.
 //  3. It flushes the state and truncates the logs up to that point (host.Host.Truncate).
 //  4. It purges the files of both stores (disk.Life.Purge).
+//  5. It deletes the damaged files that a repair has kept.
 
 import (
 	"cmp"
@@ -36,7 +37,8 @@ const compactTimeout = 24 * time.Hour
 // Compact erases deleted data from disk. When it returns nil, no file in the data directory of any node contains the
 // key or the value of a row that was deleted before the call, or a value that was overwritten before the call. That
 // includes the rows of dropped tables. A transaction that uses a deleted key later, even to read it, may store the key
-// again. Backups, removed nodes and the free blocks of the file system are not covered.
+// again. Backups, removed nodes and the free blocks of the file system are not covered. Compact also deletes the
+// damaged files that a repair has kept, and fails while a repair is in progress.
 //
 // The database keeps serving. Compact rewrites all data on all nodes at the same time, and needs free space for a
 // second copy on each. It blocks until all nodes have finished or ctx is done, for at most 24 hours if ctx has no
@@ -196,7 +198,7 @@ func (d *DB) compactLocal(ctx context.Context) (err error) {
 	if err := stores.state.Purge(ctx); err != nil {
 		return fmt.Errorf("state store: %w", err)
 	}
-	return nil
+	return d.eraseKept()
 }
 
 // applyCommitted waits until the local replica of a group has applied all committed transactions, or is gone.
@@ -204,6 +206,11 @@ func (d *DB) applyCommitted(ctx context.Context, h *host.Host, group uint64) err
 	if err := d.txns().Drain(ctx, group); err != nil {
 		return err
 	}
+	return d.awaitCommitted(ctx, h, group)
+}
+
+// awaitCommitted waits until the local replica of a group has applied all committed entries, or is gone.
+func (d *DB) awaitCommitted(ctx context.Context, h *host.Host, group uint64) error {
 	s, ok := d.shards[group].(*spread)
 	if !ok {
 		_, err := d.txns().Confirm(ctx, d.shards[group])

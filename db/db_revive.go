@@ -17,16 +17,17 @@ import (
 const firstRevival, lastRevival = 250 * time.Millisecond, 15 * time.Second
 
 // keepAlive opens the stores on the disk again when they have failed, until the database is closed. c and t are the
-// host's.
+// host's. Damaged stores stay closed: see repair.go.
 func (d *DB) keepAlive(c host.Config, t host.Transport, log *slog.Logger) {
 	d.reviving.Go(func() {
+		defer d.reportDamage(log)
 		for {
 			select {
 			case <-d.closed:
 				return
 			case <-d.host().Done():
 			}
-			if errors.Is(d.stopped(), ErrClosed) {
+			if errors.Is(d.stopped(), ErrClosed) || d.damage() != nil {
 				return
 			}
 			log.Error("db: disk failed, database stopped on this node; it resumes automatically when the disk works "+
@@ -41,6 +42,10 @@ func (d *DB) keepAlive(c host.Config, t host.Transport, log *slog.Logger) {
 				err := d.revive(c, t)
 				if err == nil {
 					break
+				}
+				if errors.Is(err, ErrDamaged) {
+					d.reopenDamage.Store(&err)
+					return
 				}
 				log.Debug("db: reopening the stores failed, retrying", "folder", d.dir, "error", err)
 			}
@@ -81,12 +86,20 @@ func (d *DB) revive(c host.Config, t host.Transport) error {
 		}
 	}
 	if err != nil {
-		return errors.Join(err, now.abandon())
+		return errors.Join(err, now.failure(), now.abandon())
 	}
 	now.host = host.Start(core, tick, t)
 	d.engine.now.Store(now)
 	d.names.reload(d)
 	return nil
+}
+
+// failure returns the errors that have stopped the stores, if both were opened.
+func (r *running) failure() error {
+	if r.state == nil {
+		return nil
+	}
+	return errors.Join(r.log.Err(), r.state.Err())
 }
 
 // abandon gives stores up that were opened in vain.

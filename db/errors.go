@@ -45,7 +45,7 @@ var (
 	// ErrClosed: the database was closed.
 	ErrClosed = errors.New("the database is closed")
 	// ErrDead: the disk failed, and the database has stopped on this node. It resumes automatically when the disk
-	// works again: see DB.Done. Acknowledged commits are on the disk.
+	// works again: see DB.Done, and ErrDamaged for the exception. Acknowledged commits are on the disk.
 	ErrDead = disk.ErrDead
 )
 

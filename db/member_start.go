@@ -3,6 +3,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/supervisor"
@@ -41,9 +43,15 @@ type Options struct {
 	// NoReplicas says that the node stores no rows and does not vote, so that its loss costs no quorum. It reads and
 	// writes through other nodes, and keeps a copy of the catalog. It needs all nodes to be newer than f29c4384.
 	NoReplicas bool
+	// OnDamage, if set, is called when a damaged file is found, and at each step of the repair, also during Start. It
+	// must not block or close the database. See [ErrDamaged].
+	OnDamage func(Damage)
 }
 
 func (o *Options) defaults() error {
+	if o.OnDamage == nil {
+		o.OnDamage = func(Damage) {}
+	}
 	if o.ReplaceAfter == 0 {
 		o.ReplaceAfter = 5 * time.Minute
 	}
@@ -68,6 +76,9 @@ func (o *Options) defaults() error {
 // A new database is on the node that creates it, and copied to the others. Start waits for that on nodes that create a database or join one, for half a minute at most, and says in the log what is
 // missing; Inspector.Status shows how many voters each group has.
 //
+// If a file is damaged, Start waits until the other nodes have intact copies of everything. It then moves the node's
+// files to the subdirectory "damaged", and joins as a new node. If it gives up, the error wraps [ErrDamaged].
+//
 // Errors: ErrOtherDatabase, if a node that is linked serves another database than the one in the folder; ErrLeft; that of ctx; those of Open.
 // Close the database before the node is stopped.
 func Start(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
@@ -80,10 +91,7 @@ func Start(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
 	return start(ctx, node, fs, o)
 }
 
-func start(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB, err error) {
-	if err := o.defaults(); err != nil {
-		return nil, err
-	}
+func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB, err error) {
 	d, err := openStores(fs, o.Dir)
 	if err != nil {
 		return nil, err
@@ -101,9 +109,12 @@ func start(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB,
 			m.stop()
 			d.engine.stop()
 			d.ram.stop()
-			err = errors.Join(err, d.closeStores())
+			err = errors.Join(d.identify(cmp.Or(d.damage(), err)), d.closeStores())
 		}
 	}()
+	if err := cmp.Or(liveness.CheckVotes(fs, o.Dir), d.checkSeal()); err != nil {
+		return nil, err
+	}
 	if err := m.supervise(rpcName, supervisor.Worker(rpcName, m.newServer, supervisor.With(banyan.Name(rpcName)))); err != nil {
 		return nil, fmt.Errorf("db: %w", err)
 	}
@@ -125,6 +136,10 @@ func start(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (_ *DB,
 	}
 	if m.founders > 0 || m.joined {
 		m.copied(ctx)
+	}
+	d.seal()
+	if err := d.damage(); err != nil {
+		return nil, err
 	}
 	return d, nil
 }
@@ -226,7 +241,7 @@ func (m *member) seek(ctx context.Context) (create bool, err error) {
 				return false, nil
 			}
 		}
-		if len(found) == 0 && m.creates(empty) {
+		if len(found) == 0 && m.creates(empty) && !m.db.hasKept() { // a repair only joins
 			return true, nil
 		}
 		if over := m.db.rest(ctx, seekEvery); over != nil {
@@ -429,7 +444,7 @@ func (m *member) begin(ctx context.Context) error {
 		case !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrConflict), ctx.Err() != nil:
 			return err
 		}
-		if err := m.otherDatabase(); err != nil {
+		if err := cmp.Or(m.db.damage(), m.otherDatabase()); err != nil {
 			return err
 		}
 		if _, _, twin := m.survey(ctx); twin != "" { // others may have come since, under names that only they know

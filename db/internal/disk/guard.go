@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -33,6 +34,8 @@ type Guard struct {
 	hasWAL      bool
 	purging     chan struct{} // holds a token while a purge runs
 	noRecycling atomic.Bool   // ReuseForWrite replaces the old file with an empty one
+
+	reading sstable.ReaderOptions // for Life.Verify
 }
 
 // NewGuard guards a file system.
@@ -65,7 +68,7 @@ func (g *Guard) Fail(what string, err error) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.err == nil {
-		g.err = fmt.Errorf("%w: %s: %w", ErrDead, what, err)
+		g.err = fmt.Errorf("%w: %s: %w", ErrDead, what, classify(err))
 		close(g.dead)
 	}
 	return g.err

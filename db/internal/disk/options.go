@@ -64,7 +64,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 				once.Do(func() { close(stuck) })
 				runtime.Goexit()
 			},
-			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("damage in "+i.Path, i.Details) },
+			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("read "+i.Path, Damaged(i.Details)) },
 		},
 	}
 	// The default scheduler polls ten times a second for a higher limit of concurrent compactions. Ours is always 1.
@@ -74,8 +74,13 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	}
 	opts.EnsureDefaults()
 	g.dir, g.hasWAL = o.Dir, !opts.DisableWAL
+	g.reading = opts.MakeReaderOptions()
+	if err := g.checkFiles(); err != nil {
+		return nil, nil, fmt.Errorf("open store %s: %w", o.Dir, err)
+	}
 	db, err := open(o.Dir, opts, stuck)
-	if err == errStuck {
+	err = classify(err)
+	if err == errStuck || err != nil && errors.Is(g.Err(), ErrDamaged) {
 		err = g.Err()
 	}
 	if err != nil {

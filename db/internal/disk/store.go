@@ -32,7 +32,18 @@ func (l Life) Abandon() error { return l.guard.Abandon() }
 // Close closes the store. One that has failed is left as it is.
 func (l Life) Close() error {
 	if err := l.guard.Err(); err != nil {
+		if errors.Is(err, ErrDamaged) { // a repair opens the directory again
+			return errors.Join(err, l.Abandon())
+		}
 		return err
+	}
+	return l.db.Close()
+}
+
+// Discard closes a store that could not be initialized. Its error includes any damage that was found.
+func (l Life) Discard() error {
+	if errors.Is(l.Err(), ErrDamaged) {
+		return l.Close()
 	}
 	return l.db.Close()
 }

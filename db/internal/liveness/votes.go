@@ -4,12 +4,14 @@ package liveness
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"os"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan/db/internal/disk"
+	"github.com/banyan-go/banyan/db/internal/lease"
 )
 
 // votes is the file in which this node's grants are written down: a voter must not forget them. It is replaced as a whole, so a write that failed
@@ -20,6 +22,21 @@ type votes struct {
 }
 
 const votesName = "lease"
+
+// VotesFile is the file in a node's directory that has its votes on leases.
+const VotesFile = votesName
+
+// CheckVotes returns disk.ErrDamaged if VotesFile is corrupt or empty.
+func CheckVotes(fs vfs.FS, dir string) error {
+	saved, err := votes{fs, dir}.load()
+	if err != nil || saved == nil {
+		return err
+	}
+	if _, err := lease.New(lease.Config{Node: 1}, 1, saved); len(saved) == 0 || errors.Is(err, lease.ErrSaved) {
+		return disk.Damaged(fmt.Errorf("%s: %w", fs.PathJoin(dir, votesName), lease.ErrSaved))
+	}
+	return nil
+}
 
 // load gives what was saved last; nil if there is nothing.
 func (v votes) load() ([]byte, error) {

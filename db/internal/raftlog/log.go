@@ -141,7 +141,7 @@ func (l *Log) Term(i uint64) (uint64, error) {
 
 // hole is an entry that must be there and is not.
 func (l *Log) hole(i uint64) error {
-	return l.store.guard.Fail("read", fmt.Errorf("group %d: entry %d is missing between %d and %d", l.group, i, l.start.Index, l.last.Index))
+	return l.store.guard.Fail("read", disk.Damaged(fmt.Errorf("group %d: entry %d is missing between %d and %d", l.group, i, l.start.Index, l.last.Index)))
 }
 
 // Entries implements raft.Storage.

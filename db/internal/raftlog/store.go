@@ -61,7 +61,7 @@ func Open(o disk.Options, newID func() uint64) (_ *Store, err error) {
 		err = db.Set(storeKey, numbers(s.id, s.boot), s.durable)
 	}
 	if err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, errors.Join(err, s.Discard())
 	}
 	return s, nil
 }

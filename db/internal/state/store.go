@@ -80,7 +80,7 @@ func Open(o disk.Options, owner uint64, m Machine) (_ *Store, err error) {
 	s := &Store{Life: disk.LifeOf(db, guard), db: db, guard: guard, machine: m, dir: o.Dir, options: opts.MakeWriterOptions(0, db.TableFormat()), manual: o.Manual,
 		hots: map[uint64]*hot{}}
 	if err = errors.Join(s.own(owner), s.sweep()); err != nil {
-		return nil, errors.Join(err, db.Close())
+		return nil, errors.Join(err, s.Discard())
 	}
 	return s, nil
 }
@@ -98,7 +98,7 @@ func (s *Store) own(owner uint64) error {
 		return s.Flush()
 	}
 	if len(b) != 8 || binary.BigEndian.Uint64(b) != owner {
-		return fmt.Errorf("%w (%x, want %016x): move both away and let the node's replicas be replaced", ErrForeign, b, owner)
+		return disk.Damaged(fmt.Errorf("%w (%x, want %016x)", ErrForeign, b, owner))
 	}
 	return nil
 }
