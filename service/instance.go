@@ -93,7 +93,13 @@ func init() {
 	parse := func(list []any) (parsed, error) { //lint:any place.Placed or Option
 		var p parts
 		err := p.add(list)
-		return parsed{Placed: p.placed, NodeOptions: p.node, New: p.newTestInstance}, err
+		var provided []dependencyKey
+		for _, s := range p.setups {
+			if s.provides != nil {
+				provided = append(provided, s.provides)
+			}
+		}
+		return parsed{Placed: p.placed, NodeOptions: p.node, Provided: provided, New: p.newTestInstance}, err
 	}
 	servicehook.Parse = servicehook.ParseFunc[*Service, place.Placed, banyan.Option](parse)
 }

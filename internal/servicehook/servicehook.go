@@ -5,6 +5,7 @@ package servicehook
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"sync"
 )
 
@@ -12,6 +13,7 @@ import (
 type Parts[S, P, O any] struct {
 	Placed      []P
 	NodeOptions []O
+	Provided    []reflect.Type // by service.Provide
 	// New returns an instance that has not started. The service must have its node, cluster and database.
 	New func(s S, placed []P) Instance
 }

@@ -4,6 +4,7 @@ package servicetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -39,6 +40,8 @@ type serviceParts struct {
 	servicehook.Parts[*service.Service, place.Placed, banyan.Option]
 	skewed  bool               // offsets were passed
 	offsets *wallclock.Offsets // only this module's tests can pass them
+
+	rehearsal *rehearsal // nil outside Rehearse
 }
 
 var parseParts = servicehook.Parse.(servicehook.ParseFunc[*service.Service, place.Placed, banyan.Option])
@@ -134,6 +137,9 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*Cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
+		if parts.rehearsal != nil {
+			parts.rehearsal.begin(t)
+		}
 		c := &Cluster{t: t, parts: parts, crash: crash, ends: make([]func(), nodes), nodes: make([]*incarnation, nodes)}
 		c.starting = map[int]bool{}
 		for i := range nodes {
@@ -194,10 +200,13 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		expect = append(expect, banyan.Atom(name))
 	}
 	c.mu.Lock()
-	roles := c.roles[i]
+	roles, zone := c.roles[i], ""
 	c.mu.Unlock()
+	if r := c.parts.rehearsal; r != nil && roles == nil {
+		roles, zone = r.placement(i)
+	}
 	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(placed),
-		Roles: roles, Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
+		Roles: roles, Zone: zone, Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
 		return err
 	}
@@ -207,6 +216,13 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	d, err := startDB(ctx, node, db.Options{Expect: expect, Copies: servicehook.Copies})
 	if err != nil {
 		return err
+	}
+	if r := c.parts.rehearsal; r != nil {
+		if err := r.awaitRestore(c.t.Context(), d); err != nil {
+			return errors.Join(err, d.Close())
+		}
+		ctx, cancel = context.WithTimeout(c.t.Context(), startTimeout) // the restore does not count
+		defer cancel()
 	}
 	in := &incarnation{number: i, placed: placed, service: &service.Service{Node: node, Cluster: m, DB: d}}
 	in.calls, in.cancelCalls = context.WithCancel(c.t.Context())

@@ -27,6 +27,10 @@
 //
 // [EveryCrash] repeats a scenario with a node killed at each commit and each send, and checks an invariant each time.
 //
+// # Rehearse a release
+//
+// [Rehearse] restores a production backup, and runs its reminders, posts and jobs on this build, against fakes.
+//
 // # Logs
 //
 // The test's log has all that the program writes to Node.Logger, and Banyan's errors and warnings about the program.

@@ -29,6 +29,10 @@ func TestLedger(t *testing.T) {
 	t.Run("directory", func(t *testing.T) {
 		run(t, ledger, "check", filepath.Join(archive.Unpack(t, stores, "service"), "service"))
 	})
+	t.Run("rehearsal", func(t *testing.T) {
+		needs.Nightly(t)
+		run(t, "go", "test", "testdata/ledger/main.go", "testdata/ledger/rehearse_test.go")
+	})
 	t.Run("backup", func(t *testing.T) {
 		run(t, ledger, "check", t.TempDir(), filepath.Join(archive.Unpack(t, stores, "service.backup"), "service.backup"))
 	})
