@@ -25,6 +25,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if file := os.Getenv(releaseVariable); file != "" {
+		runBank(file)
+	}
 	s3test.Main(m)
 }
 
