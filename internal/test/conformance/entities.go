@@ -39,6 +39,8 @@ func Run(t *testing.T, b Backend) {
 	_, err := place.At(c.Nodes[0].Node.Name()).Reshard(c.On(0), "account", 16)
 	Check(t, err)
 	c.Verify()
+	c.restoreKeys()
+	c.Verify()
 	c.remind("restart")
 	c.StopAll()
 	c.StartAll()
