@@ -14,8 +14,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// BackupKinds reads a backup that db.DB.Backup wrote, and returns the number of entities of each kind. For entities that
-// had not been migrated, the name of the kind ends at its first colon. A damaged backup is db.ErrBackup.
+// BackupKinds reads a backup that db.DB.Backup wrote, and returns the number of entities of each kind. For entities
+// that had not been migrated, the kind ends at its first colon. A damaged backup is db.ErrBackup.
 func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
 
 // ReadBackup yields the entities of a kind in a backup that db.DB.Backup wrote, in key order. match selects keys, and

@@ -39,6 +39,9 @@ func readKeyFile(c *cobra.Command, path string) ([]string, error) {
 	if err != nil {
 		return nil, usage("%s: %w", name, err)
 	}
+	if len(keys) == 0 {
+		return nil, usage("%s has no keys: check the command that wrote it", name)
+	}
 	return keys, nil
 }
 

@@ -49,6 +49,7 @@ func TestEntityRestore(t *testing.T) {
 	n.entity(bytes.NewReader(backup[:len(backup)-1]), exitUsage, "truncated", "restore", "wallet", "--from", "-", "--all")
 	n.entity(nil, exitUsage, "exactly one of", "restore", "wallet", "--from", file, "--prefix", "")
 	n.entity(nil, exitUsage, "invalid time", "restore", "wallet", "--from", file, "--all", "--before", "")
+	n.entity(strings.NewReader(""), exitUsage, "has no keys", "restore", "wallet", "--from", file, "--keys", "-")
 	n.entity(nil, 0, "would restore 2, unchanged 1, not in backup 1", "restore", "wallet", "--from", file, "--all", "--dry-run")
 	n.entity(strings.NewReader("deleted\r\nchanged\r\n"), 0, "restored 2,", "restore", "wallet", "--from", file, "--keys", "-")
 	n.entity(nil, exitNotFound, "restored 0, unchanged 1, not in backup 1", "restore", "wallet", "--from", file, "changed", "young")
