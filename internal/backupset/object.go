@@ -94,8 +94,24 @@ func Decompress(r io.Reader) (io.Reader, error) {
 	case string(magic) != zstdMagic:
 		return in, nil
 	}
-	return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20)) // starts no goroutine
+	// A decoder without concurrency starts no goroutine, and need not be closed.
+	var unreadable error
+	z, err := zstd.NewReader(readerFunc(func(b []byte) (n int, _ error) {
+		n, unreadable = in.Read(b)
+		return n, unreadable
+	}), zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(128<<20))
+	return readerFunc(func(b []byte) (int, error) {
+		n, err := z.Read(b)
+		if err != nil && err != io.EOF && (unreadable == nil || unreadable == io.EOF) {
+			err = fmt.Errorf("%w: it is damaged or truncated: %v", backupfile.ErrInvalid, err)
+		}
+		return n, err
+	}), err
 }
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
 func openObject(ctx context.Context, s backup.Store, name string) (io.ReadCloser, error) {
 	object, err := s.Get(ctx, name)

@@ -32,7 +32,7 @@ type trackers struct {
 type keyTracker struct {
 	id      uint64
 	tracked func(key []byte) bool
-	// keys has every key that the entries in (floor, last] wrote, with an index that is at least that of its last write.
+	// keys has every key that the entries in (floor, last] wrote, with at least the index of its last write.
 	// Until the first entry, floor is the highest number.
 	keys        map[string]uint64
 	floor, last uint64
