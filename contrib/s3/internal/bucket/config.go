@@ -6,9 +6,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,10 +51,8 @@ func parse(location string) (config, error) {
 	if err != nil {
 		return c, errors.New("invalid options: want ?NAME=VALUE&NAME=VALUE")
 	}
-	if !options.Has("endpoint") {
-		options.Set("endpoint", cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
-	}
-	for name, values := range options {
+	for _, name := range slices.Sorted(maps.Keys(options)) {
+		values := options[name]
 		if len(values) != 1 || values[0] == "" {
 			return c, fmt.Errorf("option %q needs exactly one value", name)
 		}
@@ -60,7 +60,10 @@ func parse(location string) (config, error) {
 			return c, err
 		}
 	}
-	return c, nil
+	if c.endpoint == nil {
+		err = c.set("endpoint", cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL"), "https://s3.amazonaws.com"))
+	}
+	return c, err
 }
 
 func (c *config) set(name, value string) (err error) {
