@@ -57,7 +57,7 @@ var rooms = []room{
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
 	{"observer", []string{"", "ets", "introspect", "sysmon"}, "pages are made of what package introspect tells"},
 	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon"}, "it starts what a service is made of"},
-	{"service/servicetest", []string{"", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
+	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"test", nil, "the black-box tests of the root package"},
 	{"internal/test", []string{everything}, "what only tests and contributors run"},
