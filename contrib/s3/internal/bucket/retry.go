@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -38,8 +39,17 @@ func temporary(err error) bool {
 	switch r.Code {
 	case "":
 		return !errors.Is(err, errChanged) && !errors.As(err, new(*tls.CertificateVerificationError))
-	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "InternalError", "SlowDown":
+	case "RequestTimeout", "IncompleteBody", "BadDigest", "XAmzContentSHA256Mismatch", "InternalError", "SlowDown",
+		"OperationAborted":
 		return true
+	case "InvalidRequest": // Backblaze B2 uses it for IncompleteBody
+		return strings.Contains(r.Message, "body was too small")
+	}
+	switch r.StatusCode {
+	case http.StatusOK: // the server sends the status before it completes an upload
+		return true
+	case http.StatusBadRequest: // the code is the status line if the body was unreadable
+		return strings.HasPrefix(r.Code, "400")
 	}
 	return r.StatusCode >= 500 || r.StatusCode == http.StatusTooManyRequests || r.StatusCode == http.StatusRequestTimeout
 }
