@@ -29,7 +29,9 @@ const (
 // When ctx is done, the writes of write fail, even if the store hangs.
 func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) error) (size int64, err error) {
 	sent, stored := crc32.NewIEEE(), crc32.NewIEEE()
-	r := produce(ctx, func(_ context.Context, w io.Writer) error {
+	var incomplete error // a store may take it for the end of the data
+	r := produce(ctx, func(_ context.Context, w io.Writer) (err error) {
+		defer func() { incomplete = err }()
 		if w = io.MultiWriter(w, sent); p.Chain == "" {
 			return write(w)
 		}
@@ -42,7 +44,13 @@ func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) err
 		defer r.Close()
 		size, err = io.Copy(stored, r)
 	}
-	if err == nil && stored.Sum32() != sent.Sum32() {
+	switch {
+	case incomplete != nil:
+		err = incomplete
+	case err != nil, stored.Sum32() == sent.Sum32():
+	case p.Chain == "" && merge(ctx, io.Discard, []located{{s, p.Name()}}) == nil:
+		// Another node has replaced it with an intact backup of the same second, and may have deleted the older ones.
+	default:
 		err = errors.New("it differs from what was written")
 	}
 	if err != nil { // it must not count as a backup
