@@ -30,6 +30,8 @@ const (
 	backupPoll = time.Minute
 	// abandonedAfter is how long a temporary object must have been unchanged before it is deleted.
 	abandonedAfter = time.Hour
+	// slowIncrement is how long an increment may take without an alarm, unless the interval is longer.
+	slowIncrement = 5 * time.Minute
 )
 
 // backupSchedule writes a backup whenever the newest one in a store is too old. So restarts do not delay it, and nodes
@@ -49,9 +51,12 @@ type backupSchedule struct {
 
 	base, last backupset.Point // the first and the last point of this node's chain
 	unpruned   bool            // old backups remain to be deleted
+	newest     time.Time       // of any node's last point, or the start of the schedule if that is later
+	failedAt   time.Time       // of this node's last failure to write a point
 
-	failure atomic.Pointer[string]    // of the last attempt
-	began   atomic.Pointer[time.Time] // of the attempt under way
+	failure   atomic.Pointer[string]    // of the last attempt
+	began     atomic.Pointer[time.Time] // of the attempt under way
+	increment atomic.Bool               // one is being written
 }
 
 // fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
@@ -83,6 +88,9 @@ func (b *backupSchedule) limit() time.Duration { return max(b.every, time.Hour) 
 
 func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
 	text, overdue := b.failure.Load(), max(b.interval(), time.Hour)
+	if b.increment.Load() {
+		overdue = max(b.interval(), slowIncrement)
+	}
 	if began := b.began.Load(); began != nil && now.Sub(*began) > overdue {
 		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
@@ -94,7 +102,7 @@ func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
 }
 
 func (b *backupSchedule) run(ctx context.Context) {
-	b.found(b.now())
+	b.notePoint(b.now())
 	_, _, _ = b.scan(ctx, "") // finds the age of the newest backup; step reports an error
 	poll := min(b.interval(), backupPoll)
 	// A new cluster cannot be backed up in its first moments.
@@ -116,7 +124,7 @@ func (b *backupSchedule) run(ctx context.Context) {
 		cancel()
 		b.began.Store(nil)
 		if wait = min(due.Sub(b.now()), poll); err == nil {
-			b.failure.Store(nil)
+			b.checkProgress()
 			failures = 0
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
@@ -124,6 +132,22 @@ func (b *backupSchedule) run(ctx context.Context) {
 			wait = min(b.interval(), backupPoll<<min(failures, 4))
 			failures++
 		}
+	}
+}
+
+func (b *backupSchedule) notePoint(t time.Time) {
+	if b.found(t); t.After(b.newest) {
+		b.newest = t
+	}
+}
+
+// checkProgress updates the alarm after a step without an error. Such a step may only have waited for a node that never
+// finishes, or have found what a failed attempt left behind.
+func (b *backupSchedule) checkProgress() {
+	if overdue := 2*b.interval() + max(b.interval(), time.Hour); b.now().Sub(b.newest) > overdue {
+		b.failure.CompareAndSwap(nil, new(fmt.Sprintf("no node has finished one for %v", overdue)))
+	} else if b.newest.After(b.failedAt) {
+		b.failure.Store(nil)
 	}
 }
 
@@ -166,6 +190,8 @@ func (b *backupSchedule) continues(points []backupset.Point) bool {
 }
 
 func (b *backupSchedule) take(ctx context.Context, full bool) error {
+	b.increment.Store(!full)
+	defer b.increment.Store(false)
 	defer b.announce(ctx, full)()
 	p := backupset.Point{Service: b.service}
 	err := b.chain.Next(ctx, full, func(write func(io.Writer) error) (err error) {
@@ -181,13 +207,15 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 		return err
 	})
 	if err != nil {
+		b.failedAt = b.now().Add(time.Millisecond) // not before p.Time
 		return err
 	}
+	b.failedAt = time.Time{}
 	level := slog.LevelDebug
 	if b.last = p; full {
 		b.base, b.unpruned, level = p, true, slog.LevelInfo
 	}
-	b.found(p.Time)
+	b.notePoint(p.Time)
 	b.log.Log(ctx, level, "backup written", "file", p.Name(), "bytes", p.Size, "took", b.now().Sub(p.Time))
 	return nil
 }
@@ -240,7 +268,7 @@ func (b *backupSchedule) scan(ctx context.Context, after string) (points []backu
 	}
 	points = slices.DeleteFunc(backupset.PointsOf(objects, b.service), func(p backupset.Point) bool { return p.Time.After(now.Add(backupPoll)) })
 	if len(points) > 0 {
-		b.found(points[len(points)-1].Time)
+		b.notePoint(points[len(points)-1].Time)
 	}
 	return points, busy, err
 }
