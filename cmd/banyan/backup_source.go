@@ -18,7 +18,10 @@ import (
 )
 
 // backupSource has the flags that select a restore point.
-type backupSource struct{ before, service string }
+type backupSource struct {
+	before, service string
+	taken           time.Time // of the point that read has opened; zero if its name has no time
+}
 
 func (s *backupSource) flags(c *cobra.Command) {
 	c.Flags().StringVar(&s.before, "before", "", "ignore backups after this time, like 2027-01-31T14:05:00Z, or age, like 90m")
@@ -28,8 +31,13 @@ func (s *backupSource) flags(c *cobra.Command) {
 func (s *backupSource) at(c *cobra.Command, location string) (source backupset.Source, err error) {
 	source = backupset.Source{Location: location, Service: s.service, OpenURL: openPlugin}
 	if c.Flags().Changed("before") { // an unset shell variable must not select the newest backup
-		if source.Before, err = backupset.ParseTime(s.before, time.Now()); err != nil {
+		now := time.Now()
+		if source.Before, err = backupset.ParseTime(s.before, now); err != nil {
 			return source, usage("--before: %w", err)
+		}
+		if source.Before.After(now) {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: --before is in the future: check its time zone; it is now %s\n",
+				now.UTC().Format(time.RFC3339))
 		}
 	}
 	return source, nil
@@ -55,6 +63,7 @@ func (s *backupSource) read(ctx context.Context, c *cobra.Command, location stri
 		return sourceError(err)
 	}
 	defer r.Close()
+	s.taken = point.Time
 	if !point.Time.IsZero() {
 		fmt.Fprintf(c.ErrOrStderr(), "reading the backup of %s (%s)\n", point.Time.Format(time.RFC3339Nano), point.Name())
 	}

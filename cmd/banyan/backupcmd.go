@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -68,7 +69,11 @@ Ls reads only names; "banyan backup kinds" verifies the content of a restore poi
 			if err != nil {
 				return err
 			}
-			return rows[pointJSON]{list: describePoints(points, source.Before), narrow: 5,
+			list := describePoints(points, source.Before)
+			if len(list) == 0 {
+				fmt.Fprintln(c.ErrOrStderr(), "no restore points found: check SOURCE, --service and --before")
+			}
+			return rows[pointJSON]{list: list, narrow: 5,
 				head: []string{"TIME", "SERVICE", "TYPE", "BYTES", "STATUS", "NAME"},
 				name: func(p pointJSON) string { return p.Name },
 				cols: func(p pointJSON) []string {
@@ -109,14 +114,22 @@ func backupFetchCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "fetch SOURCE FILE|-", Short: "Copy a restore point to one uncompressed file", Args: cobra.ExactArgs(2),
 		Long: `Fetch merges a full backup with its increments, verifies the result, and writes it to FILE or standard output. FILE
-is replaced only by a complete backup.`,
+is replaced only by a complete backup. Its modification time is that of the restore point.`,
 		Example: "  banyan backup fetch s3://backups/shop shop.backup --before 1h",
 		RunE: func(c *cobra.Command, args []string) error {
 			return s.read(c.Context(), c, args[0], func(r io.Reader) error {
 				if args[1] == "-" {
 					return copyBackup(c.OutOrStdout(), r)
 				}
-				return writeOutput(c, args[1], func(w io.Writer) error { return copyBackup(w, r) })
+				err := writeOutput(c, args[1], func(w io.Writer) error { return copyBackup(w, r) })
+				if err != nil || s.taken.IsZero() {
+					return err
+				}
+				// servicetest.Rehearse starts its clock at the modification time.
+				if err := os.Chtimes(args[1], time.Time{}, s.taken); err != nil {
+					fmt.Fprintln(c.ErrOrStderr(), "warning: the file is complete, but its time was not set:", err)
+				}
+				return nil
 			})
 		},
 	}

@@ -11,6 +11,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/test/released/archive"
 )
@@ -43,6 +44,20 @@ func TestBackupOfReleasedService(t *testing.T) {
 	runBackup(t, nil, exitNotFound, `its kinds are ["cart" "counter"]`, "keys", file, "carts")
 }
 
+func TestBackupWarnings(t *testing.T) {
+	var stderr strings.Builder
+	c := root()
+	c.SetOut(io.Discard)
+	c.SetErr(&stderr)
+	c.SetArgs([]string{"backup", "ls", t.TempDir(), "--before", "2999-01-01T00:00:00Z"})
+	err := c.ExecuteContext(t.Context())
+	for _, want := range []string{"--before is in the future", "no restore points found"} {
+		if err != nil || !strings.Contains(stderr.String(), want) {
+			t.Errorf("error %v, stderr %q, want %q", err, &stderr, want)
+		}
+	}
+}
+
 func TestBackupSources(t *testing.T) {
 	const full, second = "shop-20270131T060000.000Z-0123abcd.backup.zst", "shop-20270131T060100.000Z-0123abcd.60000ms.zst"
 	check := func(err error) {
@@ -58,6 +73,14 @@ func TestBackupSources(t *testing.T) {
 	first := runBackup(t, bytes.NewReader(compressed), 0, "banyan db backup", "fetch", "-", "-")
 	runBackup(t, nil, 0, first, "fetch", dir, "-", "--before", "2027-01-31T06:00:59Z")
 	newest := runBackup(t, nil, 0, "", "fetch", dir, "-")
+
+	fetched := filepath.Join(t.TempDir(), "shop.backup")
+	runBackup(t, nil, 0, "", "fetch", dir, fetched, "--before", "2027-01-31T06:01:30Z")
+	info, err := os.Stat(fetched)
+	check(err)
+	if want := time.Date(2027, 1, 31, 6, 1, 0, 0, time.UTC); !info.ModTime().Equal(want) {
+		t.Errorf("the fetched file is dated %v, want %v", info.ModTime(), want)
+	}
 
 	if runtime.GOOS != "windows" {
 		runBackup(t, nil, exitUsage, "needs the program banyan-mock", "ls", "mock://"+dir)

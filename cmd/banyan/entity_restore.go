@@ -69,7 +69,11 @@ both get those of the backup instead, and overdue ones fire at once, even if the
 						return found
 					}
 				}
-				return x.run(ctx, joinKeys(s.entities(c, from, kind, match), listed))
+				err := x.run(ctx, joinKeys(s.entities(c, from, kind, match), listed))
+				if err == nil && x.restored == 0 && s.before == "" && !s.taken.IsZero() {
+					client.log.print("warning: this backup has the same states as the service: to choose an earlier one, use --before")
+				}
+				return err
 			})
 		},
 	}
@@ -130,6 +134,9 @@ func (x *restorer) run(ctx context.Context, keys iter.Seq2[joinedKey, error]) er
 		x.blocked, x.blockedBytes = nil, 0
 		err = p.run(ctx, withoutErrors(again))
 		x.lastPass = len(x.blocked) == len(again)
+	}
+	if err != nil && x.restored+x.unchanged+x.missing+x.failed == 0 {
+		return err // "failed 0" would be misleading
 	}
 	_, printErr := fmt.Fprintln(x.out, x.summary())
 	if x.otherReminders > 0 {
