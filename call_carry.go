@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/carry"
 )
 
@@ -69,6 +70,9 @@ func (p *Self) annotate(rec *record, carried carry.Set) annotation {
 }
 
 func carriedBy(ctx context.Context, rec *record) (carry.Set, error) {
+	if rec.audited {
+		return audit.ClaimOf(ctx).Encode(), nil
+	}
 	if carry.Users.Load() == 0 || rec.own {
 		return "", nil
 	}
@@ -133,7 +137,8 @@ func (l *remoteNode) carries(from caller, carried carry.Set) (carry.Set, error) 
 			return "", err
 		}
 	}
-	if !l.carrier.Load() {
+	// A node of version 6 would pass a call with a claim to the program's interceptors.
+	if !l.carrier.Load() || audit.IsClaim(carried) && !l.timed.Load() {
 		return "", nil
 	}
 	return carried, nil

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/audit"
 )
 
 // Later is a ticket for the reply of a call, to be given after the handler has returned, from any process or goroutine.
@@ -18,6 +20,7 @@ type Later[R any] struct {
 	fail  error
 	turn  uint64 // in which the reply was deferred, if the server has a gate
 	stamp string
+	audit *audit.Pending
 }
 
 // Defer takes over the reply of the call being served. The handler's own reply value is then ignored; an error it returns
@@ -36,6 +39,9 @@ func Defer[R any](self *Self) Later[R] {
 		return Later[R]{fail: err}
 	}
 	l := Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply, stamp: c.stamp}
+	if c.rec.audited {
+		l.audit = c.audit
+	}
 	if g := self.gate(); g != nil {
 		var deadline time.Time
 		if d := c.deadline.Load(); d != 0 {
@@ -102,6 +108,9 @@ func (l Later[R]) answer(v R, err error) error {
 	}
 	if l.c == nil {
 		return ErrWrongTicket
+	}
+	if l.audit != nil {
+		l.audit.End(v, err).Wait()
 	}
 	var reply envelope
 	if err == nil {

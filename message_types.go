@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/clone"
 )
 
@@ -27,6 +28,7 @@ type record struct {
 	err          error                               // the types cannot be messages
 	nilable      bool                                // a message may be nil, which nobody can handle
 	own          bool                                // see isOwnMessage
+	audited      bool                                // it is an audit.Request
 	annotate     func(envelope, annotation) envelope // casts only
 	annotationIn func(box unsafe.Pointer) annotation // casts only; box is an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
@@ -243,6 +245,7 @@ func newRecord[S, M any](k unsafe.Pointer, kind recordKind) *record {
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.asType.r, r.own = r, isOwnMessage(t)
+	r.audited = t.Implements(reflect.TypeFor[audit.Request]())
 	if r.server == foreignType { // Ask and Tell stand for the term in them
 		r.wire.Store(&wireName{})
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
@@ -27,6 +28,7 @@ type Node struct {
 	creation uint32
 	cfg      config
 	logger   *slog.Logger
+	trail    *audit.Trail
 
 	sched     *sched.Scheduler
 	procs     processTable
@@ -127,6 +129,7 @@ func Start(name string, opts ...Option) (*Node, error) {
 		n.logger = slog.Default()
 	}
 	n.logger = guardedLogger(n.logger)
+	n.trail = audit.NewTrail(n.logger)
 	if c.interceptor != nil {
 		n.observers.Add(1)
 		carry.Users.Add(1)

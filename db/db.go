@@ -322,10 +322,12 @@ func (d *DB) shard(group uint64) (shard, error) {
 func (d *DB) Close() error {
 	d.closing.Do(func() {
 		if d.server != nil {
+			d.server.rpc.flushAudit()
 			d.server.close()
 			return
 		}
 		if d.member != nil {
+			d.member.flushAudit()
 			d.member.linger()
 			d.member.farewell()
 		}

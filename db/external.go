@@ -107,6 +107,7 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 		return nil, err
 	}
 	close(m.ready)
+	m.run(m.storeAudit)
 	return d, nil
 }
 

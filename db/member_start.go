@@ -411,6 +411,7 @@ func (m *member) serve(create bool) error {
 	}
 	m.run(m.tend)
 	d.keepAlive(m.config(m.number), c, m.node.Logger())
+	m.run(m.storeAudit)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 )
@@ -136,10 +137,13 @@ func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v v
 	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
 	defer cancel()
 	var said string
+	actor := audit.ClaimOf(ctx).Local(string(o.node.Name()))
+	pending := audit.Of(ctx).Begin(actor, audit.Action{Name: "observer form", Object: s.Path})
 	err := o.logged(ctx, s.Path, fmt.Sprintf("action on the page %q by %s", s.Title, v.name), func() (err error) {
 		said, err = s.Act(ctx, form.Get)
 		return err
 	})
+	pending.End(nil, err).Wait()
 	o.pages.forget()
 	switch {
 	case err != nil:

@@ -142,7 +142,7 @@ func (o *Observer) guard(needs Role, h func(http.ResponseWriter, *http.Request, 
 		case v.role < needs:
 			o.problem(w, v, http.StatusForbidden, "Permission denied", fmt.Sprintf("This requires the role %s, and yours is %s.", needs, v.role))
 		default:
-			h(w, r, v)
+			h(w, o.attribute(r, v), v)
 		}
 	})
 }
@@ -240,7 +240,7 @@ func (o *Observer) load(ctx context.Context, p page, q url.Values, v visitor, re
 	if p.sheet != nil {
 		age, q = freshSheet, nil // it gets no parameters
 	}
-	return o.pages.get(ctx, p.path, fmt.Sprint(v.role, " ", q.Encode()), age, func() made {
+	return o.pages.get(ctx, p.path, p.audience(v)+" "+q.Encode(), age, func() made {
 		ctx, cancel := context.WithTimeout(o.node.Context(context.WithoutCancel(ctx)), patience)
 		defer cancel()
 		if err := o.checkNodes(ctx, q.Get); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -53,19 +54,20 @@ type Scheduled struct {
 
 // Get returns the committed state of an entity as JSON, with its reminders and its outbox. It starts no process.
 func (r Remote) Get(ctx context.Context, kind, key string) (StoredEntity, error) {
-	e, err := banyan.Call(ctx, r.at, getQuery{kind, key, true})
+	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Outbox: true})
 	return e, notStarted(err)
 }
 
 // State is [Remote.Get] without the outbox, which is the more expensive part.
 func (r Remote) State(ctx context.Context, kind, key string) (StoredEntity, error) {
-	e, err := banyan.Call(ctx, r.at, getQuery{kind, key, false})
+	e, err := banyan.Call(ctx, r.at, getQuery{Kind: kind, Key: key, Export: ctx.Value(entityview.Exporting{}) != nil})
 	return e, notStarted(err)
 }
 
 type getQuery struct {
 	Kind, Key string
 	Outbox    bool
+	Export    bool // it is one of the reads of an export
 }
 
 const maxShownItems = 100

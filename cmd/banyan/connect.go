@@ -19,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -177,5 +178,7 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	}()
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
-	return do(node.Context(ctx))
+	ctx = node.Context(ctx)
+	audit.Of(ctx).User = localUser()
+	return do(ctx)
 }

@@ -47,6 +47,16 @@ func Run(t *testing.T, b Backend) {
 	c.Verify()
 	c.awaitStatement("restart")
 	c.finishAudits()
+	c.verifyAuditTrail("entity reshard")
+}
+
+func (c *Cluster) verifyAuditTrail(action string) {
+	for r, err := range db.At(c.Nodes[1].Node.Name()).Audit(c.On(1), time.Time{}) {
+		if Check(c.t, err); r.Action == action && r.Result == "ok" {
+			return
+		}
+	}
+	c.t.Errorf("the audit trail lacks %q", action)
 }
 
 // Move fills a service on one backend, and restores its backup on another.
