@@ -37,7 +37,7 @@ func (s *Service) watchDisk(m *sysmon.Monitor) {
 
 // diskReadings says of a database's error what the monitor is to know.
 func diskReadings(err error) []sysmon.Reading {
-	if !errors.Is(err, db.ErrDead) {
+	if !errors.Is(err, db.ErrDead) || errors.Is(err, db.ErrDamaged) { // damage has its own alarm
 		return nil
 	}
 	cause := strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -84,11 +84,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 		case own == 0 && (dead || free < diskLow) && s.Cluster.Self().State == cluster.Up && !s.alone():
 			own = drains.Load() + 1
 			s.Node.Logger().Warn("disk is full or has failed, draining", "free_bytes", free)
-			bound, cancel := context.WithTimeout(ctx, diskDrainTime)
-			if err := s.Cluster.Quiesce(bound); err != nil && ctx.Err() == nil {
-				s.Node.Logger().Error("drained in part", "error", err)
-			}
-			cancel()
+			s.quiesce(ctx)
 		case own != 0 && drains.Load() > own:
 			own = 0
 		case own != 0 && !dead && (free >= diskEnough || s.alone()) && !s.stopping(): // all disks may fill at once
@@ -97,6 +93,15 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 				s.Node.Logger().Info("back in service", "free_bytes", free)
 			}
 		}
+	}
+}
+
+// quiesce hands over the work of a node whose database has stopped.
+func (s *Service) quiesce(ctx context.Context) {
+	bound, cancel := context.WithTimeout(ctx, diskDrainTime)
+	defer cancel()
+	if err := s.Cluster.Quiesce(bound); err != nil && ctx.Err() == nil {
+		s.Node.Logger().Error("drained in part", "error", err)
 	}
 }
 

@@ -88,14 +88,16 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 			return fmt.Errorf("-erlang: %w", err)
 		}
 	}
+	damage := watchDamage(monitor)
 	if c.postgres != "" {
 		err = s.startExternal(ctx, name, c, p.systemd)
 	} else {
-		err = s.startEmbedded(ctx, name, c, p.systemd)
+		err = s.startEmbedded(ctx, name, c, p.systemd, damage)
 	}
 	if err != nil {
 		return s.brokenOff(ctx, err)
 	}
+	defer end(s.stopForRepair(ctx, damage, stopWatching))
 	defer stopWatching() // processes that wait for ctx must see it done before the node stops
 	defer end(s.DB.Close)
 	s.watchDisk(monitor)
@@ -160,7 +162,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	return nil
 }
 
-func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier) (err error) {
+func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier, w *damageWatch) (err error) {
 	if c.driver == nil && os.Getenv(variable("postgres")) != "" {
 		s.Node.Logger().Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
 	}
@@ -169,7 +171,7 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 		return err
 	}
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
-		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20})
+		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report})
 	return err
 }
 

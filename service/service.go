@@ -109,12 +109,16 @@ func Signals(list ...os.Signal) Option { return option(func(p *parts) { p.signal
 func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes = names }) }
 
 // Main runs a service until the program is told to end, and ends it. parts are placed processes (place.Singleton,
-// place.Entities, place.Tree) and Options.
+// place.Entities, place.Tree) and Options. To repair a damaged database file, it restarts the program.
 func Main(name string, parts ...any) { //lint:any place.Placed or Option
 	p := standalone()
 	p.ownsProgram = true
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // losing the reader of the log must not kill the node
-	os.Exit(status(launch(context.Background(), name, os.Args[1:], parts, p), os.Stderr))
+	err := launch(context.Background(), name, os.Args[1:], parts, p)
+	if errors.Is(err, errRepair) {
+		err = errors.Join(err, restartProgram())
+	}
+	os.Exit(status(err, os.Stderr))
 }
 
 func standalone() parts {
@@ -137,7 +141,7 @@ func status(err error, out io.Writer) int {
 }
 
 // Run is Main with a context that ends the service, and the arguments of the command line. It returns when the node has
-// drained and stopped.
+// drained and stopped. If the error wraps [db.ErrDamaged], the next run repairs the database from the other nodes.
 func Run(ctx context.Context, name string, args []string, list ...any) error { //lint:any place.Placed or Option
 	return launch(ctx, name, args, list, standalone())
 }
