@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/backup"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/servicehook"
@@ -24,7 +25,8 @@ import (
 )
 
 const (
-	backupFailed sysmon.Kind = "backup failed"
+	backupFailed   sysmon.Kind = "backup failed"
+	foreignBackups sysmon.Kind = "backups of another database"
 
 	// backupPoll is how often the store is listed at least, and the first pause after a failure.
 	backupPoll = time.Minute
@@ -44,11 +46,14 @@ type backupSchedule struct {
 	keep              int
 	compress          bool
 	chain             dbhook.BackupChain
-	found             func(newest time.Time)
-	log               *slog.Logger
+	// identify returns the origin of the database, which a restore keeps. It is nil without compress.
+	identify func(context.Context) (string, error)
+	found    func(newest time.Time)
+	log      *slog.Logger
 	// now is the cluster's time, so that the nodes agree on the order and age of backups.
 	now func() time.Time
 
+	origin     string
 	base, last backupset.Point // the first and the last point of this node's chain
 	unpruned   bool            // old backups remain to be deleted
 	newest     time.Time       // of any node's last point, or the start of the schedule if that is later
@@ -56,6 +61,7 @@ type backupSchedule struct {
 
 	failure   atomic.Pointer[string]    // of the last attempt
 	began     atomic.Pointer[time.Time] // of the attempt under way
+	foreign   atomic.Pointer[string]    // the name of a point of another origin
 	increment atomic.Bool               // one is being written
 }
 
@@ -76,8 +82,30 @@ func (s *Service) scheduleBackups(ctx context.Context, service string, c *config
 	if b.increments > 0 {
 		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)
 	}
+	if b.compress {
+		b.identify = s.backupOrigin
+	}
 	m.AddSource(b.readings)
 	b.run(ctx)
+}
+
+// backupOrigin returns a random name that is stored in the database, and so in its backups.
+func (s *Service) backupOrigin(ctx context.Context) (origin string, _ error) {
+	table, err := db.NewTable[string, string](ctx, s.DB, "banyan_backup")
+	if err != nil {
+		return "", err
+	}
+	err = s.DB.Update(ctx, func(tx *db.Tx) (err error) {
+		if origin, err = table.Get(tx, "origin"); origin != "" || err != nil {
+			return err
+		}
+		origin = backupset.RandomName()
+		return table.Put(tx, "origin", origin)
+	})
+	if err != nil {
+		return "", err
+	}
+	return origin, nil
 }
 
 // interval is the time between two restore points.
@@ -97,6 +125,10 @@ func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
 	if text != nil {
 		return []sysmon.Reading{{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
 			Advice: "Check that -backup-dir is reachable and writable, and has free space. Earlier backups are kept."}}
+	}
+	if name := b.foreign.Load(); name != nil {
+		return []sysmon.Reading{{Kind: foreignBackups, On: "database", Over: true, Text: *name + " is of another database, and will not be deleted",
+			Advice: "If this cluster was started empty by mistake, restore it. Otherwise give each cluster its own -backup-dir."}}
 	}
 	return nil
 }
@@ -118,7 +150,8 @@ func (b *backupSchedule) run(ctx context.Context) {
 		b.began.Store(new(time.Now()))
 		attempt, cancel := context.WithTimeout(ctx, b.limit())
 		due, err := b.step(attempt)
-		if err == nil && b.unpruned {
+		written := err == nil
+		if written && b.unpruned {
 			err = b.prune(attempt)
 		}
 		cancel()
@@ -129,7 +162,9 @@ func (b *backupSchedule) run(ctx context.Context) {
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
 			b.log.Error("backup failed", "error", err)
-			wait = min(b.interval(), backupPoll<<min(failures, 4))
+			if !written { // otherwise only the deletion of old backups has failed
+				wait = min(b.interval(), backupPoll<<min(failures, 4))
+			}
 			failures++
 		}
 	}
@@ -180,10 +215,16 @@ func (b *backupSchedule) step(ctx context.Context) (due time.Time, _ error) {
 // continues reports whether this node's chain is the newest one, and is still complete in the store.
 func (b *backupSchedule) continues(points []backupset.Point) bool {
 	last := slices.IndexFunc(points, func(p backupset.Point) bool { return p.Chain == b.last.Chain && p.Time.Equal(b.last.Time) })
-	if b.increments == 0 || last < 0 {
+	if b.increments == 0 || b.last.Chain == "" {
 		return false
 	}
-	_, err := backupset.Chain(points[:last+1])
+	err := fmt.Errorf("%s is missing", b.last.Name())
+	if last >= 0 {
+		_, err = backupset.Chain(points[:last+1])
+	}
+	if err != nil && b.now().Sub(b.base.Time) < b.every {
+		b.log.Warn("backup chain is broken, beginning a new one", "error", err)
+	}
 	return err == nil && !slices.ContainsFunc(points, func(p backupset.Point) bool {
 		return p.Since == 0 && p.Chain != "" && p.Name() > b.base.Name()
 	})
@@ -201,7 +242,7 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 			p.Chain, p.Since = b.last.Chain, max(p.Time.Sub(b.last.Time), time.Millisecond)
 			p.Time = b.last.Time.Add(p.Since)
 		} else if b.compress {
-			p.Chain = fmt.Sprintf("%08x", rand.Uint32())
+			p.Chain = b.origin + backupset.RandomName()
 		}
 		p.Size, err = backupset.Put(ctx, b.store, p, write)
 		return err
@@ -251,10 +292,27 @@ func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func()) {
 // scan returns the points whose names sort after the given one, and whether another node is writing a backup or has
 // just finished one. It deletes what a crash has left. A point from the future is ignored, because it would suspend the
 // schedule.
-func (b *backupSchedule) scan(ctx context.Context, after string) (points []backupset.Point, busy bool, _ error) {
+func (b *backupSchedule) scan(ctx context.Context, after string) (points []backupset.Point, busy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*backupPoll)
 	defer cancel()
+	if b.origin == "" && b.identify != nil {
+		if b.origin, err = b.identify(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+	if b.foreign.Load() != nil { // the alarm lasts until all are gone
+		after = ""
+	}
 	objects, err := b.store.List(ctx, after)
+	var foreign *string
+	objects = slices.DeleteFunc(objects, func(o backup.Object) bool {
+		p, ok := backupset.ParseName(o.Name)
+		if ok = ok && p.Service == b.service && p.Origin() != "" && b.origin != "" && p.Origin() != b.origin; ok {
+			foreign = &o.Name
+		}
+		return ok
+	})
+	b.foreign.Store(foreign)
 	now := b.now()
 	for _, o := range objects {
 		name, temporary := backupset.CutTemporary(o.Name)
@@ -290,11 +348,11 @@ func (b *backupSchedule) prune(ctx context.Context) error {
 	}
 	for _, p := range points {
 		if !kept[chainOf(p)] {
-			if err := b.store.Delete(ctx, p.Name()); err != nil {
-				return fmt.Errorf("delete an old backup: %w", err)
+			if failed := b.store.Delete(ctx, p.Name()); failed != nil {
+				kept[chainOf(p)], err = true, fmt.Errorf("delete an old backup: %w", failed)
 			}
 		}
 	}
-	b.unpruned = false
-	return nil
+	b.unpruned = err != nil
+	return err
 }

@@ -66,7 +66,7 @@ func (c *config) addBackupFlags() {
 }
 
 func (c *config) backupSource(location string) backupset.Source {
-	return backupset.Source{Location: location, Service: c.flags.Name(), OpenURL: c.backupStores.open}
+	return backupset.Source{Location: location, Service: c.flags.Name(), Now: time.Now(), OpenURL: c.backupStores.open}
 }
 
 func (c *config) checkBackups() (errs []error) {

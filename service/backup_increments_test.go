@@ -137,3 +137,28 @@ func TestBackupSettingsAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestBackupsOfAnotherDatabaseAreKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := &memoryStore{}
+		run := func(origin string) (points []backupset.Point, alarms int) {
+			b := &backupSchedule{store: store, service: "shop", every: time.Hour, keep: 2, compress: true,
+				chain: slowChain{new(atomic.Int64)}, found: func(time.Time) {}, log: slog.New(slog.DiscardHandler), now: time.Now,
+				identify: func(context.Context) (string, error) { return origin, nil }}
+			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Hour+30*time.Minute)
+			defer cancel()
+			b.run(ctx)
+			points, _ = backupset.List(t.Context(), store, "shop")
+			return points, len(b.readings(time.Now()))
+		}
+		lost, before := run("aaaaaaaa")
+		all, after := run("bbbbbbbb")
+		if before != 0 || after != 1 || len(all) != 4 || all[0] != lost[0] {
+			t.Errorf("%d and %d alarms; %v remain", before, after, all)
+		}
+		source := backupset.Source{Location: "mem://", OpenURL: func(string) (backup.Store, error) { return store, nil }}
+		if _, _, err := source.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "different databases") {
+			t.Errorf("the newest point: %v", err)
+		}
+	})
+}

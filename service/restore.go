@@ -32,7 +32,7 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 			log.Info("backup restored")
 			return nil
 		case err == nil && there:
-			log.Warn("-restore skipped: the database already has tables", "file", c.restore)
+			log.Warn("-restore skipped: the database already has tables", "file", c.restore, "remedy", "to restore, use an empty -data")
 			return nil
 		case c.restore == "-":
 			if !told {

@@ -5,9 +5,11 @@ package backupset
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net/url"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,7 +21,7 @@ type Point struct {
 	Service string
 	// Time is in UTC. In a chain, the snapshot was taken just before it.
 	Time time.Time
-	// Chain is "" for an uncompressed backup.
+	// Chain is "" for an uncompressed backup. Otherwise it is the Origin and a RandomName.
 	Chain string
 	// Since is how much older the point is that an increment follows. It is 0 for a full backup.
 	Since time.Duration
@@ -30,6 +32,12 @@ const (
 	secondStamp = "20060102T150405Z"
 	milliStamp  = "20060102T150405.000Z"
 )
+
+// RandomName returns eight hexadecimal digits.
+func RandomName() string { return fmt.Sprintf("%08x", rand.Uint32()) }
+
+// Origin tells the backups of a database, and of those restored from it, from others. It is "" if that is not known.
+func (p Point) Origin() string { return p.Chain[:max(len(p.Chain)-8, 0)] }
 
 // Name returns the name of the point's object.
 func (p Point) Name() string {
@@ -43,7 +51,7 @@ func (p Point) Name() string {
 	return fmt.Sprintf("%s%s-%s.%dms.zst", prefix, t.Format(milliStamp), p.Chain, p.Since.Milliseconds())
 }
 
-var pointName = regexp.MustCompile(`^(.*)-(\d{8}T[\d.]+Z)(?:-([0-9a-f]{8}))?\.(?:backup|(\d+ms))(?:\.zst)?$`)
+var pointName = regexp.MustCompile(`^(.*)-(\d{8}T[\d.]+Z)(?:-((?:[0-9a-f]{8}){1,2}))?\.(?:backup|(\d+ms))(?:\.zst)?$`)
 
 // ParseName is the reverse of Point.Name.
 func ParseName(name string) (p Point, ok bool) {
@@ -97,7 +105,7 @@ func Chain(points []Point) ([]Point, error) {
 		}
 	}
 	if first.Since != 0 {
-		return nil, fmt.Errorf("%s depends on the backup of %s, which is missing: choose an earlier time",
+		return nil, fmt.Errorf("%s depends on the backup of %s, which is missing: choose a time before that",
 			chain[0].Name(), first.Time.Add(-first.Since).Format(time.RFC3339Nano))
 	}
 	slices.Reverse(chain)
@@ -109,6 +117,9 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if age, err := time.ParseDuration(strings.TrimSuffix(text, " ago")); err == nil {
 		return now.Add(-age.Abs()), nil
+	}
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+		return now.Add(-time.Duration(days) * 24 * time.Hour), nil
 	}
 	normal := strings.ReplaceAll(strings.Replace(strings.ToUpper(text), " ", "T", 1), " ", "")
 	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04Z07:00", "2006-01-02T15:04:05Z0700", secondStamp} {

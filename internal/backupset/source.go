@@ -25,6 +25,8 @@ type Source struct {
 	Service string
 	// Before selects the last point that is not later. Zero selects the newest.
 	Before time.Time
+	// Now, unless it is zero, keeps a point from the future from counting as the newest.
+	Now time.Time
 	// OpenURL may be nil, and then URLs are refused.
 	OpenURL func(url string) (backup.Store, error)
 }
@@ -108,6 +110,12 @@ func (s Source) choose(points []Point, name string) ([]Point, error) {
 		return nil, fmt.Errorf("there are backups of %q, but not of %q: check the location, or name a file", services, s.Service)
 	}
 	points = slices.DeleteFunc(points, func(p Point) bool { return s.Service != "" && p.Service != s.Service })
+	if err := s.checkOrigins(points); err != nil {
+		return nil, err
+	}
+	if newest := points[len(points)-1]; s.Before.IsZero() && !s.Now.IsZero() && newest.Time.After(s.Now.Add(time.Minute)) {
+		return nil, fmt.Errorf("%s is from the future: check the clocks, and give a time or name a file", newest.Name())
+	}
 	switch later := slices.IndexFunc(points, func(p Point) bool { return p.Time.After(s.Before) }); {
 	case later < 0 || s.Before.IsZero():
 		return Chain(points)
@@ -116,4 +124,19 @@ func (s Source) choose(points []Point, name string) ([]Point, error) {
 	}
 	return nil, fmt.Errorf("there is no backup before %s: the oldest is of %s",
 		s.Before.UTC().Format(time.RFC3339Nano), points[0].Time.Format(time.RFC3339Nano))
+}
+
+// checkOrigins refuses to choose between databases, such as a lost one and an empty one that has replaced it.
+func (s Source) checkOrigins(points []Point) error {
+	var newest Point
+	for _, p := range slices.Backward(points) {
+		switch {
+		case p.Origin() == "" || !s.Before.IsZero() && p.Time.After(s.Before):
+		case newest.Origin() == "":
+			newest = p
+		case p.Origin() != newest.Origin():
+			return fmt.Errorf("%s and %s are of different databases: add the name of a backup to the location", newest.Name(), p.Name())
+		}
+	}
+	return nil
 }

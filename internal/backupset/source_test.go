@@ -57,6 +57,7 @@ func TestStoredChain(t *testing.T) {
 	expect(nil, Source{Location: dir, Before: sampleTime.Add(-1)}, "the oldest is of 2027-01-31T06:00:00Z")
 	expect(nil, Source{Location: dir, Service: "bank"}, `but not of "bank"`)
 	expect(nil, Source{Location: increment, Before: sampleTime}, "omit the time")
+	expect(nil, Source{Location: dir, Now: sampleTime}, "from the future")
 	expect(os.Truncate(increment, 30), Source{Location: dir}, sampleIncrement+": not a backup")
 	expect(os.Remove(increment), Source{Location: dir}, "2027-01-31T06:01:00Z, which is missing")
 }
