@@ -17,6 +17,9 @@ import (
 // Every commit has a number in a session, and the server records the last one that it has applied. If the answer is
 // lost, Settle bars the number and reports whether it was applied. A session whose commit could not be settled is not
 // used again, so DB.Outcome can still ask.
+//
+// A session is replaced after sessionCommits commits. While a long query runs, the server keeps every version of the
+// session's row, and each commit has to pass them all.
 
 // serverSession belongs to one commit at a time.
 type serverSession struct {
@@ -29,11 +32,18 @@ type sessionPool struct {
 	mu   sync.Mutex
 	idle []*serverSession
 	last serverSession // as of the last commit that was acknowledged
+	// spent has the sessions that were replaced. Their field used is zero until they have ceased to be the witness.
+	spent []serverSession
 	// busy limits the commits under way, and with them the number of sessions.
 	busy chan struct{}
 }
 
-const maxCommits = 16
+const (
+	maxCommits     = 16
+	sessionCommits = 256
+	// witnessTime is longer than any request that names a witness.
+	witnessTime = 3 * commitTime
+)
 
 func (p *sessionPool) take() *serverSession {
 	p.mu.Lock()
@@ -51,7 +61,30 @@ func (p *sessionPool) take() *serverSession {
 func (p *sessionPool) put(s *serverSession) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.idle = append(p.idle, s)
+	if s.seq < sessionCommits {
+		p.idle = append(p.idle, s)
+	} else {
+		p.spent = append(p.spent, serverSession{id: s.id})
+	}
+}
+
+// takeObsolete returns spent sessions that no request names any more. If the caller fails to delete them, they expire.
+func (p *sessionPool) takeObsolete(now time.Time) (ids []uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	kept := p.spent[:0]
+	for _, s := range p.spent {
+		if s.used.IsZero() && s.id != p.last.id {
+			s.used = now
+		}
+		if !s.used.IsZero() && now.Sub(s.used) > witnessTime {
+			ids = append(ids, s.id)
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	p.spent = kept
+	return ids
 }
 
 func (p *sessionPool) clear() {
@@ -181,8 +214,9 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 	session := s.sessions.take()
 	if session == nil {
 		session = &serverSession{used: time.Now()}
+		obsolete := s.sessions.takeObsolete(session.used)
 		err := s.retry(ctx, func(ctx context.Context) (err error) {
-			session.id, err = s.engine.NewSession(ctx)
+			session.id, err = s.engine.NewSession(ctx, obsolete...)
 			return err
 		})
 		if err != nil {
@@ -203,7 +237,9 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 		case out.Verdict == external.Committed:
 			s.sessions.committed(session)
 		case errors.Is(err, external.ErrRefused):
-			err = s.failure(err)
+			if _, own := errors.AsType[*external.StatementError](err); !own {
+				err = s.failure(err)
+			}
 		case err != nil:
 			if err = s.backOff(ctx, attempt, err); err == nil {
 				continue

@@ -86,13 +86,13 @@ func TestUnknownOutcomesAreResolved(t *testing.T) {
 	d := c.Nodes[0].DB
 	counters, err := db.NewTable[string, int](c.On(0), d, "counters")
 	check(t, err)
-	const key, keyInHex = "marked", "6d61726b6564"
+	const key = "marked"
 	add := func(tx *db.Tx) error { return db.Add(tx, counters, key, 1) }
 
-	deliver := r.intercept("_commit_1(", keyInHex, true) // the commit is applied, and its answer is lost
+	deliver := r.intercept("_commit_2", key, true) // the commit is applied, and its answer is lost
 	check(t, d.Update(c.On(0), add))
 	check(t, deliver())
-	deliver = r.intercept("_commit_1(", keyInHex, false) // the commit arrives after it was given up and repeated
+	deliver = r.intercept("_commit_2", key, false) // the commit arrives after it was given up and repeated
 	check(t, d.Update(c.On(0), add))
 	check(t, d.Update(c.On(0), add))
 	check(t, deliver())

@@ -28,7 +28,7 @@ func TestTables(t *testing.T) {
 	_, err := banyan.Call(c.On(1), c.Bank.Accounts.Of("ann"), conformance.Describe{Name: "Ann\x00\xff", City: "Oslo"})
 	check(t, err)
 	for sql, want := range map[string]string{
-		"SELECT count(*) FROM banyan_bank_schema": "1",
+		"SELECT count(*) FROM banyan_bank_schema": "2",
 		"SELECT count(*) FROM banyan_bank_leases": "5",
 		"SELECT key, state->'Balance', state->'Owner'->>'City', state->>'From' FROM banyan_bank_entities WHERE kind = 'account'": "ann|5|Oslo|7f000001",
 		"SELECT key, value FROM banyan_bank_elements": "ann|[1, 2]",
@@ -39,7 +39,7 @@ func TestTables(t *testing.T) {
 	}
 	c.StopAll()
 
-	query(t, s.Postgres, "INSERT INTO banyan_bank_schema VALUES (2, 2, 'bank', 1)")
+	query(t, s.Postgres, "INSERT INTO banyan_bank_schema VALUES (99, 99, 'bank', 1)")
 	for _, test := range []struct{ service, url, want string }{
 		{"bank", s.URL, "run a newer build"},
 		{"shop", s.URL + "&banyan_prefix=banyan_bank", `belong to the service "bank"`},

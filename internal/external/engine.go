@@ -20,8 +20,8 @@ type Engine interface {
 	// Snapshot begins a read of one moment between the call and its first read. It holds a connection until Close.
 	Snapshot(ctx context.Context, p Purpose) (Snapshot, error)
 
-	// NewSession returns the id of a new sequence of commits.
-	NewSession(ctx context.Context) (uint64, error)
+	// NewSession returns the id of a new sequence of commits, and deletes sessions that are no longer needed.
+	NewSession(ctx context.Context, obsolete ...uint64) (uint64, error)
 	// Commit applies a transaction if its checks hold, in one serial order with all others. After an error that is not
 	// ErrNotApplied or ErrRefused, it may have been applied, or may yet be.
 	Commit(ctx context.Context, c *Commit) (Outcome, error)
@@ -120,7 +120,30 @@ type Commit struct {
 	Clears  []Range // whole tables
 	Deletes []Key
 	Puts    []Put
+
+	// Statements run in order after the writes, in the same transaction, and only if the checks hold.
+	Statements []Statement
 }
+
+// Statement is one SQL statement of the user, with the arguments for $1, $2 and so on. It must not end the transaction.
+type Statement struct {
+	SQL  string
+	Args []any //lint:any as database/sql
+}
+
+// StatementError reports that one of Commit.Statements failed. Nothing was applied. It matches ErrRefused.
+type StatementError struct {
+	Index int // in Commit.Statements, or -1 for a deferred constraint, which any of them may have violated
+	Err   error
+}
+
+func (e *StatementError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error of the server or the driver.
+func (e *StatementError) Unwrap() error { return e.Err }
+
+// Is reports whether target is ErrRefused.
+func (e *StatementError) Is(target error) bool { return target == ErrRefused }
 
 // Witness identifies a commit. The zero value is none.
 type Witness struct{ Session, Seq uint64 }

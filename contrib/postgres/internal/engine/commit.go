@@ -17,17 +17,24 @@ const (
 )
 
 // NewSession implements external.Engine. Ids are random, because a sequence may go back in a failover.
-func (e *Engine) NewSession(ctx context.Context) (uint64, error) {
+func (e *Engine) NewSession(ctx context.Context, obsolete ...uint64) (uint64, error) {
 	id := rand.Int64() | 1
-	_, err := e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(fmt.Sprintf(
-		"INSERT INTO @sessions (id, seq, applied, version, used) VALUES (%d, 0, 0, 0, now())", id)))
+	request := []statement{e.sql("INSERT INTO @sessions (id, seq, applied, version, used) VALUES ($1, 0, 0, 0, now())", number(id))}
+	if len(obsolete) > 0 {
+		var ids array
+		for _, id := range obsolete {
+			ids.bigint(int64(id))
+		}
+		request = append(request, e.sql("DELETE FROM @sessions WHERE id = ANY ($1)", ids.as(bigints)))
+	}
+	_, err := e.update(ctx, e.pool, request...)
 	return uint64(id), err
 }
 
 // Sweep implements external.Engine.
 func (e *Engine) Sweep(ctx context.Context) (bool, error) {
 	const batch = 1000
-	results, err := e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(fmt.Sprintf(
+	results, err := e.update(ctx, e.pool, e.sql(fmt.Sprintf(
 		"DELETE FROM @sessions WHERE id IN (SELECT id FROM @sessions WHERE used < %s LIMIT %d) RETURNING id",
 		e.after(-external.SessionLife), batch)))
 	return err == nil && len(results) > 0 && len(results[len(results)-1]) == batch, err
@@ -35,7 +42,13 @@ func (e *Engine) Sweep(ctx context.Context) (bool, error) {
 
 // Commit implements external.Engine.
 func (e *Engine) Commit(ctx context.Context, c *external.Commit) (external.Outcome, error) {
-	results, err := e.query(ctx, e.pool, e.dialect.commit(e.prefix, c))
+	var results []table
+	var err error
+	if request := e.dialect.commit(e, c); len(c.Statements) > 0 {
+		results, err = e.commitWithStatements(ctx, request, c)
+	} else {
+		results, err = e.query(ctx, e.pool, append(request, commitTransaction)...)
+	}
 	result, invalid := single(results, err)
 	switch {
 	case err != nil:
@@ -53,9 +66,9 @@ func (e *Engine) Commit(ctx context.Context, c *external.Commit) (external.Outco
 // Settle implements external.Engine. It waits for the row lock of a commit that is under way. And because it writes, it
 // returns only when a synchronous standby has all earlier commits, also one whose own wait was interrupted.
 func (e *Engine) Settle(ctx context.Context, session, seq uint64) (uint64, error) {
-	results, err := e.query(ctx, e.pool, e.dialect.beforeWrite+e.named(fmt.Sprintf(`UPDATE @sessions
-		SET seq = greatest(seq, %[2]d), used = now() WHERE id = %[1]d
-		RETURNING CASE WHEN applied = %[2]d THEN version ELSE 0 END`, session, seq)))
+	results, err := e.update(ctx, e.pool, e.sql(`UPDATE @sessions
+		SET seq = greatest(seq, $2), used = now() WHERE id = $1
+		RETURNING CASE WHEN applied = $2 THEN version ELSE 0 END`, number(int64(session)), number(int64(seq))))
 	if err == nil && len(results) > 0 && len(results[len(results)-1]) == 0 {
 		return 0, external.ErrNoSession
 	}

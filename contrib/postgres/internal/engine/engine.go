@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -25,7 +26,13 @@ import (
 type Engine struct {
 	name, service string
 	prefix        string // of all tables
-	dialect       dialect
+	wantedSchema  string // banyan_schema, or ""
+
+	// Prepare sets these.
+	dialect    dialect
+	schema     string            // of all tables
+	names      *strings.Replacer // see named
+	commitCall statement         // on PostgreSQL; without parameters
 
 	// Leases have connections of their own, so that no load delays a renewal.
 	pool, leasePool *pgxpool.Pool
@@ -75,7 +82,13 @@ func Open(url, service string) (external.Engine, error) {
 	}
 	e := &Engine{service: service, prefix: prefix, snapshots: make(chan struct{}, config.MaxConns*2/3),
 		name: fmt.Sprintf("PostgreSQL at %s/%s", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), cmp.Or(c.Database, c.User))}
+	e.wantedSchema = c.RuntimeParams["banyan_schema"]
+	delete(c.RuntimeParams, "banyan_schema")
+	e.setSchema(e.wantedSchema)
 	leases := config.Copy()
+	if c.DefaultQueryExecMode == pgx.QueryExecModeCacheStatement {
+		config.AfterConnect = noteDirect
+	}
 	leases.MaxConns, leases.MinConns, leases.MinIdleConns = leaseConnections, 0, 0
 	if e.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
 		return nil, err
@@ -97,20 +110,6 @@ func (e *Engine) Close() {
 	e.leasePool.Close()
 }
 
-// named replaces each @ in a statement with the prefix of the tables.
-func (e *Engine) named(sql string) string { return strings.ReplaceAll(sql, "@", e.prefix+"_") }
-
-// query sends statements in one round trip, and returns the results of those that have columns.
-func (e *Engine) query(ctx context.Context, pool *pgxpool.Pool, sql string) ([]table, error) {
-	conn, err := acquire(ctx, pool)
-	if err != nil {
-		return nil, err
-	}
-	results, err := run(ctx, conn, sql)
-	e.release(pool, conn, err)
-	return results, err
-}
-
 func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	conn, err := pool.Acquire(ctx)
 	if err != nil {
@@ -120,26 +119,6 @@ func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 		return nil, marked{err, external.ErrNotApplied}
 	}
 	return conn, nil
-}
-
-// table is the rows of a result, as text. NULL is nil.
-type table [][][]byte
-
-func run(ctx context.Context, conn *pgxpool.Conn, sql string) (tables []table, err error) {
-	results := conn.Conn().PgConn().Exec(ctx, sql)
-	for results.NextResult() {
-		reader := results.ResultReader()
-		hasColumns := len(reader.FieldDescriptions()) > 0
-		if rows := reader.Read().Rows; hasColumns {
-			tables = append(tables, rows)
-		}
-	}
-	err = classify(results.Close())
-	if data := conn.Conn().PgConn().CustomData(); data[canceledWait] != nil {
-		delete(data, canceledWait)
-		return nil, errors.New("the wait for a synchronous standby was canceled")
-	}
-	return tables, err
 }
 
 // canceledWait marks a connection whose commit PostgreSQL has acknowledged with a warning that no standby has it.
@@ -157,7 +136,7 @@ func (e *Engine) release(pool *pgxpool.Pool, conn *pgxpool.Conn, err error) {
 	pg := conn.Conn().PgConn()
 	if !pg.IsClosed() && pg.TxStatus() != 'I' {
 		ctx, cancel := context.WithTimeout(context.Background(), connectTime)
-		_, _ = run(ctx, conn, "ROLLBACK") // if it fails, the connection is closed
+		_, _ = run(ctx, conn, statement{sql: "ROLLBACK"}) // if it fails, the connection is closed
 		cancel()
 	}
 	givenUp := errors.Is(err, context.Canceled) || pool == e.pool && errors.Is(err, context.DeadlineExceeded)

@@ -14,14 +14,15 @@ import (
 
 // SQLSTATE codes, from appendix A of PostgreSQL's manual. CockroachDB uses the same.
 const (
-	readOnlyTransaction  = "25006"
-	serializationFailure = "40001"
-	deadlockDetected     = "40P01"
-	lockNotAvailable     = "55P03"
-	diskFull             = "53100"
-	uniqueViolation      = "23505"
-	undefinedTable       = "42P01"
-	duplicateTable       = "42P07"
+	readOnlyTransaction   = "25006"
+	serializationFailure  = "40001"
+	deadlockDetected      = "40P01"
+	lockNotAvailable      = "55P03"
+	diskFull              = "53100"
+	uniqueViolation       = "23505"
+	insufficientPrivilege = "42501"
+	undefinedTable        = "42P01"
+	duplicateTable        = "42P07"
 )
 
 // marked is an error that is also one of package external, without that one's text.

@@ -18,15 +18,15 @@ func (e *Engine) after(d time.Duration) string {
 }
 
 // write runs statements that change leases.
-func (e *Engine) write(ctx context.Context, sql string) ([]table, error) {
-	return e.query(ctx, e.leasePool, e.dialect.beforeWrite+e.named(sql))
+func (e *Engine) write(ctx context.Context, request ...statement) ([]table, error) {
+	return e.update(ctx, e.leasePool, request...)
 }
 
 // NewLease implements external.Engine.
 func (e *Engine) NewLease(ctx context.Context, l external.Lease) (uint64, error) {
-	id, err := single(e.write(ctx, fmt.Sprintf(
-		"INSERT INTO @leases (id, node, address, expires) VALUES (nextval('@versions'), %s, %s, %s) RETURNING id",
-		text(l.Node), text(l.Address), e.after(l.Left))))
+	id, err := single(e.write(ctx, e.sql(
+		"INSERT INTO @leases (id, node, address, expires) VALUES (nextval('@versions'), $1, $2, "+e.after(l.Left)+") RETURNING id",
+		text(l.Node), text(l.Address))))
 	return uint64(id), err
 }
 
@@ -50,10 +50,12 @@ func leasesOf(rows table) (list []external.Lease, err error) {
 
 // Renew implements external.Engine. Versions rise, so every change to a table changes its count or its sum.
 func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (b external.Beat, err error) {
-	results, err := e.write(ctx, fmt.Sprintf(`UPDATE @leases SET expires = %s, address = %s WHERE id = %d AND node = %s RETURNING %s; %s;
-		SELECT table_id, count(*), sum(version) FROM @rows WHERE table_id IN (%s) GROUP BY table_id ORDER BY table_id`,
-		e.after(l.Left), text(l.Address), l.ID, text(l.Node), e.dialect.unixTime, e.listLeases(),
-		strings.ReplaceAll(strings.Trim(fmt.Sprint(tables), "[]"), " ", ",")))
+	ids := strings.ReplaceAll(strings.Trim(fmt.Sprint(tables), "[]"), " ", ",")
+	results, err := e.write(ctx,
+		e.sql("UPDATE @leases SET expires = "+e.after(l.Left)+", address = $1 WHERE id = $2 AND node = $3 RETURNING "+e.dialect.unixTime,
+			text(l.Address), number(int64(l.ID)), text(l.Node)),
+		e.sql(e.listLeases()),
+		e.sql("SELECT table_id, count(*), sum(version) FROM @rows WHERE table_id IN ("+ids+") GROUP BY table_id ORDER BY table_id"))
 	if err != nil {
 		return b, err
 	}
@@ -76,13 +78,13 @@ func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (
 
 // Revoke implements external.Engine.
 func (e *Engine) Revoke(ctx context.Context, own uint64) error {
-	_, err := e.write(ctx, fmt.Sprintf("DELETE FROM @leases WHERE id = %d OR expires < %s", own, e.dialect.now))
+	_, err := e.write(ctx, e.sql("DELETE FROM @leases WHERE id = $1 OR expires < "+e.dialect.now, number(int64(own))))
 	return err
 }
 
 // Leases implements external.Engine.
 func (e *Engine) Leases(ctx context.Context) ([]external.Lease, error) {
-	results, err := e.query(ctx, e.leasePool, e.named(e.listLeases()))
+	results, err := e.query(ctx, e.leasePool, e.sql(e.listLeases()))
 	if err != nil || len(results) == 0 {
 		return nil, cmp.Or[error](err, errResult)
 	}

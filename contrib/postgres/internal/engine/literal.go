@@ -5,7 +5,6 @@ package engine
 import (
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -13,10 +12,6 @@ import (
 	"github.com/banyan-go/banyan/contrib/postgres/internal/jsonb"
 	"github.com/banyan-go/banyan/internal/external"
 )
-
-func bytea(b []byte) string { return "decode('" + hex.EncodeToString(b) + "','hex')" }
-
-func text(s string) string { return "convert_from(" + bytea(textBytes(s)) + ",'UTF8')" }
 
 // textBytes replaces what a text column cannot hold.
 func textBytes(s string) []byte {
@@ -45,38 +40,6 @@ func logElement(s external.Shown) []byte {
 	}
 	data, _ := json.Marshal(object) // it has only strings
 	return data
-}
-
-func within(r external.Range) string {
-	condition := fmt.Sprintf("table_id = %d AND key >= %s", r.Table, bytea(r.From))
-	if r.To != nil {
-		condition += " AND key < " + bytea(r.To)
-	}
-	return condition
-}
-
-// array builds an array literal of numbers, or of bytes in hexadecimal.
-type array []byte
-
-func (a *array) number(n int64) { *a = append(strconv.AppendInt(*a, n, 10), ',') }
-
-func (a *array) bytes(b []byte) {
-	if len(b) == 0 {
-		*a = append(*a, `""`...)
-	}
-	*a = append(hex.AppendEncode(*a, b), ',')
-}
-
-func (a *array) nullable(b []byte) {
-	if b == nil {
-		*a = append(*a, "NULL,"...)
-	} else {
-		a.bytes(b)
-	}
-}
-
-func (a array) appendTo(sql []byte) []byte {
-	return append(append(append(sql, "'{"...), a[:max(len(a)-1, 0)]...), "}'"...)
 }
 
 // fields reads the columns of a result row in turn, and remembers whether one was invalid.
@@ -119,4 +82,15 @@ func single(results []table, err error) (int64, error) {
 		return n, nil
 	}
 	return 0, errResult
+}
+
+// only returns the only result.
+func only(results []table, err error) (table, error) {
+	if err == nil && len(results) != 1 {
+		err = errResult
+	}
+	if err != nil {
+		return nil, err
+	}
+	return results[0], nil
 }

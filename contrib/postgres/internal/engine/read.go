@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -14,12 +15,12 @@ import (
 
 // reader reads rows by way of query.
 type reader struct {
-	rows  string // the name of the table
-	query func(ctx context.Context, sql string) ([]table, error)
+	e     *Engine
+	query func(ctx context.Context, sql statement) ([]table, error)
 }
 
 func (e *Engine) newest() reader {
-	return reader{e.prefix + "_rows", func(ctx context.Context, sql string) ([]table, error) { return e.query(ctx, e.pool, sql) }}
+	return reader{e, func(ctx context.Context, sql statement) ([]table, error) { return e.query(ctx, e.pool, sql) }}
 }
 
 // Get implements external.Reader.
@@ -32,21 +33,19 @@ func (e *Engine) Scan(ctx context.Context, r external.Range, backward bool, limi
 	return e.newest().Scan(ctx, r, backward, limit, maxBytes)
 }
 
-func (r reader) one(ctx context.Context, sql string) (table, error) {
-	results, err := r.query(ctx, sql)
-	if err == nil && len(results) != 1 {
-		err = errResult
+// within returns the condition for the rows of a range.
+func within(r external.Range, p *params) string {
+	condition := fmt.Sprintf("table_id = %d AND key >= %s", r.Table, p.add(bytea(r.From)))
+	if r.To != nil {
+		condition += " AND key < " + p.add(bytea(r.To))
 	}
-	if err != nil {
-		return nil, err
-	}
-	return results[0], nil
+	return condition
 }
 
 func (r reader) Get(ctx context.Context, k external.Key) (external.Row, error) {
 	row := external.Row{Key: k}
-	found, err := r.one(ctx, fmt.Sprintf("SELECT version, encode(value, 'hex') FROM %s WHERE table_id = %d AND key = %s",
-		r.rows, k.Table, bytea(k.Bytes)))
+	found, err := only(r.query(ctx, r.e.sql("SELECT version, encode(value, 'hex') FROM @rows WHERE table_id = $1 AND key = $2",
+		number(int64(k.Table)), bytea(k.Bytes))))
 	if err != nil || len(found) == 0 {
 		return row, err
 	}
@@ -65,10 +64,12 @@ func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limi
 		order = "key DESC"
 	}
 	// A value is NULL if those before it fill the page.
-	found, err := r.one(ctx, fmt.Sprintf(`SELECT encode(key, 'hex'), slot, version,
-		CASE WHEN sum(length(value)) OVER (ORDER BY %[3]s) - length(value) <= %[5]d THEN encode(value, 'hex') END
-		FROM (SELECT key, slot, version, value FROM %[1]s WHERE %[2]s ORDER BY %[3]s LIMIT %[4]d) page ORDER BY %[3]s`,
-		r.rows, within(in), order, limit+1, maxBytes))
+	var p params
+	sql := fmt.Sprintf(`SELECT encode(key, 'hex'), slot, version,
+		CASE WHEN sum(length(value)) OVER (ORDER BY %[2]s) - length(value) <= %[4]d THEN encode(value, 'hex') END
+		FROM (SELECT key, slot, version, value FROM @rows WHERE %[1]s ORDER BY %[2]s LIMIT %[3]d) page ORDER BY %[2]s`,
+		within(in, &p), order, limit+1, maxBytes)
+	found, err := only(r.query(ctx, r.e.sql(sql, p...)))
 	for _, columns := range found {
 		if len(rows) == limit || columns[len(columns)-1] == nil {
 			return rows, true, nil
@@ -86,16 +87,15 @@ func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limi
 // snapshot is a read-only transaction. It begins with its first read, in the same round trip.
 type snapshot struct {
 	reader
-	e     *Engine
 	pool  *pgxpool.Pool
 	conn  *pgxpool.Conn
-	begin string // "" once it has been sent
+	begin []statement // nil once it has been sent
 	err   error
 }
 
 // Snapshot implements external.Engine.
 func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.Snapshot, err error) {
-	s := &snapshot{e: e, pool: e.leasePool, begin: e.dialect.beginRead + ";"}
+	s := &snapshot{reader: reader{e: e}, pool: e.leasePool, begin: e.dialect.beginRead}
 	if p != external.ForLease {
 		select {
 		case e.snapshots <- struct{}{}:
@@ -108,10 +108,10 @@ func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.S
 		s.leave()
 		return nil, err
 	}
-	s.reader = reader{e.prefix + "_rows", s.query}
+	s.reader = reader{e, s.query}
 	if p == external.ForBackup { // find a dead connection while that can be repeated
-		s.begin = e.dialect.beginBackup + ";"
-		if _, err := s.query(ctx, "SELECT 1"); err != nil {
+		s.begin = nil
+		if _, err := s.query(ctx, statement{sql: e.dialect.beginBackup + "; SELECT 1"}); err != nil {
 			s.Close()
 			return nil, err
 		}
@@ -119,10 +119,10 @@ func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.S
 	return s, nil
 }
 
-func (s *snapshot) query(ctx context.Context, sql string) (results []table, err error) {
+func (s *snapshot) query(ctx context.Context, sql statement) (results []table, err error) {
 	if s.err == nil {
-		results, s.err = run(ctx, s.conn, s.begin+sql)
-		s.begin = ""
+		results, s.err = run(ctx, s.conn, append(slices.Clip(s.begin), sql)...)
+		s.begin = nil
 	}
 	return results, s.err
 }

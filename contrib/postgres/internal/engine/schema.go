@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan/internal/external"
@@ -26,7 +27,7 @@ type migration struct {
 
 // Prepare implements external.Engine. With a current schema and all views it only reads.
 func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
-	results, err := e.query(ctx, e.pool, "SELECT version(), current_setting('server_encoding')")
+	results, err := e.query(ctx, e.pool, e.sql("SELECT version(), current_setting('server_encoding'), current_schema()"))
 	if err != nil {
 		return 0, err
 	}
@@ -40,15 +41,26 @@ func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
 	if encoding := string(f.next()); encoding != "UTF8" {
 		return 0, refuse("the database has the encoding %s: create one with ENCODING 'UTF8'", encoding)
 	}
+	if err := e.chooseSchema(ctx, string(f.next())); err != nil {
+		return 0, err
+	}
 	for {
 		applied, id, err := e.readSchema(ctx)
 		if err != nil {
 			return 0, err
 		}
 		if applied >= len(e.dialect.migrations) {
+			if err := e.prepareFunction(ctx); err != nil {
+				return 0, fmt.Errorf("create the function %s, which needs the role that owns it: %w", e.named("@commit_2"), err)
+			}
 			return id, e.addViews(ctx)
 		}
 		if err := e.migrate(ctx, applied+1); err != nil {
+			if applied == 1 && code(err) == insufficientPrivilege {
+				if stay, err := e.stayOnFirstSchema(ctx); stay || err != nil {
+					return id, err
+				}
+			}
 			return 0, fmt.Errorf("migrate the tables %s_* to version %d: %w", e.prefix, applied+1, err)
 		}
 	}
@@ -58,7 +70,7 @@ func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
 // node was faster: only a failure to reach it is an error.
 func (e *Engine) addViews(ctx context.Context) error {
 	for name, query := range e.dialect.views {
-		_, err := e.query(ctx, e.pool, e.named(fmt.Sprintf(
+		_, err := e.query(ctx, e.pool, e.sql(fmt.Sprintf(
 			"DO $$ BEGIN IF to_regclass('%s') IS NULL THEN CREATE VIEW %[1]s AS %s; END IF; END $$", name, query)))
 		if err != nil && code(err) == "" {
 			return fmt.Errorf("create the view %s: %w", e.named(name), err)
@@ -72,7 +84,7 @@ func refuse(format string, args ...any) error { //lint:any as fmt.Errorf
 }
 
 func (e *Engine) readSchema(ctx context.Context) (applied int, id uint64, err error) {
-	results, err := e.query(ctx, e.pool, e.named("SELECT version, needs, service, id FROM @schema ORDER BY version"))
+	results, err := e.query(ctx, e.pool, e.sql("SELECT version, needs, service, id FROM @schema ORDER BY version"))
 	if code(err) == undefinedTable {
 		return 0, 0, nil
 	} else if err != nil || len(results) != 1 {
@@ -100,20 +112,52 @@ func (e *Engine) readSchema(ctx context.Context) (applied int, id uint64, err er
 // migrate applies a migration. Other nodes may be doing the same.
 func (e *Engine) migrate(ctx context.Context, version int) error {
 	m := e.dialect.migrations[version-1]
-	record := fmt.Sprintf("INSERT INTO @schema (version, needs, service, id) VALUES (%d, %d, %s, %d)",
-		version, m.needs, text(e.service), rand.Int64()|1)
-	for _, sql := range e.dialect.migrate(lockBase(e.prefix), record, m.statements) {
-		_, err := e.query(ctx, e.pool, e.named(sql))
-		if e.dialect.stepwise {
-			// On CockroachDB 19.2, a connection that lost a race to create a table may see a table of its own.
-			e.pool.Reset()
+	create := e.sql(schemaTable)
+	record := e.sql("INSERT INTO @schema (version, needs, service, id) VALUES ($1, $2, $3, $4)",
+		number(int64(version)), number(int64(m.needs)), text(e.service), number(rand.Int64()|1))
+	var steps []statement
+	for _, sql := range m.statements {
+		step, err := e.definition(ctx, sql)
+		if err != nil {
+			return err
 		}
-		switch {
-		case code(err) == uniqueViolation:
-			return nil // another node has recorded it
-		case err != nil && (code(err) != duplicateTable || !e.dialect.stepwise):
+		steps = append(steps, step)
+	}
+	var err error
+	if e.dialect.stepwise {
+		err = e.applySteps(ctx, slices.Concat([]statement{create}, steps, []statement{record}))
+	} else {
+		_, err = e.update(ctx, e.pool, append([]statement{e.lockMigrations(), create, record}, steps...)...)
+	}
+	if code(err) == uniqueViolation {
+		return nil // another node has recorded it
+	}
+	return err
+}
+
+func (e *Engine) lockMigrations() statement {
+	return e.sql("SELECT pg_advisory_xact_lock($1)", number(lockBase(e.prefix)))
+}
+
+// applySteps runs each statement in a transaction of its own.
+func (e *Engine) applySteps(ctx context.Context, steps []statement) error {
+	for _, step := range steps {
+		_, err := e.query(ctx, e.pool, step)
+		// On CockroachDB 19.2, a connection that lost a race to create a table may see a table of its own.
+		e.pool.Reset()
+		if err != nil && code(err) != duplicateTable {
 			return err
 		}
 	}
 	return nil
+}
+
+// stayOnFirstSchema reports whether a role that may not migrate can continue with schema 1, and arranges for that.
+func (e *Engine) stayOnFirstSchema(ctx context.Context) (bool, error) {
+	if !e.dialect.functions {
+		return true, nil
+	}
+	e.commitCall = statement{sql: e.named(callFirstCommitFunction()), name: "banyan_commit_1"}
+	n, err := single(e.query(ctx, e.pool, e.sql("SELECT count(*) WHERE to_regclass('@@rows') = to_regclass('@rows')")))
+	return n == 1, err
 }

@@ -1,0 +1,56 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// named expands the names in a statement. @rows becomes "schema".prefix_rows, also at the start of a string constant.
+// @@rows becomes prefix_rows, for names that cannot have a schema, such as that of a new index.
+func (e *Engine) named(sql string) string { return e.names.Replace(sql) }
+
+func (e *Engine) setSchema(schema string) {
+	qualified := pgx.Identifier{schema}.Sanitize() + "." + e.prefix + "_"
+	quoted := "'" + qualified
+	if strings.ContainsAny(schema, `'\`) {
+		quoted = "E'" + strings.NewReplacer(`'`, `''`, `\`, `\\`).Replace(qualified)
+	}
+	e.schema = schema
+	e.names = strings.NewReplacer("'@@", "'"+e.prefix+"_", "@@", e.prefix+"_", "'@", quoted, "@", qualified)
+}
+
+// visibleTables returns the schema in which the search path finds the table $1, and whether the role owns that table
+// and the path merely begins with the role's personal schema.
+const visibleTables = `SELECT n.nspname, pg_get_userbyid(c.relowner) = current_user AND current_schema() = current_user
+		AND current_setting('search_path') LIKE '"$user"%'
+	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)`
+
+// chooseSchema sets the schema of the tables, given the first one of the search path. Tables further along the path
+// may be this deployment's or another's. A wrong guess would hide data or corrupt it, so the user has to choose.
+func (e *Engine) chooseSchema(ctx context.Context, first string) error {
+	switch {
+	case e.wantedSchema != "":
+		return nil
+	case first == "":
+		return refuse("the search_path has no schema that the role can use: create one, or set banyan_schema in the URL")
+	}
+	if e.setSchema(first); !e.dialect.functions {
+		return nil
+	}
+	found, err := only(e.query(ctx, e.pool, e.sql(visibleTables, text(e.prefix+"_schema"))))
+	if err != nil || len(found) == 0 {
+		return err
+	}
+	f := fields{columns: found[0]}
+	schema, own := string(f.next()), string(f.next()) == "t"
+	if schema != first && !own {
+		return refuse("the search_path begins with the schema %[1]q, but the tables %[3]s_* are in %[2]q: "+
+			"add banyan_schema=%[2]s to the URL to use them, or banyan_schema=%[1]s for separate data", first, schema, e.prefix)
+	}
+	e.setSchema(schema)
+	return nil
+}
