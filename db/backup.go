@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/backupfile"
+	"github.com/banyan-go/banyan/internal/dbhook"
 )
 
 // ErrBackup: what was given is not a whole backup, or not one that this build reads. Nothing was restored.
@@ -126,10 +127,12 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 		return fmt.Errorf("%w: it is an increment: restore from the directory or URL that has its full backup", ErrBackup)
 	}
 	var staged []tableRef
+	var highest uint64 // of the tokens in the rows
 	for t, ok := in.NextTable(); ok; t, ok = in.NextTable() {
 		ref, err := d.restoreTable(ctx, t.Name, t.Definition)
+		seen := func(r backupfile.Row) { highest = max(highest, dbhook.StoredToken(t.Name, r.Key, r.Value)) }
 		for more := true; more && err == nil; {
-			more, err = d.restoreRows(ctx, &ref, in)
+			more, err = d.restoreRows(ctx, &ref, in, seen)
 		}
 		if err != nil {
 			return fmt.Errorf("table %q: %w", t.Name, err)
@@ -144,7 +147,7 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			return err
 		}
 	}
-	return d.nameRestored(ctx, staged)
+	return d.nameRestored(ctx, staged, highest)
 }
 
 // restoreTable makes a table under the name that it has until all is there.
@@ -166,7 +169,7 @@ func (tx *Tx) absent(name string) error {
 }
 
 // restoreRows writes the next rows of a table, with a transaction for each group.
-func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Reader) (more bool, err error) {
+func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Reader, seen func(backupfile.Row)) (more bool, err error) {
 	writes, layout := map[uint64][]txn.Write{}, d.layout.get()
 	for size := 0; size < backupfile.FrameBytes; {
 		var r backupfile.Row
@@ -176,6 +179,7 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Read
 		if r.Slot >= txn.Slots {
 			return false, ErrBackup
 		}
+		seen(r)
 		slot := r.Slot + ref.class.Base()
 		if ref.part == "" { // it follows the table's number
 			slot = txn.TableSlot(ref.class, ref.id)
@@ -202,10 +206,10 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Read
 	return more, err
 }
 
-// nameRestored gives all restored tables their names.
-func (d *DB) nameRestored(ctx context.Context, staged []tableRef) error {
+// nameRestored gives all restored tables their names, and raises the tokens above the clock and highest.
+func (d *DB) nameRestored(ctx context.Context, staged []tableRef, highest uint64) error {
 	return d.Update(ctx, func(tx *Tx) error {
-		if err := raiseTokens(tx, time.Now()); err != nil {
+		if err := addTokenStep(tx, max(clockOffset(time.Now(), 0), highest), nil); err != nil {
 			return err
 		}
 		for _, ref := range staged {

@@ -61,13 +61,21 @@ func (s tokenSteps) token(version uint64) uint64 {
 // raiseTokens makes later tokens higher than all of the database that a backup is of. That may have been restored
 // itself. Microseconds rise faster than any log grows, and leave numbers that a browser can show.
 func raiseTokens(tx *Tx, now time.Time) error {
+	return addTokenStep(tx, clockOffset(now, 0), nil)
+}
+
+// addTokenStep adds at least offset to later versions, and drops the unused steps.
+func addTokenStep(tx *Tx, offset uint64, unused tokenSteps) error {
 	row, _, err := tokensTable.Lookup(tx, tokensKey)
 	if err != nil {
 		return err
 	}
 	before := row.steps(tx.versionRead(tokensTable.at(tokensKey)))
-	before = before[max(0, len(before)-maxSteps):]
-	return tokensTable.Put(tx, tokensKey, tokensRow{max(uint64(now.UnixMicro()), row.Add+1), before})
+	before = slices.DeleteFunc(before, func(s tokenStep) bool { return slices.Contains(unused, s) })
+	if tx.db.server == nil { // on a server every admission adds a step, and drops the unused ones
+		before = before[max(0, len(before)-maxSteps):]
+	}
+	return tokensTable.Put(tx, tokensKey, tokensRow{max(offset, row.Add+1), before})
 }
 
 // stepsOf is what holds for a transaction. One that writes takes what this node has applied: if that is old, it
@@ -102,4 +110,10 @@ func (c *nameCache) raise(index uint64, w txn.Write) {
 		return
 	}
 	c.steps = r.Value.steps(index)
+}
+
+// clockOffset returns what to add to a recent version to get a time in microseconds. Adding the time itself would put
+// tokens ahead of the clock, and so ahead of those after the next rewind.
+func clockOffset(now time.Time, version uint64) uint64 {
+	return uint64(max(0, now.UnixMicro()-int64(version)))
 }

@@ -90,6 +90,10 @@ const Slots = 4096
 // Hooks is the [API], set when package db is initialized.
 var Hooks any //lint:any an API of the types of db
 
+// StoredToken returns the fencing token in a row of a backup, or 0. Package place sets it for its own tables, because
+// db.Restore runs before place.Start.
+var StoredToken = func(table string, key, value []byte) uint64 { return 0 }
+
 // StartFunc is db.Start on a fixed directory, which replaces Options.Dir. Node is *banyan.Node, Options is db.Options
 // and DB is *db.DB. The caller must close one database before it starts the next.
 type StartFunc[Node, Options, DB any] func(context.Context, Node, Options) (DB, error)

@@ -24,6 +24,7 @@ import (
 const (
 	kindsTable  = "banyan_place_kinds"
 	legacyTable = "banyan_place"
+	hintsTable  = "banyan_place_reminders"
 
 	sortMemory = 16 << 20
 )

@@ -127,7 +127,7 @@ func (d *DB) openKinds(ctx context.Context) (err error) {
 
 func (d *DB) openHints(ctx context.Context) (err error) {
 	if d.hints == nil {
-		d.hints, err = db.NewTable[string, hintRow](ctx, d.db, "banyan_place_reminders", db.ValueType("place.reminderRow"))
+		d.hints, err = db.NewTable[string, hintRow](ctx, d.db, hintsTable, db.ValueType("place.reminderRow"))
 	}
 	return err
 }
