@@ -43,7 +43,10 @@ type serverLeases struct {
 	moved   chan struct{} // the life has been extended or replaced; likewise
 	loading chan struct{} // has room for the one load that runs
 
-	warned time.Time // when revoke last logged; used by keep only
+	// These are used by keep only.
+	warned  time.Time // when revoke last logged
+	renewed time.Time // the server's time of the last renewal
+	version uint64    // the highest that a renewal has returned
 
 	life   atomic.Pointer[heldLife] // nil: there is none
 	lapses atomic.Pointer[func()]
@@ -102,6 +105,9 @@ func signal(c chan<- struct{}) {
 // start returns when the node has its first life.
 func (l *serverLeases) start(ctx context.Context) error {
 	wallclock.Of(l.s.rpc.node).SetServer(wallclock.Sample{})
+	if err := l.awaitOwnLeases(ctx); err != nil {
+		return err
+	}
 	l.work.Go(l.keep)
 	l.work.Go(l.expire)
 	l.work.Go(l.follow)
@@ -132,6 +138,14 @@ type retiring struct{}
 
 func (l *serverLeases) retire(ctx context.Context, id uint64, state liveness.State, why string) error {
 	ctx = context.WithValue(ctx, retiring{}, true)
+	leases, err := l.s.engine.Leases(ctx)
+	if err != nil {
+		return err
+	}
+	own := l.own(id)
+	if slices.ContainsFunc(leases, func(x external.Lease) bool { return x.ID == id && x.Node != own.Node }) {
+		return nil // another node got the id after a rewind
+	}
 	if err := (book{l.s.db}).End(ctx, lease.Life{Node: id, Inc: id}, state, why); err != nil {
 		return err
 	}
@@ -193,6 +207,9 @@ func (l *serverLeases) admit(former *uint64) error {
 	defer cancel()
 	if *former != 0 {
 		l.lapse() // before anybody else can get its names
+		if err := l.s.engine.RaiseVersions(ctx, max(l.version, *former)); err != nil {
+			return err
+		}
 		if err := l.retire(ctx, *former, liveness.Down, "it could not renew its lease"); err != nil {
 			return err
 		}
@@ -205,18 +222,7 @@ func (l *serverLeases) admit(former *uint64) error {
 		return err
 	}
 	lost := l.lost.Swap(false)
-	err = d.Update(ctx, func(tx *Tx) error {
-		if lost { // tokens of the lost commits must not be given out again
-			if err := raiseTokens(tx, time.Now()); err != nil {
-				return err
-			}
-		}
-		return livesTable.Put(tx, id, liveness.Row{Inc: id, Name: string(l.s.rpc.node.Name())})
-	})
-	if err == nil {
-		err = l.load(ctx)
-	}
-	if err != nil {
+	if err := l.beginLife(ctx, id); err != nil {
 		l.lost.CompareAndSwap(false, lost)
 		*former = id
 		return err
@@ -228,13 +234,52 @@ func (l *serverLeases) admit(former *uint64) error {
 	return nil
 }
 
+// beginLife records the life of a new lease, raises the tokens, and frees the names of the lives that have no lease.
+func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
+	b, err := l.s.engine.Renew(ctx, l.own(id), external.Seen{}, []uint32{livesTable.id})
+	if err != nil || !b.Renewed {
+		return cmp.Or(err, errors.New("the new lease has expired"))
+	}
+	offset := clockOffset(b.Now, b.Version)
+	if l.renewed.After(b.Now) { // the clock of this server is behind that of the last one
+		offset = clockOffset(l.renewed.Add(l.held), b.Version)
+	}
+	unused, err := l.unusedSteps(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.s.db.Update(ctx, func(tx *Tx) error {
+		if err := addTokenStep(tx, offset, unused); err != nil {
+			return err
+		}
+		return livesTable.Put(tx, id, liveness.Row{Inc: id, Name: string(l.s.rpc.node.Name())})
+	}); err != nil {
+		return err
+	}
+	l.renewed, l.version = b.Now, max(l.version, b.Version)
+	if err := l.load(ctx); err != nil {
+		return err
+	}
+	if err := l.bury(ctx); err != nil {
+		return err
+	}
+	return l.load(ctx)
+}
+
 func (l *serverLeases) renew(h *heldLife) (external.Beat, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, max(2*l.every, time.Second))
 	defer cancel()
 	asked, sent := l.s.db.clock(), time.Now()
-	b, err := l.s.engine.Renew(ctx, l.own(h.id), []uint32{livesTable.id, namesTable.id, tokensTable.id})
+	seen := external.Seen{Renewal: l.renewed, Commit: l.s.sessions.witnessFor(&serverSession{})}
+	b, err := l.s.engine.Renew(ctx, l.own(h.id), seen, []uint32{livesTable.id, namesTable.id, tokensTable.id})
 	if err != nil {
 		return b, err
+	}
+	if b.Rewound || b.Renewed && b.Version <= l.version {
+		l.s.sessions.clear()
+		l.historyLost()
+	} else if b.Renewed {
+		l.renewed, l.version = b.Now, b.Version
 	}
 	if half := time.Since(sent) / 2; !b.Now.IsZero() {
 		server := wallclock.Snapshot{At: sent.Add(half), Machine: b.Now, Time: b.Now}

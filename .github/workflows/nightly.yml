@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, rabbitmq, upgrade, contrib, race, builds, otp, bugs, model, soaks]
+        part: [tests, rabbitmq, upgrade, contrib, race, builds, otp, postgres, bugs, model, soaks]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:
@@ -25,7 +25,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build released commits
           persist-credentials: false
-      - if: matrix.part == 'otp'
+      - if: matrix.part == 'otp' || matrix.part == 'postgres'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

@@ -31,8 +31,11 @@ type Engine interface {
 
 	// NewLease returns the id of a new lease. Ids rise.
 	NewLease(ctx context.Context, l Lease) (uint64, error)
-	// Renew extends a lease if it exists, and returns all leases and a digest of the rows of some tables.
-	Renew(ctx context.Context, l Lease, tables []uint32) (Beat, error)
+	// RaiseVersions makes later versions and ids of leases exceed floor and all that are stored. Prepare includes it.
+	RaiseVersions(ctx context.Context, floor uint64) error
+	// Renew extends a lease if it exists and the server still has what the node has seen. It returns all leases and a
+	// digest of the rows of some tables.
+	Renew(ctx context.Context, l Lease, seen Seen, tables []uint32) (Beat, error)
 	// Revoke deletes the leases that have expired, and the one with the given id.
 	Revoke(ctx context.Context, own uint64) error
 	// Sweep forgets some of the sessions that are older than SessionLife, and reports whether there may be more.
@@ -197,9 +200,17 @@ type Lease struct {
 	Left          time.Duration // until it expires, by the server's clock; negative afterwards
 }
 
+// Seen is what the server has acknowledged to a node. The zero value is nothing.
+type Seen struct {
+	Renewal time.Time // Beat.Now of the last renewal, which was for the same duration
+	Commit  Witness
+}
+
 // Beat is the result of a renewal.
 type Beat struct {
 	Renewed bool
+	Rewound bool   // the server has the lease, but has lost something that the node has seen
+	Version uint64 // higher than all earlier versions, if Renewed
 	Leases  []Lease
 	Digest  string    // changes with every change to the tables
 	Now     time.Time // the server's wall clock during the call, if Renewed

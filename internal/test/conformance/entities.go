@@ -65,7 +65,7 @@ func Move(t *testing.T, from, to Backend) {
 	c.Fill()
 	c.Verify()
 	c.remind("move")
-	token := c.token("moved")
+	token := c.Token("moved")
 	name := filepath.Join(t.TempDir(), "backup")
 	f, err := os.Create(name)
 	Check(t, err)
@@ -77,7 +77,7 @@ func Move(t *testing.T, from, to Backend) {
 	if c.Verify(); !early {
 		c.awaitStatement("move")
 	}
-	if now := c.token("moved"); now <= token {
+	if now := c.Token("moved"); now <= token {
 		t.Errorf("token %d after %d", now, token)
 	}
 }

@@ -162,8 +162,8 @@ func (c *Cluster) holder(node int) banyan.PID {
 	return ref.PID()
 }
 
-// token registers a name on the first node, and returns its token.
-func (c *Cluster) token(name string) (value uint64) {
+// Token registers a name on the first node, and returns its token.
+func (c *Cluster) Token(name string) (value uint64) {
 	pid := c.holder(0)
 	Eventually(c.t, func() error {
 		token, err := c.Nodes[0].Placer.Names().Register(c.On(0), name, pid)

@@ -5,6 +5,7 @@
 package sqlserver
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,8 +16,12 @@ import (
 	"syscall"
 )
 
-// Program returns the path of one of PostgreSQL's programs. Debian keeps them out of PATH.
+// Program returns the path of one of PostgreSQL's programs. It is in the directory $BANYAN_TEST_POSTGRES, if that is
+// set. Debian keeps them out of PATH.
 func Program(name string) string {
+	if dir := os.Getenv("BANYAN_TEST_POSTGRES"); dir != "" {
+		return filepath.Join(dir, name)
+	}
 	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/" + name); len(found) > 0 {
 		return found[len(found)-1]
 	}
@@ -30,6 +35,7 @@ type Postgres struct {
 	Settings []string
 
 	site    *Site
+	program string // the path of postgres, if it is not the default
 	process *process
 }
 
@@ -49,10 +55,16 @@ func (s *Site) Postgres(settings ...string) (*Postgres, error) {
 		return nil, err
 	}
 	p := &Postgres{Port: port, Settings: settings, site: s}
-	if _, err := s.run(Program("initdb"), "-D", p.dir(), "-U", "test", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync"); err != nil {
+	if err := p.create(Program("initdb")); err != nil {
 		return nil, err
 	}
 	return p, p.Start()
+}
+
+// create turns checksums on, because their default differs between versions and pg_upgrade needs them to match.
+func (p *Postgres) create(initdb string) error {
+	_, err := p.site.run(initdb, "-D", p.dir(), "-U", "test", "-A", "trust", "-E", "UTF8", "--locale=C", "--no-sync", "--data-checksums")
+	return err
 }
 
 func (p *Postgres) dir() string { return filepath.Join(p.site.dir, fmt.Sprint("postgres", p.Port)) }
@@ -63,7 +75,7 @@ func (p *Postgres) Start() (err error) {
 	for _, setting := range p.Settings {
 		args = append(args, "-c", setting)
 	}
-	p.process, err = p.site.start(p.site.command(Program("postgres"), args...), syscall.SIGQUIT, func() error {
+	p.process, err = p.site.start(p.site.command(cmp.Or(p.program, Program("postgres")), args...), syscall.SIGQUIT, func() error {
 		_, err := p.Query("SELECT 1")
 		return err
 	})
@@ -116,7 +128,8 @@ func (p *Postgres) Bouncer() (port int, err error) {
 	}
 	config := filepath.Join(p.site.dir, fmt.Sprint("pgbouncer", port))
 	err = os.WriteFile(config, fmt.Appendf(nil, "[databases]\n* = host=127.0.0.1 port=%d user=test\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"+
-		"listen_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 10\n", p.Port, port), 0o644)
+		"listen_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 10\n"+
+		"server_login_retry = 1\nmax_client_conn = 500\n", p.Port, port), 0o644)
 	if err != nil {
 		return 0, err
 	}

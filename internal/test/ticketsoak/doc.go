@@ -7,6 +7,7 @@
 //	go run ./internal/test/ticketsoak                                     ten minutes
 //	go run ./internal/test/ticketsoak -for 2m -faults kill,pause,drain    without root
 //	go run ./internal/test/ticketsoak -store postgres                     contrib/postgres/tickets; from the root
+//	go run ./internal/test/ticketsoak -store pgbouncer                    the same through PgBouncer
 //	go run ./internal/test/ticketsoak -store cockroach                    with cockroach in PATH
 //
 // # Phases

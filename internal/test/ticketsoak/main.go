@@ -52,7 +52,7 @@ func main() {
 	flag.IntVar(&c.failovers, "failovers", 3, "number of kills in the phase without retries")
 	flag.IntVar(&c.clients, "clients", 16, "number of concurrent clients")
 	flag.Uint64Var(&c.seed, "seed", 0, "seed for the schedule of faults; 0 picks one")
-	flag.StringVar(&c.store, "store", "embedded", "the database: embedded, postgres or cockroach")
+	flag.StringVar(&c.store, "store", "embedded", "the database: embedded, postgres, pgbouncer or cockroach")
 	flag.IntVar(&c.nodes, "nodes", nodeCount, "number of nodes at the start, 3 to 20")
 	flag.BoolVar(&c.idle, "idle", false, "with -store postgres: first report what idle nodes cost the server")
 	faults := flag.String("faults", "", "comma-separated faults to inject; by default all of the store except grow and reshard")

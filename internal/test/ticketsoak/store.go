@@ -19,6 +19,7 @@ import (
 var storeFaults = map[string][]string{
 	"embedded":  nil,
 	"postgres":  {"replace", "loss", "restart", "promote"},
+	"pgbouncer": {"replace", "loss", "restart"},
 	"cockroach": {"replace", "loss", "dbkill"},
 }
 
@@ -42,6 +43,11 @@ func newStore(kind string) (s *store, err error) {
 	if kind == "cockroach" {
 		if s.cockroach, err = s.site.Cockroach(); err == nil {
 			s.ports = s.cockroach.Ports[:]
+		}
+	} else if kind == "pgbouncer" {
+		if s.primary, err = s.site.Postgres(); err == nil {
+			s.ports = make([]int, 1)
+			s.ports[0], err = s.primary.Bouncer()
 		}
 	} else if s.primary, err = s.site.Postgres("synchronous_standby_names=*", "max_connections=200",
 		"wal_retrieve_retry_interval=100ms"); err == nil {

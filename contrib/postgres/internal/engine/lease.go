@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -49,11 +50,20 @@ func leasesOf(rows table) (list []external.Lease, err error) {
 }
 
 // Renew implements external.Engine. Versions rise, so every change to a table changes its count or its sum.
-func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (b external.Beat, err error) {
+func (e *Engine) Renew(ctx context.Context, l external.Lease, seen external.Seen, tables []uint32) (b external.Beat, err error) {
 	ids := strings.ReplaceAll(strings.Trim(fmt.Sprint(tables), "[]"), " ", ",")
+	// A rewind shows as an earlier expiry or a missing commit. It must prevent the update, which would erase the
+	// evidence if its response were lost. The millisecond allows for rounding.
+	expiry := strings.Replace(e.dialect.unixTime, e.dialect.now, "expires", 1)
+	intact := expiry + " * 1000 >= $4"
+	params := []param{text(l.Address), number(int64(l.ID)), text(l.Node), number(seen.Renewal.Add(l.Left).UnixMilli() - 1)}
+	if seen.Commit.Session != 0 && e.dialect.functions { // CockroachDB replicates synchronously
+		intact += " AND EXISTS (SELECT FROM @sessions s WHERE s.id = $5 AND s.applied >= $6)"
+		params = append(params, number(int64(seen.Commit.Session)), number(int64(seen.Commit.Seq)))
+	}
 	results, err := e.write(ctx,
-		e.sql("UPDATE @leases SET expires = "+e.after(l.Left)+", address = $1 WHERE id = $2 AND node = $3 RETURNING "+e.dialect.unixTime,
-			text(l.Address), number(int64(l.ID)), text(l.Node)),
+		e.sql("UPDATE @leases SET expires = "+e.after(l.Left)+", address = $1 WHERE id = $2 AND node = $3 AND "+intact+
+			" RETURNING "+expiry+", nextval('@versions')", params...),
 		e.sql(e.listLeases()),
 		e.sql("SELECT table_id, count(*), sum(version) FROM @rows WHERE table_id IN ("+ids+") GROUP BY table_id ORDER BY table_id"))
 	if err != nil {
@@ -67,12 +77,13 @@ func (e *Engine) Renew(ctx context.Context, l external.Lease, tables []uint32) (
 	if b.Renewed {
 		f := fields{columns: results[0][0]}
 		seconds, err := strconv.ParseFloat(string(f.next()), 64)
-		if err != nil {
+		if b.Version = uint64(f.number()); err != nil || f.invalid {
 			return b, errResult
 		}
-		b.Now = time.UnixMicro(int64(seconds * 1e6))
+		b.Now = time.UnixMicro(int64(seconds * 1e6)).Add(-l.Left)
 	}
 	b.Leases, err = leasesOf(results[1])
+	b.Rewound = !b.Renewed && slices.ContainsFunc(b.Leases, func(x external.Lease) bool { return x.ID == l.ID })
 	return b, err
 }
 

@@ -25,8 +25,8 @@ type migration struct {
 	statements []string
 }
 
-// Prepare implements external.Engine. With a current schema and all views it only reads.
-func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
+// prepareSchema creates or migrates the tables. With a current schema and all views it only reads.
+func (e *Engine) prepareSchema(ctx context.Context) (uint64, error) {
 	results, err := e.query(ctx, e.pool, e.sql("SELECT version(), current_setting('server_encoding'), current_schema()"))
 	if err != nil {
 		return 0, err
