@@ -26,10 +26,11 @@ const (
 
 // A deployment owns the temporary directory, the ports and the server processes of one side for one round.
 type deployment struct {
-	dir       string
-	addrs     []string // of the HTTP servers
-	processes []*process
-	portLocks []io.Closer
+	dir         string
+	addrs       []string // of the HTTP servers
+	databaseURL string   // of the PostgreSQL primary, if there is one
+	processes   []*process
+	portLocks   []io.Closer
 }
 
 func newDeployment(side string) (*deployment, error) {

@@ -122,6 +122,9 @@ func parseFlags(args []string) (cfg config, err error) {
 	}
 	var names []string
 	for _, w := range workloads {
+		if w.snapshot && *onPostgres == 0 {
+			continue
+		}
 		names = append(names, w.name)
 		if pattern.MatchString(w.name) {
 			cfg.workloads = append(cfg.workloads, w)

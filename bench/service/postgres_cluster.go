@@ -90,6 +90,7 @@ func (pg *postgres) startServers(ctx context.Context, d *deployment) (url string
 	if err != nil {
 		return "", err
 	}
+	d.databaseURL = url
 	_, err = conn.Exec(ctx, schemaSQL)
 	return url, err
 }
@@ -131,6 +132,19 @@ func (pg *postgres) command(program string, args ...string) command {
 		name: program, path: filepath.Join(pg.binDir, program), args: args,
 		account: pg.account, stopSignal: syscall.SIGQUIT,
 	}
+}
+
+// holdSnapshot keeps a snapshot open, as a long report does, until release is called.
+func holdSnapshot(ctx context.Context, url string) (release func(), err error) {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM counters"); err != nil {
+		conn.Close(ctx)
+		return nil, err
+	}
+	return func() { conn.Close(ctx) }, nil
 }
 
 // checkQuorum returns an error unless both standbys are streaming as members of the synchronous quorum.

@@ -107,6 +107,13 @@ func measure(
 			}
 		}
 	}
+	if w.snapshot {
+		release, err := holdSnapshot(ctx, d.databaseURL)
+		if err != nil {
+			return m, fmt.Errorf("hold a snapshot: %w", err)
+		}
+		defer release()
+	}
 	load.runFor(ctx, min(duration, maxWarmUp), next)
 	settle()
 

@@ -48,6 +48,7 @@ type workload struct {
 	filled  bool // each key has been incremented once already
 	// perSecond limits the requests of all clients together, at even intervals. 0 is no limit.
 	perSecond int
+	snapshot  bool // PostgreSQL has a snapshot open throughout; the row needs -on-postgres
 }
 
 // workloads run in this order. The rows that use a new key for every request come last, because they leave many
@@ -57,6 +58,8 @@ var workloads = []workload{
 	{name: "increment-16", op: opIncrement, keys: 1000, clients: 16},
 	{name: "increment-64", op: opIncrement, keys: 1000, clients: 64},
 	{name: "increment-256", op: opIncrement, keys: 1000, clients: 256},
+	{name: "snapshot-1", op: opIncrement, keys: 1000, clients: 1, snapshot: true},
+	{name: "snapshot-64", op: opIncrement, keys: 1000, clients: 64, snapshot: true},
 	{name: "steady-300", op: opIncrement, keys: 1000, clients: 15, perSecond: 300},
 	{name: "hot-key", op: opIncrement, keys: 1, clients: 64},
 	{name: "read-existing", op: opRead, keys: 1000, clients: 64},
