@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,34 +16,69 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/place"
 )
 
 // Store is a place.Store.
 type Store struct {
 	pool       *pgxpool.Pool
+	mode       pgx.QueryExecMode
 	load, save string
 }
 
 var _ place.Store = (*Store)(nil)
 
-var tableName = regexp.MustCompile(`^[a-z_][a-z0-9_]{0,62}$`)
+var tableName = regexp.MustCompile(`^([^.\x00]+\.)?[a-z_][a-z0-9_]{0,62}$`)
 
 // New makes a store of a table, which it creates if it is not there. The pool stays the caller's.
+//
+// The table may be given as "schema.table". Otherwise it is in the first schema of the search_path. If only a later
+// schema has such a table, New fails, because that one may belong to another deployment.
 func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) {
 	if !tableName.MatchString(table) {
 		return nil, fmt.Errorf("postgres: %q: a table's name has a to z, 0 to 9 and _, and no digit in front", table)
 	}
-	t := pgx.Identifier{table}.Sanitize()
-	if err := createTable(ctx, pool, t); err != nil {
+	t, err := qualify(ctx, pool, table)
+	if err == nil {
+		err = createTable(ctx, pool, t)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("postgres: table %s: %w", table, err)
 	}
-	return &Store{pool: pool,
+	mode := pool.Config().ConnConfig.DefaultQueryExecMode
+	if mode == pgx.QueryExecModeSimpleProtocol || mode == pgx.QueryExecModeExec {
+		// The first would put states into the text of statements, and both would send JSON as bytea.
+		mode = pgx.QueryExecModeCacheDescribe
+	}
+	return &Store{pool: pool, mode: mode,
 		load: `INSERT INTO ` + t + ` AS t (name, token, seq) VALUES ($1, $2, $3)
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token, seq = greatest(t.seq, excluded.seq) WHERE t.token <= excluded.token
 			RETURNING seq, saved, version, data, reminders`,
 		save: `UPDATE ` + t + ` SET saved = true, seq = $3, version = $4, data = $5, state = $6, reminders = $7, changed = now()
 			WHERE name = $1 AND token = $2 AND seq <= $3`}, nil
+}
+
+// qualify returns the quoted name of a table with its schema.
+func qualify(ctx context.Context, pool *pgxpool.Pool, table string) (string, error) {
+	if schema, name, ok := strings.Cut(table, "."); ok {
+		return pgx.Identifier{schema, name}.Sanitize(), nil
+	}
+	var first string
+	if err := pool.QueryRow(ctx, "SELECT coalesce(current_schema(), '')").Scan(&first); err != nil {
+		return "", err
+	}
+	schema, safe := first, true
+	switch err := pool.QueryRow(ctx, engine.VisibleTable, table).Scan(&schema, &safe); {
+	case err != nil && !errors.Is(err, pgx.ErrNoRows):
+		return "", err
+	case first == "":
+		return "", errors.New(`the search_path has no schema that the role can use: create one, or pass "schema.table"`)
+	case !safe:
+		return "", fmt.Errorf("the search_path begins with the schema %q, but the table is in %q: pass %q to use it, or %q for separate data",
+			first, schema, schema+"."+table, first+"."+table)
+	}
+	return pgx.Identifier{schema, table}.Sanitize(), nil
 }
 
 // createTable also adds the column seq to a table of an earlier release, whose builds can go on using it.
@@ -93,7 +129,8 @@ func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.Sta
 		reminders []byte
 	)
 	err := again(ctx, func() error {
-		return s.pool.QueryRow(ctx, s.load, name, int64(token), lastSeq.Add(1)).Scan(&seq, &saved, &state.Version, &state.Data, &reminders)
+		return s.pool.QueryRow(ctx, s.load, s.mode, name, int64(token), lastSeq.Add(1)).
+			Scan(&seq, &saved, &state.Version, &state.Data, &reminders)
 	})
 	switch raiseSeq(seq); {
 	case errors.Is(err, pgx.ErrNoRows):
@@ -124,7 +161,7 @@ func (s *Store) Save(ctx context.Context, name string, token uint64, state place
 	var done pgconn.CommandTag
 	save := func(shown []byte) error {
 		return again(ctx, func() (err error) {
-			done, err = s.pool.Exec(ctx, s.save, name, int64(token), seq, state.Version, state.Data, shown, reminders)
+			done, err = s.pool.Exec(ctx, s.save, s.mode, name, int64(token), seq, state.Version, state.Data, shown, reminders)
 			return err
 		})
 	}

@@ -63,7 +63,12 @@ var writeSample = flag.Bool("write-sample", false, "write the sample of a new sc
 // TestSample opens the tables of each schema version.
 func TestSample(t *testing.T) {
 	t.Parallel()
-	const sample = "testdata/schema-1.sql"
+	for _, name := range []string{"schema-1", "schema-2"} {
+		t.Run(name, func(t *testing.T) { testSample(t, "testdata/"+name+".sql") })
+	}
+}
+
+func testSample(t *testing.T, sample string) {
 	if _, err := os.Stat(sample); *writeSample && err != nil {
 		s := pgtest.New(t)
 		c := conformance.Start(t, at(s.URL), 1)
@@ -81,8 +86,13 @@ func TestSample(t *testing.T) {
 		check(t, os.WriteFile(sample, kept, 0o644))
 	}
 	s := pgtest.New(t)
+	loadSample(t, s, sample)
+	conformance.Start(t, at(s.URL), 2).Verify()
+}
+
+func loadSample(t *testing.T, s *pgtest.Server, sample string) {
+	t.Helper()
 	if out, err := exec.Command(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-f", sample, s.URL).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	conformance.Start(t, at(s.URL), 2).Verify()
 }

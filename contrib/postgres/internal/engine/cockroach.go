@@ -13,7 +13,7 @@ import (
 // rowsPerStatement keeps a statement below the protocol's limit of 65,535 parameters.
 const rowsPerStatement = 1000
 
-// guardedStatements is a commit on CockroachDB. It advances the session, takes that back if a check fails, and writes
+// guardedStatements is a commit on CockroachDB. It advances the session if the checks hold, and writes
 // if the session has advanced. It needs no witness, because CockroachDB replicates synchronously.
 func guardedStatements(e *Engine, c *external.Commit) []statement {
 	request := []statement{beginSerializable}
@@ -22,13 +22,16 @@ func guardedStatements(e *Engine, c *external.Commit) []statement {
 	bind := func(n uint64) string { return p.add(number(int64(n))) }
 	advanced := func() string { return "id = " + bind(c.Session) + " AND applied = " + bind(c.Seq) }
 	ifAdvanced := func() string { return "EXISTS (SELECT 1 FROM @sessions WHERE " + advanced() + ")" }
-	require := func(condition string) {
-		add(fmt.Sprintf("UPDATE @sessions SET applied = %s WHERE %s AND NOT (%s)", bind(c.Applied), advanced(), condition))
-	}
 	key := func(k external.Key) string { return fmt.Sprintf("%d,%s::bytea", k.Table, p.add(bytea(k.Bytes))) }
 
-	add(fmt.Sprintf(`UPDATE @sessions SET seq = %s, applied = %[1]s, version = nextval('@versions'), used = now()
-		WHERE id = %s AND seq < %[1]s AND applied = %[3]s`, bind(c.Seq), bind(c.Session), bind(c.Applied)))
+	checks, end := fmt.Sprintf(`UPDATE @sessions SET seq = %s, applied = %[1]s, version = nextval('@versions'), used = now()
+		WHERE id = %s AND seq < %[1]s AND applied = %[3]s`, bind(c.Seq), bind(c.Session), bind(c.Applied)), ""
+	require := func(condition string) {
+		if checks += " AND (" + condition + ")"; len(p) > rowsPerStatement {
+			add(checks + end) // a further statement takes the advance back if one of its checks fails
+			checks, end = fmt.Sprintf("UPDATE @sessions SET applied = %s WHERE %s AND NOT (true", bind(c.Applied), advanced()), ")"
+		}
+	}
 	reads, consistent := distinctReads(c.Reads)
 	if !consistent {
 		require("false")
@@ -49,6 +52,7 @@ func guardedStatements(e *Engine, c *external.Commit) []statement {
 	for _, r := range c.Counts {
 		require(fmt.Sprintf("SELECT count(*) = %d FROM @rows WHERE %s", r.Rows, within(r.Range, &p)))
 	}
+	add(checks + end)
 	for _, r := range c.Clears {
 		add(fmt.Sprintf("DELETE FROM @rows WHERE table_id = %d AND %s", r.Table, ifAdvanced()))
 	}

@@ -44,11 +44,13 @@ func (e *Engine) Sweep(ctx context.Context) (bool, error) {
 func (e *Engine) Commit(ctx context.Context, c *external.Commit) (external.Outcome, error) {
 	var results []table
 	var err error
+	done := e.watchWrite(ctx)
 	if request := e.dialect.commit(e, c); len(c.Statements) > 0 {
 		results, err = e.commitWithStatements(ctx, request, c)
 	} else {
 		results, err = e.query(ctx, e.pool, append(request, commitTransaction)...)
 	}
+	done(err)
 	result, invalid := single(results, err)
 	switch {
 	case err != nil:

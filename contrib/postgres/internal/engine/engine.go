@@ -38,7 +38,8 @@ type Engine struct {
 	pool, leasePool *pgxpool.Pool
 	snapshots       chan struct{} // leaves connections of pool for commits
 	lastReset       atomic.Int64
-	closing         sync.WaitGroup // snapshots
+	closing         sync.WaitGroup // snapshots, and checks for stalled transactions
+	stalls          stallWatch
 }
 
 var _ external.Engine = (*Engine)(nil)

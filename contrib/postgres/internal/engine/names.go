@@ -23,11 +23,12 @@ func (e *Engine) setSchema(schema string) {
 	e.names = strings.NewReplacer("'@@", "'"+e.prefix+"_", "@@", e.prefix+"_", "'@", quoted, "@", qualified)
 }
 
-// visibleTables returns the schema in which the search path finds the table $1, and whether the role owns that table
-// and the path merely begins with the role's personal schema.
-const visibleTables = `SELECT n.nspname, pg_get_userbyid(c.relowner) = current_user AND current_schema() = current_user
-		AND current_setting('search_path') LIKE '"$user"%'
-	FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)`
+// VisibleTable is a query for the schema in which the search path finds the table $1. The second column says whether
+// the table is safe to use: it is in the first schema, or the role owns it and has since been given a personal schema.
+const VisibleTable = `SELECT schemaname::text, schemaname = current_schema() OR coalesce(tableowner = current_user
+		AND current_schema() = current_user AND current_setting('search_path') LIKE '"$user"%', false)
+	FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = ANY (current_schemas(false))
+	ORDER BY array_position(current_schemas(false), schemaname) LIMIT 1`
 
 // chooseSchema sets the schema of the tables, given the first one of the search path. Tables further along the path
 // may be this deployment's or another's. A wrong guess would hide data or corrupt it, so the user has to choose.
@@ -38,16 +39,14 @@ func (e *Engine) chooseSchema(ctx context.Context, first string) error {
 	case first == "":
 		return refuse("the search_path has no schema that the role can use: create one, or set banyan_schema in the URL")
 	}
-	if e.setSchema(first); !e.dialect.functions {
-		return nil
-	}
-	found, err := only(e.query(ctx, e.pool, e.sql(visibleTables, text(e.prefix+"_schema"))))
+	e.setSchema(first)
+	found, err := only(e.query(ctx, e.pool, e.sql(VisibleTable, text(e.prefix+"_schema"))))
 	if err != nil || len(found) == 0 {
 		return err
 	}
 	f := fields{columns: found[0]}
-	schema, own := string(f.next()), string(f.next()) == "t"
-	if schema != first && !own {
+	schema, safe := string(f.next()), string(f.next()) == "t"
+	if !safe {
 		return refuse("the search_path begins with the schema %[1]q, but the tables %[3]s_* are in %[2]q: "+
 			"add banyan_schema=%[2]s to the URL to use them, or banyan_schema=%[1]s for separate data", first, schema, e.prefix)
 	}

@@ -45,7 +45,10 @@ func (e *Engine) query(ctx context.Context, pool *pgxpool.Pool, request ...state
 
 // update is query for statements that write. They form one durable transaction.
 func (e *Engine) update(ctx context.Context, pool *pgxpool.Pool, request ...statement) ([]table, error) {
-	return e.query(ctx, pool, slices.Concat(e.dialect.beginWrite, request, []statement{commitTransaction})...)
+	done := e.watchWrite(ctx)
+	results, err := e.query(ctx, pool, slices.Concat(e.dialect.beginWrite, request, []statement{commitTransaction})...)
+	done(err)
+	return results, err
 }
 
 func run(ctx context.Context, conn *pgxpool.Conn, request ...statement) ([]table, error) {

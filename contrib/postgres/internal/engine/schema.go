@@ -44,6 +44,9 @@ func (e *Engine) prepareSchema(ctx context.Context) (uint64, error) {
 	if err := e.chooseSchema(ctx, string(f.next())); err != nil {
 		return 0, err
 	}
+	if e.dialect.functions {
+		e.stalls.sql.Store(new(e.named(terminateStalled)))
+	}
 	for {
 		applied, id, err := e.readSchema(ctx)
 		if err != nil {
