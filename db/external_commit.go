@@ -134,6 +134,7 @@ func (s *server) commit(tx *Tx, write bool) (txn.Outcome, error) {
 	}
 	c := &external.Commit{}
 	if write {
+		c.Statements = tx.statements
 		if err := s.writes(tx, p, c); err != nil {
 			return txn.Outcome{}, err
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/external"
 )
 
 // Tx is a transaction, for the function that DB.Update or DB.View runs and for no longer.
@@ -27,6 +28,8 @@ type Tx struct {
 	long    bool                    // it is a backup
 	only    func(group uint64) bool // the groups that its ranges cover; nil: all
 	after   []func()
+
+	statements []external.Statement // commit with it, on an external engine
 
 	version uint64 // of what it has written, for after
 }

@@ -42,6 +42,9 @@ type commitState struct {
 	erased          bool          // the key was deleted
 	lastTurn        bool          // Terminate has begun, and what it changes is to be saved
 
+	statementTurn uint64 // the last turn with SQL statements
+	rejected      error  // failed, if the server has rejected them
+
 	abandoned     error // why a turn was cut short
 	abandonedTurn uint64
 
@@ -186,6 +189,7 @@ func (a *activation) Flush() error {
 	a.mu.Lock()
 	// With Saved the callee may be waiting for a deferred reply of this turn, which needs the state so far committed.
 	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting && !a.atomic && a.refused == nil &&
+		len(a.changes.Statements) == 0 &&
 		slices.ContainsFunc(a.pending, func(o output) bool { return o.reply != nil && !o.outside })
 	a.mu.Unlock()
 	changed := false
@@ -350,6 +354,9 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 	}
 	a.mu.Lock()
 	a.open = false
+	if len(a.changes.Statements) > 0 {
+		a.statementTurn = a.turn
+	}
 	before := a.staged.seq
 	a.commit(next, a.changes, true, a.pending)
 	if cause != nil && cause.call == nil && a.staged.seq != before {
@@ -491,7 +498,8 @@ func (a *activation) sendCast(c turn.Cast) {
 func (a *activation) committed(r batch, err error) {
 	a.stepAfterCommit(err)
 	a.mu.Lock()
-	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased, a.self
+	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased && len(r.Statements) == 0, a.self
+	rejection, rejected := errors.AsType[*store.RejectedError](err)
 	switch {
 	case err == nil:
 		a.durable, a.saving, a.failures = r.sequenced, false, 0
@@ -499,6 +507,8 @@ func (a *activation) committed(r batch, err error) {
 			a.batches = slices.Delete(a.batches, 0, 1)
 		}
 		a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.seq <= r.seq })
+	case rejected:
+		a.reject(rejection.Err)
 	case lazy && a.mayRetry(err):
 		a.failures++
 		time.AfterFunc(backoff(a.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
@@ -517,7 +527,7 @@ func (a *activation) committed(r batch, err error) {
 	if err == nil && len(r.Items) > 0 {
 		a.tenure.outbox.committed(r.Items, r.parcels, nil)
 	}
-	if failed != nil && self != nil {
+	if failed != nil && self != nil && !rejected {
 		a.interrupt(failed)
 	} else if failures%60 == 1 {
 		a.tenure.p.node.Logger().Warn("saving a state failed, retrying", "name", a.name, "attempts", failures, "error", err)

@@ -312,6 +312,13 @@ func (a *activation) checkReadOnly() {
 
 // complete stages what the open turn has changed.
 func (a *activation) complete() error {
+	statements, replied := len(a.changes.Statements) > 0, false
+	if statements { // see activation_sql.go
+		if err := a.drain(); err != nil {
+			return err
+		}
+		replied = a.hasReplied()
+	}
 	var next *store.Record
 	switch lazy := a.d.saving.lazy(); {
 	case a.refused != nil:
@@ -343,6 +350,11 @@ func (a *activation) complete() error {
 		next = nil
 	}
 	full := a.closeTurn(next, a.deleting)
+	if statements {
+		if err := a.awaitStatements(replied); err != nil {
+			return err
+		}
+	}
 	if a.deleting {
 		a.stop(time.Time{})
 		a.stopAfterTurn(true)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/permit"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -83,7 +84,11 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 			spread = nil
 		}
 		key := deskKey(fmt.Sprint("add/", crc32.ChecksumIEEE(spread)%deskShards), t.d.name)
-		_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent}, once...)
+		if tx := usersql.TxOf(ctx); tx != nil {
+			err = addIncomingJob(ctx, tx, desks.Of(key), item, o)
+		} else {
+			_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent}, once...)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("place: job %q: %w", t.d.name, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -93,7 +94,7 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // [Saved] process as ctx, Enqueue is Add.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	a, _ := hooks.Sender(ctx).(*activation)
-	return j.intercepted(ctx, arg, opts, a != nil && a.d.saving != unsaved)
+	return j.intercepted(ctx, arg, opts, a != nil && a.d.saving != unsaved && usersql.TxOf(ctx) == nil)
 }
 
 // EnqueueOnce is Enqueue outside a turn with an idempotency key, which [Once] or service.Once returns: a repeated

@@ -36,6 +36,9 @@ type office struct {
 	cancel  context.CancelFunc
 	kick    chan struct{}
 
+	watchesIncoming sync.Once
+	incoming        chan struct{} // an item was written in a transaction of the user
+
 	// Leaves: they are taken with the lock of a courier held.
 	workMu  sync.Mutex
 	work    sync.WaitGroup
@@ -62,6 +65,7 @@ const (
 func newOffice(p *Placer) *office {
 	o := &office{p: p, receivers: map[string]*declaration{}, jobs: map[string]*jobType{}, kick: make(chan struct{}, 1),
 		couriers: map[store.Address]*courier{}, postedTo: map[store.Address]bool{}}
+	o.incoming = make(chan struct{}, 1)
 	o.life, o.cancel = context.WithCancel(context.Background())
 	o.context, o.pauses.o, o.failing.until = p.node.Context(o.life), o, map[string]time.Time{}
 	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}}
@@ -223,4 +227,7 @@ func (o *office) poll() {
 		o.notifyHere(at)
 	}
 	o.dead.Store(int64(backlog.Dead))
+	for more := backlog.Incoming; more && ctx.Err() == nil; {
+		more = o.moveIncoming()
+	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/typereg"
+	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -57,6 +58,15 @@ func (a *activation) refuseTurn(err error) {
 
 func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, opts []PostOption) error {
 	receiver, item, err := newPost(ctx, to, m)
+	if tx := usersql.TxOf(ctx); tx != nil {
+		if err == nil {
+			err = receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts))
+		}
+		if err != nil {
+			return fmt.Errorf("place: post %T: %w", m, err)
+		}
+		return nil
+	}
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
 		return a.enqueueItem("post", item, combine(opts), err)
 	}
@@ -268,11 +278,15 @@ func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) erro
 	return err
 }
 
+func errStalled(to target) error {
+	return fmt.Errorf("%w: posts to the shard of %s have been waiting for more than %v", ErrOutboxFull, to.name(), maxPostedAge)
+}
+
 // postIn writes a post into the shard of its receiver, whose holder then delivers it like its own.
 func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
 	shard := to.space.Address(to.part)
 	if p.office.stalled(shard) {
-		return fmt.Errorf("%w: posts to the shard of %s have been waiting for more than %v", ErrOutboxFull, to.name(), maxPostedAge)
+		return errStalled(to)
 	}
 	tx.OnCommit(func() { p.office.notify(to, shard) })
 	return p.store.Post(tx, shard, p.office.nextTime(), item)

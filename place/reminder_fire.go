@@ -204,7 +204,7 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retr
 		a.fired = append(a.fired, firing{reminder: stored[i]})
 	}
 	for _, f := range a.fired {
-		a.backOff(f.reminder, cmp.Or(RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal), "reminder failed, retrying")
+		a.backOff(f.reminder, cmp.Or(a.rejected, RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal), "reminder failed, retrying")
 	}
 	retries = maps.Clone(a.retries)
 	maps.DeleteFunc(retries, func(name string, b retry) bool {

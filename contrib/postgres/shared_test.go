@@ -63,9 +63,9 @@ func (w *rowWriter) expect(want string) {
 	}
 }
 
-// recordLocks stores the advisory locks of its transaction in the table locks.
-var recordLocks = external.Statement{
-	SQL: "INSERT INTO public.locks SELECT classid || '/' || objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()"}
+// recordLocks is a trigger function that stores the advisory locks of its transaction in the table locks.
+const recordLocks = `CREATE FUNCTION record_locks() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO public.locks
+	SELECT classid || '/' || objid FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid(); RETURN NULL; END $$`
 
 func TestSchemasAreSeparate(t *testing.T) {
 	t.Parallel()
@@ -77,8 +77,13 @@ func TestSchemasAreSeparate(t *testing.T) {
 	if _, err := prepareEngine(t, s.URL+"&search_path=staging,public"); !strings.Contains(fmt.Sprint(err), "banyan_schema=public") {
 		t.Errorf("tables in a later schema of the path: %v", err)
 	}
+	query(t, s.Postgres, recordLocks)
 	for _, schema := range schemas {
-		check(t, in(schema).write(schema, recordLocks))
+		check(t, in(schema).write(schema, external.Statement{SQL: `CREATE TRIGGER locks AFTER INSERT ON "` + schema +
+			`".banyan_bank_rows FOR EACH ROW EXECUTE FUNCTION public.record_locks()`}))
+	}
+	if query(t, s.Postgres, "SELECT count(*) FROM locks") == "0" {
+		t.Error("no locks were recorded")
 	}
 	for _, schema := range schemas {
 		in(schema).expect(schema)
@@ -121,9 +126,11 @@ func TestBothSchemaVersionsTakeTheSameLocks(t *testing.T) {
 			CREATE ROLE app LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC;
 			GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA public TO app;
 			GRANT USAGE ON ALL SEQUENCES IN SCHEMA public TO app`)
+		query(t, s.Postgres, recordLocks+fmt.Sprintf(`; CREATE TRIGGER locks AFTER INSERT OR UPDATE ON banyan_bank_rows
+			FOR EACH ROW WHEN (NEW.key = decode('%x', 'hex')) EXECUTE FUNCTION record_locks()`, privateKey.Bytes))
 		old := conformance.Start(t, at(s.URL+"&user=app"), 1)
-		check(t, newRowWriter(t, s.URL+"&user=app").write("1", recordLocks))
-		check(t, newRowWriter(t, s.URL).write("2", recordLocks))
+		check(t, newRowWriter(t, s.URL+"&user=app").write("1"))
+		check(t, newRowWriter(t, s.URL).write("2"))
 		if got := query(t, s.Postgres, "SELECT count(*), count(DISTINCT id) FROM locks"); got != "4|2" {
 			t.Errorf("%s: locks and distinct locks: %s", sample, got)
 		}

@@ -5,6 +5,9 @@ package dbhook
 import (
 	"context"
 	"io"
+
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/usersql"
 )
 
 // API is implemented by package db. DB is *db.DB and Tx is *db.Tx.
@@ -22,6 +25,12 @@ type API[DB, Tx any] struct {
 	Narrow func(Tx)
 	// Lazy lets the replicas that a quorum does not need get a transaction up to a tick later.
 	Lazy func(Tx)
+	// SQL returns the engine if its server can have tables of the user, and otherwise nil. The next two need one.
+	SQL func(DB) usersql.Engine
+	// Exec makes statements part of a transaction, which may then fail with an external.StatementError.
+	Exec func(Tx, []external.Statement)
+	// EncodePuts returns the rows that fn writes, at least one, without committing them.
+	EncodePuts func(ctx context.Context, d DB, fn func(Tx) error) ([]external.Put, error)
 	// Leads reports whether this node leads a group.
 	Leads func(d DB, group uint64) bool
 	// Submit makes one attempt at each of n transactions, which share frames and syncs, and does not wait for them. fn

@@ -124,7 +124,7 @@ type Commit struct {
 	Deletes []Key
 	Puts    []Put
 
-	// Statements run in order after the writes, in the same transaction, and only if the checks hold.
+	// Statements run in order before the writes, in the same transaction, and commit only if the checks hold.
 	Statements []Statement
 }
 

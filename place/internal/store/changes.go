@@ -2,7 +2,11 @@
 
 package store
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/banyan-go/banyan/internal/external"
+)
 
 // Changes is what commits with a record.
 type Changes struct {
@@ -11,18 +15,20 @@ type Changes struct {
 	Items     []Queued
 	Delivered []Delivery
 	Log       []LogEntry
+
+	Statements []external.Statement
 }
 
 // Empty reports whether there are none.
 func (c Changes) Empty() bool {
-	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered)+len(c.Log) == 0
+	return len(c.Elements)+len(c.Receipts)+len(c.Items)+len(c.Delivered)+len(c.Log)+len(c.Statements) == 0
 }
 
 // Add appends later changes.
 func (c *Changes) Add(later Changes) {
 	c.Elements, c.Receipts = append(c.Elements, later.Elements...), append(c.Receipts, later.Receipts...)
 	c.Items, c.Delivered = append(c.Items, later.Items...), append(c.Delivered, later.Delivered...)
-	c.Log = append(c.Log, later.Log...)
+	c.Log, c.Statements = append(c.Log, later.Log...), append(c.Statements, later.Statements...)
 }
 
 // rowOverhead bounds what a row takes in a commit beyond its content and the names of its kind and entity.
@@ -60,6 +66,9 @@ func (e *Entry) Size(c Changes) (n int) {
 	for _, entry := range c.Log {
 		n += entry.Size()
 	}
+	for _, s := range c.Statements {
+		n += StatementSize(s)
+	}
 	for _, d := range c.Delivered {
 		n += (1 + minPrune) * e.rowSize(d.Stream, len(d.Seq))
 	}
@@ -77,14 +86,23 @@ func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
 	if in := &e.shard.inbox; len(c.Delivered) > 0 {
 		in.mu.Lock()
 		defer in.mu.Unlock()
+		if pruned := in.prune(c.Delivered); len(c.Statements) == 0 {
+			writes = append(writes, pruned...)
+		} else if len(pruned) > 0 { // floors must commit in order
+			e.rows.CommitLater(pruned, func(error) {}) // if it fails, the next holder prunes
+		}
 		writes = append(writes, in.writes(c.Delivered)...)
 	}
-	if len(c.Receipts) == 0 {
+	if len(c.Receipts)+len(c.Statements) == 0 {
 		e.rows.Commit(writes, done)
 		return
 	}
 	for _, r := range c.Receipts {
 		writes = append(writes, Row{Key: e.receiptKey(r.ID), Value: r.encode()})
+	}
+	if len(c.Statements) > 0 {
+		e.shard.expiring.commitWith(e.rows, writes, c.Statements, done)
+		return
 	}
 	e.shard.expiring.commit(e.rows, writes, done)
 }

@@ -45,6 +45,8 @@ type DB struct {
 
 	mu sync.Mutex // orders spawn and Close
 
+	statementSlots chan struct{} // see maxStatementCommits
+
 	kick chan struct{} // a lane is wanted
 
 	queues sync.Mutex // guards these, the lanes' own fields, and dbRows.lane
@@ -101,6 +103,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
 	s := &DB{db: d, clock: clock, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
+	s.statementSlots = make(chan struct{}, maxStatementCommits)
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }

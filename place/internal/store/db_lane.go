@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/external"
 )
 
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits
@@ -39,12 +40,13 @@ const rideTime = 50 * time.Millisecond
 const retryPause = 20 * time.Millisecond
 
 type commit struct {
-	rows     *dbRows
-	writes   []Row
-	refence  bool // rewrite the fence even if it is known
-	rides    bool // see Rows.CommitLater
-	deadline time.Time
-	done     func(error)
+	rows       *dbRows
+	writes     []Row
+	statements []external.Statement // see db_statements.go
+	refence    bool                 // rewrite the fence even if it is known
+	rides      bool                 // see Rows.CommitLater
+	deadline   time.Time
+	done       func(error)
 }
 
 func (c *commit) size() (n int) {

@@ -65,7 +65,9 @@ func (d *DB) nextRound() *round {
 		l.rehome()
 		batch := l.next()
 		l.busy = len(batch) > 0
-		reads := slices.ContainsFunc(batch, func(c *commit) bool { return c.refence || c.rows.fence.Load() == 0 })
+		reads := slices.ContainsFunc(batch, func(c *commit) bool {
+			return c.refence || len(c.statements) > 0 || c.rows.fence.Load() == 0
+		})
 		if l.busy && (reads || !hooks.Leads(d.db, l.group)) {
 			l.commitAside(batch)
 		} else if l.busy {
@@ -79,7 +81,11 @@ func (d *DB) nextRound() *round {
 // commitAside runs commit on a goroutine. The caller is one that Close waits for.
 func (l *lane) commitAside(batch []*commit) {
 	l.d.work.Go(func() {
-		l.commit(batch)
+		shared, alone := splitStatements(batch)
+		l.commit(shared)
+		for _, c := range alone {
+			l.d.work.Go(func() { c.done(l.d.commitAlone(c)) })
+		}
 		l.free()
 	})
 }

@@ -178,8 +178,8 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 	return st, nil
 }
 
-// writes returns the rows that record posts, and that prune. IsNew or Delivered has been called for each. With mu held.
-func (in *inbox) writes(list []Delivery) (writes []Row) {
+// prune returns the rows that raise the floors of the streams of posts. With mu held.
+func (in *inbox) prune(list []Delivery) (writes []Row) {
 	for _, d := range list {
 		st := in.streams[d.Stream]
 		if n, _ := slices.BinarySearch(st.rows, st.floor); n >= minPrune {
@@ -190,6 +190,14 @@ func (in *inbox) writes(list []Delivery) (writes []Row) {
 			}
 			st.rows = st.rows[n:]
 		}
+	}
+	return writes
+}
+
+// writes returns the rows that record posts. IsNew or Delivered has been called for each. With mu held.
+func (in *inbox) writes(list []Delivery) (writes []Row) {
+	for _, d := range list {
+		st := in.streams[d.Stream]
 		if i, found := slices.BinarySearch(st.rows, d.Seq); !found {
 			st.rows = slices.Insert(st.rows, i, d.Seq)
 		}

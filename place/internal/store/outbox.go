@@ -195,6 +195,8 @@ func (d *DB) Post(tx *db.Tx, to Address, at int64, i Item) error {
 type Backlog struct {
 	Posted map[Address]int64 // for each shard that has items to pick up, the time of the first
 	Dead   int
+	// Incoming says that MoveIncoming has work.
+	Incoming bool
 }
 
 // Backlog covers the given shards, and all that have a replica on this node. It may be slightly out of date. It stops
@@ -217,6 +219,10 @@ func (d *DB) Backlog(ctx context.Context, shards []Address, maxDead int) (b Back
 			k := page[0].Key
 			b.Posted[Address{k.Family, k.Slot}] = k.At
 			from = rowKey{Space: k.Space, Slot: k.Slot, Family: k.Family + "\x00", At: math.MinInt64}
+		}
+		incoming, err := d.readIncoming(tx, 1)
+		if b.Incoming = len(incoming) > 0; err != nil {
+			return err
 		}
 		size := 0
 		for row, err := range d.shards.All(tx, db.Within(sharedRange(familyDead))) {

@@ -8,9 +8,12 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/external"
 )
 
 // Receipt is the result of a call, in a row of its own. It outlives its entity.
@@ -102,6 +105,7 @@ func (e *Entry) receiptRow(ctx context.Context, id string) (r Receipt, ok bool, 
 type expiring struct {
 	mu      sync.Mutex
 	written map[Key]bool // nil unless a sweep is under way
+	open    map[Key]bool // the receipts of commits under way that a sweep may overtake
 }
 
 // commit is rows.Commit for writes that may have receipts.
@@ -115,6 +119,37 @@ func (x *expiring) commit(rows Rows, writes []Row, done func(error)) {
 		}
 	}
 	rows.Commit(writes, done)
+}
+
+// commitWith is commit for rows.CommitWith.
+func (x *expiring) commitWith(rows Rows, writes []Row, statements []external.Statement, done func(error)) {
+	writes = withDetails(writes)
+	x.mu.Lock()
+	if x.open == nil {
+		x.open = map[Key]bool{}
+	}
+	for _, w := range writes {
+		if w.Key.Family == familyReceipt {
+			x.open[w.Key] = true
+		}
+	}
+	x.spareOpen()
+	x.mu.Unlock()
+	rows.CommitWith(writes, statements, func(err error) {
+		x.mu.Lock()
+		for _, w := range writes {
+			delete(x.open, w.Key)
+		}
+		x.mu.Unlock()
+		done(err)
+	})
+}
+
+// spareOpen keeps the sweep that is under way from deleting the open receipts. With mu held.
+func (x *expiring) spareOpen() {
+	if x.written != nil {
+		maps.Copy(x.written, x.open)
+	}
 }
 
 // ExpireReceipts deletes the receipts that have expired. Only one call may be under way.
@@ -150,6 +185,7 @@ func (s *Shard) expirePage(ctx context.Context, from Key) error {
 		x.mu.Lock()
 		defer x.mu.Unlock()
 		x.written = m
+		x.spareOpen()
 	}
 	watch(map[Key]bool{})
 	defer watch(nil)

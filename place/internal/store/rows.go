@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
@@ -27,6 +28,8 @@ type Rows interface {
 	Scan(ctx context.Context, from Key, limit int) ([]Row, error)
 	// Commit applies all writes or none, within Timeout, and then calls done. It does not block. done must not block.
 	Commit(writes []Row, done func(error))
+	// CommitWith is Commit with SQL statements. Later commits may overtake it, and it may take twice as long.
+	CommitWith(writes []Row, statements []external.Statement, done func(error))
 	// CommitLater is Commit for writes that may wait a moment to share the transaction of another commit.
 	CommitLater(writes []Row, done func(error))
 }

@@ -20,11 +20,14 @@ import (
 const requireApplied = `SELECT coalesce((SELECT applied::text FROM @sessions WHERE id = $1 AND applied = $2),
 	'banyan: harmless commit conflict, statements skipped')::bigint`
 
-// limitStatements bounds how long a statement of the user holds up the other turns of its commit.
-const limitStatements = `SELECT set_config('statement_timeout', '2s', true)
-	WHERE current_setting('statement_timeout')::interval NOT BETWEEN '1ms' AND '2s'`
+// limitStatements bounds how long a statement of the user holds a connection. A lock wait ends before the
+// default deadlock_timeout.
+const limitStatements = `SELECT set_config(name, most, true)
+	FROM (VALUES ('statement_timeout', '2s'), ('lock_timeout', '500ms')) limits (name, most)
+	WHERE current_setting(name)::interval NOT BETWEEN '1ms' AND most::interval`
 
-// commitWithStatements adds the user's statements to the request of a commit, and sends it.
+// commitWithStatements adds the user's statements to the request of a commit, and sends it. They come first, so
+// that one which waits for a lock holds none that other commits need.
 func (e *Engine) commitWithStatements(ctx context.Context, request []statement, c *external.Commit) ([]table, error) {
 	conn, err := acquire(ctx, e.pool)
 	if err != nil {
@@ -32,7 +35,8 @@ func (e *Engine) commitWithStatements(ctx context.Context, request []statement, 
 	}
 	guard := e.sql(requireApplied, number(int64(c.Session)), number(int64(c.Seq)))
 	guard.silent = true
-	request = append(append(request, guard), e.dialect.beforeStatements...)
+	writes := request[1:] // after BEGIN
+	request = slices.Concat(request[:1], e.dialect.beforeStatements)
 	first := len(request)
 	for i, s := range c.Statements {
 		bound, err := bindStatement(conn.Conn().TypeMap(), s)
@@ -42,14 +46,15 @@ func (e *Engine) commitWithStatements(ctx context.Context, request []statement, 
 		}
 		request = append(request, bound)
 	}
-	request = append(append(request, e.dialect.afterStatements...), commitTransaction)
+	end := len(request) + len(e.dialect.afterStatements)
+	request = slices.Concat(request, e.dialect.afterStatements, writes, []statement{guard, commitTransaction})
 	results, done, err := exchange(ctx, conn.Conn().PgConn(), request)
 	e.release(e.pool, conn, err)
 
 	switch verdict, invalid := single(results, nil); {
 	case invalid == nil && verdict <= resultConflict:
 		return results, nil
-	case done < first || done >= len(request)-1 || !causedByStatement(err):
+	case done < first || done >= end || !causedByStatement(err):
 		return results, classify(err)
 	case done < first+len(c.Statements):
 		return nil, &external.StatementError{Index: done - first, Err: err}
@@ -79,5 +84,5 @@ func causedByStatement(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	const protocolViolation = "08P01"
 	return ok && (e.Severity == "ERROR" || e.SeverityUnlocalized == "ERROR") && (e.Code != protocolViolation || e.Routine != "") &&
-		!slices.Contains([]string{serializationFailure, deadlockDetected, readOnlyTransaction, diskFull}, e.Code)
+		!slices.Contains([]string{serializationFailure, readOnlyTransaction, diskFull}, e.Code)
 }

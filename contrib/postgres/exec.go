@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"sync"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
+	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/service"
+)
+
+// Exec queues an SQL statement that commits with the turn of self, or not at all. Call it from a handler of a
+// Transactional or Saved process on [Backend]. It does not block, and keeps no reference to args.
+//
+// sql is one INSERT, UPDATE, DELETE, MERGE, WITH or SELECT, with $1, $2 and so on for args. Its rows are discarded.
+// If Exec returns an error, the turn fails even if the handler ignores it. On the embedded database that error is
+// errors.ErrUnsupported: see [Stub].
+//
+// If the server rejects the statement, the turn fails with an error for [ServerError], and the process restarts from
+// its stored state. docs/postgres-tables.md is the guide.
+func Exec(self *banyan.Self, sql string, args ...any) error { //lint:any as pgx takes them
+	var r usersql.Request
+	r.Statement, r.Err = newStatement(sql, args)
+	if s, ok := stubs.Load(self.Node()); ok {
+		r.Stub = func() error { return engine.Rejection(s.(stub).exec(sql, args)) }
+	}
+	return usersql.Queue(self, r)
+}
+
+// ServerError returns the server's error if a call has failed because of a statement of [Exec], and otherwise nil. It
+// works on any node. The result has Code, Message, TableName, ColumnName and ConstraintName.
+func ServerError(err error) *pgconn.PgError {
+	if err == nil {
+		return nil
+	}
+	return engine.ParseRejection(err.Error())
+}
+
+// Stub is an option for tests without a server, as in package servicetest. [Exec] then checks its arguments and calls
+// exec, also in a turn that later fails or runs again. An error of exec fails the turn: return a *pgconn.PgError to
+// imitate the server. exec must be safe for concurrent use.
+func Stub(exec func(sql string, args []any) error) service.Option { //lint:any those of Exec
+	return service.Provide(func(_ context.Context, s *service.Service) (stub, error) {
+		st := stub{s.Node, exec}
+		stubs.Store(s.Node, st)
+		return st, nil
+	})
+}
+
+var stubs sync.Map // *banyan.Node to stub
+
+type stub struct {
+	node *banyan.Node
+	exec func(string, []any) error //lint:any those of Exec
+}
+
+func (s stub) Close() error {
+	stubs.Delete(s.node)
+	return nil
+}

@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/place"
+)
+
+// PostTx is place.Post as part of tx: the message takes effect if, and only if, tx commits. It runs one INSERT in tx,
+// which must be on the database of [Backend]. ctx must be a context of the node. After an error, roll tx back.
+//
+// With place.Named, and on the embedded database, it fails with errors.ErrUnsupported.
+func PostTx[S any, M banyan.Note[S]](ctx context.Context, tx pgx.Tx, to banyan.Dest[S], m M, opts ...place.PostOption) error {
+	return place.Post(withTx(ctx, tx), to, m, opts...)
+}
+
+// EnqueueTx is [PostTx] for a job, whose type must have been given to the service.
+func EnqueueTx[T any](ctx context.Context, tx pgx.Tx, job *place.Job[T], arg T, opts ...place.PostOption) error {
+	return job.Enqueue(withTx(ctx, tx), arg, opts...)
+}
+
+func withTx(ctx context.Context, tx pgx.Tx) context.Context {
+	return usersql.WithTx(ctx, func(ctx context.Context, insert external.Statement) error {
+		if tx == nil {
+			return errors.New("the transaction is nil")
+		}
+		args := append([]any{pgx.QueryExecModeExec}, insert.Args...) //lint:any as pgx takes them
+		switch tag, err := tx.Exec(ctx, insert.SQL, args...); {
+		case err != nil:
+			return fmt.Errorf("insert into the service's tables: %w", err)
+		case tag.RowsAffected() != 1:
+			return errors.New("the transaction is on another database than this node: connect to that of -postgres")
+		}
+		return nil
+	})
+}

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/usersql"
+)
+
+// sqlEngine implements dbhook.API.SQL.
+func sqlEngine(d *DB) usersql.Engine {
+	if d.server == nil {
+		return nil
+	}
+	e, _ := d.server.engine.(usersql.Engine)
+	return e
+}
+
+// encodePuts implements dbhook.API.EncodePuts.
+func encodePuts(ctx context.Context, d *DB, fn func(*Tx) error) ([]external.Put, error) {
+	if !d.users.enter() {
+		return nil, ErrClosed
+	}
+	defer d.users.leave()
+	ctx, cancel := d.limit(ctx)
+	defer cancel()
+	tx := &Tx{db: d, ctx: ctx}
+	defer tx.end()
+	if err := fn(tx); err != nil {
+		return nil, err
+	}
+	var c external.Commit
+	err := d.server.writes(tx, tx.parts[txn.MetaGroup], &c)
+	return c.Puts, err
+}

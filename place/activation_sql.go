@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// The server may reject a turn that has SQL statements, so such a turn shares its commit with no other: it waits for
+// the earlier turns to be durable, and the next message waits for it. After a rejection the caller gets the server's
+// error, and the process restarts from its stored state.
+
+func init() { usersql.Queue = queueStatement }
+
+var errNoSQL = fmt.Errorf("%w: this node uses the embedded database: pass postgres.Backend() to the service, and "+
+	"start it with -postgres URL", errors.ErrUnsupported)
+
+func queueStatement(self context.Context, r usersql.Request) error {
+	a, _ := hooks.Sender(self).(*activation)
+	if a == nil {
+		return errors.New("postgres.Exec: call it from a handler of a placed process")
+	}
+	err := a.addStatement(r)
+	if err != nil {
+		err = fmt.Errorf("place: %s: postgres.Exec: %w", a.name, err)
+		a.refuseTurn(err)
+	}
+	return err
+}
+
+func (a *activation) addStatement(r usersql.Request) error {
+	if phase, _ := a.status(); phase != running && phase != stopping {
+		return errors.New("a constructor or Terminate cannot run statements: call it from a handler")
+	}
+	if _, err := writingTurn(a.self); err != nil {
+		return err
+	}
+	if err := a.asTarget().checkRows("an SQL statement"); err != nil {
+		return err
+	}
+	size := store.StatementSize(r.Statement)
+	switch {
+	case r.Err != nil:
+		return r.Err
+	case a.itemsSize+size > maxTurnItems:
+		return fmt.Errorf("%w: the statements, posts and jobs of one turn can have %d MiB: run the rest in a later turn",
+			ErrStateTooLarge, maxTurnItems>>20)
+	case r.Stub != nil:
+		return r.Stub()
+	case !a.tenure.p.store.HasSQL():
+		return fmt.Errorf("%w, or use postgres.Stub in a test", errNoSQL)
+	}
+	a.changes.Statements, a.itemsSize = append(a.changes.Statements, r.Statement), a.itemsSize+size
+	return nil
+}
+
+// awaitStatements waits for the commit of a turn with statements, and returns why the process must exit, or nil. A
+// rejected turn that has no caller to tell counts as a crash, like a cast whose handler fails.
+func (a *activation) awaitStatements(replied bool) error {
+	_ = a.drain() // any other failure has interrupted the process
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.rejected != nil && replied {
+		return banyan.Shutdown(errRestart)
+	}
+	return a.rejected
+}
+
+// reject records that the server has rejected the statements of the last turn. With mu held.
+func (a *activation) reject(cause error) {
+	a.rejected = fmt.Errorf("place: %s: %w", a.name, cause)
+	a.saving, a.failed, a.erased = false, a.rejected, false
+	for i, o := range a.queue {
+		if o.reply != nil && o.turn == a.statementTurn {
+			a.queue[i].reply, a.queue[i].seq = replaced{o.reply, a.rejected}, a.durable.seq
+		}
+	}
+}

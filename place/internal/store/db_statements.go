@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/external"
+)
+
+// A commit with the user's SQL statements may fail or wait for a lock, so it has a transaction of its own, and its lane
+// does not wait for it. It begins after the earlier commits without statements, but later ones may overtake it. Unlike
+// rows, statements cannot be applied twice, so it is never repeated after an unknown outcome.
+
+// maxStatementCommits bounds such commits of a node, so that those which wait leave connections for the others.
+const maxStatementCommits = 4
+
+// RejectedError means that the server has rejected a statement, and that nothing of its commit was applied.
+type RejectedError struct{ Err error }
+
+func (e *RejectedError) Error() string { return e.Err.Error() }
+
+// HasSQL reports whether the database can have tables of the user.
+func (d *DB) HasSQL() bool { return hooks.SQL(d.db) != nil }
+
+// StatementSize is how much of a commit a statement takes.
+func StatementSize(s external.Statement) int {
+	n := rowOverhead + len(s.SQL)
+	for _, arg := range s.Args {
+		text, _ := arg.(string) // or nil
+		n += 4 + len(text)
+	}
+	return n
+}
+
+func (r *dbRows) CommitWith(writes []Row, statements []external.Statement, done func(error)) {
+	r.d.add(&commit{rows: r, writes: writes, statements: statements, deadline: time.Now().Add(Timeout), done: done})
+}
+
+// splitStatements takes the commits that have statements out of a batch.
+func splitStatements(batch []*commit) (shared, alone []*commit) {
+	shared = slices.DeleteFunc(batch, func(c *commit) bool {
+		if len(c.statements) > 0 {
+			alone = append(alone, c)
+		}
+		return len(c.statements) > 0
+	})
+	return shared, alone
+}
+
+var errFenceChanged = errors.New("the fence of the shard has changed")
+
+// commitAlone applies a commit that has statements. Only the lane rewrites the fence.
+func (d *DB) commitAlone(c *commit) error {
+	select {
+	case d.statementSlots <- struct{}{}:
+		defer func() { <-d.statementSlots }()
+	case <-d.life.Done():
+		return db.ErrClosed
+	case <-time.After(time.Until(c.deadline)):
+		return fmt.Errorf("the SQL statements of other turns have not finished: %w", context.DeadlineExceeded)
+	}
+	ctx, cancel := context.WithTimeout(d.life, Timeout)
+	defer cancel()
+	for r := c.rows; ; {
+		if err := r.acquire(ctx); err != nil {
+			return err
+		}
+		fence, ran := r.fence.Load(), false
+		err := d.db.Update(ctx, func(tx *db.Tx) error {
+			if ran || fence == 0 {
+				return errFenceChanged
+			}
+			ran = true
+			hooks.Exec(tx, c.statements)
+			return errors.Join(d.shards.Unchanged(tx, r.id.key(Key{Family: familyFence}), fence), r.write(tx, c.writes))
+		})
+		if err == nil {
+			d.endOutage()
+			return nil
+		}
+		if rejected, ok := errors.AsType[*external.StatementError](err); ok {
+			return &RejectedError{hooks.SQL(d.db).Explain(rejected)}
+		}
+		if r.fence.CompareAndSwap(fence, 0); err != errFenceChanged { // a new fence bars a late copy of this commit
+			d.ProbeCommits()
+			return err
+		}
+	}
+}
