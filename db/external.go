@@ -24,6 +24,7 @@ import (
 type server struct {
 	db     *DB
 	engine external.Engine
+	stats  *external.Stats // may be nil
 	// rpc answers Inspector. Of its fields only db, node, ctx, cluster, ready, leaving and transfers are used.
 	rpc      *member
 	leases   *serverLeases
@@ -86,7 +87,7 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	m := &member{db: d, node: node, ready: make(chan struct{})}
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
-	s := &server{db: d, engine: o.Engine, rpc: m}
+	s := &server{db: d, engine: o.Engine, stats: o.Stats, rpc: m}
 	s.sessions.busy = make(chan struct{}, maxCommits)
 	d.server, s.leases = s, newServerLeases(s, o.Lease)
 	defer func() {

@@ -259,6 +259,7 @@ func (s *server) attempt(ctx context.Context, c *external.Commit) (external.Outc
 	bound, cancel := context.WithTimeout(ctx, commitTime)
 	stop := context.AfterFunc(s.rpc.ctx, cancel)
 	out, err := s.engine.Commit(bound, c)
+	s.stats.Count(out, err)
 	stop()
 	cancel()
 	if err == nil || errors.Is(err, external.ErrNotApplied) || errors.Is(err, external.ErrRefused) {

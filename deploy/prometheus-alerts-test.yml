@@ -209,3 +209,14 @@ tests:
           - { value: 1, labels: '{alertname="BanyanHTTPErrors",instance="a"}' }
           - { value: 1, labels: '{alertname="BanyanRequestsShed",instance="a"}' }
           - { value: 1, labels: '{alertname="BanyanCommitsRefused",instance="a"}' }
+  - name: node a loses PostgreSQL, and node b only for one scrape
+    interval: 15s
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x60' }
+      - { series: 'banyan_db_server_up{instance="a"}', values: '1+0x20 0+0x39' }
+      - { series: 'banyan_db_server_up{instance="b"}', values: '1+0x39 0 1+0x19' }
+    promql_expr_test:
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 10m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanDatabaseServerDown",instance="a"}' }

@@ -187,3 +187,10 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the database refuses all commits"
           description: "The node's /health/ready reports the cause."
+      - alert: BanyanDatabaseServerDown
+        expr: banyan_db_server_up == 0
+        for: 30s
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: the database server is unavailable"
+          description: "\"banyan db status\" names the server and the cause. The node resumes automatically."

@@ -80,7 +80,7 @@ var (
 	alarms      = desc("alarms", "Active alarms, by kind.", "kind")
 	groups      = desc("db_groups", "Raft groups with a replica on this node, by state: usable, unusable or no answer.", "state")
 	leads       = desc("db_groups_led", "Raft groups that this node leads.")
-	commits     = desc("db_commits_total", "Entries committed since the first scrape by the Raft groups with a replica on this node.")
+	commits     = desc("db_commits_total", "Entries committed since the first scrape by the Raft groups with a replica on this node, or its transactions on a database server.")
 	tolerated   = desc("db_failures_tolerated", "Node failures that the Raft groups with a replica on this node can tolerate; -1 if one has no quorum.")
 	behind      = desc("db_behind_entries", "Entries that the slowest replica on this node has yet to apply.")
 	entities    = desc("entities_awake", "Entities running on this node, by kind.", "kind")
@@ -90,7 +90,8 @@ var (
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
 		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
-		tolerated, absentNodes, backupAge, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry}
+		tolerated, absentNodes, backupAge, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry,
+		serverUp, commitFailures}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
@@ -309,7 +310,7 @@ func (c *collector) members(ctx context.Context, out sink) {
 }
 
 func (c *collector) database(ctx context.Context, out sink) {
-	if c.opts.Storage == nil {
+	if c.server(out) || c.opts.Storage == nil {
 		return
 	}
 	d, err := introspect.SettledReplicas(ctx, c.opts.Storage, c.node.Name())

@@ -55,11 +55,14 @@ func (s *Service) startExternal(ctx context.Context, name string, c *config, n n
 	if err != nil {
 		return err
 	}
+	stats := new(external.Stats)
+	s.stats.Server.Store(stats)
 	s.waitsFor(engine.Name(), n)
 	start := dbhook.StartExternal.(dbhook.StartFunc[*banyan.Node, external.Options, *db.DB])
-	if s.DB, err = start(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease}); err != nil {
+	if s.DB, err = start(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease, Stats: stats}); err != nil {
 		return err
 	}
+	stats.Available.Store(new(func() bool { return dbHooks.Unavailable(s.DB) == nil }))
 	s.waitsFor("the other nodes", n)
 	m := c.membership(name)
 	// Nodes on different databases must never share a cluster: each would grant the same places.
@@ -77,7 +80,7 @@ func (s *Service) watchServer(m *sysmon.Monitor) {
 	m.AddSource(func(time.Time) []sysmon.Reading {
 		if err := dbHooks.Unavailable(s.DB); err != nil {
 			return []sysmon.Reading{{Kind: databaseUnavailable, On: "database", Over: true, Text: err.Error(),
-				Advice: "Check the server and the network to it. The node resumes automatically."}}
+				Advice: "Check that the database server is running and accepts connections. The node resumes automatically."}}
 		}
 		return nil
 	})

@@ -19,4 +19,6 @@ type Options struct {
 	Engine Engine
 	// Lease is the longest outage of the server that a node rides out.
 	Lease time.Duration
+	// Stats, if not nil, counts the commits.
+	Stats *Stats
 }

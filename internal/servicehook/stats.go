@@ -5,6 +5,8 @@ package servicehook
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/external"
 )
 
 // Stats describes a running service to its metrics and traces.
@@ -16,6 +18,8 @@ type Stats struct {
 	Shed *atomic.Uint64
 	// DiskFree and DiskSize are in bytes. DiskSize is 0 if there is no data directory, or it has not been measured yet.
 	DiskFree, DiskSize atomic.Uint64
+	// Server is nil on the embedded database.
+	Server atomic.Pointer[external.Stats]
 }
 
 var stats sync.Map // *banyan.Node to *Stats
