@@ -33,7 +33,7 @@ func dbCommand() *cobra.Command {
 
 // askDB runs do with the database's inspector.
 func askDB(ctx context.Context, k *connection, f *format, do func(context.Context, db.Inspector) error) error {
-	return k.ask(ctx, f, nil, func(ctx context.Context, node banyan.Atom) error { return explainDB(node, do(ctx, db.At(node))) })
+	return k.askStored(ctx, f, func(ctx context.Context, node banyan.Atom) error { return explainDB(node, do(ctx, db.At(node))) })
 }
 
 // explainDB is explain for a node that may answer, and lack a majority.
@@ -75,7 +75,10 @@ zones.`,
 					return dbGroupTable(st).print(c.OutOrStdout(), f)
 				}
 				table := dbNodeTable(st)
-				if len(st.Groups) == 0 && strings.Contains(st.Database, " ") { // on a server
+				if onServer(st) {
+					if outage := serverOutage(ctx, i); outage != nil {
+						fmt.Fprintln(c.ErrOrStderr(), "banyan:", printable(outage.Error()))
+					}
 					table.narrow, table.head = 4, []string{"NAME", "NUMBER", "STATE", "DATABASE"}
 					table.cols = func(n dbNode) []string { return []string{n.Name, fmt.Sprint(n.Number), n.State, n.Database} }
 					return table.print(c.OutOrStdout(), f)

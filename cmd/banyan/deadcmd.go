@@ -55,7 +55,7 @@ has no sender. -o wide and -o json show the whole error, and the first 4 KiB of 
 			if err := filter.check(c); err != nil {
 				return err
 			}
-			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
 				list, err := filter.letters(ctx, node)
 				if err != nil {
 					return err
@@ -157,7 +157,7 @@ func (r resolution) command(c *cobra.Command) *cobra.Command {
 		case all && r.final && !confirm:
 			return usage(`--all deletes dead letters permanently: check them with "banyan dead ls", then add --confirm`)
 		}
-		return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+		return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
 			var resolved []resolvedJSON
 			var err error
 			if all {

@@ -37,6 +37,7 @@ type kindClient struct {
 
 	current  atomic.Int64 // an index of nodes
 	answered atomic.Bool  // a node has replied, so a connection error is not a mistake in the flags
+	begun    atomic.Bool  // a request has succeeded
 }
 
 // requestFlags adds the flags of a command that uses withKind.
@@ -58,8 +59,20 @@ func (k *connection) withKind(c *cobra.Command, kind string, do func(context.Con
 	})
 }
 
-// request runs a read or Remote.Set. After a temporary error it retries on the next node, with exponential backoff.
-func (c *kindClient) request(parent context.Context, do func(context.Context, place.Remote) error) error {
+// request runs a read or Remote.Set. It waits for a database server that is down only if the command has made
+// progress, or has other nodes to try.
+func (c *kindClient) request(ctx context.Context, do func(context.Context, place.Remote) error) (err error) {
+	if c.begun.Load() || len(c.nodes) > 1 {
+		err = c.retry(ctx, do)
+	} else {
+		err = untilOutage(ctx, c.nodes[0], func(ctx context.Context) error { return c.retry(ctx, do) })
+		c.begun.CompareAndSwap(false, err == nil)
+	}
+	return blameServer(ctx, c.nodes[c.current.Load()], err)
+}
+
+// retry repeats a request on the next node after a temporary error, with exponential backoff.
+func (c *kindClient) retry(parent context.Context, do func(context.Context, place.Remote) error) error {
 	ctx, cancel := context.WithTimeout(parent, c.timeout)
 	defer cancel()
 	id := rand.Uint64()

@@ -28,7 +28,7 @@ The bytes stay on disk until a compaction: see "banyan db compact".`,
 			if err != nil {
 				return err
 			}
-			return k.ask(c.Context(), &format{name: "table"}, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
 				if err := place.At(node).Delete(ctx, kind, key); err != nil {
 					return deleteError(node, err)
 				}
@@ -52,7 +52,7 @@ It runs the constructor for each stored key, and restarts the entities that are 
 repeated. The database must be upgraded: see "banyan db upgrade".`,
 		Example: "  banyan entity prune cart --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.ask(c.Context(), &format{name: "table"}, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
 				n, err := place.At(node).Prune(ctx, args[0])
 				if err != nil {
 					return deleteError(node, err)

@@ -31,7 +31,7 @@ follow it. The program may declare the old or the new number with place.Shards.`
 			if err != nil || shards < 1 {
 				return usage("invalid number of shards %q: give a positive number, such as 1024", args[1])
 			}
-			return k.ask(c.Context(), &format{name: "table"}, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &format{name: "table"}, func(ctx context.Context, node banyan.Atom) error {
 				err := reshard(ctx, place.At(node), args[0], shards, c.OutOrStdout())
 				if errors.Is(err, banyan.ErrNotUnderstood) {
 					return fmt.Errorf("%s, or the node that plans the kind, runs a build that cannot split shards: update all nodes first", node)

@@ -195,7 +195,7 @@ set" reads.`,
 			if err != nil {
 				return err
 			}
-			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
 				i, err := place.At(node).Entity(ctx, kind, key)
 				if err != nil {
 					return entityError(node, err)

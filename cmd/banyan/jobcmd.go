@@ -53,7 +53,7 @@ still be added. The pause lasts until "banyan job resume", also across restarts.
 
 // askJobs is like ask, but passes all members of the cluster, the connected one first.
 func (k *connection) askJobs(ctx context.Context, f *format, do func(context.Context, entityview.Source, []string) error) error {
-	return k.ask(ctx, f, nil, func(ctx context.Context, via banyan.Atom) error {
+	return k.askStored(ctx, f, func(ctx context.Context, via banyan.Atom) error {
 		members, err := cluster.At(via).Members(ctx)
 		if err != nil {
 			return explain(via, err)

@@ -108,7 +108,10 @@ func (k *connection) ask(ctx context.Context, f *format, args []string, do func(
 	if err != nil {
 		return err
 	}
-	return k.with(ctx, func(ctx context.Context) error { return do(ctx, reached(ctx, nodes)) })
+	return k.with(ctx, func(ctx context.Context) error {
+		node := reached(ctx, nodes)
+		return blameServer(ctx, node, do(ctx, node))
+	})
 }
 
 // target is the node that is named by an argument, or else those that are asked.
@@ -167,7 +170,7 @@ func (k *connection) change(c *cobra.Command, name string, dry bool, would, did 
 			said = would
 			_, err = r.Info(ctx)
 		} else {
-			err = do(ctx, r)
+			err = blameServer(ctx, node, do(ctx, r))
 		}
 		if err != nil {
 			return explain(node, err)
@@ -246,6 +249,8 @@ func explain(node banyan.Atom, err error) error {
 	switch {
 	case errors.As(err, new(explained)):
 		return err
+	case errors.Is(err, db.ErrNoQuorum): // the node has answered
+		return say(`node %s: %w (see "banyan db status")`)
 	case code == exitUnreachable && (errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)):
 		return say("request to %s timed out: %w (increase --timeout)")
 	case code == exitUnreachable:

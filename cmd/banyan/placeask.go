@@ -26,7 +26,7 @@ func placeAsk(use, short, example string, args int, timeout time.Duration,
 	c := &cobra.Command{
 		Use: use, Short: short, Example: example, Args: cobra.ExactArgs(args),
 		RunE: func(c *cobra.Command, args []string) error {
-			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
 				err := do(ctx, place.At(node), args, c.OutOrStdout(), f)
 				if errors.Is(err, place.ErrNotStarted) || errors.Is(err, place.ErrNoChild) {
 					return coded{exitNotFound, err}

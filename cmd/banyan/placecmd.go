@@ -47,7 +47,7 @@ func placeListCommand() *cobra.Command {
 row, as are the shards of an entity kind. -o wide and -o json show one row for each.`,
 		Example: "  banyan place ls --node a@127.0.0.1 -o wide",
 		RunE: func(c *cobra.Command, _ []string) error {
-			return k.ask(c.Context(), &f, nil, func(ctx context.Context, node banyan.Atom) error {
+			return k.askStored(c.Context(), &f, func(ctx context.Context, node banyan.Atom) error {
 				list, err := place.At(node).List(ctx)
 				if err != nil {
 					return explain(node, err)
