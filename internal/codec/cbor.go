@@ -115,8 +115,9 @@ func appendMap(b []byte, entries []entry) []byte {
 
 // reader consumes items. After damaged input it is empty, and its methods return zero values.
 type reader struct {
-	rest    []byte
-	damaged bool
+	rest     []byte
+	damaged  bool
+	hasBytes bool // json has rendered a byte string
 }
 
 func (r *reader) fail() { r.rest, r.damaged = nil, true }

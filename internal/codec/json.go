@@ -29,11 +29,16 @@ func JSON(data []byte) []byte {
 
 // ItemJSON is JSON for the key or the value of a Row.
 func ItemJSON(item []byte) []byte {
+	out, _ := itemJSON(item)
+	return out
+}
+
+func itemJSON(item []byte) (out []byte, hasBytes bool) {
 	r := reader{rest: item}
 	if out := r.json(nil, 0); !r.damaged && len(r.rest) == 0 && json.Valid(out) {
-		return out
+		return out, r.hasBytes
 	}
-	return nil
+	return nil, false
 }
 
 func (r *reader) json(b []byte, depth int) []byte {
@@ -48,6 +53,7 @@ func (r *reader) json(b []byte, depth int) []byte {
 		}
 		return number.Append(b, 10)
 	case r.isString():
+		r.hasBytes = r.hasBytes || major == majorBytes
 		return appendJSONString(b, r.bytes())
 	case major == majorArray:
 		b = append(b, '[')

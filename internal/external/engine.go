@@ -169,6 +169,9 @@ type Shown struct {
 	Kind, Key string
 	Element   []byte // JSON: the key of an element of a place.Map; nil for a state
 	JSON      []byte // may be nil
+	// TypedElement and TypedJSON have a json.RawMessage as JSON, and other bytes in hexadecimal. They are nil if they
+	// equal Element and JSON.
+	TypedElement, TypedJSON []byte
 
 	// With a Cursor the row is an entry of a log. If it has no Log, it hides the earlier entries of its key.
 	Log, Cursor string
