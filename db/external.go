@@ -44,7 +44,11 @@ type unavailableError struct {
 func (e *unavailableError) Error() string {
 	return fmt.Sprintf("%s is unavailable: %v", e.server, e.cause)
 }
-func (e *unavailableError) Is(target error) bool { return target == ErrNoQuorum }
+
+// Is also matches external.ErrRefused if the server has answered that it applied nothing.
+func (e *unavailableError) Is(target error) bool {
+	return target == ErrNoQuorum || target == external.ErrRefused && errors.Is(e.cause, target)
+}
 
 // failure names the server in an error. A refusal, as for a full disk or a missing privilege, is no fault of the caller
 // either.

@@ -7,9 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"regexp"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -24,9 +22,10 @@ import (
 
 // Engine is the tables of one service.
 type Engine struct {
-	name, service string
-	prefix        string // of all tables
-	wantedSchema  string // banyan_schema, or ""
+	name         *serverName
+	service      string
+	prefix       string // of all tables
+	wantedSchema string // banyan_schema, or ""
 
 	// Prepare sets these.
 	dialect    dialect
@@ -82,7 +81,7 @@ func Open(url, service string) (external.Engine, error) {
 		return nil, errors.New("invalid pool_max_conns: use 2 or more")
 	}
 	e := &Engine{service: service, prefix: prefix, snapshots: make(chan struct{}, config.MaxConns*2/3),
-		name: fmt.Sprintf("PostgreSQL at %s/%s", net.JoinHostPort(c.Host, strconv.Itoa(int(c.Port))), cmp.Or(c.Database, c.User))}
+		name: newServerName(&c.Config)}
 	e.wantedSchema = c.RuntimeParams["banyan_schema"]
 	delete(c.RuntimeParams, "banyan_schema")
 	e.setSchema(e.wantedSchema)
@@ -102,7 +101,7 @@ func Open(url, service string) (external.Engine, error) {
 }
 
 // Name implements external.Engine.
-func (e *Engine) Name() string { return e.name }
+func (e *Engine) Name() string { return e.name.String() }
 
 // Close implements external.Engine.
 func (e *Engine) Close() {

@@ -44,6 +44,13 @@ func isRefusal(code string) bool {
 	return code == diskFull || len(code) == 5 && slices.Contains([]string{"0A", "22", "23", "28", "3D", "3F", "42", "54"}, code[:2])
 }
 
+// isVeto reports whether something that was added to the tables has rejected a statement: a trigger, or a publication
+// that lacks a replica identity.
+func isVeto(code string) bool {
+	const notInPrerequisiteState = "55000"
+	return code == notInPrerequisiteState || len(code) == 5 && slices.Contains([]string{"09", "27", "2F", "38", "39", "P0"}, code[:2])
+}
+
 // classify marks the errors after which the transaction is known to have been rolled back. Others may have come after
 // the commit: a lost connection, any FATAL such as a shutdown during the wait for a standby, an error of PgBouncer, and
 // CockroachDB's 40003.
@@ -52,7 +59,7 @@ func classify(err error) error {
 	switch {
 	case e == nil || e.Severity != "ERROR" && e.SeverityUnlocalized != "ERROR":
 		return err
-	case isRefusal(e.Code):
+	case isRefusal(e.Code), isVeto(e.Code):
 		return marked{err, external.ErrRefused}
 	case slices.Contains([]string{serializationFailure, deadlockDetected, lockNotAvailable, readOnlyTransaction}, e.Code):
 		return marked{err, external.ErrNotApplied}
