@@ -31,6 +31,7 @@ type Engine struct {
 	dialect    dialect
 	schema     string            // of all tables
 	names      *strings.Replacer // see named
+	typed      bool              // see typed.go
 	commitCall statement         // on PostgreSQL; without parameters
 
 	// Leases have connections of their own, so that no load delays a renewal.

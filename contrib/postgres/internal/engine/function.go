@@ -161,7 +161,7 @@ func callCommitFunction(e *Engine, c *external.Commit) []statement {
 	for i, t := range commitArrays {
 		call.params = append(call.params, arrays[i].as(t))
 	}
-	return []statement{beginReadCommitted, call}
+	return e.withTyped([]statement{beginReadCommitted, call}, c)
 }
 
 // functionContains reports whether a function of the service exists and has a text in its body.
@@ -195,6 +195,9 @@ func (e *Engine) prepareFunction(ctx context.Context) error {
 		return err
 	}
 	create, err := e.definition(ctx, commitFunction)
+	if e.typed {
+		create.sql = clearingTyped(create.sql)
+	}
 	if err == nil {
 		_, err = e.update(ctx, e.pool, e.lockMigrations(), create)
 	}

@@ -53,6 +53,9 @@ func (e *Engine) prepareSchema(ctx context.Context) (uint64, error) {
 			return 0, err
 		}
 		if applied >= len(e.dialect.migrations) {
+			if err := e.prepareTyped(ctx); err != nil {
+				return 0, fmt.Errorf("create the view %s: %w", e.named("@entities_v2"), err)
+			}
 			if err := e.prepareFunction(ctx); err != nil {
 				return 0, fmt.Errorf("create the function %s, which needs the role that owns it: %w", e.named("@commit_2"), err)
 			}
