@@ -76,6 +76,7 @@ func declare(name string, opts []Option) *declaration {
 
 func (d *declaration) withConstructor(c constructor) *declaration {
 	d.constructor = c
+	d.showAs(d.name)
 	return d
 }
 

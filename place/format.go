@@ -62,8 +62,17 @@ func (p *Placer) addFormat(ctx context.Context, d *declaration, name string, ent
 	if err != nil {
 		return nil, err
 	}
+	d.showAs(name) // a child of a tree has its full name only now
 	p.formats = append(p.formats, f)
 	return f, p.store.OpenSchemas(ctx)
+}
+
+// showAs declares the stored types to the JSON views of a database server.
+func (d *declaration) showAs(name string) {
+	store.ShowAs(name, "", d.state)
+	for _, l := range d.logs {
+		store.ShowAs(name, l.name, l.entry)
+	}
 }
 
 func (f *format) builds() (list []store.Build) {
