@@ -93,6 +93,8 @@ type output struct {
 	// turn is the turn that handled the call of a reply; outside says that another goroutine gave the reply.
 	turn    uint64
 	outside bool
+
+	contained bool // see markContained
 }
 
 func (o output) fail(reason error) {
@@ -358,6 +360,7 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 		a.statementTurn = a.turn
 	}
 	before := a.staged.seq
+	a.markContained()
 	a.commit(next, a.changes, true, a.pending)
 	if cause != nil && cause.call == nil && a.staged.seq != before {
 		cause.settled = a.staged.seq
@@ -514,6 +517,7 @@ func (a *activation) committed(r batch, err error) {
 		time.AfterFunc(backoff(a.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
 	default:
 		a.saving, a.failed = false, fmt.Errorf("place: %q: its state is not saved: %w", a.name, err)
+		a.replyRefused()
 		if lazy && a.lost == nil {
 			a.lost = err
 		}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -200,6 +201,9 @@ func (t *ticket) End(err error) error {
 	}
 	if t.nested != nil {
 		t.nested.end(err, !t.causeOnly)
+		if err != nil && mentionsRefusedCommit(guard.ErrorText(err)) { // the caller's own turn may have an effect
+			err = failure.MarkUnavailable.Wrap(err)
+		}
 	}
 	if err == nil || !t.repeatable || errors.Is(err, banyan.ErrNotDelivered) || errors.Is(err, banyan.ErrDied) || !isTemporary(err) {
 		return err

@@ -136,6 +136,8 @@ func causeOf(err error, text string) failure.Verdict {
 	case passedOn("process died in the call"), passedOn("connection lost in the call"),
 		passedOn("process died before the call"):
 		return outage(textProcessFailed, alwaysDoubt)
+	case !exited && mentionsRefusedCommit(text) && !failure.MarkUnavailable.On(err, text):
+		return outage("the database is unavailable", noDoubt)
 	case errors.Is(err, banyan.ErrReplyLost): // a repeat would apply the call again
 		return failure.Verdict{Class: failure.Internal, Temporary: marked, Maybe: true, Text: textInternal}
 	case has[*banyan.PanicError](err) && !undelivered && (!exited || exit.Delivered):

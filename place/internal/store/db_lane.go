@@ -152,9 +152,11 @@ func (l *lane) next() []*commit {
 
 // commit repeats a batch until each of its commits has succeeded, has failed for good, or has reached its deadline.
 func (l *lane) commit(batch []*commit) {
+	unknown := false // an attempt may have been applied
 	for len(batch) > 0 {
 		ctx, cancel := context.WithDeadline(l.d.life, batch[0].deadline)
 		refused, err := l.try(ctx, batch)
+		unknown = unknown || errors.Is(err, db.ErrUnknown)
 		again := err != nil && l.d.life.Err() == nil && (ctx.Err() != nil || transient(err))
 		if again {
 			sleep(ctx, retryPause)
@@ -167,6 +169,8 @@ func (l *lane) commit(batch []*commit) {
 				return false
 			case err == nil && refused[c.rows] != nil:
 				c.done(refused[c.rows])
+			case !unknown && c.refusal(err, now) != nil:
+				c.done(c.refusal(err, now))
 			case again && now.Before(c.deadline):
 				return false
 			default:
