@@ -2,8 +2,8 @@
 
 package ets
 
-import "github.com/banyan-go/banyan/internal/audit"
+import trail "github.com/banyan-go/banyan/internal/audit" // the tests have a function audit
 
-func (m openText) Audit() audit.Action {
-	return audit.Action{Name: "table scan", Object: string(m.Table), Polled: true}
+func (m openText) Audit() trail.Action {
+	return trail.Action{Name: "table scan", Object: string(m.Table), Polled: true}
 }
