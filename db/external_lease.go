@@ -116,7 +116,9 @@ func (l *serverLeases) start(ctx context.Context) error {
 	if _, _, err := l.Wait(ctx); err != nil {
 		return errors.Join(err, l.trouble())
 	}
-	return nil
+	return l.s.retry(ctx, func(ctx context.Context) error { // no name may lead to a node of another copy
+		return errors.Join(l.bury(ctx), l.load(ctx))
+	})
 }
 
 // stop ends the life, and frees its names at once if the server answers.
@@ -234,7 +236,7 @@ func (l *serverLeases) admit(former *uint64) error {
 	return nil
 }
 
-// beginLife records the life of a new lease, raises the tokens, and frees the names of the lives that have no lease.
+// beginLife records the life of a new lease, and raises the tokens.
 func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
 	b, err := l.s.engine.Renew(ctx, l.own(id), external.Seen{}, []uint32{livesTable.id})
 	if err != nil || !b.Renewed {
@@ -257,12 +259,6 @@ func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
 		return err
 	}
 	l.renewed, l.version = b.Now, max(l.version, b.Version)
-	if err := l.load(ctx); err != nil {
-		return err
-	}
-	if err := l.bury(ctx); err != nil {
-		return err
-	}
 	return l.load(ctx)
 }
 

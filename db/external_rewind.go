@@ -12,7 +12,7 @@ import (
 	"github.com/banyan-go/banyan/internal/external"
 )
 
-// A server's own tools can copy or rewind a database without leaving a trace in it. So every node assumes that they have:
+// A server's tools can copy or rewind a database without leaving a trace. So every node assumes that they have:
 //
 //   - The leases may be those of the original's nodes. A starting node waits until one is renewed, or all have expired.
 //   - Higher tokens may have been given out. Every admission raises the tokens to the server's clock, which runs faster
