@@ -18,13 +18,15 @@ const incomingPage = 64
 
 // AddIncoming writes an item in a transaction of the user. Its ToSpace and ToSlot are set, also for a job.
 func (d *DB) AddIncoming(ctx context.Context, userTx usersql.Tx, at int64, i Item) error {
-	puts, err := hooks.EncodePuts(ctx, d.db, func(tx *db.Tx) error {
-		return d.write(tx, shardID{space: spaceIncoming}, []Row{Queued{Item: i, Row: Key{At: at, Name: i.ID}}.write()})
-	})
+	puts, err := hooks.EncodePuts(ctx, d.db, func(tx *db.Tx) error { return d.writeIncoming(tx, at, i) })
 	if err != nil {
 		return err
 	}
 	return userTx(ctx, hooks.SQL(d.db).Insert(hooks.Identity(d.db), puts[0]))
+}
+
+func (d *DB) writeIncoming(tx *db.Tx, at int64, i Item) error {
+	return d.write(tx, shardID{space: spaceIncoming}, []Row{Queued{Item: i, Row: Key{At: at, Name: i.ID}}.write()})
 }
 
 func (d *DB) readIncoming(tx *db.Tx, limit int) ([]db.Row[rowKey, []byte], error) {
