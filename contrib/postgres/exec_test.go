@@ -187,6 +187,21 @@ func TestRejectedStatementFailsOnlyItsTurn(t *testing.T) {
 	}
 }
 
+func TestRefusedCommitWithStatementIsDefinite(t *testing.T) {
+	t.Parallel()
+	s := startTills(t)
+	s.wantSales("a", 0)
+	query(t, s.server.Postgres, `CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''frozen''; END';
+		CREATE TRIGGER refuse BEFORE UPDATE ON banyan_shop_rows FOR EACH ROW WHEN (NEW.kind = 'till') EXECUTE FUNCTION refuse()`)
+	_, err := s.run(0, "a", runSQL{SQL: "INSERT INTO seats VALUES ('1')"})
+	if !strings.Contains(fmt.Sprint(err), "refused the commit") || errors.Is(err, banyan.ErrDied) {
+		t.Errorf("got %v, want a refusal as the reply", err)
+	}
+	if got := query(t, s.server.Postgres, "SELECT count(*) FROM seats"); got != "0" {
+		t.Errorf("got %s seats, want 0", got)
+	}
+}
+
 func TestStatementTakesEffectOnce(t *testing.T) {
 	t.Parallel()
 	s := startTills(t)

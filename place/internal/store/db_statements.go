@@ -89,6 +89,9 @@ func (d *DB) commitAlone(c *commit) error {
 		}
 		if r.fence.CompareAndSwap(fence, 0); err != errFenceChanged { // a new fence bars a late copy of this commit
 			d.ProbeCommits()
+			if errors.Is(err, external.ErrRefused) {
+				return fmt.Errorf("%w: %w", ErrCommitRefused, err)
+			}
 			return err
 		}
 	}
