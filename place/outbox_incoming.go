@@ -75,6 +75,9 @@ func (o *office) moveIncoming() bool {
 	defer cancel()
 	// The item of a long transaction must not make its shard look stalled.
 	moved, found, err := o.p.store.MoveIncoming(ctx, func() int64 { return o.nextTime() - maxPostedAge.Microseconds()/2 })
+	if failing := err != nil && ctx.Err() == nil; !o.incomingFails.Swap(failing) && failing {
+		o.p.node.Logger().Warn("posts and jobs of SQL transactions are delayed", "error", err)
+	}
 	for at, item := range moved {
 		if d := o.receivers[cmp.Or(item.To, deskKind)]; d != nil {
 			o.notify(target{d: d, key: item.Owner(at.Space)}, at)

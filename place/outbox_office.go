@@ -52,6 +52,8 @@ type office struct {
 
 	delivered, ran, failures atomic.Uint64
 	dead                     atomic.Int64
+
+	incomingFails atomic.Bool // the last moveIncoming did
 }
 
 const (

@@ -275,9 +275,9 @@ func TestNewStatement(t *testing.T) {
 		t.Error("a struct was accepted")
 	}
 	s, err := newStatement("-- name: x\n/**/ insert", []any{nil, "", 1, []byte{1}, []string{"a"}, json.RawMessage("{}"),
-		time.Unix(0, 0).UTC()})
+		time.Unix(-3600, 0).In(time.FixedZone("", 3600))})
 	check(t, err)
-	if got := fmt.Sprintf("%s", s.Args[2:]); got != `[1 \x01 {a} {} 1970-01-01 00:00:00Z]` || s.Args[0] != nil || s.Args[1] == nil {
+	if got := fmt.Sprintf("%s", s.Args[2:]); got != `[1 \x01 {a} {} 1970-01-01 00:00:00+01:00:00]` || s.Args[0] != nil || s.Args[1] == nil {
 		t.Errorf("got %q", s.Args)
 	}
 }

@@ -3,6 +3,7 @@
 package postgres
 
 import (
+	"database/sql"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -40,12 +42,9 @@ func newStatement(sql string, args []any) (s external.Statement, err error) { //
 	defer typeMaps.Put(types)
 	s = external.Statement{SQL: sql, Args: make([]any, len(args))} //lint:any strings or nil
 	for i, arg := range args {
-		if raw, ok := arg.(json.RawMessage); ok && raw != nil {
-			arg = string(raw)
-		}
-		text, err := types.Encode(0, pgtype.TextFormatCode, arg, []byte{})
+		text, err := types.Encode(0, pgtype.TextFormatCode, asText(arg), []byte{})
 		if err != nil { // err quotes the value
-			return s, invalid(fmt.Errorf("argument $%d of type %T cannot be encoded: pass a basic type, a slice, "+
+			return s, invalid(fmt.Errorf("argument $%d of type %T cannot be encoded: pass a basic type, a slice of one, "+
 				"a json.RawMessage or a valid driver.Valuer", i+1, arg))
 		}
 		if text != nil {
@@ -53,6 +52,39 @@ func newStatement(sql string, args []any) (s external.Statement, err error) { //
 		}
 	}
 	return s, nil
+}
+
+// asText converts the values whose text in pgx does not suit all columns. A time keeps its zone, or a date column would
+// get the day in UTC.
+func asText(arg any) any { //lint:any as pgx takes it
+	const layout = "2006-01-02 15:04:05.999999Z07:00:00"
+	switch v := arg.(type) {
+	case json.RawMessage:
+		if v != nil {
+			return string(v)
+		}
+	case time.Time:
+		return v.Format(layout)
+	case *time.Time:
+		if v != nil {
+			return v.Format(layout)
+		}
+	case sql.NullTime:
+		if v.Valid {
+			return v.Time.Format(layout)
+		}
+	case []time.Time:
+		if len(v) > 0 {
+			var list []string
+			for _, t := range v {
+				list = append(list, t.Format(layout))
+			}
+			return list
+		}
+	case [16]byte:
+		return pgtype.UUID{Bytes: v, Valid: true}
+	}
+	return arg
 }
 
 // skipComments removes leading space, parentheses and comments. Block comments nest.

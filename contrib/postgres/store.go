@@ -46,11 +46,8 @@ func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) 
 	if err != nil {
 		return nil, fmt.Errorf("postgres: table %s: %w", table, err)
 	}
-	mode := pool.Config().ConnConfig.DefaultQueryExecMode
-	if mode == pgx.QueryExecModeSimpleProtocol || mode == pgx.QueryExecModeExec {
-		// The first would put states into the text of statements, and both would send JSON as bytea.
-		mode = pgx.QueryExecModeCacheDescribe
-	}
+	// The other modes fail behind PgBouncer, put states into the text of statements, or send JSON as bytea.
+	const mode = pgx.QueryExecModeCacheDescribe
 	return &Store{pool: pool, mode: mode,
 		load: `INSERT INTO ` + t + ` AS t (name, token, seq) VALUES ($1, $2, $3)
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token, seq = greatest(t.seq, excluded.seq) WHERE t.token <= excluded.token
@@ -65,11 +62,11 @@ func qualify(ctx context.Context, pool *pgxpool.Pool, table string) (string, err
 		return pgx.Identifier{schema, name}.Sanitize(), nil
 	}
 	var first string
-	if err := pool.QueryRow(ctx, "SELECT coalesce(current_schema(), '')").Scan(&first); err != nil {
+	if err := pool.QueryRow(ctx, "SELECT coalesce(current_schema(), '')", pgx.QueryExecModeExec).Scan(&first); err != nil {
 		return "", err
 	}
 	schema, safe := first, true
-	switch err := pool.QueryRow(ctx, engine.VisibleTable, table).Scan(&schema, &safe); {
+	switch err := pool.QueryRow(ctx, engine.VisibleTable, pgx.QueryExecModeExec, table).Scan(&schema, &safe); {
 	case err != nil && !errors.Is(err, pgx.ErrNoRows):
 		return "", err
 	case first == "":

@@ -8,12 +8,16 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 	"github.com/banyan-go/banyan/service"
 )
@@ -94,5 +98,50 @@ func loadSample(t *testing.T, s *pgtest.Server, sample string) {
 	t.Helper()
 	if out, err := exec.Command(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-f", sample, s.URL).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
+func TestTablesInASchemaWithoutUsage(t *testing.T) {
+	t.Parallel()
+	s := pgtest.New(t)
+	query(t, s.Postgres, `CREATE SCHEMA hidden; CREATE TABLE hidden.banyan_bank_schema (); CREATE ROLE app LOGIN;
+		GRANT CREATE ON SCHEMA public TO app; ALTER ROLE app SET search_path = hidden, public`)
+	node, err := service.Open(t.Context(), "bank", append(conformance.NodeArgs(t), "-postgres", s.URL+"&user=app"), Backend())
+	if err == nil {
+		check(t, node.Close())
+	}
+	if !strings.Contains(fmt.Sprint(err), "needs USAGE") {
+		t.Errorf("got %v", err)
+	}
+}
+
+var commits = flag.Int("commits", 100_000, "the number of commits in TestTablesStayBounded")
+
+func TestTablesStayBounded(t *testing.T) {
+	needs.Nightly(t)
+	s := pgtest.New(t)
+	node, err := service.Open(t.Context(), "bank", append(conformance.NodeArgs(t), "-postgres", s.URL), Backend())
+	check(t, err)
+	defer node.Close()
+	table, err := db.NewTable[int, int](t.Context(), node.DB, "counters", db.Partitioned())
+	check(t, err)
+	const parts, writers = 5, 8
+	for part := range parts {
+		var all sync.WaitGroup
+		for w := range writers {
+			all.Go(func() {
+				for i := w; i < *commits/parts; i += writers {
+					if err := node.DB.Update(t.Context(), func(tx *db.Tx) error { return table.Put(tx, i%1000, i) }); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		all.Wait()
+		size, err := strconv.Atoi(query(t, s.Postgres, "SELECT sum(pg_total_relation_size(relid)) FROM pg_stat_user_tables"))
+		if t.Logf("%d bytes after %d commits", size, (part+1)**commits/parts); err != nil || size > 4<<20 {
+			t.Fatalf("the tables have grown: %v", err)
+		}
 	}
 }

@@ -35,8 +35,10 @@ func (e *Engine) commitWithStatements(ctx context.Context, request []statement, 
 	}
 	guard := e.sql(requireApplied, number(int64(c.Session)), number(int64(c.Seq)))
 	guard.silent = true
-	writes := request[1:] // after BEGIN
-	request = slices.Concat(request[:1], e.dialect.beforeStatements)
+	writes := request[1:]                                // after BEGIN
+	mark := e.sql("SELECT 1 FROM @sessions WHERE false") // its lock lets terminateStalled find the transaction
+	mark.silent = true
+	request = slices.Concat(request[:1], []statement{mark}, e.dialect.beforeStatements)
 	first := len(request)
 	for i, s := range c.Statements {
 		bound, err := bindStatement(conn.Conn().TypeMap(), s)

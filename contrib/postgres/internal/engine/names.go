@@ -25,10 +25,12 @@ func (e *Engine) setSchema(schema string) {
 
 // VisibleTable is a query for the schema in which the search path finds the table $1. The second column says whether
 // the table is safe to use: it is in the first schema, or the role owns it and has since been given a personal schema.
+// It also finds a table in a schema that the server skips because the role lacks USAGE on it.
 const VisibleTable = `SELECT schemaname::text, schemaname = current_schema() OR coalesce(tableowner = current_user
 		AND current_schema() = current_user AND current_setting('search_path') LIKE '"$user"%', false)
-	FROM pg_catalog.pg_tables WHERE tablename = $1 AND schemaname = ANY (current_schemas(false))
-	ORDER BY array_position(current_schemas(false), schemaname) LIMIT 1`
+	FROM pg_catalog.pg_tables WHERE tablename = $1 AND (schemaname = ANY (current_schemas(false))
+		OR quote_ident(schemaname) = ANY (string_to_array(replace(current_setting('search_path'), ', ', ','), ',')))
+	ORDER BY coalesce(array_position(current_schemas(false), schemaname), 1000) LIMIT 1`
 
 // chooseSchema sets the schema of the tables, given the first one of the search path. Tables further along the path
 // may be this deployment's or another's. A wrong guess would hide data or corrupt it, so the user has to choose.
@@ -48,7 +50,7 @@ func (e *Engine) chooseSchema(ctx context.Context, first string) error {
 	schema, safe := string(f.next()), string(f.next()) == "t"
 	if !safe {
 		return refuse("the search_path begins with the schema %[1]q, but the tables %[3]s_* are in %[2]q: "+
-			"add banyan_schema=%[2]s to the URL to use them, or banyan_schema=%[1]s for separate data", first, schema, e.prefix)
+			"add banyan_schema=%[2]s to the URL to use them (the role needs USAGE on it), or banyan_schema=%[1]s for separate data", first, schema, e.prefix)
 	}
 	e.setSchema(schema)
 	return nil
