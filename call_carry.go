@@ -36,6 +36,18 @@ func Carry[T ~string](name string, key any) { //lint:any as for context.WithValu
 	})
 }
 
+// Carried returns the values of ctx that travel with messages, in a form that can be stored. See [Carry].
+func Carried(ctx context.Context) (string, error) {
+	set, err := carry.From(ctx)
+	return string(set), err
+}
+
+// WithCarried returns ctx with a result of [Carried] in place of its own carried values. Use it to continue work in a
+// later turn under the trace and the tenant that began it.
+func WithCarried(ctx context.Context, carried string) context.Context {
+	return carry.Set(carried).Into(carry.Without(ctx))
+}
+
 // Logger returns the node's logger with the process, and with the values that the current message has carried.
 func (p *Self) Logger() *slog.Logger {
 	attrs := append(carry.Attrs(p), slog.String("process", p.title()))

@@ -28,7 +28,7 @@ type Interceptor func(ctx context.Context, s Step, next func(context.Context) er
 // Step describes what an [Interceptor] runs around.
 type Step struct {
 	Handling bool   // false at the sender
-	Kind     string // "call", "cast", "post", "reminder" or "job"
+	Kind     string // "call", "cast", "post", "reminder", "job", or "step" of a workflow
 	// To names the receiver: kind/key for an entity, or else the name of the process or job, or a pid. It is "" if the
 	// sender has several receivers or a router.
 	To string
@@ -182,9 +182,14 @@ func (p *Self) observeStored(kind string, message any, carried carry.Set, handle
 
 // interceptStored is around for what package place stores, and for jobs.
 func interceptStored(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error { //lint:any see Step
+	return Intercept(ctx, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
+}
+
+// Intercept runs f inside the interceptors of the node of ctx, for work that is not a message.
+func Intercept(ctx context.Context, s Step, f func(context.Context) error) error {
 	var i Interceptor
 	if n := nodeOf(ctx); n != nil {
 		i = n.cfg.interceptor
 	}
-	return around(ctx, i, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
+	return around(ctx, i, s, f)
 }

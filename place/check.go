@@ -28,6 +28,7 @@ func checkStates(ctx context.Context, d *db.DB, placed []Placed, report func(sta
 	if err := c.db.OpenSchemas(ctx); err != nil {
 		return 0, err
 	}
+	placed = unbundled(placed)
 	for _, x := range placed {
 		if k, ok := x.(interface{ kind() *entityKind }); ok {
 			c.kinds = append(c.kinds, k.kind().d.name)

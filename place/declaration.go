@@ -46,6 +46,8 @@ type declaration struct {
 	logs         []*logType
 	indexes      []*index
 
+	parts []Placed // not nil for a Bundle, which has nothing else
+
 	isShard bool // of the children of the tree behind Entities
 
 	constructor // at most the state for a child of a tree, which has its spec

@@ -93,8 +93,7 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 // Enqueue adds a job from anywhere on a node, and returns when it is durable. With the self of a [Transactional] or
 // [Saved] process as ctx, Enqueue is Add.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
-	a, _ := hooks.Sender(ctx).(*activation)
-	return j.intercepted(ctx, arg, opts, a != nil && a.d.saving != unsaved && usersql.TxOf(ctx) == nil)
+	return j.intercepted(ctx, arg, opts, InTurn(ctx) && usersql.TxOf(ctx) == nil)
 }
 
 // EnqueueOnce is Enqueue outside a turn with an idempotency key, which [Once] or service.Once returns: a repeated

@@ -91,7 +91,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		p.store.Close()
 		return nil, fmt.Errorf("place: start on %s: %w", p.node.Name(), err)
 	}
-	given := placed
+	given := unbundled(placed)
 	placed, err := p.office.takeJobs(given)
 	if err != nil {
 		return fail(err)

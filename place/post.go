@@ -13,7 +13,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -38,6 +37,13 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 		return post(ctx, to, m, opts)
 	}
 	return intercept(ctx, "post", fmt.Sprint(to), m, func(ctx context.Context) error { return post(ctx, to, m, opts) })
+}
+
+// InTurn reports whether ctx is the self of a handler of a saved process, or derives from it. A [Post] with such a
+// context commits with the turn.
+func InTurn(ctx context.Context) bool {
+	a, _ := hooks.Sender(ctx).(*activation)
+	return a != nil && a.d.saving != unsaved
 }
 
 // intercept runs the storing of a message inside the interceptor.
@@ -172,13 +178,9 @@ func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, err
 	if err != nil {
 		return item, err
 	}
-	t, err := codec.ValueType(v.Type())
-	if err == nil {
-		item.Data, err = t.Marshal(v)
-	}
-	switch {
+	switch item.Data, err = encodeItem(v); {
 	case err != nil:
-		return item, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
+		return item, err
 	case len(item.Data) > maxItem:
 		return item, fmt.Errorf("%w: the message has %d bytes, and the limit is %d", ErrStateTooLarge, len(item.Data), maxItem)
 	}

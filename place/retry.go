@@ -48,6 +48,24 @@ func RetryAfter(err error, d time.Duration) error {
 	return &directedError{error: err, after: max(d, firstItemRetry)}
 }
 
+// ErrorClass says how to go on after an error. See [Classify].
+type ErrorClass struct {
+	// Temporary means that the same request may succeed later, and Maybe that it may have taken effect.
+	Temporary, Maybe bool
+	// These are the marks of [Permanent] and [RetryAfter].
+	Permanent  bool
+	RetryAfter time.Duration
+}
+
+// Classify judges an error as receipts, the scheduler and service.Answer do, for programs that retry on their own.
+func Classify(err error) ErrorClass {
+	if err == nil {
+		return ErrorClass{}
+	}
+	v, s := classify(err), setbackOf(err)
+	return ErrorClass{v.Temporary, v.Maybe, s.Permanent, s.After}
+}
+
 type directedError struct {
 	error
 	permanent bool

@@ -107,6 +107,14 @@ func (s Set) Into(ctx context.Context) context.Context {
 	return ctx
 }
 
+// Without returns ctx with all declared values empty.
+func Without(ctx context.Context) context.Context {
+	for _, v := range all() {
+		ctx = v.Put(ctx, "")
+	}
+	return ctx
+}
+
 // Attrs returns the declared values of ctx for log records.
 func Attrs(ctx context.Context) (attrs []slog.Attr) {
 	for _, v := range all() {

@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Bundle joins declarations, so that a package can export one value for [Start] or service.Main. Bundles may have parts
+// in common. A type can embed the result.
+func Bundle(parts ...Placed) Placed { return bundled{&declaration{parts: append([]Placed{}, parts...)}} }
+
+type bundled struct{ d *declaration }
+
+func (b bundled) placed() *declaration { return b.d }
+
+// unbundled replaces bundles by their parts.
+func unbundled(placed []Placed) (list []Placed) {
+	var parts []Placed
+	for _, x := range placed {
+		if d := x.placed(); d != nil && d.parts != nil {
+			parts = append(parts, unbundled(d.parts)...)
+		} else {
+			list = append(list, x)
+		}
+	}
+	for _, x := range parts {
+		if !slices.Contains(list, x) {
+			list = append(list, x)
+		}
+	}
+	return list
+}
+
+// Declared reports whether the node of ctx was started with a kind, singleton, tree or job type of the given name.
+func Declared(ctx context.Context, name string) bool {
+	p, ok := placers.Load(banyan.NodeOf(ctx))
+	return ok && (p.(*Placer).office.jobs[name] != nil || p.(*Placer).office.receivers[name] != nil)
+}
+
+// Defaults joins options that later ones may override without a warning.
+func Defaults(opts ...Option) Option {
+	return option{"", func(d *declaration) {
+		given := d.given
+		for _, o := range opts {
+			o.apply(d)
+		}
+		d.given = given
+	}}
+}

@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"fmt"
+	"reflect"
+
+	"github.com/banyan-go/banyan/internal/codec"
+)
+
+// Encode returns v as the argument of a job is stored, for a state that keeps values of types that it does not know.
+// With T = error, the result decodes like an error from another node.
+func Encode[T any](v T) ([]byte, error) { return encodeItem(reflect.ValueOf(&v).Elem()) }
+
+// Decode is the reverse of [Encode]. T may have gained or lost fields since. Any change that would misread a value,
+// such as another type or a renamed field, is an error.
+func Decode[T any](data []byte) (v T, err error) {
+	err = decodeItem(data, reflect.ValueOf(&v))
+	return v, err
+}
+
+func encodeItem(v reflect.Value) (data []byte, _ error) {
+	t, err := codec.ValueType(v.Type())
+	if err == nil {
+		data, err = t.Marshal(v)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
+	}
+	return data, nil
+}
+
+// decodeItem is the reverse of encodeItem.
+func decodeItem(data []byte, ptr reflect.Value) error {
+	t, err := codec.ValueType(ptr.Type().Elem())
+	if err == nil {
+		err = t.UnmarshalWhole(data, ptr.Elem(), nil, nil)
+	}
+	if err != nil {
+		return fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)
+	}
+	return nil
+}
