@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package workflow runs processes of several steps, over seconds or months, that are written as one function.
+//
+//	var order = workflow.Define("order", func(r *workflow.Run, o Order) (Parcel, error) {
+//		if _, err := workflow.Step(r, "charge", charge, o, workflow.Undo(refund)); err != nil {
+//			return Parcel{}, err
+//		}
+//		if _, err := workflow.Await[Approval](r, "approval", 48*time.Hour); err != nil {
+//			return Parcel{}, err // refunds
+//		}
+//		return workflow.Step(r, "ship", ship, o)
+//	})
+//
+// Pass the workflow to service.Main, and begin a run with [Workflow.Start].
+//
+// # Replay
+//
+// The function is called again from its start after each wait, crash and deploy. A step that has finished then returns
+// its stored result, which is found by the step's name. So the function must decide only by its input and the results of
+// its steps. Put I/O, the time and random numbers into a [Step].
+//
+// A step that has to wait does not return: it stops the goroutine by runtime.Goexit. Deferred functions then run too, so
+// use [Undo] to clean up.
+//
+// # Debugging
+//
+// A run that cannot continue safely is [Parked], and [Info.Problem] says why. "banyan workflow" and the observer show
+// runs. A run is an entity of the kind "banyan_workflow", and a job of the type "workflow/NAME" calls its function.
+// docs/workflows.md has the rules for deploys, and the limits.
+package workflow
