@@ -28,7 +28,7 @@ func declarationsOf(placed []Placed) declarations {
 	for name, t := range jobTypes.Range { // they run without being passed to Start
 		all.jobs[name.(string)] = t.(*jobType).d
 	}
-	for _, x := range placed {
+	for _, x := range unbundled(placed) {
 		switch x := x.(type) {
 		case interface{ kind() *entityKind }:
 			all.kinds[x.kind().d.name] = x.kind().d

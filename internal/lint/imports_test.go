@@ -50,6 +50,7 @@ var rooms = []room{
 	{"db", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
 	{"route", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", leaves}, middle},
+	{"workflow", []string{"", "place"}, "workflows use only what users can"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
 	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
 	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
