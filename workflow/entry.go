@@ -49,10 +49,10 @@ type entry struct {
 	Keep  time.Duration // of a child
 
 	// Failures are counted from Since. Uncertain means that an attempt may have had an effect. Round counts the changes of
-	// the step's id.
-	Failures, Round int
-	Since           int64
-	Uncertain       bool
+	// the step's id. Decisive means that the outcome matters to a canceled run: see mustFinish.
+	Failures, Round     int
+	Since               int64
+	Uncertain, Decisive bool
 
 	Undo *undoRecord // nil if the step began without one
 }
@@ -66,7 +66,7 @@ type undoRecord struct {
 func (e entry) finished() bool { return e.State == stepDone || e.State == stepFailed }
 
 // mustFinish reports whether a step continues in a canceled run, because its outcome decides what to undo.
-func (e entry) mustFinish() bool { return e.Uncertain && e.Undo != nil }
+func (e entry) mustFinish() bool { return e.Uncertain && e.Decisive }
 
 func (e *entry) finish(o outcome) {
 	if e.State, e.Outcome, e.Due, e.Finished = stepDone, o, 0, now(); o.Failure != nil {

@@ -37,7 +37,7 @@ type execution struct {
 	size    int      // of steps
 	pending []string // steps with changes to commit
 	seen    map[string]bool
-	undos   map[string]func(*Run, entry)
+	undos   map[string]func(*Run, entry) // nil until the function has reached the step
 
 	// Why a branch has stopped. After a problem or an error, all do.
 	waiting bool
@@ -63,7 +63,9 @@ func execute(ctx context.Context, t ticket, function func(*Run) ([]byte, error))
 	}
 	x := &execution{ctx: ctx, ticket: t, journal: j, steps: map[string]entry{}, seen: map[string]bool{}, undos: map[string]func(*Run, entry){}}
 	for _, e := range j.Entries {
-		x.steps[e.Name], x.size = e, x.size+e.size()
+		if x.steps[e.Name], x.size = e, x.size+e.size(); e.Undo != nil {
+			x.undos[e.Name] = nil
+		}
 	}
 	last := commit{End: endReturn}
 	x.branch(Run{}, func(r *Run) {
@@ -226,7 +228,7 @@ func (x *execution) commitLocked(m commit) {
 		}
 		part.Ticket, part.Commits, part.Entries = x.ticket, x.Commits, entries
 		canceled, err := banyan.Call(context.WithoutCancel(x.ctx), runs.Of(x.ticket.Key), part, banyan.Timeout(30*time.Second))
-		x.Commits, x.Canceled, x.err, x.broken = x.Commits+1, canceled, cmp.Or(err, x.err), err != nil
+		x.Commits, x.Canceled, x.err, x.broken = x.Commits+1, x.Canceled || canceled, cmp.Or(err, x.err), err != nil
 	}
 }
 

@@ -96,9 +96,9 @@ func send[M command](ctx context.Context, to Ref, m M, opts ...banyan.CallOption
 	return err
 }
 
-// Cancel makes the run's waits and further steps return [ErrCanceled], and cancels its children. An attempt that is under
-// way is not interrupted, so the run may still complete. With the self of a saved process as ctx, Cancel commits with
-// the turn. Otherwise its errors include [ErrNotFound] and [ErrFinished].
+// Cancel makes the run's waits and further steps return [ErrCanceled], and cancels its children. The run may still
+// complete: no attempt is interrupted, and one with an unknown outcome is retried if it is a call or the run has an
+// [Undo]. In a turn, Cancel is like [Workflow.Start]. Otherwise its errors include [ErrNotFound] and [ErrFinished].
 func (r Ref) Cancel(ctx context.Context) error {
 	return r.wrap("cancel", send(ctx, r, control{actionCancel}))
 }

@@ -83,8 +83,8 @@ func (s *state) entries() (list []entry) {
 }
 
 func (s *state) put(e entry) {
-	if s.Checks = 0; e.finished() {
-		s.Order++
+	if e.finished() {
+		s.Order, s.Checks = s.Order+1, 0
 		e.Order = s.Order
 	}
 	s.Steps.Set(e.Name, e)

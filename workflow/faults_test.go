@@ -1,0 +1,130 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow_test
+
+import (
+	"context"
+	"errors"
+	"go/build"
+	"runtime"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+func TestImportsNothingInternal(t *testing.T) {
+	pkg, err := build.ImportDir(".", 0)
+	must(t, err)
+	for _, path := range pkg.Imports {
+		if strings.Contains(path+"/", "/internal/") {
+			t.Errorf("the package imports %s: export what it needs instead", path)
+		}
+	}
+}
+
+// A step without an undo that may have taken effect decides whether the steps before it are undone.
+func TestCancelWhileLastStepIsInDoubt(t *testing.T) {
+	var w world
+	var hang atomic.Bool
+	began := make(map[string]chan struct{})
+	ship := func(ctx context.Context, fault string) (string, error) {
+		if hang.Swap(false) {
+			close(began[fault])
+			<-ctx.Done()
+			return "", ctx.Err()
+		}
+		return "shipped", nil
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, fault string) (string, error) {
+		if err := errors.Join(w.steps(r, "charge"), workflow.Sleep(r, "rest", 0)); err != nil {
+			return "", err
+		}
+		return workflow.Step(r, "ship", ship, fault, workflow.Timeout(20*time.Second))
+	})
+	for _, fault := range []string{"timeout", "kill", "drain"} {
+		t.Run(fault, func(t *testing.T) {
+			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+				began[fault] = make(chan struct{})
+				hang.Store(true)
+				must(t, flow.Start(c.On(0), "a", fault))
+				<-began[fault]
+				must(t, flow.Of("a").Cancel(c.On(0)))
+				if stop := map[string]func(int){"kill": c.Kill, "drain": c.Stop}[fault]; stop != nil {
+					stop(0)
+					must(t, c.Restart(0))
+				}
+				expectResult(t, c.On(0), flow, "a", "shipped", nil)
+				w.expect(t, "charge")
+			}, flow)
+		})
+	}
+}
+
+// slowDeposit takes effect after its caller has given up.
+type slowDeposit struct{}
+
+func (slowDeposit) Call(w *wallet, _ *banyan.Self) (int, error) {
+	<-time.NewTimer(3 * time.Second).C // virtual time
+	w.Cents++
+	return w.Cents, nil
+}
+
+func init() { banyan.RegisterCall[slowDeposit]("%slow_deposit") }
+
+func TestCancelWhileCallIsInDoubt(t *testing.T) {
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		return workflow.Call(r, "deposit", wallets.Of("bob"), slowDeposit{}, workflow.Timeout(2*time.Second))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		c.Pass(time.Second)
+		must(t, flow.Of("a").Cancel(c.On(0)))
+		expectResult(t, c.On(0), flow, "a", 1, nil)
+	}, flow, wallets)
+}
+
+func TestStepThatDoesNotReturn(t *testing.T) {
+	var w world
+	var exits atomic.Int32
+	step := func(_ context.Context, how string) (string, error) {
+		if how == "exits" {
+			exits.Add(1)
+			runtime.Goexit()
+		}
+		panic("after the effect")
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, how string) (string, error) {
+		return workflow.Step(r, "s", step, how, workflow.MaxAttempts(1), workflow.Undo(w.undo))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "panics", "panics"), flow.Start(c.On(0), "exits", "exits"))
+		if c.Pass(2 * time.Minute); exits.Load() > 6 {
+			t.Errorf("%d attempts: the parked run does not back off", exits.Load())
+		}
+		expectStatus(t, c, flow.Of("panics"), workflow.Parked, "without its outcome")
+	}, flow)
+}
+
+// A refused message rolls the entity back, which must not lose the callers that wait.
+func TestWaitSurvivesRefusedMessage(t *testing.T) {
+	var w world
+	var release chan struct{}
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		_, _ = workflow.Step(r, "a", w.do, "a", workflow.Undo(func(context.Context, string, string) error { <-release; return nil }))
+		return 0, errBroke
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		release = make(chan struct{})
+		must(t, flow.Start(c.On(0), "a", 0))
+		time.AfterFunc(time.Second/2, func() {
+			is(t, number.Send(c.On(0), flow.Of("a"), 1), workflow.ErrFinished)
+			close(release)
+		})
+		expectResult(t, c.On(0), flow, "a", 0, errBroke)
+	}, flow)
+}
