@@ -55,7 +55,7 @@ type Cluster struct {
 	names []string // of the nodes that the cluster begins with
 	parts serviceParts
 	doze  *doze.Clock
-	crash *crashRun // nil outside EveryCrash
+	crash *crashRun // nil outside EveryCrash and EveryDeploy
 
 	mu        sync.Mutex
 	startDB   []startDBFunc          // by node; each keeps the files of its database across restarts
@@ -330,6 +330,7 @@ func (c *Cluster) end(i int) {
 
 // pick returns the incarnation that takes the calls for a node. In EveryCrash that is the next node that is up.
 func (c *Cluster) pick(node int) *incarnation {
+	c.awaitDeploy()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.crash != nil {

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -19,6 +20,7 @@ import (
 // A step is a point at which package place lets a test crash a node. EveryCrash records the steps of a run without a
 // crash, and then repeats the run once for each of them. A step is identified by what it does, its process, and how
 // often that pair has occurred, so a run finds it also if the steps of different processes interleave differently.
+// EveryDeploy differs only in that a crash kills all nodes, and that they restart with another build.
 
 const (
 	crashVariable = "BANYAN_CRASH"      // the only step to crash at
@@ -60,7 +62,15 @@ const (
 // changes that limit. BANYAN_CRASH names one step, as a failure prints it, and runs only that crash.
 func EveryCrash(t *testing.T, scenario func(*Cluster), check func(*Cluster) error, parts ...any) { //lint:any place.Placed or service.Option
 	t.Helper()
-	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, parts), failedBefore: t.Failed()}
+	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, parts)}
+	test.runAll()
+}
+
+// runAll records the steps, and runs a subtest for each.
+func (test *crashTest) runAll() {
+	t := test.t
+	t.Helper()
+	test.failedBefore = t.Failed()
 	if text := os.Getenv(crashVariable); text != "" {
 		at, err := parseStep(text)
 		if err != nil {
@@ -128,12 +138,13 @@ func parseStep(text string) (step, error) {
 	return step{strings.TrimSuffix(text[:i], " "), n}, nil
 }
 
-// crashTest is one call of EveryCrash.
+// crashTest is one call of EveryCrash or EveryDeploy.
 type crashTest struct {
 	t            *testing.T
 	scenario     func(*Cluster)
 	check        func(*Cluster) error
 	parts        serviceParts
+	next         *serviceParts // nil in EveryCrash
 	failedBefore bool
 	runFailed    bool
 }
@@ -144,7 +155,7 @@ func (test *crashTest) failed() bool { return test.runFailed || test.t.Failed() 
 // run runs the scenario and the check on a new cluster, with a crash at the given step.
 func (test *crashTest) run(t *testing.T, at step) *crashRun {
 	t.Helper()
-	r := &crashRun{at: at, counts: map[string]int{}, crashLine: -1}
+	r := &crashRun{at: at, next: test.next, counts: map[string]int{}, crashLine: -1}
 	run(t, crashNodes, test.parts, r, func(c *Cluster) {
 		defer func() {
 			r.finish()
@@ -157,6 +168,9 @@ func (test *crashTest) run(t *testing.T, at step) *crashRun {
 		r.note("the scenario returned")
 		r.settle(c)
 		r.finish()
+		if r.next != nil {
+			r.ensureDeploy(c)
+		}
 		err := test.check(c)
 		if err != nil {
 			c.Pass(recheckTime)
@@ -171,7 +185,10 @@ func (test *crashTest) run(t *testing.T, at step) *crashRun {
 
 // crashRun is the state of one run.
 type crashRun struct {
-	at step
+	at   step
+	next *serviceParts // nil in EveryCrash
+
+	deployed atomic.Bool // all nodes have started with next
 
 	mu        sync.Mutex
 	active    bool // steps count, and may crash a node
@@ -180,7 +197,7 @@ type crashRun struct {
 	steps     []step
 	history   []string
 	crashLine int           // in history; -1 before the crash
-	restarted chan struct{} // nil before the crash; closed when the node has restarted
+	restarted chan struct{} // nil before the crash; closed when the nodes have restarted
 }
 
 func (r *crashRun) begin() {
@@ -191,17 +208,20 @@ func (r *crashRun) begin() {
 
 // observe is the turn.StepFunc of a node.
 func (r *crashRun) observe(c *Cluster, in *incarnation, action string, halt func()) {
-	restarted := r.count(c, in, action)
+	victims := r.count(c, in, action)
 	if in.killed.Load() { // also for a step that is concurrent with the crash
 		halt()
 	}
-	if restarted == nil {
+	if victims == nil {
 		return
 	}
-	in.cancelCalls()
-	c.Sim.Kill(nodeName(in.number))
+	c.killAll(victims)
 	go func() {
-		defer close(restarted)
+		defer close(r.restarted)
+		if r.next != nil {
+			r.deploy(c, victims)
+			return
+		}
 		c.Pass(downTime)
 		if err := c.restart(in.number, in.placed); err != nil {
 			c.t.Errorf("servicetest: restart node %d: %v", in.number, err)
@@ -211,8 +231,17 @@ func (r *crashRun) observe(c *Cluster, in *incarnation, action string, halt func
 	}()
 }
 
-// count records a step. If it is the one to crash at, count takes the node off the network and returns r.restarted.
-func (r *crashRun) count(c *Cluster, in *incarnation, action string) chan struct{} {
+// killAll kills nodes without waiting for anything.
+func (c *Cluster) killAll(victims []*incarnation) {
+	for _, in := range victims {
+		in.killed.Store(true)
+		in.cancelCalls()
+		c.Sim.Kill(nodeName(in.number))
+	}
+}
+
+// count records a step. If it is the one to crash at, count takes the nodes to kill off the network and returns them.
+func (r *crashRun) count(c *Cluster, in *incarnation, action string) []*incarnation {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.active || in.killed.Load() {
@@ -226,10 +255,16 @@ func (r *crashRun) count(c *Cluster, in *incarnation, action string) chan struct
 		return nil
 	}
 	r.crashLine, r.restarted = len(r.history), make(chan struct{})
-	r.record(fmt.Sprintf("node %d: %v  <- KILLED", in.number, s))
-	c.Sim.Host(nodeName(in.number)).Kill() // first, so that other nodes see nothing of the halt
-	in.killed.Store(true)
-	return r.restarted
+	victims, mark := []*incarnation{in}, "KILLED"
+	if r.next != nil {
+		victims, mark = c.incarnations(), "DEPLOY"
+	}
+	r.record(fmt.Sprintf("node %d: %v  <- %s", in.number, s, mark))
+	for _, victim := range victims {
+		c.Sim.Host(nodeName(victim.number)).Kill() // first, so that other nodes see nothing of the halt
+		victim.killed.Store(true)
+	}
+	return victims
 }
 
 // settle lets quietTime pass with all nodes up. The crash may happen during that time.
@@ -283,12 +318,16 @@ func (r *crashRun) report(test string) string {
 	defer r.mu.Unlock()
 	var b strings.Builder
 	replay, center := fmt.Sprintf("BANYAN_SEED=%d", seed()), r.crashLine
+	event, without := "crash", "a crash"
+	if r.next != nil {
+		event, without = "deploy", "a deploy during the scenario"
+	}
 	if center < 0 {
 		center = len(r.history) - 1
-		b.WriteString("servicetest: the run failed without a crash:\n")
+		fmt.Fprintf(&b, "servicetest: the run failed without %s:\n", without)
 	} else {
 		replay += fmt.Sprintf(" %s=%s", crashVariable, shellQuote(r.at.String()))
-		fmt.Fprintf(&b, "servicetest: the run failed with a crash at %q:\n", r.at)
+		fmt.Fprintf(&b, "servicetest: the run failed with a %s at %q:\n", event, r.at)
 	}
 	from, to := max(center-historyLines, 0), min(center+historyLines+1, len(r.history))
 	if from > 0 {

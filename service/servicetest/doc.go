@@ -26,6 +26,7 @@
 // # Crash at every step
 //
 // [EveryCrash] repeats a scenario with a node killed at each commit and each send, and checks an invariant each time.
+// [EveryDeploy] lets the next build take over at each of those steps.
 //
 // # Rehearse a release
 //

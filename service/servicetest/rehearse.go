@@ -43,9 +43,10 @@ const rehearsalGrace = time.Minute
 //
 // Every node has all declared roles, every declared zone has a node, and paused job types are resumed.
 //
-// The test fails on a state that does not load, a panic or crash, a new dead letter, a failing consumer, stored work
-// that this build does not declare or that is overdue at the end, and a refused request. The rehearsal stops a virtual
-// minute after the first problem. A summary replaces the logs of the nodes, unless BANYAN_TEST_LOG is "all".
+// The test fails on a state that does not load, a panic or crash, a new dead letter, a failing consumer, a workflow run
+// that gets parked, stored work that this build does not declare or that is overdue at the end, and a refused request.
+// The rehearsal stops a virtual minute after the first problem. A summary replaces the logs of the nodes, unless
+// BANYAN_TEST_LOG is "all".
 func Rehearse(t *testing.T, backup string, d time.Duration, check func(*Cluster),
 	parts []any, fakes ...service.Option, //lint:any place.Placed or service.Option
 ) {
