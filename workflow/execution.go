@@ -103,7 +103,11 @@ func (x *execution) branch(r Run, f func(*Run)) (returned bool) {
 	go func() {
 		defer close(done)
 		defer func() {
-			if cause := recover(); !returned && !r.stopped.Load() && !r.searching() {
+			switch cause := recover(); {
+			case returned || r.stopped.Load() || r.searching():
+			case cause == nil:
+				x.setProblem("the function has called runtime.Goexit, or a branch of Parallel does not use its own Run")
+			default:
 				x.setProblem(x.panicked(cause).Error())
 			}
 		}()

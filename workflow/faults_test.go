@@ -128,3 +128,40 @@ func TestWaitSurvivesRefusedMessage(t *testing.T) {
 		expectResult(t, c.On(0), flow, "a", 0, errBroke)
 	}, flow)
 }
+
+func TestBranchWithOuterRun(t *testing.T) {
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (struct{}, error) {
+		return struct{}{}, workflow.Parallel(r, func(*workflow.Run) error { return workflow.Sleep(r, "rest", 30*time.Second) })
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		expectStatus(t, c, flow.Of("a"), workflow.Parked, "its own Run")
+		expectResult(t, c.On(0), flow, "a", struct{}{}, nil)
+	}, flow)
+}
+
+// The next build adds a step, reorders two, and lacks the one that is already undone.
+func TestDeployDuringUndo(t *testing.T) {
+	var w world
+	var began chan struct{}
+	hang := func(ctx context.Context, _, _ string) error {
+		close(began)
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	first := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		_ = w.steps(r, "a")
+		_, _ = workflow.Step(r, "b", w.do, "b", workflow.Undo(hang))
+		_ = w.steps(r, "c")
+		return 0, errBroke
+	})
+	next := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) { return 1, w.steps(r, "new", "b", "a") })
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		began = make(chan struct{})
+		must(t, first.Start(c.On(0), "a", 0))
+		<-began
+		must(t, first.Of("a").Cancel(c.On(0)), c.Update(0, next))
+		expectResult(t, c.On(0), next, "a", 0, errBroke)
+		w.expect(t, "a b c -cC -bB -aA")
+	}, first)
+}

@@ -22,7 +22,7 @@ type policy struct {
 	undo            *undo
 }
 
-// Timeout limits one attempt: its context is canceled then. The default is a minute.
+// Timeout limits one attempt: its context is canceled then, and the step must return. The default is a minute.
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
 // MaxAttempts sets after how many failures a step gives up. The default is 20, which take about ten minutes.
