@@ -86,7 +86,8 @@ func (r *Run) attempt(e *entry, p policy, f func(context.Context) ([]byte, error
 	e.State = stepRunning
 	x.locked(func() { e.Decisive = e.Kind == kindCall || len(x.undos) > 0 })
 	x.put(*e)
-	// The start of a step that can simply be repeated is only stored for operators, and is not worth a commit of its own.
+	// The start of a step that can simply be repeated is only stored for operators, and is not worth a commit of its
+	// own.
 	x.locked(func() {
 		if len(x.pending) > 1 || e.Decisive {
 			x.commitLocked(commit{})

@@ -17,11 +17,11 @@
 // # Replay
 //
 // The function is called again from its start after each wait, crash and deploy. A step that has finished then returns
-// its stored result, which is found by the step's name. So the function must decide only by its input and the results of
-// its steps. Put I/O, the time and random numbers into a [Step].
+// its stored result, which is found by the step's name. So the function must decide only by its input and the results
+// of its steps. Put I/O, the time and random numbers into a [Step].
 //
-// A step that has to wait does not return: it stops the goroutine by runtime.Goexit. Deferred functions then run too, so
-// use [Undo] to clean up.
+// A step that has to wait does not return: it stops the goroutine by runtime.Goexit. Deferred functions then run too,
+// so use [Undo] to clean up.
 //
 // # Debugging
 //

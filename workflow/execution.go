@@ -22,8 +22,8 @@ import (
 )
 
 // An execution is one attempt at the job of a run. It loads the journal, and calls the function until that returns or
-// all of its branches wait. The result of a step is committed before anything else can have an effect: together with the
-// start of the next step, or with the end of the job.
+// all of its branches wait. The result of a step is committed before anything else can have an effect: together with
+// the start of the next step, or with the end of the job.
 //
 // When the function has failed, a further execution calls it only to find the functions that undo its steps. No new
 // step runs then: one that a deploy has added returns a zero value. Undoing uses only stored arguments.

@@ -103,8 +103,8 @@ func (r Ref) Cancel(ctx context.Context) error {
 	return r.wrap("cancel", send(ctx, r, control{actionCancel}))
 }
 
-// Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has parked
-// the run gets new attempts. Otherwise it is like Cancel.
+// Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has
+// parked the run gets new attempts. Otherwise it is like Cancel.
 func (r Ref) Retry(ctx context.Context) error {
 	return r.wrap("retry", send(ctx, r, control{actionRetry}))
 }
@@ -154,8 +154,8 @@ func (r Ref) wait(ctx context.Context) (outcome, error) {
 	return outcome{}, context.Cause(ctx)
 }
 
-// List returns up to limit runs with a status, newest first. With "" it returns all, grouped by status. cursor is "" for
-// the first page, and next is "" on the last.
+// List returns up to limit runs with a status, newest first. With "" it returns all, grouped by status. cursor is ""
+// for the first page, and next is "" on the last.
 func List(ctx context.Context, status Status, cursor string, limit int) (list []Info, next string, err error) {
 	var rows []place.Row[*state]
 	if status == "" {

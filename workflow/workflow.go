@@ -126,9 +126,9 @@ func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 //	const approval workflow.Signal[Approval] = "approval"
 type Signal[T any] string
 
-// Send passes a value to [Await] in a run. It is kept until then, also if the run has not been started. With the self of
-// a saved process as ctx, it commits with the turn. Otherwise Send returns when it is durable, or [ErrFinished], and opts
-// may have an idempotency key.
+// Send passes a value to [Await] in a run. It is kept until then, also if the run has not been started. With the self
+// of a saved process as ctx, it commits with the turn. Otherwise Send returns when it is durable, or [ErrFinished], and
+// opts may have an idempotency key.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue(value)
 	if err == nil {
