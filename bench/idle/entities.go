@@ -47,13 +47,15 @@ type open struct{ Reminders int }
 
 func (m open) Call(a *account, self *banyan.Self) (int, error) {
 	for i := range m.Reminders {
-		if err := place.Remind(self, strconv.Itoa(i), time.Now().Add(day+rand.N(day)), expire{}); err != nil {
+		if err := place.Remind(self, strconv.Itoa(i), time.Now().Add(randomDelay()), expire{}); err != nil {
 			return 0, err
 		}
 	}
 	a.Open, a.Reminders = true, m.Reminders
 	return a.Reminders, nil
 }
+
+func randomDelay() time.Duration { return day + rand.N(day) }
 
 // pending returns the number of reminders that have not fired.
 type pending struct{}
@@ -76,8 +78,17 @@ func (expire) Cast(a *account, _ *banyan.Self) error {
 // remindersOf returns the share of the reminders that entity i gets.
 func (t task) remindersOf(i int) int { return (t.Reminders + i) / t.Entities }
 
-// fill creates the entities of a task. It stops at the first error.
+// fill creates the entities of a task.
 func fill(ctx context.Context, kind accounts, t task) error {
+	return createAll(ctx, "entity", t.Entities, t.Callers, func(ctx context.Context, i int) error {
+		_, err := banyan.Call(ctx, kind.Of(strconv.Itoa(i)), open{t.remindersOf(i)}, banyan.Timeout(callTimeout))
+		return err
+	})
+}
+
+// createAll calls create concurrently for 0 to n-1, and prints the progress. It stops at the first error.
+func createAll(ctx context.Context, what string, n, callers int, create func(context.Context, int) error) error {
+	start := time.Now()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var next atomic.Int64
@@ -87,26 +98,28 @@ func fill(ctx context.Context, kind accounts, t task) error {
 			case <-ctx.Done():
 				return
 			case <-time.After(progressInterval):
-				fmt.Fprintf(os.Stderr, "  creating entity %d of %d\n", min(int(next.Load()), t.Entities), t.Entities)
+				fmt.Fprintf(os.Stderr, "  creating %s %d of %d\n", what, min(int(next.Load()), n), n)
 			}
 		}
 	}()
 	var wg sync.WaitGroup
-	for range t.Callers {
+	for range callers {
 		wg.Go(func() {
 			for ctx.Err() == nil {
 				i := int(next.Add(1) - 1)
-				if i >= t.Entities {
+				if i >= n {
 					return
 				}
-				entity := kind.Of(strconv.Itoa(i))
-				if _, err := banyan.Call(ctx, entity, open{t.remindersOf(i)}, banyan.Timeout(callTimeout)); err != nil {
-					cancel(fmt.Errorf("create entity %d: %w", i, err))
+				if err := create(ctx, i); err != nil {
+					cancel(fmt.Errorf("create %s %d: %w", what, i, err))
 				}
 			}
 		})
 	}
 	wg.Wait()
+	if n > 0 && ctx.Err() == nil {
+		fmt.Fprintf(os.Stderr, "  created %.0f per second\n", float64(n)/time.Since(start).Seconds())
+	}
 	return context.Cause(ctx)
 }
 

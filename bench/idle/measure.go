@@ -27,6 +27,7 @@ type report struct {
 	CPUPercent float64       // of one core, during the window
 	Awake      int           // entities, at the end of the window
 	HeapBytes  uint64        // live heap and stacks
+	Goroutines int           // at the end of the window
 	GCCycles   uint32        // during the window
 	GCTime     time.Duration // CPU time of one forced collection before the window
 	Settled    bool          // false if the window started because the wait timed out
@@ -50,6 +51,7 @@ func measure(ctx context.Context, placer *place.Placer, settleTimeout, window ti
 	r.CPUPercent = cpuPercent(window)
 	runtime.ReadMemStats(&after)
 	r.HeapBytes, r.GCCycles = before.HeapAlloc+before.StackInuse, after.NumGC-before.NumGC
+	r.Goroutines = runtime.NumGoroutine()
 	r.Awake = placer.Entities(ctx, 0)[0].Awake
 	return r, nil
 }

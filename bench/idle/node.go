@@ -35,6 +35,7 @@ type task struct {
 	Phase               phase
 	ServiceArgs         []string
 	Entities, Reminders int
+	Runs                int // if positive, the node has a workflow instead of the entities
 	Callers             int
 	Window, Settle      time.Duration
 }
@@ -56,12 +57,19 @@ func runNode() error {
 		idleTimeout = 2 * time.Second // bounds memory use during the fill
 	}
 	kind := declareAccounts(idleTimeout)
+	var declared place.Placed = kind
+	perform := func(ctx context.Context, p *place.Placer) (report, error) { return t.perform(ctx, p, kind) }
+	if t.Runs > 0 {
+		w := defineSleeper()
+		declared = w
+		perform = func(ctx context.Context, p *place.Placer) (report, error) { return t.measureRuns(ctx, p, w) }
+	}
 
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	started, stopped := make(chan *service.Service, 1), make(chan error, 1)
 	go func() {
-		stopped <- service.Run(ctx, "idle", t.ServiceArgs, kind, service.Signals(),
+		stopped <- service.Run(ctx, "idle", t.ServiceArgs, declared, service.Signals(),
 			service.Start(func(_ context.Context, s *service.Service) error {
 				started <- s
 				return nil
@@ -74,7 +82,7 @@ func runNode() error {
 		return errors.Join(errors.New("the node did not start"), err)
 	}
 
-	r, err := t.perform(s.Node.Context(ctx), s.Placer, kind)
+	r, err := perform(s.Node.Context(ctx), s.Placer)
 	if err == nil && t.Phase == fillOnly { // in the other phases the database is discarded
 		stop()
 		err = <-stopped

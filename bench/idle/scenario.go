@@ -26,6 +26,7 @@ type scenario struct {
 	name      string
 	entities  int
 	reminders int // if there are any, the node restarts before the measurement, so that all entities sleep
+	runs      int // of a workflow that sleeps
 }
 
 // run measures the scenario on a new database in a temporary directory. t holds the settings from the command line.
@@ -47,7 +48,7 @@ func (s scenario) run(ctx context.Context, t task) (r report, err error) {
 	t.ServiceArgs = []string{
 		"-data", filepath.Join(dir, "data"), "-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort),
 	}
-	t.Entities, t.Reminders, t.Phase = s.entities, s.reminders, fillAndMeasure
+	t.Entities, t.Reminders, t.Runs, t.Phase = s.entities, s.reminders, s.runs, fillAndMeasure
 	if s.reminders > 0 {
 		t.Phase = fillOnly
 		if _, err := runTask(ctx, t); err != nil {
