@@ -109,6 +109,12 @@ func runBanyanNode(args []string) error {
 	banyan.RegisterCall[incrementWithJobs]("increment-with-jobs")
 	banyan.RegisterCast[credit]("credit")
 
+	var declared place.Placed = counters
+	var workflowOperations map[operation]counterFunc
+	if workflowsEnabled() {
+		declared, workflowOperations = defineWorkflow()
+	}
+
 	routes := func(s *service.Service) http.Handler {
 		mux := counterRoutes(map[operation]counterFunc{
 			opIncrement: func(ctx context.Context, key string) (int64, error) {
@@ -165,9 +171,10 @@ func runBanyanNode(args []string) error {
 			}
 			return ctx.Err()
 		})
+		addOperations(mux, workflowOperations)
 		addProfileRoutes(mux)
 		addCountsRoute(mux, s.DB)
 		return mux
 	}
-	return service.Run(context.Background(), "bench", args, counters, service.HTTP(routes), backend.Backend())
+	return service.Run(context.Background(), "bench", args, declared, service.HTTP(routes), backend.Backend())
 }

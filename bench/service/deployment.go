@@ -29,6 +29,7 @@ type deployment struct {
 	dir         string
 	addrs       []string // of the HTTP servers
 	databaseURL string   // of the PostgreSQL primary, if there is one
+	env         []string // added to the environment of the HTTP servers
 	processes   []*process
 	portLocks   []io.Closer
 }
@@ -100,6 +101,7 @@ func (d *deployment) startHTTPServer(name string, env []string, args ...string) 
 	addr := fmt.Sprint("127.0.0.1:", port)
 	d.addrs = append(d.addrs, addr)
 	args = slices.Concat(args, []string{"-http", addr})
+	env = slices.Concat(env, d.env)
 	return d.start(command{name: name, path: self, args: args, env: env, stopSignal: syscall.SIGKILL})
 }
 

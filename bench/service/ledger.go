@@ -72,6 +72,9 @@ func (l *ledger) tally(key int) *tally {
 
 // request sends one request and checks the reply.
 func (l *ledger) request(c *client, op operation, key int) error {
+	if l.workload.op == opWorkflow {
+		return requestWorkflow(c, op, l.name(key))
+	}
 	_, err := l.checkedValue(c, op, key)
 	return err
 }

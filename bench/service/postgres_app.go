@@ -83,6 +83,13 @@ func runPostgresApp(args []string) error {
 		opJob:       jobs.incrementWithJobs(opJob.jobs()),
 		opJobs:      jobs.incrementWithJobs(opJobs.jobs()),
 	})
+	if workflowsEnabled() {
+		operations, err := launchDBOS(pool)
+		if err != nil {
+			return fmt.Errorf("launch DBOS: %w", err)
+		}
+		addOperations(mux, operations)
+	}
 	mux.HandleFunc("GET /health/ready", func(w http.ResponseWriter, _ *http.Request) {
 		if open := pool.Stat().IdleConns(); open < cfg.MinConns {
 			http.Error(w, fmt.Sprintf("%d of %d connections open", open, cfg.MinConns), http.StatusServiceUnavailable)

@@ -56,10 +56,10 @@ func startProcess(dir string, c command) (*process, error) {
 	return p, nil
 }
 
-// inheritedEnv returns the environment without the variables that would reconfigure Banyan or PostgreSQL.
+// inheritedEnv returns the environment without the variables that would reconfigure Banyan, PostgreSQL or DBOS.
 func inheritedEnv() []string {
 	return slices.DeleteFunc(os.Environ(), func(v string) bool {
-		return strings.HasPrefix(v, "BANYAN_") || strings.HasPrefix(v, "PG")
+		return strings.HasPrefix(v, "BANYAN_") || strings.HasPrefix(v, "DBOS_") || strings.HasPrefix(v, "PG")
 	})
 }
 

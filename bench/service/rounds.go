@@ -43,13 +43,33 @@ func runRounds(ctx context.Context, cfg config) (results, error) {
 	return all, nil
 }
 
-// runSide starts a side with empty storage, runs every row on it once, and stops it.
-func runSide(ctx context.Context, cfg config, s side, round int, all results) (err error) {
+// runSide runs every row once. Each workflow row has its own deployment, so that no other row pays for the engine or
+// for the runs that it leaves behind.
+func runSide(ctx context.Context, cfg config, s side, round int, all results) error {
+	for rows := cfg.workloads; len(rows) > 0; {
+		n := slices.IndexFunc(rows, func(w workload) bool { return w.op == opWorkflow })
+		if n < 0 {
+			n = len(rows)
+		}
+		n = max(n, 1)
+		cfg.workloads, rows = rows[:n], rows[n:]
+		if err := runDeployment(ctx, cfg, s, round, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runDeployment starts a side with empty storage, runs the rows of cfg on it, and stops it.
+func runDeployment(ctx context.Context, cfg config, s side, round int, all results) (err error) {
 	d, err := newDeployment(s.name)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, d.close()) }()
+	if cfg.workloads[0].op == opWorkflow {
+		d.env = []string{workflowsVariable + "=1"}
+	}
 	if err := s.start(ctx, d); err != nil {
 		return fmt.Errorf("start: %w%s", err, d.logTails())
 	}
@@ -146,6 +166,11 @@ func measure(
 		if err := controlJobs(ctx, d.addrs, "stop"); err != nil {
 			return m, err
 		}
+	}
+	if w.op == opWorkflow {
+		bulk.each(ctx, int(keys.nextKey.Load()), func(c *client, key int) error {
+			return keys.request(c, opWorkflowResult, key)
+		})
 	}
 	m.acknowledged, m.counted = keys.audit(ctx, bulk)
 	if w.op == opTransfer {

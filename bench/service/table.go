@@ -53,6 +53,9 @@ func printTable(out io.Writer, cfg config, r results) {
 	if slices.ContainsFunc(cfg.workloads, func(w workload) bool { return w.op.jobs() > 0 }) {
 		fmt.Fprintln(out, "The jobs rows count jobs instead of requests, except in the latencies. On postgres, River runs them.")
 	}
+	if slices.ContainsFunc(cfg.workloads, func(w workload) bool { return w.op == opWorkflow }) {
+		fmt.Fprintln(out, "A request of the workflow rows is one run of three steps. On postgres, DBOS runs it.")
+	}
 	fmt.Fprintln(out)
 
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

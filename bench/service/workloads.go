@@ -19,6 +19,9 @@ const (
 	// opJob and opJobs increment the key and add 1 or jobsPerBatch no-op jobs, all or nothing.
 	opJob  operation = "POST /job/"
 	opJobs operation = "POST /job-batch/"
+	// opWorkflow starts a workflow with the key as its id, and waits for its result. opWorkflowResult reads that again.
+	opWorkflow       operation = "POST /workflows/"
+	opWorkflowResult operation = "GET /workflows/"
 )
 
 const (
@@ -69,4 +72,6 @@ var workloads = []workload{
 	{name: "jobs-100", op: opJobs, keys: 1000, clients: 64},
 	{name: "first-write", op: opIncrement, keys: 0, clients: 64},
 	{name: "read-absent", op: opRead, keys: 0, clients: 64},
+	{name: "workflow-1", op: opWorkflow, keys: 0, clients: 1},
+	{name: "workflow-64", op: opWorkflow, keys: 0, clients: 64},
 }
