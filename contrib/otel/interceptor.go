@@ -75,7 +75,7 @@ func traced(ctx context.Context, tracer trace.Tracer, s banyan.Step, next func(c
 	ctx, span := tracer.Start(ctx, name, options...)
 	err = errPanic
 	defer func() { end(span, err) }()
-	if err = next(ctx); s.Handling && s.Kind != "job" && span.IsRecording() {
+	if err = next(ctx); s.Handling && s.Kind != "job" && s.Kind != "step" && span.IsRecording() {
 		parent, began := trace.ContextWithSpanContext(context.Background(), span.SpanContext()), time.Now()
 		carry.AfterCommit(ctx, func(err error) {
 			_, commit := tracer.Start(parent, "commit", trace.WithTimestamp(began))
@@ -99,6 +99,13 @@ func end(span trace.Span, err error) {
 // have no keys or pids, so that there are few of them.
 func describe(s banyan.Step) (name string, kind trace.SpanKind, attributes []attribute.KeyValue) {
 	message, receiver := fmt.Sprintf("%T", s.Message), attribute.String("banyan.receiver", s.To)
+	if s.Kind == "step" { // To is WORKFLOW/SCOPE.../NAME, and scopes are often counters or keys
+		name = s.To
+		if first := strings.Index(name, "/"); first >= 0 {
+			name = name[:first] + name[strings.LastIndex(name, "/"):]
+		}
+		return "step " + name, trace.SpanKindInternal, []attribute.KeyValue{attribute.String("banyan.kind", s.Kind), receiver}
+	}
 	if s.Kind == "call" {
 		if kind = trace.SpanKindClient; s.Handling {
 			kind = trace.SpanKindServer
