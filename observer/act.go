@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/introspect"
 )
 
@@ -27,6 +28,7 @@ type deed struct {
 	Placed string      // the name of a placed process
 	Letter string      // the ID of a dead letter
 	Job    string      // the name of a job type
+	Run    string      // the name of a workflow run
 	// Of retryAll and discardAll: the letters that match Filter and had failed by Until, in Unix microseconds.
 	Filter entityview.Filter
 	Until  int64
@@ -43,7 +45,7 @@ type confirmation struct {
 
 // Danger tells whether something ends that does not come back by the opposite button.
 func (c confirmation) Danger() bool {
-	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard || c.Do == discardAll
+	return c.Do == introspect.Exit || c.Do == introspect.Kill || c.Do == discard || c.Do == discardAll || c.Do == cancelRun
 }
 
 // Back is the page that the button was on.
@@ -53,6 +55,8 @@ func (c confirmation) Back() string {
 		return "dead-letters"
 	case c.Bulk():
 		return strings.TrimSuffix("dead-letters?"+filterQuery(c.Filter).Encode(), "?")
+	case c.Run != "":
+		return runPath + "?run=" + url.QueryEscape(c.Run)
 	case c.Job != "":
 		return jobsPath
 	case c.Placed != "":
@@ -90,6 +94,10 @@ func deedOf(get func(string) string) (d deed, err error) {
 		if d.Filter = filterOf(get); d.Do == discardAll && !searches(d.Filter) {
 			return d, errDiscardAll
 		}
+	case retryRun, cancelRun:
+		if d.Run = get("run"); !workflowops.ValidName(d.Run) {
+			return d, errNoDeed
+		}
 	case pauseJobs, resumeJobs:
 		if d.Job = get("job"); d.Job == "" {
 			return d, errNoDeed
@@ -109,6 +117,8 @@ func loadAct(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, er
 		return o.confirmLetter(ctx, d)
 	case d.Bulk():
 		return o.confirmLetters(ctx, d)
+	case d.Run != "":
+		return o.confirmRun(ctx, d)
 	case d.Job != "":
 		return o.confirmPause(ctx, d)
 	case d.Placed != "":

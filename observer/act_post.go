@@ -64,6 +64,8 @@ func (o *Observer) carryOut(ctx context.Context, d deed, v visitor) error {
 		return o.resolveLetter(ctx, d, v)
 	case d.Bulk():
 		return o.resolveLetters(ctx, d, v)
+	case d.Run != "":
+		return o.actOnRun(ctx, d, v)
 	case d.Job != "":
 		return o.setPaused(ctx, d, v)
 	case d.Do == move:

@@ -45,6 +45,7 @@ var pages = []page{
 	{path: "database", menu: "Database", load: loadDatabase},
 	{path: "entities", menu: "Entities", load: loadEntities},
 	{path: jobsPath, menu: "Jobs", load: loadJobs},
+	{path: runsPath, menu: "Workflows", needs: Inspector, load: loadRuns},
 	{path: "latency", menu: "Latency", load: loadLatency},
 	{path: "groups", menu: "Groups, pools, names", load: loadGroups},
 	{path: "events", menu: "Alarms and events", load: loadEvents},
@@ -56,6 +57,7 @@ var pages = []page{
 	{path: "keys", needs: Inspector, load: loadKeys},
 	{path: "entity", needs: Inspector, load: loadEntity},
 	{path: "dead-letters", needs: Inspector, load: loadDeadLetters},
+	{path: runPath, needs: Inspector, load: loadRun},
 	{path: "profile", needs: Inspector, load: loadProfile},
 	{path: "act", needs: Operator, load: loadAct},
 }
@@ -95,7 +97,7 @@ func (o *Observer) routes() {
 	}
 	var menu []page
 	for _, p := range list {
-		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != jobsPath && p.path != "latency" || o.entities != nil) {
+		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != jobsPath && p.path != runsPath && p.path != "latency" || o.entities != nil) {
 			menu = append(menu, p)
 		}
 	}
@@ -202,7 +204,7 @@ func (p page) pause(q url.Values) time.Duration {
 		return 0
 	case p.path == jobsPath && searches(filterOf(q.Get)): // likewise
 		return 0
-	case p.path == "dead-letters": // reading them involves all groups
+	case p.path == "dead-letters", p.path == runsPath: // reading them involves all groups
 		return 0
 	}
 	return every

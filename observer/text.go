@@ -24,6 +24,7 @@ var functions = template.FuncMap{
 	"short": short, "pid": shortPID, "isset": isSet, "plural": plural, "tone": tone, "nodetone": nodeTone, "nodestate": nodeState,
 	"spark": spark, "dict": dict, "orders": orders, "actions": actionsFor, "runs": runs, "copies": copies, "percent": percent, "yes": yes, "beginning": beginning,
 	"bytes": func(rate float64) string { return size(int64(rate)) }, "branchlink": branchLink, "due": due, "ms": latencyText,
+	"runtone": runTone, "took": timeTaken,
 }
 
 // beginning is the first part of a text that is too long for a row, as one with a stack; "" of one that is not.
@@ -252,7 +253,7 @@ func yes(do introspect.Action) string {
 	return map[introspect.Action]string{introspect.Exit: "Stop it", introspect.Kill: "Kill it", introspect.Suspend: "Suspend it", introspect.Resume: "Resume it",
 		introspect.Drain: "Take it out of service", introspect.Undrain: "Return it to service", move: "Move it",
 		retry: "Retry it", discard: "Discard it", retryAll: "Retry them", discardAll: "Discard them",
-		pauseJobs: "Pause them", resumeJobs: "Resume them"}[do]
+		pauseJobs: "Pause them", resumeJobs: "Resume them", retryRun: "Retry it", cancelRun: "Cancel the run"}[do]
 }
 
 type button struct {

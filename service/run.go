@@ -142,6 +142,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer stopTasks()
 	running.Go(func() { s.notifyWhenReady(tasks, p.systemd) })
 	running.Go(func() { s.drainWhileDiskFails(tasks) })
+	running.Go(func() { watchParkedRuns(tasks, monitor, parkedPollInterval) })
 	if c.backupDir != "" {
 		go s.scheduleBackups(tasks, name, c, monitor) // exits with tasks, unless its volume hangs
 	}

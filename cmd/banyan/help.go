@@ -15,7 +15,7 @@ var helpGroups = []struct {
 }{
 	{"start", "Getting started:", []string{"demo", "new"}},
 	{"cluster", "Cluster:", []string{"call", "links", "node", "ping"}},
-	{"data", "Entities and data:", []string{"backup", "db", "dead", "entity", "job", "place", "table"}},
+	{"data", "Entities and data:", []string{"backup", "db", "dead", "entity", "job", "place", "table", "workflow"}},
 	{"processes", "Processes:", []string{"groups", "names", "pools", "proc", "ps", "routers", "tree"}},
 	{"monitoring", "Monitoring and debugging:", []string{"alarms", "audit", "events", "logs", "top", "trace"}},
 }

@@ -51,13 +51,15 @@ var rooms = []room{
 	{"route", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", leaves}, middle},
 	{"workflow", []string{"", "place"}, "workflows use only what users can"},
+	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
+	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
 	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
 	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
-	{"observer", []string{"", "ets", "introspect", "sysmon"}, "pages are made of what package introspect tells"},
-	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon"}, "it starts what a service is made of"},
+	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
+	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
 	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"test", nil, "the black-box tests of the root package"},
@@ -252,7 +254,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 				t.Errorf("%s depends on %s by way of %v, without package db", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 			switch r, _ := roomOf(p.rel()); r.path {
-			case "db", "place", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
+			case "db", "place", "workflow", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
 				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}

@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/workflowops"
+)
+
+func workflowCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "workflow", Aliases: []string{"workflows"}, Short: "List, inspect, retry and cancel workflow runs",
+		Long: `The workflow commands cover the whole cluster. A run is named WORKFLOW/ID.
+
+Exit codes: 0 success, 1 failed or already finished, 2 invalid usage, 3 no such run or no workflows,
+4 unreachable or timed out, 5 denied.`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return usage("workflow needs a subcommand: ls, get, retry, cancel or abandon")
+		},
+	}
+	c.AddCommand(runListCommand(), runGetCommand(), runActionCommand(workflowops.Retry, "retrying", &cobra.Command{
+		Short: "Continue parked or failing runs now",
+		Long: `Retry calls the function of an unfinished run now, and does not wait for the outcome. A step that waits for a
+retry runs at once, and one that has parked the run gets new attempts. Finished steps are not repeated.`,
+	}), runActionCommand(workflowops.Cancel, "canceling", &cobra.Command{
+		Short: "Cancel runs, and undo their steps",
+		Long: `Cancel ends the waits of a run and cancels its children. The run then undoes its steps; the command does not
+wait for that. An attempt that is under way is not interrupted, so the run may still complete.`,
+	}), runActionCommand(workflowops.Abandon, "abandoned", &cobra.Command{
+		Short: "Finish runs without undoing their steps",
+		Long: `Abandon finishes a run at once as canceled, cancels its children, and undoes none of its own steps. Use it for
+a parked run that you have settled by other means. It cannot be reversed, and needs --confirm.`,
+	}))
+	return strict(c)
+}
+
+func (k *connection) askRuns(ctx context.Context, f *format, do func(context.Context, workflowops.Client) error) error {
+	return k.askJobs(ctx, f, func(ctx context.Context, _ entityview.Source, nodes []string) error {
+		switch err := do(ctx, workflowops.Client{Nodes: nodes}); {
+		case errors.Is(err, workflowops.ErrUnavailable):
+			return coded{exitUnreachable, explained{fmt.Errorf(`%w (see "banyan node ls" and "banyan db status")`, err)}}
+		case errors.Is(err, workflowops.ErrNoWorkflows):
+			return coded{exitNotFound, err}
+		case errors.Is(err, workflowops.ErrNotFound) && exitCode(err) != exitUnreachable:
+			return coded{exitNotFound, fmt.Errorf(`%w (finished runs expire; see "banyan workflow ls")`, err)}
+		default:
+			return explain(banyan.Atom(nodes[0]), err)
+		}
+	})
+}
+
+func runNames(_ *cobra.Command, args []string) error {
+	for _, name := range args {
+		if !workflowops.ValidName(name) {
+			return fmt.Errorf("invalid run %.200q: want WORKFLOW/ID", name)
+		}
+	}
+	return nil
+}
+
+func runListCommand() *cobra.Command {
+	var k connection
+	var f format
+	var status string
+	var most int
+	statuses := strings.Join(workflowops.Statuses, ", ")
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List runs by status", Args: cobra.NoArgs,
+		Long: `Ls lists runs by status, the parked ones first, and then from newest to oldest. STEP is the current step. ERROR
+is why the run is parked, or else the last error. A run whose status changes meanwhile may be missed or listed twice.`,
+		Example: "  banyan workflow ls --status parked -o wide --node a@127.0.0.1",
+		RunE: func(c *cobra.Command, _ []string) error {
+			if c.Flags().Changed("status") && !slices.Contains(workflowops.Statuses, status) {
+				return usage("invalid --status %q: want one of %s", status, statuses)
+			}
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+				list, more, err := client.First(ctx, status, cmp.Or(most, maxListedRuns))
+				if err != nil {
+					return err
+				}
+				if more {
+					defer c.PrintErrln("banyan: there are more runs: raise -n, or filter with --status")
+				}
+				return printRuns(list, c.OutOrStdout(), f)
+			})
+		},
+	}
+	k.flags(c, time.Minute)
+	f.flags(c)
+	c.Flags().StringVar(&status, "status", "", "select only this status: "+statuses)
+	offer(c, "status", workflowops.Statuses...)
+	c.Flags().IntVarP(&most, "most", "n", 100, fmt.Sprint("maximum number of runs; 0 means ", maxListedRuns))
+	return strict(c)
+}
+
+const maxListedRuns = 100_000
+
+func runGetCommand() *cobra.Command {
+	var k connection
+	var f format
+	c := &cobra.Command{
+		Use: "get WORKFLOW/ID", Short: "Show a run's steps with times and errors",
+		Args: cobra.MatchAll(cobra.ExactArgs(1), runNames), ValidArgsFunction: cobra.NoFileCompletions,
+		Long: `Get shows a run, and its steps in the order in which they began. TOOK includes retries. DUE is the end of a wait,
+or the next attempt. -o wide adds whole errors and child runs.`,
+		Example: "  banyan workflow get order/1042 --node a@127.0.0.1",
+		RunE: func(c *cobra.Command, args []string) error {
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+				run, err := client.Get(ctx, args[0])
+				if err != nil {
+					return fmt.Errorf("get %q: %w", args[0], err)
+				}
+				return printRun(run, c.OutOrStdout(), f)
+			})
+		},
+	}
+	k.flags(c, jobTime)
+	f.flags(c)
+	return strict(c)
+}
+
+// runActionCommand completes c. It continues after a run that is missing or has finished, as runs of a list may have.
+func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *cobra.Command {
+	var k connection
+	var f format
+	c.Use, c.Example = string(do)+" WORKFLOW/ID...", "  banyan workflow "+string(do)+" order/1042 --node a@127.0.0.1"
+	c.Args, c.ValidArgsFunction = cobra.MatchAll(cobra.MinimumNArgs(1), runNames), cobra.NoFileCompletions
+	confirmed := true
+	if do == workflowops.Abandon {
+		c.Flags().BoolVar(&confirmed, "confirm", false, "accept that the steps are not undone")
+		c.Example += " --confirm"
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !confirmed {
+			return usage(`abandon does not undo the steps of a run: check them with "banyan workflow get", then add --confirm`)
+		}
+		return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+			var done []runResultJSON
+			var errs []error
+			for _, name := range args {
+				err := client.Act(ctx, name, do)
+				if err == nil {
+					done = append(done, runResultJSON{name, result})
+					continue
+				}
+				errs = append(errs, fmt.Errorf("%s %q: %w", do, name, err))
+				if !errors.Is(err, workflowops.ErrNotFound) && !errors.Is(err, workflowops.ErrFinished) {
+					break
+				}
+			}
+			return errors.Join(append(errs, printRunResults(done, c.OutOrStdout(), f))...)
+		})
+	}
+	k.flags(c, time.Minute)
+	f.flags(c)
+	return strict(c)
+}

@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/internal/workflowops/backend"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// Only node a has workflows, and the command connects to b.
+func TestWorkflowCommands(t *testing.T) {
+	needs.Time(t)
+	const a, b = "a@127.0.0.1", "b@127.0.0.1"
+	k := newTestCluster(t, a, b)
+	want := func(code int, text string, args ...string) string {
+		t.Helper()
+		out, got, err := k.run(slices.Concat([]string{"workflow"}, args, []string{"--node", b})...)
+		if err != nil {
+			out += err.Error()
+		}
+		if t.Logf("%q:\n%s", args, out); got != code || !strings.Contains(out, text) || strings.Contains(out, "\x1b") {
+			t.Errorf("exit code %d, want %d and %q", got, code, text)
+		}
+		return out
+	}
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	want(exitNotFound, "no node has workflows", "ls")
+
+	var fixed atomic.Bool
+	refund := workflow.Undo(func(context.Context, int, int) error {
+		if fixed.Load() {
+			return nil
+		}
+		return place.Permanent(errors.New("bank closed\x1b[2J"))
+	})
+	order := workflow.Define("order", func(r *workflow.Run, n int) (int, error) {
+		if _, err := workflow.Step(r, "charge", func(context.Context, int) (int, error) { return 1, nil }, n, refund); err != nil {
+			return 0, err
+		}
+		return workflow.Await[int](r, "approval", time.Hour)
+	})
+	ctx, cancel := context.WithTimeout(k.nodes[a].Context(t.Context()), 3*time.Minute)
+	defer cancel()
+	d, err := db.Start(ctx, k.nodes[a], db.Options{Expect: []banyan.Atom{a}})
+	check(err)
+	defer d.Close()
+	p, err := place.Start(ctx, k.c[a], d, order)
+	check(err)
+	defer p.Close()
+	check(workflowops.Serve(k.nodes[a], backend.Runs{}))
+	await := func(id string, status workflow.Status) {
+		t.Helper()
+		for info, err := range order.Of(id).Watch(ctx) {
+			if check(err); info.Status == status {
+				return
+			}
+		}
+		t.Fatalf("run %s is not %s", id, status)
+	}
+	for _, id := range []string{"1", "2/x", "3"} {
+		check(order.Start(ctx, id, 0))
+		await(id, workflow.Waiting)
+	}
+	for {
+		if _, _, err := workflow.List(ctx, "", "", 1); !errors.Is(err, place.ErrIndexIncomplete) || ctx.Err() != nil {
+			break
+		}
+		time.Sleep(10 * time.Millisecond) //lint:sleep polls the index
+	}
+
+	want(exitNotFound, "canceling  order/2/x", "cancel", "order/1", "order/none", "order/2/x")
+	await("1", workflow.Parked)
+	await("2/x", workflow.Parked)
+	want(0, "order/2/x\norder/1\norder/3\n", "ls", "-o", "name")
+	want(0, "approval", "ls")
+	want(0, "bank closed", "ls")
+	want(0, "[]", "ls", "--status", "failed", "--json")
+	if out := want(0, "order/1", "ls", "-n", "2"); strings.Contains(out, "order/3") {
+		t.Error("-n is ignored")
+	}
+	want(0, "bank closed", "get", "order/1")
+	want(0, `"due": "`, "get", "order/3", "--json")
+	want(exitNotFound, "no such run", "get", "order/none")
+	want(0, "abandoned", "abandon", "order/2/x", "--confirm")
+	await("2/x", workflow.Canceled)
+	fixed.Store(true)
+	want(0, "retrying", "retry", "order/1")
+	await("1", workflow.Canceled)
+	want(exitFailed, "already finished", "retry", "order/2/x")
+	for _, args := range [][]string{{}, {"get"}, {"get", "order"}, {"cancel", "order/3", "/"}, {"abandon", "order/3"}, {"ls", "--status="}, {"ls", "-n=-1"}} {
+		want(exitUsage, "", args...)
+	}
+	for action, run := range map[string]string{"get": "order/3", "cancel": "order/1", "retry": "order/1", "abandon": "order/2/x"} {
+		if r := k.awaitAudit("--node", a, "--action", "workflow "+action, "--object", run); r.User != localUser() || r.Result != "ok" {
+			t.Errorf("%s is recorded as %+v", action, r)
+		}
+	}
+}

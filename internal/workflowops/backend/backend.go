@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package backend
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// Declared reports whether the node of ctx has workflows.
+func Declared(ctx context.Context) bool { return place.Declared(ctx, "banyan_workflow") }
+
+// Runs works on the node of each context.
+type Runs struct{}
+
+// List implements workflowops.Backend.
+func (Runs) List(ctx context.Context, status, cursor string, limit int) (workflowops.Page, error) {
+	list, next, err := workflow.List(ctx, workflow.Status(status), cursor, limit)
+	page := workflowops.Page{Next: next}
+	for _, info := range list {
+		page.Runs = append(page.Runs, summary(info))
+	}
+	return page, translate(err)
+}
+
+// Get implements workflowops.Backend.
+func (Runs) Get(ctx context.Context, name string) (workflowops.Run, error) {
+	info, err := refOf(name).Get(ctx)
+	run := summary(info)
+	for _, s := range info.Steps {
+		run.Steps = append(run.Steps, workflowops.Step{Name: s.Name, Kind: s.Kind, State: s.State, Started: s.Started,
+			Finished: s.Finished, Due: s.Due, Failures: s.Failures, Error: s.Error, Child: nameOf(s.Child)})
+	}
+	return run, translate(err)
+}
+
+// Act implements workflowops.Backend.
+func (Runs) Act(ctx context.Context, name string, do workflowops.Action) error {
+	switch ref := refOf(name); do {
+	case workflowops.Retry:
+		return translate(ref.Retry(ctx))
+	case workflowops.Cancel:
+		return translate(ref.Cancel(ctx))
+	case workflowops.Abandon:
+		return translate(ref.Abandon(ctx))
+	}
+	return fmt.Errorf("this build has no action %.20q: update the node", do)
+}
+
+func summary(info workflow.Info) workflowops.Run {
+	run := workflowops.Run{Name: nameOf(info.Ref), Status: string(info.Status), Started: info.Started,
+		Finished: info.Finished, Error: info.Error, Problem: info.Problem, Parent: nameOf(info.Parent)}
+	for _, s := range info.Steps {
+		if s.Finished.IsZero() && !info.Status.Finished() {
+			run.Step, run.StepError = s.Name, s.Error
+		}
+	}
+	return run
+}
+
+func refOf(name string) (r workflow.Ref) {
+	r.Workflow, r.ID, _ = strings.Cut(name, "/")
+	return r
+}
+
+func nameOf(r workflow.Ref) string {
+	if r == (workflow.Ref{}) {
+		return ""
+	}
+	return r.String()
+}
+
+// translate keeps only the text of err, so that a client does not mistake it for a failure of its own call.
+func translate(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, workflow.ErrNotFound), errors.Is(err, place.ErrInvalidEntityKey):
+		return workflowops.ErrNotFound
+	case errors.Is(err, workflow.ErrFinished):
+		return workflowops.ErrFinished
+	case errors.Is(err, place.ErrInvalidPage):
+		return workflowops.ErrInvalidPage
+	case place.Classify(err).Maybe:
+		return fmt.Errorf("%w: %v", banyan.ErrTimeout, err)
+	case place.Classify(err).Temporary:
+		return fmt.Errorf("%w: %v", workflowops.ErrUnavailable, err)
+	}
+	return errors.New(err.Error())
+}

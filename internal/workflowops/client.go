@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflowops
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/banyan-go/banyan"
+)
+
+// Client asks the first of its nodes that has workflows. Not all do during a rolling update.
+type Client struct{ Nodes []string }
+
+// List is workflow.List.
+func (c Client) List(ctx context.Context, status, cursor string, limit int) (Page, error) {
+	return ask[Page](ctx, c, listQuery{status, cursor, limit})
+}
+
+// First returns up to limit runs of a status. With "" it returns those of all Statuses in that order, so that finished
+// runs do not hide the others.
+func (c Client) First(ctx context.Context, status string, limit int) (list []Run, more bool, err error) {
+	statuses := Statuses
+	if status != "" {
+		statuses = []string{status}
+	}
+	for page := (Page{}); len(statuses) > 0; {
+		if page, err = c.List(ctx, statuses[0], page.Next, min(limit-len(list), MaxPage-1)+1); err != nil {
+			return nil, false, err
+		}
+		if list = append(list, page.Runs...); len(list) > limit {
+			return list[:limit], true, nil
+		}
+		if page.Next == "" {
+			statuses = statuses[1:]
+		}
+	}
+	return list, false, nil
+}
+
+// Get returns a run with its steps.
+func (c Client) Get(ctx context.Context, run string) (Run, error) {
+	return ask[Run](ctx, c, getQuery{run})
+}
+
+// Act returns when the action is durable.
+func (c Client) Act(ctx context.Context, run string, do Action) error {
+	_, err := ask[bool](ctx, c, actQuery{run, do})
+	return err
+}
+
+func ask[R any, Q banyan.Query[*server, R]](ctx context.Context, c Client, q Q) (none R, _ error) {
+	var skipped error // of a node that may have workflows
+	for _, node := range c.Nodes {
+		switch r, err := banyan.Call(ctx, banyan.At[*server](serverName, banyan.Atom(node)), q); {
+		case errors.Is(err, banyan.ErrNoProcess):
+		case errors.Is(err, banyan.ErrNotDelivered):
+			skipped = cmp.Or(skipped, fmt.Errorf("%w: %w", ErrUnavailable, err))
+		default:
+			return r, err
+		}
+	}
+	return none, cmp.Or(skipped, ErrNoWorkflows)
+}
