@@ -29,4 +29,5 @@
 //	14-auctions            a whole service
 //	15-tickets             money between entities, exactly once
 //	16-billing             unique values, a history, lists and exports
+//	17-orders              a workflow with approval and refund
 package main

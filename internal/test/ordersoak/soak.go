@@ -1,0 +1,196 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package ordersoak
+
+import (
+	"context"
+	"encoding/json"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/test/threenodes"
+)
+
+var duration = flag.Duration("orders.for", time.Minute, "how long the order soak starts orders and kills nodes")
+
+const (
+	orderEvery = 200 * time.Millisecond
+	killEvery  = 15 * time.Second
+	stuckAfter = 3 * time.Minute
+)
+
+// An outcome is the status of a run, and the actions that the bank has applied for it.
+const (
+	shipped  = "completed [charge ship]"
+	declined = "failed []"
+	refunded = "failed [charge refund]"
+	canceled = "canceled [charge refund]"
+	unpaid   = "canceled []"
+)
+
+// A plan is what a customer does after ordering, and the outcomes that are correct for it.
+type plan struct {
+	name, approveIn, decision string
+	cancel                    bool
+	outcomes                  []string
+}
+
+var plans = []plan{
+	{"approve", "1h", "approve", false, []string{shipped}},
+	{"reject", "1h", "reject", false, []string{refunded}},
+	{"no-charge", "1h", "approve", false, []string{declined}},
+	{"no-ship", "1h", "approve", false, []string{refunded}},
+	{"timeout", "12s", "", false, []string{refunded}},
+	{"approve-late", "500ms", "approve", false, []string{shipped, refunded}},
+	{"cancel", "1h", "", true, []string{canceled, unpaid}},
+	{"cancel-late", "1h", "approve", true, []string{shipped, canceled, unpaid}},
+}
+
+type order struct {
+	plan
+	id     string
+	cents  int64
+	status string
+}
+
+// IsNode reports whether Run has started this process. TestMain must then run the service.
+func IsNode() bool { return os.Getenv("ORDERS_SOAK_NODE") != "" }
+
+// Run runs the soak, with the test binary as the nodes. env is added to their environment.
+func Run(t *testing.T, env ...string) {
+	b := &bank{t: t, byKey: map[string]request{}, actions: map[string][]string{}}
+	server := httptest.NewServer(b)
+	t.Cleanup(server.Close)
+	nodes := threenodes.Start(t, os.Args[0], append(env, "ORDERS_SOAK_NODE=1", "ORDERS_PARTNER="+server.URL)...)
+
+	load, stop := context.WithTimeout(t.Context(), *duration)
+	defer stop()
+	var orders []*order
+	var customers sync.WaitGroup
+	t.Cleanup(customers.Wait)
+	customers.Go(func() {
+		for i := 0; pause(load, orderEvery); i++ {
+			p := plans[i%len(plans)]
+			o := &order{plan: p, id: fmt.Sprint(p.name, "-", i), cents: 1 + rand.Int64N(100_000)}
+			orders = append(orders, o)
+			customers.Go(func() {
+				if err := o.follow(t.Context(), nodes); err != nil {
+					t.Errorf("order %s: %v", o.id, err)
+				}
+			})
+		}
+	})
+	kills := 0
+	for next := time.Now().Add(killEvery); pause(load, time.Until(next)); next = next.Add(killEvery) {
+		victim := kills % threenodes.Count
+		nodes.Kill(victim)
+		kills++
+		pause(load, rand.N(6*time.Second)) // it returns before or after the failover
+		nodes.Run(victim)
+		nodes.Ready()
+	}
+	customers.Wait()
+	t.Logf("%d orders and %d kills in %v", len(orders), kills, *duration)
+	audit(t, b, orders)
+}
+
+// pause waits for d, and reports whether ctx is still live.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// follow acts as the customer, and polls the run until it has finished.
+func (o *order) follow(ctx context.Context, nodes *threenodes.Nodes) error {
+	ctx, cancel := context.WithTimeout(ctx, stuckAfter)
+	defer cancel()
+	requests := []string{fmt.Sprintf("PUT ?cents=%d&approve_in=%s", o.cents, o.approveIn)}
+	if o.decision != "" {
+		requests = append(requests, "POST /"+o.decision)
+	}
+	if o.cancel {
+		requests = append(requests, "DELETE")
+	}
+	for _, r := range requests {
+		if _, err := o.send(ctx, nodes, r); err != nil {
+			return err
+		}
+		pause(ctx, rand.N(2*time.Second))
+	}
+	for {
+		body, err := o.send(ctx, nodes, "GET")
+		if err != nil {
+			return err
+		}
+		var info struct{ Status string }
+		if err := json.Unmarshal(body, &info); err != nil {
+			return err
+		}
+		o.status = info.Status
+		if slices.Contains([]string{"completed", "failed", "canceled"}, o.status) {
+			return nil
+		}
+		if o.status == "parked" || !pause(ctx, 2*time.Second) {
+			return fmt.Errorf("the run has not finished: %s", body)
+		}
+	}
+}
+
+// send repeats a request such as "POST /approve" on random nodes until one answers it.
+func (o *order) send(ctx context.Context, nodes *threenodes.Nodes, request string) (json.RawMessage, error) {
+	method, suffix, _ := strings.Cut(request, " ")
+	for {
+		var body json.RawMessage
+		status := nodes.Do(rand.N(threenodes.Count), method, "/orders/"+o.id+suffix, &body)
+		switch status {
+		case http.StatusConflict, http.StatusUnprocessableEntity:
+			if strings.Contains(string(body), "the run has finished") {
+				return body, nil
+			}
+		case http.StatusOK:
+			return body, nil
+		case 0, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+			if pause(ctx, 200*time.Millisecond) {
+				continue
+			}
+		}
+		return nil, fmt.Errorf("%s: %d %s", request, status, body)
+	}
+}
+
+func audit(t *testing.T, b *bank, orders []*order) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var earned int64
+	counts := map[string]int{}
+	for _, o := range orders {
+		outcome := fmt.Sprintf("%s %v", o.status, b.actions[o.id])
+		if !slices.Contains(o.outcomes, outcome) {
+			t.Errorf("order %s: %s, want one of %q", o.id, outcome, o.outcomes)
+		}
+		if o.status == "completed" {
+			earned += o.cents
+		}
+		counts[o.name+": "+outcome]++
+	}
+	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
+		t.Logf("%5d %s", counts[outcome], outcome)
+	}
+	t.Logf("the bank applied %d requests, ignored %d repeats, and holds %d cents", len(b.byKey), b.repeats, b.balance)
+	if b.balance != earned {
+		t.Errorf("the bank holds %d cents, but completed orders cost %d", b.balance, earned)
+	}
+}
