@@ -78,13 +78,24 @@ func (d *DB) nextRound() *round {
 	return r
 }
 
+// A commit costs a database server far more than a further row in it. So after one that many turns have shared, the next
+// waits briefly for more, as with PostgreSQL's commit_delay. That never delays a lone client.
+const (
+	minSiblings    = 4
+	maxCommitDelay = 2 * time.Millisecond
+)
+
 // commitAside runs commit on a goroutine. The caller is one that Close waits for.
 func (l *lane) commitAside(batch []*commit) {
 	l.d.work.Go(func() {
 		shared, alone := splitStatements(batch)
+		began, crowded := time.Now(), len(shared) >= minSiblings
 		l.commit(shared)
 		for _, c := range alone {
 			l.d.work.Go(func() { c.done(l.d.commitAlone(c)) })
+		}
+		if crowded && hooks.SQL(l.d.db) != nil {
+			<-time.After(min(time.Since(began), maxCommitDelay))
 		}
 		l.free()
 	})
