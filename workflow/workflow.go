@@ -25,10 +25,10 @@ var (
 )
 
 func init() {
-	banyan.RegisterError("workflow.canceled", ErrCanceled)
-	banyan.RegisterError("workflow.timeout", ErrTimeout)
-	banyan.RegisterError("workflow.not_found", ErrNotFound)
-	banyan.RegisterError("workflow.finished", ErrFinished)
+	banyan.RegisterError("banyan_workflow.canceled", ErrCanceled)
+	banyan.RegisterError("banyan_workflow.timeout", ErrTimeout)
+	banyan.RegisterError("banyan_workflow.not_found", ErrNotFound)
+	banyan.RegisterError("banyan_workflow.finished", ErrFinished)
 }
 
 const (

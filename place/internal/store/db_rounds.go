@@ -78,7 +78,7 @@ func (d *DB) nextRound() *round {
 	return r
 }
 
-// A commit costs a database server far more than a further row in it. So after one that many turns have shared, the next
+// A commit costs a database server far more than a further row in it. So after one with many turns, the next
 // waits briefly for more, as with PostgreSQL's commit_delay. That never delays a lone client.
 const (
 	minSiblings    = 4
