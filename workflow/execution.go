@@ -13,7 +13,6 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -29,9 +28,10 @@ import (
 // step runs then: one that a deploy has added returns a zero value. Undoing uses only stored arguments.
 type execution struct {
 	ctx    context.Context
+	life   context.Context // for commits: outlasts ctx, but not the node
 	ticket ticket
 
-	mu sync.Mutex // is held during a commit
+	mu lock // is held during a commit
 	journal
 	steps   map[string]entry
 	size    int      // of steps
@@ -48,6 +48,12 @@ type execution struct {
 	refusals atomic.Int32 // steps that did not begin because the run is canceled
 }
 
+// lock is a mutex whose waiters, unlike those of sync.Mutex, let the virtual time of a test advance.
+type lock chan struct{}
+
+func (l lock) Lock()   { l <- struct{}{} }
+func (l lock) Unlock() { <-l }
+
 // Run is the argument of a workflow's function. It belongs to one goroutine: see [Parallel].
 type Run struct {
 	x       *execution
@@ -62,6 +68,16 @@ func execute(ctx context.Context, t ticket, function func(*Run) ([]byte, error))
 		return place.RetryAfter(err, time.Second)
 	}
 	x := &execution{ctx: ctx, ticket: t, journal: j, steps: map[string]entry{}, seen: map[string]bool{}, undos: map[string]func(*Run, entry){}}
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() {
+		select {
+		case <-banyan.NodeOf(ctx).Done():
+			cancel()
+		case <-life.Done():
+		}
+	})()
+	x.mu, x.life = make(lock, 1), life
 	for _, e := range j.Entries {
 		if x.steps[e.Name], x.size = e, x.size+e.size(); e.Undo != nil {
 			x.undos[e.Name] = nil
@@ -231,7 +247,7 @@ func (x *execution) commitLocked(m commit) {
 			part, m = m, commit{}
 		}
 		part.Ticket, part.Commits, part.Entries = x.ticket, x.Commits, entries
-		canceled, err := banyan.Call(context.WithoutCancel(x.ctx), runs.Of(x.ticket.Key), part, banyan.Timeout(30*time.Second))
+		canceled, err := banyan.Call(x.life, runs.Of(x.ticket.Key), part, banyan.Timeout(30*time.Second))
 		x.Commits, x.Canceled, x.err, x.broken = x.Commits+1, x.Canceled || canceled, cmp.Or(err, x.err), err != nil
 	}
 }
