@@ -216,6 +216,9 @@ func (s *state) park(self *banyan.Self, problem string) {
 // finish makes s.Outcome final.
 func (s *state) finish(self *banyan.Self) error {
 	err := s.interrupt(self, everyWait) // those that a deploy has removed, or of an abandoned run
+	if len(s.Signals) > 0 && s.Outcome.Failure == nil {
+		self.Logger().Warn("workflow run completed with unread signals", "run", place.Key(self), "signals", len(s.Signals))
+	}
 	s.Finished, s.Check, s.Problem, s.Executing, s.Again, s.Signals = now(), after(s.Keep), "", false, false, nil
 	switch {
 	case s.Outcome.Failure == nil:
