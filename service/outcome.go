@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
 )
 
 // outcome is what a client may learn about an error.
@@ -93,6 +94,10 @@ func refusal(err error) (outcome, bool) {
 		status, text = http.StatusBadRequest, "invalid key: use 1 to 200 bytes of UTF-8"
 	case errors.Is(err, place.ErrTaken):
 		status, text = http.StatusConflict, cmp.Or(takenText.FindString(err.Error()), place.ErrTaken.Error())
+	case errors.Is(err, workflow.ErrNotFound):
+		status, text = http.StatusNotFound, workflow.ErrNotFound.Error()
+	case errors.Is(err, workflow.ErrFinished):
+		status, text = http.StatusConflict, workflow.ErrFinished.Error()
 	case errors.Is(err, place.ErrInvalidPage):
 		status, text = http.StatusBadRequest, "invalid cursor or limit"
 	case errors.Is(err, place.ErrKeyReused):

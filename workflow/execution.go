@@ -272,7 +272,7 @@ func (r *Run) compensate() {
 	// An entry without an Order has not finished, or has only just.
 	latestFirst := func(a, b entry) int { return cmp.Compare(uint(b.Order-1), uint(a.Order-1)) }
 	for _, e := range slices.SortedFunc(maps.Values(steps), latestFirst) {
-		hasEffect := e.State == stepDone || !e.finished() && (e.Uncertain || e.State == stepRunning)
+		hasEffect := e.State == stepDone || !e.finished() && (e.inDoubt() || e.State == stepRunning)
 		switch {
 		case e.Kind == kindChild && !e.finished():
 			r.wait()

@@ -289,7 +289,10 @@ type undoRecord struct {
 func (e entry) finished() bool { return e.State == stepDone || e.State == stepFailed }
 
 // mustFinish reports whether a step continues in a canceled run, because its outcome decides what to undo.
-func (e entry) mustFinish() bool { return e.Uncertain && e.Decisive }
+func (e entry) mustFinish() bool { return e.inDoubt() && e.Decisive }
+
+// inDoubt also covers a step that is being retried, whose error may hide an effect.
+func (e entry) inDoubt() bool { return e.Uncertain || e.Kind == kindStep && e.Failures > 0 }
 
 func (e *entry) finish(o outcome) {
 	if e.State, e.Outcome, e.Due, e.Finished = stepDone, o, 0, now(); o.Failure != nil {

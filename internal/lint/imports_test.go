@@ -59,7 +59,7 @@ var rooms = []room{
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
 	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
-	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
+	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
 	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"test", nil, "the black-box tests of the root package"},

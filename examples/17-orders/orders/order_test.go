@@ -37,7 +37,7 @@ func (p *fakePartner) call(_ context.Context, key string, r Request) (string, er
 		p.applied[r.Order] = append(p.applied[r.Order], r.Action)
 	}
 	if r.Order == "lost-"+r.Action && p.calls[key] <= 7 {
-		return "", place.Temporary(errors.New("bad gateway"))
+		return "", errors.New("bad gateway")
 	}
 	return key, nil
 }
@@ -90,7 +90,7 @@ func TestOrders(t *testing.T) {
 		}
 		send("PUT", "free?cents=0", http.StatusBadRequest)
 		send("PUT", strings.Repeat("x", 129)+"?cents=1", http.StatusBadRequest)
-		send("GET", "unknown", http.StatusUnprocessableEntity)
-		send("DELETE", "approved", http.StatusUnprocessableEntity)
+		send("GET", "unknown", http.StatusNotFound)
+		send("DELETE", "approved", http.StatusConflict)
 	}, append(slices.Clone(Parts), fake)...)
 }
