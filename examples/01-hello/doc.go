@@ -30,4 +30,5 @@
 //	15-tickets             money between entities, exactly once
 //	16-billing             unique values, a history, lists and exports
 //	17-orders              a workflow with approval and refund
+//	18-tutorial            the shop of the tutorial
 package main

@@ -4,7 +4,7 @@
 //
 // Here all comes together. Every item has a process, which takes the bids and saves them. It closes at its time, also
 // if all nodes are restarted before. Everybody who watches sees each bid, whatever node their browser is connected to.
-// docs/auctions.md goes through it, and shows the same in plain Go with PostgreSQL.
+// README.md goes through it, and shows the same in plain Go with PostgreSQL.
 //
 //	go run ./examples/14-auctions          then open http://127.0.0.1:8080
 //

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Chapter 16: a billing service. docs/billing.md explains the program and shows how to run it. Start with
+// Chapter 16: a billing service. README.md explains the program and shows how to run it. Start with
 // billing/plumbing.go.
 package main
 

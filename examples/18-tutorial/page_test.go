@@ -27,11 +27,21 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// The steps of docs/service.md for three nodes work as they stand there, but for the ports and the folder, which may
-// be taken.
+// The tutorial adds to the output of "banyan new", so this package must have the same cart.
+func TestCartIsGenerated(t *testing.T) {
+	want, err := os.ReadFile("../../cmd/banyan/internal/scaffold/files/cart.go.tmpl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := os.ReadFile("cart.go"); !strings.HasSuffix(string(got), string(want)) {
+		t.Errorf("cart.go differs from cart.go.tmpl (%v): copy it below the license", err)
+	}
+}
+
+// The tutorial's commands for three nodes work as written, apart from the ports and the directory.
 func TestThreeNodesOfTheManual(t *testing.T) {
 	needs.Time(t)
-	text, err := os.ReadFile("../../../docs/service.md")
+	text, err := os.ReadFile("../../docs/start.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +63,7 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 		switch {
 		case len(words) > 0 && words[0] == "export":
 			env = append(env, words[1:]...)
-		case len(words) > 0 && words[0] == "./auction":
+		case len(words) > 0 && words[0] == "./shop":
 			for i, w := range words {
 				if strings.HasPrefix(w, "127.0.0.1:") {
 					words[i] = threenodes.Free(t)
@@ -79,11 +89,16 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 	if len(nodes) != 3 || len(addrs) != 3 {
 		t.Fatalf("the manual starts %d nodes, of which %d answer:\n%s", len(nodes), len(addrs), steps)
 	}
-	bid := func(node int, amount string) {
+	post := func(node int, path, key string, want int) {
 		t.Helper()
 		status := 0
 		for until := time.Now().Add(time.Minute); time.Now().Before(until); <-time.After(20 * time.Millisecond) {
-			answer, err := http.Post("http://"+addrs[node]+"/auction/vase?amount="+amount, "", nil)
+			r, err := http.NewRequest("POST", "http://"+addrs[node]+path, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Header.Set("Idempotency-Key", key)
+			answer, err := http.DefaultClient.Do(r)
 			if err != nil {
 				continue // it is starting
 			}
@@ -92,14 +107,14 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 				break
 			}
 		}
-		if want := map[string]int{"5": http.StatusOK, "4": http.StatusUnprocessableEntity}[amount]; status != want {
-			t.Errorf("a bid of %s at node %d: %d, want %d", amount, node, status, want)
+		if status != want {
+			t.Errorf("POST %s at node %d: %d, want %d", path, node, status, want)
 		}
 	}
-	bid(0, "5")
+	post(0, "/cart/ann/tea", "item-1", http.StatusOK)
 	if err := nodes[0].Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	bid(1, "4")
-	bid(2, "4")
+	post(1, "/orders/ann", "order-1", http.StatusOK)
+	post(2, "/orders/ann", "order-2", http.StatusConflict)
 }
