@@ -55,7 +55,7 @@ func init() {
 }
 
 // startWallets starts a single node with an in-memory database. In a program, service.Main does this.
-func startWallets() (ctx context.Context, stop func()) {
+func startWallets(more ...place.Placed) (ctx context.Context, stop func()) {
 	const name = "wallets@127.0.0.1"
 	node, err := banyan.Start(name, banyan.WithTransport(dist.New(dist.Config{
 		Cookie: "secret", Names: &dist.EPMD{Port: 14371},
@@ -63,7 +63,7 @@ func startWallets() (ctx context.Context, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	ctx = node.Context(context.Background())
+	ctx, cancel := context.WithTimeout(node.Context(context.Background()), 2*time.Minute)
 	c, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret"})
 	if err != nil {
 		log.Fatal(err)
@@ -72,7 +72,7 @@ func startWallets() (ctx context.Context, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	p, err := place.Start(ctx, c, d, wallets)
+	p, err := place.Start(ctx, c, d, append(more, wallets)...)
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -80,6 +80,7 @@ func startWallets() (ctx context.Context, stop func()) {
 		p.Close()
 		d.Close()
 		node.Stop(ctx)
+		cancel()
 	}
 }
 
