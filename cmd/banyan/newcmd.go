@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"runtime/debug"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -26,37 +28,23 @@ func newCommand() *cobra.Command {
 		Long: `New creates the directory NAME with a small, runnable service: one durable entity per user, a
 failover test, a Dockerfile, a systemd unit and Kubernetes manifests.
 
-Banyan is not published as a module, so the service's go.mod points to a local clone. New uses the
-first of: --source, BANYAN_SOURCE, the clone that this binary was built from (not recorded with
--trimpath), a clone that contains the working directory, ./banyan, and a clone that contains this
-binary.
+The service's go.mod requires the version of Banyan that this binary was installed from, as by
+"go install ...@VERSION". With --source or BANYAN_SOURCE, it points to that clone instead.
+
+A binary that was built in a clone uses the first of: that clone (not recorded with -trimpath), a
+clone that contains the working directory, ./banyan, and a clone that contains this binary.
 
 Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clone found.`,
 		Example: "  banyan new shop && cd shop && go mod tidy && go run .\n" +
 			"  banyan new shop --postgres --source ~/src/banyan",
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			origin := "--source"
-			if source == "" {
-				source, origin = os.Getenv("BANYAN_SOURCE"), "BANYAN_SOURCE"
-			}
-			if source == "" {
-				source = cmp.Or(ownSource(), nearbySource())
-			}
-			if source == "" {
-				return usage("cannot create %[1]s: no clone of Banyan found for its go.mod (this binary was built with "+
-					"-trimpath, or its clone has moved): run \"banyan new %[1]s --source DIR\" with the directory of "+
-					"your clone, or set BANYAN_SOURCE=DIR", args[0])
-			}
-			dir, err := filepath.Abs(source)
-			if err != nil {
+			p := scaffold.Project{Name: args[0], Go: "1.26", Postgres: postgres}
+			build, _ := debug.ReadBuildInfo() // nil if there is none
+			if err := chooseLibrary(&p, source, fetchedVersion(build)); err != nil {
 				return err
 			}
-			if !isSource(dir) {
-				return usage("invalid %s %s: not a clone of Banyan: give the directory that contains its go.mod", origin, source)
-			}
 			version := regexp.MustCompile(`^go(\d+\.\d+)`).FindStringSubmatch(runtime.Version())
-			p := scaffold.Project{Name: args[0], Source: dir, Go: "1.26", Postgres: postgres}
 			if version != nil {
 				p.Go = version[1]
 			}
@@ -74,7 +62,11 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 			if postgres {
 				run += " -postgres postgres://USER:PASSWORD@localhost/DATABASE"
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "\ngo.mod uses the Banyan clone in %s\n", dir)
+			if p.Source != "" {
+				fmt.Fprintf(cmd.OutOrStdout(), "\ngo.mod uses the Banyan clone in %s\n", p.Source)
+			} else {
+				fmt.Fprintf(cmd.OutOrStdout(), "\ngo.mod requires Banyan %s\n", p.Version)
+			}
 			fmt.Fprintf(cmd.OutOrStdout(), "Next: cd %s && go mod tidy && go test ./... && %s\n", args[0], run)
 			return nil
 		},
@@ -82,6 +74,52 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 	c.Flags().StringVar(&source, "source", "", "`directory` of a Banyan clone (BANYAN_SOURCE; default: detected)")
 	c.Flags().BoolVar(&postgres, "postgres", false, "store everything in PostgreSQL, and deploy without volumes")
 	return strict(c)
+}
+
+// chooseLibrary sets either p.Version or p.Source, given the flag --source and the result of fetchedVersion.
+func chooseLibrary(p *scaffold.Project, source, fetched string) error {
+	origin := "--source"
+	if source == "" {
+		source, origin = os.Getenv("BANYAN_SOURCE"), "BANYAN_SOURCE"
+	}
+	if source == "" && fetched != "" {
+		if p.Postgres && pseudoVersion.MatchString(fetched) {
+			return usage("cannot create %s: contrib/postgres can be fetched only for a release, and this binary is %s: "+
+				"install a tagged version, or give a clone with --source DIR", p.Name, fetched)
+		}
+		p.Version = fetched
+		return nil
+	}
+	if source == "" {
+		source = cmp.Or(ownSource(), nearbySource())
+	}
+	if source == "" {
+		return usage("cannot create %[1]s: no clone of Banyan found for its go.mod (this binary was built with "+
+			"-trimpath, or its clone has moved): run \"banyan new %[1]s --source DIR\" with the directory of "+
+			"your clone, or set BANYAN_SOURCE=DIR", p.Name)
+	}
+	dir, err := filepath.Abs(source)
+	if err != nil {
+		return err
+	}
+	if !isSource(dir) {
+		return usage("invalid %s %s: not a clone of Banyan: give the directory that contains its go.mod", origin, source)
+	}
+	p.Source = dir
+	return nil
+}
+
+// pseudoVersion matches the version that Go gives to a commit without a tag.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-[0-9a-f]{12}$`)
+
+// fetchedVersion returns the version of Banyan that Go fetched for a build, or "" for a build from a clone. Go records
+// a version for those too, but it may never have been published.
+func fetchedVersion(build *debug.BuildInfo) string {
+	if build == nil || build.Main.Replace != nil || build.Main.Version == "(devel)" ||
+		slices.ContainsFunc(build.Settings, func(s debug.BuildSetting) bool { return s.Key == "vcs" }) {
+		return ""
+	}
+	return build.Main.Version
 }
 
 // ownSource is the clone that this program was built from; "" if that is not known or not there.

@@ -5,10 +5,43 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/banyan-go/banyan/cmd/banyan/internal/scaffold"
 )
+
+const module = "github.com/banyan-go/banyan"
+
+// Only a binary that was installed by version writes that version. It does so even inside a clone, as here.
+func TestNewChoosesVersion(t *testing.T) {
+	t.Setenv("BANYAN_SOURCE", "")
+	release := debug.Module{Version: "v0.1.0"}
+	commit := debug.Module{Version: "v0.1.1-0.20260102030405-0123456789ab"}
+	for name, c := range map[string]struct {
+		build        *debug.BuildInfo
+		source, want string
+	}{
+		"release":       {build: &debug.BuildInfo{Main: release}, want: release.Version},
+		"commit":        {build: &debug.BuildInfo{Main: commit}, want: commit.Version},
+		"--source":      {build: &debug.BuildInfo{Main: release}, source: "../.."},
+		"clone":         {build: &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}},
+		"tagged clone":  {build: &debug.BuildInfo{Main: release, Settings: []debug.BuildSetting{{Key: "vcs"}}}},
+		"replaced":      {build: &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0", Replace: &debug.Module{}}}},
+		"no build info": {},
+	} {
+		var p scaffold.Project
+		err := chooseLibrary(&p, c.source, fetchedVersion(c.build))
+		if err != nil || p.Version != c.want || (p.Source == "") == (p.Version == "") {
+			t.Errorf("%s: got %+v, %v; want version %q", name, p, err, c.want)
+		}
+	}
+	if err := chooseLibrary(&scaffold.Project{Postgres: true}, "", commit.Version); exitCode(err) != exitUsage {
+		t.Errorf("--postgres at a commit without a tag: %v", err)
+	}
+}
 
 // A binary built with -trimpath does not know its clone. It finds one nearby, or through BANYAN_SOURCE.
 func TestNewFindsClone(t *testing.T) {

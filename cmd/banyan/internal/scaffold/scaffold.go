@@ -24,7 +24,8 @@ type Project struct {
 	Source string // a folder with Banyan's source; "": the module is fetched
 	Go     string // the version for go.mod
 
-	Postgres bool // the service stores everything in PostgreSQL
+	Version  string // of Banyan and its contrib modules; needed unless Source is set
+	Postgres bool   // the service stores everything in PostgreSQL
 }
 
 var validName = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,37}[a-z0-9])?$`)
