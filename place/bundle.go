@@ -11,7 +11,9 @@ import (
 
 // Bundle joins declarations, so that a package can export one value for [Start] or service.Main. Bundles may have parts
 // in common. A type can embed the result.
-func Bundle(parts ...Placed) Placed { return bundled{&declaration{parts: append([]Placed{}, parts...)}} }
+func Bundle(parts ...Placed) Placed {
+	return bundled{&declaration{parts: append([]Placed{}, parts...)}}
+}
 
 type bundled struct{ d *declaration }
 
