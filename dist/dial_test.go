@@ -79,7 +79,11 @@ func TestLookupWithSlowDNS(t *testing.T) {
 }
 
 func TestUnreadableEPMDPort(t *testing.T) {
-	for _, port := range []string{"abc", "0", "70000", `"4369"`} {
+	t.Setenv("ERL_EPMD_PORT", "\"4370\"\r")
+	if port, err := new(EPMD).port(); port != "4370" || err != nil {
+		t.Errorf("a quoted port is %q: %v", port, err)
+	}
+	for _, port := range []string{"abc", "0", "70000"} {
 		t.Setenv("ERL_EPMD_PORT", port)
 		e := &EPMD{Network: newMemory()}
 		_, lookup := e.Lookup(t.Context(), "h", "a")
