@@ -64,5 +64,5 @@ func TestLogsView(t *testing.T) {
 	limited.StopAll()
 	c.StartAll()
 	expect(notes, "ann1 ann2 ann5 bob4 bob6 cy7")
-	expect("SELECT count(*) FROM banyan_bank_schema", "1")
+	expect("SELECT count(*) FROM banyan_bank_schema", "2")
 }
