@@ -13,9 +13,10 @@ import (
 	"github.com/banyan-go/banyan/supervisor"
 )
 
+const serverName banyan.Atom = "banyan_workflows"
+
 const (
-	serverName  banyan.Atom = "banyan_workflows"
-	maxRequests             = 32
+	maxRequests = 32
 	// defaultTimeout applies if the caller's deadline is unknown.
 	defaultTimeout = 30 * time.Second
 )
