@@ -61,7 +61,9 @@ func parseLetterID(id string) (l store.Letter, err error) {
 	return l, fmt.Errorf("%w: invalid id %q: take it from the list", ErrNoDeadLetter, id)
 }
 
-// DeadLetters yields the dead letters of the whole cluster, in no particular order. It stops after an error.
+// DeadLetters is [Remote.DeadLetters] on this node.
+//
+// Deprecated: Use At(node.Name()).DeadLetters.
 func (p *Placer) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return lettersBy(func(after string) ([]DeadLetter, error) { return p.letters(ctx, after) })
 }
@@ -102,12 +104,16 @@ func (p *Placer) letters(ctx context.Context, after string) (list []DeadLetter, 
 	return list, err
 }
 
-// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and a job keeps its [JobID].
+// RetryDeadLetter is [Remote.RetryDeadLetter] on this node.
+//
+// Deprecated: Use At(node.Name()).RetryDeadLetter, which is recorded in the audit trail.
 func (p *Placer) RetryDeadLetter(ctx context.Context, id string) error {
 	return p.resolve(ctx, id, true)
 }
 
-// DiscardDeadLetter deletes a dead letter.
+// DiscardDeadLetter is [Remote.DiscardDeadLetter] on this node.
+//
+// Deprecated: Use At(node.Name()).DiscardDeadLetter, which is recorded in the audit trail.
 func (p *Placer) DiscardDeadLetter(ctx context.Context, id string) error {
 	return p.resolve(ctx, id, false)
 }
@@ -138,7 +144,7 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	return nil
 }
 
-// DeadLetters is [Placer.DeadLetters] of that node.
+// DeadLetters yields the dead letters of the whole cluster, in no particular order. It stops after an error.
 func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return lettersBy(func(after string) ([]DeadLetter, error) {
 		list, err := banyan.Call(ctx, r.at, listLetters{after})
@@ -146,13 +152,13 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	})
 }
 
-// RetryDeadLetter is [Placer.RetryDeadLetter] of that node.
+// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and a job keeps its [JobID].
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
 	return notStarted(err)
 }
 
-// DiscardDeadLetter is [Placer.DiscardDeadLetter] of that node.
+// DiscardDeadLetter deletes a dead letter.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

@@ -89,7 +89,7 @@
 //	it fails to start         after four failures in a row, another node may take it
 //	its node dies             it fails over within the lease time, or immediately if the node is known to have exited
 //	its node drains           it stops between turns, Terminate runs, and it starts on another node
-//	Placer.Move is called     the same, on the named node, where it then stays
+//	Remote.Move is called     the same, on the named node, where it then stays
 //	a preferred node returns  nothing happens, unless it has Takeover
 //	its node is partitioned   it is killed when the lease expires, before another node may start it
 //

@@ -38,7 +38,9 @@ type EntityInfo struct {
 	LastErrorAt time.Time
 }
 
-// Entity says where the entity of a key is, and why there.
+// Entity is [Remote.Entity] on this node.
+//
+// Deprecated: Use At(node.Name()).Entity.
 func (p *Placer) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
 	if k := p.kindNamed(kind); k != nil {
 		return k.describe(p.node.Context(ctx), key)
@@ -203,7 +205,7 @@ func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	return r, nil
 }
 
-// Entity is Placer.Entity of that node.
+// Entity says where the entity of a key is, and why there.
 func (r Remote) Entity(ctx context.Context, kind, key string) (EntityInfo, error) {
 	i, err := banyan.Call(ctx, r.at, entityQuery{kind, key})
 	return i, notStarted(err)

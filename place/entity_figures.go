@@ -110,7 +110,9 @@ func colder(a, b HotEntity) int {
 	return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue), strings.Compare(a.Key, b.Key))
 }
 
-// AllEntities is Entities of all nodes.
+// AllEntities is [Remote.AllEntities] on this node.
+//
+// Deprecated: Use At(node.Name()).AllEntities.
 func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
 	ctx, cancel := context.WithTimeout(p.node.Context(ctx), figuresTime)
 	defer cancel()
@@ -144,7 +146,7 @@ func (r Remote) Entities(ctx context.Context, hottest int) ([]EntityFigures, err
 	return got.List, notStarted(err)
 }
 
-// AllEntities is Placer.AllEntities, asked of that node.
+// AllEntities is Entities of all nodes.
 func (r Remote) AllEntities(ctx context.Context, hottest int) (EntityReport, error) {
 	got, err := banyan.Call(ctx, r.at, figuresQuery{Hottest: hottest, All: true})
 	return got, notStarted(err)

@@ -44,8 +44,9 @@ type Candidate struct {
 	Why  string
 }
 
-// Explain says where a placed process is, and how the nodes compare as places for it. name is that of a singleton, of a
-// tree, of a child like "ingest/reader/7", or of an entity: "cart/user-42".
+// Explain is [Remote.Explain] on this node.
+//
+// Deprecated: Use At(node.Name()).Explain.
 func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) {
 	if t, child, ok := p.treeOf(name); ok {
 		if k := p.kindOf(t, child); k != nil {
@@ -81,12 +82,16 @@ func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) 
 	return e, nil
 }
 
-// Stop has a tree, or some of its children, end in order and stay stopped: see Supervisor.Stop.
+// Stop is [Remote.Stop] on this node.
+//
+// Deprecated: Use At(node.Name()).Stop, which is recorded in the audit trail.
 func (p *Placer) Stop(ctx context.Context, name string) error {
 	return p.tell(ctx, name, (*Supervisor).Stop)
 }
 
-// Restart starts a tree again, or some of its children: see Supervisor.Restart.
+// Restart is [Remote.Restart] on this node.
+//
+// Deprecated: Use At(node.Name()).Restart, which is recorded in the audit trail.
 func (p *Placer) Restart(ctx context.Context, name string) error {
 	return p.tell(ctx, name, (*Supervisor).Restart)
 }
@@ -111,18 +116,19 @@ func (p *Placer) treeOf(name string) (t *Supervisor, child string, ok bool) {
 	return nil, "", false
 }
 
-// Explain is Placer.Explain of that node.
+// Explain says where a placed process is, and how the nodes compare as places for it. name is that of a singleton, of a
+// tree, of a child like "ingest/reader/7", or of an entity: "cart/user-42".
 func (r Remote) Explain(ctx context.Context, name string) (Explanation, error) {
 	return r.ask(ctx, askExplain, name)
 }
 
-// Stop is Placer.Stop of that node.
+// Stop stops a tree, or some of its children, gracefully. They stay stopped: see [Supervisor.Stop].
 func (r Remote) Stop(ctx context.Context, name string) error {
 	_, err := r.ask(ctx, askStop, name)
 	return err
 }
 
-// Restart is Placer.Restart of that node.
+// Restart starts a tree again, or some of its children: see Supervisor.Restart.
 func (r Remote) Restart(ctx context.Context, name string) error {
 	_, err := r.ask(ctx, askRestart, name)
 	return err

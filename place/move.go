@@ -34,11 +34,9 @@ func (w *wish) waits() bool {
 	return false
 }
 
-// Move has another node, or this one, run a placed process; of a tree all its children, or those that are named, like
-// "ingest/reader/7". The process stops first where it is; a saved state travels. Move returns when it has been started
-// there, or when ctx is done or two minutes have passed. It stays there until it exits, its node stops, or it is
-// moved again. Its callers wait meanwhile. Of several Moves at once each is carried out, one after the other.
-// The error is [ErrNotSaved] if the process has moved, but changes to its state were lost on the way.
+// Move is [Remote.Move] on this node.
+//
+// Deprecated: Use At(node.Name()).Move, which is recorded in the audit trail.
 func (p *Placer) Move(ctx context.Context, name string, to banyan.Atom) error {
 	fail := func(err error) error { return fmt.Errorf("place: move %q to %s: %w", name, to, err) }
 	if t, child, ok := p.treeOf(name); ok {

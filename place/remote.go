@@ -19,11 +19,11 @@ func init() {
 	banyan.RegisterCall[moveQuery]("banyan_place_move")
 }
 
-// Remote is the part that another node takes in the placement of processes. It is for tools: the node that asks needs
-// no part of its own.
+// Remote inspects and operates placed processes through one node, which may be the caller's own. Its methods need a
+// context that carries a node, as [banyan.Call] does. That node need not have called [Start].
 type Remote struct{ at banyan.Named[*remoteServer] }
 
-// At is a node's part in the placement of processes.
+// At returns the Remote that sends its requests to node.
 func At(node banyan.Atom) Remote { return Remote{banyan.At[*remoteServer](serverName, node)} }
 
 // List is Placer.List of that node. ErrNotStarted: it takes no part.
@@ -32,7 +32,11 @@ func (r Remote) List(ctx context.Context) ([]Placement, error) {
 	return list, notStarted(err)
 }
 
-// Move is Placer.Move of that node.
+// Move has another node, or this one, run a placed process; of a tree all its children, or those that are named, like
+// "ingest/reader/7". The process stops first where it is; a saved state travels. Move returns when it has been started
+// there, or when ctx is done or two minutes have passed. It stays there until it exits, its node stops, or it is
+// moved again. Its callers wait meanwhile. Of several Moves at once each is carried out, one after the other.
+// The error is [ErrNotSaved] if the process has moved, but changes to its state were lost on the way.
 func (r Remote) Move(ctx context.Context, name string, to banyan.Atom) error {
 	_, err := banyan.Call(ctx, r.at, moveQuery{name, to}, banyan.Timeout(3*takeTime))
 	return notStarted(err)

@@ -53,7 +53,7 @@ func ExampleTree() {
 	defer p.Close()
 	fmt.Println(banyan.Call(ctx, place.To[*Numbers](counters, "counter", 2), Next{}))
 	fmt.Println(banyan.Call(ctx, place.To[*Numbers](counters, "total"), Next{}))
-	if err := p.Move(ctx, "counters/counter/2", "nobody@127.0.0.1"); err != nil {
+	if err := place.At(name).Move(ctx, "counters/counter/2", "nobody@127.0.0.1"); err != nil {
 		fmt.Println("it stays")
 	}
 	// Output:

@@ -40,7 +40,8 @@ type Ref struct {
 
 // Info describes a run.
 type Info struct {
-	Ref
+	Workflow string    `json:"workflow"`
+	ID       string    `json:"id"`
 	Status   Status    `json:"status"`
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
@@ -50,6 +51,9 @@ type Info struct {
 	Parent  Ref        `json:"parent,omitzero"`
 	Steps   []StepInfo `json:"steps"` // in the order in which they began
 }
+
+// Ref returns the run that i describes.
+func (i Info) Ref() Ref { return Ref{i.Workflow, i.ID} }
 
 // StepInfo describes a step of a run.
 type StepInfo struct {
@@ -170,7 +174,8 @@ func List(ctx context.Context, status Status, cursor string, limit int) (list []
 }
 
 func (s *state) info(r Ref) Info {
-	info := Info{Ref: r, Status: s.Status, Started: timeOf(s.Started), Finished: timeOf(s.Finished), Problem: s.Problem,
+	info := Info{Workflow: r.Workflow, ID: r.ID, Status: s.Status,
+		Started: timeOf(s.Started), Finished: timeOf(s.Finished), Problem: s.Problem,
 		Error: s.Outcome.Failure.text(), Parent: refOf(s.Parent), Steps: []StepInfo{}}
 	entries := s.entries()
 	slices.SortFunc(entries, func(a, b entry) int { return a.Number - b.Number })

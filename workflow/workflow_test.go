@@ -145,7 +145,11 @@ func TestSignalsTimeoutsAndExpiry(t *testing.T) {
 		must(t, sum.Start(client, "a", 3), sum.Start(c.On(1), "a", 1), sum.Start(ctx, "late", 1))
 		expectStatus(t, c, a, workflow.Waiting, "")
 		c.Pass(47 * time.Hour)
-		for _, kind := range c.Service(0).Placer.AllEntities(ctx, 0).List {
+		entities, err := place.At(c.Service(0).Node.Name()).AllEntities(ctx, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, kind := range entities.List {
 			if kind.Awake > 0 {
 				t.Errorf("entities are awake: %+v", kind)
 			}
@@ -168,7 +172,7 @@ func TestSignalsTimeoutsAndExpiry(t *testing.T) {
 		c.Pass(time.Hour)
 		expectResult(t, ctx, sum, "late", 0, workflow.ErrTimeout)
 
-		_, err := banyan.Call(ctx, wallets.Of("w"), begin{"rolled back", true})
+		_, err = banyan.Call(ctx, wallets.Of("w"), begin{"rolled back", true})
 		is(t, err, errBroke)
 		_, err = banyan.Call(ctx, wallets.Of("w"), begin{ID: "turn"})
 		must(t, err)

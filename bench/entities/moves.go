@@ -161,7 +161,11 @@ func drain(count, rate int) error {
 	}()
 	during := figures.Durations("calls while a node drains", run(over, rate))
 	moves := uint64(0)
-	for _, f := range s.placers[0].AllEntities(s.ctx(0), 0).List {
+	all, err := place.At(s.nodes[0].Name()).AllEntities(s.ctx(0), 0)
+	if err != nil {
+		return err
+	}
+	for _, f := range all.List {
 		moves += f.Moves
 	}
 	fmt.Printf("drained in %v: %d shards moved; %v more at p99; %d calls lost, doubled or out of order, %d failed\n", drained.Round(time.Millisecond), moves, during-before,

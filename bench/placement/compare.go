@@ -78,6 +78,7 @@ func compareCalls(rounds int) error {
 	defer t.close()
 	ctx := t.nodes[0].Context(context.Background())
 	for what, at := range map[string]int{"local": 0, "remote": 1} {
+		//lint:ignore SA1019 Remote.Move would also measure the commit of an audit record
 		if err := t.placers[0].Move(ctx, list[0].Name(), names[at]); err != nil {
 			return err
 		}

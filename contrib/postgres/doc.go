@@ -10,11 +10,8 @@
 //
 // # Only the states
 //
-// A [Store] keeps the states of a kind in one table, while tokens and placement stay in the embedded database:
-//
-//	pool, err := pgxpool.New(ctx, url)
-//	store, err := postgres.New(ctx, pool, "carts")
-//	var carts = place.Entities("cart", NewCart, place.Transactional(store))
+// A [Store] keeps the states of a kind in one table, while tokens and placement stay in the embedded database.
+// [New] is deprecated: use Backend for a new service.
 //
 // There is a row for each process. The column data is read back, and the column state is JSON for queries. It costs
 // one statement when a process starts, and one for each message that changes the state. [New] adds the column seq to a

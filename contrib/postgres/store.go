@@ -35,6 +35,9 @@ var tableName = regexp.MustCompile(`^([^.\x00]+\.)?[a-z_][a-z0-9_]{0,62}$`)
 //
 // The table may be given as "schema.table". Otherwise it is in the first schema of the search_path. If only a later
 // schema has such a table, New fails, because that one may belong to another deployment.
+//
+// Deprecated: Use [Backend], which also supports posts, jobs, receipts, maps and indexes. It does not read the table of
+// a Store, so a kind that has states there must keep using New.
 func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) {
 	if !tableName.MatchString(table) {
 		return nil, fmt.Errorf("postgres: %q: a table's name has a to z, 0 to 9 and _, and no digit in front", table)

@@ -76,6 +76,7 @@ func (e bankEvents) move() {
 		to, delay := e.node(), e.upTo(50*time.Millisecond)
 		work.Go(func() {
 			pass(delay)
+			//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
 			e.check("move", e.shop.placers[from].Move(ctx, name, banyan.Atom(to)))
 		})
 	}

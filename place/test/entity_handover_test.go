@@ -199,6 +199,7 @@ func TestDrainUnderCalls(t *testing.T) {
 			}
 		}
 		t.Log(longest)
+		//lint:ignore SA1019 the deprecated method must keep working
 		for _, f := range s.placers["n1@sim"].AllEntities(t.Context(), 0).List {
 			if f.Node != "n3@sim" && (f.Shards != 12 || f.Moves != 4) || f.Node == "n3@sim" && f.Shards+f.Awake != 0 {
 				t.Errorf("%+v", f)

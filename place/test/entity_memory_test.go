@@ -49,7 +49,7 @@ func TestEntitiesSleepWhenMemoryIsShort(t *testing.T) {
 			t.Error("one without a saved state sleeps")
 		}
 		for i, want := range map[int]string{0: "it sleeps", many - 1: "it is awake"} {
-			if e, err := s.placers["n2@sim"].Entity(t.Context(), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
+			if e, err := place.At("n2@sim").Entity(s.ctx("n2@sim"), "cart", fmt.Sprint("large-", i)); err != nil || e.State != want {
 				t.Errorf("%d: %+v, %v", i, e, err)
 			}
 		}

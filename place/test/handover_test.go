@@ -35,7 +35,7 @@ func TestStateTravels(t *testing.T) {
 		}
 		move := func(node banyan.Atom) {
 			t.Helper()
-			if err := s.placers["n1@sim"].Move(t.Context(), "purse", node); err != nil {
+			if err := place.At("n1@sim").Move(s.ctx("n1@sim"), "purse", node); err != nil {
 				t.Fatal(err)
 			}
 		}

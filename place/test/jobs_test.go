@@ -162,7 +162,7 @@ func TestOneRetryPolicy(t *testing.T) {
 				if len(list) != 1 || list[0].Error != "card: declined" || list[0].Attempts != 2 {
 					t.Fatalf("dead letters: %+v", list)
 				}
-				must(t, c.Service(0).Placer.RetryDeadLetter(c.On(0), strings.Split(list[0].ID, ".")[0]))
+				must(t, place.At(c.Service(0).Node.Name()).RetryDeadLetter(c.On(0), strings.Split(list[0].ID, ".")[0]))
 				c.Pass(15 * time.Second)
 				ran.expect(t, "1", "2", "2", "1")
 			}, funds, job)

@@ -121,7 +121,7 @@ func TestUntaggedRenameIsNotReadAsZero(t *testing.T) {
 		expectError(t, err, "Count", "Amount", "rename")
 		c.Pass(30 * time.Second)
 		dead := 0
-		for _, err := range c.Service(0).Placer.DeadLetters(c.On(0)) {
+		for _, err := range place.At(c.Service(0).Node.Name()).DeadLetters(c.On(0)) {
 			must(t, err)
 			dead++
 		}

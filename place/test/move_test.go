@@ -67,6 +67,7 @@ func TestMove(t *testing.T) {
 				stop := s.customers([]*place.Single[*till]{to})
 				last := first
 				for _, node := range []banyan.Atom{"n3@sim", "n1@sim", "n1@sim", "n2@sim"} {
+					//lint:ignore SA1019 the deprecated method must keep working
 					if err := s.placers["n1@sim"].Move(t.Context(), "mobile", node); err != nil {
 						t.Error(err)
 					}
@@ -95,6 +96,7 @@ func TestMovesAtOnce(t *testing.T) {
 		for _, from := range three {
 			for _, to := range three {
 				work.Go(func() {
+					//lint:ignore SA1019 the deprecated method must keep working
 					if err := s.placers[from].Move(t.Context(), "drawer", banyan.Atom(to)); err != nil {
 						t.Errorf("asked on %s: %v", from, err)
 					}
@@ -121,6 +123,7 @@ func TestMoveRefused(t *testing.T) {
 		if before.Where == "n1@sim" {
 			other = "n2@sim"
 		}
+		//lint:ignore SA1019 the deprecated method must keep working
 		if err := s.placers[other].Move(t.Context(), "unknown", before.Where); !errors.Is(err, place.ErrNotStarted) {
 			t.Errorf("one that nobody has declared: %v", err)
 		}
@@ -130,6 +133,7 @@ func TestMoveRefused(t *testing.T) {
 		if s.placers[other].Ready() == nil {
 			t.Error("a node that drains is ready")
 		}
+		//lint:ignore SA1019 the deprecated method must keep working
 		if err := s.placers[string(before.Where)].Move(t.Context(), "drawer", banyan.Atom(other)); err == nil {
 			t.Error("it was moved to a node that drains")
 		}
@@ -173,6 +177,7 @@ func TestTakeover(t *testing.T) {
 				if err != nil || r.Where != c.want {
 					t.Errorf("then %+v, %v", r, err)
 				}
+				//lint:ignore SA1019 the deprecated method must keep working
 				if err := s.placers["n1@sim"].Move(t.Context(), "erp", "n1@sim"); err != nil {
 					t.Error(err)
 				}

@@ -52,7 +52,9 @@ func TestBackupHasReceiptsPostsAndDeadLetters(t *testing.T) {
 			mailed.Store(0)
 			s := restored(t, three, backup, funds, mail)
 			ctx := s.sim.Node(three[0]).Context(t.Context())
+			//lint:ignore SA1019 the deprecated method must keep working
 			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+				//lint:ignore SA1019 the deprecated method must keep working
 				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
 			}
 			first, err := banyan.Call(ctx, funds.Of("ann"), deposit{Cents: 5}, place.Once("a"))
@@ -103,7 +105,9 @@ func TestBackupHasScheduledWork(t *testing.T) {
 			s := restored(t, three, backup, funds, job, cron)
 			node := s.sim.Node(three[0])
 			ctx := node.Context(t.Context())
+			//lint:ignore SA1019 the deprecated method must keep working
 			for l, err := range s.placers[three[0]].DeadLetters(ctx) {
+				//lint:ignore SA1019 the deprecated method must keep working
 				must(t, errors.Join(err, s.placers[three[0]].RetryDeadLetter(ctx, l.ID)))
 			}
 			pass(70 * time.Second)

@@ -243,8 +243,10 @@ func TestFailingPostBecomesDeadLetter(t *testing.T) {
 				t.Errorf("got %+v", l)
 			}
 			broken.Delete("bad")
+			//lint:ignore SA1019 the deprecated method must keep working
 			must(t, errors.Join(p.RetryDeadLetter(c.On(0), list[0].ID), p.DiscardDeadLetter(c.On(0), list[1].ID)))
 			for _, id := range []string{list[0].ID, list[1].ID, "nonsense"} {
+				//lint:ignore SA1019 the deprecated method must keep working
 				if err := p.RetryDeadLetter(c.On(0), id); !errors.Is(err, place.ErrNoDeadLetter) {
 					t.Errorf("%s: %v", id, err)
 				}
@@ -319,7 +321,7 @@ func TestJobs(t *testing.T) {
 		if len(list) != 1 || list[0].Name != "mail" || list[0].JSON != `"dead"` {
 			t.Fatalf("got %+v", list)
 		}
-		must(t, c.Service(0).Placer.RetryDeadLetter(c.On(0), list[0].ID))
+		must(t, place.At(c.Service(0).Node.Name()).RetryDeadLetter(c.On(0), list[0].ID))
 		c.Pass(10 * time.Second)
 		mu.Lock()
 		defer mu.Unlock()

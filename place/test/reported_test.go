@@ -226,7 +226,7 @@ func (c repCronCase) run(t *testing.T) {
 		})
 		pass(time.Until(first) + time.Second)
 		w.want("a", 0, "c")
-		info, err := w.placers["n1@sim"].Entity(w.ctx(), "rep", "a")
+		info, err := place.At("n1@sim").Entity(w.ctx(), "rep", "a")
 		if err != nil || !info.Remind.Equal(second) {
 			t.Errorf("next occurrence = %v, %v; want %v", info.Remind.UTC(), err, second.UTC())
 		}

@@ -154,6 +154,7 @@ type placedPurse struct {
 func (p placedPurse) moveAway(s *shop, from banyan.Atom) error {
 	ctx, cancel := context.WithTimeout(s.ctx(s.names[0]), time.Minute)
 	defer cancel()
+	//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
 	return s.placers[s.names[0]].Move(ctx, p.name, other(from))
 }
 

@@ -55,7 +55,7 @@ func (Runs) Act(ctx context.Context, name string, do workflowops.Action) error {
 }
 
 func summary(info workflow.Info) workflowops.Run {
-	run := workflowops.Run{Name: nameOf(info.Ref), Status: string(info.Status), Started: info.Started,
+	run := workflowops.Run{Name: nameOf(info.Ref()), Status: string(info.Status), Started: info.Started,
 		Finished: info.Finished, Error: info.Error, Problem: info.Problem, Parent: nameOf(info.Parent)}
 	for _, s := range info.Steps {
 		if s.Finished.IsZero() && !info.Status.Finished() {
