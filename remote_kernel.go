@@ -37,7 +37,7 @@ type hello struct {
 }
 
 // protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
-// say that they have given up; 5 since links may use shared memory;
+// say that they have given up; 5 since nodes answer ring_wanted;
 // 6 since messages carry values; 7 since calls carry their deadlines, and messages have hints.
 const protocolVersion = 7
 

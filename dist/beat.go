@@ -29,9 +29,13 @@ type LinkInfo struct {
 	BytesIn, BytesOut uint64
 	// Queued is how many bytes wait to be written.
 	Queued int
-	// SharedMemory: large messages from this node to the peer go through shared memory. See Config.NoSharedMemory.
+	// SharedMemory is always false.
+	//
+	// Deprecated: Nodes no longer use shared memory.
 	SharedMemory bool
-	// WhyNotShared tells why they do not. It is empty until 4 MiB of them have been sent.
+	// WhyNotShared is always empty.
+	//
+	// Deprecated: Nodes no longer use shared memory.
 	WhyNotShared string
 }
 
@@ -212,7 +216,6 @@ func (t *Transport) Links() []LinkInfo {
 	for i, l := range links {
 		list[i] = LinkInfo{Node: l.peer, Creation: l.creation, Silent: time.Duration(l.silence(l.now())), Beat: time.Duration(l.promised.Load()),
 			Banyan: l.friend.Load(), Via: l.via, Began: l.born, BytesIn: l.bytesIn.Load(), BytesOut: l.bytesOut.Load(), Queued: l.queued()}
-		list[i].SharedMemory, list[i].WhyNotShared = l.rings.state()
 	}
 	slices.SortFunc(list, func(a, b LinkInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return list

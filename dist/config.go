@@ -86,9 +86,9 @@ type Config struct {
 	Network Network
 	// Names knows where nodes are. Default &EPMD{}.
 	Names Names
-	// NoSharedMemory keeps all bytes on the connection. By default, two Banyan nodes of one Linux machine pass messages
-	// over 64 KiB through shared memory, once their link has carried 4 MiB of them. That takes 2.2 MB for each link and
-	// direction, and 72 MB at most. A link under TLS or through a proxy never does it. Either node can refuse it.
+	// NoSharedMemory has no effect.
+	//
+	// Deprecated: Nodes no longer use shared memory.
 	NoSharedMemory bool
 }
 

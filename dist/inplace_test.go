@@ -19,7 +19,7 @@ func TestFragmentsAreReadInPlace(t *testing.T) {
 	var wire bytes.Buffer
 	writeOnce := func() {
 		var b batch
-		b.fill(&out.q, piecesPerWrite)
+		b.fill(&out.q)
 		wire.Write(b.small)
 		for _, p := range b.pieces {
 			wire.Write(p.head)

@@ -6,8 +6,10 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"reflect"
+	"sync"
 	"testing"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 )
 
@@ -84,5 +86,49 @@ func TestHugeBufferIsUsedAgain(t *testing.T) {
 	p.tire()
 	if e := p.get(); cap(e.buf) > keepEncoded {
 		t.Fatal("it was not let go of")
+	}
+}
+
+// Several senders on both nodes alternate messages of up to 5 MiB with small ones.
+func TestLargeMessagesKeepTheirOrder(t *testing.T) {
+	a, b, ab, ba := tcpPair(t, nil, nil)
+	sides := []struct {
+		*fakePort
+		peer *fakePort
+		link banyan.Peer
+	}{{a, b, ab}, {b, a, ba}}
+	const senders, each = 3, 24
+	source := newUpload(1, 6<<20)
+	message := func(sender uint32, i int) upload {
+		chance := rand.New(rand.NewPCG(uint64(sender), uint64(i)))
+		body := source.Body[i:][:chance.IntN(5<<20)>>chance.IntN(8)]
+		return upload{source.Before, body, source.Behind}
+	}
+	var wg sync.WaitGroup
+	for _, n := range sides {
+		for sender := range uint32(senders) {
+			wg.Go(func() {
+				for i := range each {
+					u := message(2+sender, i)
+					u.Body = bytes.Clone(u.Body)
+					s := u.signal(n.pid(2+sender), n.peer.pid(1))
+					push(t, n.link, s)
+					clear(u.Body)
+					push(t, n.link, text(s.From, s.To, i))
+				}
+			})
+		}
+	}
+	wg.Wait()
+	for _, n := range sides {
+		next := map[uint32]int{}
+		for range 2 * senders * each {
+			s := n.next(t, "signal").signal
+			i := next[s.From.ID]
+			if i%2 == 0 && !message(s.From.ID, i/2).is(s.Body.Value) || i%2 == 1 && s.Body.Value != i/2 {
+				t.Fatalf("message %d of %v is not what was sent", i, s.From)
+			}
+			next[s.From.ID]++
+		}
 	}
 }

@@ -40,7 +40,6 @@ type link struct {
 	wake   chan struct{}  // one token, for a writer that sleeps
 	direct *socket.Direct // nil: only the writer writes
 	spare  []byte         // for direct; owned by who has writing
-	rings  rings
 
 	lastRead, lastWrite atomic.Int64 // nanoseconds since began; written by reader and writer. See silence.go
 	atWork              atomic.Int64 // when somebody last found the reader at work
@@ -116,7 +115,6 @@ func (l *link) finish(rd *reader, err error) {
 		err = errStopped
 	}
 	l.fail(err)
-	l.endRingIn()
 	l.others.Wait()
 	for _, m := range rd.behind { // what has come before the end is delivered
 		<-m.over
@@ -215,7 +213,6 @@ func (l *link) fail(reason error) {
 	l.mu.Unlock()
 	close(l.end)
 	l.conn.Close()
-	l.endRingOut()
 	if drained != nil {
 		close(drained)
 	}

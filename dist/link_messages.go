@@ -24,21 +24,17 @@ const (
 	relayRoom etf.Atom = "room" // {room, Id, Bytes}: so many were read
 	relayEnd  etf.Atom = "end"  // {'end', Id, Why}: there is no more; an empty Why is a normal end
 
-	// Of shared memory. From and To are the ends of the connection, as who asks sees them.
-	ringWanted etf.Atom = "ring_wanted" // {ring_wanted, Version, Address, From, To}: send me a ring to write to
-	ringSent   etf.Atom = "ring_sent"   // {ring_sent, Version}: it is at the address. {ring_sent, 0, Why} refuses
+	// Earlier releases ask for a ring in shared memory, and hold a socket open until they get an answer.
+	ringWanted etf.Atom = "ring_wanted" // {ring_wanted, Version, Address, From, To}
+	ringSent   etf.Atom = "ring_sent"   // {ring_sent, 0, Why} refuses
 )
 
 // friendVersion is the version of the greeting from which on a peer understands them.
 const friendVersion = 2
 
-// ringFriendVersion is the version from which on it understands those of shared memory.
-const ringFriendVersion = 5
-
 // Agreed implements banyan.Friend: the peer has greeted us.
 func (l *link) Agreed(version int) {
 	l.takesHints.Store(version >= hintVersion)
-	l.rings.understood.Store(version >= ringFriendVersion)
 	if version >= friendVersion && !l.friend.Swap(true) {
 		l.t.wakeBeater() // he is to be told of our beats
 	}
@@ -68,9 +64,7 @@ func (r *receiver) word() error {
 	case q[0] == friendBeats:
 		r.l.promised.Store(int64(min(max(n, 0), maxBeat.Milliseconds())) * int64(time.Millisecond))
 	case q[0] == ringWanted:
-		r.l.answerRingWanted(n, q[2:])
-	case q[0] == ringSent:
-		r.l.takeRingSent(n, q[2:])
+		r.l.tell(ringSent, 0, []byte("this release does not use shared memory"))
 	case len(q) == 3:
 		r.l.t.relays.word(leg{r.l, n}, q[0], q[2])
 	}

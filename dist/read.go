@@ -61,7 +61,7 @@ func (rd *reader) loop() error {
 	for {
 		var err error
 		if handles = true; left {
-			err = rd.handle(l.now() &^ waitsForMore)
+			err, left = rd.handle(l.now()&^waitsForMore), false
 		} else {
 			err = rd.more()
 		}
@@ -72,7 +72,7 @@ func (rd *reader) loop() error {
 			}
 			return err
 		}
-		if left = rd.paused; !left && l.dead.Load() {
+		if l.dead.Load() {
 			return net.ErrClosed
 		}
 		if rd.turns == nil {
@@ -101,7 +101,8 @@ func (rd *reader) more() error {
 	}
 	at := l.now() &^ waitsForMore
 	l.lastRead.Store(at)
-	l.countIn(n)
+	l.t.stats.bytesIn.Add(uint64(n))
+	l.bytesIn.Add(uint64(n))
 	if n > tickSize {
 		l.sawData()
 	}
@@ -116,31 +117,19 @@ func (rd *reader) more() error {
 	return err
 }
 
-// countIn counts bytes that have come in.
-func (l *link) countIn(n int) {
-	l.t.stats.bytesIn.Add(uint64(n))
-	l.bytesIn.Add(uint64(n))
-}
-
 // handle handles the whole frames that there are. They were read at that time.
 func (rd *reader) handle(at int64) error {
 	l := rd.l
-	if rd.paused {
-		rd.paused = false
-		l.lastRead.Store(at)
-	}
 	rd.single = rd.have >= 4 && int(binary.BigEndian.Uint32(rd.buf)) == rd.have-4
 	used, err := rd.frames(rd.buf[:rd.have])
 	if err != nil {
 		return err
 	}
 	rd.have = copy(rd.buf, rd.buf[used:rd.have])
-	if !rd.paused {
-		if rd.buf, err = l.room(rd.buf, rd.have); err != nil {
-			return err
-		}
-		rd.beginInPlace()
+	if rd.buf, err = l.room(rd.buf, rd.have); err != nil {
+		return err
 	}
+	rd.beginInPlace()
 	l.lastRead.Store(at | waitsForMore)
 	return nil
 }
@@ -171,9 +160,9 @@ func (l *link) room(buf []byte, have int) ([]byte, error) {
 // frameOverhead is what a frame may have beside a message: the header with 255 atoms of 1020 bytes.
 const frameOverhead = 256 << 10
 
-// frames handles the whole frames at the beginning of b, up to a pause, and returns how many bytes they were.
+// frames handles the whole frames at the beginning of b and returns how many bytes they were.
 func (rd *reader) frames(b []byte) (used int, err error) {
-	for len(b)-used >= 4 && !rd.paused {
+	for len(b)-used >= 4 {
 		n := int(binary.BigEndian.Uint32(b[used:]))
 		if n > len(b)-used-4 {
 			break

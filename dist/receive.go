@@ -40,8 +40,6 @@ type receiver struct {
 	last     *slowMessage   // since this one
 
 	complained int64 // when an unreadable message was logged, on the link's clock; 0: never
-
-	paused bool // turns are to run before the next frame is handled; see assembled
 }
 
 // maxUnfinished is how many messages of one peer may be in pieces at a time.
@@ -60,9 +58,6 @@ func newReceiver(l *link) *receiver {
 
 // frame handles one frame.
 func (r *receiver) frame(body []byte) error {
-	if len(body) > 0 && body[0] == frame.InRing {
-		return r.fromRing(body)
-	}
 	kind, seq, id, rest, err := frame.Parse(body)
 	if err != nil {
 		return err
@@ -73,6 +68,7 @@ func (r *receiver) frame(body []byte) error {
 	if (kind == frame.First || kind == frame.Next) && !r.fragments() {
 		return fmt.Errorf("%w: a fragment, which was not agreed", frame.ErrProtocol)
 	}
+	var whole *frame.Message
 	switch kind {
 	case frame.Tick:
 		r.l.sawTick()
@@ -88,8 +84,10 @@ func (r *receiver) frame(body []byte) error {
 		if rest, err = r.header(rest); err != nil {
 			return err
 		}
+		whole, err = r.pieces.First(seq, id, r.atoms, rest)
+	case frame.Next:
+		whole, err = r.pieces.Next(seq, id, rest)
 	}
-	whole, err := r.assemble(kind, seq, id, rest)
 	if err != nil || whole == nil {
 		return err
 	}
@@ -105,23 +103,12 @@ func (r *receiver) header(b []byte) (rest []byte, err error) {
 	return b[n:], nil
 }
 
-// assemble copies a fragment to its message, and gives that if it is whole.
-func (r *receiver) assemble(kind frame.Kind, seq, id uint64, data []byte) (*frame.Message, error) {
-	if kind == frame.First {
-		return r.pieces.First(seq, id, r.atoms, data)
-	}
-	return r.pieces.Next(seq, id, data)
-}
-
 // fragments reports whether they were agreed.
 func (r *receiver) fragments() bool { return !r.l.plain && r.l.flags.Has(handshake.Fragments) }
 
 // assembled handles a message that came in pieces. Its buffer is given away to the binary that most of it is, if there is one:
 // whoever sends large messages is spared a copy of each. One that is much too large for the message is not.
 func (r *receiver) assembled(m *frame.Message) error {
-	// With a ring, one read brings several large messages. The reader runs the handler of a quick cast before it takes
-	// the next. A worker's thread may have to wait for a processor, and tens of megabytes would fill the mailbox.
-	r.paused = r.l.rings.in.Load() != nil
 	r.dec.Owned, r.dec.Lent = cap(m.Data)-len(m.Data) <= len(m.Data)/4, false
 	err := r.message(m.Atoms, m.Data)
 	r.dec.Owned = false

@@ -31,7 +31,6 @@ type Transport struct {
 	stats     counters
 	relays    relays
 	spares    spareBuffers
-	rings     ringCount
 	doze      *doze.Clock // nil outside a simulation
 
 	refusedAt  atomic.Int64 // when a refusal was logged last, Unix nanoseconds

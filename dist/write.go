@@ -8,9 +8,6 @@ import "net"
 // comes meanwhile, so it must be little; a write must not be tiny either.
 const piecesPerWrite = 4
 
-// maxPiecesPerWrite is how many fragments go into one write if their bytes go through a ring.
-const maxPiecesPerWrite = 8
-
 // keepBuffer is the largest outgoing buffer, of two, that a link keeps when it has nothing to write.
 const keepBuffer = 256 << 10
 
@@ -19,18 +16,15 @@ type batch struct {
 	rest, small []byte
 	pieces      []piece
 
-	inRing    []byte // the frames of pieces that are in the ring
-	ringBytes int    // the size of these pieces
-
-	heads     [maxPiecesPerWrite][]byte // buffers of the pieces' heads
-	buffers   net.Buffers               // all of that, for the connection
-	unwritten net.Buffers               // the end of buffers
+	heads     [piecesPerWrite][]byte // buffers of the pieces' heads
+	buffers   net.Buffers            // all of that, for the connection
+	unwritten net.Buffers            // the end of buffers
 }
 
 // fill takes from the queue what is to be written next, but for its rest.
-func (b *batch) fill(q *queue, pieces int) {
+func (b *batch) fill(q *queue) {
 	b.small = q.take(b.small) // before the pieces: their headers are built behind these
-	for i := range pieces {
+	for i := range piecesPerWrite {
 		p, ok := q.nextPiece(b.heads[i][:0])
 		if !ok {
 			break
@@ -58,7 +52,6 @@ func (b *batch) done(pool *encoderPool) {
 	clear(b.pieces)
 	clear(b.buffers)
 	b.rest, b.pieces, b.buffers = nil, b.pieces[:0], b.buffers[:0]
-	b.inRing, b.ringBytes = b.inRing[:0], 0
 }
 
 // write is the writer. It takes all there is at once, so it batches by itself: what is sent while one write runs goes
@@ -100,14 +93,12 @@ func (l *link) write() {
 		}
 		b.rest, whole = l.q.rest, l.q.whole
 		l.q.rest, l.q.whole = nil, nil
-		pace := l.nextPace()
-		b.fill(&l.q, pace.pieces)
+		b.fill(&l.q)
 		mine = true
 		l.beginWrite()
 		b.add(b.rest, b.small)
-		ring := l.ringFor(&b, pace.window)
 		for _, p := range b.pieces {
-			b.addPiece(ring, p)
+			b.add(p.head, p.data)
 		}
 		if err := l.put(&b); err != nil {
 			l.fail(err)
@@ -143,7 +134,7 @@ func (l *link) put(b *batch) (err error) {
 		b.unwritten = b.buffers
 		_, err = b.unwritten.WriteTo(l.conn)
 	}
-	l.wrote(size + b.ringBytes)
+	l.wrote(size)
 	return err
 }
 

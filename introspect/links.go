@@ -23,8 +23,13 @@ type Link struct {
 	Silent            time.Duration
 	BytesIn, BytesOut int64
 	Queued            int // bytes that wait to be written
-	// SharedMemory and WhyNotShared are those of dist.LinkInfo: how large messages go to the other node.
+	// SharedMemory is set only by nodes of earlier releases.
+	//
+	// Deprecated: Nodes no longer use shared memory.
 	SharedMemory bool
+	// WhyNotShared is set only by nodes of earlier releases.
+	//
+	// Deprecated: Nodes no longer use shared memory.
 	WhyNotShared string
 	// RecentIn and RecentOut are the bytes of the last moment, which Recent is the length of; 0 if it is not known.
 	RecentIn, RecentOut int64
@@ -104,7 +109,6 @@ func (t *traffic) links(ctx context.Context, n *banyan.Node) []Link {
 	for _, l := range linksOf(n) {
 		if len(list) < MaxLinks && !sysmon.Guest(l.Node) {
 			x := Link{To: l.Node, Via: l.Via, RoundTrip: -1, Began: l.Began, Silent: l.Silent, BytesIn: int64(l.BytesIn), BytesOut: int64(l.BytesOut), Queued: l.Queued}
-			x.SharedMemory, x.WhyNotShared = l.SharedMemory, l.WhyNotShared
 			t.recent(&x, now)
 			list = append(list, x)
 		}

@@ -51,8 +51,8 @@ func (c *config) transport(directory *clusterhook.Directory) *dist.Transport {
 	useMapper := c.port == 0 || c.servesErlang() || c.sources["epmd"] != "" && c.sources["epmd"] != erlangEPMDPort
 	t := dist.Config{Visible: c.erlang == erlangVisible, Keep: c.erlangPeers(), RetryMax: 5 * time.Second,
 		CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
-		NoSharedMemory: c.noSharedMemory, Listen: net.JoinHostPort(listen, strconv.Itoa(c.port)),
-		Names: names{directory, mapper, useMapper, hostOf(c.node)}}
+		Listen: net.JoinHostPort(listen, strconv.Itoa(c.port)),
+		Names:  names{directory, mapper, useMapper, hostOf(c.node)}}
 	if c.tls != "" {
 		t.TLS = &dist.TLS{OptFile: c.tls}
 	}

@@ -96,7 +96,7 @@ func Before(f func(context.Context, *Service) (Running, error)) Option {
 }
 
 // With adds options of the node, as banyan.WithWorkers. With a transport of its own the service takes no notice of
-// -cookie-file, -other-cookie-file, -cookie-group, -tls, -no-shared-memory, -port and -epmd.
+// -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }

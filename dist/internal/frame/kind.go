@@ -18,7 +18,6 @@ const (
 	Header      = 68
 	FirstPiece  = 69
 	NextPiece   = 70
-	InRing      = 82 // Banyan's own: a fragment whose bytes are in shared memory
 )
 
 // PieceSize is how much payload one fragment carries, as in OTP. Longer messages are cut.
@@ -71,19 +70,4 @@ func AppendPieceHead(dst []byte, first bool, seq, id uint64) []byte {
 	dst = append(dst, Version, tag)
 	dst = binary.BigEndian.AppendUint64(dst, seq)
 	return binary.BigEndian.AppendUint64(dst, id)
-}
-
-// AppendInRing writes a whole frame InRing: how many bytes are in the ring, and what the fragment has before them.
-func AppendInRing(dst []byte, size int, head []byte) []byte {
-	dst = binary.BigEndian.AppendUint32(dst, uint32(1+4+len(head)))
-	dst = binary.BigEndian.AppendUint32(append(dst, InRing), uint32(size))
-	return append(dst, head...)
-}
-
-// ParseInRing reads a frame InRing without its length. head is for Parse.
-func ParseInRing(body []byte) (size int, head []byte, err error) {
-	if len(body) < 1+4 {
-		return 0, nil, fmt.Errorf("%w: a fragment in shared memory has a frame of %d bytes", ErrProtocol, len(body))
-	}
-	return int(binary.BigEndian.Uint32(body[1:])), body[1+4:], nil
 }

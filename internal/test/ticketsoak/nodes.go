@@ -85,7 +85,7 @@ func (n *nodes) start(i int) error {
 	defer out.Close()
 	cmd := exec.Command(n.program, "-node", n.fullName(i), "-nodes", n.fullName(0)+","+n.fullName(1)+","+n.fullName(2),
 		"-http", n.addrs[i], "-meet", filepath.Join(n.dir, "meet"), "-data", filepath.Join(n.dir, "data"),
-		"-cookie-file", n.cookieFile(), "-epmd", strconv.Itoa(n.ports[maxNodes]), "-no-shared-memory")
+		"-cookie-file", n.cookieFile(), "-epmd", strconv.Itoa(n.ports[maxNodes]))
 	cmd.Env = append(os.Environ(), "TICKETS_HOLD="+n.hold.String())
 	if n.store != nil {
 		cmd.Env = append(cmd.Env, "BANYAN_POSTGRES="+sqlserver.URL("postgres", n.store.ports...))
