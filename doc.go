@@ -65,6 +65,6 @@
 //
 // # Costs
 //
-// An idle server needs a few hundred bytes and no goroutine. A local message or call takes less than a microsecond, and
-// does not allocate if the message and the reply are small and flat. The directory bench has the measurements.
+// An idle server needs no goroutine. A local message or call does not allocate if the message and the reply are small
+// and flat. bench/README.md has the measurements.
 package banyan

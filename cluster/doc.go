@@ -36,7 +36,7 @@
 //   - Suspect: the connection broke or cannot be opened, which is detected in milliseconds, or it has been silent for
 //     600 ms. That time is longer in clusters of more than five nodes.
 //   - Unreachable: gossip has confirmed the failure, or for 2.4 s the member has answered no probe and no other member
-//     has heard from it. docs/clustering.md has measured times.
+//     has heard from it. bench/README.md has measured times.
 //
 // An Unreachable member may still be running. Give new work to members that are [Member.Usable], and use package place
 // for work that must run on at most one node.
@@ -91,7 +91,7 @@
 // Only programs that import this package link memberlist; see docs/dependencies.md. A node probes one other every 300
 // ms, and gossips to three only while there are changes. Members form a full mesh of n*(n-1)/2 connections. On an idle
 // one, both ends send 4 bytes every 300 ms. The interval doubles above 4 connections, again above 9, and so on, so that
-// an idle node sends about as much in a cluster of any size. See docs/clustering.md.
+// an idle node sends about as much in a cluster of any size.
 //
 // memberlist uses the global generator of math/rand, so the seed of a simulated network does not determine its choices.
 // A test in virtual time must pass for any of them.

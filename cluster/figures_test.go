@@ -19,12 +19,12 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 )
 
-// What docs/clustering.md has is measured by
+// What bench/README.md has is measured by
 //
 //	go test ./cluster -run Figures -figures -timeout 30m -v
 //
 // and single tables by -run Figures/detection, and so on. The real nodes run in a network namespace of their own, so it needs root.
-var figures = flag.Bool("figures", false, "measure what docs/clustering.md has")
+var figures = flag.Bool("figures", false, "measure what bench/README.md has")
 
 func TestFigures(t *testing.T) {
 	if !*figures {

@@ -41,9 +41,7 @@
 //
 // # Costs
 //
-// With a million rows of integers, a lookup or insert takes 0.1 to 0.2 us, or 0.3 to 0.7 us in an ordered table, and
-// does not allocate. A scan of 100 rows takes 2 to 4 us. bench/results/ets-*.txt compares these with Erlang. Values
-// that are not flat are copied each way. A row of two integers takes about 35 bytes in a Set and 24 in an ordered
-// table; the garbage collector scans only rows with pointers. A snapshot takes 30 ns per block, and the next write to a
-// block copies it in about a microsecond. Reads from another node are calls; see [Remote].
+// A lookup or insert of a flat row does not allocate. Values that are not flat are copied each way, and the garbage
+// collector scans only rows with pointers. A snapshot copies no rows: the next write to a block copies that block.
+// Reads from another node are calls; see [Remote]. The directory bench compares these tables with Erlang's.
 package ets

@@ -19,7 +19,7 @@
 //
 // # Costs
 //
-// Nothing is measured between queries. A query over 100,000 processes takes a node a few milliseconds. Rates are
+// Nothing is measured between queries. The cost of a query grows with the number of processes. Rates are
 // computed since an earlier query that is at least a second old. The first query waits briefly to measure them, unless
 // it uses [AtOnce].
 //

@@ -48,6 +48,6 @@
 //
 // # Costs
 //
-// A join is one call to the scope and one message to each node. Every node stores all members, at about 50 bytes each.
+// A join is one call to the scope and one message to each node. Every node stores all members.
 // A leave searches the group's list.
 package pg

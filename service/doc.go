@@ -24,7 +24,7 @@
 // All nodes need the same cookie; see -cookie-file. Nodes on one machine find each other through the directory -meet.
 //
 // Register every message that is sent between nodes, with banyan.RegisterCall or banyan.RegisterCast. A single node
-// works without that, but a cluster does not. docs/service.md has a complete program.
+// works without that, but a cluster does not. docs/start.md builds a complete program.
 //
 // # Handle HTTP requests
 //

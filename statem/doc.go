@@ -75,6 +75,5 @@
 //
 // # Costs
 //
-// An event or a state change adds about 50 ns to the cost of a message. A timeout is a Go timer. Postponing an event
-// allocates once.
+// A timeout is a Go timer. Postponing an event allocates once.
 package statem

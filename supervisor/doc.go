@@ -56,6 +56,6 @@
 //
 // # Costs
 //
-// A restart takes a few microseconds, regardless of the number of children or recent restarts. Stopping a child uses
+// The cost of a restart does not depend on the number of children or recent restarts. Stopping a child uses
 // one small helper process.
 package supervisor

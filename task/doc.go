@@ -46,6 +46,6 @@
 //
 // # Costs
 //
-// A task is an idle server and a goroutine. Starting and awaiting one, or one item of a stream, takes about 10 us.
+// A task is an idle server and a goroutine.
 // CPU-bound tasks compete with the node's processes, so limit them with MaxTasks or MaxConcurrency.
 package task
