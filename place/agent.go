@@ -13,12 +13,13 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 func init() {
 	banyan.RegisterCall[orders]("") // it may get fields
-	banyan.RegisterType[order]("#{}")
+	banyan.RegisterType[planner.Order]("#{}")
 	banyan.RegisterError("place.not_started", ErrNotStarted)
 }
 
@@ -32,23 +33,8 @@ type orders struct {
 	Tree         string
 	Planner, Seq uint64
 	Agent        uint64 // whom the planner believes to speak to
-	List         []order
+	List         []planner.Order
 }
-
-// order is what is to be with one child. It runs on that node if Run is true, and nowhere else in any case.
-type order struct {
-	Child        string
-	Node         banyan.Atom
-	Agent, Token uint64
-	Round        uint64
-	Run          bool
-	Rest         int         // why it does not run: see treeRow
-	From         banyan.Atom // likewise
-	Before       string      // likewise
-	Into         int         `etf:",omitempty"` // likewise
-}
-
-func (o order) about() string { return o.Child }
 
 // agent runs the children of trees on this node. All of them are held by one name of the database: when its token is
 // not valid any more they are killed, and others may start them.
@@ -250,9 +236,9 @@ func (m orders) Call(a *agentServer, self *banyan.Self) (banyan.Atom, error) {
 			continue
 		}
 		if c == nil { // only an older or a newer program has it
-			st := status{Child: o.Child, Token: o.Token, State: childStopped}
+			st := planner.Status{Child: o.Child, Token: o.Token, State: planner.ChildStopped}
 			if o.Run {
-				st.State = childUnknown
+				st.State = planner.ChildUnknown
 			}
 			tree.box.put(st)
 			continue

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -24,8 +25,8 @@ type keeper struct {
 	starting atomic.Pointer[activation] // whose constructor it waits for
 
 	mu     sync.Mutex
-	next   *order // the last one, if it was not seen yet
-	closed bool   // the child is to stop for good
+	next   *planner.Order // the last one, if it was not seen yet
+	closed bool           // the child is to stop for good
 
 	c       *childProcess
 	closing bool
@@ -34,14 +35,14 @@ type keeper struct {
 // childProcess is what a keeper knows of a child. It belongs to the keeper's process.
 type childProcess struct {
 	*localChild
-	order    order
+	order    planner.Order
 	tenure   *tenure           // nil: nothing runs, and nothing is about to
 	end      func()            // of its token
 	run      *activation       // nil: no process runs, or is being saved
 	left     []banyan.Leftover // casts for the next process
 	stopping bool
 	lost     string // see tenure.takeLoss; of the last tenure
-	last     status
+	last     planner.Status
 	waiting  time.Time // since when its name is taken
 	seen     *banyan.Child
 }
@@ -56,7 +57,7 @@ type startAgain struct {
 func (startAgain) Immutable() {}
 
 // order has the child be as an order says. One before it that was not seen yet does not matter any more.
-func (k *keeper) order(o order) {
+func (k *keeper) order(o planner.Order) {
 	k.mu.Lock()
 	k.next = &o
 	k.mu.Unlock()
@@ -144,12 +145,12 @@ func (k *keeper) follow(self *banyan.Self) {
 	switch {
 	case c.stopping:
 	case !o.Run || k.closing:
-		k.say(childStopped, nil)
+		k.say(planner.ChildStopped, nil)
 	case c.tenure != nil: // it is started already, or about to be
 		if c.run != nil {
-			k.say(childStarted, nil)
+			k.say(planner.ChildStarted, nil)
 		}
-	case c.last.Token == o.Token && c.last.State > childStopped: // the planner has not heard of it, or another one plans
+	case c.last.Token == o.Token && c.last.State > planner.ChildStopped: // the planner has not heard of it, or another one plans
 		c.tree.box.put(c.last)
 	default:
 		k.occupy(self)
@@ -213,7 +214,7 @@ func (k *keeper) begin(self *banyan.Self) {
 		c.run, c.left, c.waiting = a, nil, time.Time{}
 		c.failure.set(nil)
 		if a.launched(pid); t.valid() {
-			k.say(childStarted, nil)
+			k.say(planner.ChildStarted, nil)
 		} else {
 			t.kill()
 		}
@@ -226,7 +227,7 @@ func (k *keeper) begin(self *banyan.Self) {
 		k.release()
 	case err == nil || errors.Is(err, supervisor.ErrIgnore):
 		k.release()
-		k.say(childEnded, nil)
+		k.say(planner.ChildEnded, nil)
 	case errors.Is(err, banyan.ErrNameTaken) && (c.waiting.IsZero() || time.Since(c.waiting) < patience):
 		if c.waiting.IsZero() {
 			c.waiting = time.Now()
@@ -288,18 +289,18 @@ func (k *keeper) stopped(self *banyan.Self, a *activation) {
 	default:
 		c.left = nil
 		k.release()
-		k.say(childEnded, nil)
+		k.say(planner.ChildEnded, nil)
 	}
 }
 
 // again restarts a child at once, if that is for this node to decide.
 func (k *keeper) again(self *banyan.Self, reason error) {
 	c := k.c
-	state := childCrashed
+	state := planner.ChildCrashed
 	switch tooMany := c.tree.restarted(); {
 	case tooMany:
-		state = childFailed
-	case c.tree.t.restartsAlone(c.number):
+		state = planner.ChildFailed
+	case c.tree.spec.RestartsAlone(c.number):
 		c.seen.Restarts.Add(1)
 		self.SendAfter(0, startAgain{tenure: c.tenure})
 		return
@@ -311,8 +312,8 @@ func (k *keeper) again(self *banyan.Self, reason error) {
 // say tells the planner how a child is.
 func (k *keeper) say(state int, why error) {
 	c := k.c
-	c.last = status{Child: c.id, Token: c.order.Token, State: state}
-	if state == childStopped {
+	c.last = planner.Status{Child: c.id, Token: c.order.Token, State: state}
+	if state == planner.ChildStopped {
 		c.last.Lost = c.lost
 	}
 	if why != nil {

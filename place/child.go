@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 // Destination is a child of a tree, wherever it runs, for Call and Cast.
@@ -93,8 +94,8 @@ func tryChild[S any](ctx context.Context, at soughtChild, a banyan.Attempt) (ban
 	} else if self, ok := ctx.(*banyan.Self); ok && a.Tried[tries-1] == self.PID() {
 		return nil, fmt.Errorf("place: %q: %w", c.d.name, banyan.ErrCallingSelf) // it will not get better
 	}
-	if o := c.at.Load(); o != nil && o.Rest != restNone && o.Rest < restSplitting {
-		return nil, c.failure.explain(fmt.Errorf("place: %q: %w: %s", c.d.name, ErrNowhere, restText(o.Rest)))
+	if o := c.at.Load(); o != nil && o.Rest != planner.RestNone && o.Rest < planner.RestSplitting {
+		return nil, c.failure.explain(fmt.Errorf("place: %q: %w: %s", c.d.name, ErrNowhere, planner.RestText(o.Rest)))
 	}
 	w := search{at: at, tries: tries, before: pauses(tries), try: a}
 	defer w.end()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -62,10 +63,10 @@ type reshardRequest struct{ Shards int }
 func (reshardRequest) Idempotent() bool { return true }
 
 func (m reshardRequest) Call(pl *treePlanner, self *banyan.Self) (ShardCount, error) {
-	head := pl.state.head
+	head := pl.state.Head
 	count := ShardCount{Target: max(head.Into, len(pl.local.shards)), Failure: pl.splitFailure}
-	for _, c := range pl.state.children {
-		if c.row.Rest != restSplit {
+	for _, c := range pl.state.Children {
+		if c.Row.Rest != planner.RestSplit {
 			count.Now++
 		}
 	}
@@ -88,7 +89,7 @@ func (m reshardRequest) Call(pl *treePlanner, self *banyan.Self) (ShardCount, er
 		return count, fmt.Errorf("place: raise %q to %d shards: %w", pl.store.tree, m.Shards, err)
 	}
 	head.Into, count.Target = m.Shards, m.Shards
-	if err := pl.write(self, []change{{nil, head}}); err != nil {
+	if err := pl.write(self, []planner.Change{planner.HeadChange(head)}); err != nil {
 		self.Stop(err)
 		return count, err
 	}
@@ -96,63 +97,11 @@ func (m reshardRequest) Call(pl *treePlanner, self *banyan.Self) (ShardCount, er
 	return count, nil
 }
 
-// splitStep is how far this planner has come with the split of a shard.
-type splitStep uint8
-
-const (
-	splitIdle splitStep = iota
-	splitBusy           // a goroutine works on it
-	splitCopied
-	splitFinished
-	splitDropped
-)
-
-// splitsAtOnce is how many shards are copied, or dropped, at a time.
-const splitsAtOnce = 2
-
-// reshard starts the work on splits that is due, and returns the rows to store. busy says that some is left.
-func (pl *treePlanner) reshard(self *banyan.Self) (changes []change, busy bool) {
-	s, into := pl.state, pl.state.head.Into
-	if into == 0 {
-		return nil, false
-	}
-	free := splitsAtOnce
-	for _, c := range s.children {
-		if c.step != splitIdle && c.step != splitDropped && (c.step != splitFinished || c.row.Rest != restSplit) {
-			free--
-		}
-	}
-	for _, c := range s.children {
-		busy = busy || c.row.Rest != restSplit && c.part.Of < into
-		switch {
-		case c.step == splitBusy || c.step == splitDropped:
-		case c.row.Rest == restSplitting && c.step == splitFinished:
-			return s.replace(c), true
-		case c.row.Rest == restSplitting:
-			if !c.mayRun() {
-				pl.splitAside(self, c, c.row.Into, (*store.Split).Finish, splitFinished)
-			}
-		case c.step == splitCopied:
-			if row := c.row; s.running(c) && c.wanted() {
-				row.Rest, row.Into = restSplitting, into
-				changes = append(changes, change{c, row})
-			}
-		case free <= 0:
-		case c.row.Rest == restSplit:
-			free--
-			pl.splitAside(self, c, c.row.Into, (*store.Split).Drop, splitDropped)
-		case c.part.Of < into:
-			free--
-			pl.splitAside(self, c, into, (*store.Split).Copy, splitCopied)
-		}
-	}
-	return changes, busy
-}
-
-// splitAside runs a step of a split in a goroutine, until it succeeds or the planner exits.
-func (pl *treePlanner) splitAside(self *banyan.Self, c *childState, into int, step func(*store.Split, context.Context) error, then splitStep) {
-	c.step = splitBusy
-	space, part := pl.local.shards[0].space, c.part
+// split runs a step of a split in a goroutine, until it succeeds or the planner exits.
+func (pl *treePlanner) split(self *banyan.Self, c *planner.Child, into int, then planner.SplitStep) {
+	step := map[planner.SplitStep]func(*store.Split, context.Context) error{
+		planner.SplitCopied: (*store.Split).Copy, planner.SplitFinished: (*store.Split).Finish, planner.SplitDropped: (*store.Split).Drop}[then]
+	space, part := pl.local.shards[0].space, c.Part
 	self.Go(func(ctx context.Context) error {
 		for failures := 1; space != nil; failures++ {
 			err := step(space.Split(part, into, pl.store.token), ctx)
@@ -162,39 +111,18 @@ func (pl *treePlanner) splitAside(self *banyan.Self, c *childState, into int, st
 			if ctx.Err() != nil || errors.Is(err, ErrStale) { // there is another planner
 				return err
 			}
-			pl.p.node.Logger().Warn("splitting a shard failed, retrying", "name", pl.store.tree+"/"+c.id, "error", err)
+			pl.p.node.Logger().Warn("splitting a shard failed, retrying", "name", pl.store.tree+"/"+c.ID, "error", err)
 			hooks.Do(self, func() { pl.splitFailure = err.Error() })
 			if !sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second)) {
 				return nil
 			}
 		}
 		hooks.Do(self, func() {
-			c.step, pl.splitFailure = then, ""
+			c.Step, pl.splitFailure = then, ""
 			pl.local.wake()
 		})
 		return nil
 	})
-}
-
-// replace retires a shard whose split has finished. Its successors count as stopped on its node, so that they start
-// there with higher tokens, and fetch the casts that it has left.
-func (s *treeState) replace(c *childState) []change {
-	changes := []change{{c, treeRow{Token: c.row.Token, Rest: restSplit, Into: c.row.Into}}}
-	for _, next := range s.addSuccessors(c, nil) {
-		next.process = halted
-		changes = append(changes, change{next, treeRow{Node: c.row.Node, Agent: c.row.Agent, Token: c.row.Token, Round: c.row.Round, Again: true}})
-	}
-	return changes
-}
-
-// addSuccessors adds the shards that replace c, with their stored rows.
-func (s *treeState) addSuccessors(c *childState, rows map[string]treeRow) (list []*childState) {
-	for _, p := range c.part.Successors(c.row.Into) {
-		id := shardID(p, s.t.children[0].copies)
-		next := &childState{id: id, part: p, row: rows[id]}
-		s.children, s.byID[id], list = append(s.children, next), next, append(list, next)
-	}
-	return list
 }
 
 // heirOf returns the name of the place that follows a tenure for a key.

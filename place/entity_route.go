@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -52,7 +53,7 @@ func (l *localTree) shard(p store.Part) *localChild {
 
 // replacedBy returns the number of shards for which the child has been split, or 0.
 func (c *localChild) replacedBy() int {
-	if o := c.at.Load(); o != nil && o.Rest == restSplit {
+	if o := c.at.Load(); o != nil && o.Rest == planner.RestSplit {
 		return o.Into
 	}
 	return 0

@@ -71,7 +71,7 @@ func (p *Placer) Explain(ctx context.Context, name string) (Explanation, error) 
 	var members []planner.Member
 	for m := range p.cluster.Members() {
 		if !m.State.Over() {
-			c := memberOf(m)
+			c := planner.MemberOf(m)
 			c.Weight, c.Load, c.Capacity = 0, 0, 0 // singletons do not look at these
 			members = append(members, c)
 		}

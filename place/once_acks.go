@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // A record keeps the reply to a numbered call for as long as the call may be resent. To keep it from growing with the
@@ -63,7 +63,7 @@ func (p *pendingAcks) take(list []uint64) []uint64 {
 type ackedCalls [1 << 15]atomic.Uint64
 
 func (t *ackedCalls) slot(caller, seq uint64) (*atomic.Uint64, uint64) {
-	h := planner.Mix(caller ^ planner.Mix(seq))
+	h := store.Mix(caller ^ store.Mix(seq))
 	return &t[h%uint64(len(t))], h
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // MaxAttempts sets after how many failures a job, or a post or reminder of the declared process, becomes a
@@ -192,7 +193,7 @@ func (r retryPolicy) next(id string, f *failures, s setback, now time.Time) (wai
 
 // jitter returns 75 to 125 % of d, depending on id and n.
 func jitter(d time.Duration, id string, n int) time.Duration {
-	return d*3/4 + time.Duration(planner.Mix(planner.Hash(id, banyan.Atom(""))+uint64(n))%uint64(d/2+1))
+	return d*3/4 + time.Duration(store.Mix(planner.Hash(id, banyan.Atom(""))+uint64(n))%uint64(d/2+1))
 }
 
 // failing has the items and reminders of a node that keep failing.

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -112,18 +113,16 @@ func (t *Supervisor) tree() *Supervisor { return t }
 // Name is the name that it was declared with.
 func (t *Supervisor) Name() string { return t.planner.Name() }
 
-// restartsAlone reports whether no other child depends on one: the node that has it may then restart it at once.
-func (t *Supervisor) restartsAlone(child int) bool {
-	switch t.rules.Strategy {
-	case supervisor.OneForOne:
-		return true
-	case supervisor.RestForOne:
-		return child == len(t.children)-1
+// spec returns what the planner needs of the declaration.
+func (t *Supervisor) spec() *planner.Spec {
+	s := &planner.Spec{Rules: t.rules, Wave: t.wave, ShardID: shardID}
+	for _, c := range t.children {
+		want := c.want
+		want.Group = c.name
+		for _, n := range c.prefer {
+			want.Prefer = append(want.Prefer, []banyan.Atom{n})
+		}
+		s.Children = append(s.Children, planner.ChildSpec{IDs: c.ids(), Want: want, Significant: c.spec.Significant})
 	}
-	return len(t.children) == 1 && t.children[0].copies < 2
-}
-
-// dependsOn reports whether a child is restarted with another one.
-func (t *Supervisor) dependsOn(child, on int) bool {
-	return t.rules.Strategy == supervisor.OneForAll || t.rules.Strategy == supervisor.RestForOne && child > on
+	return s
 }

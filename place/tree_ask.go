@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -76,12 +75,12 @@ type asked struct {
 
 // Call has what is wanted stored, and answers when it is so.
 func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, error) {
-	list := pl.state.named(r.Child)
+	list := pl.state.Named(r.Child)
 	if len(list) == 0 {
 		return "", fmt.Errorf("place: tree %q has no child %q: %w", pl.store.tree, r.Child, ErrNoChild)
 	}
 	for _, c := range list {
-		c.lost = ""
+		c.Lost = ""
 	}
 	changes, done, err := r.plan(pl, self, list)
 	if err != nil {
@@ -93,16 +92,16 @@ func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, erro
 	}
 	pl.asked = append(pl.asked, asked{banyan.Defer[banyan.Atom](self), time.Now().Add(requestTime), func() (bool, error) {
 		for _, c := range list {
-			if c.row.Rest >= restSplitting {
-				return false, fmt.Errorf("place: tree %q: %s: %s", pl.store.tree, c.id, restText(c.row.Rest))
+			if c.Row.Rest >= planner.RestSplitting {
+				return false, fmt.Errorf("place: tree %q: %s: %s", pl.store.tree, c.ID, planner.RestText(c.Row.Rest))
 			}
 			if ok, err := done(c); !ok || err != nil {
 				return false, err
 			}
 		}
 		for _, c := range list {
-			if c.lost != "" {
-				return false, fmt.Errorf("place: tree %q: %w", pl.store.tree, lossOf(c.lost))
+			if c.Lost != "" {
+				return false, fmt.Errorf("place: tree %q: %w", pl.store.tree, lossOf(c.Lost))
 			}
 		}
 		return true, nil
@@ -114,52 +113,25 @@ func (r treeRequest) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, erro
 }
 
 // plan says what to store for a request, and when it is done for a child.
-func (r treeRequest) plan(pl *treePlanner, self *banyan.Self, list []*childState) (
-	changes []change, done func(*childState) (bool, error), err error) {
-	tree := pl.state.head
-	alter := func(c *childState, f func(row *treeRow)) {
-		row := c.row
-		if f(&row); row != c.row {
-			changes = append(changes, change{c, row})
-		}
-	}
+func (r treeRequest) plan(pl *treePlanner, self *banyan.Self, list []*planner.Child) (
+	changes []planner.Change, done func(*planner.Child) (bool, error), err error) {
 	switch r.Do {
 	case doStop:
-		if r.Child == "" {
-			tree.Rest = restStopped
-			changes = append(changes, change{nil, tree})
-		} else {
-			for _, c := range list {
-				alter(c, func(row *treeRow) { row.Rest = restStopped })
-			}
-		}
-		return changes, func(c *childState) (bool, error) { return !c.mayRun(), nil }, nil
+		return pl.state.Stop(r.Child), func(c *planner.Child) (bool, error) { return !c.MayRun(), nil }, nil
 	case doRestart:
-		if r.Child == "" {
-			tree.Rest = restNone
-			tree.Round++
-			changes = append(changes, change{nil, tree})
-		} else if tree.Rest != restNone {
-			return nil, nil, errors.New(restText(tree.Rest))
-		}
-		for _, c := range list {
-			alter(c, func(row *treeRow) { row.Rest, row.Again = restNone, row.Node != "" })
-		}
-		return changes, func(c *childState) (bool, error) { return pl.state.running(c), nil }, nil
+		changes, err = pl.state.Restart(r.Child)
+		return changes, func(c *planner.Child) (bool, error) { return pl.state.Running(c), nil }, err
 	case doMove:
 		for _, c := range list {
 			if err := pl.mayMove(self, c, r.To); err != nil {
-				return nil, nil, fmt.Errorf("move %s to %s: %w", c.id, r.To, err)
-			}
-			if c.row.Node != r.To {
-				alter(c, func(row *treeRow) { row.To = r.To })
+				return nil, nil, fmt.Errorf("move %s to %s: %w", c.ID, r.To, err)
 			}
 		}
-		return changes, func(c *childState) (bool, error) {
-			if c.row.To == "" && c.row.Node != r.To {
-				return false, fmt.Errorf("place: tree %q: %s is on %s now", pl.store.tree, c.id, c.row.Node)
+		return pl.state.Move(r.Child, r.To), func(c *planner.Child) (bool, error) {
+			if c.Row.To == "" && c.Row.Node != r.To {
+				return false, fmt.Errorf("place: tree %q: %s is on %s now", pl.store.tree, c.ID, c.Row.Node)
 			}
-			return c.row.Node == r.To && pl.state.running(c), nil
+			return c.Row.Node == r.To && pl.state.Running(c), nil
 		}, nil
 	}
 	return nil, nil, fmt.Errorf("unknown request %d: node %s runs an older build", r.Do, self.Node().Name())
@@ -182,9 +154,9 @@ func (pl *treePlanner) answer() {
 }
 
 // mayMove says why a child must not run on a node.
-func (pl *treePlanner) mayMove(self *banyan.Self, c *childState, to banyan.Atom) error {
-	if c.row.Rest != restNone {
-		return errors.New(restText(c.row.Rest))
+func (pl *treePlanner) mayMove(self *banyan.Self, c *planner.Child, to banyan.Atom) error {
+	if c.Row.Rest != planner.RestNone {
+		return errors.New(planner.RestText(c.Row.Rest))
 	}
 	for _, n := range pl.explain(self, c) {
 		if n.Node == to && !n.Fits && !n.Here {
@@ -197,19 +169,18 @@ func (pl *treePlanner) mayMove(self *banyan.Self, c *childState, to banyan.Atom)
 }
 
 // explain compares all members as places for a child.
-func (pl *treePlanner) explain(self *banyan.Self, c *childState) (list []Candidate) {
+func (pl *treePlanner) explain(self *banyan.Self, c *planner.Child) (list []Candidate) {
 	see := pl.look(self)
-	members, processes, _ := pl.state.question(see, nil, c)
-	for _, r := range planner.Explain(members, processes, c.id) {
+	for _, r := range pl.state.Explain(see, c) {
 		list = append(list, Candidate(r))
 	}
-	for _, m := range see.members {
-		if see.agents[m.Name] == 0 && !m.State.Over() {
+	for _, m := range see.Members {
+		if see.Agents[m.Name] == 0 && !m.State.Over() {
 			why := "it runs no children of this tree: it has just started, or runs a different build"
 			if m.State == cluster.Up && m.Reach > cluster.Indirect {
 				why = "it is not reached"
 			}
-			list = append(list, Candidate{Node: m.Name, Here: m.Name == c.row.Node, Why: why})
+			list = append(list, Candidate{Node: m.Name, Here: m.Name == c.Row.Node, Why: why})
 		}
 	}
 	return list
@@ -222,17 +193,17 @@ func (q explainQuery) Call(pl *treePlanner, self *banyan.Self) (Explanation, err
 	if q.Child == "" {
 		return pl.summary(self), nil
 	}
-	c := pl.state.byID[q.Child]
+	c := pl.state.Child(q.Child)
 	if c == nil {
-		if len(pl.state.named(q.Child)) > 0 {
+		if len(pl.state.Named(q.Child)) > 0 {
 			return Explanation{}, fmt.Errorf("place: %s/%s has copies: ask for one, like %s/%s", pl.store.tree, q.Child,
 				pl.store.tree, childname.Of(q.Child, 0))
 		}
 		return Explanation{}, fmt.Errorf("place: tree %q has no child %q: %w", pl.store.tree, q.Child, ErrNoChild)
 	}
-	e := Explanation{Name: pl.store.tree + "/" + c.id, Token: c.row.Token, State: pl.state.text(c), Nodes: pl.explain(self, c)}
-	if c.mayRun() {
-		e.Node = c.row.Node
+	e := Explanation{Name: pl.store.tree + "/" + c.ID, Token: c.Row.Token, State: pl.state.Text(c), Nodes: pl.explain(self, c)}
+	if c.MayRun() {
+		e.Node = c.Row.Node
 	}
 	return e, nil
 }
@@ -240,74 +211,17 @@ func (q explainQuery) Call(pl *treePlanner, self *banyan.Self) (Explanation, err
 // summary is about the tree as a whole. Its node is the one that plans.
 func (pl *treePlanner) summary(self *banyan.Self) Explanation {
 	see := pl.look(self)
-	all, run, on := 0, 0, map[banyan.Atom]int{}
-	for _, c := range pl.state.children {
-		if c.wanted() {
-			all++
-		}
-		if c.process == started {
-			run++
-			on[c.row.Node]++
-		}
-	}
+	all, run, on := pl.state.Count()
 	e := Explanation{Name: pl.store.tree, Node: self.Node().Name(), Token: pl.store.token,
 		State: fmt.Sprintf("%d of %d children run", run, all)}
-	if rest := pl.state.head.Rest; rest != restNone {
-		e.State = restText(rest)
+	if rest := pl.state.Head.Rest; rest != planner.RestNone {
+		e.State = planner.RestText(rest)
 	}
-	for _, m := range see.members {
+	for _, m := range see.Members {
 		if !m.State.Over() {
-			e.Nodes = append(e.Nodes, Candidate{Node: m.Name, Here: m.Name == e.Node, Fits: see.agents[m.Name] != 0 && m.Usable(),
+			e.Nodes = append(e.Nodes, Candidate{Node: m.Name, Here: m.Name == e.Node, Fits: see.Agents[m.Name] != 0 && m.Usable(),
 				Why: fmt.Sprintf("%d children run here", on[m.Name])})
 		}
 	}
 	return e
-}
-
-// named are the children that somebody means.
-func (s *treeState) named(name string) (list []*childState) {
-	for _, c := range s.children {
-		if c.row.Rest < restSplitting && (name == "" || c.id == name || strings.HasPrefix(c.id, name+"/")) {
-			list = append(list, c)
-		}
-	}
-	return list
-}
-
-// running reports whether a child runs as it is to.
-func (s *treeState) running(c *childState) bool { return s.placed(c) && c.process == started }
-
-// text says how a child is.
-func (s *treeState) text(c *childState) string {
-	switch {
-	case s.head.Rest != restNone:
-		return "the tree does not run: " + restText(s.head.Rest)
-	case c.row.Rest != restNone:
-		return restText(c.row.Rest)
-	case s.running(c):
-		return "it runs"
-	case c.nowhere:
-		return "no node is eligible to run it"
-	case c.mayRun() && !s.placed(c):
-		return "it is being restarted"
-	case c.row.Node == "" || !s.placed(c):
-		return "it waits for those that start before it"
-	}
-	return "it is being started"
-}
-
-func restText(rest int) string {
-	switch rest {
-	case restEnded:
-		return "it has exited"
-	case restStopped:
-		return "it was stopped manually; Restart starts it again"
-	case restSplitting:
-		return "it is being split"
-	case restSplit:
-		return "it has been split into other shards"
-	case restFailed:
-		return "it was restarted too often, and is backing off"
-	}
-	return "it is to run"
 }

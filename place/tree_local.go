@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -19,14 +20,14 @@ import (
 type localTree struct {
 	p        *Placer
 	t        *Supervisor
-	stored   *Supervisor            // t, with the number of shards that the kind began with
+	spec     *planner.Spec          // t, with the number of shards that the kind began with
 	children map[string]*localChild // never changed
 	shards   []*localChild          // the same by number, if they are shards
 	raised   sync.Map               // store.Part to *localChild: the shards that have replaced them
 	began    time.Time
 	planner  atomic.Pointer[banyan.Self]
 	woken    atomic.Bool // a wakeUp is in the planner's mailbox
-	box      *outbox[status]
+	box      *outbox[planner.Status]
 	reports  atomic.Uint64
 
 	news news // that a child has another place
@@ -43,13 +44,13 @@ type localChild struct {
 	id         string
 	number     int
 	spec       supervisor.Spec
-	part       store.Part            // of a shard
-	d          *declaration          // with its full name
-	space      *store.Space          // nil if nothing is saved; of a shard, that of its kind
-	format     *format               // nil if its own state is not saved
-	kindFormat *format               // of a shard
-	at         atomic.Pointer[order] // the last one; nil: none has come yet
-	mine       atomic.Pointer[order] // the last one that was for this node
+	part       store.Part                    // of a shard
+	d          *declaration                  // with its full name
+	space      *store.Space                  // nil if nothing is saved; of a shard, that of its kind
+	format     *format                       // nil if its own state is not saved
+	kindFormat *format                       // of a shard
+	at         atomic.Pointer[planner.Order] // the last one; nil: none has come yet
+	mine       atomic.Pointer[planner.Order] // the last one that was for this node
 	ref        atomic.Pointer[nodeRef]
 
 	collected atomic.Uint64 // the last token under which this node has fetched leftover casts
@@ -80,15 +81,16 @@ func (c *localChild) sources() (list []banyan.Atom) {
 
 // newLocalTree takes the number of shards that a kind began with, or 0 for another tree.
 func newLocalTree(ctx context.Context, p *Placer, t *Supervisor, shards int) (*localTree, error) {
-	l := &localTree{p: p, t: t, stored: t, children: map[string]*localChild{}, began: time.Now()}
-	l.box = newOutbox[status](&l.reports)
+	l := &localTree{p: p, t: t, children: map[string]*localChild{}, began: time.Now()}
+	l.box = newOutbox[planner.Status](&l.reports)
 	if shards > 0 {
 		stored, d := *t, *t.children[0].declaration
 		d.copies = shards
 		stored.children = []declaredChild{{t.children[0].spec, &d}}
-		l.stored = &stored
+		t = &stored
 	}
-	for i, d := range l.stored.children {
+	l.spec = t.spec()
+	for i, d := range t.children {
 		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
 			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
 		}
@@ -181,7 +183,7 @@ func (l *localTree) restarted() (tooMany bool) {
 
 // report tells the planner, wherever it is, until it has heard it.
 func (l *localTree) report(ctx context.Context) {
-	l.box.run(l.p.node.Context(ctx), func(ctx context.Context, seq uint64, batch []status) error {
+	l.box.run(l.p.node.Context(ctx), func(ctx context.Context, seq uint64, batch []planner.Status) error {
 		r := report{Node: l.p.node.Name(), Agent: l.p.agent.token().Value(), Seq: seq, List: batch}
 		l.mu.Lock()
 		r.Round = l.round

@@ -10,7 +10,7 @@ import (
 )
 
 // letter is what one node is to know of one child.
-type letter interface{ about() string }
+type letter interface{ About() string }
 
 // outbox has the newest word on each child for one receiver, and sends it until it is taken: so it has at most one
 // letter for each child, and none is lost.
@@ -29,10 +29,10 @@ func newOutbox[L letter](batches *atomic.Uint64) *outbox[L] {
 func (o *outbox[L]) put(letters ...L) {
 	o.mu.Lock()
 	for _, l := range letters {
-		if _, waits := o.letters[l.about()]; !waits {
-			o.order = append(o.order, l.about())
+		if _, waits := o.letters[l.About()]; !waits {
+			o.order = append(o.order, l.About())
 		}
-		o.letters[l.about()] = l
+		o.letters[l.About()] = l
 	}
 	o.mu.Unlock()
 	select {

@@ -16,11 +16,12 @@ import (
 	"github.com/banyan-go/banyan/internal/clockguard"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 func init() {
 	banyan.RegisterCall[report]("") // it may get fields
-	banyan.RegisterType[status]("#{}")
+	banyan.RegisterType[planner.Status]("#{}")
 }
 
 // treePlanner decides for all nodes who of a tree's children runs where. It is a singleton of the tree's name: when its
@@ -29,7 +30,7 @@ type treePlanner struct {
 	p            *Placer
 	local        *localTree
 	store        treeStore
-	state        *treeState
+	state        *planner.Tree
 	began        time.Time
 	lines        map[banyan.Atom]*line
 	orders       atomic.Uint64 // messages with orders
@@ -37,7 +38,6 @@ type treePlanner struct {
 	pause        time.Duration // the last one after too many restarts
 	failed       time.Time     // when that was
 	asked        []asked
-	balancer     balancer
 	splitFailure string // see ShardCount
 	// homeless is how many children had no node when that was logged last.
 	homeless int
@@ -46,7 +46,7 @@ type treePlanner struct {
 // line is the way to one node that runs children.
 type line struct {
 	agent uint64
-	box   *outbox[order]
+	box   *outbox[planner.Order]
 	end   context.CancelFunc
 	// strange: the node does not know the tree. It runs a program without it.
 	strange atomic.Bool
@@ -69,14 +69,14 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	err := aside(self, func(ctx context.Context) error {
 		head, rows, err := pl.store.claim(ctx)
 		if err == nil {
-			pl.state = newTreeState(pl.local.stored, head, rows)
+			pl.state = planner.NewTree(pl.local.spec, planner.TreeRow(head), rows)
 		}
 		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("place: tree %q: %w", t.Name(), err)
 	}
-	if pl.state.head.Rest == restFailed {
+	if pl.state.Head.Rest == planner.RestFailed {
 		pl.resumeLater(self)
 	}
 	if clock := doze.Of(p.node); clock != nil {
@@ -125,9 +125,9 @@ func (pl *treePlanner) Info(self *banyan.Self, m any) error { //lint:any any mes
 		pl.local.woken.Store(false)
 		return pl.settle(self)
 	case resume:
-		if head := pl.state.head; head.Rest == restFailed && head.Round == m.round {
-			head.Rest = restNone
-			return errors.Join(pl.write(self, []change{{nil, head}}), pl.settle(self))
+		if head := pl.state.Head; head.Rest == planner.RestFailed && head.Round == m.round {
+			head.Rest = planner.RestNone
+			return errors.Join(pl.write(self, []planner.Change{planner.HeadChange(head)}), pl.settle(self))
 		}
 	}
 	return nil
@@ -137,12 +137,12 @@ func (pl *treePlanner) Info(self *banyan.Self, m any) error { //lint:any any mes
 func (pl *treePlanner) settle(self *banyan.Self) error {
 	see := pl.look(self)
 	for all := 0; ; {
-		changes, orders := pl.state.next(see)
+		changes, orders := pl.state.Next(see)
 		pl.tell(orders)
 		if len(changes) == 0 && pl.local.t.wave > 0 {
 			var busy bool
-			if changes, busy = pl.reshard(self); !busy {
-				changes = pl.balancer.next(pl.state, see, time.Now())
+			if changes, busy = pl.state.Reshard(func(c *planner.Child, into int, step planner.SplitStep) { pl.split(self, c, into, step) }); !busy {
+				changes = pl.state.Balance(see, time.Now())
 			}
 		}
 		if all += len(changes); len(changes) == 0 {
@@ -162,7 +162,7 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 
 // warn says it once when children have no node.
 func (pl *treePlanner) warn(self *banyan.Self) {
-	c, n := pl.state.homeless()
+	c, n := pl.state.Homeless()
 	if n > pl.homeless {
 		why := "no node declares the tree"
 		for _, node := range pl.explain(self, c) {
@@ -170,13 +170,13 @@ func (pl *treePlanner) warn(self *banyan.Self) {
 				why = fmt.Sprintf("%s: %s", node.Node, node.Why)
 			}
 		}
-		pl.p.node.Logger().Warn("place: no eligible node for some children of a tree", "tree", pl.store.tree, "children", n, "first", c.id, "why", why)
+		pl.p.node.Logger().Warn("place: no eligible node for some children of a tree", "tree", pl.store.tree, "children", n, "first", c.ID, "why", why)
 	}
 	pl.homeless = n
 }
 
 // write stores rows before anybody acts on them.
-func (pl *treePlanner) write(self *banyan.Self, changes []change) error {
+func (pl *treePlanner) write(self *banyan.Self, changes []planner.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
@@ -192,25 +192,25 @@ func (pl *treePlanner) write(self *banyan.Self, changes []change) error {
 	if err != nil {
 		return fmt.Errorf("place: tree %q: its plan is not stored: %w", pl.store.tree, err)
 	}
-	pl.state.stored(changes)
+	pl.state.Stored(changes)
 	return nil
 }
 
 // look finds out which nodes take part, and keeps a line to each.
-func (pl *treePlanner) look(self *banyan.Self) *sight {
-	see := &sight{members: slices.Collect(pl.p.cluster.Members()), agents: map[banyan.Atom]uint64{}}
+func (pl *treePlanner) look(self *banyan.Self) *planner.View {
+	see := &planner.View{Members: slices.Collect(pl.p.cluster.Members()), Agents: map[banyan.Atom]uint64{}}
 	if pl.local.t.wave > 0 {
-		see.updated = updated(see.members, pl.p.clock.Now())
+		see.Updated = planner.Updated(see.Members, pl.p.clock.Now())
 	}
 	held := map[banyan.Atom]uint64{}
-	for i, m := range see.members {
+	for i, m := range see.Members {
 		if m.Usable() && pl.p.cluster.standing(m) == clockguard.Pending { // it keeps what it has, and gets no more
-			see.members[i].State = cluster.Joining
-			see.early = see.early || time.Since(pl.local.began) < shyTime
+			see.Members[i].State = cluster.Joining
+			see.Early = see.Early || time.Since(pl.local.began) < shyTime
 		}
 		h, ok := pl.p.names.WhereIs(agentKey(m.Name))
 		if !ok {
-			see.early = see.early || m.Usable() && time.Since(pl.local.began) < shyTime
+			see.Early = see.Early || m.Usable() && time.Since(pl.local.began) < shyTime
 			continue
 		}
 		held[m.Name] = h.Token
@@ -222,7 +222,7 @@ func (pl *treePlanner) look(self *banyan.Self) *sight {
 			l = pl.connect(self, m.Name, h.Token)
 		}
 		if !l.strange.Load() {
-			see.agents[m.Name] = h.Token
+			see.Agents[m.Name] = h.Token
 		}
 	}
 	for node, l := range pl.lines {
@@ -232,7 +232,7 @@ func (pl *treePlanner) look(self *banyan.Self) *sight {
 		}
 	}
 	asked := map[reported]bool{} // with the agent's token, which no two agents share
-	see.gone = func(node banyan.Atom, agent uint64) bool {
+	see.Gone = func(node banyan.Atom, agent uint64) bool {
 		now := held[node]
 		if now >= agent {
 			return now > agent
@@ -253,7 +253,7 @@ func (pl *treePlanner) look(self *banyan.Self) *sight {
 		}
 		return gone
 	}
-	see.rows = pl.locality(see)
+	see.Rows = pl.locality(see)
 	return see
 }
 
@@ -262,15 +262,11 @@ var errStillThere = errors.New("it may still hold its name")
 // connect makes the line to a node, which is told all orders that hold.
 func (pl *treePlanner) connect(self *banyan.Self, node banyan.Atom, agent uint64) *line {
 	ctx, end := context.WithCancel(self.Context())
-	l := &line{agent: agent, box: newOutbox[order](&pl.orders), end: end}
+	l := &line{agent: agent, box: newOutbox[planner.Order](&pl.orders), end: end}
 	pl.lines[node] = l
-	for _, c := range pl.state.children {
-		if c.order.Child != "" {
-			l.box.put(c.order)
-		}
-	}
+	l.box.put(pl.state.Orders()...)
 	self.Go(func(context.Context) error {
-		l.box.run(ctx, func(ctx context.Context, seq uint64, batch []order) error {
+		l.box.run(ctx, func(ctx context.Context, seq uint64, batch []planner.Order) error {
 			_, err := banyan.Call(ctx, banyan.At[*agentServer](agentName, node),
 				orders{pl.store.tree, pl.store.token, seq, agent, batch}, banyan.Timeout(patience))
 			l.strange.Store(errors.Is(err, ErrNotStarted))
@@ -281,7 +277,7 @@ func (pl *treePlanner) connect(self *banyan.Self, node banyan.Atom, agent uint64
 	return l
 }
 
-func (pl *treePlanner) tell(orders []order) {
+func (pl *treePlanner) tell(orders []planner.Order) {
 	if len(orders) == 0 {
 		return
 	}
@@ -296,75 +292,29 @@ type report struct {
 	Agent, Seq uint64
 	Round      uint64
 	Restarts   []time.Duration // how long ago the last ones were
-	List       []status
+	List       []planner.Status
 }
 
 // Idempotent: a report that comes twice is known by its number.
 func (report) Idempotent() bool { return true }
-
-// status is how one child is.
-type status struct {
-	Child string
-	Token uint64
-	State int
-	Why   string
-	Lost  string // with childStopped: why changes to its state were lost
-}
-
-func (s status) about() string { return s.Child }
-
-// How a child is.
-const (
-	childStarted = iota + 1
-	childStopped // as it was told to
-	childEnded   // by itself, and needs no restart
-	childCrashed // and others are to be restarted with it
-	childFailed  // more often than the tree allows
-	childUnknown // the node's program has no such child
-)
 
 // Call takes the report in. What follows from it is stored before the node forgets it.
 func (r report) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, error) {
 	if last := pl.heard[r.Node]; last.agent > r.Agent || last.agent == r.Agent && last.seq >= r.Seq {
 		return "ok", nil
 	}
-	now := time.Since(pl.began)
-	restarts := nodeRestarts{round: r.Round}
-	for _, ago := range r.Restarts {
-		restarts.at = append(restarts.at, now-ago)
-	}
-	pl.state.restarts[r.Node] = restarts
-	var changes []change
-	failed, over, why := pl.state.tooMany(now), false, ""
-	for _, st := range r.List {
-		c, f, o := pl.state.heard(st)
-		changes, failed, over = append(changes, c...), failed || f, over || o
-		if st.Why != "" {
-			why = st.Child + ": " + st.Why
-		}
-	}
-	ends := pl.state.head.Rest == restNone && (failed || over)
-	if ends {
-		head := pl.state.head
-		head.Rest = restEnded
-		if failed {
-			head.Rest = restFailed
-			head.Round++
-		}
-		changes = append(changes, change{nil, head})
-	}
+	changes, rest, why := pl.state.Report(r.Node, r.Round, r.Restarts, r.List, time.Since(pl.began))
 	if err := pl.write(self, changes); err != nil {
 		self.Stop(err)
 		return "", err
 	}
 	pl.heard[r.Node] = reported{r.Agent, r.Seq}
-	switch {
-	case !ends:
-	case failed:
+	switch rest {
+	case planner.RestFailed:
 		wait := pl.resumeLater(self)
 		pl.p.node.Logger().Error("place: restarting tree: restart intensity reached", "tree", pl.store.tree,
 			"last", why, "pause", wait)
-	default:
+	case planner.RestEnded:
 		pl.p.node.Logger().Info("place: stopping tree: its significant children have exited", "tree", pl.store.tree)
 	}
 	pl.local.wake()
@@ -377,6 +327,30 @@ func (pl *treePlanner) resumeLater(self *banyan.Self) time.Duration {
 		pl.pause = 0
 	}
 	pl.failed, pl.pause = time.Now(), min(max(2*pl.pause, firstPenalty), lastPenalty)
-	self.SendAfter(pl.pause, resume{pl.state.head.Round})
+	self.SendAfter(pl.pause, resume{pl.state.Head.Round})
 	return pl.pause
+}
+
+// locality looks up where the rows of the tree's shards are.
+func (pl *treePlanner) locality(see *planner.View) (l planner.Locality) {
+	if pl.local.shards == nil || pl.local.shards[0].space == nil || !pl.local.shards[0].space.InDB() {
+		return l
+	}
+	space := pl.local.shards[0].space
+	l.Group = func(shard int) uint64 { return space.Group(pl.state.Children[shard].Part) }
+	usable := map[banyan.Atom]bool{}
+	for _, m := range see.Members {
+		usable[m.Name] = m.Usable()
+	}
+	l.Holders = map[uint64][]banyan.Atom{}
+	for group, nodes := range space.Holders() {
+		for _, name := range nodes {
+			if node := banyan.Atom(name); !usable[node] {
+				l.Degraded = true
+			} else if see.Agents[node] != 0 {
+				l.Holders[group] = append(l.Holders[group], node)
+			}
+		}
+	}
+	return l
 }

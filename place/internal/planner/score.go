@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // obstacle is why a node must not have a process.
@@ -142,14 +143,5 @@ func Hash(process string, node banyan.Atom) uint64 {
 	_, _ = h.Write([]byte(process)) // never fails
 	_, _ = h.Write([]byte{0})
 	_, _ = h.Write([]byte(node))
-	return Mix(h.Sum64())
-}
-
-// Mix has all bits of an FNV hash depend on all bytes: its high ones hardly depend on the last.
-func Mix(x uint64) uint64 {
-	x ^= x >> 33
-	x *= 0xff51afd7ed558ccd
-	x ^= x >> 33
-	x *= 0xc4ceb9fe1a85ec53
-	return x ^ x>>33
+	return store.Mix(h.Sum64())
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
 // ErrStale is place.ErrStale.
@@ -121,7 +120,7 @@ func (p Part) Successors(into int) (list []Part) {
 func hash(key string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key)) // never fails
-	return planner.Mix(h.Sum64())
+	return Mix(h.Sum64())
 }
 
 // shardID names a shard in the database.
@@ -174,4 +173,13 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	case <-t.C:
 		return true
 	}
+}
+
+// Mix has all bits of an FNV hash depend on all bytes: its high ones hardly depend on the last.
+func Mix(x uint64) uint64 {
+	x ^= x >> 33
+	x *= 0xff51afd7ed558ccd
+	x ^= x >> 33
+	x *= 0xc4ceb9fe1a85ec53
+	return x ^ x>>33
 }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package planner
 
 import (
 	"cmp"
@@ -10,13 +10,13 @@ import (
 	"github.com/banyan-go/banyan"
 )
 
-// locality says where the rows of a kind's shards are. The zero value is for a kind that has none in the database.
-type locality struct {
-	group func(shard int) uint64 // by the index among the tree's children
-	// holders are the usable nodes that should have a replica of each Raft group, its leader first.
-	holders map[uint64][]banyan.Atom
-	// degraded says that a node which should have replicas is missing. It may soon be back, or be replaced.
-	degraded bool
+// Locality says where the rows of a kind's shards are. The zero value is for a kind that has none in the database.
+type Locality struct {
+	Group func(shard int) uint64 // by the index among the tree's children
+	// Holders are the usable nodes that should have a replica of each Raft group, its leader first.
+	Holders map[uint64][]banyan.Atom
+	// Degraded says that a node which should have replicas is missing. It may soon be back, or be replaced.
+	Degraded bool
 }
 
 // The costs of a shard on a node. Moving one shard to its leader outweighs moving another one away from a replica.
@@ -26,15 +26,15 @@ const (
 	costRemote  = 4
 )
 
-func (l locality) groupOf(shard int) uint64 {
-	if l.group == nil {
+func (l Locality) groupOf(shard int) uint64 {
+	if l.Group == nil {
 		return 0
 	}
-	return l.group(shard)
+	return l.Group(shard)
 }
 
-func (l locality) cost(group uint64, node banyan.Atom) int {
-	switch slices.Index(l.holders[group], node) {
+func (l Locality) cost(group uint64, node banyan.Atom) int {
+	switch slices.Index(l.Holders[group], node) {
 	case 0:
 		return costLeader
 	case -1:
@@ -44,12 +44,12 @@ func (l locality) cost(group uint64, node banyan.Atom) int {
 }
 
 // leads reports whether a node should lead the group of a shard.
-func (l locality) leads(node banyan.Atom, shard int) bool {
+func (l Locality) leads(node banyan.Atom, shard int) bool {
 	return l.cost(l.groupOf(shard), node) == costLeader
 }
 
 // count counts shards by their group.
-func (l locality) count(shards []int) map[uint64]int {
+func (l Locality) count(shards []int) map[uint64]int {
 	count := map[uint64]int{}
 	for _, shard := range shards {
 		count[l.groupOf(shard)]++
@@ -57,33 +57,9 @@ func (l locality) count(shards []int) map[uint64]int {
 	return count
 }
 
-// locality looks up where the rows of the tree's shards are.
-func (pl *treePlanner) locality(see *sight) (l locality) {
-	if pl.local.shards == nil || pl.local.shards[0].space == nil || !pl.local.shards[0].space.InDB() {
-		return l
-	}
-	space := pl.local.shards[0].space
-	l.group = func(shard int) uint64 { return space.Group(pl.state.children[shard].part) }
-	usable := map[banyan.Atom]bool{}
-	for _, m := range see.members {
-		usable[m.Name] = m.Usable()
-	}
-	l.holders = map[uint64][]banyan.Atom{}
-	for group, nodes := range space.Holders() {
-		for _, name := range nodes {
-			if node := banyan.Atom(name); !usable[node] {
-				l.degraded = true
-			} else if see.agents[node] != 0 {
-				l.holders[group] = append(l.holders[group], node)
-			}
-		}
-	}
-	return l
-}
-
 // swaps returns pairs of moves that bring shards closer to their rows, and leave each node as many as it has. held has
 // the nodes that may take shards.
-func (l locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
+func (l Locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
 	cells := map[banyan.Atom]map[uint64][]int{}
 	for node, shards := range held {
 		cells[node] = map[uint64][]int{}
@@ -100,7 +76,7 @@ func (l locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
 	}
 	for _, from := range slices.Sorted(maps.Keys(cells)) {
 		for _, group := range slices.Sorted(maps.Keys(cells[from])) {
-			for _, to := range l.holders[group] {
+			for _, to := range l.Holders[group] {
 				gain := l.cost(group, from) - l.cost(group, to)
 				loss := func(g uint64) int { return l.cost(g, from) - l.cost(g, to) }
 				for gain > 0 && len(cells[from][group]) > 0 && len(cells[to]) > 0 && len(moves) < balanceMoves {
@@ -120,21 +96,21 @@ func (l locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
 // gather permutes the nodes that were planned for shards, so that shards go to the leader of their group, or else to a
 // replica, and each node has shards of few groups. Its commits then share transactions, and need no other node to
 // begin. How many shards a node gets does not change.
-func (s *treeState) gather(l locality, lost map[*childState]bool, list []*childState, nodes []banyan.Atom) {
+func (s *Tree) gather(l Locality, lost map[*Child]bool, list []*Child, nodes []banyan.Atom) {
 	type cell struct {
 		group uint64
 		node  banyan.Atom
 	}
-	group, held := map[*childState]uint64{}, map[cell]int{}
-	for i, c := range s.children {
+	group, held := map[*Child]uint64{}, map[cell]int{}
+	for i, c := range s.Children {
 		if group[c] = l.groupOf(i); s.placed(c) && !lost[c] {
-			held[cell{group[c], c.row.Node}]++
+			held[cell{group[c], c.Row.Node}]++
 		}
 	}
 	var free []int
 	quota := map[banyan.Atom]int{}
 	for i, c := range list {
-		if nodes[i] != "" && nodes[i] != c.row.Node && c.row.To == "" && len(c.failed)+len(c.unknown) == 0 {
+		if nodes[i] != "" && nodes[i] != c.Row.Node && c.Row.To == "" && len(c.failed)+len(c.unknown) == 0 {
 			free = append(free, i)
 			quota[nodes[i]]++
 		}
@@ -160,7 +136,7 @@ func (s *treeState) gather(l locality, lost map[*childState]bool, list []*childS
 }
 
 // cheapest returns the shard that is best moved from one node to another.
-func (l locality) cheapest(held map[banyan.Atom][]int, from, to banyan.Atom) int {
+func (l Locality) cheapest(held map[banyan.Atom][]int, from, to banyan.Atom) int {
 	giver, taker := l.count(held[from]), l.count(held[to])
 	return slices.MaxFunc(held[from], func(a, b int) int {
 		ga, gb := l.groupOf(a), l.groupOf(b)

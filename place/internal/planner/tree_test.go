@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package planner
 
 import (
 	"fmt"
@@ -19,13 +19,13 @@ import (
 // planners and children end in the middle of every step. What runs is checked after each.
 type model struct {
 	random *rand.Rand
-	tree   *Supervisor
+	tree   *Spec
 	bug    bug
 	faults []string
 
 	token    uint64 // the last one that was given
-	head     treeRow
-	rows     map[string]treeRow // as stored
+	head     TreeRow
+	rows     map[string]TreeRow // as stored
 	planners []*modelPlanner    // the last one is the present one; those before do not know it
 	nodes    map[banyan.Atom]*modelNode
 	tokens   map[string]uint64 // the highest by which a child has run
@@ -47,9 +47,9 @@ const (
 
 // modelPlanner is one who plans, or believes that it does.
 type modelPlanner struct {
-	*treeState
+	*Tree
 	claim uint64
-	told  map[banyan.Atom][]order // on their way, in order
+	told  map[banyan.Atom][]Order // on their way, in order
 }
 
 // modelNode is a node's agent.
@@ -59,19 +59,15 @@ type modelNode struct {
 	draining bool
 	claim    uint64 // the highest planner's that it has heard
 	runs     map[string]uint64
-	last     map[string]status
-	reports  []status
+	last     map[string]Status
+	reports  []Status
 }
 
-func newModel(t *testing.T, random *rand.Rand, s supervisor.Strategy, b bug) *model {
-	child := func(id string, opts ...supervisor.ChildOption) supervisor.Spec {
-		return supervisor.Process(id, nil, opts...)
-	}
-	m := &model{random: random, bug: b, rows: map[string]treeRow{}, nodes: map[banyan.Atom]*modelNode{}, tokens: map[string]uint64{},
-		tree: Tree("model", s, supervisor.Intensity(1000, time.Second), Child(child("a"), Count(4)), child("b"),
-			Child(child("c", supervisor.Transient), Count(3)))}
-	if m.tree.err != nil {
-		t.Fatal(m.tree.err)
+func newModel(random *rand.Rand, s supervisor.Strategy, b bug) *model {
+	m := &model{random: random, bug: b, rows: map[string]TreeRow{}, nodes: map[banyan.Atom]*modelNode{}, tokens: map[string]uint64{},
+		tree: &Spec{Rules: supervisor.Settings{Strategy: s, Intensity: 1000, Period: time.Second}}}
+	for _, ids := range [][]string{{"a/0", "a/1", "a/2", "a/3"}, {"b"}, {"c/0", "c/1", "c/2"}} {
+		m.tree.Children = append(m.tree.Children, ChildSpec{IDs: ids, Want: Process{Group: ids[0][:1]}})
 	}
 	for _, n := range []banyan.Atom{"n1", "n2", "n3"} {
 		m.nodes[n] = &modelNode{name: n}
@@ -91,59 +87,54 @@ func (m *model) planner() *modelPlanner { return m.planners[len(m.planners)-1] }
 // join gives a node a new token. All planners that still believe in themselves tell it everything.
 func (m *model) join(n *modelNode) {
 	m.token++
-	*n = modelNode{name: n.name, agent: m.token, draining: n.draining, runs: map[string]uint64{}, last: map[string]status{}}
+	*n = modelNode{name: n.name, agent: m.token, draining: n.draining, runs: map[string]uint64{}, last: map[string]Status{}}
 	for _, p := range m.planners {
-		p.told[n.name] = nil
-		for _, c := range p.children {
-			if c.order.Child != "" {
-				p.told[n.name] = append(p.told[n.name], c.order)
-			}
-		}
+		p.told[n.name] = p.Orders()
 	}
 }
 
-func (m *model) sight() *sight {
-	see := &sight{agents: map[banyan.Atom]uint64{}}
+func (m *model) sight() *View {
+	see := &View{Agents: map[banyan.Atom]uint64{}}
 	for _, name := range slices.Sorted(maps.Keys(m.nodes)) {
 		n := m.nodes[name]
 		state := cluster.Up
 		if n.draining {
 			state = cluster.Draining
 		}
-		see.members = append(see.members, cluster.Member{Name: name, State: state})
+		see.Members = append(see.Members, cluster.Member{Name: name, State: state})
 		if n.agent != 0 {
-			see.agents[name] = n.agent
+			see.Agents[name] = n.agent
 		}
 	}
 	buried := banyan.Atom("")
 	if m.bug == nodesAreBuried && m.random.IntN(20) == 0 {
 		buried = "n2"
 	}
-	see.gone = func(node banyan.Atom, agent uint64) bool { return m.nodes[node].agent != agent || node == buried }
+	see.Gone = func(node banyan.Atom, agent uint64) bool { return m.nodes[node].agent != agent || node == buried }
 	return see
 }
 
 // store writes what a planner wants. It is false when that one is over.
-func (m *model) store(p *modelPlanner, changes []change) bool {
+func (m *model) store(p *modelPlanner, changes []Change) bool {
 	if m.head.Token != p.claim && m.bug != anybodyWrites {
 		return false
 	}
 	for _, c := range changes {
 		if c.child == nil {
-			m.head = c.row
+			m.head = c.Row
 		} else {
-			m.rows[c.child.id] = c.row
+			m.rows[c.child.ID] = c.Row
 		}
 	}
-	p.stored(changes)
+	p.Stored(changes)
 	return true
 }
 
 // plan is one settling of a planner; sometimes it is broken off between two steps.
 func (m *model) plan(p *modelPlanner, whole bool) {
 	for see := m.sight(); ; {
-		changes, orders := p.next(see)
-		for _, n := range see.members {
+		changes, orders := p.Next(see)
+		for _, n := range see.Members {
 			p.told[n.Name] = append(p.told[n.Name], orders...)
 		}
 		if m.bug == stopsAreAssumed {
@@ -175,7 +166,7 @@ func (m *model) end(p *modelPlanner) {
 func (m *model) elect() {
 	m.token++
 	m.head.Token = m.token
-	m.planners = append(m.planners, &modelPlanner{newTreeState(m.tree, m.head, maps.Clone(m.rows)), m.token, map[banyan.Atom][]order{}})
+	m.planners = append(m.planners, &modelPlanner{NewTree(m.tree, m.head, maps.Clone(m.rows)), m.token, map[banyan.Atom][]Order{}})
 }
 
 // deliver has a node carry out an order, as a keeper does.
@@ -199,20 +190,20 @@ func (m *model) deliver(p *modelPlanner, n *modelNode) bool {
 	last := n.last[o.Child]
 	switch _, runs := n.runs[o.Child]; {
 	case !o.Run:
-		n.say(o.Child, o.Token, childStopped)
+		n.say(o.Child, o.Token, ChildStopped)
 	case runs:
-		n.say(o.Child, o.Token, childStarted)
-	case last.Token == o.Token && last.State > childStopped:
+		n.say(o.Child, o.Token, ChildStarted)
+	case last.Token == o.Token && last.State > ChildStopped:
 		n.reports = append(n.reports, last)
 	default:
 		m.start(n, o.Child, o.Token)
-		n.say(o.Child, o.Token, childStarted)
+		n.say(o.Child, o.Token, ChildStarted)
 	}
 	return true
 }
 
 func (n *modelNode) say(child string, token uint64, state int) {
-	n.last[child] = status{Child: child, Token: token, State: state}
+	n.last[child] = Status{Child: child, Token: token, State: state}
 	n.reports = append(n.reports, n.last[child])
 }
 
@@ -246,15 +237,14 @@ func (m *model) hear(n *modelNode) bool {
 // exit is the end of a child by itself.
 func (m *model) exit(n *modelNode, child string, crash bool) {
 	token := n.runs[child]
-	number := slices.IndexFunc(m.tree.children, func(c declaredChild) bool { return slices.Contains(c.ids(), child) })
-	transient := m.tree.children[number].spec.Restart == supervisor.Transient
+	number, transient := m.planner().Child(child).number, child[0] == 'c'
 	switch {
 	case transient && !crash:
 		delete(n.runs, child)
-		n.say(child, token, childEnded)
-	case !m.tree.restartsAlone(number):
+		n.say(child, token, ChildEnded)
+	case !m.tree.RestartsAlone(number):
 		delete(n.runs, child)
-		n.say(child, token, childCrashed)
+		n.say(child, token, ChildCrashed)
 	}
 }
 
@@ -324,11 +314,11 @@ func (m *model) run() {
 				m.exit(n, running[m.random.IntN(len(running))], m.random.IntN(2) == 0)
 			}
 		default: // somebody stops one
-			c := p.children[m.random.IntN(len(p.children))]
-			row := c.row
-			row.Rest = restStopped
-			if m.store(p, []change{{c, row}}) {
-				stopped[c.id] = true
+			c := p.Children[m.random.IntN(len(p.Children))]
+			row := c.Row
+			row.Rest = RestStopped
+			if m.store(p, []Change{{c, row}}) {
+				stopped[c.ID] = true
 			}
 		}
 	}
@@ -336,10 +326,10 @@ func (m *model) run() {
 		n.draining = false
 	}
 	m.calm()
-	for _, c := range m.planner().children {
-		on, rest := m.where(c.id), m.rows[c.id].Rest
-		if len(on) != 1 && rest == restNone || len(on) > 0 && rest != restNone || stopped[c.id] && rest != restStopped {
-			m.fault("%s is on %v in the end, its row says %+v", c.id, on, m.rows[c.id])
+	for _, c := range m.planner().Children {
+		on, rest := m.where(c.ID), m.rows[c.ID].Rest
+		if len(on) != 1 && rest == RestNone || len(on) > 0 && rest != RestNone || stopped[c.ID] && rest != RestStopped {
+			m.fault("%s is on %v in the end, its row says %+v", c.ID, on, m.rows[c.ID])
 		}
 	}
 }
@@ -348,9 +338,9 @@ func (m *model) run() {
 // end all run that are to, and no others.
 func TestPlannersAndNodesEnd(t *testing.T) {
 	for seed := range uint64(600) {
-		m := newModel(t, rand.New(rand.NewPCG(seed, 1)), supervisor.Strategy(seed%3), noBug)
+		m := newModel(rand.New(rand.NewPCG(seed, 1)), supervisor.Strategy(seed%3), noBug)
 		if m.run(); len(m.faults) > 0 {
-			t.Fatalf("seed %d, %v: %v", seed, m.tree.rules.Strategy, m.faults)
+			t.Fatalf("seed %d, %v: %v", seed, m.tree.Rules.Strategy, m.faults)
 		}
 	}
 }
@@ -360,7 +350,7 @@ func TestModelFindsBugs(t *testing.T) {
 	for b := noBug + 1; b < manyBugs; b++ {
 		found := false
 		for seed := uint64(0); seed < 600 && !found; seed++ {
-			m := newModel(t, rand.New(rand.NewPCG(seed, 1)), supervisor.Strategy(seed%3), b)
+			m := newModel(rand.New(rand.NewPCG(seed, 1)), supervisor.Strategy(seed%3), b)
 			m.run()
 			found = len(m.faults) > 0
 		}
@@ -382,7 +372,7 @@ func TestStrategiesOverNodes(t *testing.T) {
 		{supervisor.RestForOne, "a/0", "cb", "abc"},
 		{supervisor.RestForOne, "b", "c", "bc"},
 	} {
-		m := newModel(t, rand.New(rand.NewPCG(1, 1)), c.strategy, noBug)
+		m := newModel(rand.New(rand.NewPCG(1, 1)), c.strategy, noBug)
 		m.calm()
 		if got := inOrder(m.starts); got != "abc" {
 			t.Errorf("%v: first they start in the order %s", c.strategy, got)
@@ -402,7 +392,7 @@ func TestStrategiesOverNodes(t *testing.T) {
 // TestStartInOrderAgain: when all nodes were away at once, the tree starts in the order of its children, whatever its
 // strategy is.
 func TestStartInOrderAgain(t *testing.T) {
-	m := newModel(t, rand.New(rand.NewPCG(1, 1)), supervisor.OneForOne, noBug)
+	m := newModel(rand.New(rand.NewPCG(1, 1)), supervisor.OneForOne, noBug)
 	m.calm()
 	for _, n := range m.nodes {
 		m.join(n)
@@ -427,7 +417,7 @@ func inOrder(list []string) (order string) {
 // TestNodesBefore: a node that was to have a shard, and has not started it, has not asked for what was left. So the
 // next one is told who else may have that.
 func TestNodesBefore(t *testing.T) {
-	row := treeRow{}
+	row := TreeRow{}
 	for _, c := range []struct {
 		from banyan.Atom
 		want string
