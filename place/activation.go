@@ -410,7 +410,7 @@ func (a *activation) finish() {
 	for _, b := range unsaved {
 		a.tenure.logbook.committed(b.Log)
 		if len(b.Items) > 0 {
-			a.tenure.outbox.committed(b.Items, b.parcels, ErrNotSaved)
+			a.tenure.outbox.Committed(b.Items, b.parcels, ErrNotSaved)
 		}
 	}
 	if a.lost != nil {

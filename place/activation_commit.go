@@ -18,6 +18,8 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -53,8 +55,8 @@ type commitState struct {
 	afterCommit commitWatcher // of the open turn, or nil; used only by the process's turns
 	queue       []output      // of completed turns, in order
 	queueSize   int
-	releasing   bool // a goroutine sends outputs that it took from queue
-	progress    news // that drain should look again
+	releasing   bool      // a goroutine sends outputs that it took from queue
+	progress    pace.News // that drain should look again
 
 	served          []*stampedCall          // by the open turn
 	deferred        map[string]*stampedCall // by their receipts' ids
@@ -77,7 +79,7 @@ type sequenced struct {
 type batch struct {
 	sequenced
 	store.Changes
-	parcels []*parcel // of the items
+	parcels []*queue.Parcel // of the items
 	size    int
 	begun   bool // it is being saved, or has failed and is to be retried
 }
@@ -283,7 +285,7 @@ func (a *activation) stage(r store.Record, changes store.Changes) {
 	a.stageClaims()
 	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
 	if len(changes.Items) > 0 {
-		b.parcels = a.tenure.outbox.stage(changes.Items, true)
+		b.parcels = a.tenure.outbox.Stage(changes.Items, true)
 	}
 	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+r.Size() <= store.MaxCommit {
 		last := &a.batches[n]
@@ -437,7 +439,7 @@ func (a *activation) advance() {
 	case finish:
 		a.finish()
 	default:
-		a.progress.tell()
+		a.progress.Tell()
 	}
 }
 
@@ -529,7 +531,7 @@ func (a *activation) committed(r batch, err error) {
 		a.tenure.logbook.committed(r.Log)
 	}
 	if err == nil && len(r.Items) > 0 {
-		a.tenure.outbox.committed(r.Items, r.parcels, nil)
+		a.tenure.outbox.Committed(r.Items, r.parcels, nil)
 	}
 	if failed != nil && self != nil && !rejected {
 		a.interrupt(failed)
@@ -565,7 +567,7 @@ func (a *activation) drain() error {
 		quiet := len(a.queue) == 0 && !a.releasing
 		var progress *banyan.Latch
 		if !quiet || !idle && failed == nil {
-			progress = a.progress.wait()
+			progress = a.progress.Wait()
 		}
 		a.mu.Unlock()
 		if progress == nil {

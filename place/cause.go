@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
 // A handler may run again until its turn commits. Each run has the same cause, and derives the ids of its calls from
@@ -97,7 +98,7 @@ func (a *activation) Cause() turn.Cause {
 // causedBy sets the cause of a turn that handles a post or a reminder.
 func (a *activation) causedBy(id string) {
 	policy := a.d.itemRetries()
-	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.attempts, 1<<20))*2*lastItemRetry, 2*policy.period)
+	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*queue.LastRetry, 2*policy.Period)
 	a.cause.Store(&cause{a: a, item: id, until: time.Now().Add(retried)})
 }
 

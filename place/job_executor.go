@@ -13,6 +13,8 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -28,7 +30,7 @@ type executor struct {
 	active   map[string]int // functions that have not returned, by job type
 	suspect  bool           // one is running: see maxDeaths
 	stopping int            // drains and stops under way
-	changed  news           // that an execution has finished, or its result has been fetched
+	changed  pace.News      // that an execution has finished, or its result has been fetched
 }
 
 type execution struct {
@@ -46,7 +48,7 @@ type execution struct {
 // jobResult is what a node knows of an execution.
 type jobResult struct {
 	State   runState
-	Setback setback
+	Setback queue.Setback
 	Stuck   bool // the function has not returned
 	Reply   *store.Item
 }
@@ -156,7 +158,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		release()
 	}
 	close(e.done)
-	x.changed.tell()
+	x.changed.Tell()
 	if finished(); stuck != nil {
 		select { // it still counts toward the limits
 		case <-stuck:
@@ -204,7 +206,7 @@ func (x *executor) forget(e *execution, after time.Duration) {
 		delete(x.runs, e.id)
 	}
 	x.mu.Unlock()
-	x.changed.tell()
+	x.changed.Tell()
 }
 
 // stop refuses further jobs until resume is called, and cancels those that outlast their grace or the deadline of ctx.
@@ -250,7 +252,7 @@ func isClosed(c chan struct{}) bool {
 // await returns when all executions satisfy a condition, or ctx is done.
 func (x *executor) await(ctx context.Context, satisfies func(*execution) bool) {
 	for {
-		changed, all := x.changed.wait(), true
+		changed, all := x.changed.Wait(), true
 		x.mu.Lock()
 		for _, e := range x.runs {
 			all = all && satisfies(e)
@@ -311,7 +313,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 		e.fetched = true
 		x.mu.Unlock()
 		x.forget(e, keepFetched)
-		x.changed.tell()
+		x.changed.Tell()
 		return e.result, nil
 	})
 	return jobResult{}, nil

@@ -10,7 +10,9 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/place/internal/fair"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
+	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
 // A runner whose type has Limit, LimitBy or Rate starts jobs only as the desk of the type grants permits. Package
@@ -53,7 +55,7 @@ type permitsReserved struct{ Job string }
 
 func (m permitsReserved) Cast(s *remoteServer, _ *banyan.Self) error {
 	if r, ok := s.p.office.runners.Load(m.Job); ok {
-		poke(r.(*jobRunner).report)
+		pace.Poke(r.(*jobRunner).report)
 	}
 	return nil
 }
@@ -109,7 +111,7 @@ func (r *jobRunner) askForPermits() {
 			if failures++; failures%60 == 10 {
 				o.p.node.Logger().Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
 			}
-			sleep(ctx, backoff(failures, firstItemRetry/4, permit.Renew/2))
+			sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))
 			continue
 		}
 		failures = 0

@@ -12,6 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place/internal/fair"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -25,7 +27,7 @@ type jobRunner struct {
 	report chan struct{}
 
 	mu       sync.Mutex // taken with the lock of a courier held
-	queue    fair.Queue[*parcel]
+	queue    fair.Queue[dueJob]
 	active   int            // attempts under way
 	running  map[string]int // the same by permitKey, if the type has limits
 	starting int            // of these, with a Rate: see permit.Report
@@ -85,30 +87,54 @@ func (o *office) reconsiderJobs() {
 	}
 }
 
-func (r *jobRunner) add(p *parcel) {
+func (r *jobRunner) add(p dueJob) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if p.Run != "" { // it may be running, so it counts at once
 		r.start(p)
 		r.dispatch(true)
-	} else if p.c.ctx.Err() == nil {
+	} else if p.c.Context().Err() == nil {
 		n := r.queue.Push(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
 		r.dispatch(n <= r.capacity())
 	}
 }
 
-// take removes a job from the queue, and reports whether it was there.
-func (r *jobRunner) take(p *parcel) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
+// dueJob is a job that a courier has offered to its runner.
+type dueJob struct {
+	*queue.Parcel
+	c *courier
 }
 
-// withdraw drops the waiting jobs of a courier.
-func (r *jobRunner) withdraw(c *courier) {
+func (c *courier) Offer(p *queue.Parcel) { c.p.office.runner(p.Name).add(dueJob{p, c}) }
+
+func (c *courier) Recall(p *queue.Parcel) bool {
+	r := c.p.office.runner(p.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.queue.DeleteFunc(func(p *parcel) bool { return p.c == c })
+	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{p, c})
+}
+
+func (c *courier) RecallAll(job string) {
+	if r, ok := c.p.office.runners.Load(job); ok {
+		r := r.(*jobRunner)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.queue.DeleteFunc(func(p dueJob) bool { return p.c == c })
+	}
+}
+
+func (c *courier) Concurrency(job string) int {
+	if t := c.p.office.jobType(job); t != nil {
+		return positiveOr(t.d.job.concurrency, defaultConcurrency)
+	}
+	return defaultConcurrency
+}
+
+func (c *courier) Tenant(job store.Item) (tenant string) {
+	if t := c.p.office.jobType(job.Name); t != nil && t.d.job.tenant != nil {
+		tenant, _ = t.d.job.tenant(job.Data) // the job fails with the same error
+	}
+	return tenant
 }
 
 // capacity returns how many attempts may be under way. With mu held.
@@ -137,7 +163,7 @@ func (r *jobRunner) dispatch(news bool) {
 			r.start(p)
 		}
 	case r.asking && news:
-		poke(r.report)
+		pace.Poke(r.report)
 	case !r.asking && (r.active > 0 || r.free() > 0):
 		r.asking = true
 		r.o.spawn(r.askForPermits)
@@ -145,7 +171,7 @@ func (r *jobRunner) dispatch(news bool) {
 }
 
 // start begins an attempt. With mu held.
-func (r *jobRunner) start(p *parcel) {
+func (r *jobRunner) start(p dueJob) {
 	key := r.permitKey(p.Lane())
 	if r.active++; r.running != nil {
 		r.running[key]++
@@ -251,11 +277,4 @@ func (s *pauseList) changed() {
 	s.read, s.changes = time.Time{}, s.changes+1
 	s.mu.Unlock()
 	s.o.reconsiderJobs()
-}
-
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

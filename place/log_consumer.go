@@ -13,6 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -103,7 +105,7 @@ func (f *feeder) notify(b *logbook) {
 	defer f.mu.Unlock()
 	if f.behind[b] == nil {
 		f.behind[b] = &arrears{since: f.l.p.clock.Now()}
-		poke(f.kick)
+		pace.Poke(f.kick)
 	}
 	f.behind[b].commits++
 }
@@ -132,7 +134,7 @@ func (f *feeder) feed() {
 		if failures++; err == nil {
 			failures = 0
 		} else {
-			pause = max(setbackOf(err).After, jitter(backoff(failures, firstItemRetry, consumerRetry), f.id.Name, failures))
+			pause = max(setbackOf(err).After, queue.Jitter(backoff(failures, queue.FirstRetry, consumerRetry), f.id.Name, failures))
 		}
 		if err != nil && failures&(failures-1) == 0 && ctx.Err() == nil {
 			f.l.p.node.Logger().Warn("consumer failed, retrying", "log", f.id.Log, "consumer", f.id.Name, "attempts", failures, "error", guard.ErrorText(err))
@@ -156,7 +158,7 @@ type share struct {
 func (f *feeder) next() (shares []share) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.behind, func(b *logbook, _ *arrears) bool { return b.c.running.Err() != nil })
+	maps.DeleteFunc(f.behind, func(b *logbook, _ *arrears) bool { return b.c.Running().Err() != nil })
 	order := slices.SortedFunc(maps.Keys(f.behind), func(a, b *logbook) int { return f.behind[a].turn.Compare(f.behind[b].turn) })
 	for _, b := range order[:min(len(order), batchShards)] {
 		f.behind[b].turn = time.Now()
@@ -176,7 +178,7 @@ func (f *feeder) deliver(ctx context.Context, shares []share) (full bool, err er
 	var batch []store.LogEntry
 	var unread error
 	shares = slices.DeleteFunc(shares, func(s share) bool {
-		if s.err != nil && s.b.c.running.Err() == nil {
+		if s.err != nil && s.b.c.Running().Err() == nil {
 			unread = s.err
 		}
 		return s.err != nil || !s.b.c.t.valid()
@@ -214,7 +216,7 @@ func (f *feeder) deliver(ctx context.Context, shares []share) (full bool, err er
 }
 
 func (f *feeder) read(s *share, of int) {
-	ctx, cancel := context.WithTimeout(s.b.c.ctx, store.Timeout)
+	ctx, cancel := context.WithTimeout(s.b.c.Context(), store.Timeout)
 	defer cancel()
 	var feed []store.LogEntry
 	if feed, s.more, s.err = s.b.feed(f.id.Log, s.b.position(f.id), maxBatch/of); s.err != nil || len(feed) == 0 {
@@ -233,7 +235,7 @@ func (f *feeder) call(life context.Context, batch []store.LogEntry, shares []sha
 	defer cancel()
 	for _, s := range shares {
 		if len(s.entries) > 0 { // the next holder gets them too
-			defer context.AfterFunc(s.b.c.ctx, cancel)()
+			defer context.AfterFunc(s.b.c.Context(), cancel)()
 		}
 	}
 	defer time.AfterFunc(batchTime+jobCancelTime, func() {
@@ -267,7 +269,7 @@ func (f *feeder) stats() ConsumerStats {
 	defer f.mu.Unlock()
 	s := ConsumerStats{Kind: f.l.kind.d.name, Log: f.id.Log, Name: f.id.Name, Error: f.failure}
 	for b, a := range f.behind {
-		if b.c.running.Err() == nil {
+		if b.c.Running().Err() == nil {
 			s.Lag = max(s.Lag, f.l.p.clock.Now().Sub(a.since))
 		}
 	}

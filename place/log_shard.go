@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -84,7 +86,7 @@ func (b *logbook) committed(entries []store.LogEntry) {
 	loaded := b.consumed != nil
 	b.mu.Unlock()
 	if wake {
-		poke(b.kick)
+		pace.Poke(b.kick)
 	}
 	if loaded {
 		b.notifyFeeders()
@@ -105,7 +107,7 @@ func (b *logbook) feed(log string, after store.Seq, limit int) (list []store.Log
 		end = b.open[0]
 	}
 	b.mu.Unlock()
-	list, err = b.c.t.store.Feed(b.c.ctx, log, after, limit)
+	list, err = b.c.t.store.Feed(b.c.Context(), log, after, limit)
 	list = slices.DeleteFunc(list, func(e store.LogEntry) bool { return e.Seq >= end })
 	return list, len(list) == limit, err
 }
@@ -123,14 +125,14 @@ func (b *logbook) advance(c store.Consumer, last store.Seq) {
 	held := b.held
 	b.mu.Unlock()
 	if held {
-		poke(b.kick)
+		pace.Poke(b.kick)
 	}
-	b.c.work(1)
-	b.c.t.store.Consumed(c, last, func(error) { b.c.work(-1) }) // if it fails, the next holder repeats entries
+	b.c.Work(1)
+	b.c.t.store.Consumed(c, last, func(error) { b.c.Work(-1) }) // if it fails, the next holder repeats entries
 }
 
 func (b *logbook) run() {
-	ctx := b.c.ctx
+	ctx := b.c.Context()
 	select {
 	case <-b.l.space.Migrated():
 	case <-ctx.Done():
@@ -156,16 +158,16 @@ func (b *logbook) run() {
 		began := time.Now()
 		next, err := b.clean()
 		if timer.Stop(); err != nil {
-			timer.ResetDeadline(time.Second, maxSleep)
+			timer.ResetDeadline(time.Second, pace.MaxSleep)
 		} else if next != 0 {
-			timer.ResetDeadline(b.c.p.clock.Until(next), maxSleep)
+			timer.ResetDeadline(b.c.p.clock.Until(next), pace.MaxSleep)
 		}
 		sleep(ctx, max(scanRetry, 4*time.Since(began))) // a pass reads all cuts that wait for a consumer
 	}
 }
 
 func (b *logbook) load() error {
-	ctx, shard := b.c.ctx, b.c.t.store
+	ctx, shard := b.c.Context(), b.c.t.store
 	if len(b.c.d.logs) == 0 { // an earlier build may have had one
 		has, err := shard.HasLogs(ctx)
 		if err != nil {
@@ -225,7 +227,7 @@ func (b *logbook) clean() (int64, error) {
 			idle, err = idle || empty, errors.Join(err, failed)
 		}
 	}
-	err = errors.Join(err, b.c.t.store.Drop(b.c.ctx, nil, pass.forgotten))
+	err = errors.Join(err, b.c.t.store.Drop(b.c.Context(), nil, pass.forgotten))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range pass.forgotten {
@@ -268,12 +270,12 @@ func (p *cleaning) free(e store.LogEntry) bool {
 // sweep deletes the entries of deleted entities, and reports whether some are left.
 func (p *cleaning) sweep() (left bool, _ error) {
 	for after := (store.LogEntry{}); ; {
-		cuts, err := p.c.t.store.Cuts(p.c.ctx, after)
+		cuts, err := p.c.t.store.Cuts(p.c.Context(), after)
 		if err != nil || len(cuts) == 0 {
 			return left || err != nil, err
 		}
 		for _, after = range cuts {
-			done, err := p.c.t.store.SweepCut(p.c.ctx, after, p.free)
+			done, err := p.c.t.store.SweepCut(p.c.Context(), after, p.free)
 			if left = left || !done; err != nil {
 				return true, err
 			}
@@ -283,7 +285,7 @@ func (p *cleaning) sweep() (left bool, _ error) {
 
 // trim deletes the expired entries of a log, and reports whether it has none left.
 func (p *cleaning) trim(l *logType) (empty bool, _ error) {
-	for limit := 1; ; limit = itemPage {
+	for limit := 1; ; limit = queue.Page {
 		list, _, err := p.feed(l.name, p.trimmed[l.name], limit)
 		if err != nil || len(list) == 0 {
 			return true, err
@@ -294,7 +296,7 @@ func (p *cleaning) trim(l *logType) (empty bool, _ error) {
 		if n >= 0 {
 			list = list[:n]
 		}
-		if err := p.c.t.store.Drop(p.c.ctx, list, nil); err != nil {
+		if err := p.c.t.store.Drop(p.c.Context(), list, nil); err != nil {
 			return false, err
 		}
 		if len(list) > 0 {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -39,7 +40,7 @@ func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item
 		return err
 	}
 	o.watchesIncoming.Do(func() { o.spawn(o.watchIncoming) })
-	poke(o.incoming)
+	pace.Poke(o.incoming)
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -47,16 +48,10 @@ type OutboxStats struct {
 func (p *Placer) Outbox() OutboxStats {
 	o := p.office
 	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
-		Failing: o.failing.count()}
+		Failing: o.failing.Count()}
 	for _, c := range o.allCouriers() {
-		c.mu.Lock()
-		if q := c.queues[store.Queue{}]; q != nil {
-			s.Posts += q.due()
-		}
-		if first := c.posts.Front(); first != nil {
-			s.Oldest = max(s.Oldest, time.Since(first.Value.(*parcel).since))
-		}
-		c.mu.Unlock()
+		n, oldest := c.Posts()
+		s.Posts, s.Oldest = s.Posts+n, max(s.Oldest, oldest)
 	}
 	for _, j := range o.jobStats(o.pauses.known()) {
 		if s.Jobs += j.Waiting + j.Running; !j.Paused {
@@ -68,8 +63,6 @@ func (p *Placer) Outbox() OutboxStats {
 	s.OldestJob = min(s.OldestJob, time.Since(o.pauses.since))
 	return s
 }
-
-func (q *queueState) due() int { return q.direct.count + q.loaded.count + q.stored }
 
 func (s *pauseList) known() []string {
 	s.mu.Lock()
@@ -144,24 +137,17 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 		of(name).Paused = true
 	}
 	for _, c := range o.allCouriers() {
-		c.mu.Lock()
-		for id, q := range c.queues {
-			if id.Job != "" {
-				of(id.Job).Waiting += q.due()
-			}
-		}
-		for p := range c.runs {
-			j := of(p.Name)
-			j.Waiting, j.Running = j.Waiting-1, j.Running+1
-		}
-		c.mu.Unlock()
+		c.Jobs(func(job string, waiting, running int) {
+			j := of(job)
+			j.Waiting, j.Running = j.Waiting+waiting, j.Running+running
+		})
 	}
 	for _, r := range o.runners.Range {
 		r := r.(*jobRunner)
 		j := of(r.name)
 		r.mu.Lock()
 		for _, jobs := range r.queue.Lanes() {
-			j.Oldest = max(j.Oldest, time.Since(jobs[0].since))
+			j.Oldest = max(j.Oldest, time.Since(jobs[0].Since))
 		}
 		r.mu.Unlock()
 	}
@@ -263,6 +249,8 @@ func (f WorkFilter) matches(name, from, cause string) bool {
 	return (f.Name == "" || f.Name == name) && (f.From == "" || f.From == from || f.From == kind) && strings.Contains(cause, f.Error)
 }
 
+func (f WorkFilter) selects(s WorkState) bool { return f.State == "" || f.State == s }
+
 const (
 	maxWorkList = 1000
 	maxWorkScan = 50_000
@@ -294,10 +282,15 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 		couriers := s.p.office.allCouriers()
 		slices.SortFunc(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
 		for _, c := range couriers {
-			search.addRunning(c)
+			c.Runs(func(i store.Item, run queue.Run) {
+				search.running[i.ID] = true
+				search.add(i, WorkRunning, run.Node, run.Began)
+			})
 		}
 		for _, c := range couriers {
-			search.addStored(ctx, c)
+			for _, start := range c.Ranges(m.Filter.Name, m.Filter.selects(WorkWaiting), m.Filter.selects(WorkDelayed)) {
+				search.addRange(ctx, c, start)
+			}
 		}
 		return search.workList, nil
 	})
@@ -313,7 +306,7 @@ type workSearch struct {
 
 func (s *workSearch) add(i store.Item, state WorkState, node banyan.Atom, at time.Time) {
 	switch {
-	case !s.Filter.matches(i.Name, i.From, i.Error) || s.Filter.State != "" && s.Filter.State != state:
+	case !s.Filter.matches(i.Name, i.From, i.Error) || !s.Filter.selects(state):
 	case len(s.List) == s.Limit:
 		s.Complete = false
 	default:
@@ -321,41 +314,10 @@ func (s *workSearch) add(i store.Item, state WorkState, node banyan.Atom, at tim
 	}
 }
 
-func (s *workSearch) addRunning(c *courier) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for p, run := range c.runs {
-		s.running[p.ID] = true
-		s.add(p.Item, WorkRunning, run.node, run.began)
-	}
-}
-
-func (s *workSearch) addStored(ctx context.Context, c *courier) {
-	var starts []store.Key
-	c.mu.Lock()
-	if queues := slices.Collect(maps.Values(c.queues)); s.Filter.State == "" || s.Filter.State == WorkWaiting {
-		if slices.ContainsFunc(queues, func(q *queueState) bool { return len(q.lanes) > 0 }) {
-			starts = append(starts, store.FirstReady)
-		}
-		for _, q := range queues {
-			if q.waits && (s.Filter.Name == "" || q.id.Job == "" || q.id.Job == s.Filter.Name) {
-				starts = append(starts, q.id.First())
-			}
-		}
-	}
-	if c.due != 0 && (s.Filter.State == "" || s.Filter.State == WorkDelayed) {
-		starts = append(starts, store.DelayedFrom(1))
-	}
-	c.mu.Unlock()
-	for _, start := range starts {
-		s.addRange(ctx, c, start)
-	}
-}
-
 // addRange adds the ready items, the delayed ones, or those of one queue of the backlog.
 func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) {
 	for from := start; s.Complete; {
-		page, err := c.t.store.Items(ctx, from, itemPage)
+		page, err := c.t.store.Items(ctx, from, queue.Page)
 		if s.scanned += len(page); err != nil || s.scanned > maxWorkScan {
 			s.Complete = false
 		}
@@ -367,7 +329,7 @@ func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) 
 				return
 			}
 			if from = q.Row.Next(); q.Named != "" {
-				if holder, err := c.t.store.Item(ctx, c.nameRow(q.Item)); err == nil && holder.ID != q.ID {
+				if holder, err := c.t.store.Item(ctx, c.NameRow(q.Item)); err == nil && holder.ID != q.ID {
 					continue
 				}
 			}

@@ -13,6 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -29,7 +31,7 @@ type office struct {
 
 	executor *executor
 	pauses   pauseList
-	failing  failing
+	failing  *queue.Failing
 
 	life    context.Context
 	context context.Context // life with the node
@@ -69,7 +71,7 @@ func newOffice(p *Placer) *office {
 		couriers: map[store.Address]*courier{}, postedTo: map[store.Address]bool{}}
 	o.incoming = make(chan struct{}, 1)
 	o.life, o.cancel = context.WithCancel(context.Background())
-	o.context, o.pauses.o, o.failing.until = p.node.Context(o.life), o, map[string]time.Time{}
+	o.context, o.pauses.o, o.failing = p.node.Context(o.life), o, queue.NewFailing()
 	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}}
 	return o
 }
@@ -134,7 +136,9 @@ func (o *office) enter(at store.Address, c *courier) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.couriers[at] = c
-	_, c.posted = o.waiting[at]
+	if _, waits := o.waiting[at]; waits {
+		c.Notify()
+	}
 }
 
 func (o *office) leave(at store.Address, c *courier) {
@@ -186,12 +190,12 @@ func (o *office) notifyHere(at store.Address) bool {
 	c := o.couriers[at]
 	o.mu.Unlock()
 	if c != nil {
-		c.notify()
+		c.Notify()
 	}
 	return c != nil
 }
 
-func (o *office) poke() { poke(o.kick) }
+func (o *office) poke() { pace.Poke(o.kick) }
 
 // run polls until the office is closed.
 func (o *office) run() {

@@ -248,7 +248,9 @@ func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		err = a.tenure.outbox.admits(item, len(a.changes.Items), a.atomic)
+		if full := a.tenure.outbox.Admits(item, len(a.changes.Items), a.atomic); full != nil {
+			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
+		}
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
@@ -292,4 +294,40 @@ func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
 	}
 	tx.OnCommit(func() { p.office.notify(to, shard) })
 	return p.store.Post(tx, shard, p.office.nextTime(), item)
+}
+
+// Cancel cancels what the calling process has scheduled under a name: a job or a post with [Named], and a reminder.
+// That commits with the turn. It is no error if there is none. A job that is running, or a post that is being
+// delivered, is not interrupted, but it is not retried.
+func Cancel(self *banyan.Self, name string) error {
+	a, err := writingTurn(self)
+	if err == nil && !a.d.saving.gated() {
+		err = a.asTarget().checkRows("Cancel")
+	}
+	if err != nil {
+		return fmt.Errorf("place: cancel %q: %w", name, err)
+	}
+	if a.key != "" {
+		if err := Remind(self, name, time.Time{}, nil); err != nil {
+			return err
+		}
+	}
+	if a.asTarget().hasRows() && Named(name).check() == nil {
+		a.rename(name, store.Item{})
+	}
+	return nil
+}
+
+// rename gives a name to an item of the open turn, or with a zero item to none.
+func (a *activation) rename(name string, to store.Item) {
+	row := store.NameRow(a.key, name)
+	rows := []store.Queued{{Item: store.Item{ID: to.ID, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
+	_ = aside(a.self, func(ctx context.Context) error { // if that fails, a delayed item takes up space until it is due
+		old, err := a.tenure.store.Item(ctx, row)
+		if old.Due != 0 {
+			rows = append(rows, store.Queued{Row: old.Delayed(old.ID).Row, Direct: true, Delete: true})
+		}
+		return err
+	})
+	a.changes.Items, a.itemsSize = append(a.changes.Items, rows...), a.itemsSize+len(rows)*(rows[0].Size()+maxKey+len(name))
 }

@@ -118,7 +118,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		a.restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {
-		return setbackOf(err).asError() // what it wraps says nothing about this call
+		return setbackError(setbackOf(err)) // what it wraps says nothing about this call
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
 		return nil

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -26,9 +27,9 @@ type firing struct {
 // retry is the backoff of a failing reminder. The shard passes it from one activation to the next.
 type retry struct {
 	at int64 // of the reminder: one that is set again starts afresh
-	failures
+	queue.Failures
 	until   int64
-	givenUp *setback // its next turn makes it a dead letter
+	givenUp *queue.Setback // its next turn makes it a dead letter
 }
 
 // ofProcess marks casts that mean nothing to the next activation.
@@ -157,8 +158,8 @@ func (a *activation) fireReminder(tick uint64) error {
 		a.armReminder()
 		return nil
 	}
-	if a.attempt = history.count + 1; history.count > 0 {
-		a.tenure.p.office.failing.forget(a.reminderKey(r)) // until it fails again
+	if a.attempt = history.Count + 1; history.Count > 0 {
+		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
 	a.causedBy(fmt.Sprint("reminder ", reminderID(r), " ", r.At, " ", name))
 	before := a.reminders

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -27,11 +28,11 @@ func (a *activation) backOff(r store.Reminder, cause error, message string) {
 		b = retry{at: r.At}
 	}
 	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
-	wait, giveUp := a.d.reminderRetries().next(key, &b.failures, s, now)
+	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
 	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
 		wait, b.givenUp = 0, &s
 	} else if giveUp {
-		wait = lastItemRetry
+		wait = queue.LastRetry
 	}
 	if b.until = now.Add(wait).UnixMicro(); a.retries == nil {
 		a.retries = map[string]retry{}
@@ -40,9 +41,9 @@ func (a *activation) backOff(r store.Reminder, cause error, message string) {
 		return
 	}
 	o.failures.Add(1)
-	o.failing.note(key, b.count, wait)
-	if name, _ := splitReminder(r); b.count&(b.count-1) == 0 {
-		o.p.node.Logger().Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.count, "error", s.Text)
+	o.failing.Note(key, b.Count, wait)
+	if name, _ := splitReminder(r); b.Count&(b.Count-1) == 0 {
+		o.p.node.Logger().Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.Count, "error", s.Text)
 	}
 }
 
@@ -52,7 +53,7 @@ func (a *activation) bury(r store.Reminder, history retry) {
 	_, carried, _ := strings.Cut(withoutID(r).Name, carriedMark)
 	letter := store.Item{ID: rand.Text(), From: a.name, To: a.d.name, Key: a.key, ToSpace: at.Space, ToSlot: at.Slot,
 		Name: r.Message, Data: r.Data, Carried: carried, Reminder: true,
-		Attempts: history.count, Error: history.givenUp.Text, Failed: a.clock().Now().UnixMicro()}.Dead()
+		Attempts: history.Count, Error: history.givenUp.Text, Failed: a.clock().Now().UnixMicro()}.Dead()
 	letter.Direct = true
 	a.changes.Items, a.itemsSize = append(a.changes.Items, letter), a.itemsSize+letter.Size()
 	name, _ := splitReminder(r)
@@ -67,7 +68,7 @@ func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
 	if c == nil || r.At >= c.began || !a.asTarget().hasRows() || !slices.ContainsFunc(a.loadedReminders, func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At }) {
 		return func() {}, nil
 	}
-	note := store.Queued{Item: store.Item{ID: a.reminderKey(r), Run: string(c.firstSeq)}, Row: store.AttemptRow(a.key)}
+	note := store.Queued{Item: store.Item{ID: a.reminderKey(r), Run: string(c.FirstSeq())}, Row: store.AttemptRow(a.key)}
 	var last store.Item
 	if err := aside(a.self, func(ctx context.Context) (err error) {
 		last, err = c.t.store.Item(ctx, note.Row)
@@ -86,12 +87,12 @@ func (a *activation) noteAttempt(r store.Reminder) (ended func(), err error) {
 		if isolated {
 			x.endIsolation()
 		}
-		if c.ctx.Err() == nil {
+		if c.Context().Err() == nil {
 			c.t.store.Move([]store.Key{note.Row}, nil, func(error) {}) // a note that stays costs this occurrence one death
 		}
 	}
 	if note.Deaths >= maxDeaths {
 		return ended, errKillsNodes
 	}
-	return ended, RetryAfter(aside(a.self, func(context.Context) error { return c.move(nil, []store.Queued{note}) }), time.Second)
+	return ended, RetryAfter(aside(a.self, func(context.Context) error { return c.Write(note) }), time.Second)
 }

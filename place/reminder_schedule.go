@@ -44,7 +44,7 @@ func (a *activation) reportChangedSchedules() {
 		name, spec := splitReminder(r)
 		if i := indexOfReminder(a.loadedReminders, name); i >= 0 && a.wakeups != nil && a.tenure.outbox != nil {
 			if _, was := splitReminder(a.loadedReminders[i]); was != spec && recurrence.IsCron(was) {
-				a.wakeups.reschedule(a.tenure.outbox.ctx, name, spec)
+				a.wakeups.reschedule(a.tenure.outbox.Context(), name, spec)
 			}
 		}
 	}

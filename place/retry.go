@@ -6,18 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"math"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
-	"github.com/banyan-go/banyan/place/internal/planner"
-	"github.com/banyan-go/banyan/place/internal/store"
+	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
 // MaxAttempts sets after how many failures a job, or a post or reminder of the declared process, becomes a
@@ -46,7 +41,7 @@ func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
 	}
-	return &directedError{error: err, after: max(d, firstItemRetry)}
+	return &directedError{error: err, after: max(d, queue.FirstRetry)}
 }
 
 // ErrorClass says how to go on after an error. See [Classify].
@@ -89,8 +84,6 @@ func Attempt(ctx context.Context) int {
 
 const (
 	defaultAttempts = 20
-	firstItemRetry  = 100 * time.Millisecond
-	lastItemRetry   = time.Minute
 	maxErrorText    = 1000
 
 	// maxDeaths is how often in a row a node may die during noted attempts at an item. An attempt is noted in the
@@ -105,15 +98,8 @@ var errKillsNodes = Permanent(errors.New("its node died in each of its last atte
 
 var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
 
-// setback is the error of an attempt, in a form that crosses nodes.
-type setback struct {
-	Text      string
-	Permanent bool
-	After     time.Duration // if not 0, it is no failure
-}
-
-func setbackOf(err error) setback {
-	s := setback{Text: guard.ErrorText(err)}
+func setbackOf(err error) queue.Setback {
+	s := queue.Setback{Text: guard.ErrorText(err)}
 	_ = guard.Call(func() { // a method of err may panic
 		if d, ok := errors.AsType[*directedError](err); ok {
 			s.Permanent, s.After = d.permanent, d.after
@@ -128,7 +114,7 @@ func setbackOf(err error) setback {
 // setbackMark begins the text of a post's error that is not a plain failure. Only a text reaches its sender.
 const setbackMark = "[banyan:retry "
 
-func (s setback) asError() error {
+func setbackError(s queue.Setback) error {
 	if !s.Permanent && s.After == 0 && !strings.HasPrefix(s.Text, setbackMark) {
 		return errors.New(s.Text)
 	}
@@ -139,93 +125,25 @@ func (s setback) asError() error {
 	return fmt.Errorf("%s%d] %s", setbackMark, after, s.Text)
 }
 
-// receivedSetback is the reverse of asError.
-func receivedSetback(err error) setback {
+// receivedSetback is the reverse of setbackError.
+func receivedSetback(err error) queue.Setback {
 	rest, marked := strings.CutPrefix(guard.ErrorText(err), setbackMark)
 	number, text, _ := strings.Cut(rest, "] ")
 	if n, invalid := strconv.ParseInt(number, 10, 64); marked && invalid == nil {
-		return setback{text, n < 0, time.Duration(max(n, 0))}
+		return queue.Setback{Text: text, Permanent: n < 0, After: time.Duration(max(n, 0))}
 	}
 	return setbackOf(err)
 }
 
-// retryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.
-type retryPolicy struct {
-	attempts int
-	period   time.Duration
-}
-
 // reminderRetries returns the policy for the reminders of d.
-func (d *declaration) reminderRetries() retryPolicy {
-	return retryPolicy{max(d.attempts, 0), max(d.retryFor, 0)}
+func (d *declaration) reminderRetries() queue.RetryPolicy {
+	return queue.RetryPolicy{Attempts: max(d.attempts, 0), Period: max(d.retryFor, 0)}
 }
 
 // itemRetries returns the policy for jobs of type d, or for posts to it. d may be nil.
-func (d *declaration) itemRetries() retryPolicy {
-	if d == nil || d.reminderRetries() == (retryPolicy{}) {
-		return retryPolicy{attempts: defaultAttempts}
+func (d *declaration) itemRetries() queue.RetryPolicy {
+	if d == nil || d.reminderRetries() == (queue.RetryPolicy{}) {
+		return queue.RetryPolicy{Attempts: defaultAttempts}
 	}
 	return d.reminderRetries()
-}
-
-// failures is the history of an item or a reminder.
-type failures struct {
-	count int
-	first int64
-}
-
-// next adds a setback to the history of the item with the given id, and returns when to try again.
-func (r retryPolicy) next(id string, f *failures, s setback, now time.Time) (wait time.Duration, giveUp bool) {
-	if s.After > 0 {
-		return s.After, false
-	}
-	if f.count++; f.first == 0 {
-		f.first = now.UnixMicro()
-	}
-	left := time.Duration(math.MaxInt64)
-	if r.period > 0 {
-		left = r.period - now.Sub(time.UnixMicro(f.first))
-	}
-	longest := min(max(r.period/100, lastItemRetry), time.Hour)
-	wait = jitter(min(firstItemRetry<<min(f.count-1, 20), longest), id, f.count)
-	return max(min(wait, left), 1), s.Permanent || left <= 0 || r.attempts > 0 && f.count >= r.attempts
-}
-
-// jitter returns 75 to 125 % of d, depending on id and n.
-func jitter(d time.Duration, id string, n int) time.Duration {
-	return d*3/4 + time.Duration(store.Mix(planner.Hash(id, banyan.Atom(""))+uint64(n))%uint64(d/2+1))
-}
-
-// failing has the items and reminders of a node that keep failing.
-type failing struct {
-	mu    sync.Mutex
-	until map[string]time.Time // by id: when it stops counting, since it may have moved to another node
-}
-
-const (
-	failingAttempts = 8 // after about 13 seconds
-	maxFailing      = 1000
-)
-
-// note records a failure that is retried after wait.
-func (f *failing) note(id string, attempts int, wait time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if _, known := f.until[id]; attempts >= failingAttempts && (known || len(f.until) < maxFailing) {
-		f.until[id] = time.Now().Add(wait + time.Minute)
-	}
-}
-
-func (f *failing) forget(id string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	delete(f.until, id)
-}
-
-func (f *failing) count() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	now := time.Now()
-	maps.DeleteFunc(f.until, func(_ string, t time.Time) bool { return t.Before(now) })
-	return len(f.until)
 }

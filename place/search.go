@@ -52,33 +52,7 @@ func (s *slot) whereIs() (banyan.Atom, bool) {
 	return h.PID.Node, ok
 }
 
-func (s *slot) changes() *banyan.Latch { return s.news.wait() }
-
-// news lets any number of callers wait until something has changed.
-type news struct {
-	mu   sync.Mutex
-	next *banyan.Latch // nil: nobody waits
-}
-
-// wait gives a latch that opens at the next tell. Ask for it before looking: then nothing is missed.
-func (n *news) wait() *banyan.Latch {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.next == nil {
-		n.next = new(banyan.Latch)
-	}
-	return n.next
-}
-
-func (n *news) tell() {
-	n.mu.Lock()
-	l := n.next
-	n.next = nil
-	n.mu.Unlock()
-	if l != nil {
-		l.Open()
-	}
-}
+func (s *slot) changes() *banyan.Latch { return s.news.Wait() }
 
 // search looks for the node that has the place, for one try of one message.
 type search struct {

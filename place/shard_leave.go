@@ -45,7 +45,7 @@ func (s *shard) leave() {
 	s.leaving = &departure{began: time.Now(), stall: firstStall, delivering: s.tenure.outbox != nil}
 	if s.leaving.delivering {
 		s.self.Go(func(ctx context.Context) error {
-			s.tenure.outbox.finish(ctx)
+			s.tenure.outbox.Finish(ctx)
 			s.do(func() {
 				s.leaving.delivering = false
 				s.leaveIfEmpty()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -39,12 +40,9 @@ const (
 	dueStarts    = 64
 	dueStartTime = 100 * time.Millisecond
 
-	duePage      = 16 // rows of the first read; doubled while all are due
-	maxDuePage   = 512
-	minScanPause = 10 * time.Millisecond
-	scanRetry    = 250 * time.Millisecond
-	// maxSleep bounds the effect of a step of the wall clock.
-	maxSleep = time.Minute
+	duePage    = 16 // rows of the first read; doubled while all are due
+	maxDuePage = 512
+	scanRetry  = pace.ScanRetry
 	// expiryRecheck is the pause between two passes of indexExpiry.
 	expiryRecheck = time.Minute
 )
@@ -97,10 +95,7 @@ func (w *wakeups) add(key string, at int64) {
 }
 
 func (w *wakeups) poke() {
-	select {
-	case w.kick <- struct{}{}:
-	default:
-	}
+	pace.Poke(w.kick)
 }
 
 // run returns when ctx is done.
@@ -138,7 +133,7 @@ func (w *wakeups) run(ctx context.Context) {
 		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {
 			timer.Stop()
 		} else {
-			timer.ResetDeadline(w.s.p.clock.Until(next), maxSleep)
+			timer.ResetDeadline(w.s.p.clock.Until(next), pace.MaxSleep)
 		}
 	}
 }
@@ -202,7 +197,7 @@ func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
 		var keys []string
 		for _, row := range page {
 			if row.At > now.UnixMicro() {
-				next = max(row.At, now.Add(minScanPause).UnixMicro())
+				next = max(row.At, now.Add(pace.MinScanPause).UnixMicro())
 				break
 			}
 			keys, cursor = append(keys, row.Key), row.Next()

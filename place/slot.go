@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -59,7 +60,7 @@ type slot struct {
 	came    *passOn       // with the place that it has, if that was offered
 
 	seen [2]db.NameHolder // of the goroutine of follow: who had the place and the claim
-	news news             // that this is another one now
+	news pace.News        // that this is another one now
 }
 
 // wakeUp says that names or members have changed.
@@ -84,7 +85,7 @@ func (s *slot) look() {
 	if now != s.seen {
 		s.seen = now
 		s.ref.Store(nil)
-		s.news.tell()
+		s.news.Tell()
 		s.p.held(now[0].PID)
 		s.wake()
 	}
@@ -226,7 +227,9 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 	}()
 	s.p.node.Logger().Debug("singleton started", "name", s.d.name, "token", token.Value())
 	left, err := s.keep(self, t)
-	t.outbox.finish(context.WithoutCancel(self))
+	if t.outbox != nil {
+		t.outbox.Finish(context.WithoutCancel(self))
+	}
 	s.holds.Store(false)
 	s.moved(s.failure.explain(errors.New("it failed to start on that node")))
 	if s.back = !token.Valid(); !s.back { // who has lost it may take it back

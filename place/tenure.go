@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -38,7 +39,7 @@ type tenure struct {
 	mu      sync.Mutex
 	live    map[*activation]struct{} // not stopped yet
 	unsaved error                    // the first state that was lost on the way out
-	changed news                     // that live has shrunk
+	changed pace.News                // that live has shrunk
 }
 
 // newTenure begins a tenure whose states have the format f, which may be nil.
@@ -74,7 +75,7 @@ func (t *tenure) remove(a *activation) {
 	t.mu.Lock()
 	delete(t.live, a)
 	t.mu.Unlock()
-	t.changed.tell()
+	t.changed.Tell()
 }
 
 func (t *tenure) activations() []*activation {
@@ -99,7 +100,7 @@ func (t *tenure) killActivations() {
 // await waits until at most n activations are left.
 func (t *tenure) await(ctx context.Context, n int) error {
 	for {
-		changed := t.changed.wait()
+		changed := t.changed.Wait()
 		t.mu.Lock()
 		left := len(t.live)
 		t.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
@@ -30,7 +31,7 @@ type localTree struct {
 	box      *outbox[planner.Status]
 	reports  atomic.Uint64
 
-	news news // that a child has another place
+	news pace.News // that a child has another place
 
 	mu       sync.Mutex
 	heard    reported // the last orders, with the planner's token
@@ -139,7 +140,7 @@ func (l *localTree) wake() {
 }
 
 // changes opens when a child has another place.
-func (l *localTree) changes() *banyan.Latch { return l.news.wait() }
+func (l *localTree) changes() *banyan.Latch { return l.news.Wait() }
 
 // follow takes over where the children are. False: the orders are old.
 func (l *localTree) follow(m orders) (fresh bool, err error) {
@@ -166,7 +167,7 @@ func (l *localTree) follow(m orders) (fresh bool, err error) {
 			l.round, l.restarts = o.Round, nil
 		}
 	}
-	l.news.tell()
+	l.news.Tell()
 	return true, nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // letter is what one node is to know of one child.
@@ -35,10 +37,7 @@ func (o *outbox[L]) put(letters ...L) {
 		o.letters[l.About()] = l
 	}
 	o.mu.Unlock()
-	select {
-	case o.more <- struct{}{}:
-	default:
-	}
+	pace.Poke(o.more)
 }
 
 // letterBatch is how many letters go in one message.
@@ -79,13 +78,4 @@ func (o *outbox[L]) run(ctx context.Context, send func(ctx context.Context, seq 
 }
 
 // sleep is false when ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
+func sleep(ctx context.Context, d time.Duration) bool { return pace.Sleep(ctx, d) }

@@ -290,7 +290,7 @@ func (r *registrar) release(abandoned ...store.Release) {
 }
 
 func (r *registrar) work() {
-	ctx, shard := r.c.ctx, r.c.t.store
+	ctx, shard := r.c.Context(), r.c.t.store
 	for sleep(ctx, scanRetry) {
 		r.mu.Lock()
 		wanted, abandoned := r.wanted, r.abandoned
@@ -327,7 +327,7 @@ func (r *registrar) unclaim(ctx context.Context, key string, x store.IndexEntry,
 			return err
 		}
 		if state, err := stateOf(ctx, claim.Owners[i], x); err != nil || state != valueFree {
-			return cmp.Or(err, r.c.ctx.Err(), r.checkValid())
+			return cmp.Or(err, r.c.Context().Err(), r.checkValid())
 		}
 		_, set, err := r.l.space.SetClaim(ctx, x, func(c store.Claim) ([]store.Owner, bool) {
 			return slices.Delete(slices.Clone(claim.Owners), i, i+1), c.Nonce == claim.Nonce
@@ -347,7 +347,7 @@ func (r *registrar) checkValid() error {
 
 // sweep checks all claims of the kind now and then. What fails waits for the next time.
 func (r *registrar) sweep() {
-	ctx, timer := r.c.ctx, doze.Of(r.c.p.node).NewTimer(claimSweep)
+	ctx, timer := r.c.Context(), doze.Of(r.c.p.node).NewTimer(claimSweep)
 	defer timer.Stop()
 	for wait := firstClaimSweep; ; wait = claimSweep {
 		for due := time.Now().Add(wait); time.Now().Before(due); {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // All watchers of a key on one node share a subscription. It has two goroutines:
@@ -112,10 +113,7 @@ type watcher struct {
 }
 
 func (w *watcher) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
+	pace.Poke(w.wake)
 }
 
 // watch calls yield until that returns false, or until there is an error.
@@ -154,10 +152,7 @@ func (all *subscriptions) join(r reader, id watchedID) (*subscription, *watcher)
 	}
 	w := &watcher{wake: make(chan struct{}, 1), after: s.reads, index: len(s.watchers)}
 	s.watchers = append(s.watchers, w)
-	select {
-	case s.joined <- struct{}{}:
-	default:
-	}
+	pace.Poke(s.joined)
 	return s, w
 }
 

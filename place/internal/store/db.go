@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 var hooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
@@ -195,7 +196,7 @@ const pollInterval = time.Second
 // poll fires e when check returns true.
 func (d *DB) poll(e event, check func() bool) {
 	d.work.Go(func() {
-		for !e.happened() && sleep(d.life, pollInterval) {
+		for !e.happened() && pace.Sleep(d.life, pollInterval) {
 			if check() {
 				e.fire()
 			}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits
@@ -91,10 +92,7 @@ func (l *lane) want() {
 	if l.wanted = true; l.busy {
 		return
 	}
-	select {
-	case l.d.kick <- struct{}{}:
-	default:
-	}
+	pace.Poke(l.d.kick)
 }
 
 func (d *DB) endRides() {
@@ -159,7 +157,7 @@ func (l *lane) commit(batch []*commit) {
 		unknown = unknown || errors.Is(err, db.ErrUnknown)
 		again := err != nil && l.d.life.Err() == nil && (ctx.Err() != nil || transient(err))
 		if again {
-			sleep(ctx, retryPause)
+			pace.Sleep(ctx, retryPause)
 		}
 		cancel()
 		now := time.Now()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // A database can refuse all writes while it renews leases. A failed commit does not prove that, since it may be at
@@ -34,10 +35,7 @@ type outage struct {
 // ProbeCommits starts to check whether the database accepts commits. It does not block.
 func (d *DB) ProbeCommits() {
 	if d.upgraded.happened() && d.outage.CompareAndSwap(nil, &outage{}) {
-		select {
-		case d.suspect <- struct{}{}:
-		default:
-		}
+		pace.Poke(d.suspect)
 	}
 }
 
@@ -63,7 +61,7 @@ func (d *DB) runProbes() {
 			return
 		}
 		o, began := d.outage.Load(), time.Now()
-		for n := 1; o != nil && sleep(d.life, probeInterval) && d.outage.Load() == o; n++ {
+		for n := 1; o != nil && pace.Sleep(d.life, probeInterval) && d.outage.Load() == o; n++ {
 			if err := d.probe(n % probeSlots * probeStride % Buckets); err == nil {
 				d.endOutage()
 			} else if n >= minProbes && time.Since(began) >= refusalTime {

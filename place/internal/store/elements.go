@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // The elements of a place.Map are the rows of a family of its own, named by the id of its table. A record lists the
@@ -171,7 +172,7 @@ func (s *Shard) Sweep() {
 		for failures := 0; ; {
 			asked := s.sweeps.Load()
 			err := s.sweep(d.life)
-			if err != nil && !errors.Is(err, ErrStale) && failures < sweepAttempts && sleep(d.life, sweepRetry) {
+			if err != nil && !errors.Is(err, ErrStale) && failures < sweepAttempts && pace.Sleep(d.life, sweepRetry) {
 				failures++
 			} else if s.sweeps.Add(-asked) == 0 {
 				return

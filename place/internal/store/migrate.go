@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // migrationBatch is the number of rows that one transaction moves.
@@ -69,7 +70,7 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 		if ctx.Err() == nil && !errors.Is(err, errUnfenced) {
 			log.Warn("entity migration failed, retrying", "kind", s.name, "rows", moved, "error", err)
 		}
-		if !sleep(ctx, pollInterval) {
+		if !pace.Sleep(ctx, pollInterval) {
 			return
 		}
 	}

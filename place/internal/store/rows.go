@@ -163,18 +163,6 @@ func await(ctx context.Context, start func(done func(error))) error {
 	}
 }
 
-// sleep reports false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
-
 // Mix has all bits of an FNV hash depend on all bytes: its high ones hardly depend on the last.
 func Mix(x uint64) uint64 {
 	x ^= x >> 33

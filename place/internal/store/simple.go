@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 func init() { banyan.RegisterType[hintRow]("#{}") }
@@ -138,7 +139,7 @@ func (e *Entry) saveSimple(ctx context.Context, r Record) error {
 // untilKnown repeats an idempotent write while its outcome is unknown.
 func untilKnown(ctx context.Context, write func() error) error {
 	for {
-		if err := write(); !errors.Is(err, db.ErrUnknown) || !sleep(ctx, time.Millisecond) {
+		if err := write(); !errors.Is(err, db.ErrUnknown) || !pace.Sleep(ctx, time.Millisecond) {
 			return err
 		}
 	}

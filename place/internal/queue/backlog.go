@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package queue
 
 import (
 	"maps"
@@ -11,7 +11,7 @@ import (
 )
 
 // A shard keeps only a share of each lane in memory. Further items that are due wait in the backlog, on disk, from
-// which the lanes are refilled in turns. Posts of a turn never wait there: they are bounded by ErrOutboxFull.
+// which the lanes are refilled in turns. Posts of a turn never wait there: they are bounded by Admits.
 
 // volume measures items.
 type volume struct{ count, size int }
@@ -44,12 +44,8 @@ type queueBounds struct {
 // A sender whose lane is full cannot post, so its later posts seldom overtake those in the backlog.
 var postBounds = queueBounds{bound{maxPerSender, 8 << 20, 0}, bound{maxOutbox / 4, maxOutboxSize / 4, 0}, bound{maxOutbox / 2, maxOutboxSize / 2, 0}}
 
-// jobBounds lets one lane fill the concurrency of a type, which may be nil.
-func jobBounds(t *jobType) queueBounds {
-	n := defaultConcurrency
-	if t != nil {
-		n = positiveOr(t.d.job.concurrency, n)
-	}
+// jobBounds lets one lane fill the concurrency of a type.
+func jobBounds(n int) queueBounds {
 	count, least := max(512, 2*n), n+(n+1)/2
 	return queueBounds{bound{count, 1 << 20, least}, bound{4 * count, 4 << 20, least}, bound{16 * count, 32 << 20, least}}
 }
@@ -57,7 +53,7 @@ func jobBounds(t *jobType) queueBounds {
 // maxBacklog is the number of jobs of one type and priority in a shard at which adding fails.
 const maxBacklog = 10_000_000
 
-// queueState is the state of a store.Queue. It is guarded by the courier's mu.
+// queueState is the state of a store.Queue. It is guarded by the outbox's mu.
 type queueState struct {
 	id store.Queue
 	queueBounds
@@ -75,12 +71,12 @@ type queueState struct {
 }
 
 // queue returns the state of a queue. With mu held.
-func (c *courier) queue(id store.Queue) *queueState {
+func (c *Outbox) queue(id store.Queue) *queueState {
 	q := c.queues[id]
 	if q == nil {
 		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End(), queueBounds: postBounds}
 		if id.Job != "" {
-			q.queueBounds = jobBounds(c.p.office.jobType(id.Job))
+			q.queueBounds = jobBounds(c.host.Concurrency(id.Job))
 		}
 		c.queues[id] = q
 	}
@@ -98,7 +94,7 @@ func (q *queueState) takesDirectly(lane string) bool {
 }
 
 // count adds a parcel to what is in memory, or with sign -1 removes it. It reports whether a refill is now due.
-func (q *queueState) count(p *parcel, sign int) bool {
+func (q *queueState) count(p *Parcel, sign int) bool {
 	lane := p.Lane()
 	v, total := q.lanes[lane], &q.direct
 	if v == nil {
@@ -136,9 +132,9 @@ func (q *queueState) spilled(row store.Queued, committed bool) bool {
 }
 
 // findBacklog returns the first row of each queue that has one.
-func (c *courier) findBacklog() (first []store.Queued, _ error) {
+func (c *Outbox) findBacklog() (first []store.Queued, _ error) {
 	for from := store.FirstBacklog; ; {
-		page, err := c.t.store.Items(c.ctx, from, 1)
+		page, err := c.cfg.Shard.Items(c.ctx, from, 1)
 		if err != nil || len(page) == 0 {
 			return first, err
 		}
@@ -146,17 +142,17 @@ func (c *courier) findBacklog() (first []store.Queued, _ error) {
 	}
 }
 
-// own reports whether this courier has written a row of the backlog.
-func (c *courier) own(row store.Key) bool {
+// own reports whether this outbox has written a row of the backlog.
+func (c *Outbox) own(row store.Key) bool {
 	return row.Sub > string(c.firstSeq) && strings.HasPrefix(row.Sub, string(c.firstSeq[:len(c.firstSeq)/2]))
 }
 
 // countBacklog counts a page of the rows that earlier holders have left.
-func (c *courier) countBacklog() error {
+func (c *Outbox) countBacklog() error {
 	if c.uncounted == (store.Key{}) {
 		return nil
 	}
-	page, err := c.t.store.Items(c.ctx, c.uncounted, 4*itemPage)
+	page, err := c.cfg.Shard.Items(c.ctx, c.uncounted, 4*Page)
 	if err != nil {
 		return err
 	}
@@ -174,10 +170,10 @@ func (c *courier) countBacklog() error {
 }
 
 // refill moves a page of each hungry queue into memory.
-func (c *courier) refill() error {
+func (c *Outbox) refill() error {
 	c.mu.Lock()
 	queues := slices.DeleteFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool {
-		return q.laps == 0 || !q.waits || !q.loaded.below(bound{q.limit.count * 7 / 8, q.limit.size, q.limit.least}) || c.phase != courierRunning
+		return q.laps == 0 || !q.waits || !q.loaded.below(bound{q.limit.count * 7 / 8, q.limit.size, q.limit.least}) || c.phase != phaseRunning
 	})
 	c.mu.Unlock()
 	for _, q := range queues {
@@ -189,16 +185,16 @@ func (c *courier) refill() error {
 	return nil
 }
 
-func (c *courier) refillPage(q *queueState) error {
+func (c *Outbox) refillPage(q *queueState) error {
 	c.mu.Lock()
 	from, end := q.cursor, q.id.End()
 	fromFloor := from == store.Key{}
-	if q.page = max(q.page, itemPage/8); fromFloor {
+	if q.page = max(q.page, Page/8); fromFloor {
 		from, q.floor = q.floor, end // spilled lowers it again
 	}
 	limit := q.page
 	c.mu.Unlock()
-	page, err := c.t.store.Items(c.ctx, from, limit)
+	page, err := c.cfg.Shard.Items(c.ctx, from, limit)
 	page = slices.DeleteFunc(page, func(row store.Queued) bool { return row.Row.Compare(end) >= 0 })
 	c.findTenants(page)
 
@@ -248,7 +244,7 @@ func (c *courier) refillPage(q *queueState) error {
 // choose returns the rows of a page that fit, and advances the cursor. With mu held.
 func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 	total, lanes := q.loaded, map[string]volume{}
-	q.page = min(2*q.page, itemPage)
+	q.page = min(2*q.page, Page)
 	for _, row := range page {
 		v, seen := lanes[row.Lane()]
 		if in := q.lanes[row.Lane()]; !seen && in != nil {
@@ -271,13 +267,10 @@ func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 }
 
 // findTenants completes jobs that were added before their type had LimitBy.
-func (c *courier) findTenants(items []store.Queued) {
+func (c *Outbox) findTenants(items []store.Queued) {
 	for i, q := range items {
-		if q.To != "" || q.Tenant != "" {
-			continue
-		}
-		if t := c.p.office.jobType(q.Name); t != nil && t.d.job.tenant != nil {
-			items[i].Tenant, _ = t.d.job.tenant(q.Data) // the job fails with the same error
+		if q.To == "" && q.Tenant == "" {
+			items[i].Tenant = c.host.Tenant(q.Item)
 		}
 	}
 }

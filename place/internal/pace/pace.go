@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package pace
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+// The pauses between scans of a shard.
+const (
+	MinScanPause = 10 * time.Millisecond
+	ScanRetry    = 250 * time.Millisecond // after an error
+	MaxSleep     = time.Minute            // bounds the effect of a step of the wall clock
+)
+
+// Sleep reports false if ctx is done first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+		return false
+	case <-t.C:
+		return true
+	}
+}
+
+// Poke signals a channel with a buffer of one. It does not block.
+func Poke(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// News lets any number of callers wait until something has changed.
+type News struct {
+	mu   sync.Mutex
+	next *banyan.Latch // nil: nobody waits
+}
+
+// Wait gives a latch that opens at the next tell. Ask for it before looking: then nothing is missed.
+func (n *News) Wait() *banyan.Latch {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.next == nil {
+		n.next = new(banyan.Latch)
+	}
+	return n.next
+}
+
+// Tell wakes all waiters.
+func (n *News) Tell() {
+	n.mu.Lock()
+	l := n.next
+	n.next = nil
+	n.mu.Unlock()
+	if l != nil {
+		l.Open()
+	}
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Run is an attempt that is under way.
+type Run struct {
+	ID    string
+	Node  banyan.Atom
+	Began time.Time
+	Local interface{ Interrupt() } // nil on another node
+}
+
+// Begin counts an attempt that Finish waits for, unless the outbox is paused. End it with Work(-1) or Track.
+func (c *Outbox) Begin() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.phase == phaseRunning {
+		c.busy++
+	}
+	return c.phase == phaseRunning
+}
+
+// Work counts something that Finish waits for.
+func (c *Outbox) Work(delta int) {
+	c.mu.Lock()
+	c.busy += delta
+	idle := c.busy == 0
+	c.mu.Unlock()
+	if idle {
+		c.settled.Tell()
+	}
+}
+
+// Track registers an attempt that has begun. Finish does not wait for it from now on.
+func (c *Outbox) Track(p *Parcel, run Run) {
+	c.mu.Lock()
+	c.runs[p] = run
+	lost := c.ctx.Err() != nil && c.phase != phaseHandedOver
+	c.mu.Unlock()
+	if lost && run.Local != nil {
+		run.Local.Interrupt()
+	}
+	c.Work(-1)
+}
+
+// Untrack is the reverse of Track. It returns false if the result is for the next holder to record.
+func (c *Outbox) Untrack(p *Parcel) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.runs, p)
+	mine := c.phase != phaseHandedOver && c.ctx.Err() == nil
+	if mine {
+		c.busy++
+	}
+	return mine
+}
+
+// HandsOver reports whether the results of running jobs are for the next holder.
+func (c *Outbox) HandsOver() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.phase == phaseHandedOver
+}
+
+// Update changes an item in memory.
+func (c *Outbox) Update(p *Parcel, change func(*store.Item)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	change(&p.Item)
+}
+
+// Note stores in the row of an item which attempt is under way, with all else that has changed. The caller is counted
+// in busy.
+func (c *Outbox) Note(p *Parcel, run string, node banyan.Atom) error {
+	c.mu.Lock()
+	p.Run, p.RunOn = run, string(node)
+	q := p.Queued
+	c.mu.Unlock()
+	return c.Write(q)
+}
+
+// Write stores rows as they are, and waits for the commit.
+func (c *Outbox) Write(to ...store.Queued) error {
+	result := make(chan error, 1)
+	c.cfg.Shard.Move(nil, to, func(err error) { result <- err })
+	return <-result
+}
+
+// Remove deletes the row of an item that is done, in the background.
+func (c *Outbox) Remove(p *Parcel) {
+	c.Work(1)
+	done := func(err error) {
+		defer c.Work(-1)
+		if err != nil && c.ctx.Err() == nil {
+			time.AfterFunc(pace.ScanRetry, func() { c.Remove(p) })
+		} else if err == nil {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.forget(p)
+		}
+	}
+	if p.Attempts > 0 {
+		c.cfg.Failing.Forget(p.ID)
+	}
+	if p.To != "" && p.Named == "" {
+		c.cfg.Shard.Forget(p.Row, done)
+	} else {
+		c.moveLast(p, nil, done)
+	}
+}
+
+// moveLast deletes the row of an item and gives its name up, and writes other items in the same commit.
+func (c *Outbox) moveLast(p *Parcel, to []store.Queued, done func(error)) {
+	if p.Named == "" {
+		c.cfg.Shard.Move([]store.Key{p.Row}, to, done)
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cfg.Shard.Move(c.lastRows(p), to, func(err error) { c.cfg.Spawn(func() { done(err) }) })
+}
+
+// Succession says what Replace makes of an item.
+type Succession uint8
+
+// An item is replaced by its retry, its dead letter or another item.
+const (
+	AsRetry Succession = iota
+	AsDead
+	AsNew
+)
+
+// Replace puts an item in the place of a parcel. It returns when that is durable, or the tenure has ended.
+func (c *Outbox) Replace(p *Parcel, item store.Item, as Succession) {
+	with := []store.Queued{item.Delayed(item.ID)}
+	var parcels []*Parcel
+	switch as {
+	case AsDead:
+		item.Named, item.Run = "", ""
+		with[0] = item.Dead()
+	case AsNew:
+		parcels = c.Stage(with, false)
+	}
+	for result := make(chan error, 1); ; {
+		if done := func(err error) { result <- err }; as == AsRetry {
+			c.cfg.Shard.Move([]store.Key{p.Row}, with, done)
+		} else {
+			c.cfg.Failing.Forget(p.ID)
+			c.moveLast(p, with, done)
+		}
+		var stays bool
+		select {
+		case err := <-result:
+			stays = err != nil
+		case <-c.cfg.Life.Done():
+			return
+		}
+		for unknown := stays; unknown; {
+			if !pace.Sleep(c.ctx, pace.ScanRetry) {
+				return
+			}
+			var err error
+			stays, err = c.cfg.Shard.Has(c.ctx, p.Row)
+			unknown = err != nil
+		}
+		if !stays {
+			break
+		}
+	}
+	c.mu.Lock()
+	c.forget(p)
+	c.mu.Unlock()
+	c.Committed(with, parcels, nil)
+}

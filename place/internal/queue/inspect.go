@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func (q *queueState) due() int { return q.direct.count + q.loaded.count + q.stored }
+
+// Posts returns the number of posts that are due, and for how long the oldest has been in memory.
+func (c *Outbox) Posts() (n int, oldest time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first := c.posts.Front(); first != nil {
+		oldest = time.Since(first.Value.(*Parcel).Since)
+	}
+	return c.queue(store.Queue{}).due(), oldest
+}
+
+// Jobs calls add, with the lock held, with numbers whose sums are the waiting and running jobs of each type.
+func (c *Outbox) Jobs(add func(job string, waiting, running int)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, q := range c.queues {
+		if id.Job != "" {
+			add(id.Job, q.due(), 0)
+		}
+	}
+	for p := range c.runs {
+		add(p.Name, -1, 1)
+	}
+}
+
+// Runs calls visit for each running job, with the lock held.
+func (c *Outbox) Runs(visit func(store.Item, Run)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p, run := range c.runs {
+		visit(p.Item, run)
+	}
+}
+
+// Ranges returns where the rows begin that may have waiting or delayed items with a name, or with "" any.
+func (c *Outbox) Ranges(name string, waiting, delayed bool) (starts []store.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	queues := slices.Collect(maps.Values(c.queues))
+	if waiting && slices.ContainsFunc(queues, func(q *queueState) bool { return len(q.lanes) > 0 }) {
+		starts = append(starts, store.FirstReady)
+	}
+	for _, q := range queues {
+		if waiting && q.waits && (name == "" || q.id.Job == "" || q.id.Job == name) {
+			starts = append(starts, q.id.First())
+		}
+	}
+	if delayed && c.due != 0 {
+		starts = append(starts, store.DelayedFrom(1))
+	}
+	return starts
+}

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import (
+	"context"
+	"errors"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// The row of an item changes as the item progresses, so a turn cannot delete it. Instead each name has a row with the
+// id of the item that holds it. An item whose name is gone, or has another id, is void, and dropped before its next
+// attempt.
+
+// nameState is what an outbox knows of the row of a name. It exists while parcels have the name or a turn is writing
+// it.
+type nameState struct {
+	parcels map[*Parcel]struct{}
+	writes  int
+	changes int  // writes that have ended
+	known   bool // id is what the row has, or "" if there is none
+	id      string
+}
+
+// NameRow returns the row that says which item holds the name of i.
+func (c *Outbox) NameRow(i store.Item) store.Key {
+	if i.From == c.cfg.Name || !c.cfg.Keyed {
+		return store.NameRow("", i.Named)
+	}
+	return store.NameRow(i.Owner(c.cfg.Shard.Address().Space), i.Named)
+}
+
+// useName counts a parcel, or if that is nil a write. It does the reverse if sign is -1. With mu held.
+func (c *Outbox) useName(row store.Key, p *Parcel, sign int) *nameState {
+	n := c.names[row]
+	if n == nil {
+		n = &nameState{parcels: map[*Parcel]struct{}{}}
+		c.names[row] = n
+	}
+	switch {
+	case p == nil:
+		n.writes += sign
+	case sign > 0:
+		n.parcels[p] = struct{}{}
+	default:
+		delete(n.parcels, p)
+	}
+	if len(n.parcels)+n.writes == 0 {
+		delete(c.names, row)
+	}
+	return n
+}
+
+// isVoid is the reverse of IsCurrent, as far as that is known. With mu held.
+func (c *Outbox) isVoid(p *Parcel) bool {
+	if p.Named == "" {
+		return false
+	}
+	n := c.names[c.NameRow(p.Item)]
+	return n.known && n.id != p.ID
+}
+
+// dropVoid removes the waiting jobs that have lost a name. With mu held.
+func (c *Outbox) dropVoid(n *nameState) {
+	for p := range n.parcels {
+		if p.To == "" && p.state == parcelReady && c.phase == phaseRunning && c.isVoid(p) && c.host.Recall(p) {
+			c.cfg.Spawn(func() { c.Remove(p) })
+		}
+	}
+}
+
+var errNameChanging = errors.New("its name is being changed")
+
+// IsCurrent reports whether an item has not been canceled or replaced.
+func (c *Outbox) IsCurrent(p *Parcel) (bool, error) {
+	if p.Named == "" {
+		return true, nil
+	}
+	row := c.NameRow(p.Item)
+	c.mu.Lock()
+	n := c.names[row]
+	before := *n
+	c.mu.Unlock()
+	if before.known {
+		return before.id == p.ID, nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, store.Timeout)
+	defer cancel()
+	holder, err := c.cfg.Shard.Item(ctx, row)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case err != nil:
+		return false, err
+	case n.changes == before.changes:
+		n.known, n.id = true, holder.ID
+	case !n.known:
+		return false, errNameChanging
+	}
+	return n.id == p.ID, nil
+}
+
+// lastRows returns the rows to delete when an item is done. With mu held, which the caller keeps until it has begun the
+// commit: a turn that takes the name afterwards then commits later.
+func (c *Outbox) lastRows(p *Parcel) []store.Key {
+	rows := []store.Key{p.Row}
+	if p.Named != "" {
+		row := c.NameRow(p.Item)
+		if n := c.names[row]; n.writes == 0 && n.known && n.id == p.ID {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}

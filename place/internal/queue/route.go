@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package queue
+
+import "time"
+
+const maxDeliveries = 128 // of one shard at a time
+
+type routeID struct{ from, to, key string }
+
+// postRoute is the posts of one sender to one receiver, in order.
+type postRoute struct {
+	routeID
+	parcels []*Parcel
+	active  bool // it is runnable, its first post is under way, or it waits to retry that
+	tries   Tries
+}
+
+// Tries counts the attempts at the first post of a route. The host updates it.
+type Tries struct{ Retries, Timeouts int }
+
+// route returns the route of a post. With mu held.
+func (c *Outbox) route(p *Parcel) *postRoute {
+	id := routeID{p.From, p.To, p.Key}
+	r := c.routes[id]
+	if r == nil {
+		r = &postRoute{routeID: id}
+		c.routes[id] = r
+	}
+	return r
+}
+
+// schedule makes a route runnable if its first post is ready. With mu held.
+func (c *Outbox) schedule(r *postRoute) {
+	if r.active {
+		return
+	}
+	for len(r.parcels) > 0 && r.parcels[0].state == parcelGone {
+		r.parcels = r.parcels[1:]
+	}
+	switch {
+	case len(r.parcels) == 0:
+		delete(c.routes, r.routeID)
+	case r.parcels[0].state == parcelReady:
+		r.active, c.runnable = true, append(c.runnable, r)
+		if c.workers < maxDeliveries {
+			c.workers++
+			c.cfg.Spawn(c.deliverAll)
+		}
+	}
+}
+
+// deliverAll is a worker. It returns when no route is runnable.
+func (c *Outbox) deliverAll() {
+	for {
+		c.mu.Lock()
+		if len(c.runnable) == 0 || c.phase != phaseRunning || c.ctx.Err() != nil {
+			c.workers--
+			c.mu.Unlock()
+			return
+		}
+		r := c.runnable[0]
+		p, floor := r.parcels[0], c.posts.Front().Value.(*Parcel).Seq()
+		c.runnable = c.runnable[1:]
+		c.mu.Unlock()
+		wait := c.host.Deliver(&r.tries, p, floor)
+		if wait > 0 {
+			time.AfterFunc(wait, func() { c.resume(r, false) })
+		} else {
+			c.resume(r, true)
+		}
+	}
+}
+
+// resume continues a route, with its next post if the first is finished.
+func (c *Outbox) resume(r *postRoute, finished bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if finished {
+		r.parcels[0], r.parcels, r.tries = nil, r.parcels[1:], Tries{}
+	}
+	if r.active = false; c.ctx.Err() == nil {
+		c.schedule(r)
+	}
+}
