@@ -408,7 +408,7 @@ func (a *activation) finish() {
 	a.mu.Unlock()
 	a.tenure.registrar.leave(a)
 	for _, b := range unsaved {
-		a.tenure.logbook.committed(b.Log)
+		a.tenure.logbook.Committed(b.Log)
 		if len(b.Items) > 0 {
 			a.tenure.outbox.Committed(b.Items, b.parcels, ErrNotSaved)
 		}

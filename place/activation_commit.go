@@ -280,7 +280,7 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 
 // stage makes r, with changes, the next record to be saved. With mu held.
 func (a *activation) stage(r store.Record, changes store.Changes) {
-	changes.Log = a.tenure.logbook.stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
+	changes.Log = a.tenure.logbook.Stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
 	a.staged = sequenced{r, a.staged.seq + 1}
 	a.stageClaims()
 	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
@@ -528,7 +528,7 @@ func (a *activation) committed(r batch, err error) {
 	a.mu.Unlock()
 	a.watched.changed(a.key)
 	if err == nil {
-		a.tenure.logbook.committed(r.Log)
+		a.tenure.logbook.Committed(r.Log)
 	}
 	if err == nil && len(r.Items) > 0 {
 		a.tenure.outbox.Committed(r.Items, r.parcels, nil)

@@ -134,10 +134,10 @@ func (a *activation) erase(receipts []store.Receipt) error {
 // saveWithoutProcess replaces the loaded record before the first turn.
 func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) error {
 	result := make(chan error, 1)
-	changes.Log = a.tenure.logbook.stage(nil, a.key, !r.Exists && a.durable.Exists)
+	changes.Log = a.tenure.logbook.Stage(nil, a.key, !r.Exists && a.durable.Exists)
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result
-	a.tenure.logbook.committed(changes.Log)
+	a.tenure.logbook.Committed(changes.Log)
 	if a.watched.changed(a.key); err != nil {
 		return err
 	}

@@ -12,13 +12,14 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // localKind is this node's part in a kind of entities.
 type localKind struct {
-	feeders  []*feeder // fixed after Start
-	complete sync.Map  // the ids of the unique indexes that have been seen complete
+	logs     *logs.Kind
+	complete sync.Map // the ids of the unique indexes that have been seen complete
 	p        *Placer
 	kind     *entityKind
 	tree     *localTree
@@ -55,7 +56,7 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	if d.expire > 0 && len(d.stores) > 0 {
 		return errors.New("ExpireAfter needs the database: a place.Store cannot remove rows; use a reminder that calls place.Delete")
 	}
-	l := &localKind{p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
+	l := &localKind{logs: p.logsOf(d), p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
 	if l.indexes, err = p.checkIndexes(k); err != nil {
 		return err

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -63,8 +64,6 @@ const (
 	maxLogs     = 16
 	maxLogEntry = 256 << 10
 	maxPageRows = 1000
-	// tailSize is how many of the latest entries the followers on a node share.
-	tailSize = 32
 )
 
 // Log declares a log for each entity of a kind. Pass it to [Entities], which must be [Transactional] or [Saved]:
@@ -257,29 +256,13 @@ func (k *KeyLog[T]) Follow(ctx context.Context, key, cursor string) iter.Seq2[Lo
 	}
 }
 
-// follow watches the tail of a log, and reads pages only while it is further behind than that.
+// follow feeds a logs.Follower from the subscription that the followers of a key share on a node.
 func follow(ctx context.Context, r reader, q store.LogQuery, yield func(store.LogEntry) (more bool, _ error)) (err error) {
-	more := true
-	send := func(entries []store.LogEntry) {
-		for _, e := range entries {
-			if e.Seq > q.From && more {
-				q.From = e.Seq
-				more, err = yield(e)
-			}
-		}
-	}
-	q.Limit = 8 * tailSize
-	ended := r.subscriptions().watch(ctx, tailReader{r, q.Log}, watchedID{r.declaration(), q.Key, q.Log}, func(v *version) bool {
-		tail := v.state.(store.LogPage)
-		for behind := tail.More; more && behind && q.From < tail.Entries[0].Seq; {
-			var page store.LogPage
-			if page, err = persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) }); err != nil {
-				return false
-			}
-			send(page.Entries)
-			behind = page.More
-		}
-		send(tail.Entries)
+	f := logs.Follower{Query: q, Yield: yield, Read: func(q store.LogQuery) (store.LogPage, error) {
+		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
+	}}
+	ended := r.subscriptions().watch(ctx, tailReader{r, q.Log}, watchedID{r.declaration(), q.Key, q.Log}, func(v *version) (more bool) {
+		more, err = f.CatchUp(v.state.(store.LogPage))
 		return more
 	})
 	return errors.Join(ended, err)
@@ -292,7 +275,7 @@ type tailReader struct {
 }
 
 func (r tailReader) peek(ctx context.Context, key string) (storedState, error) {
-	page, err := r.log(ctx, store.LogQuery{Log: r.name, Key: key, Backward: true, Limit: tailSize})
+	page, err := r.log(ctx, store.LogQuery{Log: r.name, Key: key, Backward: true, Limit: logs.TailSize})
 	if err != nil {
 		return storedState{}, err
 	}

@@ -85,8 +85,9 @@ type consumersQuery struct{}
 
 func (consumersQuery) Call(s *remoteServer, _ *banyan.Self) (list []ConsumerStats, _ error) {
 	for _, l := range s.p.kinds {
-		for _, f := range l.feeders {
-			list = append(list, f.stats())
+		for _, f := range l.logs.Feeders {
+			lag, failure := f.Stats()
+			list = append(list, ConsumerStats{l.logs.Name, f.ID.Log, f.ID.Name, lag, failure})
 		}
 	}
 	slices.SortFunc(list, func(a, b ConsumerStats) int {

@@ -53,6 +53,9 @@ func (c *courier) run(retention time.Duration) {
 	c.Serve(doze.Of(c.p.node))
 }
 
+// Valid completes logs.Tenure.
+func (c *courier) Valid() bool { return c.t.valid() }
+
 func (c *courier) stop() {
 	if c != nil {
 		c.Stop()

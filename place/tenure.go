@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -29,7 +30,7 @@ type tenure struct {
 	store  *store.Shard // nil if nothing is saved
 	outbox *courier     // nil unless its processes commit rows
 	// Both are nil unless it is a shard that has an outbox.
-	logbook   *logbook
+	logbook   *logs.Book
 	registrar *registrar
 	lost      atomic.Bool
 
@@ -52,7 +53,8 @@ func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.
 		}
 		for _, l := range p.kinds {
 			if l.format == f && t.outbox != nil {
-				t.logbook, t.registrar = newLogbook(t.outbox, l), newRegistrar(t.outbox, l, shard)
+				t.logbook, t.registrar = logs.NewBook(l.logs, t.outbox, t.store, token.Value()), newRegistrar(t.outbox, l, shard)
+				p.office.spawn(func() { t.logbook.Run(l.space.Migrated()) })
 				t.store.OnRelease = func() { t.registrar.release() }
 			}
 		}

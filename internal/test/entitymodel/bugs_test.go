@@ -28,14 +28,14 @@ func TestInjectedBugsAreFound(t *testing.T) {
 			"clock", "(fired early|no deletion explains that)"},
 		"a deletion has no receipt": {inject.Bug{File: "place/delete.go", Correct: "done, err := a.storedReceipt(ctx, s.receiptID(), s)", Broken: "done, err := a.storedReceipt(ctx, \"-\", s)"},
 			"reset", "no deletion explains that"},
-		"a failed batch is skipped": {inject.Bug{File: "place/log_consumer.go",
+		"a failed batch is skipped": {inject.Bug{File: "place/internal/logs/feeder.go",
 			Correct: "f.call(ctx, batch, shares); err != nil", Broken: "f.call(ctx, batch, shares); err != nil && ctx.Err() != nil"},
 			"move", lostEntry},
-		"a deletion does not wait for consumers": {inject.Bug{File: "place/log_shard.go",
+		"a deletion does not wait for consumers": {inject.Bug{File: "place/internal/logs/book.go",
 			Correct: "c.Log != e.Log || e.Seq <= last", Broken: "true || e.Seq <= last"},
 			"move", lostEntry},
 		// Without latency, a consumer rarely reads between two commits that finish out of order.
-		"a consumer overtakes an open commit": {inject.Bug{File: "place/log_shard.go", Correct: "end = b.open[0]", Broken: "_ = b.open[0]"},
+		"a consumer overtakes an open commit": {inject.Bug{File: "place/internal/logs/book.go", Correct: "end = b.open[0]", Broken: "_ = b.open[0]"},
 			"slow", lostEntry},
 	} {
 		t.Run(name, func(t *testing.T) {

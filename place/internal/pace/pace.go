@@ -43,7 +43,7 @@ type News struct {
 	next *banyan.Latch // nil: nobody waits
 }
 
-// Wait gives a latch that opens at the next tell. Ask for it before looking: then nothing is missed.
+// Wait gives a latch that opens at the next Tell. Ask for it before looking: then nothing is missed.
 func (n *News) Wait() *banyan.Latch {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package place
+package logs
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -10,19 +11,42 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/pace"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// logbook numbers the log entries of one shard for one tenure, and deletes those that have expired or lost their
+// Kind describes the logs of a kind on a node. It does not change once it has a Book.
+type Kind struct {
+	Name    string
+	Keep    map[string]time.Duration // the retention of each declared log; 0: unlimited
+	Feeders []*Feeder
+	Node    *banyan.Node
+	Clock   *wallclock.Clock
+	Step    func(what, name string) // reports a point at which a test may kill the node
+	// Retry returns the pause after a failed batch, and the text of its error.
+	Retry func(consumer string, failures int, err error) (time.Duration, string)
+}
+
+// Tenure is the time for which a node holds a shard.
+type Tenure interface {
+	Context() context.Context // canceled at its end
+	Running() context.Context // canceled when it is about to end
+	Valid() bool              // no other node can hold the shard
+	Work(delta int)           // counts the commits that a move waits for
+}
+
+// Book numbers the log entries of one shard for one tenure, and deletes those that have expired or lost their
 // entity. It deletes nothing that a consumer has not had.
-type logbook struct {
-	c    *courier
-	l    *localKind
-	kick chan struct{}
-	used atomic.Bool // the shard may have entries, or get some
+type Book struct {
+	kind   *Kind
+	tenure Tenure
+	shard  *store.Shard
+	token  uint64
+	kick   chan struct{}
+	used   atomic.Bool // the shard may have entries, or get some
 
 	mu   sync.Mutex
 	last uint64
@@ -42,15 +66,16 @@ type logbook struct {
 // forgetConsumer is for how long entries are kept for a consumer that this build does not declare.
 const forgetConsumer = 7 * 24 * time.Hour
 
-func newLogbook(c *courier, l *localKind) *logbook {
-	b := &logbook{c: c, l: l, kick: make(chan struct{}, 1), last: uint64(c.p.clock.Now().UnixNano()), cuts: true, trimmed: map[string]store.Seq{}}
+// NewBook returns the book of a shard that is held under a token. The caller starts Run.
+func NewBook(k *Kind, t Tenure, shard *store.Shard, token uint64) *Book {
+	b := &Book{kind: k, tenure: t, shard: shard, token: token, kick: make(chan struct{}, 1),
+		last: uint64(k.Clock.Now().UnixNano()), cuts: true, trimmed: map[string]store.Seq{}}
 	b.used.Store(true)
-	c.p.office.spawn(b.run)
 	return b
 }
 
-// stage numbers the entries of a commit, and if that deletes the key adds a cut. Call committed afterwards.
-func (b *logbook) stage(entries []store.LogEntry, key string, deletes bool) []store.LogEntry {
+// Stage numbers the entries of a commit, and if that deletes the key adds a cut. Call Committed afterwards.
+func (b *Book) Stage(entries []store.LogEntry, key string, deletes bool) []store.LogEntry {
 	if b == nil || len(entries) == 0 && !(deletes && b.used.Load()) {
 		return entries
 	}
@@ -61,14 +86,14 @@ func (b *logbook) stage(entries []store.LogEntry, key string, deletes bool) []st
 	defer b.mu.Unlock()
 	for i := range entries {
 		b.last++
-		entries[i].Seq = store.NewSeq(b.c.t.token.Value(), b.last)
+		entries[i].Seq = store.NewSeq(b.token, b.last)
 	}
 	b.open, b.staged = append(b.open, entries[0].Seq), true
 	return entries
 }
 
-// committed is called when the commit of entries has ended, with any outcome. It does not block.
-func (b *logbook) committed(entries []store.LogEntry) {
+// Committed is called when the commit of entries has ended, with any outcome. It does not block.
+func (b *Book) Committed(entries []store.LogEntry) {
 	if len(entries) == 0 {
 		return
 	}
@@ -93,33 +118,33 @@ func (b *logbook) committed(entries []store.LogEntry) {
 	}
 }
 
-func (b *logbook) notifyFeeders() {
-	for _, f := range b.l.feeders {
+func (b *Book) notifyFeeders() {
+	for _, f := range b.kind.Feeders {
 		f.notify(b)
 	}
 }
 
 // feed returns the entries that follow after, as far as no earlier one can appear. more says that there may be others.
-func (b *logbook) feed(log string, after store.Seq, limit int) (list []store.LogEntry, more bool, err error) {
+func (b *Book) feed(log string, after store.Seq, limit int) (list []store.LogEntry, more bool, err error) {
 	b.mu.Lock()
-	end := store.NewSeq(b.c.t.token.Value(), b.last+1)
+	end := store.NewSeq(b.token, b.last+1)
 	if len(b.open) > 0 {
 		end = b.open[0]
 	}
 	b.mu.Unlock()
-	list, err = b.c.t.store.Feed(b.c.Context(), log, after, limit)
+	list, err = b.shard.Feed(b.tenure.Context(), log, after, limit)
 	list = slices.DeleteFunc(list, func(e store.LogEntry) bool { return e.Seq >= end })
 	return list, len(list) == limit, err
 }
 
-func (b *logbook) position(c store.Consumer) store.Seq {
+func (b *Book) position(c store.Consumer) store.Seq {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.consumed[c]
 }
 
 // advance notes that a consumer has had the entries up to last.
-func (b *logbook) advance(c store.Consumer, last store.Seq) {
+func (b *Book) advance(c store.Consumer, last store.Seq) {
 	b.mu.Lock()
 	b.consumed[c] = last
 	held := b.held
@@ -127,26 +152,27 @@ func (b *logbook) advance(c store.Consumer, last store.Seq) {
 	if held {
 		pace.Poke(b.kick)
 	}
-	b.c.Work(1)
-	b.c.t.store.Consumed(c, last, func(error) { b.c.Work(-1) }) // if it fails, the next holder repeats entries
+	b.tenure.Work(1)
+	b.shard.Consumed(c, last, func(error) { b.tenure.Work(-1) }) // if it fails, the next holder repeats entries
 }
 
-func (b *logbook) run() {
-	ctx := b.c.Context()
+// Run waits for ready, loads the positions of the consumers, and deletes entries until the tenure ends.
+func (b *Book) Run(ready <-chan struct{}) {
+	ctx := b.tenure.Context()
 	select {
-	case <-b.l.space.Migrated():
+	case <-ready:
 	case <-ctx.Done():
 		return
 	}
 	for b.load() != nil {
-		if !sleep(ctx, scanRetry) {
+		if !pace.Sleep(ctx, pace.ScanRetry) {
 			return
 		}
 	}
 	if !b.used.Load() {
 		return
 	}
-	timer := doze.Of(b.c.p.node).NewTimer(0)
+	timer := doze.Of(b.kind.Node).NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
@@ -160,15 +186,15 @@ func (b *logbook) run() {
 		if timer.Stop(); err != nil {
 			timer.ResetDeadline(time.Second, pace.MaxSleep)
 		} else if next != 0 {
-			timer.ResetDeadline(b.c.p.clock.Until(next), pace.MaxSleep)
+			timer.ResetDeadline(b.kind.Clock.Until(next), pace.MaxSleep)
 		}
-		sleep(ctx, max(scanRetry, 4*time.Since(began))) // a pass reads all cuts that wait for a consumer
+		pace.Sleep(ctx, max(pace.ScanRetry, 4*time.Since(began))) // a pass reads all cuts that wait for a consumer
 	}
 }
 
-func (b *logbook) load() error {
-	ctx, shard := b.c.Context(), b.c.t.store
-	if len(b.c.d.logs) == 0 { // an earlier build may have had one
+func (b *Book) load() error {
+	ctx, shard := b.tenure.Context(), b.shard
+	if len(b.kind.Keep) == 0 { // an earlier build may have had one
 		has, err := shard.HasLogs(ctx)
 		if err != nil {
 			return err
@@ -185,9 +211,9 @@ func (b *logbook) load() error {
 		return err
 	}
 	var fresh []store.Consumer
-	for _, f := range b.l.feeders {
-		if _, known := consumed[f.id]; !known {
-			consumed[f.id], fresh = "", append(fresh, f.id)
+	for _, f := range b.kind.Feeders {
+		if _, known := consumed[f.ID]; !known {
+			consumed[f.ID], fresh = "", append(fresh, f.ID)
 		}
 	}
 	b.mu.Lock()
@@ -202,7 +228,7 @@ func (b *logbook) load() error {
 
 // cleaning is one pass over what can be deleted.
 type cleaning struct {
-	*logbook
+	*Book
 	positions map[store.Consumer]store.Seq
 	next      int64 // when there is more to delete; 0: not known
 	waits     bool  // for a consumer
@@ -210,9 +236,9 @@ type cleaning struct {
 }
 
 // clean deletes what it can, and returns when to call it again, or 0.
-func (b *logbook) clean() (int64, error) {
+func (b *Book) clean() (int64, error) {
 	b.mu.Lock()
-	pass := cleaning{logbook: b, positions: maps.Clone(b.consumed)}
+	pass := cleaning{Book: b, positions: maps.Clone(b.consumed)}
 	cuts := b.cuts
 	b.cuts, b.idle, b.held = false, true, true // until the pass knows better, everything causes another
 	b.mu.Unlock()
@@ -221,13 +247,13 @@ func (b *logbook) clean() (int64, error) {
 		cuts, err = pass.sweep()
 	}
 	idle := false
-	for _, l := range b.c.d.logs {
-		if l.keep > 0 {
-			empty, failed := pass.trim(l)
+	for _, log := range slices.Sorted(maps.Keys(b.kind.Keep)) {
+		if keep := b.kind.Keep[log]; keep > 0 {
+			empty, failed := pass.trim(log, keep)
 			idle, err = idle || empty, errors.Join(err, failed)
 		}
 	}
-	err = errors.Join(err, b.c.t.store.Drop(b.c.Context(), nil, pass.forgotten))
+	err = errors.Join(err, b.shard.Drop(b.tenure.Context(), nil, pass.forgotten))
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range pass.forgotten {
@@ -239,7 +265,7 @@ func (b *logbook) clean() (int64, error) {
 
 // expired reports whether an entry has certainly reached an age, and otherwise notes when to look again.
 func (p *cleaning) expired(e store.LogEntry, age time.Duration) bool {
-	clock, at := p.c.p.clock, e.At+age.Microseconds()
+	clock, at := p.kind.Clock, e.At+age.Microseconds()
 	if clock.Expired(at, age) {
 		return true
 	}
@@ -254,12 +280,11 @@ func (p *cleaning) free(e store.LogEntry) bool {
 		if c.Log != e.Log || e.Seq <= last {
 			continue
 		}
-		declared := slices.ContainsFunc(p.l.feeders, func(f *feeder) bool { return f.id == c })
-		if declared || !p.expired(e, forgetConsumer) {
+		if p.kind.Declares(c) || !p.expired(e, forgetConsumer) {
 			p.waits = true
 			return false
 		}
-		p.c.p.node.Logger().Warn("log entries are deleted although a consumer has not had them", "kind", p.c.d.name, "log", c.Log,
+		p.kind.Node.Logger().Warn("log entries are deleted although a consumer has not had them", "kind", p.kind.Name, "log", c.Log,
 			"consumer", c.Name, "reason", "this build does not declare the consumer, and the entries are more than 7 days old")
 		delete(p.positions, c)
 		p.forgotten = append(p.forgotten, c)
@@ -270,12 +295,12 @@ func (p *cleaning) free(e store.LogEntry) bool {
 // sweep deletes the entries of deleted entities, and reports whether some are left.
 func (p *cleaning) sweep() (left bool, _ error) {
 	for after := (store.LogEntry{}); ; {
-		cuts, err := p.c.t.store.Cuts(p.c.Context(), after)
+		cuts, err := p.shard.Cuts(p.tenure.Context(), after)
 		if err != nil || len(cuts) == 0 {
 			return left || err != nil, err
 		}
 		for _, after = range cuts {
-			done, err := p.c.t.store.SweepCut(p.c.Context(), after, p.free)
+			done, err := p.shard.SweepCut(p.tenure.Context(), after, p.free)
 			if left = left || !done; err != nil {
 				return true, err
 			}
@@ -283,24 +308,26 @@ func (p *cleaning) sweep() (left bool, _ error) {
 	}
 }
 
+const trimPage = 256
+
 // trim deletes the expired entries of a log, and reports whether it has none left.
-func (p *cleaning) trim(l *logType) (empty bool, _ error) {
-	for limit := 1; ; limit = queue.Page {
-		list, _, err := p.feed(l.name, p.trimmed[l.name], limit)
+func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
+	for limit := 1; ; limit = trimPage {
+		list, _, err := p.feed(log, p.trimmed[log], limit)
 		if err != nil || len(list) == 0 {
 			return true, err
 		}
 		n := slices.IndexFunc(list, func(e store.LogEntry) bool {
-			return !p.expired(e, l.keep) || !p.free(e)
+			return !p.expired(e, keep) || !p.free(e)
 		})
 		if n >= 0 {
 			list = list[:n]
 		}
-		if err := p.c.t.store.Drop(p.c.Context(), list, nil); err != nil {
+		if err := p.shard.Drop(p.tenure.Context(), list, nil); err != nil {
 			return false, err
 		}
 		if len(list) > 0 {
-			p.trimmed[l.name] = list[len(list)-1].Seq
+			p.trimmed[log] = list[len(list)-1].Seq
 		}
 		if n >= 0 {
 			return false, nil
