@@ -98,8 +98,6 @@ func (t *table) against(process, member int) string {
 // words say what an obstacle is.
 func (p *Process) words(m *Member, o obstacle) string {
 	switch o {
-	case notPreferred:
-		return "it is not one of the allowed nodes"
 	case wrongZone:
 		return fmt.Sprintf("its zone is %q, not %s", m.Zone, strings.Join(p.Zones, " or "))
 	case noRole:

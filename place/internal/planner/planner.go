@@ -42,7 +42,6 @@ type Process struct {
 	Roles []string // the node has all of them
 	Zones []string // the node is in one of them; none: any
 	Apart Domain   // no other one of its group is on the node, or in the zone
-	Only  bool     // only on nodes of Prefer
 
 	// Soft, the more important first.
 

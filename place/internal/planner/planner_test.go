@@ -80,7 +80,6 @@ func TestWishes(t *testing.T) {
 		{"full", Process{Size: 5}, func(m []Member) { m[0].Capacity, m[2].Capacity = 4, 4 }, "n1", "0 of 4"},
 		{"apart", Process{Group: "other", Apart: Node, Prefer: [][]banyan.Atom{{"n1"}, {"n0"}}}, nil, "n0", "n0 is preferred"},
 		{"prefer", Process{Prefer: [][]banyan.Atom{{"n9", "n1"}}}, nil, "n1", "n1 is preferred to n2"},
-		{"only", Process{Prefer: [][]banyan.Atom{{"n1"}}, Only: true}, nil, "n1", "not one of the allowed"},
 		{"failed", Process{Prefer: [][]banyan.Atom{{"n2"}, {"n1"}}, Avoid: []banyan.Atom{"n2"}}, nil, "n1", "failed on n2"},
 		{"near", Process{Near: []string{"other"}}, nil, "n1", "nearer to other"},
 		{"spread", Process{Group: "other", Spread: Node, Prefer: [][]banyan.Atom{{"n0", "n1"}}}, nil, "n0", "preferred"},

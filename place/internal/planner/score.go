@@ -17,7 +17,6 @@ type obstacle uint8
 
 const (
 	fits obstacle = iota
-	notPreferred
 	wrongZone
 	noRole
 	notApart
@@ -26,9 +25,6 @@ const (
 
 // bars looks at what is hard, and depends on nothing but the two.
 func (p *Process) bars(m *Member) obstacle {
-	if p.Only && class(p, m.Name) == len(p.Prefer) {
-		return notPreferred
-	}
 	if len(p.Zones) > 0 && !slices.Contains(p.Zones, m.Zone) {
 		return wrongZone
 	}

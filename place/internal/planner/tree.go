@@ -309,7 +309,7 @@ const placeBatch = 500
 func (s *Tree) plan(see *View, lost map[*Child]bool, list []*Child) []banyan.Atom {
 	members, processes, numbers := s.question(see, lost, nil)
 	for i, c := range s.Children {
-		if n, asked := numbers[c]; asked && !processes[n].Only && len(see.Rows.Holders) > 0 {
+		if n, asked := numbers[c]; asked && len(see.Rows.Holders) > 0 {
 			p := &processes[n]
 			p.Prefer = append(p.Prefer[:len(p.Prefer):len(p.Prefer)], see.Rows.Holders[see.Rows.groupOf(i)])
 		}
