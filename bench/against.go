@@ -22,9 +22,8 @@ const againstRounds = 15
 // sideNames are the two that are compared.
 var sideNames = [2]string{"old", "new"}
 
-// aside are rows that run only if -only is given: a run of them takes seconds, or they differ from another row by a
-// deadline.
-var aside = regexp.MustCompile(`^(cpu-|ets-|db-(three|two-keys|ram|dirty)$|skynet$|remote-bulk$|call-goroutine-)`)
+// aside are rows that run only if -only is given: a run of them takes seconds.
+var aside = regexp.MustCompile(`^(cpu-|ets-|db-(three|two-keys|ram|dirty)$|skynet$|remote-bulk$)`)
 
 // comparison runs the same rows with the library of a commit and with that of the working tree, in turns.
 type comparison struct {

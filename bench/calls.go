@@ -21,11 +21,7 @@ func callTests() []*test {
 		mk("call-handler", "call from a handler", 1_000_000, 2e6, 2, callFromHandlers(1), callGoroutines(1), "one"),
 		mk("call-process", "call from a plain process", 1_000_000, 1.6e6, 0, callFromProcess, callGoroutines(1), "one"),
 		mk("call-handlers-64", "call, 64 handlers to one", 2_000_000, 4e6, 2, callFromHandlers(64), callGoroutines(64), "many"),
-		mk("call-goroutines-64", "call, 64 goroutines to one", 2_000_000, 0, 0, callFromGoroutines(64, byDefault), callGoroutines(64), "many"),
-		mk("call-goroutine", "call from a goroutine, default deadline", 1_000_000, 1.6e6, 0, callFromGoroutines(1, byDefault), callGoroutines(1), "one"),
-		mk("call-goroutine-shared", "call from a goroutine, one context deadline for all", 1_000_000, 1.4e6, 0, callFromGoroutines(1, byShared), callGoroutines(1), "one"),
-		mk("call-goroutine-within", "call from a goroutine, banyan.Within", 1_000_000, 0, 0, callFromGoroutines(1, byWithin), callGoroutines(1), "one"),
-		mk("call-goroutine-each", "call from a goroutine, context.WithTimeout for each", 500_000, 0, 0, callFromGoroutines(1, byEach), callWithTimeout, "one"),
+		mk("call-goroutine", "call from a goroutine, default deadline", 1_000_000, 1.6e6, 0, callFromGoroutine, callGoroutines(1), "one"),
 	}
 }
 
@@ -111,50 +107,16 @@ func finishCalls(b *bench, start time.Time, callers int, callee *adder) {
 	b.equal("sum", callee.sum, callers*(each*(each-1)/2))
 }
 
-// deadline is how a caller sets one.
-type deadline int
-
-const (
-	byDefault deadline = iota
-	byShared
-	byWithin
-	byEach
-)
-
-func callFromGoroutines(callers int, d deadline) work {
-	return func(b *bench) {
-		n, ctx := b.local()
-		callee := &adder{}
-		to := spawn(b, n, callee)
-		switch d {
-		case byShared:
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, time.Minute)
-			defer cancel()
-		case byWithin:
-			ctx = banyan.Within(ctx, 5*time.Second)
-		}
-		var wg sync.WaitGroup
-		start := time.Now()
-		for range callers {
-			wg.Go(func() {
-				if d != byEach {
-					askAll(b, ctx, to, b.n/callers)
-					return
-				}
-				for i := range b.n / callers {
-					each, cancel := context.WithTimeout(ctx, 5*time.Second)
-					r, err := banyan.Call(each, to, inc{i})
-					cancel()
-					if err != nil || r != i+1 {
-						b.failf("call %d: %d, %v", i, r, err)
-					}
-				}
-			})
-		}
-		wg.Wait()
-		finishCalls(b, start, callers, callee)
-	}
+// callFromGoroutine calls from a goroutine that is not a process.
+func callFromGoroutine(b *bench) {
+	n, ctx := b.local()
+	callee := &adder{}
+	to := spawn(b, n, callee)
+	var wg sync.WaitGroup
+	start := time.Now()
+	wg.Go(func() { askAll(b, ctx, to, b.n) })
+	wg.Wait()
+	finishCalls(b, start, 1, callee)
 }
 
 // request is a call as one writes it with channels.
@@ -204,29 +166,4 @@ func callGoroutines(callers int) work {
 		wg.Wait()
 		finishCalls(b, start, callers, callee)
 	}
-}
-
-// callWithTimeout is the same with a context for each call.
-func callWithTimeout(b *bench) {
-	c := make(chan request)
-	callee := &adder{}
-	go serve(c, callee)
-	reply := make(chan int, 1)
-	start := time.Now()
-	for i := range b.n {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		select {
-		case c <- request{i, reply}:
-		case <-ctx.Done():
-			b.failf("time-out")
-		}
-		select {
-		case r := <-reply:
-			b.equal("reply", r, i+1)
-		case <-ctx.Done():
-			b.failf("time-out")
-		}
-		cancel()
-	}
-	finishCalls(b, start, 1, callee)
 }

@@ -38,8 +38,6 @@ const (
 //	figure <key> <value> a result
 //	done                 all counts and sums were right; without it the run has failed
 type bench struct {
-	tcpOnly bool // see overTCP
-
 	n     int
 	peer  string
 	done  atomic.Bool

@@ -11,7 +11,7 @@ import (
 )
 
 // orderTests are the main rows. They send what a service sends: a struct with nested fields, from goroutines that are
-// not processes, under a new context with a deadline for each message. Two nodes use TCP, as on two machines.
+// not processes, under a new context with a deadline for each message.
 func orderTests() []*test {
 	var tests []*test
 	add := func(name, title, function string, n int, factor float64, client work) *test {
@@ -37,8 +37,8 @@ func orderTests() []*test {
 			if suffix != "" {
 				title += ", TLS"
 			}
-			t := add(row.name+suffix, title, row.function, row.n, 1, overTCP(row.client))
-			t.paired, t.tls, t.server[ours] = true, suffix != "", overTCP(tillServer)
+			t := add(row.name+suffix, title, row.function, row.n, 1, row.client)
+			t.paired, t.tls, t.server[ours] = true, suffix != "", tillServer
 		}
 	}
 	return tests

@@ -114,46 +114,15 @@ func frame(buf []byte, i int) []byte {
 	return buf
 }
 
-// writing is how a sender writes.
-type writing int
-
-const (
-	blocks64K writing = iota
-	vectors
-	oneByOne
-)
-
 // send sends n messages with that many bytes of content.
-func (b *bench) send(c net.Conn, n, size int, how writing) {
+func (b *bench) send(c net.Conn, n, size int) {
 	buf := make([]byte, 4+size)
-	switch how {
-	case blocks64K:
-		w := bufio.NewWriterSize(c, 64<<10)
-		for i := range n {
-			_, err := w.Write(frame(buf, i))
-			b.must(err)
-		}
-		b.must(w.Flush())
-	case oneByOne:
-		for i := range n {
-			_, err := c.Write(frame(buf, i))
-			b.must(err)
-		}
-	case vectors:
-		const batch = 512
-		store := make([]byte, batch*len(buf))
-		list := make(net.Buffers, 0, batch)
-		for i := 0; i < n; {
-			list = list[:0]
-			for ; i < n && len(list) < batch; i++ {
-				m := store[len(list)*len(buf):][:len(buf)]
-				list = append(list, frame(m, i))
-			}
-			v := list
-			_, err := v.WriteTo(c)
-			b.must(err)
-		}
+	w := bufio.NewWriterSize(c, 64<<10)
+	for i := range n {
+		_, err := w.Write(frame(buf, i))
+		b.must(err)
 	}
+	b.must(w.Flush())
 }
 
 // cookie is the pair's secret.

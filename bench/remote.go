@@ -5,7 +5,6 @@ package main
 import (
 	"context"
 	"os"
-	"reflect"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -22,15 +21,10 @@ func (b *bench) remote(role string, poll time.Duration) (*banyan.Node, context.C
 	banyan.RegisterCast[mark]("mark")
 	banyan.RegisterCall[total]("total")
 	banyan.RegisterCall[inc]("inc")
-	banyan.RegisterCall[weigh]("weigh")
 	banyan.RegisterCall[meetAdder]("meet_adder")
 	cfg := dist.Config{Cookie: cookie(), PollTime: poll}
 	if options := os.Getenv(envTLS); options != "" {
 		cfg.TLS = &dist.TLS{OptFile: options}
-	}
-	// By name, as --against builds this with libraries that lack the field, and always use TCP.
-	if f := reflect.ValueOf(&cfg).Elem().FieldByName("NoSharedMemory"); f.IsValid() {
-		f.SetBool(b.tcpOnly)
 	}
 	return b.node(role+"@127.0.0.1", banyan.WithTransport(dist.New(cfg)))
 }

@@ -17,7 +17,7 @@ func remoteBulkTests() []*test {
 			{key: "p50", label: "ping p50", unit: "ms", lower: true, target: 0.5},
 			{key: "p99", label: "ping p99", unit: "ms", lower: true, target: 5},
 			{key: "max", label: "ping at most", unit: "ms", lower: true},
-			{key: "mbs", label: "bulk", unit: "MB/s", target: 500},
+			{key: "mbs", label: "bulk", unit: "MB/s"},
 			peak(0), {key: "peer_peak", label: "peak RSS of the receiver", unit: "MB", lower: true},
 		}, module: "remote", function: "bulk"}
 	t.client[ours], t.server[ours] = remoteBulk, bulkServer

@@ -19,39 +19,15 @@ func remoteOneWayTests() []*test {
 		t := &test{row: "10", name: name, title: title, n: n, paired: true, figures: append(figures, memory...),
 			module: "remote", function: fmt.Sprintf("oneway_%d_%d", pairs, size)}
 		t.client[ours], t.server[ours] = oneWay(pairs, size), catchServer
-		t.client[plain], t.server[plain] = plainOneWay(pairs, size, blocks64K), plainSinkServer
+		t.client[plain], t.server[plain] = plainOneWay(pairs, size), plainSinkServer
 		return t
 	}
-	bytes := func(target float64) figure {
-		return figure{key: "mbs", label: "throughput", unit: "MB/s", target: target}
-	}
-	single := mk("remote-100B", "remote 100 B, 1 to 1", 2_000_000, 1, 100, rate("messages", 2e6, 5))
-	eight := mk("remote-100B-8", "remote 100 B, 8 to 8", 2_000_000, 8, 100, rate("messages", 2e6, 5))
-	tests := []*test{
-		single, eight,
-		mk("remote-8KiB", "remote 8 KiB", 200_000, 1, 8<<10, bytes(1000)),
-		mk("remote-1MiB", "remote 1 MiB", 2000, 1, 1<<20, bytes(2000)),
-	}
-	tcp := mk("remote-1MiB-tcp", "remote 1 MiB, without shared memory", 2000, 1, 1<<20, bytes(2000))
-	tcp.client[ours], tcp.server[ours] = overTCP(tcp.client[ours]), overTCP(tcp.server[ours])
-	tests = append(tests, tcp)
-	for _, how := range []writing{vectors, oneByOne} { // what else plain Go could do
-		word := [...]string{vectors: "writev of 512", oneByOne: "a write each"}[how]
-		n := [...]int{vectors: 2_000_000, oneByOne: 400_000}[how]
-		t := &test{row: "10", name: "remote-100B-" + [...]string{vectors: "writev", oneByOne: "writes"}[how],
-			title: "remote 100 B, 1 to 1, plain TCP with " + word, n: n, paired: true, figures: []figure{rate("messages", 0, 0)}}
-		t.client[plain], t.server[plain] = plainOneWay(1, 100, how), plainSinkServer
-		t.missing[ours], t.missing[erlang] = "no counterpart", "no counterpart"
-		tests = append(tests, t)
-	}
-	return tests
-}
-
-// overTCP keeps large messages on the connection, as they are between two machines.
-func overTCP(w work) work {
-	return func(b *bench) {
-		b.tcpOnly = true
-		w(b)
+	bytes := figure{key: "mbs", label: "throughput", unit: "MB/s"}
+	return []*test{
+		mk("remote-100B", "remote 100 B, 1 to 1", 2_000_000, 1, 100, rate("messages", 0, 0)),
+		mk("remote-100B-8", "remote 100 B, 8 to 8", 2_000_000, 8, 100, rate("messages", 0, 0)),
+		mk("remote-8KiB", "remote 8 KiB", 200_000, 1, 8<<10, bytes),
+		mk("remote-1MiB", "remote 1 MiB", 2000, 1, 1<<20, bytes),
 	}
 }
 
@@ -160,7 +136,7 @@ func (b *bench) throughput(n, size int, start time.Time) {
 	b.figure("mbs", float64(n)*float64(size)/1e6/d)
 }
 
-func plainOneWay(pairs, size int, how writing) work {
+func plainOneWay(pairs, size int) work {
 	return func(b *bench) {
 		conns := make([]net.Conn, pairs)
 		for i := range conns {
@@ -171,7 +147,7 @@ func plainOneWay(pairs, size int, how writing) work {
 		start := time.Now()
 		for _, c := range conns {
 			wg.Go(func() {
-				b.send(c, each, size, how)
+				b.send(c, each, size)
 				b.totals(c, each)
 			})
 		}

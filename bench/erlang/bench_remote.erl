@@ -2,8 +2,8 @@
 %% Two nodes on one machine. Each function does the work of the Go test of that name; F_server is the other end.
 -module(bench_remote).
 -behaviour(gen_server).
--export([pingpong/0, pingpong_server/0, cpu/0, cpu_server/0, calls/0, calls_server/0, call/0, call_server/0,
-         idle/0, idle_server/0, bulk/0, bulk_server/0, kill/0, kill_server/0, large_call/0, large_call_server/0,
+-export([pingpong/0, pingpong_server/0, cpu/0, cpu_server/0, call/0, call_server/0,
+         idle/0, idle_server/0, bulk/0, bulk_server/0, kill/0, kill_server/0,
          oneway_1_100/0, oneway_1_100_server/0, oneway_8_100/0, oneway_8_100_server/0,
          oneway_1_8192/0, oneway_1_8192_server/0, oneway_1_1048576/0, oneway_1_1048576_server/0]).
 -export([init/1, handle_call/3, handle_cast/2]).
@@ -44,17 +44,12 @@ catcher(Count, Sum, Bytes, Marks) ->
         {meet, From} -> From ! {catcher, self()}, catcher(Count, Sum, Bytes, Marks)
     end.
 
-calls_server() -> register_adder().
-call_server() -> register_adder().
-large_call_server() -> register_adder().
-
-register_adder() ->
+call_server() ->
     {ok, _} = gen_server:start({local, adder}, ?MODULE, {0, 0}, []),
     ready("").
 
 init(State) -> {ok, State}.
 handle_call({inc, N}, _, {Calls, Sum}) -> {reply, N + 1, {Calls + 1, Sum + N}};
-handle_call({weigh, Body}, _, State) -> {reply, byte_size(Body), State};
 handle_call(meet, _, State) -> {reply, self(), State}.
 handle_cast(_, State) -> {noreply, State}.
 
@@ -126,30 +121,17 @@ throughput(N, Size, Start) ->
 
 %% --- calls
 
-calls() -> callers(64).
-call() -> callers(1).
-
-callers(Callers) ->
-    Each = n() div Callers,
+call() ->
     Server = gen_server:call({adder, ?SERVER}, meet),
-    Me = self(),
     Start = erlang:monotonic_time(),
-    [spawn_link(fun() -> ask(0, Each, Server), Me ! asked end) || _ <- lists:seq(1, Callers)],
-    [receive asked -> ok end || _ <- lists:seq(1, Callers)],
-    rate(Each * Callers, Start).
+    ask(0, n(), Server),
+    rate(n(), Start).
 
 ask(N, N, _) -> ok;
 ask(I, N, Server) ->
     Next = I + 1,
     Next = gen_server:call(Server, {inc, I}, 5000),
     ask(Next, N, Server).
-
-large_call() ->
-    Server = gen_server:call({adder, ?SERVER}, meet),
-    Body = binary:copy(<<1>>, 1048576),
-    Start = erlang:monotonic_time(),
-    [1048576 = gen_server:call(Server, {weigh, Body}, 5000) || _ <- lists:seq(1, n())],
-    rate(n(), Start).
 
 %% --- ping beside bulk
 
