@@ -3,6 +3,7 @@
 package lint
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"go/ast"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,7 +24,7 @@ import (
 // listed is what go list tells of a package.
 type listed struct {
 	ImportPath, Dir string
-	GoFiles         []string
+	GoFiles, Deps   []string
 	ImportMap       map[string]string
 	Module          *struct{ Main bool }
 }
@@ -33,47 +35,58 @@ func TestTypesElsewhere(t *testing.T) {
 	needs.Time(t)
 	for _, system := range []string{"darwin/arm64", "windows/amd64"} {
 		t.Run(system, func(t *testing.T) {
-			goos, goarch, _ := strings.Cut(system, "/")
-			list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,ImportMap,Module", "./...")
-			list.Dir = root
-			list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
-			list.Stderr = os.Stderr
-			out, err := list.StdoutPipe()
-			if err != nil {
-				t.Fatal(err)
+			built, errs := checkTypes(t, system)
+			for _, err := range errs {
+				t.Error(err)
 			}
-			if err := list.Start(); err != nil {
-				t.Fatal(err)
-			}
-			ours := checkTypes(t, goarch, json.NewDecoder(out))
-			if err := list.Wait(); err != nil {
-				t.Fatal(err)
-			}
-			if ours < 50 {
-				t.Errorf("only %d packages of this module were checked", ours)
+			if len(built) < 50 {
+				t.Errorf("only %d packages of this module were checked", len(built))
 			}
 		})
 	}
 }
 
-// checkTypes takes packages in the order of go list, which is that of their dependencies, and says how many were of
-// this module.
-func checkTypes(t *testing.T, goarch string, packages *json.Decoder) (ours int) {
+func Test32BitTargetsFailWithOneMessage(t *testing.T) {
+	needs.Time(t)
+	for _, system := range []string{"linux/386", "linux/arm"} {
+		built, errs := checkTypes(t, system)
+		if len(errs) != 1 || !strings.Contains(errs[0].Error(), "requires_a_64_bit") {
+			t.Errorf("%s: want only the error of internal/term/require64bit.go, got:\n%v", system, errors.Join(errs...))
+		}
+		for _, name := range []string{"backup", "cluster/discover", "dist/epmd"} {
+			if !slices.Contains(built, "github.com/banyan-go/banyan/"+name) {
+				t.Errorf("%s: package %s no longer builds", system, name)
+			}
+		}
+	}
+}
+
+// checkTypes type-checks this module for a GOOS/GOARCH pair, and returns the packages that would build and the errors
+// of the others. Like go build, it skips a package if one of its dependencies has errors.
+func checkTypes(t *testing.T, system string) (built []string, errs []error) {
+	goos, goarch, _ := strings.Cut(system, "/")
+	list := exec.Command("go", "list", "-deps", "-json=ImportPath,Dir,GoFiles,Deps,ImportMap,Module", "./...")
+	list.Dir = root
+	list.Env = append(os.Environ(), "GOOS="+goos, "GOARCH="+goarch, "CGO_ENABLED=0")
+	list.Stderr = os.Stderr
+	out, err := list.Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	packages := json.NewDecoder(bytes.NewReader(out)) // dependencies come first
+	failed := map[string]bool{}
 	known := map[string]*types.Package{"unsafe": types.Unsafe}
 	for {
 		var p listed
 		if err := packages.Decode(&p); errors.Is(err, io.EOF) {
-			return ours
+			return built, errs
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if p.ImportPath == "unsafe" {
+		if p.ImportPath == "unsafe" || slices.ContainsFunc(p.Deps, func(dep string) bool { return failed[dep] }) {
 			continue
 		}
 		own := p.Module != nil && p.Module.Main
-		if own {
-			ours++
-		}
 		fset := token.NewFileSet()
 		files := make([]*ast.File, 0, len(p.GoFiles))
 		for _, name := range p.GoFiles {
@@ -90,11 +103,14 @@ func checkTypes(t *testing.T, goarch string, packages *json.Decoder) (ours int) 
 			Importer:         importMap{known, p.ImportMap},
 			Error: func(err error) {
 				if own {
-					t.Error(err)
+					errs, failed[p.ImportPath] = append(errs, err), true
 				}
 			},
 		}
-		known[p.ImportPath], _ = config.Check(p.ImportPath, fset, files, nil) // its errors were told
+		known[p.ImportPath], _ = config.Check(p.ImportPath, fset, files, nil) // config.Error collects the errors
+		if own && !failed[p.ImportPath] {
+			built = append(built, p.ImportPath)
+		}
 	}
 }
 
