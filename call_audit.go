@@ -3,19 +3,8 @@
 package banyan
 
 import (
-	"context"
-
 	"github.com/banyan-go/banyan/internal/audit"
 )
-
-func init() {
-	audit.Of = func(ctx context.Context) *audit.Trail {
-		if n := nodeOf(ctx); n != nil {
-			return n.trail
-		}
-		return nil
-	}
-}
 
 // auditCall serves an operator's request and records it. If the reply is deferred, Later records it.
 func auditCall[S, R any, Q Query[S, R]](p *Self, q Q, c *call) (R, error) {

@@ -83,7 +83,7 @@ func (p *Self) annotate(rec *record, carried carry.Set) annotation {
 
 func carriedBy(ctx context.Context, rec *record) (carry.Set, error) {
 	if rec.audited {
-		return audit.ClaimOf(ctx).Encode(), nil
+		return internals{}.Trail(ctx).ClaimOf(ctx).Encode(), nil
 	}
 	if carry.Users.Load() == 0 || rec.own {
 		return "", nil

@@ -180,8 +180,8 @@ func (p *Self) observeStored(kind string, message any, carried carry.Set, handle
 	return p.observe(kind, message, annotation{carried: carried}, handle)
 }
 
-// interceptStored is around for what package place stores, and for jobs.
-func interceptStored(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error { //lint:any see Step
+// Intercept runs f inside the interceptor of the node of ctx, if there is one.
+func (internals) Intercept(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error { //lint:any see Step
 	return Intercept(ctx, Step{Handling: handling, Kind: kind, To: to, Message: message}, f)
 }
 

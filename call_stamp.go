@@ -16,10 +16,6 @@ import (
 
 // This file is the runtime's side of stamps: see package turn.
 
-func init() {
-	latency.Of = func(node any) *latency.Recorder { return &node.(*Node).latency } //lint:any see latency.Of
-}
-
 // callKey is the CallOption place.Once. callStamp is how callVia passes the stamp of an attempt to sendQuery.
 type (
 	callOnce  turn.Key

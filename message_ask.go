@@ -87,10 +87,8 @@ func askedResult[R any](c *call, failure error) (r R, err error) {
 // typedSend is Call or Cast of a registered message. to is a Dest of its server, and m points to the message.
 type typedSend func(ctx context.Context, to, m any, once string) (reply any, err error) //lint:any of the message's types
 
-func init() { turn.Typed = typedFor }
-
-// typedFor implements turn.Typed.
-func typedFor(node any, state reflect.Type, isCall bool, message any) (turn.Send, error) { //lint:any see turn.Typed
+// Typed converts a term to the call or cast that is registered for it with a type of state.
+func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (turn.Send, error) { //lint:any a term
 	terms := typereg.Terms.Load()
 	t, err := terms.Generic(message)
 	if err != nil {

@@ -18,12 +18,14 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/sched"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Node is one runtime: processes, names, and through its Transport the links to other nodes. Make one with Start.
 type Node struct {
+	grant
 	name     Atom
 	creation uint32
 	cfg      config
@@ -62,6 +64,7 @@ type Node struct {
 
 	observers atomic.Int32 // the interceptor and the traces
 	traces    traceTable
+	local
 
 	goroutines group
 	atStop     []stopHook // guarded by procs.mu
@@ -129,6 +132,7 @@ func Start(name string, opts ...Option) (*Node, error) {
 		n.logger = slog.Default()
 	}
 	n.logger = guardedLogger(n.logger)
+	nodelocal.Set(n, &n.latency)
 	n.trail = audit.NewTrail(n.logger)
 	if c.interceptor != nil {
 		n.observers.Add(1)

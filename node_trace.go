@@ -3,7 +3,6 @@
 package banyan
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -12,12 +11,6 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 )
-
-func init() {
-	carry.Poll = func(ctx context.Context, node string, t carry.Trace) (carry.Events, error) {
-		return Call(ctx, At[*kernel](kernelName, Atom(node)), pollTrace{t})
-	}
-}
 
 // traceTable has the traces that viewers are polling, by their ids.
 type traceTable struct {

@@ -26,33 +26,6 @@ const (
 // anyGate is set when the first server with a gate starts. Until then Cast need not find out who sends.
 var anyGate atomic.Bool
 
-func init() {
-	turn.Hooks = turn.Runtime[*Self, SpawnOption, Leftover]{
-		WithGate:      func(g gate) SpawnOption { return spawnOption(func(c *spawnConfig) { c.gate = g }) },
-		GateOf:        (*Self).gate,
-		Sender:        senderOf,
-		Bypassed:      bypassed,
-		Queued:        (*Self).queued,
-		StopAfterTurn: (*Self).stopAfterTurn,
-		Interrupt:     func(p *Self, reason error) { p.receiveExit(p.pid, reason, exitStop) },
-		Inert:         (*Self).inert,
-		OnDormant:     func(ctx context.Context, w turn.Waker) func() { return nodeOf(ctx).onDormant(w) },
-		Owed:          (*Self).owed,
-		Do:            (*Self).do,
-		NewLeftover: func(p *Self, name string, fields int) (Leftover, bool) {
-			return newLeftover(p.kind.server, name, fields)
-		},
-		Taken:      func(p *Self) bool { return p.cur.Load() == nil },
-		Once:       func(key turn.Key) any { return callOnce(key) }, //lint:any a CallOption
-		Handle:     (*Self).observeStored,
-		Intercept:  interceptStored,
-		Deliver:    (*Self).deliverLeftover,
-		FromTimer:  func(l Leftover) bool { return l.fired || !l.Due.IsZero() },
-		Carried:    func(l *Leftover) *carry.Set { return &l.carried },
-		OnLateCast: func(ctx context.Context, f turn.LateFunc) func() { return nodeOf(ctx).onLateCast(f) },
-	}
-}
-
 // setGate installs the gate of a process whose name is registered, so that a failed spawn reports no exit. It fails
 // if the process has been killed meanwhile.
 func (p *Self) setGate(g gate) bool {

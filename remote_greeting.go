@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // The handshake does not say whether the peer is a Banyan node: its hello does, a moment later. A message whose form
@@ -54,7 +54,7 @@ func (l *remoteNode) awaitHints(ctx context.Context, from caller, v any, typed b
 	if v != nil && isOwnMessage(reflect.TypeOf(v)) {
 		return nil
 	}
-	if l.n.sched.Exact() >= l.since+int64(hintTime) || hint.Needed == nil || !hint.Needed(v, typed) {
+	if terms := typereg.Terms.Load(); l.n.sched.Exact() >= l.since+int64(hintTime) || terms == nil || !terms.NeedsHints(v, typed) {
 		return nil
 	}
 	if noWait(ctx) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
-	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // office is a server that reports what it knows of its callers' deadlines.
@@ -50,10 +50,8 @@ func (replyLater) Call(o *office, self *banyan.Self) (int, error) {
 }
 
 func (countOwed) Call(_ *office, self *banyan.Self) (int, error) {
-	return turn.Hooks.(runtimeHooks).Owed(self), nil
+	return friend.Of[banyan.Node]().Owed(self), nil
 }
-
-type runtimeHooks = turn.Runtime[*banyan.Self, banyan.SpawnOption, banyan.Leftover]
 
 func init() {
 	banyan.RegisterCall[timeLeft]("%time_left")

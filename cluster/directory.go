@@ -7,12 +7,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // attachDirectory announces the node's fixed port, and lets its transport look up those of other nodes.
 func (c *Cluster) attachDirectory() {
-	if d, ok := clusterhook.Directories.Load(c.node); ok {
-		directory := d.(*clusterhook.Directory)
+	if directory := nodelocal.Get[*clusterhook.Directory](c.node); directory != nil {
 		c.me.port = directory.Port
 		directory.Attach(c.addressOf)
 	}

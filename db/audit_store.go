@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // The trail is in system tables, so a database with records still counts as empty for a restore.
@@ -36,7 +38,7 @@ type auditRow = Row[auditKey, []byte]
 
 // storeAudit writes the node's trail to the database until ctx is done.
 func (m *member) storeAudit(ctx context.Context) {
-	trail := audit.Of(ctx)
+	trail := friend.Of[banyan.Node]().Trail(ctx)
 	trail.SetStoring(true)
 	defer trail.SetStoring(false)
 	id := newID() >> 1 // counts up, which orders the records of one instant
@@ -126,5 +128,5 @@ func appendAudit(tx *Tx, rows []auditRow, maxBytes int) error {
 func (m *member) flushAudit() {
 	ctx, cancel := context.WithTimeout(m.ctx, 2*time.Second)
 	defer cancel()
-	audit.Of(ctx).Flush(ctx)
+	friend.Of[banyan.Node]().Trail(ctx).Flush(ctx)
 }

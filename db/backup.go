@@ -130,7 +130,12 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 	var highest uint64 // of the tokens in the rows
 	for t, ok := in.NextTable(); ok; t, ok = in.NextTable() {
 		ref, err := d.restoreTable(ctx, t.Name, t.Definition)
-		seen := func(r backupfile.Row) { highest = max(highest, dbhook.StoredToken(t.Name, r.Key, r.Value)) }
+		format, known := dbhook.Formats.Load(t.Name)
+		seen := func(r backupfile.Row) {
+			if known {
+				highest = max(highest, format.Token(r.Key, r.Value))
+			}
+		}
 		for more := true; more && err == nil; {
 			more, err = d.restoreRows(ctx, &ref, in, seen)
 		}

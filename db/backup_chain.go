@@ -25,7 +25,8 @@ type backupChain struct {
 	tables []backupTable
 }
 
-func newBackupChain(d *DB) dbhook.BackupChain { return &backupChain{db: d} }
+// NewBackupChain returns a chain without any backup.
+func (internals) NewBackupChain(d *DB) dbhook.BackupChain { return &backupChain{db: d} }
 
 func (c *backupChain) Next(ctx context.Context, full bool, save func(write func(io.Writer) error) error) error {
 	var marks map[uint64]state.Mark

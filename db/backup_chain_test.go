@@ -36,7 +36,7 @@ func newChainTest(t *testing.T) *chainTest {
 		p.until(10*time.Second, "a version with splits", func() bool { return d.version() >= txn.VersionSplits })
 	}
 	d := p.dbs[p.names[0]]
-	return &chainTest{party: p, d: d, chain: newBackupChain(d), dir: t.TempDir()}
+	return &chainTest{party: p, d: d, chain: internals{}.NewBackupChain(d), dir: t.TempDir()}
 }
 
 func (c *chainTest) check(err error) {

@@ -37,6 +37,7 @@ const patience = 10 * time.Second
 
 // DB is an open database.
 type DB struct {
+	grant
 	engine                  // on the disk
 	ram    engine           // in memory
 	shards map[uint64]shard // all groups that there may be; not changed once the database is open

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -173,8 +174,8 @@ func (s *server) close() {
 
 // learnTable notes how the rows of a table are shown to people.
 func (s *server) learnTable(ref tableRef) {
-	if show, ok := external.Shows.Load(strings.TrimSuffix(ref.name, halfRestored)); ok {
-		s.shows.Store(ref.id, show)
+	if f, _ := dbhook.Formats.Load(strings.TrimSuffix(ref.name, halfRestored)); f.Show != nil {
+		s.shows.Store(ref.id, f.Show)
 	}
 }
 

@@ -51,7 +51,7 @@ type roster struct {
 	stored  bool                       // a node that takes replicas is a member
 	copies  int                        // of the default class
 	homes   map[uint64]uint64          // of its groups; nil unless modern
-	holders func() map[uint64][]string // computes dbhook.API.Holders once
+	holders func() map[uint64][]string // computes internals.Holders once
 }
 
 func newRoster(at uint64) *roster {

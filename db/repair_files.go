@@ -100,7 +100,7 @@ func (d *DB) eraseKept() error {
 	if !d.hasKept() {
 		return nil
 	}
-	if err := caughtUp(d); err != nil {
+	if err := (internals{}).CaughtUp(d); err != nil {
 		return fmt.Errorf("its damaged files are kept until the repair is complete: %w", err)
 	}
 	return removeKept(d.fs, d.dir)

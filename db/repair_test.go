@@ -72,7 +72,7 @@ func wantRepair(t *testing.T, p *party, name string) {
 	if d.member.number <= 3 || !d.hasKept() {
 		t.Fatalf("number %d, kept files: %v", d.member.number, d.hasKept())
 	}
-	p.until(time.Minute, "caught up", func() bool { return caughtUp(d) == nil && p.settled("3+0", "3+0")() })
+	p.until(time.Minute, "caught up", func() bool { return internals{}.CaughtUp(d) == nil && p.settled("3+0", "3+0")() })
 	want(t, orPanic(total(t.Context(), d, partitioned[string, int](t, d, "rows"))), repairRows)
 	want(t, d.Compact(t.Context()), nil)
 	want(t, d.hasKept(), false)
@@ -175,7 +175,7 @@ func TestRepairOfMissingState(t *testing.T) {
 		spoil(t, p.shutDown("n1@sim"), "db/state", "", nil)
 		p.start("n1@sim")
 		d := p.dbs["n1@sim"]
-		p.until(time.Minute, "caught up", func() bool { return caughtUp(d) == nil })
+		p.until(time.Minute, "caught up", func() bool { return internals{}.CaughtUp(d) == nil })
 		want(t, orPanic(total(t.Context(), d, partitioned[string, int](t, d, "rows"))), repairRows)
 	})
 }

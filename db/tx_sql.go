@@ -10,8 +10,9 @@ import (
 	"github.com/banyan-go/banyan/internal/usersql"
 )
 
-// sqlEngine implements dbhook.API.SQL.
-func sqlEngine(d *DB) usersql.Engine {
+// SQL returns the engine if its server can have tables of the user, and otherwise nil. Exec and EncodePuts
+// need one.
+func (internals) SQL(d *DB) usersql.Engine {
 	if d.server == nil {
 		return nil
 	}
@@ -19,8 +20,8 @@ func sqlEngine(d *DB) usersql.Engine {
 	return e
 }
 
-// encodePuts implements dbhook.API.EncodePuts.
-func encodePuts(ctx context.Context, d *DB, fn func(*Tx) error) ([]external.Put, error) {
+// EncodePuts returns the rows that fn writes, at least one, without committing them.
+func (internals) EncodePuts(ctx context.Context, d *DB, fn func(*Tx) error) ([]external.Put, error) {
 	if !d.users.enter() {
 		return nil, ErrClosed
 	}

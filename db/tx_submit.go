@@ -13,8 +13,8 @@ import (
 // errWouldRead ends a submitted transaction that needs a view, since opening one may block.
 var errWouldRead = errors.New("db: the transaction must read")
 
-// leads implements dbhook.API.Leads.
-func leads(d *DB, group uint64) bool {
+// Leads reports whether this node leads a group.
+func (internals) Leads(d *DB, group uint64) bool {
 	switch s := d.shards[group].(type) {
 	case *local:
 		return true
@@ -33,8 +33,11 @@ type submission struct {
 	end   func()
 }
 
-// submit implements dbhook.API.Submit.
-func submit(ctx context.Context, d *DB, n int, fn func(i int, tx *Tx) error, done func(i int, version uint64)) {
+// Submit makes one attempt at each of n transactions, which share frames and syncs, and does not wait for them. fn
+// must not read, and must write to one group on disk that this node leads. done is called once for each, on any
+// goroutine, and must not block. A version of 0 means that the transaction has failed, or that its outcome is
+// unknown. If it commits after all, it does so before any transaction that begins later in its group.
+func (internals) Submit(ctx context.Context, d *DB, n int, fn func(i int, tx *Tx) error, done func(i int, version uint64)) {
 	list := make([]submission, 0, n)
 	for i := range n {
 		tx := &Tx{db: d, ctx: ctx, blind: true}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // hintedAtom begins {Atom, Hints, Message} between Banyan nodes, where Message is any other form. See package hint.
@@ -22,9 +22,9 @@ func (e *encoder) hintedBody(s *banyan.Signal) error {
 	enc := &e.enc
 	start := len(enc.Bytes())
 	e.hints.Reset(start)
-	hint.Record(enc, &e.hints)
+	friend.Of[etf.Encoder]().Record(enc, &e.hints)
 	err := e.body(s)
-	hint.Record(enc, nil)
+	friend.Of[etf.Encoder]().Record(enc, nil)
 	if err != nil || len(e.hints.Bytes()) == 0 {
 		return err
 	}
@@ -51,7 +51,7 @@ func (r *receiver) hintedBody(s *banyan.Signal) (deliver bool, err error) {
 		return false, err
 	}
 	r.hinted = true
-	hint.Apply(d, &r.hints)
+	friend.Of[etf.Encoder]().Apply(d, &r.hints)
 	defer func() {
 		r.hinted = false
 		_ = r.hints.Reset(nil, 0, 0) // releases the message
@@ -70,7 +70,7 @@ func (r *receiver) generic(s *banyan.Signal) (deliver bool, err error) {
 	d, b := &r.dec, &s.Body
 	start := d.Pos()
 	if r.hinted && b.Nobody && b.Kind == banyan.BodyCast && s.Op == banyan.OpSend {
-		b.TagTerm = hint.Defer(d) // a cast has no tag; package place may know the type, and forward the cast
+		b.TagTerm = friend.Of[etf.Encoder]().Defer(d) // a cast has no tag; package place may know the type, and forward the cast
 	}
 	if b.Value, err = r.term(); err == nil || !r.hinted {
 		return true, err

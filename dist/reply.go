@@ -10,7 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -149,7 +149,7 @@ func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
 		typ = reflect.TypeFor[any]()
 	}
 	if rt.Term && r.hinted {
-		hint.Apply(d, nil)
+		friend.Of[etf.Encoder]().Apply(d, nil)
 	}
 	v = reflect.New(typ).Interface()
 	fit := d.Into(v)

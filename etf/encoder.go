@@ -18,6 +18,7 @@ import (
 // The methods that write one scalar or the head of a container do not return an error: what they cannot write (an atom
 // of 256 characters, a NaN) is kept, and Err, Term and Pointer return it from then on until Reset.
 type Encoder struct {
+	grant
 	buf   []byte
 	atoms *AtomTable
 	depth int

@@ -15,12 +15,6 @@ import (
 // This file is the codec's side of package hint. Only messages between Banyan nodes have hints; otherwise Encoder.hints
 // and Decoder.hints are nil. Generic terms, errors and the results of MarshalTerm never have any: see Encoder.unhinted.
 
-func init() {
-	hint.Record = func(e any, w *hint.Writer) { e.(*Encoder).hints = w } //lint:any see hint.Record
-	hint.Apply = func(d any, r *hint.Reader) { d.(*Decoder).hints = r }  //lint:any see hint.Apply
-	hint.Needed, hint.Marshal, hint.Unmarshal, hint.Defer = needsHints, marshalExact, unmarshalExact, deferTerm
-}
-
 func needsHints(v any, typed bool) bool { //lint:any any message
 	e := Encoder{hints: new(hint.Writer)}
 	if !typed {

@@ -15,8 +15,9 @@ import (
 // is the length of its hints as a uvarint, the hints, and the term that they refer to. That term is left out if it
 // equals the one without hints, which is always sent.
 
-// marshalExact implements hint.Marshal.
-func marshalExact(p any) (data, exact []byte, err error) { //lint:any see hint.Marshal
+// MarshalExact encodes what p points to for a receiver whose release is unknown. data is the result of Marshal, and err
+// its error. exact is nil if data loses nothing, and may be set despite an error.
+func (internals) MarshalExact(p any) (data, exact []byte, err error) { //lint:any a pointer to any message
 	var w hint.Writer
 	term, err := marshalPointer(p, &w)
 	if err != nil || len(w.Bytes()) == 0 {
@@ -29,7 +30,7 @@ func marshalExact(p any) (data, exact []byte, err error) { //lint:any see hint.M
 	return data, exact, err
 }
 
-func marshalPointer(p any, w *hint.Writer) ([]byte, error) { //lint:any see hint.Marshal
+func marshalPointer(p any, w *hint.Writer) ([]byte, error) { //lint:any a pointer to any message
 	e := encoders.Get().(*Encoder)
 	e.Reset(nil, nil)
 	e.hints = w
@@ -44,8 +45,8 @@ func marshalPointer(p any, w *hint.Writer) ([]byte, error) { //lint:any see hint
 	return data, nil
 }
 
-// unmarshalExact implements hint.Unmarshal.
-func unmarshalExact(data, exact []byte, p, env any) error { //lint:any see hint.Unmarshal
+// UnmarshalExact decodes the results of MarshalExact into what p points to. env is the Env of the Decoder.
+func (internals) UnmarshalExact(data, exact []byte, p, env any) error { //lint:any a pointer to any message
 	var hints *hint.Reader
 	if len(exact) > 0 {
 		size, n := binary.Uvarint(exact)
@@ -70,9 +71,8 @@ func unmarshalExact(data, exact []byte, p, env any) error { //lint:any see hint.
 	return d.Into(p)
 }
 
-// deferTerm implements hint.Defer.
-func deferTerm(decoder any) hint.Deferred { //lint:any see hint.Defer
-	d := decoder.(*Decoder)
+// Defer copies the remaining input of the Decoder that has hints, so that its next term can be decoded later.
+func (internals) Defer(d *Decoder) hint.Deferred {
 	later := &Decoder{Env: d.Env}
 	later.Reset(slices.Clone(d.Rest()), slices.Clone(d.atoms), d.lim)
 	later.hints = d.hints.Clone(d.pos)

@@ -12,16 +12,16 @@ import (
 func TestExactFormAccompaniesTheReleasedTerm(t *testing.T) {
 	for _, m := range append([]hintedMessage{{}, {Float: math.Inf(1)}}, hintedMessages...) {
 		released, releasedErr := Marshal(m)
-		data, exact, err := marshalExact(&m)
+		data, exact, err := internals{}.MarshalExact(&m)
 		if !bytes.Equal(data, released) || (err == nil) != (releasedErr == nil) {
 			t.Errorf("%+v: got %v, %v; want %v, %v", m, data, err, released, releasedErr)
 		}
 		var got hintedMessage
-		if err := unmarshalExact(data, exact, &got, nil); err != nil || !reflect.DeepEqual(got, m) {
+		if err := (internals{}).UnmarshalExact(data, exact, &got, nil); err != nil || !reflect.DeepEqual(got, m) {
 			t.Errorf("got %+v, %v; want %+v", got, err, m)
 		}
 		for i := range exact {
-			_ = unmarshalExact(data, exact[:i], new(hintedMessage), nil) // must not panic
+			_ = internals{}.UnmarshalExact(data, exact[:i], new(hintedMessage), nil) // must not panic
 		}
 	}
 }

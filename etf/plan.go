@@ -75,7 +75,8 @@ func init() {
 		_, err := planFor(t)
 		return err
 	})
-	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Strictly: fromTermStrictly, Generic: genericTerm, StructName: structName})
+	typereg.Terms.Store(&typereg.TermCodec{Into: FromTerm, Strictly: fromTermStrictly, Generic: genericTerm, StructName: structName,
+		NeedsHints: needsHints})
 }
 
 // planFor returns the plan of t, compiling it if need be.

@@ -9,10 +9,8 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
-func init() { typereg.FieldKey, typereg.ReadField = snake, readField }
-
-// readField decodes one field of a struct that an earlier release of package place stored.
-func readField(f reflect.StructField, term []byte, p unsafe.Pointer) error {
+// ReadField decodes one field of a struct that an earlier release of package place stored. term has no version byte.
+func (internals) ReadField(f reflect.StructField, term []byte, p unsafe.Pointer) error {
 	tag, err := parseTag(f, f.Name)
 	if err != nil {
 		return err

@@ -4,7 +4,6 @@ package metrics
 
 import (
 	"context"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -39,7 +38,11 @@ func (c *collector) absent(ctx context.Context, out sink, d introspect.Database)
 }
 
 func (c *collector) backups(out sink) {
-	if newest, ok := servicehook.NewestBackup.Load(c.node); ok {
-		out.gauge(backupAge, max(wallclock.Of(c.node).Now().Sub(newest.(time.Time)), 0).Seconds())
+	stats := servicehook.StatsOf(c.node)
+	if stats == nil {
+		return
+	}
+	if newest := stats.NewestBackup.Load(); newest != nil {
+		out.gauge(backupAge, max(wallclock.Of(c.node).Now().Sub(*newest), 0).Seconds())
 	}
 }

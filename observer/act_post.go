@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 )
@@ -139,8 +140,9 @@ func (o *Observer) sheetAct(w http.ResponseWriter, r *http.Request, s Sheet, v v
 	ctx, cancel := context.WithTimeout(o.node.Context(r.Context()), patience)
 	defer cancel()
 	var said string
-	actor := audit.ClaimOf(ctx).Local(string(o.node.Name()))
-	pending := audit.Of(ctx).Begin(actor, audit.Action{Name: "observer form", Object: s.Path})
+	trail := friend.Of[banyan.Node]().Trail(ctx)
+	actor := trail.ClaimOf(ctx).Local(string(o.node.Name()))
+	pending := trail.Begin(actor, audit.Action{Name: "observer form", Object: s.Path})
 	err := o.logged(ctx, s.Path, fmt.Sprintf("action on the page %q by %s", s.Title, v.name), func() (err error) {
 		said, err = s.Act(ctx, form.Get)
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -110,7 +111,7 @@ const (
 	defaultStartTimeout = 30 * time.Second // of entities
 )
 
-var hooks = turn.Hooks.(turn.Runtime[*banyan.Self, banyan.SpawnOption, banyan.Leftover])
+var hooks = friend.Of[banyan.Node]()
 
 // errStartAborted is the reason of an activation that was stopped before its constructor returned.
 var errStartAborted = errors.New("stopped while starting")

@@ -14,7 +14,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -324,14 +323,6 @@ func (a *activation) rejectTurn(cause error) {
 			if a.pending[i].reply = (replaced{o.reply, err}); o.call != nil {
 				o.call.outcome = []byte{outcomeRetry}
 			}
-		}
-	}
-}
-
-func init() {
-	carry.AfterCommit = func(ctx context.Context, f func(error)) {
-		if a, _ := hooks.Sender(ctx).(*activation); a != nil {
-			a.afterCommit = f
 		}
 	}
 }

@@ -16,12 +16,11 @@ import (
 // the earlier turns to be durable, and the next message waits for it. After a rejection the caller gets the server's
 // error, and the process restarts from its stored state.
 
-func init() { usersql.Queue = queueStatement }
-
 var errNoSQL = fmt.Errorf("%w: this node uses the embedded database: pass postgres.Backend() to the service, and "+
 	"start it with -postgres URL", errors.ErrUnsupported)
 
-func queueStatement(self context.Context, r usersql.Request) error {
+// QueueStatement adds a statement to the open turn of self.
+func (internals) QueueStatement(self context.Context, r usersql.Request) error {
 	a, _ := hooks.Sender(self).(*activation)
 	if a == nil {
 		return errors.New("postgres.Exec: call it from a handler of a placed process")

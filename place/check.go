@@ -13,16 +13,14 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/internal/statecheck"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-func init() { statecheck.Check = statecheck.Func[*db.DB, Placed](checkStates) }
-
-// checkStates reports what Start would refuse, and the stored states that would not load. It runs no constructor. d is
+// CheckStates reports what Start would refuse, and the stored states that would not load. It runs no constructor. d is
 // a copy of the cluster's database, which it may write to.
-func checkStates(ctx context.Context, d *db.DB, placed []Placed, report func(statecheck.Finding)) (checked int, err error) {
+func (internals) CheckStates(ctx context.Context, d *db.DB, placed []Placed, report func(placehook.Finding)) (checked int, err error) {
 	c := &checker{ctx: ctx, db: store.Open(ctx, d, &wallclock.Clock{}), report: report}
 	defer c.db.Close()
 	if err := c.db.OpenSchemas(ctx); err != nil {
@@ -60,7 +58,7 @@ func checkStates(ctx context.Context, d *db.DB, placed []Placed, report func(sta
 type checker struct {
 	ctx     context.Context
 	db      *store.DB
-	report  func(statecheck.Finding)
+	report  func(placehook.Finding)
 	kinds   []string
 	checked int
 }
@@ -71,8 +69,8 @@ func (c *checker) declaration(d *declaration, name string, processes []string) e
 		return nil
 	}
 	entities := processes == nil
-	refuse := func(err error) { c.report(statecheck.Finding{Name: name, Whole: true, Err: err}) }
-	warn := func(err error) { c.report(statecheck.Finding{Name: name, Whole: true, Warning: true, Err: err}) }
+	refuse := func(err error) { c.report(placehook.Finding{Name: name, Whole: true, Err: err}) }
+	warn := func(err error) { c.report(placehook.Finding{Name: name, Whole: true, Warning: true, Err: err}) }
 	if entities {
 		processes = []string{name}
 		switch recorded, err := c.db.Shards(c.ctx, name); {
@@ -142,14 +140,14 @@ func (c *checker) record(f *format, name string, s store.Stored) {
 		err = state.begin()
 	}
 	if err != nil {
-		c.report(statecheck.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Err: err})
+		c.report(placehook.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Err: err})
 	} else if _, _, err := state.capture(checkTarget, true); err != nil {
-		c.report(statecheck.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Warning: true, Err: fmt.Errorf("writes would fail: %w", err)})
+		c.report(placehook.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Warning: true, Err: fmt.Errorf("writes would fail: %w", err)})
 	}
 	for _, r := range s.Record.Reminders {
 		if _, err := f.decodeReminder(r); err != nil {
 			reminder, _ := splitReminder(r)
-			c.report(statecheck.Finding{Name: name, Key: s.Key, Warning: true, Err: fmt.Errorf("reminder %q would wait: %w", reminder, err)})
+			c.report(placehook.Finding{Name: name, Key: s.Key, Warning: true, Err: fmt.Errorf("reminder %q would wait: %w", reminder, err)})
 		}
 	}
 }

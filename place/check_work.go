@@ -10,15 +10,10 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/statecheck"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
-
-func init() {
-	statecheck.Rehearsal = statecheck.RehearsalHooks[*db.DB, Placed]{
-		Placement: neededPlacement, ResumeJobs: resumeAllJobs, Work: storedWork}
-}
 
 // declarations are those of one build, by name.
 type declarations struct{ kinds, processes, jobs map[string]*declaration }
@@ -62,7 +57,8 @@ func (all declarations) missing(names ...string) string {
 	return ""
 }
 
-func neededPlacement(placed []Placed) (roles, zones []string) {
+// Placement returns the roles and zones that a cluster needs to run the declarations.
+func (internals) Placement(placed []Placed) (roles, zones []string) {
 	all := declarationsOf(placed)
 	for _, group := range []map[string]*declaration{all.kinds, all.processes, all.jobs} {
 		for _, d := range group {
@@ -74,25 +70,27 @@ func neededPlacement(placed []Placed) (roles, zones []string) {
 	return slices.Compact(roles), slices.Compact(zones)
 }
 
-func resumeAllJobs(ctx context.Context, d *db.DB) ([]string, error) {
+// ResumeJobs resumes all paused job types, and returns them.
+func (internals) ResumeJobs(ctx context.Context, d *db.DB) ([]string, error) {
 	s := store.Open(ctx, d, &wallclock.Clock{})
 	defer s.Close()
 	return s.ResumeAll(ctx)
 }
 
-func storedWork(ctx context.Context, d *db.DB, placed []Placed, visit func(statecheck.Work)) error {
+// Work visits all work except dead letters. It does not read one snapshot.
+func (internals) Work(ctx context.Context, d *db.DB, placed []Placed, visit func(placehook.Work)) error {
 	all, s := declarationsOf(placed), store.Open(ctx, d, &wallclock.Clock{})
 	defer s.Close()
 	return s.AllWork(ctx, func(process string, reminders []store.Reminder) {
 		for _, r := range reminders {
 			if missing := all.missing(process); missing != deskKind { // a build may drop its last Cron
 				name, _ := splitReminder(r)
-				visit(statecheck.Work{ID: fmt.Sprint(process, " ", r.At, " ", name), What: fmt.Sprintf("reminder %q", r.Message),
+				visit(placehook.Work{ID: fmt.Sprint(process, " ", r.At, " ", name), What: fmt.Sprintf("reminder %q", r.Message),
 					Owner: process, Due: time.UnixMicro(r.At), Missing: missing})
 			}
 		}
 	}, func(i store.Item) {
-		w := statecheck.Work{ID: i.ID, What: fmt.Sprintf("post %q", i.Name), Owner: i.From, Due: time.UnixMicro(i.Due),
+		w := placehook.Work{ID: i.ID, What: fmt.Sprintf("post %q", i.Name), Owner: i.From, Due: time.UnixMicro(i.Due),
 			Missing: all.missing(i.From, i.To)}
 		if i.To == "" {
 			if w.What = fmt.Sprintf("job %q", i.Name); all.jobs[i.Name] == nil || w.Missing == deskKind {

@@ -15,6 +15,7 @@ import (
 
 // Destination is a child of a tree, wherever it runs, for Call and Cast.
 type Destination[S any] struct {
+	stamping
 	t    *Supervisor
 	id   string
 	last atomic.Pointer[localChild] // as the last caller's node sees it

@@ -15,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -62,7 +61,6 @@ const (
 var clients sync.Map // *banyan.Node to *client
 
 func init() {
-	placehook.Dial = dial
 	banyan.RegisterCall[pingQuery]("") // these may get fields
 	banyan.RegisterCall[resolveQuery]("")
 	banyan.RegisterCall[pidQuery[*shard]]("%banyan_pid")
@@ -75,7 +73,9 @@ func clientOf(n *banyan.Node) *client {
 	return found
 }
 
-func dial(ctx context.Context, names []string) error {
+// Dial makes the node of ctx a client of the cluster of the given members, until the node stops. It returns when one of
+// them has answered.
+func (internals) Dial(ctx context.Context, names []string) error {
 	node, members := banyan.NodeOf(ctx), []banyan.Atom(nil)
 	for _, name := range names {
 		members = append(members, banyan.Atom(name))

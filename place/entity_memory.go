@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
 
@@ -57,8 +58,8 @@ func (p *Placer) watchMemory(ctx context.Context) {
 	meter := memlimit.Open()
 	defer meter.Close()
 	read := func() memlimit.Usage {
-		if f, ok := memlimit.Injected.Load(p.node); ok {
-			return f.(func() memlimit.Usage)()
+		if f := nodelocal.Get[memlimit.Injected](p.node); f != nil {
+			return f()
 		}
 		return meter.Read()
 	}

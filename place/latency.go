@@ -12,12 +12,12 @@ import (
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-func init() {
-	banyan.RegisterCall[latencyQuery]("%banyan_place_latency")
-	placehook.Latencies = func(ctx context.Context, via string) (placehook.LatencyReports, error) {
-		reports, err := banyan.Call(ctx, At(banyan.Atom(via)).at, latencyQuery{All: true})
-		return reports, notStarted(err)
-	}
+func init() { banyan.RegisterCall[latencyQuery]("%banyan_place_latency") }
+
+// Latencies asks the node via for the recent latencies of all members.
+func (internals) Latencies(ctx context.Context, via string) (placehook.LatencyReports, error) {
+	reports, err := banyan.Call(ctx, At(banyan.Atom(via)).at, latencyQuery{All: true})
+	return reports, notStarted(err)
 }
 
 // Name implements turn.Stamper.

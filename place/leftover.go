@@ -13,7 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/carry"
-	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -34,7 +34,7 @@ type leftNote struct {
 	Timer   bool  // it is due later
 	In      int64 // when, in microseconds
 	Data    []byte
-	Exact   []byte `etf:",omitempty"` // see hint.Marshal; earlier releases read only Data
+	Exact   []byte `etf:",omitempty"` // see MarshalExact in package etf; earlier releases read only Data
 	Carried string `etf:",omitempty"` // a carry.Set
 }
 
@@ -279,7 +279,7 @@ func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
 
 // encode stores the cast that p points to. One that can be encoded only with hints, such as a NaN, has no Data.
 func (n *leftNote) encode(p any) (err error) { //lint:any a pointer to a cast
-	if n.Data, n.Exact, err = hint.Marshal(p); n.Exact != nil {
+	if n.Data, n.Exact, err = friend.Of[etf.Encoder]().MarshalExact(p); n.Exact != nil {
 		return nil
 	}
 	return err
@@ -290,7 +290,7 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (ba
 	err := errors.New("this build has not registered the message")
 	l, ok := newLeftover(n.Name, n.Fields)
 	if ok && len(n.Exact) > 0 {
-		err = hint.Unmarshal(n.Data, n.Exact, l.Note, p.node)
+		err = friend.Of[etf.Encoder]().UnmarshalExact(n.Data, n.Exact, l.Note, p.node)
 	} else if ok {
 		var term any //lint:any a term
 		if term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits()); err == nil {

@@ -25,14 +25,11 @@ import (
 
 // This file is the caller's side of calls that take effect once. activation_once.go is the server's.
 
-func init() {
-	turn.StamperOf = func(via any) turn.Stamper { //lint:any see turn.StamperOf
-		if r, ok := via.(stamped); ok {
-			return r.stamper()
-		}
-		return nil
-	}
-}
+type stamping = turn.Stamping[stamperFinder]
+
+type stamperFinder struct{}
+
+func (stamperFinder) StamperOf(via turn.StampedVia) turn.Stamper { return via.(stamped).stamper() }
 
 // KeepReceipts sets how long the replies to calls with [Once] are kept. The default is 24 hours.
 func KeepReceipts(d time.Duration) Option {

@@ -11,8 +11,6 @@ import (
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
-func init() { turn.Once = func(key turn.Key) any { return hooks.Once(key) } } //lint:any see turn.Once
-
 // Once gives a call an idempotency key of up to 255 bytes. A later call to the same entity or singleton with the same
 // key, from any node, gets the stored reply and does not run the handler. One that arrives meanwhile waits for it. With
 // another message it fails with [ErrKeyReused]. An empty id means no key.
@@ -24,7 +22,7 @@ func init() { turn.Once = func(key turn.Key) any { return hooks.Once(key) } } //
 // says, even if the entity is deleted.
 //
 // The destination must be [Transactional] or [Saved], with the database as its store.
-func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}).(banyan.CallOption) }
+func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
 
 func onceTicket(to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
 	if err := to.checkRows("place.Once"); err != nil {

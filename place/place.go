@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/clockguard"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -26,6 +27,7 @@ import (
 
 // Placer is a node's part in the placement of processes.
 type Placer struct {
+	grant
 	node     *banyan.Node
 	cluster  membership
 	db       *db.DB
@@ -48,7 +50,7 @@ type Placer struct {
 	known    knownLimit
 	linger   atomic.Pointer[linger]      // nil unless the node is draining
 	strict   func(error)                 // see turn.Strict; nil outside tests
-	steps    turn.StepFunc               // see turn.Steps; nil outside tests
+	steps    turn.StepFunc               // nil outside tests
 	agent    *agent                      // nil if there are no trees
 	treeRows *db.Table[treeKey, treeRow] // nil if there are no trees
 	left     bundles                     // casts that processes which have left this node did not handle
@@ -96,10 +98,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if err != nil {
 		return fail(err)
 	}
-	if report, ok := turn.Strict.Load(p.node); ok {
-		p.strict = report.(func(error))
-	}
-	p.steps = stepsOf(p.node)
+	p.strict, p.steps = nodelocal.Get[turn.Strict](p.node), nodelocal.Get[turn.StepFunc](p.node)
 	seen := map[string]bool{}
 	for _, x := range placed {
 		decl := x.placed()

@@ -9,7 +9,6 @@ import (
 
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 // Ready says why this node can run no placed processes at the moment, nil if it can. It is for a probe of readiness: a
@@ -44,8 +43,4 @@ func (p *Placer) Ready() error {
 		return fmt.Errorf("place: %w", err)
 	}
 	return nil
-}
-
-func init() {
-	placehook.CommitsOf = func(p any) placehook.Commits { return p.(*Placer).store } //lint:any a *Placer
 }

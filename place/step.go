@@ -2,11 +2,6 @@
 
 package place
 
-import (
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/turn"
-)
-
 // step reports a point at which servicetest.EveryCrash may kill this node. If it does, then on return the node is off
 // the network, its placed processes are killed, and none of its tenures is valid. So a step belongs ahead of the check
 // of the tenure that guards an effect. The caller must not hold the lock of an activation or a tenure.
@@ -14,14 +9,6 @@ func (p *Placer) step(what, name string) {
 	if p.steps != nil {
 		p.steps(what, name, p.halt)
 	}
-}
-
-// stepsOf returns nil outside tests.
-func stepsOf(node *banyan.Node) turn.StepFunc {
-	if f, ok := turn.Steps.Load(node); ok {
-		return f.(turn.StepFunc)
-	}
-	return nil
 }
 
 // halt invalidates all tenures, and then kills their processes. A kill can lead to another step, and so to another

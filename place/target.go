@@ -8,21 +8,9 @@ import (
 	"fmt"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
-
-func init() {
-	placehook.TargetOf = func(placed any) (placehook.Target, bool) { //lint:any a Placed
-		d := placed.(Placed).placed()
-		k, keyed := placed.(interface{ kind() *entityKind })
-		if keyed {
-			d = k.kind().d
-		}
-		return placehook.Target{Name: d.name, Keyed: keyed, State: d.state, Dest: d.dest}, d.dest != nil
-	}
-}
 
 // stamped is an entity, a singleton or a child of a tree, without the type of its state.
 type stamped interface {

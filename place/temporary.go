@@ -18,16 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
-func init() {
-	banyan.RegisterError("place.overloaded", ErrOverloaded)
-	failure.Of = classify
-	failure.Nested = func(err error) error {
-		if nested, ok := err.(*banyan.NestedError); ok {
-			return nested.Err
-		}
-		return nil
-	}
-}
+func init() { banyan.RegisterError("place.overloaded", ErrOverloaded) }
 
 // Temporary marks an error after which the same request may succeed. It is not stored for a key of [Once], so a repeat
 // runs the handler again, and service.Answer responds with 503 unless service.Error has declared a status.
@@ -44,7 +35,7 @@ func Temporary(err error) error {
 // isTemporary reports whether the request that failed with err may succeed if it is repeated.
 func isTemporary(err error) bool { return classify(err).Temporary }
 
-// classify implements failure.Of.
+// classify returns what an error means.
 func classify(err error) (v failure.Verdict) {
 	if err != nil && guard.Call(func() { v = verdictOf(err) }) != nil { // a method of err may panic
 		return failure.Verdict{Class: failure.Internal, Maybe: true, Text: textInternal}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
-	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -34,7 +34,7 @@ type declaredChild struct {
 // typed returns the declaration with the type of the child's state, if it is a worker.
 func (c declaredChild) typed() *declaration {
 	d := *c.declaration
-	d.state = turn.StateOf(c.spec)
+	d.state = friend.Of[supervisor.Spec]().StateOf(c.spec)
 	return &d
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -76,7 +76,7 @@ func encode[T any](what string, v T, limit int) ([]byte, error) {
 // payload is an encoded value.
 type payload struct {
 	data  []byte // the term that every release reads
-	exact []byte // see hint.Marshal
+	exact []byte // see MarshalExact in package etf
 }
 
 func (p payload) size() int { return len(p.data) + len(p.exact) }
@@ -93,7 +93,7 @@ func encodeMessage[T any](k key, v T) (m message, err error) {
 		m.Data, err = encode("message", v, maxMessage)
 		return m, err
 	}
-	if m.Data, m.Exact, err = hint.Marshal(&v); err != nil {
+	if m.Data, m.Exact, err = friend.Of[etf.Encoder]().MarshalExact(&v); err != nil {
 		return m, fmt.Errorf("encode message: %w", err)
 	}
 	if err := checkSize("the encoded message", len(m.Data), maxMessage); err != nil {
@@ -106,12 +106,12 @@ func encodeMessage[T any](k key, v T) (m message, err error) {
 func decode[T any](node *banyan.Node, p payload) (T, error) {
 	var v, zero T
 	if len(p.exact) > 0 && !isUntyped[T]() {
-		if hint.Unmarshal(p.data, p.exact, &v, node) == nil {
+		if friend.Of[etf.Encoder]().UnmarshalExact(p.data, p.exact, &v, node) == nil {
 			return v, nil
 		}
 		v = zero // the publisher may have another T, whose term still fits
 	}
-	if err := hint.Unmarshal(p.data, nil, &v, node); err != nil {
+	if err := friend.Of[etf.Encoder]().UnmarshalExact(p.data, nil, &v, node); err != nil {
 		return zero, fmt.Errorf("decode as %v: %w", reflect.TypeFor[T](), err)
 	}
 	return v, nil

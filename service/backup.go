@@ -19,7 +19,6 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
-	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -74,11 +73,11 @@ func (f fullBackups) Next(ctx context.Context, _ bool, save func(func(io.Writer)
 
 // scheduleBackups runs the schedule until ctx is done.
 func (s *Service) scheduleBackups(ctx context.Context, service string, c *config, m *sysmon.Monitor) {
-	defer servicehook.NewestBackup.Delete(s.Node)
+	defer s.stats.NewestBackup.Store(nil)
 	b := &backupSchedule{store: c.backupStore, service: service, every: c.backupEvery, increments: c.backupIncrements,
 		keep: c.backupKeep, compress: backupset.Scheme(c.backupDir) != "", chain: fullBackups(s.DB.Backup),
 		log: s.Node.Logger().With("dir", c.backupDir), now: wallclock.Of(s.Node).Now,
-		found: func(t time.Time) { servicehook.NewestBackup.Store(s.Node, t) }}
+		found: func(t time.Time) { s.stats.NewestBackup.Store(&t) }}
 	if b.increments > 0 {
 		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
-	"github.com/banyan-go/banyan/internal/statecheck"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -28,12 +28,16 @@ var errUnusableState = errors.New("this build cannot use all of the stored state
 // shorterThanAnyBackup is a size in bytes between that of a backup's header and that of a backup without tables.
 const shorterThanAnyBackup = 32
 
+// checkFunc checks the states in d against the declarations, reports each finding, and returns the number of states
+// that it checked. An error means that the check did not complete.
+type checkFunc func(ctx context.Context, d *db.DB, placed []place.Placed, report func(placehook.Finding)) (int, error)
+
 // checkState implements -check-state. It restores a backup into a temporary database, checks its states against the
 // declarations, and writes the findings and a summary to out. It starts no node.
 func (p *parts) checkState(ctx context.Context, source backupset.Source, out io.Writer) (err error) {
-	check, ok := statecheck.Check.(statecheck.Func[*db.DB, place.Placed])
-	if !ok {
-		return errors.New("package place provides no check")
+	check := p.check
+	if check == nil {
+		check = placeHooks.CheckStates
 	}
 
 	// From here on a signal must not kill the program, or a copy of the data would stay on disk.
@@ -105,7 +109,7 @@ type stateReport struct {
 }
 
 // add prints a finding as one line. It is safe for concurrent use.
-func (r *stateReport) add(f statecheck.Finding) {
+func (r *stateReport) add(f placehook.Finding) {
 	line := quoteUnusual(f.Name)
 	if !f.Whole {
 		line += "/" + quoteUnusual(f.Key)

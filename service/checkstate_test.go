@@ -17,31 +17,34 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
-	"github.com/banyan-go/banyan/internal/statecheck"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
-// These tests replace statecheck.Check and TMPDIR, so they do not run in parallel.
-
-type checkFunc = statecheck.Func[*db.DB, place.Placed]
+// These tests replace TMPDIR, so they do not run in parallel.
 
 const sampleBackup = "../place/testdata/format-4.backup"
 
-// fakeCheck installs a check, and fails the test if a temporary database is left behind.
-func fakeCheck(t *testing.T, f checkFunc) {
-	was, tmp := statecheck.Check, t.TempDir()
-	statecheck.Check = f
+// fakeCheck returns a service with a check, and fails the test if a temporary database is left behind.
+func fakeCheck(t *testing.T, f checkFunc) *parts {
+	tmp := t.TempDir()
 	t.Setenv("TMPDIR", tmp)
 	t.Cleanup(func() {
-		statecheck.Check = was
 		if left, err := os.ReadDir(tmp); err != nil || len(left) > 0 {
 			t.Errorf("the temporary directory has %v, %v", left, err)
 		}
 	})
+	p := standalone()
+	p.check = f
+	return &p
 }
 
-func reporting(findings ...statecheck.Finding) checkFunc {
-	return func(_ context.Context, _ *db.DB, _ []place.Placed, report func(statecheck.Finding)) (int, error) {
+func (p *parts) launch(ctx context.Context, name string, args []string, list ...any) error {
+	return launch(ctx, name, args, list, *p)
+}
+
+func reporting(findings ...placehook.Finding) checkFunc {
+	return func(_ context.Context, _ *db.DB, _ []place.Placed, report func(placehook.Finding)) (int, error) {
 		for _, f := range findings {
 			report(f)
 		}
@@ -68,14 +71,14 @@ func readSample(t *testing.T) []byte {
 func TestCheckStateOutput(t *testing.T) {
 	bad := errors.New("bad")
 	for name, c := range map[string]struct {
-		findings []statecheck.Finding
+		findings []placehook.Finding
 		want     string
 		code     int
 	}{
 		"clean": {nil, "checked 7 states: 0 problems, 0 warnings\n", 0},
-		"warning": {[]statecheck.Finding{{Name: "cart", Key: "a", Warning: true, Err: bad}},
+		"warning": {[]placehook.Finding{{Name: "cart", Key: "a", Warning: true, Err: bad}},
 			"warning: cart/a: bad\nchecked 7 states: 0 problems, 1 warning\n", 0},
-		"problems": {[]statecheck.Finding{
+		"problems": {[]placehook.Finding{
 			{Name: "cart", Whole: true, Err: bad},
 			{Name: "cart", Key: "zoë@example.com", Err: errors.Join(bad, errors.New("x\x1by"))},
 			{Name: "my cart", Key: "a: b\n", Err: bad},
@@ -90,9 +93,9 @@ checked 7 states: 5 problems, 0 warnings
 `, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fakeCheck(t, reporting(c.findings...))
+			p := fakeCheck(t, reporting(c.findings...))
 			var out strings.Builder
-			err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out)
+			err := p.checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out)
 			if out.String() != c.want || status(err, io.Discard) != c.code {
 				t.Errorf("got %v and\n%s\nwant exit code %d and\n%s", err, &out, c.code, c.want)
 			}
@@ -110,7 +113,7 @@ func TestCheckStateStartsNothing(t *testing.T) {
 	}
 	carts := place.Entities("cart", func(context.Context, *banyan.Self) (*cart, error) { return nil, started() })
 	checks := 0
-	fakeCheck(t, func(ctx context.Context, d *db.DB, placed []place.Placed, _ func(statecheck.Finding)) (int, error) {
+	p := fakeCheck(t, func(ctx context.Context, d *db.DB, placed []place.Placed, _ func(placehook.Finding)) (int, error) {
 		checks++
 		tables, err := d.Tables(ctx)
 		if len(tables) == 0 || len(placed) != 1 || placed[0] != place.Placed(carts) {
@@ -122,7 +125,7 @@ func TestCheckStateStartsNothing(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "data")
 	for _, backup := range [][]byte{current, older} {
 		args := []string{"-check-state", writeTemp(t, backup), "-data", data, "-cookie-file", filepath.Join(data, "cookie")}
-		err := Run(t.Context(), "shop", args, carts,
+		err := p.launch(t.Context(), "shop", args, carts,
 			Before(func(context.Context, *Service) (Running, error) { return nil, started() }),
 			Start(func(context.Context, *Service) error { return started() }))
 		if err != nil {
@@ -135,7 +138,7 @@ func TestCheckStateStartsNothing(t *testing.T) {
 }
 
 func TestCheckStateBadFiles(t *testing.T) {
-	fakeCheck(t, func(context.Context, *db.DB, []place.Placed, func(statecheck.Finding)) (int, error) {
+	p := fakeCheck(t, func(context.Context, *db.DB, []place.Placed, func(placehook.Finding)) (int, error) {
 		t.Error("the check ran")
 		return 0, nil
 	})
@@ -152,7 +155,7 @@ func TestCheckStateBadFiles(t *testing.T) {
 		writeTemp(t, damaged):                "it is damaged",
 		writeTemp(t, make([]byte, 100)):      "does not begin with",
 	} {
-		err := Run(t.Context(), "shop", []string{"-check-state", file})
+		err := p.launch(t.Context(), "shop", []string{"-check-state", file})
 		if status(err, io.Discard) != 1 || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), file) {
 			t.Errorf("got %v, want exit code 1, the file's name and %q", err, want)
 		}
@@ -178,11 +181,11 @@ func TestCheckStateUsage(t *testing.T) {
 func TestCheckStateIncomplete(t *testing.T) {
 	t.Run("error", func(t *testing.T) {
 		broken := errors.New("broken")
-		fakeCheck(t, func(context.Context, *db.DB, []place.Placed, func(statecheck.Finding)) (int, error) {
+		p := fakeCheck(t, func(context.Context, *db.DB, []place.Placed, func(placehook.Finding)) (int, error) {
 			return 1, broken
 		})
 		var out strings.Builder
-		if err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out); !errors.Is(err, broken) || out.Len() > 0 {
+		if err := p.checkState(t.Context(), backupset.Source{Location: sampleBackup}, &out); !errors.Is(err, broken) || out.Len() > 0 {
 			t.Errorf("got %v and %q", err, &out)
 		}
 	})
@@ -190,7 +193,7 @@ func TestCheckStateIncomplete(t *testing.T) {
 		if runtime.GOOS == "windows" {
 			t.Skip("a process cannot interrupt itself")
 		}
-		fakeCheck(t, func(ctx context.Context, _ *db.DB, _ []place.Placed, _ func(statecheck.Finding)) (int, error) {
+		p := fakeCheck(t, func(ctx context.Context, _ *db.DB, _ []place.Placed, _ func(placehook.Finding)) (int, error) {
 			self, err := os.FindProcess(os.Getpid())
 			if err == nil {
 				err = self.Signal(syscall.SIGINT)
@@ -200,16 +203,16 @@ func TestCheckStateIncomplete(t *testing.T) {
 			}
 			return 0, err
 		})
-		err := Run(t.Context(), "shop", []string{"-check-state", sampleBackup})
+		err := p.launch(t.Context(), "shop", []string{"-check-state", sampleBackup})
 		if status(err, io.Discard) != 1 || !strings.Contains(err.Error(), "interrupted") {
 			t.Errorf("got %v", err)
 		}
 	})
 	t.Run("closed output", func(t *testing.T) {
-		fakeCheck(t, reporting(statecheck.Finding{Name: "cart", Warning: true, Err: errors.New("bad")}))
+		p := fakeCheck(t, reporting(placehook.Finding{Name: "cart", Warning: true, Err: errors.New("bad")}))
 		r, w := io.Pipe()
 		_ = r.Close()
-		if err := new(parts).checkState(t.Context(), backupset.Source{Location: sampleBackup}, w); !errors.Is(err, io.ErrClosedPipe) {
+		if err := p.checkState(t.Context(), backupset.Source{Location: sampleBackup}, w); !errors.Is(err, io.ErrClosedPipe) {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -16,7 +16,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -92,7 +91,7 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 	}
 	c = &Client{node}
 	if err = checkAdmission(ctx, node, o.Nodes); err == nil {
-		err = placehook.Dial(node.Context(ctx), o.Nodes)
+		err = placeHooks.Dial(node.Context(ctx), o.Nodes)
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.Close())

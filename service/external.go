@@ -8,18 +8,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
-	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/sysmon"
 )
-
-func init() {
-	servicehook.WithDriver = func(d external.Driver) Option { return option(func(p *parts) { p.driver = &d }) }
-}
 
 // addDriver adds the settings of postgres.Backend.
 func (c *config) addDriver(d *external.Driver) {
@@ -58,8 +50,7 @@ func (s *Service) startExternal(ctx context.Context, name string, c *config, n n
 	stats := new(external.Stats)
 	s.stats.Server.Store(stats)
 	s.waitsFor(engine.Name(), n)
-	start := dbhook.StartExternal.(dbhook.StartFunc[*banyan.Node, external.Options, *db.DB])
-	if s.DB, err = start(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease, Stats: stats}); err != nil {
+	if s.DB, err = dbHooks.StartExternal(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease, Stats: stats}); err != nil {
 		return err
 	}
 	stats.Available.Store(new(func() bool { return dbHooks.Unavailable(s.DB) == nil }))

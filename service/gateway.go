@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/term"
@@ -60,7 +61,7 @@ type gatewayRequest struct {
 func (s *Service) startGateway(placed []place.Placed) error {
 	g := &gateway{s: s, targets: map[string]placehook.Target{}}
 	for _, p := range placed {
-		if t, ok := placehook.TargetOf(p); ok {
+		if t, ok := placeHooks.TargetOf(p); ok {
 			g.targets[t.Name] = t
 		}
 	}
@@ -151,7 +152,7 @@ func (r *gatewayRequest) parseOptions(t any) error { //lint:any a term
 func (r gatewayRequest) run(ctx context.Context) any { //lint:any a term
 	ctx, cancel := context.WithTimeout(ctx, r.timeout)
 	defer cancel()
-	send, err := turn.Typed(banyan.NodeOf(ctx), r.target.State, r.isCall, r.message)
+	send, err := friend.Of[banyan.Node]().Typed(banyan.NodeOf(ctx), r.target.State, r.isCall, r.message)
 	if err != nil {
 		return gatewayFailure(classInvalid, err.Error())
 	}

@@ -17,8 +17,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/internal/placehook"
-	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/introspect/storage"
 )
 
@@ -110,7 +108,7 @@ func (s *Service) healthOptions() health.Options {
 			if err := s.isolated.Load(); err != nil {
 				return *err
 			}
-			if err := placehook.CommitsOf(s.Placer).CommitsRefused(); err != nil {
+			if err := placeHooks.CommitsOf(s.Placer).CommitsRefused(); err != nil {
 				return err
 			}
 			return dbHooks.CaughtUp(s.DB)
@@ -135,15 +133,4 @@ func (s *Service) Ready(ctx context.Context) error {
 		return errors.New(strings.Join(why, "; "))
 	}
 	return nil
-}
-
-func init() {
-	servicehook.Bundle = func(middleware func(*Service, http.Handler) http.Handler, options ...Option) Option {
-		return option(func(p *parts) {
-			p.middleware = middleware
-			for _, o := range options {
-				o.apply(p)
-			}
-		})
-	}
 }

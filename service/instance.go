@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -86,22 +85,6 @@ func (in *instance) stop() (err error) {
 		err = errors.Join(err, stop())
 	}
 	return err
-}
-
-func init() {
-	type parsed = servicehook.Parts[*Service, place.Placed, banyan.Option]
-	parse := func(list []any) (parsed, error) { //lint:any place.Placed or Option
-		var p parts
-		err := p.add(list)
-		var provided []dependencyKey
-		for _, s := range p.setups {
-			if s.provides != nil {
-				provided = append(provided, s.provides)
-			}
-		}
-		return parsed{Placed: p.placed, NodeOptions: p.node, Provided: provided, New: p.newTestInstance}, err
-	}
-	servicehook.Parse = servicehook.ParseFunc[*Service, place.Placed, banyan.Option](parse)
 }
 
 // testInstance implements servicehook.Instance.

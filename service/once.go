@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -53,7 +54,7 @@ func once(r *http.Request, scope func(key string) string) banyan.CallOption {
 			key.Request = x.keyed
 		}
 	}
-	return turn.Once(key).(banyan.CallOption)
+	return friend.Of[banyan.Node]().Once(key)
 }
 
 const (

@@ -41,7 +41,7 @@ func outcomeOf(err error) outcome {
 		return o
 	}
 	busy := outcome{status: http.StatusServiceUnavailable, throttled: true, expected: true}
-	switch v := failure.Of(err); {
+	switch v := placeHooks.Classify(err); {
 	case errors.Is(err, errStarting):
 		busy.text = "the service is starting"
 		return busy

@@ -12,7 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/sysmon"
@@ -106,7 +106,7 @@ func (w *replicaWatch) tolerance(now time.Time, d introspect.Database) []sysmon.
 	return nil
 }
 
-var dbHooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
+var dbHooks = friend.Of[db.DB]()
 
 // decommissioned is closed when the node has been removed from the database and has left its cluster.
 func (s *Service) decommissioned(ctx context.Context) <-chan struct{} {

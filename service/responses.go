@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -59,7 +58,7 @@ func (s *Service) watchResponses(m *sysmon.Monitor) {
 			return nil
 		}
 		if now.failed > samples[len(samples)-1].failed { // a node that forwards its calls sees no commit fail
-			placehook.CommitsOf(s.Placer).ProbeCommits()
+			placeHooks.CommitsOf(s.Placer).ProbeCommits()
 		}
 		samples = append(samples[max(len(samples)-responseSamples, 0):], now)
 		return responseReadings(now.failed-samples[0].failed, now.all-samples[0].all)

@@ -20,7 +20,7 @@ import (
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
@@ -47,8 +47,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	defer dependencies.Delete(s.Node)
-	clusterhook.Directories.Store(s.Node, directory)
-	defer clusterhook.Directories.Delete(s.Node)
+	nodelocal.Set(s.Node, directory)
 	defer failures.logger.CompareAndSwap(s.Node.Logger(), nil)
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
@@ -57,7 +56,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.refused
-	defer servicehook.Publish(s.Node, &s.stats)()
+	nodelocal.Set(s.Node, &s.stats)
 	setting.WarnIfExposed(s.Node.Logger(), c.adminAuth, c.cookieGroup)
 	s.watchCertificate(monitor) // before the join, which an expired one blocks
 

@@ -26,6 +26,7 @@ import (
 // Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
 // first call.
 type Service struct {
+	grant
 	Node    *banyan.Node
 	Cluster *cluster.Cluster
 	DB      *db.DB
@@ -63,6 +64,7 @@ type parts struct {
 	driver     *external.Driver                          // of postgres.Backend, or nil
 
 	backupStores backupStores
+	check        checkFunc // of -check-state; nil for that of package place
 
 	systemd     notifier
 	ownsProgram bool            // Main: -log-format and -log-level apply to slog.Default too

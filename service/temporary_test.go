@@ -24,7 +24,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
@@ -86,7 +85,7 @@ func TestOneVerdictOnEveryNode(t *testing.T) {
 			Answer(w, nil, err)
 			var p Problem
 			_ = json.Unmarshal(w.Body.Bytes(), &p) // the text is compared
-			temporary, pause := failure.Of(err).Temporary, w.Header().Get("Retry-After") != ""
+			temporary, pause := placeHooks.Classify(err).Temporary, w.Header().Get("Retry-After") != ""
 			if w.Code != c.status || p.Error != c.text || temporary != c.temporary || pause != c.pause {
 				t.Errorf("%s %v: got %d %q, temporary %v, Retry-After %v", where, err, w.Code, p.Error, temporary, pause)
 			}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -74,7 +73,7 @@ func certificateReadings(c *x509.Certificate, now time.Time) []sysmon.Reading {
 }
 
 func (s *Service) watchCommits(m *sysmon.Monitor) {
-	commits := placehook.CommitsOf(s.Placer)
+	commits := placeHooks.CommitsOf(s.Placer)
 	m.AddSource(func(time.Time) []sysmon.Reading {
 		err := commits.CommitsRefused()
 		if err == nil || s.DB.Err() != nil || dbHooks.Unavailable(s.DB) != nil { // these have their own alarms

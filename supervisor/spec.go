@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // Restart says when a child is restarted. It is a ChildOption.
@@ -92,6 +91,7 @@ type StartFunc func(parent *banyan.Self, opts ...banyan.SpawnOption) (banyan.PID
 
 // Spec is one child of a tree, and an Item of it. The zero values are those of a permanent worker with 5 s to stop.
 type Spec struct {
+	grant
 	// ID names the child within its supervisor. Under a Dynamic supervisor it may be empty.
 	ID string
 	// Start starts it.
@@ -111,8 +111,6 @@ type Spec struct {
 	around func(before func(*banyan.Self) error, after func(any) error) StartFunc //lint:any the server's state
 	state  reflect.Type                                                           // of a Worker
 }
-
-func init() { turn.StateOf = func(s any) reflect.Type { return s.(Spec).state } } //lint:any a Spec
 
 // Immutable marks a Spec as safe to send: what its function holds on to belongs to the children that it starts.
 func (Spec) Immutable() {}

@@ -24,7 +24,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
-	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -74,7 +74,7 @@ func main() {
 	ctx := node.Context(context.Background())
 	write(ctx, 512, func(i int) (int, bool) { return i, i < *keys })
 
-	chain := dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx]).NewBackupChain(node.DB)
+	chain := friend.Of[db.DB]().NewBackupChain(node.DB)
 	take := func(full bool) (size int64) {
 		check(chain.Next(ctx, full, func(write func(io.Writer) error) (err error) {
 			size, err = backupset.Put(ctx, backupset.Dir(dir), backupset.Point{Chain: "00000000"}, write)

@@ -9,7 +9,7 @@ import (
 	"runtime/metrics"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -28,7 +28,7 @@ func addCountsRoute(mux *http.ServeMux, d *db.DB) {
 	mux.HandleFunc("GET /counts", func(w http.ResponseWriter, _ *http.Request) {
 		var c counts
 		if d != nil {
-			raft := dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx]).Counts(d)
+			raft := friend.Of[db.DB]().Counts(d)
 			allocations := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}, {Name: "/gc/heap/tiny/allocs:objects"}}
 			metrics.Read(allocations)
 			c = counts{Syncs: float64(raft.Syncs), Entries: float64(raft.Entries), Frames: float64(raft.Frames),

@@ -19,7 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/setting"
 )
 
@@ -179,6 +179,6 @@ func (k *connection) with(ctx context.Context, do func(ctx context.Context) erro
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()
 	ctx = node.Context(ctx)
-	audit.Of(ctx).User = localUser()
+	friend.Of[banyan.Node]().Trail(ctx).User = localUser()
 	return do(ctx)
 }

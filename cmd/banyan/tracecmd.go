@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 func traceCommand() *cobra.Command {
@@ -72,7 +73,7 @@ type traceEvent struct {
 const tracePollEvery = 200 * time.Millisecond
 
 func (t *tracer) run(ctx context.Context, first banyan.Atom) error {
-	if _, err := carry.Poll(ctx, string(first), t.Trace); errors.Is(err, banyan.ErrNotUnderstood) {
+	if _, err := friend.Of[banyan.Node]().PollTrace(ctx, string(first), t.Trace); errors.Is(err, banyan.ErrNotUnderstood) {
 		return fmt.Errorf("%s runs a release that cannot trace", first)
 	} else if err != nil {
 		return err
@@ -122,7 +123,7 @@ func (t *tracer) poll(ctx context.Context, nodes []banyan.Atom) error {
 	results, errs := make([]carry.Events, len(nodes)), make([]error, len(nodes))
 	var polls sync.WaitGroup
 	for i, node := range nodes {
-		polls.Go(func() { results[i], errs[i] = carry.Poll(ctx, string(node), t.Trace) })
+		polls.Go(func() { results[i], errs[i] = friend.Of[banyan.Node]().PollTrace(ctx, string(node), t.Trace) })
 	}
 	polls.Wait()
 	var events []traceEvent

@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 
+	_ "github.com/banyan-go/banyan/contrib/consul/internal/fit" // checks the version of Banyan
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 

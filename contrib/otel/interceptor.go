@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/seam"
 )
 
 const scope = "github.com/banyan-go/banyan/contrib/otel"
@@ -77,7 +78,7 @@ func traced(ctx context.Context, tracer trace.Tracer, s banyan.Step, next func(c
 	defer func() { end(span, err) }()
 	if err = next(ctx); s.Handling && s.Kind != "job" && s.Kind != "step" && span.IsRecording() {
 		parent, began := trace.ContextWithSpanContext(context.Background(), span.SpanContext()), time.Now()
-		carry.AfterCommit(ctx, func(err error) {
+		seam.AfterCommit(ctx, func(err error) {
 			_, commit := tracer.Start(parent, "commit", trace.WithTimestamp(began))
 			end(commit, err)
 		})

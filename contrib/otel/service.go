@@ -25,9 +25,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/banyan-go/banyan"
+	_ "github.com/banyan-go/banyan/contrib/otel/internal/fit" // checks the version of Banyan
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/servicehook"
-	"github.com/banyan-go/banyan/internal/setting"
+	"github.com/banyan-go/banyan/internal/seam"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -53,8 +53,7 @@ func Tracing() service.Option {
 		}
 		return traceRoutes(provider, routes)
 	}
-	bundle := servicehook.Bundle.(func(func(*service.Service, http.Handler) http.Handler, ...service.Option) service.Option)
-	return bundle(middleware, service.With(banyan.WithInterceptor(intercept)), service.Before(startExporter))
+	return seam.Bundle(middleware, service.With(banyan.WithInterceptor(intercept)), service.Before(startExporter))
 }
 
 type patternKey struct{}
@@ -103,7 +102,7 @@ type exporter struct {
 
 // wantsExporter reads the variables that the SDK leaves to its caller.
 func wantsExporter(getenv func(string) string) (bool, error) {
-	env := func(name string) string { return strings.ToLower(strings.TrimSpace(setting.Clean(getenv(name)))) }
+	env := func(name string) string { return strings.ToLower(strings.TrimSpace(seam.CleanSetting(getenv(name)))) }
 	kind := env("OTEL_TRACES_EXPORTER")
 	protocol := cmp.Or(env("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"), env("OTEL_EXPORTER_OTLP_PROTOCOL"), "http/protobuf")
 	switch {
@@ -145,10 +144,7 @@ func startExporter(ctx context.Context, s *service.Service) (service.Running, er
 
 func newProvider(ctx context.Context, node *banyan.Node) (_ *sdk.TracerProvider, err error) {
 	defer guard.Catch(&err, "the OpenTelemetry SDK") // as for a negative OTEL_BSP_MAX_QUEUE_SIZE
-	name := "unknown_service"
-	if stats := servicehook.StatsOf(node); stats != nil {
-		name = stats.Name
-	}
+	name := cmp.Or(seam.ServiceName(node), "unknown_service")
 	origin, err := resource.New(ctx, resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", name), attribute.String("service.instance.id", string(node.Name()))),
 		resource.WithFromEnv())

@@ -4,8 +4,9 @@ package postgres
 
 import (
 	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
+	_ "github.com/banyan-go/banyan/contrib/postgres/internal/fit" // checks the version of Banyan
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/seam"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -16,5 +17,5 @@ import (
 // It adds the settings -postgres and -postgres-lease. Without -postgres or BANYAN_POSTGRES, and in package servicetest,
 // the service uses the embedded database. docs/postgres.md is the guide.
 func Backend() service.Option {
-	return servicehook.WithDriver.(func(external.Driver) service.Option)(external.Driver{Open: engine.Open})
+	return seam.Backend(external.Driver{Open: engine.Open})
 }

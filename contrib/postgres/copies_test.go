@@ -11,13 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
@@ -136,7 +135,7 @@ func TestTokensSurviveAdmissions(t *testing.T) {
 		query(t, s.Postgres, "UPDATE banyan_bank_leases SET address = ''") // saves the wait for a renewal
 		e, err := engine.Open(s.URL, "bank")
 		check(t, err)
-		start := dbhook.StartExternal.(dbhook.StartFunc[*banyan.Node, external.Options, *db.DB])
+		start := friend.Of[db.DB]().StartExternal
 		d, err := start(t.Context(), banyantest.Node(t, banyantest.NoLeakCheck()), external.Options{Engine: e, Lease: time.Minute})
 		check(t, err)
 		check(t, d.Close())

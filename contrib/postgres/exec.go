@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
+	"github.com/banyan-go/banyan/internal/seam"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/service"
 )
@@ -29,7 +30,7 @@ func Exec(self *banyan.Self, sql string, args ...any) error { //lint:any as pgx 
 	if s, ok := stubs.Load(self.Node()); ok {
 		r.Stub = func() error { return engine.Rejection(s.(stub).exec(sql, args)) }
 	}
-	return usersql.Queue(self, r)
+	return seam.QueueStatement(self, r)
 }
 
 // ServerError returns the server's error if a call has failed because of a statement of [Exec], and otherwise nil. It

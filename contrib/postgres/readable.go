@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/banyan-go/banyan/contrib/postgres/internal/jsonb"
-	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/seam"
 )
 
 // readable is a state as JSON, for people and their queries; nil if it cannot be. Exported fields are an object;
@@ -14,7 +14,7 @@ import (
 func readable(data []byte) []byte {
 	out := data
 	if !json.Valid(data) {
-		out = codec.JSON(data)
+		out = seam.StateJSON(data)
 	}
 	if !jsonb.Accepts(out) {
 		return nil

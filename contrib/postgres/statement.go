@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/seam"
 )
 
 // dataStatement matches the statements that cannot end a transaction, as CALL and DO can. The server refuses a second
@@ -28,7 +28,7 @@ var typeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }} //lint:any 
 
 // newStatement checks a statement, and encodes its arguments as text. The server infers their types.
 func newStatement(sql string, args []any) (s external.Statement, err error) { //lint:any as pgx takes them
-	invalid := failure.MarkInternal.Wrap // the program is at fault, and not its client
+	invalid := seam.ProgramError
 	switch {
 	case !dataStatement.MatchString(skipComments(sql)):
 		return s, invalid(fmt.Errorf("statement %.30q cannot be part of a turn: use INSERT, UPDATE, DELETE, MERGE, "+

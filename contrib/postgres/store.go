@@ -20,10 +20,12 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
+// The other modes fail behind PgBouncer, put states into the text of statements, or send JSON as bytea.
+const storeMode = pgx.QueryExecModeCacheDescribe
+
 // Store is a place.Store.
 type Store struct {
 	pool       *pgxpool.Pool
-	mode       pgx.QueryExecMode
 	load, save string
 }
 
@@ -49,9 +51,7 @@ func New(ctx context.Context, pool *pgxpool.Pool, table string) (*Store, error) 
 	if err != nil {
 		return nil, fmt.Errorf("postgres: table %s: %w", table, err)
 	}
-	// The other modes fail behind PgBouncer, put states into the text of statements, or send JSON as bytea.
-	const mode = pgx.QueryExecModeCacheDescribe
-	return &Store{pool: pool, mode: mode,
+	return &Store{pool: pool,
 		load: `INSERT INTO ` + t + ` AS t (name, token, seq) VALUES ($1, $2, $3)
 			ON CONFLICT (name) DO UPDATE SET token = excluded.token, seq = greatest(t.seq, excluded.seq) WHERE t.token <= excluded.token
 			RETURNING seq, saved, version, data, reminders`,
@@ -129,7 +129,7 @@ func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.Sta
 		reminders []byte
 	)
 	err := again(ctx, func() error {
-		return s.pool.QueryRow(ctx, s.load, s.mode, name, int64(token), lastSeq.Add(1)).
+		return s.pool.QueryRow(ctx, s.load, storeMode, name, int64(token), lastSeq.Add(1)).
 			Scan(&seq, &saved, &state.Version, &state.Data, &reminders)
 	})
 	switch raiseSeq(seq); {
@@ -161,7 +161,7 @@ func (s *Store) Save(ctx context.Context, name string, token uint64, state place
 	var done pgconn.CommandTag
 	save := func(shown []byte) error {
 		return again(ctx, func() (err error) {
-			done, err = s.pool.Exec(ctx, s.save, s.mode, name, int64(token), seq, state.Version, state.Data, shown, reminders)
+			done, err = s.pool.Exec(ctx, s.save, storeMode, name, int64(token), seq, state.Version, state.Data, shown, reminders)
 			return err
 		})
 	}

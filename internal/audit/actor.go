@@ -24,10 +24,10 @@ func WithClaim(ctx context.Context, c Claim) context.Context {
 	return context.WithValue(ctx, claimKey{}, c)
 }
 
-// ClaimOf returns the claim of ctx, or else that of its node.
-func ClaimOf(ctx context.Context) Claim {
+// ClaimOf returns the claim of ctx, or else that of the node. t may be nil.
+func (t *Trail) ClaimOf(ctx context.Context) Claim {
 	c, ok := ctx.Value(claimKey{}).(Claim)
-	if t := Of(ctx); !ok && t != nil {
+	if !ok && t != nil {
 		c.User = t.User
 	}
 	return c

@@ -10,9 +10,6 @@ import (
 	"time"
 )
 
-// Of returns the trail of the node of ctx, or nil. The runtime sets it.
-var Of func(ctx context.Context) *Trail
-
 const (
 	maxText     = 512     // bytes of a field
 	maxObjects  = 4 << 10 // bytes of the objects of an entry

@@ -3,7 +3,6 @@
 package carry
 
 import (
-	"context"
 	"time"
 )
 
@@ -39,10 +38,3 @@ type Events struct {
 	List    []Event
 	Skipped int // over the rate
 }
-
-// Poll sends a request to a node. It is set when package banyan is initialized.
-var Poll func(ctx context.Context, node string, t Trace) (Events, error)
-
-// AfterCommit has f called with the result of the commit of the open turn of ctx. f is not called if the turn writes
-// nothing, and must not block. AfterCommit is set when package place is initialized.
-var AfterCommit func(ctx context.Context, f func(error))

@@ -5,6 +5,7 @@ package clusterhook
 import "sync"
 
 // Directory connects the transport of a node to its gossip, which then takes the place of a port mapper.
+// cluster.Start reads it as a node-local value.
 type Directory struct {
 	// Port is the fixed port that the node announces for connections; 0 if it has none.
 	Port uint16
@@ -18,9 +19,6 @@ type Entry struct {
 	IP   string // "" if gossip does not hear the node, which may have moved
 	Port uint16 // 0 if the node has no fixed port
 }
-
-// Directories holds a *Directory by *banyan.Node. It is read when cluster.Start runs.
-var Directories sync.Map
 
 // Attach is called by package cluster.
 func (d *Directory) Attach(lookup func(node string) (Entry, bool)) {

@@ -219,7 +219,7 @@ func EarlierContents(v reflect.Value, times bool, limit int) (list [][]byte) {
 
 var initialisms = []string{"id", "ip", "sku", "url", "uri", "uuid", "api", "http", "json", "ttl", "vat", "iban"}
 
-// camel reverses typereg.FieldKey. It writes the given words in capitals.
+// camel reverses etfFields.FieldKey. It writes the given words in capitals.
 func camel(key string, capitals []string) string {
 	var name strings.Builder
 	for word := range strings.SplitSeq(key, "_") {

@@ -164,7 +164,7 @@ func (d *decoder) term(p *plan, v reflect.Value, decl *reflect.StructField) (*ke
 	}
 	v.SetZero()
 	if decl != nil && options(decl) != "" {
-		return nil, typereg.ReadField(*decl, term, v.Addr().UnsafePointer())
+		return nil, etfFields.ReadField(*decl, term, v.Addr().UnsafePointer())
 	}
 	return nil, unmarshalTerm(v.Addr(), term)
 }

@@ -271,7 +271,7 @@ func (t *transcoder) member(m *member, name string, top bool) (n int, err error)
 	t.d.SetPos(pos) // the tag may have overridden the form that the struct is registered with
 	t.buf = t.buf[:size]
 	rest, v := t.d.Rest(), reflect.New(m.decl.Type)
-	if t.d.Skip() != nil || typereg.ReadField(m.decl, rest[:len(rest)-t.d.Len()], v.UnsafePointer()) != nil {
+	if t.d.Skip() != nil || etfFields.ReadField(m.decl, rest[:len(rest)-t.d.Len()], v.UnsafePointer()) != nil {
 		return 0, err
 	}
 	return t.encode(m, v.Elem())
@@ -331,12 +331,12 @@ func findMember(layout []member, name string) *member {
 func memberByKey(layout []member, earlier [][]string, key string) (*member, string) {
 	for i, m := range layout {
 		tagged, _, _ := strings.Cut(m.decl.Tag.Get("etf"), ",")
-		if tagged == key || tagged == "" && typereg.FieldKey(storedName(m.decl)) == key {
+		if tagged == key || tagged == "" && etfFields.FieldKey(storedName(m.decl)) == key {
 			return &layout[i], ""
 		}
 	}
 	for _, name := range slices.Concat(earlier...) {
-		if typereg.FieldKey(name) == key {
+		if etfFields.FieldKey(name) == key {
 			return findMember(layout, name), name
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/typereg"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // A message is a stored reply, post, job or reminder. Unlike a state it is read once and not written back, and most
@@ -26,7 +26,7 @@ const hintSeparator = "="
 
 // nameOnWire sets wireKey and hint, once f has its name.
 func (f *field) nameOnWire() {
-	f.wireKey = typereg.FieldKey(f.name)
+	f.wireKey = etfFields.FieldKey(f.name)
 	if key, _, _ := strings.Cut(f.decl.Tag.Get("etf"), ","); key != "" && key != "-" && key != f.wireKey {
 		f.wireKey, f.hint = key, append(appendString(nil, f.name+hintSeparator+key), itemNull)
 	}
@@ -51,7 +51,7 @@ func (t *Type) UnmarshalWhole(data []byte, v reflect.Value, rules *Rules, earlie
 
 func renamed(stored, field string, in reflect.Type) error {
 	return fmt.Errorf("it has the field %s and lacks %s of %v, which looks like a rename or a move: restore the old "+
-		"field, or tag the new one `place:%[1]q etf:%[4]q`", stored, field, in, typereg.FieldKey(stored))
+		"field, or tag the new one `place:%[1]q etf:%[4]q`", stored, field, in, etfFields.FieldKey(stored))
 }
 
 // differences collects those between a message and its type, without duplicates.
@@ -86,7 +86,7 @@ func (d *decoder) reconcile(p *plan, v reflect.Value, k *kept, found []bool) err
 		}
 	}
 	hasKey := func(name, key string) bool {
-		return hints[name] == key || hints[name] == "" && typereg.FieldKey(name) == key
+		return hints[name] == key || hints[name] == "" && etfFields.FieldKey(name) == key
 	}
 	for i, f := range p.fields {
 		if found[i] {
@@ -203,7 +203,7 @@ func (t *Type) AsMessage(s Schema) Schema {
 		was := s.shapes[i].Fields
 		for _, name := range sortedKeys(was) {
 			for _, f := range p.fields {
-				if _, had := was[f.name]; !had && p.fieldNamed(name) == nil && typereg.FieldKey(name) == f.wireKey {
+				if _, had := was[f.name]; !had && p.fieldNamed(name) == nil && etfFields.FieldKey(name) == f.wireKey {
 					was[f.name] = was[name]
 					delete(was, name)
 					break
@@ -268,3 +268,5 @@ func compareTerms(stored, read any) error { //lint:any terms
 	}
 	return nil
 }
+
+var etfFields = friend.Of[etf.Encoder]()

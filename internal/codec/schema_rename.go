@@ -7,8 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // difference is a field that only one of two builds has.
@@ -93,7 +91,7 @@ func (s Schema) renameAdvice(r, a difference) string {
 		return "keep the old field, convert it as docs/state.md shows"
 	}
 	return fmt.Sprintf("tag %s `place:%q` to keep its values (in a message or reply, add `etf:%q`)", a.field.goPath, r.name,
-		typereg.FieldKey(r.name))
+		etfFields.FieldKey(r.name))
 }
 
 func similarNames(a, b string) bool {

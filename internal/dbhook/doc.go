@@ -1,5 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package dbhook gives packages place and servicetest access to parts of package db that users do not need. It cannot
-// import db, so the types of db appear as type parameters.
+// Package dbhook has the types of the internals that package db grants: see package friend.
 package dbhook

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 const (
@@ -41,22 +42,19 @@ type Clock struct {
 func New() *Clock { return &Clock{timers: map[*Timer]struct{}{}} }
 
 // Node is a *banyan.Node.
-type Node interface{ AtStop(func(context.Context)) }
-
-var clocks sync.Map // Node to *Clock
+type Node interface {
+	nodelocal.Node
+	AtStop(func(context.Context))
+}
 
 // Attach makes c the clock of a node until that stops.
 func (c *Clock) Attach(node Node) {
-	clocks.Store(node, c)
-	node.AtStop(func(context.Context) { clocks.Delete(node) })
+	nodelocal.Set(node, c)
+	node.AtStop(func(context.Context) { nodelocal.Set[*Clock](node, nil) })
 }
 
 // Of returns the clock of a simulated node, and nil for any other.
-func Of(node Node) *Clock {
-	v, _ := clocks.Load(node)
-	c, _ := v.(*Clock)
-	return c
-}
+func Of(node Node) *Clock { return nodelocal.Get[*Clock](node) }
 
 // OfNetwork returns the clock of a simulated host, and nil for any other network.
 func OfNetwork(network any) *Clock { //lint:any a dist.Network or a cluster.Network

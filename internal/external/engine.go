@@ -5,7 +5,6 @@ package external
 import (
 	"context"
 	"errors"
-	"sync"
 	"time"
 )
 
@@ -218,6 +217,3 @@ type Beat struct {
 	Digest  string    // changes with every change to the tables
 	Now     time.Time // the server's wall clock during the call, if Renewed
 }
-
-// Shows holds, by the name of a table, a func(key, value []byte) Shown.
-var Shows sync.Map

@@ -5,6 +5,8 @@ package failure
 import (
 	"net/http"
 	"strings"
+
+	"github.com/banyan-go/banyan"
 )
 
 // Class says whose fault an error is.
@@ -31,9 +33,6 @@ type Verdict struct {
 	// Text is what a client may see of an error that is not a Refusal.
 	Text string
 }
-
-// Of classifies an error, which is not nil. Package place sets it.
-var Of func(error) Verdict
 
 // Declared is an error of service.Error.
 type Declared struct {
@@ -82,9 +81,6 @@ type marked struct {
 func (e *marked) Error() string { return e.err.Error() + string(e.mark) }
 func (e *marked) Unwrap() error { return e.err }
 
-// Nested returns the error inside a banyan.NestedError, which has no Unwrap, or nil. Package place sets it.
-var Nested = func(error) error { return nil }
-
 // anyCause reports whether f holds for err or an error that it wraps.
 func anyCause(err error, f func(error) bool) bool {
 	if err == nil {
@@ -102,7 +98,8 @@ func anyCause(err error, f func(error) bool) bool {
 				return true
 			}
 		}
-		return false
+	case *banyan.NestedError: // it has no Unwrap
+		return anyCause(e.Err, f)
 	}
-	return anyCause(Nested(err), f)
+	return false
 }

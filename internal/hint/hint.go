@@ -35,24 +35,6 @@ const (
 	maxStacked = 32
 )
 
-// Entry points of package etf, which sets them when it is initialized. They are not part of its API.
-var (
-	// Record makes an *etf.Encoder add hints to w, until it is reset or w is nil.
-	Record func(encoder any, w *Writer) //lint:any this package is below etf
-	// Apply makes an *etf.Decoder follow the hints of r, until it is reset or r is nil.
-	Apply func(decoder any, r *Reader) //lint:any this package is below etf
-	// Needed reports whether a message has hints. If typed is set, v points to it.
-	Needed func(v any, typed bool) bool //lint:any any message
-
-	// Marshal encodes what p points to for a receiver whose release is unknown. data is the result of etf.Marshal, and
-	// err its error. exact is the input of Unmarshal. It is nil if data loses nothing, and may be set despite an error.
-	Marshal func(p any) (data, exact []byte, err error) //lint:any a pointer to any message
-	// Unmarshal decodes the results of Marshal into what p points to. env is the Env of the etf.Decoder.
-	Unmarshal func(data, exact []byte, p, env any) error //lint:any a pointer to any message
-	// Defer copies the remaining input of an *etf.Decoder that has hints, so that its next term can be decoded later.
-	Defer func(decoder any) Deferred //lint:any this package is below etf
-)
-
 // Plain is a message that its receiver takes without naming a type. It is encoded with hints only if it is a struct
 // that the receiver recognizes by its term: programs rely on the generic form of everything else.
 type Plain any //lint:any any message

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // Operation is what a histogram measures.
@@ -44,8 +46,8 @@ var Bounds = [...]time.Duration{
 	time.Second, 2500 * time.Millisecond, 5 * time.Second, 10 * time.Second,
 }
 
-// Of returns the Recorder of a *banyan.Node. It is set when package banyan is initialized.
-var Of func(node any) *Recorder //lint:any the runtime imports this package
+// Of returns the Recorder of a node.
+func Of(node nodelocal.Node) *Recorder { return nodelocal.Get[*Recorder](node) }
 
 // Recorder holds the histograms of one node. It records nothing until Enable is called, so a program without a reader
 // does not pay for the clock. The zero value is ready, and all methods are safe for concurrent use.

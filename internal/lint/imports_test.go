@@ -30,6 +30,7 @@ var rooms = []room{
 	{"etf", nil, "the term format is of use without the runtime, and shares only the identifiers of internal/term with it"},
 	{"internal/codec", []string{"etf"}, "stored values of earlier releases are Erlang terms"},
 	{"internal/clockguard", []string{""}, "nodes compare their clocks by calls"},
+	{"internal/failure", []string{""}, "it looks inside the errors of the runtime"},
 	{"backup", nil, "it only defines an interface"},
 	{"internal/backupset", []string{"backup"}, "backups are read without a database"},
 	{"dist", []string{"", "etf"}, "the distribution serves the runtime; what is above it is found through node events and registered names"},
@@ -49,7 +50,7 @@ var rooms = []room{
 	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
 	{"db", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
 	{"route", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
-	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", leaves}, middle},
+	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/failure", leaves}, middle},
 	{"workflow", []string{"", "place"}, "workflows use only what users can"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
@@ -59,8 +60,9 @@ var rooms = []room{
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
 	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
-	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
+	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", "internal/failure", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
 	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
+	{"internal/seam", []string{"", "place", "service", "internal/codec", "internal/failure"}, "the contrib modules call it"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
 	{"test", nil, "the black-box tests of the root package"},
 	{"internal/test", []string{everything}, "what only tests and contributors run"},
@@ -254,7 +256,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 				t.Errorf("%s depends on %s by way of %v, without package db", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 			switch r, _ := roomOf(p.rel()); r.path {
-			case "db", "place", "workflow", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
+			case "db", "place", "workflow", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
 				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}

@@ -1,4 +1,4 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package placehook gives packages service and servicetest what package place does not export.
+// Package placehook has the types of the internals that package place grants: see package friend.
 package placehook

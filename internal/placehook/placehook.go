@@ -3,18 +3,11 @@
 package placehook
 
 import (
-	"context"
 	"reflect"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/latency"
 )
-
-// Dial makes the node of ctx a client of the cluster of the given members, until the node stops. It returns when one of
-// them has answered. Dial is set when package place is initialized.
-var Dial func(ctx context.Context, members []string) error
-
-// Latencies asks the node via for the recent latencies of all members. It is set when package place is initialized.
-var Latencies func(ctx context.Context, via string) (LatencyReports, error)
 
 // LatencyReports are the recent latencies of several nodes.
 type LatencyReports struct {
@@ -30,9 +23,6 @@ type Target struct {
 	Dest  func(key string) any //lint:any a banyan.Dest of State
 }
 
-// TargetOf describes a place.Placed that takes messages. It is set when package place is initialized.
-var TargetOf func(placed any) (Target, bool) //lint:any a place.Placed
-
 // Commits reports whether a node can save states.
 type Commits interface {
 	// ProbeCommits starts a check, as a failed commit does.
@@ -41,5 +31,20 @@ type Commits interface {
 	CommitsRefused() error
 }
 
-// CommitsOf returns the Commits of a *place.Placer. It is set when package place is initialized.
-var CommitsOf func(placer any) Commits //lint:any a *place.Placer
+// Finding is a stored state, or with an empty Key and Whole set a whole declaration, that a build cannot use.
+type Finding struct {
+	Name, Key      string
+	Whole, Warning bool
+	Err            error
+}
+
+// Work is a stored reminder, post or job.
+type Work struct {
+	// ID is the same for all attempts, and differs between the occurrences of a reminder.
+	ID    string
+	What  string // such as `job "mail"`
+	Owner string // the process that stores it
+	Due   time.Time
+	// Missing names a declaration without which it cannot run, or is "".
+	Missing string
+}

@@ -6,7 +6,6 @@ import (
 	"context"
 	"net/http"
 	"reflect"
-	"sync"
 )
 
 // Parts is the parsed arguments of service.Main.
@@ -36,21 +35,5 @@ type Instance interface {
 	Release()
 }
 
-// ParseFunc parses placed processes and options.
-type ParseFunc[S, P, O any] func(list []any) (Parts[S, P, O], error) //lint:any place.Placed or service.Option
-
-// Parse is the [ParseFunc], set when package service is initialized.
-var Parse any //lint:any a ParseFunc of the types of service
-
 // Copies is the default of db.Options.Copies in a service.
 const Copies = 5
-
-// NewestBackup holds, by *banyan.Node, the time.Time of the newest scheduled backup, for package metrics.
-var NewestBackup sync.Map
-
-// WithDriver is a func(external.Driver) service.Option, set when package service is initialized.
-var WithDriver any //lint:any a function of the types of service
-
-// Bundle joins a middleware for the program's routes and options into one option. It is a
-// func(func(*Service, http.Handler) http.Handler, ...Option) Option, set when package service is initialized.
-var Bundle any //lint:any a function of the types of service

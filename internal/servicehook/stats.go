@@ -3,10 +3,11 @@
 package servicehook
 
 import (
-	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // Stats describes a running service to its metrics and traces.
@@ -20,19 +21,9 @@ type Stats struct {
 	DiskFree, DiskSize atomic.Uint64
 	// Server is nil on the embedded database.
 	Server atomic.Pointer[external.Stats]
+	// NewestBackup is the time of the newest scheduled backup, or nil.
+	NewestBackup atomic.Pointer[time.Time]
 }
 
-var stats sync.Map // *banyan.Node to *Stats
-
-// Publish makes s the result of StatsOf until remove is called.
-func Publish[Node any](node *Node, s *Stats) (remove func()) {
-	stats.Store(node, s)
-	return func() { stats.Delete(node) }
-}
-
-// StatsOf returns the Stats of a *banyan.Node, or nil if it does not run a service.
-func StatsOf[Node any](node *Node) *Stats {
-	v, _ := stats.Load(node)
-	s, _ := v.(*Stats)
-	return s
-}
+// StatsOf returns the Stats of a node, or nil if it does not run a service.
+func StatsOf(node nodelocal.Node) *Stats { return nodelocal.Get[*Stats](node) }

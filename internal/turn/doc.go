@@ -3,6 +3,5 @@
 // Package turn is the seam between the runtime and package place. A turn is the handling of one message. The runtime
 // reports each step in the life of a server to its [Gate], and routes the server's replies and casts through it.
 //
-// The package cannot import the runtime, so the runtime's types appear as type parameters: P is *banyan.Self, O is
-// banyan.SpawnOption and L is banyan.Leftover.
+// The package cannot import the runtime, so *banyan.Self appears as the type parameter P.
 package turn

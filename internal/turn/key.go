@@ -9,9 +9,6 @@ type Key struct {
 	Request Request
 }
 
-// Once returns the banyan.CallOption that carries a key. Package place sets it.
-var Once func(Key) any //lint:any of a type of the runtime
-
 // Request is the request of a client, which may cause several calls.
 type Request interface {
 	// Fingerprint identifies the request and, within it, the message with this digest to this destination. It is ""

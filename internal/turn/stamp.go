@@ -17,8 +17,24 @@ type Stamper interface {
 	Stamp(ctx context.Context, query any, key Key, deadline time.Time) (Ticket, error) //lint:any the message
 }
 
-// StamperOf returns the Stamper of a banyan.Via, or nil. Package place sets it.
-var StamperOf = func(via any) Stamper { return nil } //lint:any a Via of any state
+// Stamping is embedded in a banyan.Via that has a Stamper. It adds no method to the public API of that type.
+type Stamping[F StamperFinder] struct{}
+
+// StamperFinder returns the Stamper of the Via that names it in [Stamping], or nil.
+type StamperFinder interface{ StamperOf(via StampedVia) Stamper }
+
+// StampedVia is a banyan.Via that embeds [Stamping].
+type StampedVia interface{ finder() StamperFinder }
+
+func (Stamping[F]) finder() StamperFinder { return *new(F) }
+
+// StamperOf returns the Stamper of a banyan.Via, or nil.
+func StamperOf(via any) Stamper { //lint:any a Via of any state
+	if v, ok := via.(StampedVia); ok {
+		return v.finder().StamperOf(v)
+	}
+	return nil
+}
 
 // Ticket is the identity of one call, for all its attempts.
 type Ticket interface {

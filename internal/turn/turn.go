@@ -3,10 +3,8 @@
 package turn
 
 import (
-	"context"
 	"errors"
 	"reflect"
-	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
@@ -99,60 +97,12 @@ type Reply interface {
 // Cast sends a held message. It may block as banyan.Cast does.
 type Cast func() error
 
-// Runtime is what the runtime does for the owner of a gate. The functions may be called from any goroutine.
-type Runtime[P, O, L any] struct {
-	// WithGate is the spawn option that installs a gate. Plain processes ignore it.
-	WithGate func(Gate[P]) O
-	// GateOf returns the gate of a live server, or nil.
-	GateOf func(P) Gate[P]
-	// Sender returns the gate of the server that sends or calls with ctx, or nil.
-	Sender func(ctx context.Context) Gate[P]
-	// Bypassed returns the gate of a server if ctx is its Context and is used on its turn, and otherwise nil.
-	Bypassed func(ctx context.Context) Gate[P]
-	// Queued returns the number of messages behind the current one. Call it on the server's turn.
-	Queued func(P) int
-	// StopAfterTurn stops a server with reason shutdown before its next message. It interrupts nothing.
-	StopAfterTurn func(P)
-	// Interrupt sends an exit signal that the server cannot trap. Terminate still runs.
-	Interrupt func(self P, reason error)
-	// Owed returns the number of deferred replies that a caller still waits for.
-	Owed func(P) int
-	// Inert reports whether stopping a server would affect nothing but its state: it has no Terminate, timer, link,
-	// monitor, goroutine or deferred reply, and its turn has sent nothing. Call it on the server's turn.
-	Inert func(P) bool
-	// OnDormant sets the waker of the node of ctx.
-	OnDormant func(ctx context.Context, w Waker) (remove func())
-	// Do queues f as a turn of the server, regardless of the bounds of its mailbox.
-	Do func(self P, f func())
-	// NewLeftover is banyan.NewLeftover for the type of the server's state.
-	NewLeftover func(self P, name string, fields int) (L, bool)
-	// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
-	Deliver func(P, L) error
-	// Taken reports whether the running handler has deferred or postponed its call.
-	Taken func(P) bool
-	// Once returns the banyan.CallOption that carries an idempotency key.
-	Once func(key Key) any //lint:any of a type of the runtime
-	// Handle runs the handler of a stored message with its carried values, inside the interceptor.
-	Handle func(self P, kind string, message any, carried carry.Set, handle func() error) error //lint:any of any type
-	// Intercept runs f inside the interceptor of the node of ctx, if there is one.
-	Intercept func(ctx context.Context, handling bool, kind, to string, message any, f func(context.Context) error) error //lint:any likewise
-	// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.
-	FromTimer func(L) bool
-	// Carried points to the context values of a leftover.
-	Carried func(*L) *carry.Set
-	// OnLateCast is Node.OnLateCast for the node of ctx, with the context values of each cast.
-	OnLateCast func(ctx context.Context, f LateFunc) (remove func())
-}
-
 // LateFunc receives a cast from another node whose process has exited. It must not block.
 type LateFunc func(to term.PID, message any, carried carry.Set) //lint:any of any type
 
-// Hooks is the [Runtime], set when package banyan is initialized.
-var Hooks any //lint:any a Runtime of the runtime's types
-
-// Strict holds, by *banyan.Node, a func(error) for nodes in tests. Such a node checks that read-only messages leave
-// the state as it is and that messages to Transactional processes can cross nodes. It calls the function if not.
-var Strict sync.Map
+// Strict is a node-local value in tests. Such a node checks that read-only messages leave the state as it is and that
+// messages to Transactional processes can cross nodes. It calls the function if not.
+type Strict func(error)
 
 // Verdict is an error of a banyan.Via that explains a failed message better than the failure of the last try.
 type Verdict struct{ Err error }

@@ -7,7 +7,6 @@ import (
 	"reflect"
 	"slices"
 	"sync"
-	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/readmostly"
 )
@@ -79,11 +78,3 @@ func Stored() iter.Seq2[string, reflect.Type] {
 		}
 	}
 }
-
-// Fields as package etf treats them. It sets both functions when it is initialized.
-var (
-	// FieldKey returns the key that a field with this name has in a map, unless its tag gives one.
-	FieldKey func(name string) string
-	// ReadField decodes a term, which has no version byte, into the field at p as the field's tag says.
-	ReadField func(f reflect.StructField, term []byte, p unsafe.Pointer) error
-)

@@ -24,9 +24,6 @@ type Request struct {
 	Stub      func() error       // if not nil, it runs at once in place of the statement
 }
 
-// Queue adds a statement to the open turn of self. If it fails, so does the turn. Package place sets it.
-var Queue func(self context.Context, r Request) error
-
 // Tx runs the result of [Engine.Insert] in a transaction of the user.
 type Tx func(ctx context.Context, insert external.Statement) error
 

@@ -3,11 +3,11 @@
 package wallclock
 
 import (
-	"context"
 	"math"
-	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // Clock is the wall clock of one node. Until it is set, it is the machine's and counts as checked. It is safe for
@@ -47,21 +47,8 @@ type Setting struct {
 // maxSlip is the largest change of the machine's clock that is not treated as a jump.
 const maxSlip = 250 * time.Millisecond
 
-// Node is a *banyan.Node.
-type Node interface{ AtStop(func(context.Context)) }
-
-var clocks sync.Map // Node to *Clock
-
-// Of returns the clock of a node, which is the same until the node stops.
-func Of(node Node) *Clock {
-	c, ok := clocks.Load(node)
-	if !ok {
-		if c, ok = clocks.LoadOrStore(node, &Clock{}); !ok {
-			node.AtStop(func(context.Context) { clocks.Delete(node) })
-		}
-	}
-	return c.(*Clock)
-}
+// Of returns the clock of a node.
+func Of(node nodelocal.Node) *Clock { return nodelocal.Shared[Clock](node) }
 
 // Set replaces the setting, which must not be changed afterwards. With nil the clock is the machine's again.
 func (c *Clock) Set(s *Setting) { c.setting.Store(s) }

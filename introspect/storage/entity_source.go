@@ -12,8 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -157,7 +157,7 @@ func resolved(err error) error {
 }
 
 func (s entitySource) Latencies(ctx context.Context, via string) ([]latency.Report, []string, error) {
-	all, err := placehook.Latencies(s.node.Context(ctx), cmp.Or(via, string(s.node.Name())))
+	all, err := friend.Of[place.Placer]().Latencies(s.node.Context(ctx), cmp.Or(via, string(s.node.Name())))
 	if errors.Is(err, place.ErrNotStarted) {
 		return nil, nil, nil
 	}

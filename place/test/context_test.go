@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -258,7 +259,7 @@ func TestTraceEndsWithoutItsViewer(t *testing.T) {
 	d, parts := newDesks()
 	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
 		poll := func() carry.Events {
-			events, err := carry.Poll(c.On(0), string(c.Service(0).Node.Name()), carry.Trace{ID: "t", Process: "desk/ann", Rate: 2, For: time.Hour})
+			events, err := friend.Of[banyan.Node]().PollTrace(c.On(0), string(c.Service(0).Node.Name()), carry.Trace{ID: "t", Process: "desk/ann", Rate: 2, For: time.Hour})
 			if err != nil {
 				t.Fatal(err)
 			}

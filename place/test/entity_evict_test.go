@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
@@ -23,10 +24,9 @@ import (
 func (s *shop) exhaustMemory(explicit bool) {
 	for _, name := range s.names {
 		node, cycle := s.sim.Node(name), new(atomic.Uint64)
-		memlimit.Injected.Store(node, func() memlimit.Usage {
+		nodelocal.Set[memlimit.Injected](node, func() memlimit.Usage {
 			return memlimit.Usage{Used: 1 << 30, Budget: 1 << 30, Explicit: explicit, Cycle: cycle.Add(1)}
 		})
-		s.t.Cleanup(func() { memlimit.Injected.Delete(node) })
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
@@ -43,8 +44,7 @@ func openStrict(t *testing.T, placed place.Placed) (s *shop, log *logText, failu
 	log, failures = &logText{}, new(atomic.Int64)
 	s = openNodes(t, "", three[:1], []banyan.Option{banyan.WithLogger(slog.New(slog.NewTextHandler(log, nil)))})
 	node := s.sim.Node(three[0])
-	turn.Strict.Store(node, func(error) { failures.Add(1) })
-	t.Cleanup(func() { turn.Strict.Delete(node) })
+	nodelocal.Set[turn.Strict](node, func(error) { failures.Add(1) })
 	s.redeclare(placed)
 	return s, log, failures
 }

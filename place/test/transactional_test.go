@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
@@ -174,8 +175,7 @@ func TestStrictNodeReportsWritingRead(t *testing.T) {
 		purses := place.Entities("purse", newPurse, place.Transactional(), place.Shards(1))
 		var reports atomic.Int64
 		for _, name := range three {
-			turn.Strict.Store(s.sim.Node(name), func(error) { reports.Add(1) })
-			defer turn.Strict.Delete(s.sim.Node(name))
+			nodelocal.Set[turn.Strict](s.sim.Node(name), func(error) { reports.Add(1) })
 		}
 		s.redeclare(purses)
 		writes := addCents(1)

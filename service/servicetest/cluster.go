@@ -22,8 +22,9 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -32,9 +33,12 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-type startDBFunc = dbhook.StartFunc[*banyan.Node, db.Options, *db.DB]
+type startDBFunc = func(context.Context, *banyan.Node, db.Options) (*db.DB, error)
 
-var inMemory = dbhook.InMemory.(func() startDBFunc)
+var (
+	inMemory   = friend.Of[db.DB]().InMemory
+	placeHooks = friend.Of[place.Placer]()
+)
 
 type serviceParts struct {
 	servicehook.Parts[*service.Service, place.Placed, banyan.Option]
@@ -43,8 +47,6 @@ type serviceParts struct {
 
 	rehearsal *rehearsal // nil outside Rehearse
 }
-
-var parseParts = servicehook.Parse.(servicehook.ParseFunc[*service.Service, place.Placed, banyan.Option])
 
 // Cluster is the nodes of one test. They are numbered from 0.
 type Cluster struct {
@@ -128,7 +130,7 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 		return ok
 	})
 	var err error
-	if parts.Parts, err = parseParts(list); err != nil {
+	if parts.Parts, err = friend.Of[service.Service]().Parse(list); err != nil {
 		t.Fatalf("servicetest: %v", err)
 	}
 	return parts
@@ -259,16 +261,12 @@ func (c *Cluster) gossipAddress(name string) string {
 // hook has package place report mistakes and steps of a node.
 func (c *Cluster) hook(in *incarnation) {
 	node := in.service.Node
-	turn.Strict.Store(node, func(err error) { c.t.Errorf("servicetest: %v", err) })
+	nodelocal.Set[turn.Strict](node, func(err error) { c.t.Errorf("servicetest: %v", err) })
 	if c.crash != nil {
-		turn.Steps.Store(node, turn.StepFunc(func(what, name string, halt func()) {
+		nodelocal.Set(node, turn.StepFunc(func(what, name string, halt func()) {
 			c.crash.observe(c, in, what+" "+name, halt)
 		}))
 	}
-	c.t.Cleanup(func() {
-		turn.Strict.Delete(node)
-		turn.Steps.Delete(node)
-	})
 }
 
 // watch fails the test if something that Before started exits while its node runs, which would stop a real service.

@@ -12,7 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -24,7 +24,7 @@ type cost struct{ entries, frames, bytes float64 }
 func totalCost(c *servicetest.Cluster, nodes int) (sum cost) {
 	for node := range nodes {
 		s := c.Service(node)
-		counts := dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx]).Counts(s.DB)
+		counts := friend.Of[db.DB]().Counts(s.DB)
 		sum.entries, sum.frames = sum.entries+float64(counts.Entries), sum.frames+float64(counts.Frames)
 		sum.bytes += float64(s.Node.Transport().(*dist.Transport).Stats().BytesOut)
 	}

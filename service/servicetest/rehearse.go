@@ -17,14 +17,9 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
-	"github.com/banyan-go/banyan/internal/statecheck"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
-)
-
-var (
-	checkStates    = statecheck.Check.(statecheck.Func[*db.DB, place.Placed])
-	rehearsalHooks = statecheck.Rehearsal.(statecheck.RehearsalHooks[*db.DB, place.Placed])
 )
 
 // rehearsalGrace is how long a rehearsal continues after its first problem, and how late work may be at its end.
@@ -68,7 +63,7 @@ func Rehearse(t *testing.T, backup string, d time.Duration, check func(*Cluster)
 	}
 	defer data.Close()
 	r := &rehearsal{placed: p.Placed, data: data, taken: taken, work: map[string]time.Time{}, findings: newFindings(t)}
-	r.roles, r.zones = rehearsalHooks.Placement(p.Placed)
+	r.roles, r.zones = placeHooks.Placement(p.Placed)
 	p.rehearsal, p.NodeOptions = r, append(p.NodeOptions, banyan.WithLogger(slog.New(r.findings)))
 	defer refuseNetwork(t, r.findings)()
 	run(t, max(3, len(r.zones)), p, nil, func(c *Cluster) {
@@ -137,14 +132,14 @@ func (r *rehearsal) restore(ctx context.Context, d *db.DB) error {
 	if err := d.Restore(ctx, r.data); err != nil {
 		return err
 	}
-	paused, err := rehearsalHooks.ResumeJobs(ctx, d)
+	paused, err := placeHooks.ResumeJobs(ctx, d)
 	if err != nil {
 		return err
 	}
 	for _, job := range paused {
 		r.findings.note("paused job type was resumed", job)
 	}
-	r.states, err = checkStates(ctx, d, r.placed, func(f statecheck.Finding) {
+	r.states, err = placeHooks.CheckStates(ctx, d, r.placed, func(f placehook.Finding) {
 		if f.Warning && f.Whole {
 			r.findings.note(fmt.Sprintf("warning about %q", f.Name), f.Err.Error())
 		} else {
@@ -154,7 +149,7 @@ func (r *rehearsal) restore(ctx context.Context, d *db.DB) error {
 	if err != nil {
 		return err
 	}
-	return rehearsalHooks.Work(ctx, d, r.placed, func(w statecheck.Work) {
+	return placeHooks.Work(ctx, d, r.placed, func(w placehook.Work) {
 		if r.work[w.ID] = w.Due; w.Missing != "" {
 			r.findings.problem(fmt.Sprintf("%s needs %q, which this build does not declare", w.What, w.Missing), w.Owner)
 		}
@@ -188,7 +183,7 @@ func (r *rehearsal) pass(c *Cluster, end time.Time) bool {
 // checkWork reports the work of the backup that should have finished, and logs the totals.
 func (r *rehearsal) checkWork(c *Cluster, end time.Time) {
 	stored := len(r.work)
-	err := rehearsalHooks.Work(c.On(0), c.Service(0).DB, r.placed, func(w statecheck.Work) {
+	err := placeHooks.Work(c.On(0), c.Service(0).DB, r.placed, func(w placehook.Work) {
 		if due, ok := r.work[w.ID]; ok && end.Sub(due) > rehearsalGrace {
 			r.findings.problem(w.What+" is overdue", w.Owner)
 		} else if ok {

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -84,7 +83,7 @@ func (c *Cluster) AddWithRoles(roles ...string) int {
 func (c *Cluster) Dial(name string) context.Context {
 	c.t.Helper()
 	ctx := c.Sim.Start(name).Context(c.t.Context())
-	if err := placehook.Dial(ctx, c.names); err != nil {
+	if err := placeHooks.Dial(ctx, c.names); err != nil {
 		c.t.Fatalf("servicetest: dial: %v", err)
 	}
 	return ctx

@@ -21,8 +21,8 @@ type Usage struct {
 	Cycle    uint64 // the number of completed collections
 }
 
-// Injected holds a func() Usage by *banyan.Node. In tests it replaces the node's Meter.
-var Injected sync.Map
+// Injected is a node-local value. In tests it replaces the node's Meter.
+type Injected func() Usage
 
 const (
 	noLimit = math.MaxInt64

@@ -11,12 +11,18 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
-var hooks = dbhook.Hooks.(dbhook.API[*db.DB, *db.Tx])
+var hooks = friend.Of[db.DB]()
+
+// versions reports whether the database's version allows the table of shards.
+type versions interface {
+	Upgraded(*db.DB) bool
+	ConfirmUpgraded(context.Context, *db.DB) (bool, error)
+}
 
 // DB is a node's access to the tables of package place.
 type DB struct {
@@ -29,6 +35,7 @@ type DB struct {
 	hints   *db.Table[string, hintRow]
 	schemas *db.Table[schemaKey, Schema]
 
+	versions versions
 	upgraded event     // the database's version allows the table of shards
 	watching sync.Once // for upgraded
 
@@ -103,7 +110,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	seed, cancel := context.WithTimeout(ctx, seedTime)
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
-	s := &DB{db: d, clock: clock, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
+	s := &DB{db: d, clock: clock, versions: hooks, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
 	s.statementSlots = make(chan struct{}, maxStatementCommits)
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
@@ -166,7 +173,7 @@ func (d *DB) openStates(ctx context.Context) (err error) {
 }
 
 func (d *DB) watchUpgrade() {
-	d.watching.Do(func() { d.poll(d.upgraded, func() bool { return hooks.Upgraded(d.db) }) })
+	d.watching.Do(func() { d.poll(d.upgraded, func() bool { return d.versions.Upgraded(d.db) }) })
 }
 
 // spawn runs f in a goroutine that Close waits for, unless Close has been called.
@@ -183,7 +190,7 @@ func (d *DB) confirmUpgraded(ctx context.Context) (bool, error) {
 	if d.upgraded.happened() {
 		return true, nil
 	}
-	yes, err := hooks.ConfirmUpgraded(ctx, d.db)
+	yes, err := d.versions.ConfirmUpgraded(ctx, d.db)
 	if yes {
 		d.upgraded.fire()
 	}

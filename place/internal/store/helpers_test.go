@@ -82,19 +82,13 @@ type oldVersion struct{ done atomic.Bool }
 
 var oldVersions sync.Map // *db.DB to *oldVersion
 
-func init() {
-	old := func(d *db.DB) bool {
-		v, ok := oldVersions.Load(d)
-		return ok && !v.(*oldVersion).done.Load()
+func (v *oldVersion) Upgraded(d *db.DB) bool { return v.done.Load() && hooks.Upgraded(d) }
+
+func (v *oldVersion) ConfirmUpgraded(ctx context.Context, d *db.DB) (bool, error) {
+	if !v.done.Load() {
+		return false, nil
 	}
-	actual := hooks
-	hooks.Upgraded = func(d *db.DB) bool { return !old(d) && actual.Upgraded(d) }
-	hooks.ConfirmUpgraded = func(ctx context.Context, d *db.DB) (bool, error) {
-		if old(d) {
-			return false, nil
-		}
-		return actual.ConfirmUpgraded(ctx, d)
-	}
+	return hooks.ConfirmUpgraded(ctx, d)
 }
 
 // beforeUpgrade must be called before openStore. After upgrade, each store notices within pollInterval.
@@ -110,6 +104,9 @@ func beforeUpgrade(t *testing.T, dbs ...*db.DB) (upgrade func()) {
 // openStore is a node's start. Several stores on one database stand for several nodes.
 func openStore(t *testing.T, d *db.DB) *DB {
 	s := Open(t.Context(), d, &wallclock.Clock{})
+	if v, ok := oldVersions.Load(d); ok {
+		s.versions = v.(*oldVersion)
+	}
 	t.Cleanup(s.Close)
 	return s
 }

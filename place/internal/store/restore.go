@@ -9,7 +9,15 @@ import (
 	"github.com/banyan-go/banyan/internal/dbhook"
 )
 
-func init() { dbhook.StoredToken = storedToken }
+func init() {
+	for _, table := range []string{legacyTable, hintsTable, shardsTable} {
+		f := dbhook.Format{Token: func(key, value []byte) uint64 { return storedToken(table, key, value) }}
+		if table == shardsTable {
+			f.Show = showRow
+		}
+		dbhook.Formats.Store(table, f)
+	}
+}
 
 // storedToken returns the token below which a row refuses writes, or 0.
 func storedToken(table string, key, value []byte) (token uint64) {

@@ -13,8 +13,6 @@ import (
 	"github.com/banyan-go/banyan/internal/external"
 )
 
-func init() { external.Shows.Store(shardsTable, showRow) }
-
 const shardsTable = "banyan_place_shards"
 
 func isShown(family string) bool {

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	_ "github.com/banyan-go/banyan/contrib/postgres/internal/fit" // checks the version of Banyan
 	"github.com/banyan-go/banyan/internal/external"
 )
 

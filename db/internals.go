@@ -1,0 +1,308 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+	"reflect"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/friend"
+)
+
+// internals is what the other packages of this module may use: see package friend. DB grants it.
+type internals struct{}
+
+type grant = friend.Grant[internals]
+
+// Upgraded reports whether the database's version allows rows by shard, as far as the local replica knows.
+func (internals) Upgraded(d *DB) bool { return d.version() >= txn.VersionShards }
+
+// SeedTokens makes the fencing tokens of a new database higher than those of any database created before it.
+func (internals) SeedTokens(ctx context.Context, d *DB) error { return seedTokens(ctx, d, false) }
+
+// RaiseTokens is SeedTokens for a database that may have been seeded before.
+func (internals) RaiseTokens(ctx context.Context, d *DB) error { return seedTokens(ctx, d, true) }
+
+// Narrow declares that each range of a transaction lies in the slot of its first key.
+func (internals) Narrow(tx *Tx) { tx.narrow = true }
+
+// Lazy lets the replicas that a quorum does not need get a transaction up to a tick later.
+func (internals) Lazy(tx *Tx) { tx.lazy = true }
+
+// Exec makes statements part of a transaction, which may then fail with an external.StatementError.
+func (internals) Exec(tx *Tx, list []external.Statement) { tx.statements = list }
+
+// CanSplit reports whether the database's version allows groups and shards to split, as far as this node knows.
+func (internals) CanSplit(d *DB) bool { return d.version() >= txn.VersionSplits }
+
+// Group returns the Raft group of a slot as far as this node knows, and GroupIn as a transaction assumes it.
+func (internals) Group(d *DB, slot int) uint64 { return d.layout.get().GroupOfSlot(uint16(slot)) }
+
+func (internals) GroupIn(tx *Tx, slot int) uint64 { return tx.layout().GroupOfSlot(uint16(slot)) }
+
+// Discovery finds the nodes on an external engine, and Identity tells its data from that of all others.
+func (internals) Discovery(d *DB) dbhook.Discovery { return d.server.leases }
+
+func (internals) Identity(d *DB) uint64 { return d.server.rpc.cluster }
+
+// Partition returns a partition key that maps to a slot from 0 to Slots-1. Adjacent slots share a group.
+func (internals) Partition(slot int) []byte { return partitions()[slot] }
+
+// StartExternal is Start on an external engine.
+func (internals) StartExternal(ctx context.Context, node *banyan.Node, o external.Options) (*DB, error) {
+	return startExternal(ctx, node, o)
+}
+
+// Counts returns the work of the node's replicas on disk so far.
+func (internals) Counts(d *DB) (c dbhook.Counts) {
+	if d.server == nil {
+		c.Entries, c.Syncs, c.Frames = d.host().Counts()
+	}
+	return c
+}
+
+// FreeSpace returns the free bytes on the disk of the database, or the highest number if it has none.
+func (internals) FreeSpace(d *DB) uint64 {
+	if d.fs != nil {
+		if usage, err := d.fs.GetDiskUsage(d.dir); err == nil && usage.TotalBytes > 0 {
+			return usage.AvailBytes
+		}
+	}
+	return math.MaxUint64
+}
+
+// DiskSize returns the size of the disk of the database in bytes, or 0.
+func (internals) DiskSize(d *DB) uint64 {
+	if d.fs != nil {
+		if usage, err := d.fs.GetDiskUsage(d.dir); err == nil {
+			return usage.TotalBytes
+		}
+	}
+	return 0
+}
+
+// Unavailable returns why a node on an external engine has no lease. Otherwise it returns nil.
+func (internals) Unavailable(d *DB) error {
+	if d.server == nil || d.server.leases.ctx.Err() != nil {
+		return nil
+	}
+	return d.server.leases.trouble()
+}
+
+// Oldest returns the node with the oldest lease on an external engine, or "" while that is not known.
+func (internals) Oldest(d *DB) string {
+	for _, l := range d.server.leases.known() {
+		if l.Left > 0 {
+			return l.Node
+		}
+	}
+	return ""
+}
+
+var keyCodecs sync.Map // reflect.Type to keyCodec
+
+// DecodeKey decodes the stored key of a row into a pointer to the table's key type.
+func (internals) DecodeKey(stored []byte, into any) bool { //lint:any a pointer to the key of a table
+	v := reflect.ValueOf(into).Elem()
+	codec, ok := keyCodecs.Load(v.Type())
+	if !ok {
+		made, err := keyCodecOf(v.Type())
+		if err != nil {
+			return false
+		}
+		codec, _ = keyCodecs.LoadOrStore(v.Type(), made)
+	}
+	rest, err := codec.(keyCodec).cut(stored, v)
+	return err == nil && len(rest) == 0
+}
+
+// InMemory returns Start on a new directory in memory, which replaces Options.Dir and keeps its files after Close. The
+// caller must close one database before it starts the next.
+func (internals) InMemory() func(context.Context, *banyan.Node, Options) (*DB, error) {
+	fs := vfs.NewMem()
+	return func(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
+		o.Dir = "db"
+		return start(ctx, node, fs, o)
+	}
+}
+
+// foundingTime bounds the wait for the other founders of a new database to report their builds.
+const foundingTime = 2 * time.Second
+
+// ConfirmUpgraded is Upgraded as of a moment during the call. In a database that is being created it first waits
+// briefly for the founders to agree on a version.
+func (internals) ConfirmUpgraded(ctx context.Context, d *DB) (bool, error) {
+	if d.version() >= txn.VersionShards {
+		return true, nil
+	}
+	for began, attempt := time.Now(), 0; ; attempt++ {
+		var row versionRow
+		err := d.View(ctx, func(tx *Tx) (err error) {
+			row, err = versionTable.Get(tx, versionKey)
+			return err
+		})
+		if err == nil && row.Founders > 0 {
+			row, err = d.advanceVersion(ctx, versionRow.withoutWait)
+		}
+		if err != nil || row.Founders == 0 || time.Since(began) > foundingTime {
+			return row.Now >= txn.VersionShards, err
+		}
+		if err := d.pause(ctx, attempt); err != nil {
+			return false, err
+		}
+	}
+}
+
+func seedTokens(ctx context.Context, d *DB, again bool) error {
+	return d.Update(ctx, func(tx *Tx) error {
+		_, seeded, err := tokensTable.Lookup(tx, tokensKey)
+		if err != nil || seeded && !again {
+			return err
+		}
+		_, _, old, err := versions(tx, txn.VersionHolds)
+		if err != nil || len(old) > 0 { // builds of version 0 do not add the offset
+			return err
+		}
+		return raiseTokens(tx, time.Now())
+	})
+}
+
+// Reached returns the version of a transaction that the local replica of a group has applied, or 0.
+func (internals) Reached(d *DB, group uint64) uint64 {
+	if d.server != nil { // Dirty reads the newest row
+		return math.MaxUint64
+	}
+	if store, here := d.replica(group); here {
+		return store.Reached(group)
+	}
+	return 0
+}
+
+// Glance is DB.View for periodic checks. It reads the local replicas as they are, which wakes no group. Its ranges
+// skip the groups that have no replica here, except those of the given slots.
+func (internals) Glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) error) error {
+	if !d.users.enter() {
+		return ErrClosed
+	}
+	defer d.users.leave()
+	tx := &Tx{db: d, ctx: ctx, readOnly: true, stale: true}
+	defer tx.end()
+	if d.server != nil {
+		return fn(tx)
+	}
+	wanted := map[uint64]bool{}
+	for _, g := range tx.layout().Groups(txn.Disk) {
+		_, wanted[g] = d.replica(g)
+	}
+	for _, slot := range slots {
+		wanted[tx.layout().GroupOfSlot(uint16(slot))] = true
+	}
+	tx.only = func(group uint64) bool { return wanted[group] }
+	err := fn(tx)
+	for _, p := range tx.sorted() {
+		if err == nil { // writes the rows of transactions whose coordinator has failed, for the next call
+			_, err = tx.seen(p)
+		}
+	}
+	return err
+}
+
+// Snapshot runs fn once on a read-only view of all groups at one moment, as a backup has. fn must call progress
+// every few seconds.
+func (internals) Snapshot(ctx context.Context, d *DB, fn func(*Tx, func() error) error) error {
+	if !d.users.enter() {
+		return ErrClosed
+	}
+	defer d.users.leave()
+	tx, err := d.freeze(ctx)
+	if err != nil {
+		return err
+	}
+	defer tx.end()
+	touched := time.Now()
+	return fn(tx, func() error {
+		if tx.forgetReads(); time.Since(touched) < touchEvery {
+			return ctx.Err()
+		}
+		touched = time.Now()
+		return tx.touch()
+	})
+}
+
+// Holders returns the nodes that should have a replica of each group, the one that should lead it first. It is
+// empty while that is not known.
+func (internals) Holders(d *DB) map[uint64][]string {
+	if d.member == nil {
+		return nil
+	}
+	return d.member.roster().holders()
+}
+
+// SetStopping begins the first phase of a graceful stop, as DB.HandOverVotes does, or takes that back.
+func (internals) SetStopping(d *DB, on bool) {
+	switch m := d.member; {
+	case m == nil || m.phase() == stopped:
+	case on:
+		m.setPhase(stopping)
+	case m.phase() == stopping:
+		m.setPhase(serving)
+	}
+}
+
+// CaughtUp returns why other nodes cannot count on this one yet, or nil.
+func (internals) CaughtUp(d *DB) error {
+	if d.member == nil {
+		return internals{}.Unavailable(d)
+	}
+	return d.member.caughtUp()
+}
+
+// Removed is closed when the node begins to leave the database.
+func (internals) Removed(d *DB) <-chan struct{} {
+	if d.server != nil {
+		return d.server.rpc.leaving.Done()
+	}
+	if d.member == nil {
+		return nil
+	}
+	return d.member.leaving.Done()
+}
+
+// ResolvePrepared waits until the rows of all committed transactions over several groups have been written.
+func (internals) ResolvePrepared(ctx context.Context, d *DB) error {
+	if d.server != nil {
+		return nil
+	}
+	ctx, cancel := d.limit(ctx)
+	defer cancel()
+	for _, group := range d.layout.get().Groups(txn.Disk) {
+		if err := d.txns().Drain(ctx, group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// partitions holds, for each slot, the smallest 32-bit number that hashes to it. Stored rows depend on it.
+var partitions = sync.OnceValue(func() *[dbhook.Slots][]byte {
+	var keys [txn.Slots][]byte
+	var key [4]byte
+	for n, missing := uint32(0), len(keys); missing > 0; n++ {
+		binary.BigEndian.PutUint32(key[:], n)
+		if slot := txn.PartSlot(txn.Disk, key[:]); keys[slot] == nil {
+			keys[slot] = binary.BigEndian.AppendUint32(nil, n)
+			missing--
+		}
+	}
+	return &keys
+})

@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package etf
+
+import (
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/hint"
+)
+
+// internals is what the other packages of this module may use: see package friend. Encoder grants it.
+type internals struct{}
+
+type grant = friend.Grant[internals]
+
+// Record makes the Encoder add hints to w, until it is reset or w is nil.
+func (internals) Record(e *Encoder, w *hint.Writer) { e.hints = w }
+
+// Apply makes the Decoder follow the hints of r, until it is reset or r is nil.
+func (internals) Apply(d *Decoder, r *hint.Reader) { d.hints = r }
+
+// FieldKey returns the key that a field with this name has in a map, unless its tag gives one.
+func (internals) FieldKey(name string) string { return snake(name) }

@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/turn"
+)
+
+// internals is what the other packages of this module may use: see package friend. Node grants it.
+// Its methods may be called from any goroutine, unless their comments say otherwise.
+type internals struct{}
+
+type grant = friend.Grant[internals]
+
+type local = nodelocal.Values
+
+// WithGate is the spawn option that installs a gate. Plain processes ignore it.
+func (internals) WithGate(g gate) SpawnOption {
+	return spawnOption(func(c *spawnConfig) { c.gate = g })
+}
+
+// GateOf returns the gate of a live server, or nil.
+func (internals) GateOf(p *Self) gate { return p.gate() }
+
+// Sender returns the gate of the server that sends or calls with ctx, or nil.
+func (internals) Sender(ctx context.Context) gate { return senderOf(ctx) }
+
+// Bypassed returns the gate of a server if ctx is its Context and is used on its turn, and otherwise nil.
+func (internals) Bypassed(ctx context.Context) gate { return bypassed(ctx) }
+
+// Queued returns the number of messages behind the current one. Call it on the server's turn.
+func (internals) Queued(p *Self) int { return p.queued() }
+
+// StopAfterTurn stops a server with reason shutdown before its next message. It interrupts nothing.
+func (internals) StopAfterTurn(p *Self) { p.stopAfterTurn() }
+
+// Interrupt sends an exit signal that the server cannot trap. Terminate still runs.
+func (internals) Interrupt(p *Self, reason error) { p.receiveExit(p.pid, reason, exitStop) }
+
+// Owed returns the number of deferred replies that a caller still waits for.
+func (internals) Owed(p *Self) int { return p.owed() }
+
+// Inert reports whether stopping a server would affect nothing but its state: it has no Terminate, timer, link,
+// monitor, goroutine or deferred reply, and its turn has sent nothing. Call it on the server's turn.
+func (internals) Inert(p *Self) bool { return p.inert() }
+
+// OnDormant sets the waker of the node of ctx.
+func (internals) OnDormant(ctx context.Context, w turn.Waker) (remove func()) {
+	return nodeOf(ctx).onDormant(w)
+}
+
+// Do queues f as a turn of the server, regardless of the bounds of its mailbox.
+func (internals) Do(p *Self, f func()) { p.do(f) }
+
+// NewLeftover is NewLeftover for the type of the server's state.
+func (internals) NewLeftover(p *Self, name string, fields int) (Leftover, bool) {
+	return newLeftover(p.kind.server, name, fields)
+}
+
+// Deliver queues a cast that another process left. It fails if the server is dead or its mailbox is full.
+func (internals) Deliver(p *Self, l Leftover) error { return p.deliverLeftover(l) }
+
+// Taken reports whether the running handler has deferred or postponed its call.
+func (internals) Taken(p *Self) bool { return p.cur.Load() == nil }
+
+// Once returns the CallOption that carries an idempotency key.
+func (internals) Once(key turn.Key) CallOption { return callOnce(key) }
+
+// Handle runs the handler of a stored message with its carried values, inside the interceptor.
+func (internals) Handle(p *Self, kind string, message any, carried carry.Set, handle func() error) error { //lint:any of any type
+	return p.observeStored(kind, message, carried, handle)
+}
+
+// FromTimer reports whether a leftover is the cast of a timer, also one that has fired.
+func (internals) FromTimer(l Leftover) bool { return l.fired || !l.Due.IsZero() }
+
+// Carried points to the context values of a leftover.
+func (internals) Carried(l *Leftover) *carry.Set { return &l.carried }
+
+// OnLateCast is Node.OnLateCast for the node of ctx, with the context values of each cast.
+func (internals) OnLateCast(ctx context.Context, f turn.LateFunc) (remove func()) {
+	return nodeOf(ctx).onLateCast(f)
+}
+
+// Trail returns the audit trail of the node of ctx, or nil.
+func (internals) Trail(ctx context.Context) *audit.Trail {
+	if n := nodeOf(ctx); n != nil {
+		return n.trail
+	}
+	return nil
+}
+
+// PollTrace sends the request of a trace to a node.
+func (internals) PollTrace(ctx context.Context, node string, t carry.Trace) (carry.Events, error) {
+	return Call(ctx, At[*kernel](kernelName, Atom(node)), pollTrace{t})
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/placehook"
+)
+
+// internals is what the other packages of this module may use: see package friend. Placer grants it.
+type internals struct{}
+
+type grant = friend.Grant[internals]
+
+// TargetOf describes a declaration that takes messages.
+func (internals) TargetOf(placed Placed) (placehook.Target, bool) {
+	d := placed.placed()
+	k, keyed := placed.(interface{ kind() *entityKind })
+	if keyed {
+		d = k.kind().d
+	}
+	return placehook.Target{Name: d.name, Keyed: keyed, State: d.state, Dest: d.dest}, d.dest != nil
+}
+
+// CommitsOf reports whether a node can save states.
+func (internals) CommitsOf(p *Placer) placehook.Commits { return p.store }
+
+// Classify returns what an error means.
+func (internals) Classify(err error) failure.Verdict { return classify(err) }
+
+// AfterCommit has f called with the result of the commit of the open turn of ctx, if that writes anything.
+func (internals) AfterCommit(ctx context.Context, f func(error)) {
+	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
+		a.afterCommit = f
+	}
+}
