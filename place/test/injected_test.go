@@ -21,7 +21,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 	}
 	for name, bug := range map[string]struct{ file, correct, broken, test string }{
 		"no outcome in the record": {"internal/store/record.go", "r.Calls.encode()", "nil", "TestKilledHolderCostsAPause"},
-		"no receipt":               {"internal/store/changes.go", "if len(c.Receipts) == 0 {", "if true {", "TestPostsSurviveEveryCrash"},
+		"no receipt":               {"internal/store/changes.go", "if len(c.Receipts)+len(c.Statements) == 0 {", "if true {", "TestPostsSurviveEveryCrash"},
 		"no inbox":                 {"internal/store/inbox.go", "found || d.Seq < st.floor", "found && false", "TestPostsSurviveEveryCrash"},
 		"outbox outside the commit": {"internal/store/changes.go", "writes = append(writes, q.write())",
 			"inner := done; done = func(err error) { inner(err); e.rows.Commit([]Row{q.write()}, func(error) {}) }", "TestPostsSurviveEveryCrash"},
