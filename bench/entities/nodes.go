@@ -21,35 +21,6 @@ import (
 	"github.com/banyan-go/banyan/place"
 )
 
-// counter is the state of each entity.
-type counter struct {
-	N     int
-	where banyan.Atom
-}
-
-type add struct{ N int }
-
-type answer struct {
-	N     int
-	Where banyan.Atom
-}
-
-func (m add) Call(c *counter, _ *banyan.Self) (answer, error) {
-	c.N += m.N
-	return answer{c.N, c.where}, nil
-}
-
-func init() {
-	banyan.RegisterCall[add]("bench_add")
-	banyan.RegisterType[answer]("bench_answer")
-}
-
-func counters(opts ...place.Option) *place.Kind[*counter] {
-	return place.Entities("counter", func(_ context.Context, self *banyan.Self) (*counter, error) {
-		return &counter{where: self.Node().Name()}, nil
-	}, opts...)
-}
-
 // site is some nodes of this process that talk over TCP.
 type site struct {
 	dir     string
