@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,12 +27,12 @@ var sideNames = [2]string{"old", "new"}
 var aside = regexp.MustCompile(`^(cpu-|ets-|db-(three|two-keys|ram|dirty)$|skynet$|remote-bulk$)`)
 
 // comparison runs the same rows with the library of a commit and with that of the working tree, in turns.
+// It prints the results in the Go benchmark format, for benchstat.
 type comparison struct {
 	commit string
 	rounds int
 	quick  bool
 	quiet  time.Duration
-	out    string // folder for the raw values; "": nowhere
 	header string
 
 	source *source
@@ -39,20 +40,19 @@ type comparison struct {
 	rows   []*pair
 }
 
-// pair is a row, and what came out of it on both sides, round by round.
+// pair is a row that runs on both sides.
 type pair struct {
-	t       *test                // with the amount of work that fits
-	values  [2]map[string]series // old, new: a value for each round
-	missing string               // why it is not compared
-	failed  bool                 // the tree's own run failed
-	tries   int                  // runs of each side in a round
-	took    time.Duration        // of one round
+	t       *test         // with the amount of work that fits
+	skipped bool          // a run failed, or the commit lacks the row
+	failed  bool          // the tree's own run failed
+	tries   int           // runs of each side in a round
+	took    time.Duration // of one round
 }
 
 // Exit codes of -against.
 const (
-	exitNothingSlower = iota
-	exitSlower        // or a run of the tree failed
+	exitCompared = iota
+	exitFailed   // a run of the tree failed
 	exitNoComparison
 )
 
@@ -70,7 +70,7 @@ func (c *comparison) run(only string, match *regexp.Regexp) int {
 	}
 	for _, t := range suite() {
 		if match.MatchString(t.name) && t.has(ours) && (only != "" || !aside.MatchString(t.name)) {
-			c.rows = append(c.rows, &pair{t: t, values: [2]map[string]series{{}, {}}})
+			c.rows = append(c.rows, &pair{t: t})
 		}
 	}
 	if len(c.rows) == 0 {
@@ -94,10 +94,14 @@ func (c *comparison) run(only string, match *regexp.Regexp) int {
 		}
 	}
 	done := c.measure(ctx)
+	if slices.ContainsFunc(c.rows, func(r *pair) bool { return r.failed }) {
+		return exitFailed
+	}
 	if done == 0 {
 		return complain(errors.New("no round was finished"))
 	}
-	return c.report(done)
+	fmt.Fprintln(os.Stderr, "to compare, pass the output to: benchstat -col library FILE")
+	return exitCompared
 }
 
 // prepare builds both programs.
@@ -106,8 +110,8 @@ func (c *comparison) prepare(ctx context.Context, dir string) error {
 	if err := c.source.extract(ctx, lib); err != nil {
 		return err
 	}
-	c.header = fmt.Sprintf("%sold: %s %s\nnew: %s\n", c.header, c.source.commit, c.source.title, c.source.head)
-	fmt.Print(c.header, "load: ", load(), "\n\n")
+	fmt.Fprintf(os.Stderr, "%sload: %s\n", c.header, load())
+	fmt.Printf("old: %s %s\nnew: %s\n", c.source.commit, c.source.title, c.source.head)
 	tmp := filepath.Join(dir, "tmp") // what a killed run leaves goes with the rest
 	if err := os.Mkdir(tmp, 0o700); err != nil {
 		return err
@@ -116,14 +120,8 @@ func (c *comparison) prepare(ctx context.Context, dir string) error {
 	for side, name := range sideNames {
 		fmt.Fprintf(os.Stderr, "building with the %s library ...\n", name)
 		w := &world{self: filepath.Join(dir, name), home: tmp, cookie: cookie, env: []string{"TMPDIR=" + tmp}}
-		cuts, err := c.source.build(ctx, [...]string{lib, c.source.tree}[side], w.self)
-		if err != nil {
-			return fmt.Errorf("today's benchmark programs cannot be built with the %s library: %w", name, err)
-		}
-		for _, cut := range cuts {
-			if cut.name != "" {
-				fmt.Printf("not with the %s library: %s in %s: %s\n", name, cut.name, cut.file, cut.why)
-			}
+		if err := c.source.build(ctx, [...]string{lib, c.source.tree}[side], w.self); err != nil {
+			return fmt.Errorf("building the %s benchmarks: %w", name, err)
 		}
 		c.sides[side] = w
 	}
@@ -169,16 +167,8 @@ func (c *comparison) fit(ctx context.Context, r *pair) {
 // lose notes why a row is not compared. It is a failure if the tree's own library fails.
 func (c *comparison) lose(r *pair, w *world, err error) {
 	side := slices.Index(c.sides[:], w)
-	why := err.Error()
-	if _, lacks, ok := strings.Cut(why, lacking); ok {
-		why, _, _ = strings.Cut(lacks, "\n")
-	} else if strings.Contains(why, "child: no test") {
-		why = "its programs do not compile there"
-	} else {
-		fmt.Fprintf(os.Stderr, "bench: %s, %s library: %v\n", r.t.name, sideNames[side], err)
-		why = "a run failed, see above"
-	}
-	r.missing = fmt.Sprintf("not with the %s library: %s", sideNames[side], why)
+	fmt.Fprintf(os.Stderr, "bench: skipping %s, which fails with the %s library: %v\n", r.t.name, sideNames[side], err)
+	r.skipped = true
 	r.failed = side == 1
 }
 
@@ -187,12 +177,12 @@ func (c *comparison) lose(r *pair, w *world, err error) {
 func (c *comparison) measure(ctx context.Context) int {
 	var each time.Duration
 	for _, r := range c.rows {
-		if r.missing == "" {
+		if !r.skipped {
 			each += r.took
 		}
 	}
 	if each == 0 {
-		return c.rounds // nothing to run, all to tell
+		return 0
 	}
 	start := time.Now()
 	for round := range c.rounds {
@@ -202,12 +192,12 @@ func (c *comparison) measure(ctx context.Context) int {
 		}
 		fmt.Fprintf(os.Stderr, "round %d of %d, about %s left\n", round+1, c.rounds, left.Round(time.Second))
 		for i, r := range c.rows {
-			if r.missing != "" {
+			if r.skipped {
 				continue
 			}
 			c.both(ctx, r, (round+i)%2 == 0)
 			if ctx.Err() != nil {
-				fmt.Fprintf(os.Stderr, "interrupted in round %d: the table is of the rounds before\n", round+1)
+				fmt.Fprintf(os.Stderr, "interrupted in round %d\n", round+1)
 				return round
 			}
 		}
@@ -233,10 +223,24 @@ func (c *comparison) both(ctx context.Context, r *pair, oldFirst bool) {
 		round[side] = best(r.t, round[side], figures)
 	}
 	for side, figures := range round {
-		for k, v := range figures {
-			r.values[side][k] = append(r.values[side][k], v)
+		fmt.Printf("library: %s\n%s", sideNames[side], benchmarkLines(r.t, figures))
+	}
+}
+
+// uncompared are results that depend on a single moment or on the garbage collector.
+var uncompared = []string{"max", "timer_max", "ping_max", "peak", "peer_peak", "timeouts"}
+
+// benchmarkLines formats the results of one round in the Go benchmark format.
+func benchmarkLines(t *test, values map[string]float64) string {
+	lines := fmt.Sprintf("BenchmarkRow/%s %d %g cpu-ns/op %g allocs/op\n",
+		t.name, t.n, values[perOpCPU], values[perOpAllocs])
+	for _, f := range t.figures {
+		if v, ok := values[f.key]; ok && !slices.Contains(uncompared, f.key) {
+			unit := cmp.Or(strings.ReplaceAll(f.unit, " ", "-"), "count")
+			lines += fmt.Sprintf("BenchmarkRow/%s/%s %d %g %s\n", t.name, f.key, t.n, v, unit)
 		}
 	}
+	return lines
 }
 
 // What every row has besides its own figures.

@@ -12,10 +12,12 @@ import (
 	"strings"
 )
 
+// library is the module that is measured.
+const library = "github.com/banyan-go/banyan"
+
 // source is where the two libraries are: the working tree as it is, and a commit, in files of its own.
 type source struct {
 	tree   string // the repository's folder
-	bench  string // the folder of this program's source
 	head   string // what the tree is, in words
 	commit string // short
 	title  string // of the commit
@@ -35,8 +37,7 @@ func findSource(ctx context.Context, commit string) (*source, error) {
 		return nil, fmt.Errorf("-against needs Banyan's git repository around the current folder: start it there with "+
 			"`go run -C bench . -against COMMIT` (%w)", err)
 	}
-	s.bench = filepath.Join(s.tree, "bench")
-	mod, err := os.ReadFile(filepath.Join(s.bench, "go.mod"))
+	mod, err := os.ReadFile(filepath.Join(s.tree, "bench", "go.mod"))
 	if err != nil || !strings.HasPrefix(string(mod), "module "+library+"/bench\n") {
 		return nil, fmt.Errorf("%s is not Banyan's repository: start -against inside of it", s.tree)
 	}
@@ -80,6 +81,33 @@ func (s *source) extract(ctx context.Context, dir string) error {
 	mod, err := os.ReadFile(filepath.Join(dir, "go.mod"))
 	if err != nil || !strings.HasPrefix(string(mod), "module "+library+"\n") {
 		return fmt.Errorf("commit %s does not hold the module %s: choose a later one", s.commit, library)
+	}
+	return nil
+}
+
+// build compiles the working tree's benchmarks with the library in lib, so that both sides do the same work. If the
+// commit's library is too old for them, it warns and compiles the commit's own benchmarks.
+func (s *source) build(ctx context.Context, lib, program string) error {
+	if lib != s.tree {
+		current := filepath.Join(lib, "bench-current") // its go.mod finds the library in the parent directory
+		if err := os.CopyFS(current, os.DirFS(filepath.Join(s.tree, "bench"))); err != nil {
+			return err
+		}
+		err := goBuild(ctx, current, program, "-mod=mod")
+		if err == nil || ctx.Err() != nil {
+			return err
+		}
+		fmt.Fprintf(os.Stderr, "bench: %v\nbench: using the benchmarks of %s, whose work may differ\n", err, s.commit)
+	}
+	return goBuild(ctx, filepath.Join(lib, "bench"), program, "-mod=readonly")
+}
+
+func goBuild(ctx context.Context, dir, program, modFlag string) error {
+	cmd := exec.CommandContext(ctx, "go", "build", modFlag, "-tags=noetcd", "-buildvcs=false", "-o", program, ".")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "GOWORK=off")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build: %w: %s", err, tail(string(out)))
 	}
 	return nil
 }

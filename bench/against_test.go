@@ -3,8 +3,6 @@
 package main
 
 import (
-	"go/parser"
-	positions "go/token"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,77 +10,6 @@ import (
 	"strings"
 	"testing"
 )
-
-func TestCompileErrors(t *testing.T) {
-	got := compileErrors("# github.com/banyan-go/banyan/bench\n"+
-		"./calls.go:12:3: undefined: banyan.New\n"+
-		"ring.go:8:2: no required module provides package x; to add it:\n"+
-		"../dist/link.go:1:2: not ours\n"+
-		"/tmp/x/old.cut0ring.go:4:2: \"time\" imported and not used\n"+
-		"\tgo get x\n", map[string]string{"/src/bench/ring.go": "/tmp/x/old.cut0ring.go"})
-	want := []compileError{{"calls.go", 12, 3, "undefined: banyan.New"},
-		{"ring.go", 8, 2, "no required module provides package x; to add it:"},
-		{"ring.go", 4, 2, `"time" imported and not used`}}
-	if !slices.Equal(got, want) {
-		t.Errorf("got %v, want %v", got, want)
-	}
-}
-
-// A function loses its body, a list of rows its rows, and anything else goes whole.
-func TestCutFrom(t *testing.T) {
-	text := `package main
-
-import (
-	"fmt"
-	"new"
-)
-
-type old struct{}
-
-type row struct{ x new.Type }
-
-func rowTests() []*test {
-	return new.Tests()
-}
-
-func work(b *bench) int {
-	return new.Do("quoted")
-}
-
-func (r *row) sign(x new.Type) {}
-
-func stays() { fmt.Println() }
-`
-	var found []compileError
-	for i, line := range strings.Split(text, "\n") {
-		if at := strings.Index(line, "new"); at >= 0 {
-			found = append(found, compileError{"x.go", i + 1, at + 1, `undefined: "new"`})
-		}
-	}
-	out, cuts, err := cutFrom("x.go", []byte(text), found)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := parser.ParseFile(positions.NewFileSet(), "x.go", out, 0); err != nil {
-		t.Errorf("what is left is not Go: %v\n%s", err, out)
-	}
-	var names []string
-	for _, c := range cuts {
-		names = append(names, c.name)
-	}
-	if want := []string{"", "row", "rowTests", "work", "sign"}; !slices.Equal(names, want) {
-		t.Errorf("cut %q, want %q", names, want)
-	}
-	for _, want := range []string{"func rowTests() []*test { return nil }", "func work(b *bench) int { panic(", "func stays() { fmt", "type old"} {
-		if !strings.Contains(string(out), want) {
-			t.Errorf("%q is missing in\n%s", want, out)
-		}
-	}
-	if _, _, err := cutFrom("x.go", []byte("package main\nfunc suite() []*test {\n\treturn x\n}\n"),
-		[]compileError{{"x.go", 3, 9, "undefined: x"}}); err == nil {
-		t.Error("suite was cut: no row would be left, and nobody told")
-	}
-}
 
 func TestScaled(t *testing.T) {
 	for _, c := range []struct {
@@ -99,47 +26,6 @@ func TestScaled(t *testing.T) {
 		if got := scaled(c.quick, c.full, c.factor); got != c.want {
 			t.Errorf("%v: got %d", c, got)
 		}
-	}
-}
-
-func TestCompareCosts(t *testing.T) {
-	rounds := func(v ...float64) (s series) {
-		for i := range againstRounds {
-			s = append(s, v[i%len(v)])
-		}
-		return s
-	}
-	for _, c := range []struct {
-		name     string
-		old, new series
-		want     verdict
-	}{
-		{"equal", rounds(5), rounds(5), same},
-		{"nothing", rounds(0), rounds(0), same},
-		{"from nothing", rounds(0), rounds(1), slower},
-		{"to nothing", rounds(1), rounds(0), faster},
-		{"20 % more", rounds(5, 5.1), rounds(6, 6.1), slower},
-		{"20 % less", rounds(6, 6.1), rounds(5, 5.1), faster},
-		{"anything", rounds(1, 9), rounds(9, 1, 3), noisy},
-		{"five rounds", rounds(5)[:5], rounds(9)[:5], tooFew},
-	} {
-		if got := compareCosts(c.old, c.new); got.verdict != c.want {
-			t.Errorf("%s: %v, want %v", c.name, got, c.want)
-		}
-	}
-	if got := compareAllocs(rounds(2), rounds(3)); got.verdict != slower {
-		t.Errorf("one more allocation: %v", got)
-	}
-	if got := compareAllocs(rounds(0.01), rounds(0.03)); got.verdict != same {
-		t.Errorf("two more in a hundred operations: %v", got)
-	}
-	cpu, allocs := change{verdict: slower}, change{verdict: faster}
-	if got := judgement(same, &cpu, &allocs); got != "same, **more processor time**, less allocations" {
-		t.Error(got)
-	}
-	cpu.verdict = same
-	if got := judgement(noisy, &cpu, nil); got != "cannot tell: too noisy, same processor time" {
-		t.Error(got)
 	}
 }
 
@@ -194,7 +80,7 @@ func TestFindSourceRefuses(t *testing.T) {
 	}
 }
 
-// testRepository is a library of one function with a program that calls it, committed; then both get a second function.
+// testRepository is a library of one function with a program that calls it, committed; then both change.
 func testRepository(t *testing.T) (repo string) {
 	for _, tool := range []string{"git", "go"} {
 		if _, err := exec.LookPath(tool); err != nil {
@@ -221,19 +107,17 @@ func testRepository(t *testing.T) (repo string) {
 	write("lib.go", "package banyan\n\nfunc Old() string { return \"old\" }\n")
 	write("bench/go.mod", "module "+library+"/bench\n\ngo 1.26\n\nrequire "+library+" v0.0.0\n\nreplace "+library+" => ../\n")
 	write("bench/go.sum", "")
-	write("bench/main.go", "package main\n\nimport \""+library+"\"\n\nfunc main() { print(banyan.Old()); more() }\n")
-	write("bench/more.go", "package main\n\nfunc more() {}\n")
+	write("bench/main.go", "package main\n\nimport \""+library+"\"\n\nfunc main() { print(banyan.Old()) }\n")
 	run("add", ".")
 	run("commit", "-q", "-m", "first")
-	write("lib.go", "package banyan\n\nfunc Old() string { return \"changed\" }\n\nfunc New() {}\n")
-	write("bench/more.go", "package main\n\nimport (\n\t\"time\"\n\n\t\""+library+"\"\n)\n\n"+
-		"func more() {\n\t_ = time.Now()\n\tbanyan.New()\n}\n")
+	write("lib.go", "package banyan\n\nfunc Old() string { return \"changed\" }\n")
+	write("bench/more.go", "package main\n\nfunc init() { print(\"current \") }\n")
 	write("staged.go", "package banyan\n")
 	run("add", "staged.go")
 	return repo
 }
 
-// The programs of today run with the commit's own library, but for what it lacks; and git's state stays as it was.
+// Each side runs with its own library, and git's state stays as it was.
 func TestBuildsWithOldLibrary(t *testing.T) {
 	repo := testRepository(t)
 	t.Chdir(filepath.Join(repo, "bench"))
@@ -248,39 +132,38 @@ func TestBuildsWithOldLibrary(t *testing.T) {
 	if s.title != "first" || !strings.HasSuffix(s.head, "first, with uncommitted changes in 3 files, measured as they are") {
 		t.Errorf("%+v", s)
 	}
-	dir := t.TempDir()
-	lib := filepath.Join(dir, "source")
-	if err := s.extract(t.Context(), lib); err != nil {
-		t.Fatal(err)
-	}
-	for _, c := range []struct{ name, lib, says, lacks string }{
-		{"old", lib, "old", lacking + "undefined: banyan.New"},
-		{"new", repo, "changed", ""},
-	} {
-		program := filepath.Join(dir, c.name)
-		cuts, err := s.build(t.Context(), c.lib, program)
-		if err != nil {
+	check := func(lib, want string) {
+		t.Helper()
+		if lib != s.tree {
+			if err := s.extract(t.Context(), lib); err != nil {
+				t.Fatal(err)
+			}
+		}
+		program := filepath.Join(t.TempDir(), "bench")
+		if err := s.build(t.Context(), lib, program); err != nil {
 			t.Fatal(err)
 		}
-		if lost := slices.ContainsFunc(cuts, func(c cut) bool { return c.name == "more" }); lost != (c.lacks != "") {
-			t.Errorf("%s: cut %v", c.name, cuts)
-		}
-		out, _ := exec.Command(program).CombinedOutput()
-		if !strings.HasPrefix(string(out), c.says) || !strings.Contains(string(out), c.lacks) {
-			t.Errorf("%s says %q", c.name, out)
+		if out, err := exec.Command(program).CombinedOutput(); string(out) != want {
+			t.Errorf("got %q, %v; want %q", out, err, want)
 		}
 	}
+	check(s.tree, "current changed")
+	check(t.TempDir(), "current old")
+	tooNew := "package main\n\nimport \"" + library + "\"\n\nvar _ = banyan.New\n"
+	if err := os.WriteFile("more.go", []byte(tooNew), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	check(t.TempDir(), "old") // the commit's own program
 	if after, _ := git(t.Context(), repo, "status", "--porcelain"); after != before {
 		t.Errorf("the tree was %q, is %q", before, after)
 	}
 }
 
-// Less is better of costs; of rates it is not.
-func TestCosts(t *testing.T) {
-	if got := (figure{}).costs(series{2, 4}); !slices.Equal(got, series{0.5, 0.25}) {
-		t.Errorf("rates: %v", got)
-	}
-	if got := (figure{lower: true}).costs(series{2, 4}); !slices.Equal(got, series{2, 4}) {
-		t.Errorf("times: %v", got)
+func TestBenchmarkLines(t *testing.T) {
+	row := &test{name: "ping", n: 100, figures: []figure{{key: "rate", unit: "M calls/s"}, {key: "max"}, {key: "absent"}}}
+	got := benchmarkLines(row, map[string]float64{"rate": 1.5, "max": 9, perOpCPU: 700, perOpAllocs: 2})
+	want := "BenchmarkRow/ping 100 700 cpu-ns/op 2 allocs/op\nBenchmarkRow/ping/rate 100 1.5 M-calls/s\n"
+	if got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -35,10 +35,14 @@ func main() {
 		return
 	}
 	if given("against") {
+		if given("out") {
+			fmt.Fprintln(os.Stderr, "bench: -against does not use -out: redirect the standard output to a file")
+			os.Exit(2)
+		}
 		if !given("rounds") {
 			*rounds = againstRounds
 		}
-		c := &comparison{commit: *against, rounds: *rounds, quick: *quick, quiet: *quiet, out: *out, header: machine(commandLine())}
+		c := &comparison{commit: *against, rounds: *rounds, quick: *quick, quiet: *quiet, header: machine(commandLine())}
 		os.Exit(c.run(*only, match))
 	}
 	if *out == "" && !*quick {
