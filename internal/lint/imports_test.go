@@ -49,7 +49,7 @@ var rooms = []room{
 	{"global", []string{"", "etf", "dist"}, middle},
 	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
 	{"db", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
-	{"route", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
+	{"route", []string{"", "etf", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/failure", leaves}, middle},
 	{"workflow", []string{"", "place"}, "workflows use only what users can"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
