@@ -19,7 +19,6 @@ import (
 
 func init() {
 	banyan.RegisterCall[orders]("") // it may get fields
-	banyan.RegisterType[planner.Order]("#{}")
 	banyan.RegisterError("place.not_started", ErrNotStarted)
 }
 

@@ -21,7 +21,6 @@ import (
 
 func init() {
 	banyan.RegisterCall[report]("") // it may get fields
-	banyan.RegisterType[planner.Status]("#{}")
 }
 
 // treePlanner decides for all nodes who of a tree's children runs where. It is a singleton of the tree's name: when its
