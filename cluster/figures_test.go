@@ -83,7 +83,7 @@ func realDetection(t *testing.T, n, runs int) {
 			}
 			return all
 		}
-		stopped = append(stopped, watch(func() { victim.Process.Signal(syscall.SIGSTOP) }, "suspect")...)
+		stopped = append(stopped, watch(func() { victim.Signal(syscall.SIGSTOP) }, "suspect")...)
 		start := time.Now()
 		for _, p := range others {
 			p.tell(t, "await "+names[n-1]+" unreachable")
@@ -92,11 +92,11 @@ func realDetection(t *testing.T, n, runs int) {
 		for _, p := range others {
 			silent = append(silent, p.whenTold(t).Sub(start)+first)
 		}
-		victim.Process.Signal(syscall.SIGCONT)
+		victim.Signal(syscall.SIGCONT)
 		for _, p := range others {
 			p.when(t, names[n-1], "reachable")
 		}
-		killed = append(killed, watch(func() { victim.Process.Kill() }, "suspect")...)
+		killed = append(killed, watch(func() { victim.Signal(os.Kill) }, "suspect")...)
 		start = time.Now()
 		for _, p := range others {
 			p.tell(t, "await "+names[n-1]+" unreachable")
@@ -105,9 +105,7 @@ func realDetection(t *testing.T, n, runs int) {
 			given = append(given, p.whenTold(t).Sub(start))
 		}
 		for _, p := range ps {
-			p.in.Close()
-			p.Process.Kill()
-			p.Wait()
+			p.Kill()
 		}
 	}
 	fmt.Printf("| %d real | kill -9, Suspect | %v |\n", n, killed)
@@ -172,7 +170,7 @@ func realIdle(t *testing.T, n int, d time.Duration) {
 // cpuOf is how much CPU time processes have used.
 func cpuOf(t *testing.T, ps []*process) (sum time.Duration) {
 	for _, p := range ps {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Process.Pid))
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.PID()))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -191,7 +189,7 @@ func cpuOf(t *testing.T, ps []*process) (sum time.Duration) {
 
 func residentOf(t *testing.T, ps []*process) (sum int64) {
 	for _, p := range ps {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.Process.Pid))
+		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", p.PID()))
 		if err != nil {
 			t.Fatal(err)
 		}

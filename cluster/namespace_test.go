@@ -185,7 +185,7 @@ func TestCutInNamespaces(t *testing.T) {
 	s.heal(3)
 	ps[4].when(t, s.node(3), "reachable")
 	for _, p := range ps[1:] {
-		p.in.Close()
+		p.CloseInput()
 	}
 }
 
@@ -216,7 +216,7 @@ func TestBusyNodeIsNotGivenUp(t *testing.T) {
 		p.tell(t, "await killed@127.0.0.1 suspect")
 	}
 	start := time.Now()
-	ps[3].Process.Kill()
+	ps[3].Signal(os.Kill)
 	for i, p := range ps[1:3] {
 		t.Logf("SIGKILL: p%d sees it after %v", i+1, p.whenTold(t).Sub(start))
 		p.when(t, "killed@127.0.0.1", "unreachable")
@@ -242,7 +242,7 @@ func TestBusyNodeIsNotGivenUp(t *testing.T) {
 		}
 	}
 	for _, p := range ps[:3] {
-		p.in.Close()
+		p.CloseInput()
 	}
 }
 
@@ -315,6 +315,6 @@ func TestBadNetwork(t *testing.T) {
 	}
 	t.Logf("n3 is back after %v", time.Since(start))
 	for _, p := range ps[1:] {
-		p.in.Close()
+		p.CloseInput()
 	}
 }

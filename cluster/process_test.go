@@ -5,13 +5,11 @@
 package cluster_test
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"io"
 	"net"
 	"os"
-	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -23,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -77,21 +76,14 @@ func startReal(ctx context.Context, name string, epmd int, dir string) (*banyan.
 }
 
 // process is a node in a program of its own.
-type process struct {
-	*exec.Cmd
-	in  io.WriteCloser
-	out *bufio.Reader
-}
+type process struct{ *harness.Process }
 
 func startProcess(t testing.TB, name string, epmd int, dir string, in ...string) *process {
 	t.Helper()
-	cmd, input, out := erltest.Self(t, in, nil, fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
-	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
-	})
-	p := &process{cmd, input, bufio.NewReader(out)}
-	if line, err := p.out.ReadString('\n'); line != "up\n" {
+	cmd := harness.Self().WithEnv(fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
+	cmd.Args = slices.Concat(in, cmd.Args)
+	p := &process{harness.Start(t, cmd)}
+	if line, err := p.Line(harness.Timeout); line != "up" {
 		t.Fatalf("%s did not come up: %q, %v", name, line, err)
 	}
 	return p
@@ -119,7 +111,7 @@ func TestRealProcesses(t *testing.T) {
 	linked := func([]cluster.Member) bool { return len(node.Nodes()) == 3 }
 	w.awaitPolling(c, 30*time.Second, "links to all", linked)
 
-	ps["killed"].Process.Kill()
+	ps["killed"].Signal(os.Kill)
 	t.Logf("SIGKILL: suspect after %v", w.await(c, 30*time.Second, "suspect", func(all []cluster.Member) bool {
 		return !is("killed@127.0.0.1", cluster.Up, cluster.Reachable)(all)
 	}))
@@ -127,14 +119,14 @@ func TestRealProcesses(t *testing.T) {
 	again := startProcess(t, "killed@127.0.0.1", epmd, dir)
 	w.await(c, 30*time.Second, "the successor", usable(names...))
 	t.Logf("started again: a member after %v", time.Since(start))
-	again.in.Close()
+	again.CloseInput()
 
-	ps["stopped"].Process.Signal(syscall.SIGSTOP)
+	ps["stopped"].Signal(syscall.SIGSTOP)
 	t.Logf("SIGSTOP: unreachable after %v", w.await(c, 30*time.Second, "unreachable", is("stopped@127.0.0.1", cluster.Up, cluster.Unreachable)))
-	ps["stopped"].Process.Signal(syscall.SIGCONT)
+	ps["stopped"].Signal(syscall.SIGCONT)
 	t.Logf("SIGCONT: back after %v", w.await(c, 30*time.Second, "back", is("stopped@127.0.0.1", cluster.Up, cluster.Reachable)))
 
-	ps["drained"].in.Close()
+	ps["drained"].CloseInput()
 	w.await(c, 30*time.Second, "left", func(all []cluster.Member) bool {
 		for _, m := range all {
 			if m.Name == "drained@127.0.0.1" {

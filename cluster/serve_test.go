@@ -7,7 +7,6 @@ package cluster_test
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // What a node in a program of its own is told to do, one line each:
@@ -146,16 +146,12 @@ func (p *process) ask(t testing.TB, line string) string {
 
 func (p *process) tell(t testing.TB, line string) {
 	t.Helper()
-	if _, err := fmt.Fprintln(p.in, line); err != nil {
-		t.Fatal(err)
-	}
+	harness.Check(t, p.Send(line))
 }
 
 func (p *process) answer(t testing.TB) string {
 	t.Helper()
-	s, err := p.out.ReadString('\n')
-	if err != nil && !errors.Is(err, io.EOF) {
-		t.Fatal(err)
-	}
+	s, err := p.Line(time.Hour)
+	harness.Check(t, err)
 	return strings.TrimSpace(s)
 }

@@ -9,14 +9,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -26,6 +23,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -163,11 +161,8 @@ func child(args []string) error {
 
 // process is a node in a program of its own.
 type process struct {
-	*exec.Cmd
-	t   *testing.T
-	in  io.WriteCloser
-	out chan string // lines, but for acks
-	up  chan struct{}
+	*harness.Process
+	t *testing.T
 
 	mu   sync.Mutex
 	acks int
@@ -177,73 +172,48 @@ type process struct {
 
 func startProcess(t *testing.T, name banyan.Atom, epmd int, dir string) *process {
 	t.Helper()
-	cmd, in, out := erltest.Self(t, nil, nil, fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
-	p := &process{Cmd: cmd, t: t, in: in, out: make(chan string, 10), up: make(chan struct{})}
-	t.Cleanup(p.kill)
-	go p.read(out)
+	p, cmd := &process{t: t}, harness.Self().WithEnv(fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
+	cmd.Consume = p.countAck
+	p.Process = harness.Start(t, cmd)
 	return p
 }
 
-// read counts acks, and passes on what else the program says.
-func (p *process) read(out io.Reader) {
-	defer close(p.out)
-	for in := bufio.NewScanner(out); in.Scan(); {
-		switch in.Text() {
-		case "up":
-			close(p.up)
-		case "ack":
-			p.mu.Lock()
-			now := time.Now()
-			if p.acks++; p.acks > 1 {
-				p.gap = max(p.gap, now.Sub(p.last))
-			}
-			p.last = now
-			p.mu.Unlock()
-		default:
-			p.out <- in.Text()
-		}
+func (p *process) countAck(line string) bool {
+	if line != "ack" {
+		return false
 	}
-}
-
-func (p *process) kill() {
-	_ = p.Process.Signal(syscall.SIGKILL) // it may have ended
-	_ = p.Wait()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := time.Now()
+	if p.acks++; p.acks > 1 {
+		p.gap = max(p.gap, now.Sub(p.last))
+	}
+	p.last = now
+	return true
 }
 
 func (p *process) waitUp() {
 	p.t.Helper()
-	select {
-	case <-p.up:
-	case <-time.After(30 * time.Second):
-		p.t.Fatal("a program does not come up")
-	}
+	_, err := p.Expect("up", 30*time.Second)
+	harness.Check(p.t, err)
 }
 
 func (p *process) tell(what string) {
 	p.t.Helper()
-	if _, err := fmt.Fprintln(p.in, what); err != nil {
-		p.t.Fatal(err)
-	}
+	harness.Check(p.t, p.Send(what))
 }
 
 // ask waits for the number that is the answer.
 func (p *process) ask(what string) int {
 	p.t.Helper()
 	p.tell(what)
-	timeout := time.After(30 * time.Second)
-	for {
-		select {
-		case line, ok := <-p.out:
-			_, text, _ := strings.Cut(line, " ")
-			n, err := strconv.Atoi(text)
-			if !ok || err != nil {
-				p.t.Fatalf("%s: %q", what, line)
-			}
-			return n
-		case <-timeout:
-			p.t.Fatalf("%s: no answer", what)
-		}
+	line, err := p.Line(30 * time.Second)
+	_, text, _ := strings.Cut(line, " ")
+	n, invalid := strconv.Atoi(text)
+	if err != nil || invalid != nil {
+		p.t.Fatalf("%s: %q, %v", what, line, err)
 	}
+	return n
 }
 
 func (p *process) acked() (n int, gap time.Duration) {
@@ -320,7 +290,7 @@ func TestKill(t *testing.T) {
 		client.tell("load")
 		client.more(100)
 		leads := ps[leader].ask("leads")
-		ps[leader].kill()
+		ps[leader].Kill()
 		client.more(100)
 		ps[leader] = startProcess(t, processNames[leader], epmd, dir)
 		ps[leader].waitUp()
@@ -344,12 +314,9 @@ func TestKill(t *testing.T) {
 	}
 	all(func(p *process) { p.mu.Lock(); p.acks = 0; p.mu.Unlock(); p.tell("load") })
 	all(func(p *process) { p.more(50) })
-	all((*process).kill)
+	all((*process).Kill)
 	acked := total
 	all(func(p *process) {
-		for range p.out { // until all of its output is read
-			continue
-		}
 		n, _ := p.acked()
 		acked += n
 	})

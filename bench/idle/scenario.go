@@ -18,7 +18,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // A scenario is one line of the table.
@@ -31,22 +31,17 @@ type scenario struct {
 
 // run measures the scenario on a new database in a temporary directory. t holds the settings from the command line.
 func (s scenario) run(ctx context.Context, t task) (r report, err error) {
-	dir, err := os.MkdirTemp("", "bench-idle-")
+	g, err := harness.NewGroup("bench-idle-")
 	if err != nil {
 		return r, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	cookie := filepath.Join(dir, "cookie")
+	defer func() { err = errors.Join(err, g.Close()) }()
+	cookie := filepath.Join(g.Dir, "cookie")
 	if err := os.WriteFile(cookie, []byte(rand.Text()), 0o600); err != nil {
 		return r, err
 	}
-	epmdPort, lock, err := freeport.Reserve()
-	if err != nil {
-		return r, err
-	}
-	defer lock.Close()
 	t.ServiceArgs = []string{
-		"-data", filepath.Join(dir, "data"), "-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort),
+		"-data", filepath.Join(g.Dir, "data"), "-cookie-file", cookie, "-epmd", strconv.Itoa(g.Port()),
 	}
 	t.Entities, t.Reminders, t.Runs, t.Phase = s.entities, s.reminders, s.runs, fillAndMeasure
 	if s.reminders > 0 {

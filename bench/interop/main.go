@@ -6,20 +6,20 @@
 package main
 
 import (
-	"bufio"
+	"context"
 	_ "embed"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 //go:embed client.erl
@@ -50,91 +50,58 @@ func main() {
 }
 
 func run(rounds int, raw string) error {
-	dir, err := os.MkdirTemp("", "interop")
+	g, err := harness.NewGroup("interop")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer g.Close()
+	ctx, dir, epmd := context.Background(), g.Dir, g.Port()
 	if err := os.WriteFile(filepath.Join(dir, "client.erl"), client, 0o600); err != nil {
 		return err
 	}
-	if out, err := command(dir, 0, "erlc", "client.erl").Output(); err != nil {
-		return fmt.Errorf("erlc: %w: %s", err, out)
-	}
-	build := exec.Command("go", "build", "-o", filepath.Join(dir, "target"), "../internal/test/interoptarget")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("go build: %w: %s", err, out)
-	}
-	epmd, err := freeport.Find()
-	if err != nil {
-		return err
-	}
-
-	stopGo, err := serve(command(dir, epmd, filepath.Join(dir, "target"), "--name", "bt@127.0.0.1", "--cookie", cookie, "--hidden", "--stdin"))
-	if err != nil {
-		return fmt.Errorf("the Banyan target: %w", err)
-	}
-	defer stopGo()
-	stopErl, err := serve(erl(dir, epmd, "et", `client:target(), io:format("ready~n"), io:get_line(""), halt(0).`))
-	if err != nil {
-		return fmt.Errorf("the Erlang target: %w", err)
-	}
-	defer stopErl()
-
-	cmd := erl(dir, epmd, "ec", fmt.Sprintf("client:main('bt@127.0.0.1', 'et@127.0.0.1', %d).", rounds))
-	cmd.Stdin = nil
-	out, err := cmd.Output()
-	if err != nil {
-		return fmt.Errorf("the client: %w\n%s", err, out)
-	}
-	if raw != "" {
-		if err := os.WriteFile(raw, out, 0o644); err != nil {
+	target := filepath.Join(dir, "target")
+	for _, build := range []harness.Command{
+		command(dir, 0, "erlc", "client.erl"),
+		harness.Cmd("go", "build", "-o", target, "../internal/test/interoptarget"),
+	} {
+		if _, err := build.Run(ctx); err != nil {
 			return err
 		}
 	}
-	return report(os.Stdout, string(out))
+	for _, server := range []harness.Command{
+		command(dir, epmd, target, "--name", "bt@127.0.0.1", "--cookie", cookie, "--hidden", "--stdin"),
+		erl(dir, epmd, "et", `client:target(), io:format("ready~n"), io:get_line(""), halt(0).`),
+	} {
+		p, err := g.Start(server)
+		if err == nil {
+			_, err = p.Expect("ready", harness.Timeout)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	out, err := erl(dir, epmd, "ec", fmt.Sprintf("client:main('bt@127.0.0.1', 'et@127.0.0.1', %d).", rounds)).Run(ctx)
+	if err != nil {
+		return fmt.Errorf("the client: %w", err)
+	}
+	if raw != "" {
+		if err := os.WriteFile(raw, []byte(out), 0o644); err != nil {
+			return err
+		}
+	}
+	return report(os.Stdout, out)
 }
 
 // command is a program with a home and an epmd of its own.
-func command(dir string, epmd int, name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(name, args...)
+func command(dir string, epmd int, name string, args ...string) harness.Command {
+	cmd := harness.Cmd(name, args...)
 	cmd.Dir = dir
-	cmd.Env = append(os.Environ(), "HOME="+dir, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT="+strconv.Itoa(epmd))
-	cmd.Stderr = os.Stderr
-	return cmd
+	return cmd.WithEnv(erltest.Env(dir, epmd)...)
 }
 
-func erl(dir string, epmd int, alive, eval string) *exec.Cmd {
+func erl(dir string, epmd int, alive, eval string) harness.Command {
 	return command(dir, epmd, "erl", "-noshell", "-name", alive+"@127.0.0.1", "-hidden", "-setcookie", cookie,
 		"-kernel", "inet_dist_use_interface", "{127,0,0,1}", "-pa", dir, "-eval", eval)
-}
-
-// serve starts a target and waits until it is ready; stop ends its input, on which it ends.
-func serve(cmd *exec.Cmd) (stop func(), err error) {
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, err
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	stop = func() {
-		in.Close()
-		_ = cmd.Wait() // how it ended is no matter here
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err == nil && !strings.HasPrefix(line, "ready") {
-		err = fmt.Errorf("it says %q", line)
-	}
-	if err != nil {
-		stop()
-		return nil, err
-	}
-	return stop, nil
 }
 
 // report prints medians and ratios; an error if a bar is missed.

@@ -3,66 +3,43 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/bench/internal/figures"
-	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/place"
 )
 
 // seat is a node in a process of its own.
 type seat struct {
 	name banyan.Atom
-	cmd  *exec.Cmd
-	in   io.Closer
+	*harness.Process
 }
 
 // fleet is three of them, and the driver's own node.
 type fleet struct {
+	*harness.Group
 	driver *banyan.Node
 	epmd   int
-	dir    string
 	count  int
 	seats  []*seat
 }
 
 func (f *fleet) launch(name banyan.Atom) (*seat, error) {
-	self, err := os.Executable()
-	if err != nil {
-		return nil, err
+	cmd := harness.Self("--singletons", fmt.Sprint(f.count), "--seat", fmt.Sprintf("%s %d %s", name, f.epmd, f.Dir))
+	cmd.Name, cmd.Log = string(name), os.Stderr
+	p, err := f.Start(cmd)
+	if err == nil {
+		_, err = p.Expect("up", harness.Timeout)
 	}
-	cmd := exec.Command(self, "--singletons", fmt.Sprint(f.count), "--seat", fmt.Sprintf("%s %d %s", name, f.epmd, f.dir))
-	cmd.Stderr = os.Stderr
-	in, err := cmd.StdinPipe()
-	if err != nil {
-		return nil, err
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	if !bufio.NewScanner(out).Scan() {
-		return nil, fmt.Errorf("%s does not come up: %w", name, cmd.Wait())
-	}
-	return &seat{name, cmd, in}, nil
-}
-
-func (s *seat) end() {
-	_ = s.cmd.Process.Kill() // it may have ended
-	_ = s.cmd.Wait()
+	return &seat{name, p}, err
 }
 
 // gather moves all singletons to one node.
@@ -114,15 +91,12 @@ func (f *fleet) await(at banyan.Atom) (seen, error) {
 }
 
 func failover(how string, rounds, count int) error {
-	f := &fleet{count: count}
-	var err error
-	if f.epmd, err = freeport.Find(); err != nil {
+	g, err := harness.NewGroup("banyan-placement")
+	if err != nil {
 		return err
 	}
-	if f.dir, err = os.MkdirTemp("", "banyan-placement"); err != nil {
-		return err
-	}
-	defer os.RemoveAll(f.dir)
+	defer g.Close()
+	f := &fleet{Group: g, epmd: g.Port(), count: count}
 	if f.driver, err = start("driver@127.0.0.1", f.epmd); err != nil {
 		return err
 	}
@@ -134,13 +108,6 @@ func failover(how string, rounds, count int) error {
 		wg.Go(func() { f.seats[i], errs[i] = f.launch(name) })
 	}
 	wg.Wait()
-	defer func() {
-		for _, s := range f.seats {
-			if s != nil {
-				s.end()
-			}
-		}
-	}()
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
@@ -160,9 +127,7 @@ func failover(how string, rounds, count int) error {
 		}
 		began := time.Now().UnixMicro()
 		signal := map[string]syscall.Signal{"kill": syscall.SIGKILL, "pause": syscall.SIGSTOP, "drain": syscall.SIGTERM}[how]
-		if err := lost.cmd.Process.Signal(signal); err != nil {
-			return err
-		}
+		lost.Signal(signal)
 		var worst time.Duration
 		for _, s := range f.seats {
 			if s == lost {
@@ -184,11 +149,11 @@ func failover(how string, rounds, count int) error {
 		}
 		fmt.Printf("round %d: %s, the last one answers after %v\n", r+1, lost.name, worst.Round(time.Millisecond))
 		if how == "drain" {
-			if err := lost.cmd.Wait(); err != nil {
-				return fmt.Errorf("%s: %w", lost.name, err)
+			if err := lost.Wait(harness.Timeout); err != nil {
+				return err
 			}
 		} else {
-			lost.end()
+			lost.Kill()
 		}
 		if f.seats[r%len(f.seats)], err = f.launch(lost.name); err != nil {
 			return err

@@ -7,8 +7,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,27 +19,16 @@ func startBanyan(ctx context.Context, d *deployment) error {
 }
 
 func startNodes(ctx context.Context, d *deployment, count, copies int, env ...string) error {
-	cookie := filepath.Join(d.dir, "cookie")
-	if err := os.WriteFile(cookie, []byte(rand.Text()), 0o600); err != nil {
-		return err
-	}
-	epmdPort, err := d.reservePort()
+	command := d.httpServer(banyanNodeCommand, "-drain", "0", "-copies", strconv.Itoa(copies)).WithEnv(env...)
+	c, err := d.NewCluster(command, count, rand.Text())
 	if err != nil {
 		return err
 	}
-	var nodes []string
-	for i := range count {
-		nodes = append(nodes, fmt.Sprintf("node%d@127.0.0.1", i+1))
+	for i, node := range c.Nodes {
+		node.Name = fmt.Sprintf("node%d@127.0.0.1", i+1)
+		d.addrs = append(d.addrs, node.Addr)
 	}
-	for _, node := range nodes {
-		err := d.startHTTPServer(node, env, banyanNodeCommand, "-node", node, "-nodes", strings.Join(nodes, ","),
-			"-data", filepath.Join(d.dir, "data"), "-meet", filepath.Join(d.dir, "meet"),
-			"-cookie-file", cookie, "-epmd", strconv.Itoa(epmdPort), "-drain", "0", "-copies", strconv.Itoa(copies))
-		if err != nil {
-			return err
-		}
-	}
-	if err := d.waitReady(ctx); err != nil {
+	if err := c.Up(ctx); err != nil {
 		return err
 	}
 	return waitForShards(ctx, d)
@@ -54,7 +41,7 @@ const settleTime = 4 * time.Second
 func waitForShards(ctx context.Context, d *deployment) error {
 	var previous []int
 	var changed time.Time
-	return d.waitFor(ctx, "shard placement", func(ctx context.Context) error {
+	return d.Await(ctx, "shard placement", func(ctx context.Context) error {
 		var shards []int
 		for _, addr := range d.addrs {
 			body, err := control(ctx, http.MethodGet, addr, "/shards")

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/jackc/pgx/v5"
 )
 
@@ -38,7 +39,9 @@ func (pg *postgres) start(ctx context.Context, d *deployment) error {
 	if err != nil {
 		return err
 	}
-	if err := d.startHTTPServer("app", []string{databaseURLVariable + "=" + url}, postgresAppCommand); err != nil {
+	d.addrs = []string{fmt.Sprint("127.0.0.1:", d.Port())}
+	app := d.httpServer(postgresAppCommand, "-http", d.addrs[0]).WithEnv(databaseURLVariable + "=" + url)
+	if _, err := d.Start(app); err != nil {
 		return err
 	}
 	return d.waitReady(ctx)
@@ -65,7 +68,7 @@ func (pg *postgres) startServers(ctx context.Context, d *deployment) (url string
 	}
 	url = fmt.Sprintf("postgres://bench:%s@127.0.0.1:%d/postgres?sslmode=disable", password, port)
 	var conn *pgx.Conn
-	err = d.waitFor(ctx, "the primary", func(ctx context.Context) (err error) {
+	err = d.Await(ctx, "the primary", func(ctx context.Context) (err error) {
 		conn, err = pgx.Connect(ctx, url)
 		return err
 	})
@@ -76,17 +79,16 @@ func (pg *postgres) startServers(ctx context.Context, d *deployment) (url string
 
 	for i := 1; i < replicas; i++ {
 		name := fmt.Sprint("standby", i)
-		backup := pg.command("pg_basebackup", "--host=127.0.0.1", "--port="+strconv.Itoa(port), "--username=bench",
+		backup := pg.command(d, "pg_basebackup", "--host=127.0.0.1", "--port="+strconv.Itoa(port), "--username=bench",
 			"--pgdata="+name, "--write-recovery-conf", "--checkpoint=fast")
-		backup.env = []string{"PGPASSWORD=" + password}
-		if err := d.run(ctx, backup); err != nil {
+		if _, err := backup.WithEnv("PGPASSWORD=" + password).Run(ctx); err != nil {
 			return "", err
 		}
 		if _, err := pg.startServer(d, name); err != nil {
 			return "", err
 		}
 	}
-	err = d.waitFor(ctx, "the standbys", func(ctx context.Context) error { return checkQuorum(ctx, conn) })
+	err = d.Await(ctx, "the standbys", func(ctx context.Context) error { return checkQuorum(ctx, conn) })
 	if err != nil {
 		return "", err
 	}
@@ -97,41 +99,40 @@ func (pg *postgres) startServers(ctx context.Context, d *deployment) (url string
 
 // initPrimary creates the primary's data directory.
 func (pg *postgres) initPrimary(ctx context.Context, d *deployment, password string) error {
-	passwordFile := filepath.Join(d.dir, "password")
+	passwordFile := filepath.Join(d.Dir, "password")
 	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
 		return err
 	}
 	if pg.account != nil {
-		for _, path := range []string{passwordFile, d.dir} {
-			if err := os.Chown(path, pg.account.uid, pg.account.gid); err != nil {
+		for _, path := range []string{passwordFile, d.Dir} {
+			if err := os.Chown(path, pg.account.UID, pg.account.GID); err != nil {
 				return err
 			}
 		}
 	}
-	return d.run(ctx, pg.command("initdb", "--pgdata=primary", "--username=bench", "--pwfile="+passwordFile,
-		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C"))
+	_, err := pg.command(d, "initdb", "--pgdata=primary", "--username=bench", "--pwfile="+passwordFile,
+		"--auth=scram-sha-256", "--encoding=UTF8", "--locale=C").Run(ctx)
+	return err
 }
 
 // startServer starts a server on the data directory with the given name.
 func (pg *postgres) startServer(d *deployment, name string) (port int, err error) {
-	if port, err = d.reservePort(); err != nil {
-		return 0, err
-	}
-	server := pg.command("postgres", "-D", name, "-p", strconv.Itoa(port))
-	server.name = name
+	port = d.Port()
+	server := pg.command(d, "postgres", "-D", name, "-p", strconv.Itoa(port))
+	server.Name = name
 	for _, setting := range postgresSettings {
-		server.args = append(server.args, "-c", setting)
+		server.Args = append(server.Args, "-c", setting)
 	}
-	return port, d.start(server)
+	_, err = d.Start(server)
+	return port, err
 }
 
 // command describes a run of one of PostgreSQL's programs. SIGQUIT is the server's immediate shutdown, which still
 // stops the backends and releases shared memory.
-func (pg *postgres) command(program string, args ...string) command {
-	return command{
-		name: program, path: filepath.Join(pg.binDir, program), args: args,
-		account: pg.account, stopSignal: syscall.SIGQUIT,
-	}
+func (pg *postgres) command(d *deployment, program string, args ...string) harness.Command {
+	c := harness.Cmd(filepath.Join(pg.binDir, program), args...)
+	c.Dir, c.Unset, c.User, c.Abort = d.Dir, notInherited, pg.account, syscall.SIGQUIT
+	return c
 }
 
 // holdSnapshot keeps a snapshot open, as a long report does, until release is called.

@@ -7,21 +7,18 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"os/user"
 	"path/filepath"
-	"strconv"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // postgres is an installation of PostgreSQL.
 type postgres struct {
 	binDir  string
 	version string
-	account *account // nil to run as the current user
+	account *harness.User // nil to run as the current user
 }
-
-// An account is the user and group that a process runs as.
-type account struct{ uid, gid int }
 
 // findPostgres locates the server programs: in PATH, or else in the newest of Debian's versioned directories.
 func findPostgres() (*postgres, error) {
@@ -43,7 +40,7 @@ func findPostgres() (*postgres, error) {
 	}
 	pg.version = strings.TrimSpace(strings.Replace(string(version), "postgres (PostgreSQL)", "PostgreSQL", 1))
 	if os.Geteuid() == 0 {
-		if pg.account, err = lookupAccount("postgres"); err != nil {
+		if pg.account, err = harness.LookupUser("postgres"); err != nil {
 			return nil, fmt.Errorf("PostgreSQL cannot run as root: %w; create that user or run as another", err)
 		}
 	}
@@ -60,14 +57,4 @@ func newestDebianInitdb() (path string) {
 		}
 	}
 	return path
-}
-
-func lookupAccount(name string) (*account, error) {
-	u, err := user.Lookup(name)
-	if err != nil {
-		return nil, err
-	}
-	uid, uidErr := strconv.Atoi(u.Uid)
-	gid, gidErr := strconv.Atoi(u.Gid)
-	return &account{uid, gid}, errors.Join(uidErr, gidErr)
 }

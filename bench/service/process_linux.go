@@ -9,19 +9,8 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 )
-
-// processAttributes puts a child in its own process group, so that Ctrl-C reaches only the benchmark, which then stops
-// the child. If the benchmark is killed, the kernel sends the child its stop signal.
-func processAttributes(c command) *syscall.SysProcAttr {
-	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: c.stopSignal}
-	if c.account != nil {
-		attr.Credential = &syscall.Credential{Uid: uint32(c.account.uid), Gid: uint32(c.account.gid)}
-	}
-	return attr
-}
 
 // clockTick is the unit of the times in /proc/PID/stat (USER_HZ).
 const clockTick = 10 * time.Millisecond

@@ -4,13 +4,7 @@
 
 package main
 
-import (
-	"syscall"
-	"time"
-)
-
-// processAttributes returns the defaults: switching to another user is supported only on Linux.
-func processAttributes(command) *syscall.SysProcAttr { return nil }
+import "time"
 
 // treeCPUTime returns 0: CPU time is measured only on Linux.
 func treeCPUTime([]int) time.Duration { return 0 }

@@ -66,12 +66,12 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, d.close()) }()
+	defer func() { err = errors.Join(err, d.Close()) }()
 	if cfg.workloads[0].op == opWorkflow {
 		d.env = []string{workflowsVariable + "=1"}
 	}
 	if err := s.start(ctx, d); err != nil {
-		return fmt.Errorf("start: %w%s", err, d.logTails())
+		return fmt.Errorf("start: %w%s", err, d.Logs(logTailLines))
 	}
 	for _, w := range cfg.workloads {
 		var profilePrefix string
@@ -79,8 +79,8 @@ func runDeployment(ctx context.Context, cfg config, s side, round int, all resul
 			profilePrefix = filepath.Join(cfg.profileDir, fmt.Sprintf("%s.round%d", w.name, round))
 		}
 		m, err := measure(ctx, d, w, cfg.duration, profilePrefix)
-		if err := errors.Join(err, d.checkRunning(), ctx.Err()); err != nil {
-			return fmt.Errorf("%s: %w%s", w.name, err, d.logTails())
+		if err := errors.Join(err, d.Crashed(), ctx.Err()); err != nil {
+			return fmt.Errorf("%s: %w%s", w.name, err, d.Logs(logTailLines))
 		}
 		fmt.Fprintf(os.Stderr, "round %d/%d  %-8s  %-13s  %v\n", round, cfg.rounds, s.name, w.name, m)
 		at := cell{w.name, s.name}

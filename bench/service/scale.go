@@ -15,6 +15,8 @@ import (
 	"sync/atomic"
 	"text/tabwriter"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // A scale is a cluster size and an amount of data. Scales are compared with each other, not with PostgreSQL.
@@ -74,9 +76,9 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 	}
 	defer func() {
 		if err != nil {
-			err = fmt.Errorf("%w%s", err, d.logTails())
+			err = fmt.Errorf("%w%s", err, d.Logs(logTailLines))
 		}
-		err = errors.Join(err, d.close())
+		err = errors.Join(err, d.Close())
 	}()
 	if err := startNodes(ctx, d, s.nodes, cfg.copies); err != nil {
 		return r, err
@@ -110,8 +112,8 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 	if r.load, err = measure(ctx, d, w, cfg.duration, profile); err != nil || r.load.failures.count > 0 {
 		return r, errors.Join(err, r.load.failures.first)
 	}
-	for _, p := range d.processes {
-		r.rss += residentMiB(p.cmd.Process.Pid) / float64(s.nodes)
+	for _, p := range d.Running() {
+		r.rss += residentMiB(p.PID()) / float64(s.nodes)
 	}
 	r.restart, err = d.restart(ctx)
 	return r, err
@@ -120,13 +122,13 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 // settle waits until replicas and shards have stopped moving, which shows in the CPU time.
 func settle(ctx context.Context, d *deployment) error {
 	const window = 3 * time.Second
-	for last, began := time.Duration(0), time.Now(); time.Since(began) < startTimeout; {
+	for last, began := time.Duration(0), time.Now(); time.Since(began) < harness.Timeout; {
 		before := d.cpuTime()
 		if err := pause(ctx, window); err != nil {
 			return err
 		}
 		used := d.cpuTime() - before
-		if used >= last*9/10 && last > 0 && used < time.Duration(len(d.processes))*window/12 && time.Since(began) > 5*window {
+		if used >= last*9/10 && last > 0 && used < time.Duration(len(d.Running()))*window/12 && time.Since(began) > 5*window {
 			return nil
 		}
 		last = used
@@ -179,18 +181,18 @@ func fillRange(ctx context.Context, d *deployment, w workload, from, to int) err
 
 // restart kills all servers, starts them again, and returns how long they took to be ready and to have their shards.
 func (d *deployment) restart(ctx context.Context) (time.Duration, error) {
-	stopAll(d.processes...)
-	stopped, began := d.processes, time.Now()
-	d.processes = nil
+	stopped := d.Running()
+	d.KillAll()
+	began := time.Now()
 	for _, p := range stopped {
-		if err := d.start(p.command); err != nil {
+		if _, err := d.Start(p.Command); err != nil {
 			return 0, err
 		}
 	}
 	if err := d.waitReady(ctx); err != nil {
 		return 0, err
 	}
-	err := d.waitFor(ctx, "a reply for every shard", func(ctx context.Context) error {
+	err := d.Await(ctx, "a reply for every shard", func(ctx context.Context) error {
 		_, err := control(ctx, http.MethodGet, d.addrs[0], "/probe")
 		return err
 	})

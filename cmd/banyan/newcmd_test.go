@@ -5,12 +5,12 @@ package main
 import (
 	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/service"
 )
@@ -64,17 +64,9 @@ func TestNew(t *testing.T) {
 		t.Errorf("%v\n%s", err, text)
 	}
 	needs.Time(t)
-	vet := exec.Command("go", "vet", "-mod=mod", "./...")
-	vet.Dir = "store"
-	if out, err := vet.CombinedOutput(); err != nil {
-		t.Errorf("with --postgres: %v\n%s", err, out)
-	}
+	harness.Run(t, harness.Cmd("go", "-C", "store", "vet", "-mod=mod", "./..."))
 	for _, args := range [][]string{{"mod", "tidy"}, {"vet", "./..."}, {"test", "./..."}} {
-		cmd := exec.Command("go", args...)
-		cmd.Dir = "shop"
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("go %v: %v\n%s", args, err, out)
-		}
+		harness.Run(t, harness.Command{Args: append([]string{"go"}, args...), Dir: "shop"})
 	}
 }
 

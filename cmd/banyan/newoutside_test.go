@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/cmd/banyan/internal/scaffold"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 	"github.com/banyan-go/banyan/internal/test/threenodes"
@@ -128,19 +129,8 @@ func useRelease(t *testing.T, user workdir) {
 	shop := generate("shop")
 	t.Run("embedded", func(t *testing.T) { cartSurvivesKill(t, shop) })
 	t.Run("postgres", func(t *testing.T) {
-		site, err := sqlserver.NewSite()
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := site.Close(); err != nil {
-				t.Error(err)
-			}
-		})
-		server, err := site.Postgres()
-		if err != nil {
-			t.Fatal(err)
-		}
+		server, err := sqlserver.ForTest(t).Postgres()
+		harness.Check(t, err)
 		shop.write(t, "main.go", strings.NewReplacer(
 			"import (", `import ("`+module+`/contrib/postgres"`,
 			"service.HTTP(routes)", "service.HTTP(routes), postgres.Backend()",

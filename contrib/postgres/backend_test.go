@@ -54,7 +54,7 @@ func TestConformanceOnCockroachDB(t *testing.T) {
 	if !*cockroach {
 		t.Skip("it needs -cockroach")
 	}
-	c, err := pgtest.Site(t).Cockroach()
+	c, err := sqlserver.ForTest(t).Cockroach()
 	check(t, err)
 	b := fresh(sqlserver.URL("postgres", c.Ports[:]...))
 	t.Run("concurrent migrations", func(t *testing.T) {

@@ -5,12 +5,12 @@ package postgres
 import (
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/service"
 )
@@ -18,10 +18,7 @@ import (
 func TestCommandsNameTheServerInAnOutage(t *testing.T) {
 	needs.Nightly(t)
 	t.Parallel()
-	s, program := pgtest.New(t), filepath.Join(t.TempDir(), "banyan")
-	if out, err := exec.Command("go", "build", "-C", "../..", "-o", program, "./cmd/banyan").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	s, program := pgtest.New(t), harness.Build(t, "../../cmd/banyan")
 	args := conformance.NodeArgs(t)
 	node, err := service.Open(t.Context(), "bank",
 		append(args, "-node", "commands@127.0.0.1", "-postgres", s.URL, "-log-level", "error"), Backend())

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/contrib/postgres"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/examples/17-orders/orders"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/ordersoak"
-	"github.com/banyan-go/banyan/internal/test/sqlserver"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -26,21 +26,8 @@ func TestMain(m *testing.M) {
 
 func TestOrderSoak(t *testing.T) {
 	needs.Nightly(t)
-	needs.Program(t, "postgres", sqlserver.Program("initdb"))
-	site, err := sqlserver.NewSite()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := site.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	server, err := site.Postgres()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ordersoak.Run(t, "BANYAN_POSTGRES="+sqlserver.URL("postgres", server.Port))
+	server := pgtest.New(t, "fsync=on")
+	ordersoak.Run(t, "BANYAN_POSTGRES="+server.URL)
 	if used, err := server.Query("select sum(n_tup_ins) > 0 from pg_stat_user_tables"); err != nil || used != "t" {
 		t.Errorf("the nodes did not write to PostgreSQL: %q, %v", used, err)
 	}

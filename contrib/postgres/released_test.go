@@ -3,14 +3,13 @@
 package postgres
 
 import (
-	"bytes"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"testing"
 
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/released/archive"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
@@ -20,23 +19,14 @@ import (
 func TestReleasedDump(t *testing.T) {
 	t.Parallel()
 	const source = "../../internal/test/released/testdata/ledger/"
-	run := func(cmd *exec.Cmd) {
-		t.Helper()
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v\n%s", cmd.Args, err, out)
-		}
-	}
 	server, dir := pgtest.New(t), archive.Unpack(t, source+"stores-f29c4384.tgz", "postgres.sql")
 	dump, err := os.ReadFile(filepath.Join(dir, "postgres.sql"))
 	check(t, err)
-	load := exec.Command(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", server.URL)
 	// Older versions of psql do not have these two commands.
-	load.Stdin = bytes.NewReader(regexp.MustCompile(`(?m)^\\(un)?restrict .*$`).ReplaceAll(dump, nil))
-	run(load)
+	script := filepath.Join(dir, "load.sql")
+	check(t, os.WriteFile(script, regexp.MustCompile(`(?m)^\\(un)?restrict .*$`).ReplaceAll(dump, nil), 0o600))
+	harness.Run(t, harness.Cmd(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-f", script, server.URL))
 
-	program := filepath.Join(dir, "ledger")
-	run(exec.Command("go", "build", "-ldflags=-s", "-o", program, source+"main.go", source+"postgres.go"))
-	ledger := exec.CommandContext(t.Context(), program, "check", t.TempDir())
-	ledger.Env = append(os.Environ(), "BANYAN_POSTGRES="+server.URL)
-	run(ledger)
+	ledger := harness.Build(t, ".", "-ldflags=-s", source+"main.go", source+"postgres.go")
+	harness.Run(t, harness.Cmd(ledger, "check", t.TempDir()).WithEnv("BANYAN_POSTGRES="+server.URL))
 }

@@ -10,7 +10,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/contrib/s3"
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/threenodes"
 	"github.com/banyan-go/banyan/service"
@@ -180,11 +180,7 @@ func (d *drill) audit() (lost []time.Time) {
 
 func command(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), args[0], args[1:]...).CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %v\n%s", args, err, out)
-	}
-	return string(out)
+	return harness.Run(t, harness.Command{Args: args})
 }
 
 // TestDrill recovers from a bad release, and then from the loss of all disks. The full size is:

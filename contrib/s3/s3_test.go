@@ -4,11 +4,11 @@ package s3_test
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/contrib/s3/internal/bucket"
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
 	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/internal/test/threenodes"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -62,7 +63,7 @@ func cookieFile(t *testing.T) string {
 // openBank starts a single node with an empty disk.
 func openBank(t *testing.T, args ...string) *service.Embedded {
 	t.Helper()
-	_, epmd, _ := net.SplitHostPort(threenodes.Free(t))
+	epmd := strconv.Itoa(erltest.FreePort(t))
 	node, err := service.Open(t.Context(), "bank", append(args, "-node", "a@127.0.0.1", "-data", t.TempDir(), "-meet", t.TempDir(),
 		"-cookie-file", cookieFile(t), "-epmd", epmd, "-log-level", "error"), accounts, s3.Backups())
 	check(t, err)

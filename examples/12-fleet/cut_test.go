@@ -7,8 +7,9 @@ package main
 import (
 	"fmt"
 	"net"
-	"os/exec"
 	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // cuts are for a fleet that has a network of its own. All of its packets go over one interface, so a node is known by
@@ -16,7 +17,7 @@ import (
 type cuts struct{}
 
 // groups of the nodes' processes.
-var groups = map[string]uint32{"a": 3001, "b": 3002, "c": 3003}
+var groups = map[string]int{"a": 3001, "b": 3002, "c": 3003}
 
 // newCuts makes ready to cut nodes off; nil if this process does not have a network of its own:
 //
@@ -34,9 +35,7 @@ func newCuts(t *testing.T) *cuts {
 
 func (*cuts) nft(t *testing.T, rule string) {
 	t.Helper()
-	if out, err := exec.Command("nft", rule).CombinedOutput(); err != nil {
-		t.Fatalf("nft %s: %v: %s", rule, err, out)
-	}
+	harness.Run(t, harness.Cmd("nft", rule))
 }
 
 // cut drops all that a node sends, but for its answers to people: it still hears the others.

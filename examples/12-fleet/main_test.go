@@ -3,21 +3,15 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
+	"context"
+	"errors"
 	"flag"
-	"fmt"
-	"net"
-	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -33,91 +27,56 @@ func TestMain(m *testing.M) {
 
 // fleet is three nodes, each a process.
 type fleet struct {
-	t     *testing.T
-	dir   string
-	epmd  int
-	ports map[string]int
-	nodes map[string]*exec.Cmd
-	as    func(name string) *syscall.SysProcAttr // nil: as this process
+	*harness.Cluster
+	t      *testing.T
+	nodes  map[string]*harness.Node
+	groups map[string]int // of the nodes' processes; nil: that of this process
 }
 
 func (f *fleet) start(name string) {
 	f.t.Helper()
-	cmd := exec.Command(os.Args[0], "-node", name+"@127.0.0.1", "-meet", filepath.Join(f.dir, "meet"),
-		"-data", filepath.Join(f.dir, name), "-http", net.JoinHostPort("127.0.0.1", strconv.Itoa(f.ports[name])),
-		"-epmd", strconv.Itoa(f.epmd), "-cookie-file", filepath.Join(f.dir, "cookie"))
-	cmd.Env = append(os.Environ(), "FLEET_NODE=1")
-	var log bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &log, &log
-	if f.as != nil {
-		cmd.SysProcAttr = f.as(name)
+	cmd := f.Command
+	if f.groups != nil {
+		cmd.User = &harness.User{GID: f.groups[name]}
 	}
-	if err := cmd.Start(); err != nil {
-		f.t.Fatal(err)
-	}
-	if f.nodes == nil {
-		f.nodes = map[string]*exec.Cmd{}
-	}
-	f.nodes[name] = cmd
-	f.t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		_ = cmd.Wait()         // likewise
-		if f.t.Failed() {
-			f.t.Logf("%s says:\n%s", name, log.String())
-		}
-	})
+	harness.Check(f.t, f.nodes[name].Start(cmd))
 }
 
-func newFleet(t *testing.T) *fleet {
-	f := &fleet{t: t, dir: t.TempDir(), epmd: erltest.FreePort(t), ports: map[string]int{"a": erltest.FreePort(t), "b": erltest.FreePort(t), "c": erltest.FreePort(t)}}
-	f.begin()
+func newFleet(t *testing.T, groups map[string]int) *fleet {
+	c, err := harness.New(t).NewCluster(harness.Self().WithEnv("FLEET_NODE=1"), 3, "a-secret-of-this-test")
+	harness.Check(t, err)
+	c.Seeds = 0 // main lists the nodes
+	f := &fleet{c, t, map[string]*harness.Node{"a": c.Nodes[0], "b": c.Nodes[1], "c": c.Nodes[2]}, groups}
+	for n := range f.nodes {
+		f.start(n)
+	}
+	for n := range f.nodes {
+		f.ask(n, "GET", "/ready")
+	}
 	return f
 }
 
-func (f *fleet) begin() {
-	f.t.Helper()
-	if err := os.WriteFile(filepath.Join(f.dir, "cookie"), []byte("a-secret-of-this-test"), 0o600); err != nil {
-		f.t.Fatal(err)
-	}
-	for n := range f.ports {
-		f.start(n)
-	}
-	for n := range f.ports {
-		f.ask(n, "GET", "/ready")
-	}
-}
-
 // ask sends a request until it is answered or may have been carried out.
-func (f *fleet) ask(node, method, path string) map[string]any {
+func (f *fleet) ask(node, method, path string) (got map[string]any) {
 	f.t.Helper()
-	client := http.Client{Timeout: 10 * time.Second}
-	for until := time.Now().Add(time.Minute); time.Now().Before(until); <-time.After(20 * time.Millisecond) {
-		r, err := http.NewRequestWithContext(f.t.Context(), method, fmt.Sprintf("http://127.0.0.1:%d%s", f.ports[node], path), nil)
-		if err != nil {
-			f.t.Fatal(err)
+	harness.Check(f.t, f.Await(f.t.Context(), node, func(context.Context) error {
+		got = nil
+		status, err := f.nodes[node].Do(method, path, &got)
+		if _, answered := errors.AsType[*harness.StatusError](err); answered && status == 0 {
+			f.t.Fatal("the response is not JSON: ", err)
 		}
-		answer, err := client.Do(r)
-		if err != nil {
-			continue // it is starting
+		if got["maybe"] == true {
+			return nil
 		}
-		got := map[string]any{}
-		err = json.NewDecoder(answer.Body).Decode(&got)
-		answer.Body.Close()
-		if err != nil {
-			f.t.Fatal(err)
-		}
-		if answer.StatusCode == http.StatusOK || got["maybe"] == true {
-			return got
-		}
-	}
-	f.t.Fatalf("%s %s at %s: no answer in a minute", method, path, node)
-	return nil
+		return err
+	}))
+	return got
 }
 
 // What was answered is there, whatever node ends, and all of them; what was to be done later is done.
 func TestFleet(t *testing.T) {
 	needs.Time(t)
-	f := newFleet(t)
+	f := newFleet(t, nil)
 	names := []string{"a", "b", "c"}
 	value := 0
 	add := func(node string) {
@@ -137,21 +96,14 @@ func TestFleet(t *testing.T) {
 	}
 	where := f.ask("a", "GET", "/where/door")["node"].(string)[:1]
 	other := map[string]string{"a": "b", "b": "c", "c": "a"}[where]
-	if err := f.nodes[where].Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	f.nodes[where].Kill()
 	add(other)
 	add(other)
 	f.start(where)
 	f.ask(where, "GET", "/ready")
 
 	f.ask(other, "POST", "/device/door/remind?ms=1500")
-	for _, n := range names {
-		if err := f.nodes[n].Process.Kill(); err != nil {
-			t.Fatal(err)
-		}
-		_ = f.nodes[n].Wait() // killed
-	}
+	f.KillAll()
 	for _, n := range names {
 		f.start(n)
 	}
@@ -164,15 +116,13 @@ func TestFleet(t *testing.T) {
 
 	where = f.ask("a", "GET", "/where/door")["node"].(string)[:1]
 	other = map[string]string{"a": "b", "b": "c", "c": "a"}[where]
-	if err := f.nodes[where].Process.Signal(syscall.SIGTERM); err != nil {
-		t.Fatal(err)
-	}
+	f.nodes[where].Signal(syscall.SIGTERM)
 	for range 20 {
 		if add(other); t.Failed() {
 			return
 		}
 	}
-	if err := f.nodes[where].Wait(); err != nil {
+	if err := f.nodes[where].Wait(harness.Timeout); err != nil {
 		t.Errorf("a drained node ends with %v", err)
 	}
 	if got := f.ask(other, "GET", "/leader"); got["ticks"] == nil {

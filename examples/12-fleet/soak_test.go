@@ -5,7 +5,6 @@
 package main
 
 import (
-	"encoding/json"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -17,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 var (
@@ -35,26 +34,8 @@ type ledger struct {
 	took       []time.Duration
 }
 
-// once sends one request, and gives the status; 0: no answer.
-func (f *fleet) once(client *http.Client, node, method, path string, into any) int {
-	r, err := http.NewRequest(method, fmt.Sprintf("http://127.0.0.1:%d%s", f.ports[node], path), nil)
-	if err != nil {
-		f.t.Error(err)
-		return 0
-	}
-	answer, err := client.Do(r)
-	if err != nil {
-		return 0
-	}
-	defer answer.Body.Close()
-	if err := json.NewDecoder(answer.Body).Decode(into); err != nil {
-		return 0
-	}
-	return answer.StatusCode
-}
-
 // report has a device count one more, or reads it, and checks the answer.
-func (l *ledger) report(f *fleet, client *http.Client, r *rand.Rand) {
+func (l *ledger) report(f *fleet, r *rand.Rand) {
 	var got struct {
 		Value int
 		Token uint64
@@ -68,7 +49,7 @@ func (l *ledger) report(f *fleet, client *http.Client, r *rand.Rand) {
 		method, path = "POST", path+"/add"
 	}
 	began := time.Now()
-	status := f.once(client, node, method, path, &got)
+	status, _ := f.nodes[node].Do(method, path, &got)
 	l.calls++
 	if status != http.StatusOK {
 		l.bad++
@@ -98,15 +79,13 @@ func TestSoak(t *testing.T) {
 	if *soak == 0 {
 		t.Skip("it needs -soak 10m")
 	}
-	f := &fleet{t: t, dir: t.TempDir(), epmd: erltest.FreePort(t), ports: map[string]int{"a": erltest.FreePort(t), "b": erltest.FreePort(t), "c": erltest.FreePort(t)}}
+	var as map[string]int
 	kinds, cuts := []string{"killed", "paused", "drained"}, newCuts(t)
 	if cuts != nil {
 		kinds = append(kinds, "cut off")
-		f.as = func(name string) *syscall.SysProcAttr {
-			return &syscall.SysProcAttr{Credential: &syscall.Credential{Gid: groups[name]}}
-		}
+		as = groups
 	}
-	f.begin()
+	f := newFleet(t, as)
 	r := rand.New(rand.NewPCG(*seed, 0))
 	var over atomic.Bool
 	var work sync.WaitGroup
@@ -116,15 +95,13 @@ func TestSoak(t *testing.T) {
 		ledgers[i] = l
 		mine := rand.New(rand.NewPCG(*seed, uint64(i)+1))
 		work.Go(func() {
-			client := &http.Client{Timeout: 8 * time.Second}
 			for !over.Load() {
-				l.report(f, client, mine)
+				l.report(f, mine)
 				<-time.After(time.Duration(mine.IntN(40)) * time.Millisecond)
 			}
 		})
 	}
 	work.Go(func() {
-		client := &http.Client{Timeout: 8 * time.Second}
 		var last struct {
 			Token uint64
 			Ticks int
@@ -132,7 +109,7 @@ func TestSoak(t *testing.T) {
 		for !over.Load() {
 			got := last
 			node := []string{"a", "b", "c"}[rand.IntN(3)]
-			if f.once(client, node, "GET", "/leader", &got) == http.StatusOK && (got.Token < last.Token || got.Ticks < last.Ticks) {
+			if status, _ := f.nodes[node].Do("GET", "/leader", &got); status == http.StatusOK && (got.Token < last.Token || got.Ticks < last.Ticks) {
 				t.Errorf("the leader is %+v after %+v", got, last)
 			} else if got.Ticks >= last.Ticks {
 				last = got
@@ -149,28 +126,21 @@ func TestSoak(t *testing.T) {
 		t.Logf("%s %s: %s for %v", time.Now().Format("15:04:05.000"), n, kinds[kind], pause)
 		switch kind {
 		case 0:
-			_ = p.Process.Kill()
-			_ = p.Wait()
+			p.Kill()
 		case 1:
-			if err := p.Process.Signal(syscall.SIGSTOP); err != nil {
-				t.Fatal(err)
-			}
+			p.Signal(syscall.SIGSTOP)
 		case 2:
-			if err := p.Process.Signal(syscall.SIGTERM); err != nil {
-				t.Fatal(err)
-			}
-			if err := p.Wait(); err != nil {
+			p.Signal(syscall.SIGTERM)
+			if err := p.Wait(harness.Timeout); err != nil {
 				t.Errorf("%s drains and ends with %v", n, err)
 			}
 		case 3:
-			cuts.cut(t, n, f.ports[n])
+			cuts.cut(t, n, p.Port)
 		}
 		<-time.After(pause)
 		switch kind {
 		case 1:
-			if err := p.Process.Signal(syscall.SIGCONT); err != nil {
-				t.Fatal(err)
-			}
+			p.Signal(syscall.SIGCONT)
 		case 3:
 			cuts.heal(t)
 		default:

@@ -4,17 +4,16 @@ package main
 
 import (
 	"flag"
-	"net"
+	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/test/threenodes"
 )
 
 // TestMain: the test's program is the nodes, too.
@@ -48,40 +47,32 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 	_, steps, _ := strings.Cut(string(text), "## Three nodes on one machine\n")
 	_, steps, _ = strings.Cut(steps, "```\n")
 	steps, _, _ = strings.Cut(steps, "```\n")
-	dir := t.TempDir()
-	cookie := filepath.Join(dir, "cookie")
+	g := harness.New(t)
+	cookie := filepath.Join(g.Dir, "cookie")
 	if err := os.WriteFile(cookie, []byte("a-secret-of-this-test"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, epmd, _ := net.SplitHostPort(threenodes.Free(t))
-	env := append(os.Environ(), "MANUAL_NODE=1", "BANYAN_COOKIE_FILE="+cookie, "BANYAN_EPMD_PORT="+epmd)
-	var nodes []*exec.Cmd
+	env := []string{"MANUAL_NODE=1", "BANYAN_COOKIE_FILE=" + cookie, fmt.Sprint("BANYAN_EPMD_PORT=", g.Port())}
+	var nodes []*harness.Process
 	var addrs []string
 	for line := range strings.Lines(steps) {
 		line, _, _ = strings.Cut(line, "#")
-		words := strings.Fields(strings.ReplaceAll(line, "/tmp/", dir+"/"))
+		words := strings.Fields(strings.ReplaceAll(line, "/tmp/", g.Dir+"/"))
 		switch {
 		case len(words) > 0 && words[0] == "export":
 			env = append(env, words[1:]...)
 		case len(words) > 0 && words[0] == "./shop":
 			for i, w := range words {
 				if strings.HasPrefix(w, "127.0.0.1:") {
-					words[i] = threenodes.Free(t)
+					words[i] = fmt.Sprint("127.0.0.1:", g.Port())
 					if words[i-1] == "-http" {
 						addrs = append(addrs, words[i])
 					}
 				}
 			}
-			cmd := exec.Command(os.Args[0], words[1:]...)
-			cmd.Env, cmd.Dir = env, dir
-			if err := cmd.Start(); err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() {
-				_ = cmd.Process.Kill() // it may have ended
-				_ = cmd.Wait()         // likewise
-			})
-			nodes = append(nodes, cmd)
+			cmd := harness.Self(words[1:]...)
+			cmd.Env, cmd.Dir = env, g.Dir
+			nodes = append(nodes, harness.Start(t, cmd))
 		case len(words) > 0:
 			t.Errorf("what is this step? %s", line)
 		}
@@ -112,9 +103,7 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 		}
 	}
 	post(0, "/cart/ann/tea", "item-1", http.StatusOK)
-	if err := nodes[0].Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	nodes[0].Kill()
 	post(1, "/orders/ann", "order-1", http.StatusOK)
 	post(2, "/orders/ann", "order-2", http.StatusConflict)
 }

@@ -48,7 +48,8 @@ var rooms = []room{
 	{"erlio", []string{"", "etf"}, middle},
 	{"global", []string{"", "etf", "dist"}, middle},
 	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
-	{"db", []string{"", "etf", "dist", "cluster", "supervisor"}, middle},
+	{"db", []string{"", "etf", "supervisor"}, middle},
+	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"route", []string{"", "etf", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/failure", leaves}, middle},
 	{"workflow", []string{"", "place"}, "workflows use only what users can"},
@@ -256,7 +257,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 				t.Errorf("%s depends on %s by way of %v, without package db", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 			switch r, _ := roomOf(p.rel()); r.path {
-			case "db", "place", "workflow", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
+			case "db", "db/internal/proof/faults", "place", "workflow", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
 				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}

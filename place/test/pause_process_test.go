@@ -9,7 +9,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,6 +23,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 )
@@ -165,19 +165,14 @@ func TestPausedHolder(t *testing.T) {
 	}
 	defer outside.Stop(context.Background())
 	here := make(chan int, 100)
-	programs := make([]*exec.Cmd, len(processNodes))
+	programs := make([]*harness.Process, len(processNodes))
 	for i, name := range processNodes {
-		cmd, _, out := erltest.Self(t, nil, nil, fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
-		programs[i] = cmd
-		t.Cleanup(func() {
-			_ = cmd.Process.Kill() // it may have ended
-			_ = cmd.Wait()
-		})
-		go func() {
-			for in := bufio.NewScanner(out); in.Scan(); {
-				here <- i
-			}
-		}()
+		cmd := harness.Self().WithEnv(fmt.Sprintf("%s=%s %d %s", childEnv, name, epmd, dir))
+		cmd.Consume = func(string) bool {
+			here <- i
+			return true
+		}
+		programs[i] = harness.Start(t, cmd)
 	}
 	next := func() int {
 		t.Helper()
@@ -198,12 +193,6 @@ func TestPausedHolder(t *testing.T) {
 		}
 		return r[0], r[1]
 	}
-	signal := func(i int, s syscall.Signal) {
-		t.Helper()
-		if err := programs[i].Process.Signal(s); err != nil {
-			t.Fatal(err)
-		}
-	}
 	holder := next()
 	others := slices.DeleteFunc([]int{0, 1, 2}, func(i int) bool { return i == holder })
 	rounds, _ := strconv.Atoi(os.Getenv("BANYAN_PLACE_PAUSES"))
@@ -222,10 +211,10 @@ func TestPausedHolder(t *testing.T) {
 		}
 		hears(others[0])
 		hears(others[1])
-		signal(holder, syscall.SIGSTOP)
+		programs[holder].Signal(syscall.SIGSTOP)
 		successor := next()
 		time.Sleep(3 * time.Second) //lint:sleep a pause of three leases
-		signal(holder, syscall.SIGCONT)
+		programs[holder].Signal(syscall.SIGCONT)
 		third := 3 - holder - successor
 		hears(holder)
 		hears(third)

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/erltest"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -72,10 +72,7 @@ func newCluster(t *testing.T, b Backend, nodes int, args ...string) *Cluster {
 func NodeArgs(t *testing.T) []string {
 	cookie := filepath.Join(t.TempDir(), "cookie")
 	Check(t, os.WriteFile(cookie, []byte("the-secret-of-this-test"), 0o600))
-	port, lock, err := freeport.Reserve()
-	Check(t, err)
-	t.Cleanup(func() { lock.Close() })
-	return []string{"-cookie-file", cookie, "-port", strconv.Itoa(port)}
+	return []string{"-cookie-file", cookie, "-port", strconv.Itoa(erltest.FreePort(t))}
 }
 
 // name is stable on the embedded database. On a server each start has a new one, as the pods of a Deployment do.

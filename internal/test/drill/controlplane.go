@@ -14,9 +14,10 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 const (
@@ -42,9 +43,7 @@ func startControlPlane(work string) *apiServer {
 	write("tokens.csv", []byte(api.token+",admin,admin,system:masters\n"))
 	start := func(line string) {
 		args := strings.Fields(line)
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir, cmd.Stderr = work, must(os.Create(filepath.Join(work, "logs", args[0])))
-		check(cmd.Start())
+		must(harness.Command{Args: args, Dir: work, LogFile: filepath.Join(work, "logs", args[0])}.Start())
 	}
 	start("etcd --data-dir etcd/data")
 	start(`kube-apiserver --etcd-servers http://127.0.0.1:2379 --cert-dir certs --advertise-address ` + gateway + `

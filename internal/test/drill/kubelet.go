@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -125,7 +124,3 @@ func (k *kubelet) failure() error {
 }
 
 func (k *kubelet) logFile(pod string) string { return filepath.Join(k.work, "logs", pod) }
-
-func (k *kubelet) openLog(pod string) *os.File {
-	return must(os.OpenFile(k.logFile(pod), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600))
-}

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // pod is one incarnation of a pod, with an address of its own.
@@ -115,13 +117,8 @@ func (p *pod) run() {
 }
 
 func (p *pod) runContainer(enter string) {
-	spec, log := p.Spec.Containers[0], p.kubelet.openLog(p.Metadata.Name)
-	defer log.Close()
-	cmd := exec.Command(enter, "shop")
-	cmd.Stdout, cmd.Stderr = log, log
-	check(cmd.Start())
-	exited, over := make(chan error, 1), make(chan struct{})
-	go func() { exited <- cmd.Wait() }()
+	spec, over := p.Spec.Containers[0], make(chan struct{})
+	shop := must(harness.Command{Args: []string{enter, "shop"}, LogFile: p.kubelet.logFile(p.Metadata.Name)}.Start())
 	var probes sync.WaitGroup
 	p.report(false)
 	probes.Go(func() { p.probe(spec.ReadinessProbe, over, p.report) })
@@ -136,17 +133,14 @@ func (p *pod) runContainer(enter string) {
 	defer probes.Wait()
 	defer close(over)
 	select {
-	case err := <-exited:
-		p.kubelet.fail(fmt.Errorf("%s has exited: %v", p.Metadata.Name, err))
+	case <-shop.Done():
+		p.kubelet.fail(fmt.Errorf("%s has exited: %v", p.Metadata.Name, shop.State()))
 	case <-p.kill:
-		check(cmd.Process.Kill())
-		<-exited
+		shop.Kill()
 	case <-p.terminating:
-		grace := time.AfterFunc(seconds(p.Spec.TerminationGracePeriodSeconds), func() { _ = cmd.Process.Kill() })
-		defer grace.Stop()
-		<-time.After(seconds(spec.Lifecycle.PreStop.Sleep.Seconds))
-		_ = cmd.Process.Signal(syscall.SIGTERM) // it may have exited
-		if err := <-exited; err != nil {
+		preStop := seconds(spec.Lifecycle.PreStop.Sleep.Seconds)
+		<-time.After(preStop)
+		if err := shop.Stop(syscall.SIGTERM, seconds(p.Spec.TerminationGracePeriodSeconds)-preStop); err != nil {
 			p.kubelet.fail(fmt.Errorf("%s did not stop gracefully: %w", p.Metadata.Name, err))
 		}
 	}

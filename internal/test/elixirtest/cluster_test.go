@@ -3,11 +3,8 @@
 package elixirtest
 
 import (
-	"bufio"
-	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -15,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/threenodes"
 	"github.com/banyan-go/banyan/service"
@@ -108,33 +106,15 @@ func TestErlangTools(t *testing.T) {
 	}
 
 	// A remote shell needs a terminal, which script gives it.
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	remsh := exec.CommandContext(ctx, needs.Program(t, "erlang", "script"), "-qec",
+	remsh := harness.Cmd(needs.Program(t, "erlang", "script"), "-qec",
 		"erl -name shell@127.0.0.1 -hidden -start_epmd false -setcookie "+threenodes.Cookie+" -remsh counters@127.0.0.1", os.DevNull)
-	remsh.Env = append(os.Environ(), "TERM=xterm", "ERL_CRASH_DUMP_SECONDS=0", "HOME="+t.TempDir())
-	remsh.Dir, remsh.WaitDelay = t.TempDir(), time.Second
-	keyboard, err := remsh.StdinPipe() // it stays open
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer keyboard.Close()
-	screen, err := remsh.StdoutPipe()
-	if err == nil {
-		err = remsh.Start()
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	remsh.Dir = t.TempDir()
+	screen := harness.Start(t, remsh.WithEnv("TERM=xterm", "ERL_CRASH_DUMP_SECONDS=0", "HOME="+t.TempDir()))
 	// OTP 29 exits after its error. OTP 25 waits for Ctrl-G, as after any failed shell.
-	var shown string
 	refused := regexp.MustCompile("Could not load|Shell process terminated")
-	for lines := bufio.NewScanner(screen); !refused.MatchString(shown) && lines.Scan(); {
-		shown += lines.Text() + "\n"
-	}
-	cancel()
-	_ = remsh.Wait() // it may have been killed
-	if !refused.MatchString(shown) {
-		t.Errorf("erl -remsh was not refused:\n%s", shown)
+	for !refused.MatchString(screen.Log()) {
+		if _, err := screen.Line(30 * time.Second); err != nil {
+			t.Fatal("erl -remsh was not refused: ", err)
+		}
 	}
 }

@@ -12,9 +12,9 @@ import (
 func TestOutputOfARunningNode(t *testing.T) {
 	e := Start(t, "erltest2", FreePort(t), "monster")
 	e.Tell(t, `io:format(standard_error, "oh dear~n", [])`)
-	for start := time.Now(); !strings.Contains(e.errs.String(), "oh dear\n"); {
+	for start := time.Now(); !strings.Contains(e.process.Log(), "oh dear\n"); {
 		if time.Since(start) > 20*time.Second {
-			t.Fatalf("it says %q", e.errs)
+			t.Fatalf("it says %q", e.process.Log())
 		}
 	}
 	if got := e.Answer(t); got != "ok" {

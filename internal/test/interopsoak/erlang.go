@@ -3,18 +3,16 @@
 package main
 
 import (
-	"bufio"
 	_ "embed"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 //go:embed testdata/soak.erl
@@ -23,31 +21,16 @@ var source []byte
 // erlang is a real node that evaluates lines. One goroutine at a time may use it.
 type erlang struct {
 	name banyan.Atom
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	out  *bufio.Reader
+	*harness.Process
 }
 
 func startErlang(dir, alive string, epmdPort int, cookie string) (*erlang, error) {
-	src := filepath.Join(dir, "soak.erl")
-	if err := os.WriteFile(src, source, 0o600); err != nil {
-		return nil, err
-	}
 	e := &erlang{name: banyan.Atom(alive + "@127.0.0.1")}
-	e.cmd = exec.Command("erl", "-noshell", "-name", string(e.name), "-setcookie", cookie, "-kernel", "logger_level", "error",
-		"-kernel", "inet_dist_use_interface", "{127,0,0,1}", "-eval",
-		fmt.Sprintf(`{ok, M, B} = compile:file("%s", [binary]), code:load_binary(M, "soak", B), soak:main().`, src))
-	e.cmd.Env = append(os.Environ(), "HOME="+dir, "ERL_EPMD_PORT="+strconv.Itoa(epmdPort), "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_CRASH_DUMP_SECONDS=0")
-	e.cmd.Stderr = os.Stderr
-	out, err := e.cmd.StdoutPipe()
+	cmd, err := erltest.Command(dir, string(e.name), cookie, "soak", source)
+	if err == nil {
+		e.Process, err = cmd.WithEnv(erltest.Env(dir, epmdPort)...).Start()
+	}
 	if err != nil {
-		return nil, err
-	}
-	e.out = bufio.NewReader(out)
-	if e.in, err = e.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	if err := e.cmd.Start(); err != nil {
 		return nil, err
 	}
 	if got, err := e.eval("1 + 1"); err != nil || got != "2" {
@@ -58,25 +41,10 @@ func startErlang(dir, alive string, epmdPort int, cookie string) (*erlang, error
 
 // eval gives the result as ~0p prints it.
 func (e *erlang) eval(expr string) (string, error) {
-	if _, err := io.WriteString(e.in, expr+".\n"); err != nil {
+	if err := e.Send(expr + "."); err != nil {
 		return "", err
 	}
-	for {
-		line, err := e.out.ReadString('\n')
-		if err != nil {
-			return "", fmt.Errorf("%s has ended: %w", e.name, err)
-		}
-		if r, ok := strings.CutPrefix(strings.TrimSpace(line), "=> "); ok {
-			return r, nil
-		}
-	}
-}
-
-func (e *erlang) stop() {
-	e.in.Close()
-	timer := time.AfterFunc(5*time.Second, func() { _ = e.cmd.Process.Kill() })
-	defer timer.Stop()
-	_ = e.cmd.Wait() // how it ended is no matter
+	return e.Expect("=> ", 10*time.Minute)
 }
 
 // resident is the resident memory of a process, in bytes; 0 where it cannot be told.

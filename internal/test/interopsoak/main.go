@@ -76,7 +76,7 @@ func start(dir string) (c *cluster, err error) {
 
 func (c *cluster) stop() {
 	for _, e := range c.theirs {
-		e.stop()
+		e.Kill()
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

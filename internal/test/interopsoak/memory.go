@@ -14,7 +14,7 @@ type sample []int64
 func (c *cluster) sample() sample {
 	s := sample{resident(os.Getpid()) >> 20}
 	for _, e := range c.theirs {
-		s = append(s, resident(e.cmd.Process.Pid)>>20)
+		s = append(s, resident(e.PID())>>20)
 	}
 	return s
 }

@@ -34,7 +34,7 @@ func TestElixirVisible(t *testing.T) {
 	report(t, e.run(t))
 	for _, want := range []string{"puts: Grüße from exve@127.0.0.1\n", "written a\n", `inspected by exve@127.0.0.1: %{a: [1, "b"]}` + "\n",
 		"formatted by exve@127.0.0.1 {ok,1.5}\n", "led: exve@127.0.0.1\n"} {
-		if got := tg.out.String(); !strings.Contains(got, want) {
+		if got := tg.Log(); !strings.Contains(got, want) {
 			t.Errorf("the target printed\n%s\nwithout %q", got, want)
 		}
 	}

@@ -3,25 +3,22 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
-	"io"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // elixirNode is a real Elixir node that runs testdata/interop.exs.
 type elixirNode struct {
-	name  string
-	in    io.WriteCloser
-	lines chan string
+	name string
+	*harness.Process
 }
 
 // startElixir starts it; it drives these targets, which are all visible or all hidden. erl are arguments for the Erlang VM.
@@ -32,7 +29,7 @@ func startElixir(t *testing.T, alive string, epmdPort int, visible bool, targets
 	if err != nil {
 		t.Fatal(err)
 	}
-	e := &elixirNode{name: alive + "@127.0.0.1", lines: make(chan string, 1000)}
+	e := &elixirNode{name: alive + "@127.0.0.1"}
 	kind := "hidden"
 	if visible {
 		kind = "visible"
@@ -42,61 +39,21 @@ func startElixir(t *testing.T, alive string, epmdPort int, visible bool, targets
 	for _, tg := range targets {
 		args = append(args, tg.name)
 	}
-	cmd := exec.Command(elixir, args...)
-	cmd.Env = append(os.Environ(), "HOME="+t.TempDir(), "ERL_EPMD_PORT="+strconv.Itoa(epmdPort), "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_CRASH_DUMP_SECONDS=0", "LANG=C.UTF-8")
-	cmd.Stderr = os.Stderr
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if e.in, err = cmd.StdinPipe(); err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	go func() { // ends with the node
-		defer close(e.lines)
-		s := bufio.NewScanner(out)
-		s.Buffer(nil, 4<<20)
-		for s.Scan() {
-			e.lines <- s.Text()
-		}
-	}()
-	t.Cleanup(func() { // it halts at the end of its input
-		e.in.Close()
-		timer := time.AfterFunc(10*time.Second, func() { _ = cmd.Process.Kill() })
-		defer timer.Stop()
-		for range e.lines {
-		}
-		_ = cmd.Wait()                                                           // how a killed node ended is no matter
-		_ = exec.Command("epmd", "-port", strconv.Itoa(epmdPort), "-kill").Run() // refused while others use it
-	})
+	e.Process = erltest.StartVM(t, harness.Cmd(elixir, args...).WithEnv("LANG=C.UTF-8"), epmdPort)
 	return e
 }
 
 // eval evaluates one line and gives what it prints as; each line that comes before goes to other.
 func (e *elixirNode) eval(t *testing.T, expr string, other func(line string)) string {
 	t.Helper()
-	if _, err := io.WriteString(e.in, expr+"\n"); err != nil {
-		t.Fatal(err)
-	}
-	late := time.NewTimer(4 * time.Minute) // for a hang; the scenarios have time-outs of their own
-	defer late.Stop()
+	harness.Check(t, e.Send(expr))
 	for {
-		select {
-		case line, ok := <-e.lines:
-			switch result, found := strings.CutPrefix(line, "=> "); {
-			case !ok:
-				t.Fatal("the Elixir node has ended")
-			case found:
-				return result
-			default:
-				other(line)
-			}
-		case <-late.C:
-			t.Fatal("no answer of the Elixir node to ", expr)
+		line, err := e.Line(4 * time.Minute) // for a hang; the scenarios have time-outs of their own
+		harness.Check(t, err)
+		if result, found := strings.CutPrefix(line, "=> "); found {
+			return result
 		}
+		other(line)
 	}
 }
 

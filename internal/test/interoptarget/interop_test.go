@@ -3,19 +3,16 @@
 package main
 
 import (
-	"bufio"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -29,59 +26,34 @@ func TestMain(m *testing.M) {
 
 // target is the program, running.
 type target struct {
-	name   string
-	cmd    *exec.Cmd
+	name string
+	*harness.Process
 	killed bool
-	out    printed
-}
-
-// printed is what a target has printed.
-type printed struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (p *printed) Write(b []byte) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.Write(b)
-}
-
-func (p *printed) String() string {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.text.String()
 }
 
 // kill ends it as kill -9 does.
 func (tg *target) kill(t *testing.T) {
 	t.Helper()
 	tg.killed = true
-	if err := tg.cmd.Process.Kill(); err != nil {
-		t.Fatal(err)
-	}
+	tg.Kill()
 }
 
 // startTarget starts it as a process of its own, which ends with the test.
 func startTarget(t *testing.T, alive string, epmdPort int, args ...string) *target {
 	t.Helper()
 	name := alive + "@127.0.0.1"
-	cmd, in, out := erltest.Self(t, nil, append([]string{"--name", name, "--cookie", "monster", "--stdin"}, args...),
-		"BANYAN_INTEROPTARGET=1", fmt.Sprintf("ERL_EPMD_PORT=%d", epmdPort))
-	tg := &target{name: name, cmd: cmd}
+	cmd := harness.Self(append([]string{"--name", name, "--cookie", "monster", "--stdin"}, args...)...).
+		WithEnv("BANYAN_INTEROPTARGET=1", fmt.Sprintf("ERL_EPMD_PORT=%d", epmdPort))
+	tg := &target{name: name, Process: harness.Start(t, cmd)}
 	t.Cleanup(func() {
-		in.Close()
-		timer := time.AfterFunc(20*time.Second, func() { _ = cmd.Process.Kill() })
-		defer timer.Stop()
-		if err := cmd.Wait(); err != nil && !tg.killed {
+		tg.CloseInput()
+		if err := tg.Wait(20 * time.Second); err != nil && !tg.killed {
 			t.Errorf("the target ended with %v", err)
 		}
 	})
-	lines := bufio.NewReader(out)
-	if line, err := lines.ReadString('\n'); err != nil || line != "ready "+name+"\n" {
+	if line, err := tg.Line(harness.Timeout); line != "ready "+name {
 		t.Fatalf("the target says %q, %v", line, err)
 	}
-	go func() { _, _ = io.Copy(&tg.out, lines) }() // ends with the target
 	return tg
 }
 

@@ -15,6 +15,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 const (
@@ -32,7 +34,7 @@ type load struct {
 
 	mu   sync.Mutex
 	sent map[string]*operation // by ID
-	acks map[*node]int
+	acks map[*harness.Node]int
 }
 
 type operation struct {
@@ -49,13 +51,13 @@ const (
 )
 
 func newLoad(c *cluster) *load {
-	l := &load{c: c, sent: map[string]*operation{}, acks: map[*node]int{}}
+	l := &load{c: c, sent: map[string]*operation{}, acks: map[*harness.Node]int{}}
 	c.t.Cleanup(l.stop)
 	return l
 }
 
 // send reports whether the operation was acknowledged. verb is write, cast or remind.
-func (l *load) send(n *node, verb, key string, after time.Duration) bool {
+func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool {
 	op := &operation{verb: verb, key: key}
 	l.mu.Lock()
 	id := fmt.Sprint(verb[:1], len(l.sent))
@@ -63,18 +65,18 @@ func (l *load) send(n *node, verb, key string, after time.Duration) bool {
 	l.mu.Unlock()
 
 	var done bool
-	err := n.post(fmt.Sprintf("/%s/%s/%s?after=%dms", verb, key, id, after.Milliseconds()), &done)
+	err := post(n, fmt.Sprintf("/%s/%s/%s?after=%dms", verb, key, id, after.Milliseconds()), &done)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	answer, answered := errors.AsType[*statusError](err)
+	answer, answered := errors.AsType[*harness.StatusError](err)
 	switch {
 	case err == nil && done:
 		op.outcome = acknowledged
 		l.acks[n]++
-	case answered && answer.status == http.StatusServiceUnavailable && strings.Contains(answer.body, `"maybe":false`):
+	case answered && answer.Status == http.StatusServiceUnavailable && strings.Contains(answer.Body, `"maybe":false`):
 		op.outcome = refused
-	case answered && answer.status != http.StatusServiceUnavailable:
+	case answered && answer.Status != http.StatusServiceUnavailable:
 		l.c.t.Errorf("no handler returns an error, but: %v", err)
 	}
 	return op.outcome == acknowledged
@@ -82,7 +84,7 @@ func (l *load) send(n *node, verb, key string, after time.Duration) bool {
 
 // start runs clients against every node, whether it is up or not.
 func (l *load) start() {
-	for _, n := range l.c.nodes {
+	for _, n := range l.c.Nodes {
 		for range clientsPerNode {
 			l.clients.Go(func() {
 				for !l.stopped.Load() {
@@ -97,7 +99,7 @@ func (l *load) start() {
 	}
 }
 
-func (l *load) sendRandom(n *node) bool {
+func (l *load) sendRandom(n *harness.Node) bool {
 	hot := fmt.Sprint("hot", rand.N(40))      // always awake
 	sleepy := fmt.Sprint("idle", rand.N(600)) // mostly asleep
 	other := []string{"treasury", "branch0", "branch1"}[rand.N(3)]
@@ -126,18 +128,18 @@ func (l *load) stop() {
 }
 
 // awaitProgress waits until each of the nodes has acknowledged further operations.
-func (l *load) awaitProgress(nodes ...*node) {
+func (l *load) awaitProgress(nodes ...*harness.Node) {
 	l.c.t.Helper()
 	const further = 150
 	l.mu.Lock()
 	before := maps.Clone(l.acks)
 	l.mu.Unlock()
-	await(l.c.t, func() error {
+	l.c.await(func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, n := range nodes {
 			if got := l.acks[n] - before[n]; got < further {
-				return fmt.Errorf("%s has acknowledged only %d further operations", n.name, got)
+				return fmt.Errorf("%s has acknowledged only %d further operations", n.Name, got)
 			}
 		}
 		return nil
@@ -145,12 +147,12 @@ func (l *load) awaitProgress(nodes ...*node) {
 }
 
 // forEach calls f for all keys, concurrently and with all nodes in turn.
-func (l *load) forEach(keys []string, f func(n *node, key string)) {
+func (l *load) forEach(keys []string, f func(n *harness.Node, key string)) {
 	var work sync.WaitGroup
 	for w := range workers {
 		work.Go(func() {
 			for i := w; i < len(keys); i += workers {
-				f(l.c.nodes[i%len(l.c.nodes)], keys[i])
+				f(l.c.Nodes[i%len(l.c.Nodes)], keys[i])
 			}
 		})
 	}
@@ -166,7 +168,7 @@ func (l *load) awaitReminders() {
 			waiting = append(waiting, id)
 		}
 	}
-	await(l.c.t, func() error {
+	l.c.await(func() error {
 		l.c.mu.Lock()
 		defer l.c.mu.Unlock()
 		if waiting = slices.DeleteFunc(waiting, func(id string) bool { return l.c.fired[id] }); len(waiting) == 0 {
@@ -183,12 +185,12 @@ func (l *load) verify() {
 		keys[op.key] = true
 	}
 	var problems []string
-	deadline := time.Now().Add(stuckAfter)
-	l.forEach(slices.Collect(maps.Keys(keys)), func(n *node, key string) {
+	deadline := time.Now().Add(harness.Timeout)
+	l.forEach(slices.Collect(maps.Keys(keys)), func(n *harness.Node, key string) {
 		var ids []string
-		err := n.post("/read/"+key, &ids)
+		err := post(n, "/read/"+key, &ids)
 		for unavailable(err) && time.Now().Before(deadline) {
-			err = n.post("/read/"+key, &ids)
+			err = post(n, "/read/"+key, &ids)
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -219,6 +221,6 @@ func (l *load) verify() {
 }
 
 func unavailable(err error) bool {
-	answer, ok := errors.AsType[*statusError](err)
-	return ok && answer.status == http.StatusServiceUnavailable
+	answer, ok := errors.AsType[*harness.StatusError](err)
+	return ok && answer.Status == http.StatusServiceUnavailable
 }

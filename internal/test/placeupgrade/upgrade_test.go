@@ -7,12 +7,14 @@ package placeupgrade
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -27,44 +29,44 @@ func coldKey(i int) string { return fmt.Sprintf("cold%04d", i) }
 // be stored exactly once.
 func TestRollingUpdate(t *testing.T) {
 	needs.Time(t)
-	old, current := buildBoth(t)
+	old, current := harness.BuildIn(t, needs.Commit(t, "6fe7244"), "testdata/node"), harness.Build(t, "testdata/node")
 	c := newCluster(t)
 	l := newLoad(c)
-	a, b := c.nodes[0], c.nodes[1]
-	roll := func(build, program string, nodes ...*node) {
+	a, b := c.Nodes[0], c.Nodes[1]
+	roll := func(build, program string, nodes ...*harness.Node) {
 		t.Helper()
 		for _, n := range nodes {
-			c.step("restart %s with the %s build", n.name, build)
+			c.step("restart %s with the %s build", n.Name, build)
 			c.stop(n)
-			c.start(program, n)
-			l.awaitProgress(c.nodes...)
+			c.start(program)
+			l.awaitProgress(c.Nodes...)
 		}
 	}
 
 	c.step("start with the old build")
-	c.start(old, c.nodes...)
+	c.start(old)
 	writeColdKeys(l)
 	l.horizon.Store(int64(20 * time.Second)) // set by one build, fired by the other, also after the migration
 	l.start()
-	l.awaitProgress(c.nodes...)
+	l.awaitProgress(c.Nodes...)
 
 	roll("new", current, a, b)
-	if err := a.post("/upgrade", nil); err == nil || !strings.Contains(err.Error(), db.ErrOldBuild.Error()) {
+	if err := post(a, "/upgrade", nil); err == nil || !strings.Contains(err.Error(), db.ErrOldBuild.Error()) {
 		t.Fatalf("an upgrade with an old node returned %v, want %v", err, db.ErrOldBuild)
 	}
 	roll("old", old, b, a)
-	roll("new", current, c.nodes...)
+	roll("new", current, c.Nodes...)
 	l.horizon.Store(int64(5 * time.Second))
 
 	victim := upgradeAndKill(c)
-	survivors := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == victim })
+	survivors := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == victim })
 	c.step("wait for the migration")
-	awaitNoOldRows(survivors[0], "account:")
+	c.awaitNoOldRows(survivors[0], "account:")
 	l.awaitProgress(survivors...)
-	c.step("restart %s", victim.name)
-	c.start(current, victim)
-	l.awaitProgress(c.nodes...)
-	await(t, func() error {
+	c.step("restart %s", victim.Name)
+	c.start(current)
+	l.awaitProgress(c.Nodes...)
+	c.await(func() error {
 		if len(c.logged("entity migration finished")) == 0 {
 			return errors.New("no node has logged the end of the migration")
 		}
@@ -73,25 +75,24 @@ func TestRollingUpdate(t *testing.T) {
 	t.Log(c.logged("entity migration finished"))
 
 	c.step("stop all nodes")
-	c.stop(c.nodes...)
-	for _, n := range c.nodes {
-		n.start(old)
-		err := n.awaitExit()
-		refusals := c.logged(n.name + ": ledger: ")
-		if err == nil || len(refusals) == 0 || !strings.Contains(refusals[len(refusals)-1], "has another format") {
-			t.Errorf("the old build must refuse the directory of %s, but exited with %v: %q", n.name, err, refusals)
+	c.stop(c.Nodes...)
+	for _, n := range c.Nodes {
+		harness.Check(t, n.Start(harness.Cmd(old)))
+		err := n.Wait(harness.Timeout)
+		if n.State().ExitCode() < 1 || !regexp.MustCompile(`(?m)^ledger: .*has another format`).MatchString(n.Log()) {
+			t.Errorf("the old build must refuse the directory of %s, but exited with %v", n.Name, err)
 		}
 	}
 	c.step("start all nodes")
-	c.start(current, c.nodes...)
-	l.awaitProgress(c.nodes...)
+	c.start(current)
+	l.awaitProgress(c.Nodes...)
 	l.stop()
 
 	c.step("wait for the reminders")
 	l.awaitReminders()
 	c.step("verify")
 	l.verify()
-	awaitNoOldRows(a, "account:")
+	c.awaitNoOldRows(a, "account:")
 }
 
 func writeColdKeys(l *load) {
@@ -99,39 +100,39 @@ func writeColdKeys(l *load) {
 	for i := range coldKeys {
 		keys = append(keys, coldKey(i))
 	}
-	l.forEach(keys, func(n *node, key string) {
+	l.forEach(keys, func(n *harness.Node, key string) {
 		for try := 0; try < 10 && !l.send(n, "write", key, 0); try++ {
 		}
 	})
 }
 
 // upgradeAndKill upgrades the database, and kills the migrating node as soon as it has moved the first cold key.
-func upgradeAndKill(c *cluster) *node {
+func upgradeAndKill(c *cluster) *harness.Node {
 	var rows int
-	await(c.t, func() error { return c.nodes[0].post("/oldrows/account:cold", &rows) })
+	c.await(func() error { return post(c.Nodes[0], "/oldrows/account:cold", &rows) })
 	if rows != coldKeys {
 		c.t.Fatalf("before the upgrade banyan_place has %d cold rows, want %d", rows, coldKeys)
 	}
 	var planner string
-	await(c.t, func() error { return c.nodes[0].post("/planner", &planner) })
-	victim := c.nodes[slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == planner })]
+	c.await(func() error { return post(c.Nodes[0], "/planner", &planner) })
+	victim := c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Name == planner })]
 
 	c.step("upgrade the database")
-	await(c.t, func() error { return c.nodes[0].post("/upgrade", nil) })
-	awaitNoOldRows(victim, "account:"+coldKey(0))
-	victim.kill()
-	c.step("killed %s", victim.name)
+	c.await(func() error { return post(c.Nodes[0], "/upgrade", nil) })
+	c.awaitNoOldRows(victim, "account:"+coldKey(0))
+	victim.Kill()
+	c.step("killed %s", victim.Name)
 	if len(c.logged("entity migration finished")) > 0 { // a matter of timing, so it is not an error
 		c.t.Log("the migration finished before the kill: this run does not test its resumption")
 	}
 	return victim
 }
 
-func awaitNoOldRows(n *node, prefix string) {
-	n.c.t.Helper()
-	await(n.c.t, func() error {
+func (c *cluster) awaitNoOldRows(n *harness.Node, prefix string) {
+	c.t.Helper()
+	c.await(func() error {
 		var rows int
-		err := n.post("/oldrows/"+prefix, &rows)
+		err := post(n, "/oldrows/"+prefix, &rows)
 		if err == nil && rows > 0 {
 			err = fmt.Errorf("banyan_place still has %d rows with the prefix %q", rows, prefix)
 		}

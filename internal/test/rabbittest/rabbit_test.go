@@ -98,7 +98,7 @@ func TestRabbitMQ(t *testing.T) {
 		{"the broker is killed", testKillBroker},
 	} {
 		if !t.Run(part.name, func(t *testing.T) { part.run(t, c) }) {
-			t.Fatal("RabbitMQ said:\n", c.broker.said())
+			t.Fatal("RabbitMQ said:\n", c.broker.Log())
 		}
 	}
 }
@@ -110,8 +110,8 @@ func testStatus(t *testing.T, c *client) {
 	s := call[status](t, c, "rabbit", "status")
 	version := call[string](t, c, "rabbit", "product_version")
 	t.Logf("RabbitMQ %s, %d processes, %d applications", version, s.Processes.Used, len(s.Applications))
-	if s.PID != c.broker.cmd.Process.Pid || s.Version != version || version == "" || len(s.Alarms) > 0 || s.Processes.Used < 100 {
-		t.Errorf("%+v; the version is %q, the process %d", s, version, c.broker.cmd.Process.Pid)
+	if s.PID != c.broker.PID() || s.Version != version || version == "" || len(s.Alarms) > 0 || s.Processes.Used < 100 {
+		t.Errorf("%+v; the version is %q, the process %d", s, version, c.broker.PID())
 	}
 	if !slices.Contains(s.Applications, application{"rabbit", "RabbitMQ", version}) {
 		t.Errorf("rabbit %s is not among the applications: %+v", version, s.Applications)
@@ -224,7 +224,7 @@ func testKillProcess(t *testing.T, c *client) {
 	now := old
 	for start := time.Now(); now == old; now = c.lookup(t, "orders").PID {
 		if time.Since(start) > patience {
-			t.Fatal("the queue's process is not started again:\n", c.broker.said())
+			t.Fatal("the queue's process is not started again:\n", c.broker.Log())
 		}
 		call[any](t, c, "timer", "sleep", 20)
 	}
@@ -250,7 +250,7 @@ func testKillBroker(t *testing.T, c *client) {
 		t.Fatal(known, err)
 	}
 	sleeper := rpc.Async[any](c.ctx, c.broker.node, "timer", "sleep", etf.Atom("infinity"))
-	c.broker.kill()
+	c.broker.Kill()
 	if d := c.down(byName); !errors.Is(d.Reason, banyan.ErrNoConnection) || d.Name != "rabbit_node_monitor" || d.Node != c.broker.node {
 		t.Errorf("%+v", d)
 	}

@@ -3,10 +3,10 @@
 package main
 
 import (
-	"os/exec"
 	"path/filepath"
 	"testing"
 
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/released/archive"
 )
@@ -18,22 +18,15 @@ func TestLedger(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()
 	const stores = "testdata/ledger/stores-f29c4384.tgz"
-	ledger := filepath.Join(t.TempDir(), "ledger")
-	run := func(t *testing.T, program string, args ...string) {
-		t.Helper()
-		if out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput(); err != nil {
-			t.Fatalf("%s %v: %v\n%s", program, args, err, out)
-		}
-	}
-	run(t, "go", "build", "-ldflags=-s", "-o", ledger, "testdata/ledger/main.go")
+	ledger := harness.Build(t, ".", "-ldflags=-s", "testdata/ledger/main.go")
 	t.Run("directory", func(t *testing.T) {
-		run(t, ledger, "check", filepath.Join(archive.Unpack(t, stores, "service"), "service"))
+		harness.Run(t, harness.Cmd(ledger, "check", filepath.Join(archive.Unpack(t, stores, "service"), "service")))
 	})
 	t.Run("rehearsal", func(t *testing.T) {
 		needs.Nightly(t)
-		run(t, "go", "test", "testdata/ledger/main.go", "testdata/ledger/rehearse_test.go")
+		harness.Run(t, harness.Cmd("go", "test", "testdata/ledger/main.go", "testdata/ledger/rehearse_test.go"))
 	})
 	t.Run("backup", func(t *testing.T) {
-		run(t, ledger, "check", t.TempDir(), filepath.Join(archive.Unpack(t, stores, "service.backup"), "service.backup"))
+		harness.Run(t, harness.Cmd(ledger, "check", t.TempDir(), filepath.Join(archive.Unpack(t, stores, "service.backup"), "service.backup")))
 	})
 }

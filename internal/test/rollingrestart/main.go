@@ -3,21 +3,18 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"syscall"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/freeport"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -46,7 +43,6 @@ func main() {
 	if p.name != "" {
 		err = serve(context.Background(), p, journal)
 	} else if o.this, err = os.Executable(); err == nil {
-		o.logs = io.Discard
 		err = drive(o, os.Stdout)
 	}
 	if err != nil {
@@ -57,18 +53,13 @@ func main() {
 
 // drive runs the whole thing.
 func drive(o options, out io.Writer) error {
-	dir, err := os.MkdirTemp("", "banyan-rolling-")
+	g, err := harness.NewGroup("banyan-rolling-")
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	port, err := freeport.Find()
-	if err != nil {
-		return err
-	}
-	f := &fleet{o: o, out: out, dir: dir, epmd: port}
-	defer f.kill()
-	if err := os.Mkdir(filepath.Join(dir, "nodes"), 0o700); err != nil {
+	defer g.Close()
+	f := &fleet{Group: g, o: o, out: out, epmd: g.Port(), running: map[string]*harness.Process{}}
+	if err := os.Mkdir(filepath.Join(g.Dir, "nodes"), 0o700); err != nil {
 		return err
 	}
 	f.node, _, err = f.place("driver@127.0.0.1").join(context.Background())
@@ -88,48 +79,37 @@ var names = []string{"a@127.0.0.1", "b@127.0.0.1", "c@127.0.0.1"}
 
 // fleet is the nodes, and the one that calls them.
 type fleet struct {
+	*harness.Group
 	o        options
 	out      io.Writer
-	dir      string
 	epmd     int
 	node     *banyan.Node
-	running  []*program
+	running  map[string]*harness.Process
 	journals []string
 }
 
-// program is one life of a node.
-type program struct {
-	name string
-	cmd  *exec.Cmd
-}
-
-func (f *fleet) place(name string) place { return place{name, f.epmd, filepath.Join(f.dir, "nodes")} }
+func (f *fleet) place(name string) place { return place{name, f.epmd, filepath.Join(f.Dir, "nodes")} }
 
 // start starts a node and waits until it can be called.
 func (f *fleet) start(name, path string) error {
-	p, journal := f.place(name), filepath.Join(f.dir, fmt.Sprintf("journal-%d", len(f.journals)))
+	p, journal := f.place(name), filepath.Join(f.Dir, fmt.Sprintf("journal-%d", len(f.journals)))
 	f.journals = append(f.journals, journal)
-	cmd := exec.Command(path, "-name", p.name, "-epmd", fmt.Sprint(p.epmd), "-dir", p.dir, "-journal", journal)
-	cmd.Stderr = f.o.logs
-	stdout, err := cmd.StdoutPipe()
+	cmd := harness.Cmd(path, "-name", p.name, "-epmd", fmt.Sprint(p.epmd), "-dir", p.dir, "-journal", journal)
+	cmd.Name, cmd.Log = name, f.o.logs
+	started, err := f.Start(cmd)
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	f.running[name] = started
+	if _, err := started.Expect("up", harness.Timeout); err != nil {
 		return err
-	}
-	f.running = append(f.running, &program{name, cmd})
-	if line, err := bufio.NewReader(stdout).ReadString('\n'); line != "up\n" {
-		return fmt.Errorf("%s does not come up: %q, %w", name, line, err)
 	}
 	return f.await(name)
 }
 
 // await waits until all servers of a node are in the group, as the caller sees it.
 func (f *fleet) await(name string) error {
-	t := time.NewTicker(5 * time.Millisecond)
-	defer t.Stop()
-	for late := time.After(20 * time.Second); ; {
+	return f.Await(context.Background(), name, func(context.Context) error {
 		refs, err := group.ResolveAll(f.node.Context(context.Background()))
 		if err != nil {
 			return err
@@ -143,41 +123,15 @@ func (f *fleet) await(name string) error {
 		if n == servers {
 			return nil
 		}
-		select {
-		case <-t.C:
-		case <-late:
-			return fmt.Errorf("%d of %d servers of %s are in the group", n, servers, name)
-		}
-	}
+		return fmt.Errorf("%d of %d servers are in the group", n, servers)
+	})
 }
 
 // stop has a node drain and end.
 func (f *fleet) stop(name string) (took time.Duration, err error) {
-	i := slices.IndexFunc(f.running, func(p *program) bool { return p.name == name })
-	p, began := f.running[i], time.Now()
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
-		return 0, err
-	}
-	f.running = slices.Delete(f.running, i, i+1)
-	ended := make(chan error, 1)
-	go func() { ended <- p.cmd.Wait() }()
-	select {
-	case err = <-ended:
-	case <-time.After(grace + 10*time.Second):
-		err = errors.Join(errors.New("it does not end"), p.cmd.Process.Kill())
-	}
-	if err != nil {
-		return 0, fmt.Errorf("%s after SIGTERM: %w", name, err)
-	}
-	return time.Since(began), nil
-}
-
-// kill ends what is left after a failure.
-func (f *fleet) kill() {
-	for _, p := range f.running {
-		_ = p.cmd.Process.Kill() // it may have ended
-		_ = p.cmd.Wait()
-	}
+	began := time.Now()
+	err = f.running[name].Stop(syscall.SIGTERM, grace+10*time.Second)
+	return time.Since(began), err
 }
 
 // restartAll restarts every node under calls, and counts.

@@ -7,24 +7,14 @@ package main
 import (
 	"bytes"
 	"errors"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
-
-// buildOf compiles the program.
-func buildOf(t *testing.T, name string, flags ...string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	if out, err := exec.Command("go", append(append([]string{"build", "-o", path}, flags...), ".")...).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	return path
-}
 
 // Every node of three is restarted under calls: none fails, none is handled twice.
 func TestRollingRestart(t *testing.T) {
@@ -32,7 +22,7 @@ func TestRollingRestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes and takes seconds")
 	}
-	try(t, options{rate: 300, quiet: time.Second, this: buildOf(t, "this")})
+	try(t, options{rate: 300, quiet: time.Second, this: harness.Build(t, ".")})
 }
 
 // The same, to a build whose messages have a field more, and back.
@@ -41,7 +31,7 @@ func TestRollingUpgrade(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes and takes seconds")
 	}
-	try(t, options{rate: 300, quiet: time.Second, this: buildOf(t, "this"), next: buildOf(t, "next", "-tags", "rollingnext")})
+	try(t, options{rate: 300, quiet: time.Second, this: harness.Build(t, "."), next: harness.Build(t, ".", "-tags", "rollingnext")})
 }
 
 func try(t *testing.T, o options) {

@@ -6,9 +6,9 @@ package sqlserver
 
 import (
 	"fmt"
-	"os"
 	"strings"
-	"syscall"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // Cockroach is a cluster of three insecure nodes, with the user test and the database postgres. Diagnostics, crash
@@ -18,19 +18,14 @@ type Cockroach struct {
 
 	site      *Site
 	webPorts  [3]int
-	processes [3]*process
+	processes [3]*harness.Process
 }
 
 // Cockroach starts a cluster. The program cockroach must be in PATH.
 func (s *Site) Cockroach() (c *Cockroach, err error) {
 	c = &Cockroach{site: s}
 	for i := range c.Ports {
-		if c.Ports[i], err = s.port(); err != nil {
-			return nil, err
-		}
-		if c.webPorts[i], err = s.port(); err != nil {
-			return nil, err
-		}
+		c.Ports[i], c.webPorts[i] = s.Port(), s.Port()
 	}
 	for i := range c.Ports {
 		if err := c.Start(i); err != nil {
@@ -54,11 +49,11 @@ func (c *Cockroach) Start(node int) (err error) {
 	}
 	cmd := c.site.command("cockroach", "start", "--insecure", "--listen-addr="+join[node], "--join="+strings.Join(join, ","),
 		fmt.Sprint("--http-addr=127.0.0.1:", c.webPorts[node]), fmt.Sprint("--store=cockroach", c.Ports[node]))
-	cmd.Env = append(os.Environ(), "COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING=true", "COCKROACH_SKIP_UPDATE_CHECK=true",
+	cmd = cmd.WithEnv("COCKROACH_SKIP_ENABLING_DIAGNOSTIC_REPORTING=true", "COCKROACH_SKIP_UPDATE_CHECK=true",
 		"COCKROACH_CRASH_REPORTS=")
-	c.processes[node], err = c.site.start(cmd, syscall.SIGKILL, listens(c.Ports[node]))
+	c.processes[node], err = c.site.start(cmd, harness.Listens(c.Ports[node]))
 	return err
 }
 
 // Kill stops a node with SIGKILL.
-func (c *Cockroach) Kill(node int) { c.processes[node].stop(syscall.SIGKILL) }
+func (c *Cockroach) Kill(node int) { c.processes[node].Kill() }

@@ -6,14 +6,14 @@ package sqlserver
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 )
 
 // sibling returns a server with the settings of p, and without data.
-func (p *Postgres) sibling() (*Postgres, error) {
-	port, err := p.site.port()
-	return &Postgres{Port: port, Settings: slices.Clone(p.Settings), site: p.site}, err
+func (p *Postgres) sibling() *Postgres {
+	return &Postgres{Port: p.site.Port(), Settings: slices.Clone(p.Settings), site: p.site}
 }
 
 // DumpTo copies the database postgres to a URL with pg_dump, which gets the flags, and pg_restore.
@@ -28,10 +28,8 @@ func (p *Postgres) DumpTo(url string, flags ...string) error {
 
 // BaseBackup returns a stopped server with a copy of p's files.
 func (p *Postgres) BaseBackup() (*Postgres, error) {
-	backup, err := p.sibling()
-	if err == nil {
-		_, err = p.site.run(Program("pg_basebackup"), "-d", URL("postgres", p.Port), "-D", backup.dir(), "-c", "fast", "--no-sync")
-	}
+	backup := p.sibling()
+	_, err := p.site.run(Program("pg_basebackup"), "-d", URL("postgres", p.Port), "-D", backup.dir(), "-c", "fast", "--no-sync")
 	return backup, err
 }
 
@@ -52,17 +50,18 @@ func NewerPrograms() string { return os.Getenv("BANYAN_TEST_POSTGRES_NEW") }
 // Upgrade stops p, and starts a server of NewerPrograms with what pg_upgrade makes of its data.
 func (p *Postgres) Upgrade() (*Postgres, error) {
 	p.Stop()
-	next, err := p.sibling()
+	next := p.sibling()
+	bin := NewerPrograms()
+	old, err := exec.LookPath(p.process.Command.Args[0])
 	if err != nil {
 		return nil, err
 	}
-	bin := NewerPrograms()
 	next.program = filepath.Join(bin, "postgres")
 	if err := next.create(filepath.Join(bin, "initdb")); err != nil {
 		return nil, err
 	}
 	if _, err := p.site.run(filepath.Join(bin, "pg_upgrade"), "-U", "test", "--no-sync",
-		"-b", filepath.Dir(p.process.Path), "-B", bin, "-d", p.dir(), "-D", next.dir()); err != nil {
+		"-b", filepath.Dir(old), "-B", bin, "-d", p.dir(), "-D", next.dir()); err != nil {
 		return nil, err
 	}
 	return next, next.Start()

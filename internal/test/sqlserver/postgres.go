@@ -6,14 +6,16 @@ package sqlserver
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 // Program returns the path of one of PostgreSQL's programs. It is in the directory $BANYAN_TEST_POSTGRES, if that is
@@ -36,7 +38,7 @@ type Postgres struct {
 
 	site    *Site
 	program string // the path of postgres, if it is not the default
-	process *process
+	process *harness.Process
 }
 
 // URL returns the connection URL of a database on the first of the ports that has a primary.
@@ -50,11 +52,7 @@ func URL(database string, ports ...int) string {
 
 // Postgres creates and starts a server.
 func (s *Site) Postgres(settings ...string) (*Postgres, error) {
-	port, err := s.port()
-	if err != nil {
-		return nil, err
-	}
-	p := &Postgres{Port: port, Settings: settings, site: s}
+	p := &Postgres{Port: s.Port(), Settings: settings, site: s}
 	if err := p.create(Program("initdb")); err != nil {
 		return nil, err
 	}
@@ -67,7 +65,7 @@ func (p *Postgres) create(initdb string) error {
 	return err
 }
 
-func (p *Postgres) dir() string { return filepath.Join(p.site.dir, fmt.Sprint("postgres", p.Port)) }
+func (p *Postgres) dir() string { return filepath.Join(p.site.Dir, fmt.Sprint("postgres", p.Port)) }
 
 // Start starts the server again, and waits until it answers.
 func (p *Postgres) Start() (err error) {
@@ -75,7 +73,9 @@ func (p *Postgres) Start() (err error) {
 	for _, setting := range p.Settings {
 		args = append(args, "-c", setting)
 	}
-	p.process, err = p.site.start(p.site.command(cmp.Or(p.program, Program("postgres")), args...), syscall.SIGQUIT, func() error {
+	cmd := p.site.command(cmp.Or(p.program, Program("postgres")), args...)
+	cmd.Abort = syscall.SIGQUIT
+	p.process, err = p.site.start(cmd, func(context.Context) error {
 		_, err := p.Query("SELECT 1")
 		return err
 	})
@@ -83,10 +83,10 @@ func (p *Postgres) Start() (err error) {
 }
 
 // Crash stops the server without a checkpoint.
-func (p *Postgres) Crash() { p.process.stop(syscall.SIGQUIT) }
+func (p *Postgres) Crash() { p.process.Kill() }
 
 // Stop is a fast shutdown.
-func (p *Postgres) Stop() { p.process.stop(syscall.SIGINT) }
+func (p *Postgres) Stop() { _ = p.process.Stop(syscall.SIGINT, harness.Timeout) } // it may have crashed
 
 // Query runs SQL, and returns the rows as lines of columns that are separated by |.
 func (p *Postgres) Query(sql string) (string, error) {
@@ -96,11 +96,7 @@ func (p *Postgres) Query(sql string) (string, error) {
 
 // Standby starts a streaming standby of p.
 func (p *Postgres) Standby() (*Postgres, error) {
-	port, err := p.site.port()
-	if err != nil {
-		return nil, err
-	}
-	standby := &Postgres{Port: port, Settings: slices.Clone(p.Settings), site: p.site}
+	standby := p.sibling()
 	return standby, standby.Follow(p)
 }
 
@@ -123,17 +119,15 @@ func (p *Postgres) Promote() error {
 
 // Bouncer starts PgBouncer in transaction mode before p, and returns its port.
 func (p *Postgres) Bouncer() (port int, err error) {
-	if port, err = p.site.port(); err != nil {
-		return 0, err
-	}
-	config := filepath.Join(p.site.dir, fmt.Sprint("pgbouncer", port))
+	port = p.site.Port()
+	config := filepath.Join(p.site.Dir, fmt.Sprint("pgbouncer", port))
 	err = os.WriteFile(config, fmt.Appendf(nil, "[databases]\n* = host=127.0.0.1 port=%d user=test\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"+
 		"listen_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 10\n"+
 		"server_login_retry = 1\nmax_client_conn = 500\n", p.Port, port), 0o644)
 	if err != nil {
 		return 0, err
 	}
-	_, err = p.site.start(p.site.command(Bouncer(), config), syscall.SIGKILL, listens(port))
+	_, err = p.site.start(p.site.command(Bouncer(), config), harness.Listens(port))
 	return port, err
 }
 

@@ -8,4 +8,6 @@
 //	n.Kill(0)
 //
 // Do may be called from any goroutine, the rest from the test's own. All processes end with the test.
+//
+// It wraps harness.Cluster. The tests of released programs use this API, so it must stay compatible.
 package threenodes

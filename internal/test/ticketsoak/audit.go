@@ -74,14 +74,14 @@ func audit(ctx context.Context, n *nodes, s *shoppers) error {
 	}
 	log.Printf("audit events=%d orders=%d sold=%d expired=%d receipts=%d repeated_jobs=%d",
 		len(s.orders), orders, seats, len(b.expired), len(b.receipts), runs-len(b.receipts))
-	return errors.Join(err, b.check(s), checkDeadLetters(ctx, n), n.crashed())
+	return errors.Join(err, b.check(s), checkDeadLetters(ctx, n), n.Crashed())
 }
 
 var nodeAttribute = regexp.MustCompile(` node=\S+`)
 
 func (b *books) readLogs(n *nodes) error {
 	b.receipts, b.expired = map[order][]string{}, map[order]bool{}
-	for i := range n.procs {
+	for i := range n.Nodes {
 		text, err := os.ReadFile(n.logFile(i))
 		if err != nil {
 			return err
@@ -155,15 +155,15 @@ func (b *books) check(s *shoppers) error {
 
 func checkDeadLetters(ctx context.Context, n *nodes) error {
 	node, err := banyan.Start("audit@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{
-		CookieFile: n.cookieFile(), Listen: "127.0.0.1:0",
-		Names: &dist.EPMD{Port: n.ports[maxNodes], Listen: "127.0.0.1"},
+		CookieFile: n.CookieFile, Listen: "127.0.0.1:0",
+		Names: &dist.EPMD{Port: n.EPMDPort, Listen: "127.0.0.1"},
 	})))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = node.Stop(context.Background()) }()
 	var errs []error
-	for letter, err := range place.At(banyan.Atom(n.fullName(0))).DeadLetters(node.Context(ctx)) {
+	for letter, err := range place.At(banyan.Atom(n.Nodes[0].Name)).DeadLetters(node.Context(ctx)) {
 		if err == nil {
 			err = fmt.Errorf("dead letter: %+v", letter)
 		}

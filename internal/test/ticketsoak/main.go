@@ -13,13 +13,14 @@ import (
 	"log"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
 type config struct {
@@ -85,36 +86,36 @@ func main() {
 }
 
 func run(ctx context.Context, c config) (err error) {
-	dir, err := os.MkdirTemp("", "ticketsoak")
+	g, err := harness.NewGroup("ticketsoak")
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if err != nil {
-			err = fmt.Errorf("%w\nseed %d; logs and data are in %s", err, c.seed, dir)
-			return
+		if g.Keep = err != nil; g.Keep {
+			err = fmt.Errorf("%w\nseed %d; logs and data are in %s", err, c.seed, g.Dir)
 		}
-		err = os.RemoveAll(dir)
+		err = errors.Join(err, g.Close())
 	}()
-	program := filepath.Join(dir, "tickets")
-	build := exec.CommandContext(ctx, "go", "build", "-o", program, "github.com/banyan-go/banyan/examples/15-tickets")
+	program := filepath.Join(g.Dir, "tickets")
+	build := harness.Cmd("go", "build", "-o", program, "github.com/banyan-go/banyan/examples/15-tickets")
 	if c.onServer() {
-		build = exec.CommandContext(ctx, "go", "build", "-C", "contrib/postgres", "-o", program, "./tickets")
+		build = harness.Cmd("go", "build", "-C", "contrib/postgres", "-o", program, "./tickets")
 	}
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build the example: %w\n%s", err, out)
+	if _, err = build.Run(ctx); err == nil && slices.Contains(c.faults, "reshard") {
+		_, err = harness.Cmd("go", "build", "-o", g.Dir, "github.com/banyan-go/banyan/cmd/banyan").Run(ctx)
 	}
-	if slices.Contains(c.faults, "reshard") {
-		build := exec.CommandContext(ctx, "go", "build", "-o", dir, "github.com/banyan-go/banyan/cmd/banyan")
-		if out, err := build.CombinedOutput(); err != nil {
-			return fmt.Errorf("build the command: %w\n%s", err, out)
-		}
-	}
-	n, err := newNodes(program, dir, c)
 	if err != nil {
 		return err
 	}
-	defer n.close()
+	n, err := newNodes(g, program, c)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		if g.KillAll(); n.store != nil {
+			_ = n.store.site.Close()
+		}
+	}()
 	if c.onServer() {
 		if n.store, err = newStore(c.store); err != nil {
 			return err
@@ -123,13 +124,13 @@ func run(ctx context.Context, c config) (err error) {
 	if err := n.restore(ctx); err != nil {
 		return err
 	}
-	log.Printf("started seed=%d dir=%s", c.seed, dir)
-	s := newShoppers([nodeCount]string(n.addrs[:]))
+	log.Printf("started seed=%d dir=%s", c.seed, g.Dir)
+	s := newShoppers([nodeCount]string{n.Nodes[0].Addr, n.Nodes[1].Addr, n.Nodes[2].Addr})
 	if err := s.fund(ctx); err != nil {
 		return err
 	}
 	if c.idle {
-		if err := n.store.reportIdle(ctx, len(n.procs)); err != nil {
+		if err := n.store.reportIdle(ctx, len(n.Nodes)); err != nil {
 			return err
 		}
 	}
@@ -143,7 +144,7 @@ func run(ctx context.Context, c config) (err error) {
 			report, err = n.awaitShards(ctx, time.Minute)
 			return err
 		}))
-		log.Printf("nodes=%d %s", len(n.procs), report)
+		log.Printf("nodes=%d %s", len(n.Nodes), report)
 	}
 	if err := errors.Join(failed, audit(ctx, n, s)); err != nil {
 		return err
@@ -159,7 +160,7 @@ func failovers(ctx context.Context, c config, n *nodes, s *shoppers) error {
 		victim := round % nodeCount
 		l := s.start(ctx, c.clients, victim)
 		sleep(ctx, 2*time.Second)
-		n.kill(victim)
+		n.Nodes[victim].Kill()
 		sleep(ctx, 3*time.Second)
 		if err := l.stop(); err != nil {
 			errs = append(errs, fmt.Errorf("failover from node %s: %w", name(victim), err))
@@ -189,7 +190,7 @@ func faults(ctx context.Context, c config, n *nodes, s *shoppers) (err error) {
 		}
 		// From 125 ms to 16 s: both shorter and longer than failure detection and leases take.
 		length := min(125*time.Millisecond<<random.IntN(8), c.duration/4)
-		fault, victim := round[0], random.IntN(len(n.procs))
+		fault, victim := round[0], random.IntN(len(n.Nodes))
 		sleep(ctx, time.Duration(500+random.IntN(2500))*time.Millisecond)
 		log.Printf("%s node=%s for=%v %v", fault, name(victim), length, l)
 		counts[fault]++

@@ -15,24 +15,10 @@ type Server struct {
 	URL string
 }
 
-// Site returns a place for servers, which stop at the end of the test.
-func Site(t *testing.T) *sqlserver.Site {
-	site, err := sqlserver.NewSite()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := site.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	return site
-}
-
 // New starts a server, which stops at the end of the test. Settings are like "fsync=on".
 func New(t *testing.T, settings ...string) *Server {
 	needs.Program(t, "postgresql", sqlserver.Program("initdb"))
-	p, err := Site(t).Postgres(append([]string{"fsync=off"}, settings...)...)
+	p, err := sqlserver.ForTest(t).Postgres(append([]string{"fsync=off"}, settings...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -130,8 +130,8 @@ func (w way) once(ctx context.Context, f *fleet) (r killed, err error) {
 		f.net.between([]int{1, 2, 3}, []int{s.n}, func(l *link) { l.cut = true })
 	}
 	began := now()
-	p.signal(syscall.SIGKILL)
-	<-p.done
+	p.Signal(syscall.SIGKILL)
+	<-p.Done()
 	select {
 	case at := <-down:
 		r.down = time.Duration(at - began)

@@ -115,9 +115,9 @@ func (s *seat) start() {
 			select {
 			case <-p.up:
 				s.arrived(p)
-			case <-p.done:
+			case <-p.Done():
 			}
-			<-p.done
+			<-p.Done()
 			s.ended(p)
 		}
 	})
@@ -192,7 +192,7 @@ func (s *seat) ended(p *process) {
 		return
 	default:
 	}
-	switch code := p.code(); code {
+	switch code := p.State().ExitCode(); code {
 	case -1, exitDisk: // killed; the disk failed
 	case exitLeft:
 		if err := s.disk.lose(); err != nil {
@@ -230,7 +230,7 @@ func (s *seat) kill() {
 	p := s.p
 	s.mu.Unlock()
 	if p != nil {
-		p.kill()
+		p.Kill()
 	}
 }
 
@@ -250,12 +250,12 @@ func (s *seat) pause(on bool) {
 	s.paused = on
 	if on {
 		s.stops = append(s.stops, stop{from: now()})
-		s.p.signal(syscall.SIGSTOP)
+		s.p.Signal(syscall.SIGSTOP)
 	} else {
 		if n := len(s.stops); n > 0 && s.stops[n-1].to == 0 {
 			s.stops[n-1].to = now()
 		}
-		s.p.signal(syscall.SIGCONT)
+		s.p.Signal(syscall.SIGCONT)
 	}
 }
 
@@ -355,7 +355,7 @@ func (f *fleet) close(keep bool) {
 			continue
 		}
 		if p := s.process(); p != nil {
-			p.kill()
+			p.Kill()
 		}
 	}
 	f.wg.Wait()

@@ -99,17 +99,17 @@ func (s *seat) startCopy(ctx context.Context, _ *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	defer p.kill()
+	defer p.Kill()
 	select {
 	case <-p.up:
 		return errors.New("the copy serves beside its original")
 	case <-time.After(time.Minute):
 		return errors.New("the copy is not refused")
-	case <-p.done:
+	case <-p.Done():
 	}
-	log, err := os.ReadFile(p.logFile)
+	log, err := os.ReadFile(p.Command.LogFile)
 	if err == nil && !strings.Contains(string(log), "is a copy of the one that node "+string(s.f.name(s.n))) {
-		err = errors.New("the copy has ended for another reason: see " + p.logFile)
+		err = errors.New("the copy has ended for another reason: see " + p.Command.LogFile)
 	}
 	return err
 }

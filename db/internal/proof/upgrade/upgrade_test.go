@@ -10,15 +10,11 @@
 package upgrade
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 	"time"
@@ -29,6 +25,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -37,13 +34,6 @@ var (
 	grace = flag.Duration("each", 3*time.Second, "how long nodes count between two restarts")
 )
 
-// node is a running program of testdata/node.
-type node struct {
-	cmd *exec.Cmd
-	in  io.Closer
-	out *bufio.Reader
-}
-
 type run struct {
 	t              *testing.T
 	dir, meet      string
@@ -51,36 +41,25 @@ type run struct {
 	done, possible int
 }
 
-func (r *run) start(program, name string) *node {
+func (r *run) start(program, name string) *harness.Process {
 	r.t.Helper()
-	n := &node{cmd: exec.Command(program, name, r.dir, r.meet, fmt.Sprint(r.port))}
-	n.cmd.Stderr = os.Stderr
-	in, err := n.cmd.StdinPipe()
-	out, err2 := n.cmd.StdoutPipe()
-	if err := errors.Join(err, err2, n.cmd.Start()); err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { _ = n.cmd.Process.Kill() }) // it has ended, if all went well
-	n.in, n.out = in, bufio.NewReader(out)
-	return n
+	return harness.Start(r.t, harness.Cmd(program, name, r.dir, r.meet, fmt.Sprint(r.port)))
 }
 
-func (r *run) ready(n *node) {
+func (r *run) ready(n *harness.Process) {
 	r.t.Helper()
-	if line, err := n.out.ReadString('\n'); line != "ready\n" {
-		r.t.Fatalf("%v: %q, %v", n.cmd.Args, line, err)
-	}
+	_, err := n.Expect("ready", harness.Timeout)
+	harness.Check(r.t, err)
 }
 
 // stop ends a node, and books what it has counted.
-func (r *run) stop(n *node) {
+func (r *run) stop(n *harness.Process) {
 	r.t.Helper()
 	var done, unknown int
-	err := n.in.Close()
-	_, bad := fmt.Fscanf(n.out, "counted %d, perhaps %d more\n", &done, &unknown)
-	if err := errors.Join(err, bad, n.cmd.Wait()); err != nil {
-		r.t.Fatalf("%v: %v", n.cmd.Args, err)
-	}
+	n.CloseInput()
+	line, err := n.Line(harness.Timeout)
+	_, bad := fmt.Sscanf(line, "counted %d, perhaps %d more", &done, &unknown)
+	harness.Check(r.t, errors.Join(err, bad, n.Wait(harness.Timeout)))
 	r.done, r.possible = r.done+done, r.possible+unknown
 }
 
@@ -92,22 +71,7 @@ func TestNodeByNode(t *testing.T) {
 	if sources == "" {
 		sources = needs.Commit(t, "5d72ca1")
 	}
-	programs := map[string]string{"old": filepath.Join(t.TempDir(), "old"), "new": filepath.Join(t.TempDir(), "new")}
-	here, err := os.ReadFile("testdata/node/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	there := filepath.Join(sources, "upgradenode")
-	if err := errors.Join(os.MkdirAll(there, 0o700), os.WriteFile(filepath.Join(there, "main.go"), here, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	for build, in := range map[string]string{"old": there, "new": "testdata/node"} {
-		c := exec.Command("go", "build", "-o", programs[build], "main.go")
-		c.Dir = in
-		if out, err := c.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", build, err, out)
-		}
-	}
+	programs := map[string]string{"old": harness.BuildIn(t, sources, "testdata/node"), "new": harness.Build(t, "testdata/node")}
 
 	r := &run{t: t, dir: t.TempDir(), meet: t.TempDir(), port: erltest.FreePort(t)}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -120,7 +84,7 @@ func TestNodeByNode(t *testing.T) {
 	}
 	defer me.Stop(ctx)
 	names := []string{"a", "b", "c"}
-	nodes := map[string]*node{}
+	nodes := map[string]*harness.Process{}
 	for _, name := range names {
 		nodes[name] = r.start(programs["old"], name)
 	}
@@ -150,10 +114,10 @@ func TestNodeByNode(t *testing.T) {
 		}
 		if name == "a" { // an older build refuses its folder now
 			n := r.start(programs["old"], name)
-			if line, _ := n.out.ReadString('\n'); line == "ready\n" {
+			if line, _ := n.Line(harness.Timeout); line == "ready" || n.Running() {
 				t.Error("an older build opens what it cannot read")
 			}
-			_ = n.cmd.Wait() // it fails
+			n.Kill()
 			nodes[name] = r.start(programs["new"], name)
 			r.ready(nodes[name])
 		}
