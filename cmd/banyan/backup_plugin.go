@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -29,9 +30,18 @@ func openPlugin(url string) (backup.Store, error) {
 	}
 	remedy := "install it, or give the path of a local copy of the backups"
 	if scheme == "s3" {
-		remedy = `run "go install -C contrib/s3 ./cmd/banyan-s3" in a checkout of Banyan`
+		build, _ := debug.ReadBuildInfo() // nil if there is none
+		remedy = s3InstallHint(fetchedVersion(build))
 	}
 	return nil, fmt.Errorf("%s:// needs the program banyan-%[1]s in PATH: %s", scheme, remedy)
+}
+
+// s3InstallHint says how to install banyan-s3, given the result of fetchedVersion. Only a release can be fetched.
+func s3InstallHint(fetched string) string {
+	if fetched == "" || pseudoVersion.MatchString(fetched) {
+		return `run "go install -C contrib/s3 ./cmd/banyan-s3" in a checkout of Banyan`
+	}
+	return `run "go install github.com/banyan-go/banyan/contrib/s3/cmd/banyan-s3@` + fetched + `"`
 }
 
 func (pluginStore) Put(context.Context, string, io.Reader) error { return errors.ErrUnsupported }

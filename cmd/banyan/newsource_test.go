@@ -43,6 +43,18 @@ func TestNewChoosesVersion(t *testing.T) {
 	}
 }
 
+func TestS3InstallHint(t *testing.T) {
+	for _, c := range []struct{ fetched, want string }{
+		{"v0.1.0", module + "/contrib/s3/cmd/banyan-s3@v0.1.0"},
+		{"v0.1.1-0.20260102030405-0123456789ab", "in a checkout"},
+		{"", "in a checkout"},
+	} {
+		if got := s3InstallHint(c.fetched); !strings.Contains(got, c.want) {
+			t.Errorf("version %q: got %q, want %q", c.fetched, got, c.want)
+		}
+	}
+}
+
 // A binary built with -trimpath does not know its clone. It finds one nearby, or through BANYAN_SOURCE.
 func TestNewFindsClone(t *testing.T) {
 	dir := t.TempDir()
