@@ -156,8 +156,10 @@ func TestCutInNamespaces(t *testing.T) {
 		ps[2].tell(t, "await "+s.node(1)+" indirect")
 		t.Logf("%s: reported by n1 after %v, by n2 after %v (making the cut took %v)", verdict,
 			ps[1].whenTold(t).Sub(start), ps[2].whenTold(t).Sub(start), made)
-		// One call may be lost with the link that is about to be given up, or be refused before there is another.
-		if got := ps[1].ask(t, "call "+s.node(2)+" 100"); !strings.HasPrefix(got, "100 ") && !strings.HasPrefix(got, "99 ") {
+		// Until the relay is up, calls may fail on the connection that is closing.
+		ps[1].when(t, s.node(2), "relayed")
+		ps[2].when(t, s.node(1), "relayed")
+		if got := ps[1].ask(t, "call "+s.node(2)+" 100"); !strings.HasPrefix(got, "100 ") {
 			t.Errorf("%s: of 100 calls over the cut: %s", verdict, got)
 		} else {
 			t.Logf("%s: 100 calls over the cut: answered, the longest: %s", verdict, got)

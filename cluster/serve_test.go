@@ -130,7 +130,7 @@ func awaitReach(c *cluster.Cluster, name, reach string) string {
 	defer cancel()
 	for range c.Events(ctx) {
 		m, ok := c.Member(banyan.Atom(name))
-		if ok && (m.Reach.String() == reach || (reach == "suspect" && m.Reach == cluster.Unreachable)) { // it may be both before we look
+		if ok && (m.Reach.String() == reach || (reach == "relayed" && m.Via != "") || (reach == "suspect" && m.Reach == cluster.Unreachable)) { // it may be both before we look
 			return strconv.FormatInt(time.Now().UnixNano(), 10)
 		}
 	}
