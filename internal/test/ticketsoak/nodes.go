@@ -34,7 +34,7 @@ type nodes struct {
 }
 
 func newNodes(g *harness.Group, program string, c config) (*nodes, error) {
-	command := harness.Cmd(program, "-no-shared-memory").WithEnv("TICKETS_HOLD=" + c.hold.String())
+	command := harness.Cmd(program).WithEnv("TICKETS_HOLD=" + c.hold.String())
 	if c.needsFirewall() {
 		if err := setUpNetwork(); err != nil {
 			return nil, err
