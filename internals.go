@@ -16,8 +16,10 @@ import (
 // Its methods may be called from any goroutine, unless their comments say otherwise.
 type internals struct{}
 
+//lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
+//lint:ignore U1000 package nodelocal uses it
 type local = nodelocal.Values
 
 // WithGate is the spawn option that installs a gate. Plain processes ignore it.

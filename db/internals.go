@@ -22,6 +22,7 @@ import (
 // internals is what the other packages of this module may use: see package friend. DB grants it.
 type internals struct{}
 
+//lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
 // Upgraded reports whether the database's version allows rows by shard, as far as the local replica knows.

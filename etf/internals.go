@@ -10,6 +10,7 @@ import (
 // internals is what the other packages of this module may use: see package friend. Encoder grants it.
 type internals struct{}
 
+//lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
 // Record makes the Encoder add hints to w, until it is reset or w is nil.

@@ -15,6 +15,7 @@ import (
 
 // Destination is a child of a tree, wherever it runs, for Call and Cast.
 type Destination[S any] struct {
+	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
 	t    *Supervisor
 	id   string

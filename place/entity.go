@@ -142,6 +142,7 @@ func (k *entityKind) on(n *banyan.Node) (*localKind, error) {
 
 // Entity is the process of one key, wherever it is, for Call and Cast.
 type Entity[S any] struct {
+	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
 	kind *entityKind
 	key  string

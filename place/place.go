@@ -27,6 +27,7 @@ import (
 
 // Placer is a node's part in the placement of processes.
 type Placer struct {
+	//lint:ignore U1000 friend.Of uses it
 	grant
 	node     *banyan.Node
 	cluster  membership

@@ -29,6 +29,7 @@ func Takeover() Option { return option{"Takeover", func(d *declaration) { d.want
 // Single is a server of which the cluster has one. It is a destination for Call and Cast on every node for which
 // Start was called with it.
 type Single[S any] struct {
+	//lint:ignore U1000 turn.StamperOf uses it
 	stamping
 	d    *declaration
 	last atomic.Pointer[slot] // of the last caller's node

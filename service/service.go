@@ -26,6 +26,7 @@ import (
 // Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
 // first call.
 type Service struct {
+	//lint:ignore U1000 friend.Of uses it
 	grant
 	Node    *banyan.Node
 	Cluster *cluster.Cluster

@@ -11,6 +11,7 @@ import (
 // internals is what the other packages of this module may use: see package friend. Spec grants it.
 type internals struct{}
 
+//lint:ignore U1000 friend.Of uses it
 type grant = friend.Grant[internals]
 
 // StateOf returns the type of the state of a worker, and nil for any other child.
