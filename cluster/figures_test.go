@@ -128,7 +128,7 @@ func virtualDetection(t *testing.T, n int) {
 	victim, others = w.names[n-2], w.names[:n-2]
 	w.sim.Isolate(victim)
 	start = time.Now()
-	fmt.Printf("| %d virtual | silence, Suspect | %v |\n", n, w.each(others, is(victim, cluster.Up, cluster.Suspect)))
+	// At this size gossip is faster than heartbeats, so the member is never Suspect.
 	w.each(others, is(victim, cluster.Up, cluster.Unreachable))
 	fmt.Printf("| %d virtual | silence, Unreachable | the last after %.3g s |\n", n, time.Since(start).Seconds())
 }
