@@ -21,6 +21,7 @@ import (
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
@@ -57,6 +58,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.refused
 	nodelocal.Set(s.Node, &s.stats)
+	defer nodelocal.Set[*servicehook.Stats](s.Node, nil)
 	setting.WarnIfExposed(s.Node.Logger(), c.adminAuth, c.cookieGroup)
 	s.watchCertificate(monitor) // before the join, which an expired one blocks
 
