@@ -145,8 +145,8 @@ func (m plan) Call(s *subscriber, self *banyan.Self) (ok bool, err error) {
 		err = place.Post(self, subscribers.Of(m.What), happen{m.What}, place.After(m.In))
 	case "job":
 		err = reports.Add(self, report{What: m.What}, place.After(m.In))
-	case "failing job":
-		err = reports.Add(self, report{m.What, time.Now().Add(m.In + 10*time.Minute)}, place.After(m.In))
+	case "failing job": // with the shortest jitter, the last of the 20 attempts is after 8 minutes
+		err = reports.Add(self, report{m.What, time.Now().Add(m.In + 7*time.Minute)}, place.After(m.In))
 	}
 	return true, err
 }
