@@ -29,17 +29,28 @@ step() (
   name=$1 result=ok TIMEFORMAT='%0R %0U %0S'
   shift
   printf '== %s\n' "$name"
-  times=$scratch/times.$BASHPID
-  { time "$@" 2>&1 || result=FAILED; } 2>"$times"
+  times=$scratch/times.$BASHPID output=$scratch/output.$BASHPID
+  { time "$@" 2>&1 | tee "$output" || result=FAILED; } 2>"$times"
+  [ $result = ok ] || { echo "== failure in: $name" && excerpt "$output"; } >>"$scratch/failures"
   read -r wall user system <"$times"
   printf '== %-6s %5d s, CPU %5d s: %s\n' $result "$wall" $((user + system)) "$name" | tee -a "$scratch/results"
   echo
 )
 
-# finish repeats the results of all steps, and fails if any step has failed.
+# excerpt FILE prints the failed tests and packages in the output of a step, or else its last lines.
+excerpt() {
+  {
+    grep -E -m 4 -A 4 '^ *--- FAIL|^panic: |^WARNING: DATA RACE' "$1" || tail -n 10 "$1"
+    grep -E -m 10 '^FAIL\s' "$1"
+  } | cut -c 1-200
+}
+
+# finish repeats the results of all steps and their failures, because many CI systems show only the end of a log. It
+# fails if any step has failed.
 finish() {
   cat "$scratch/results"
   printf '== %d s in all\n' $SECONDS
+  [ ! -e "$scratch/failures" ] || cat "$scratch/failures"
   ! grep -q '^== FAILED' "$scratch/results"
 }
 
