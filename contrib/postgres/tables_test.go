@@ -73,25 +73,36 @@ func TestSample(t *testing.T) {
 }
 
 func testSample(t *testing.T, sample string) {
-	if _, err := os.Stat(sample); *writeSample && err != nil {
+	if shouldWrite(sample) {
 		s := pgtest.New(t)
 		c := conformance.Start(t, at(s.URL), 1)
 		c.Fill()
 		c.Verify()
 		c.StopAll()
-		dump, err := exec.Command(sqlserver.Program("pg_dump"), "--no-owner", s.URL).Output()
-		check(t, err)
-		var kept []byte
-		for line := range bytes.Lines(dump) { // without what only newer versions of psql know
-			if !bytes.HasPrefix(line, []byte(`\restrict`)) && !bytes.HasPrefix(line, []byte(`\unrestrict`)) {
-				kept = append(kept, line...)
-			}
-		}
-		check(t, os.WriteFile(sample, kept, 0o644))
+		dumpSample(t, s, sample)
 	}
 	s := pgtest.New(t)
 	loadSample(t, s, sample)
 	conformance.Start(t, at(s.URL), 2).Verify()
+}
+
+// shouldWrite reports whether to write a sample. An existing one is never replaced.
+func shouldWrite(sample string) bool {
+	_, err := os.Stat(sample)
+	return *writeSample && err != nil
+}
+
+func dumpSample(t *testing.T, s *pgtest.Server, sample string) {
+	t.Helper()
+	dump, err := exec.Command(sqlserver.Program("pg_dump"), "--no-owner", s.URL).Output()
+	check(t, err)
+	var kept []byte
+	for line := range bytes.Lines(dump) { // without what only newer versions of psql know
+		if !bytes.HasPrefix(line, []byte(`\restrict`)) && !bytes.HasPrefix(line, []byte(`\unrestrict`)) {
+			kept = append(kept, line...)
+		}
+	}
+	check(t, os.WriteFile(sample, kept, 0o644))
 }
 
 func loadSample(t *testing.T, s *pgtest.Server, sample string) {

@@ -66,6 +66,10 @@ func TestTypedViews(t *testing.T) {
 	expect("SELECT state->'Last' FROM d_entities WHERE kind = 'document'", plain)
 	expect("SELECT element, value FROM d_elements", `"k"|`+plain)
 	expect("SELECT entry FROM d_logs", plain)
+	const sample = "testdata/typed.sql"
+	if shouldWrite(sample) {
+		dumpSample(t, s, sample)
+	}
 
 	query(t, s.Postgres, "UPDATE d_rows SET version = nextval('d_versions') WHERE kind = 'document'") // as an older build does
 	expect(last, plain)
@@ -79,4 +83,11 @@ func TestTypedViews(t *testing.T) {
 	query(t, s.Postgres, "ALTER TABLE d_rows ADD typed jsonb")
 	write(first)
 	expect(last, typed)
+
+	// The typed copies that an earlier build stored remain visible.
+	s = pgtest.New(t)
+	loadSample(t, s, sample)
+	write(revise{[]byte("3"), []byte("4")})
+	expect(last, `{"B": "33", "R": 4}`)
+	expect("SELECT entry FROM d_logs_v2 WHERE entry->>'B' <> '33'", typed)
 }
