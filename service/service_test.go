@@ -28,6 +28,7 @@ import (
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/supervisor"
@@ -170,6 +171,24 @@ func TestStartThatFails(t *testing.T) {
 		}
 	}
 	t.Errorf("somebody waits for signals still:\n%s", stacks)
+}
+
+// A collector may outlive the service, and must not keep reporting its last statistics.
+func TestStatsAreWithdrawnOnStop(t *testing.T) {
+	stop := errors.New("stop")
+	var node *banyan.Node
+	err := Run(t.Context(), "stopping", alone(t), Start(func(_ context.Context, s *Service) error {
+		if node = s.Node; servicehook.StatsOf(node) == nil {
+			t.Error("a running service has no statistics")
+		}
+		return stop
+	}))
+	if !errors.Is(err, stop) {
+		t.Fatal(err)
+	}
+	if servicehook.StatsOf(node) != nil {
+		t.Error("a stopped service still has statistics")
+	}
 }
 
 // A node's own processes begin when the database is there, and before placed ones. If they give up the service ends.

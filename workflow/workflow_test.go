@@ -284,6 +284,37 @@ func TestRetries(t *testing.T) {
 	}, flow)
 }
 
+// RetryFor replaces the default limit of 20 attempts, but not an explicit one.
+func TestRetryFor(t *testing.T) {
+	const period = 20 * time.Minute
+	var attempts atomic.Int64
+	step := func(context.Context, int) (int, error) {
+		attempts.Add(1)
+		return 0, errBroke
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, limit int) (int, error) {
+		return workflow.Step(r, "s", step, 0, workflow.RetryFor(period), workflow.MaxAttempts(limit))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
+		must(t, flow.Start(ctx, "limited", 3))
+		expectResult(t, ctx, flow, "limited", 0, errBroke)
+		if n := attempts.Swap(0); n != 3 {
+			t.Errorf("%d attempts, want 3", n)
+		}
+
+		bounded, cancel := context.WithTimeout(ctx, period+time.Minute)
+		defer cancel()
+		began := time.Now() // virtual time
+		must(t, flow.Start(ctx, "unlimited", 0))
+		_, err := flow.Wait(bounded, "unlimited")
+		is(t, err, errBroke)
+		if n, took := attempts.Load(), time.Since(began); n <= 20 || took < period {
+			t.Errorf("gave up after %d attempts and %v, want more than 20 and %v", n, took, period)
+		}
+	}, flow)
+}
+
 func TestDeploys(t *testing.T) {
 	var w world
 	build := func(before func(*workflow.Run) error) *workflow.Workflow[int, int] {

@@ -66,15 +66,16 @@ func init() {
 
 // shop is a cluster with a database, in the virtual time of a bubble.
 type shop struct {
-	t       *testing.T
-	dir     string // "": the databases are in memory
-	names   []string
-	version string // of the program, of nodes that are started from now on
-	sim     *banyantest.Sim
-	mu      sync.Mutex
-	members map[string]*cluster.Cluster
-	dbs     map[string]*db.DB
-	placers map[string]*place.Placer
+	t        *testing.T
+	dir      string // "": the databases are in memory
+	names    []string
+	version  string // of the program, of nodes that are started from now on
+	capacity int    // of each node
+	sim      *banyantest.Sim
+	mu       sync.Mutex
+	members  map[string]*cluster.Cluster
+	dbs      map[string]*db.DB
+	placers  map[string]*place.Placer
 }
 
 var three = []string{"n1@sim", "n2@sim", "n3@sim"}
@@ -86,7 +87,12 @@ func openIn(t *testing.T, dir string, placed ...place.Placed) *shop {
 }
 
 func openNodes(t *testing.T, dir string, names []string, opts []banyan.Option, placed ...place.Placed) *shop {
-	s := &shop{t: t, dir: dir, names: names, members: map[string]*cluster.Cluster{}, dbs: map[string]*db.DB{}, placers: map[string]*place.Placer{}}
+	return (&shop{t: t, dir: dir, names: names}).open(opts, placed...)
+}
+
+func (s *shop) open(opts []banyan.Option, placed ...place.Placed) *shop {
+	t, names := s.t, s.names
+	s.members, s.dbs, s.placers = map[string]*cluster.Cluster{}, map[string]*db.DB{}, map[string]*place.Placer{}
 	s.sim = banyantest.Cluster(t, banyantest.Nodes(names...), banyantest.NodeOptions(opts...))
 	var work sync.WaitGroup
 	for _, name := range names {
@@ -143,7 +149,7 @@ func (s *shop) start(name string, placed ...place.Placed) {
 func (s *shop) config(name string) cluster.Config {
 	addr := func(name string) string { return net.JoinHostPort(s.sim.Host(name).IP().String(), "7946") }
 	return cluster.Config{
-		Secret: "secret", Listen: addr(name), Network: s.sim.Host(name), Version: s.version,
+		Secret: "secret", Listen: addr(name), Network: s.sim.Host(name), Version: s.version, Capacity: s.capacity,
 		Discovery: []cluster.Discovery{discover.Static(addr("n1@sim"), addr("n2@sim"))},
 	}
 }
