@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -89,7 +90,7 @@ func (a *agent) hold(ctx context.Context, pid banyan.PID) error {
 				a.p.node.Logger().Info("place: node cannot run children of trees yet", "error", err)
 			}
 			told = true
-			sleep(ctx, turnTime)
+			pace.Sleep(ctx, turnTime)
 			continue
 		}
 		told = false

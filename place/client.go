@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -196,7 +197,7 @@ func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client
 			last = fmt.Errorf("%s: %s", member, guard.ErrorText(err))
 		}
 		c.skip(member)
-		if ctx.Err() != nil || failures%members == 0 && !sleep(ctx, backoff(failures/members, 4*firstPause, scanRetry)) {
+		if ctx.Err() != nil || failures%members == 0 && !pace.Sleep(ctx, backoff(failures/members, 4*firstPause, pace.ScanRetry)) {
 			return r, fmt.Errorf("no member of the cluster has answered (%w): %w: %w", last, banyan.ErrNotDelivered, timeoutOf(ctx))
 		}
 	}
@@ -236,7 +237,7 @@ func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a ban
 	m := resolveQuery{Name: to.d.name, Key: to.key, Stamped: to.d.inRows(), Shard: to.shard}
 	why := ErrNowhere
 	for tries := len(a.Tried); ; tries++ {
-		if tries > 0 && !sleep(ctx, pause(tries)) {
+		if tries > 0 && !pace.Sleep(ctx, pause(tries)) {
 			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), why, timeoutOf(ctx))}
 		}
 		pid, err := ask(ctx, c, m, memberTime)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 func init() {
@@ -90,7 +91,7 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	before := map[banyan.PID]uint64{}
 	began := time.Now()
 	look(func(_ *activation, s *banyan.Sample) { before[s.PID] = s.In })
-	sleep(ctx, hotTime)
+	pace.Sleep(ctx, hotTime)
 	hot := map[*entityKind][]HotEntity{}
 	took := time.Since(began).Seconds()
 	look(func(t *activation, s *banyan.Sample) {

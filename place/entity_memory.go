@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // Under memory pressure, idle entities are evicted, least recently used first:
@@ -149,7 +150,7 @@ func evict(ctx context.Context, list []candidate) {
 		for _, c := range batch {
 			hooks.Do(c.a.self, func() { c.a.stopIfIdle(c.turn + 1) })
 		}
-		if !sleep(ctx, evictPause) {
+		if !pace.Sleep(ctx, evictPause) {
 			return
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -113,7 +114,7 @@ func (pl *treePlanner) split(self *banyan.Self, c *planner.Child, into int, then
 			}
 			pl.p.node.Logger().Warn("splitting a shard failed, retrying", "name", pl.store.tree+"/"+c.ID, "error", err)
 			hooks.Do(self, func() { pl.splitFailure = err.Error() })
-			if !sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second)) {
+			if !pace.Sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second)) {
 				return nil
 			}
 		}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -271,7 +272,7 @@ func (w *wakeups) backfill(ctx context.Context) error {
 	}
 	for pass := 1; ; pass++ {
 		missing, err := w.s.tenure.store.Backfill(ctx, func(keys []string) { w.wake(ctx, keys) })
-		if missing == 0 && err == nil || !sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {
+		if missing == 0 && err == nil || !pace.Sleep(ctx, backoff(pass, firstBackfillPause, lastBackfillPause)) {
 			return nil
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -49,7 +50,7 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	switch c.p.step("before job", p.From); {
 	case c.Context().Err() != nil || !c.t.valid():
 	case err != nil:
-		r.requeue(p, scanRetry)
+		r.requeue(p, pace.ScanRetry)
 	case !current:
 		c.Remove(p.Parcel)
 	case r.t == nil:
@@ -129,7 +130,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	c.Work(-1)
 	if r.deaths(item) > 0 {
 		r.requeue(p, queue.Jitter(suspectRetry, run.ID, 0))
-	} else if sleep(c.Context(), queue.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
+	} else if pace.Sleep(c.Context(), queue.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
 		r.add(p)
 	}
 }
@@ -167,7 +168,7 @@ func (r *jobRunner) await(run queue.Run, returned bool) jobResult {
 		if !known && failures > 3 || member.State.Over() || member.Reach >= cluster.Unreachable || failures > 30 {
 			return jobResult{State: runUnknown}
 		}
-		if !sleep(o.life, backoff(failures, queue.FirstRetry, time.Second)) {
+		if !pace.Sleep(o.life, backoff(failures, queue.FirstRetry, time.Second)) {
 			return jobResult{State: runInterrupted}
 		}
 	}

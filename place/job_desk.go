@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/usersql"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -119,7 +120,7 @@ func (o *office) announceCron(t *jobType) {
 	ctx := o.p.node.Context(o.life)
 	for tries := 1; ; tries++ {
 		_, err := banyan.Call(ctx, o.desks.Of(deskKey("cron", t.d.name)), setCron{t.d.name, t.cron})
-		if err == nil || !sleep(ctx, backoff(tries, queue.FirstRetry, lastUnreachedRetry)) {
+		if err == nil || !pace.Sleep(ctx, backoff(tries, queue.FirstRetry, lastUnreachedRetry)) {
 			return
 		}
 		if tries%60 == 10 {

@@ -111,7 +111,7 @@ func (r *jobRunner) askForPermits() {
 			if failures++; failures%60 == 10 {
 				o.p.node.Logger().Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
 			}
-			sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))
+			pace.Sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))
 			continue
 		}
 		failures = 0

@@ -257,7 +257,7 @@ func (s *pauseList) refresh() {
 	defer cancel()
 	jobs, err := s.o.p.store.Paused(ctx)
 	if err != nil {
-		sleep(s.o.life, scanRetry)
+		pace.Sleep(s.o.life, pace.ScanRetry)
 	}
 	s.mu.Lock()
 	if s.reading = false; err == nil && changes == s.changes {

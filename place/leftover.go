@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them
@@ -192,7 +193,7 @@ func (e *bundles) sweep() (waiting, dropped int) {
 // handedOver waits until the next holders have fetched all casts.
 func (p *Placer) handedOver(ctx context.Context) {
 	for until := time.Now().Add(handOverEnd); time.Now().Before(until); {
-		if n, _ := p.left.sweep(); n == 0 || !sleep(ctx, leftPause) {
+		if n, _ := p.left.sweep(); n == 0 || !pace.Sleep(ctx, leftPause) {
 			return
 		}
 	}
@@ -258,7 +259,7 @@ func (p *Placer) fetch(ctx context.Context, node banyan.Atom, q *leftQuery, limi
 		case err == nil:
 			take(r.List)
 			q.Part, heard, tries = q.Part+1, time.Now(), 0
-		case errors.Is(err, banyan.ErrNoProcess) || errors.Is(err, banyan.ErrNotUnderstood) || !member || m.State.Over() || !sleep(ctx, pause(tries)):
+		case errors.Is(err, banyan.ErrNoProcess) || errors.Is(err, banyan.ErrNotUnderstood) || !member || m.State.Over() || !pace.Sleep(ctx, pause(tries)):
 			return "", true
 		}
 	}

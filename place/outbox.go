@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -45,7 +46,7 @@ func (c *courier) run(retention time.Duration) {
 		return
 	}
 	for c.Load() != nil {
-		if !sleep(c.Context(), scanRetry) {
+		if !pace.Sleep(c.Context(), pace.ScanRetry) {
 			return
 		}
 	}

@@ -56,7 +56,7 @@ func addIncomingJob(ctx context.Context, tx usersql.Tx, desk stamped, item store
 
 // watchIncoming polls until the office is closed.
 func (o *office) watchIncoming() {
-	for wait := time.Duration(0); sleep(o.life, firstIncomingPoll); {
+	for wait := time.Duration(0); pace.Sleep(o.life, firstIncomingPoll); {
 		if wait = min(2*wait+firstIncomingPoll, lastIncomingPoll); o.moveIncoming() {
 			wait = 0
 		}

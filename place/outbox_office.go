@@ -211,7 +211,7 @@ func (o *office) run() {
 	}
 	for doze.Of(o.p.node).Await(o.life, officePoll, o.kick) {
 		o.poll()
-		sleep(o.life, scanRetry)
+		pace.Sleep(o.life, pace.ScanRetry)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -33,7 +34,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 		return lastUnreachedRetry
 	}
 	if current, err := c.IsCurrent(p); err != nil {
-		return scanRetry
+		return pace.ScanRetry
 	} else if !current {
 		c.Remove(p)
 		return 0
@@ -49,7 +50,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 		defer c.Work(-1)
 		if ctx = c.Running(); c.Note(p, "post", "") != nil {
 			r.Retries++
-			return scanRetry
+			return pace.ScanRetry
 		}
 	}
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)

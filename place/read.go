@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -142,7 +143,7 @@ func listAll(ctx context.Context, r lister, q store.Query, yield func(store.Posi
 		switch {
 		case err != nil:
 			return err
-		case page.Incomplete > 0 && waited < indexGrace && sleep(ctx, indexGrace/5):
+		case page.Incomplete > 0 && waited < indexGrace && pace.Sleep(ctx, indexGrace/5):
 			waited += indexGrace / 5
 			continue
 		case page.Incomplete > 0:

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -20,7 +21,7 @@ const (
 )
 
 func (w *wakeups) sampleSchedules(ctx context.Context) {
-	for sleep(ctx, sampleDelay) {
+	for pace.Sleep(ctx, sampleDelay) {
 		seen := map[string]bool{}
 		keys, err := w.s.tenure.store.Sample(ctx, func(r store.Record, _ int64) bool {
 			before := len(seen)
@@ -68,7 +69,7 @@ func (w *wakeups) reschedule(ctx context.Context, name, spec string) {
 		for after := ""; ctx.Err() == nil; {
 			keys, last, err := w.s.tenure.store.Keys(ctx, after, outdated)
 			if err != nil {
-				sleep(ctx, scanRetry)
+				pace.Sleep(ctx, pace.ScanRetry)
 				continue
 			}
 			if w.start(ctx, keys, true); last == "" {

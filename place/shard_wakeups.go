@@ -42,7 +42,6 @@ const (
 
 	duePage    = 16 // rows of the first read; doubled while all are due
 	maxDuePage = 512
-	scanRetry  = pace.ScanRetry
 	// expiryRecheck is the pause between two passes of indexExpiry.
 	expiryRecheck = time.Minute
 )
@@ -147,7 +146,7 @@ func (w *wakeups) loadHints(ctx context.Context) {
 			}
 			return
 		}
-		if !sleep(ctx, scanRetry) {
+		if !pace.Sleep(ctx, pace.ScanRetry) {
 			return
 		}
 	}
@@ -192,7 +191,7 @@ func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
 		page, err := w.s.tenure.store.Due(ctx, cursor, limit)
 		now := w.s.p.clock.Now()
 		if err != nil {
-			next = now.Add(scanRetry).UnixMicro()
+			next = now.Add(pace.ScanRetry).UnixMicro()
 		}
 		var keys []string
 		for _, row := range page {
@@ -251,7 +250,7 @@ func (w *wakeups) indexExpiry(ctx context.Context) error {
 	}
 	for {
 		done, _ := w.s.tenure.store.IndexExpiry(ctx, func(keys []string) { w.wake(ctx, keys) })
-		if done || !sleep(ctx, expiryRecheck) {
+		if done || !pace.Sleep(ctx, expiryRecheck) {
 			return nil
 		}
 	}

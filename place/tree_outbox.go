@@ -6,7 +6,6 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/banyan-go/banyan/place/internal/pace"
 )
@@ -69,13 +68,10 @@ func (o *outbox[L]) run(ctx context.Context, send func(ctx context.Context, seq 
 		for batch := o.take(); len(batch) > 0; batch = o.take() {
 			seq := o.batches.Add(1)
 			for tries := 1; send(ctx, seq, batch) != nil; tries++ {
-				if !sleep(ctx, pause(tries)) {
+				if !pace.Sleep(ctx, pause(tries)) {
 					return
 				}
 			}
 		}
 	}
 }
-
-// sleep is false when ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool { return pace.Sleep(ctx, d) }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -88,7 +89,7 @@ func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEnt
 			return nil
 		}
 		a.settleClaims() // or two entities that each have one of two values would wait for each other
-		if !sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, scanRetry))+time.Millisecond) {
+		if !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
 			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))
 		}
 	}
@@ -291,7 +292,7 @@ func (r *registrar) release(abandoned ...store.Release) {
 
 func (r *registrar) work() {
 	ctx, shard := r.c.Context(), r.c.t.store
-	for sleep(ctx, scanRetry) {
+	for pace.Sleep(ctx, pace.ScanRetry) {
 		r.mu.Lock()
 		wanted, abandoned := r.wanted, r.abandoned
 		r.working, r.wanted, r.abandoned = wanted, false, nil
@@ -358,7 +359,7 @@ func (r *registrar) sweep() {
 				return
 			}
 		}
-		for after := (store.IndexEntry{}); ctx.Err() == nil; sleep(ctx, scanRetry) {
+		for after := (store.IndexEntry{}); ctx.Err() == nil; pace.Sleep(ctx, pace.ScanRetry) {
 			page, _ := r.l.space.Claims(ctx, false, after)
 			if len(page) == 0 {
 				break

@@ -229,7 +229,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 				runtime.Gosched()
 			}
 		}
-		sleep(ctx, min(max(time.Duration(len(due))*perWatcher, minWatchPause), maxWatchPause)-time.Since(began))
+		pace.Sleep(ctx, min(max(time.Duration(len(due))*perWatcher, minWatchPause), maxWatchPause)-time.Since(began))
 	}
 }
 
@@ -242,7 +242,7 @@ func persist[T any](ctx context.Context, read func(context.Context) (T, error)) 
 		if err == nil || !isUnavailable(err) && ctx.Err() == nil {
 			return stored, err
 		}
-		if !sleep(ctx, watchRetry) {
+		if !pace.Sleep(ctx, watchRetry) {
 			return stored, fmt.Errorf("the database has been unavailable from this node for %v: %w", watchTimeout, err)
 		}
 	}
@@ -264,7 +264,7 @@ func (s *subscription) listen(ctx context.Context, changed chan<- struct{}) {
 			failures = 0
 		} else {
 			node, m.Seen, failures = "", 0, failures+1
-			sleep(ctx, backoff(failures, minWatchPause, lastListenWait))
+			pace.Sleep(ctx, backoff(failures, minWatchPause, lastListenWait))
 		}
 		select {
 		case changed <- struct{}{}:

@@ -10,7 +10,7 @@ type TreeRow struct {
 	Agent uint64      // the token of its agent
 	Token uint64      // the child's own, which only rises; of the tree: its planner's
 	Round uint64      // of the tree, in which it got this place
-	Again bool        // it is to be stopped, and started anew
+	Again bool        // restart the child
 	Rest  int         // why it is not to run; 0: it is
 	To    banyan.Atom // the node that somebody has asked for
 	From  banyan.Atom // the node that had it before, if that has stopped it in order
@@ -24,7 +24,7 @@ type TreeRow struct {
 // Why a child, or the tree, is not to run.
 const (
 	RestNone      = iota
-	RestEnded     // by itself, and needs no restart
+	RestEnded     // it exited, and needs no restart
 	RestStopped   // somebody has stopped it
 	RestFailed    // of the tree: more restarts than allowed; it goes on after a pause
 	RestSplitting // of a shard: it stops, and its rows go to its successors
@@ -80,7 +80,7 @@ func (s Status) About() string { return s.Child }
 const (
 	ChildStarted = iota + 1
 	ChildStopped // as it was told to
-	ChildEnded   // by itself, and needs no restart
+	ChildEnded   // it exited, and needs no restart
 	ChildCrashed // and others are to be restarted with it
 	ChildFailed  // more often than the tree allows
 	ChildUnknown // the node's program has no such child

@@ -175,7 +175,7 @@ func (s *Tree) Next(see *View) (changes []Change, orders []Order) {
 		return []Change{{nil, head}}, nil
 	}
 	if moving = s.wave(moving); len(moving) > 0 {
-		return s.anew(moving, false), nil
+		return s.restartWithDependents(moving, false), nil
 	}
 	orders, stopping := s.stop(on)
 	if on {
@@ -197,9 +197,9 @@ func (c *Child) sentTo(see *View) bool {
 	return c.Row.To != "" && c.Row.To != c.Row.Node && see.Agents[c.Row.To] != 0
 }
 
-// anew has children stopped and started again, with those that depend on them. As in OTP those that have ended by
-// themselves are started along after a crash.
-func (s *Tree) anew(causes []*Child, crash bool) (changes []Change) {
+// restartWithDependents restarts children and those that depend on them. As in OTP, a crash also restarts those that
+// had exited normally.
+func (s *Tree) restartWithDependents(causes []*Child, crash bool) (changes []Change) {
 	first := math.MaxInt
 	is := map[*Child]bool{}
 	for _, c := range causes {
@@ -442,7 +442,7 @@ func (s *Tree) tooMany(now time.Duration) bool {
 	return n > s.t.Rules.Intensity
 }
 
-// heard takes in what a node says of a child. failed: the tree has to start anew; over: it ends with the child.
+// heard applies a node's report about a child. If failed, the tree must restart; if over, it stops with the child.
 func (s *Tree) heard(st Status) (changes []Change, failed, over bool) {
 	c := s.byID[st.Child]
 	if c == nil || st.Token != c.Row.Token || c.process == halted && st.State != ChildStarted {
@@ -456,7 +456,7 @@ func (s *Tree) heard(st Status) (changes []Change, failed, over bool) {
 	case ChildStarted:
 		c.process, c.began = started, true
 	case ChildCrashed:
-		return s.anew([]*Child{c}, true), false, false
+		return s.restartWithDependents([]*Child{c}, true), false, false
 	case ChildFailed:
 		if !slices.Contains(c.failed, c.Row.Node) {
 			c.failed = append(c.failed, c.Row.Node)
@@ -467,7 +467,7 @@ func (s *Tree) heard(st Status) (changes []Change, failed, over bool) {
 			c.unknown = map[banyan.Atom]uint64{}
 		}
 		c.unknown[c.Row.Node] = c.Row.Agent
-		return s.anew([]*Child{c}, false), false, false
+		return s.restartWithDependents([]*Child{c}, false), false, false
 	case ChildEnded:
 		if c.wanted() && s.placed(c) {
 			return []Change{c.with(func(r *TreeRow) { r.Rest = RestEnded })}, false, s.endsWithout(c)
