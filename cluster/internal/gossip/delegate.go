@@ -10,19 +10,20 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// delegate is what memberlist calls.
+// delegate is what memberlist calls. The lock order is memberlist's lock, mu, and then the lock of a queue.
 type delegate struct {
 	h         Handler
 	pacer     *pacer
 	reports   *memberlist.TransmitLimitedQueue
 	lastWords *memberlist.TransmitLimitedQueue // last reports: they go first, and more often, for they do not come again
 
-	list   *memberlist.Config // what suspicion is set by
-	living int                // instances that are not given up, ourselves included; both guarded by memberlist's lock
+	list   *memberlist.Config // what suspicion is set by; guarded by memberlist's lock
+	living atomic.Int64       // instances that are not given up, ourselves included
 
 	mu   sync.Mutex
 	meta []byte // guarded by mu; never changed in place
@@ -37,10 +38,13 @@ type delegate struct {
 // lastsKept is how many last reports are kept for those who have missed them.
 const lastsKept = 64
 
-func newDelegate(h Handler, p *pacer, meta []byte, nodes func() int) *delegate {
-	return &delegate{h: h, pacer: p, meta: meta,
-		reports:   &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 5},
-		lastWords: &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 8}, peers: map[string]*memberlist.Node{}}
+func newDelegate(h Handler, p *pacer, meta []byte) *delegate {
+	d := &delegate{h: h, pacer: p, meta: meta, peers: map[string]*memberlist.Node{}}
+	// A queue calls this with its lock held, so it must not use Memberlist.NumMembers, which takes memberlist's lock.
+	nodes := func() int { return max(1, int(d.living.Load())) }
+	d.reports = &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 5}
+	d.lastWords = &memberlist.TransmitLimitedQueue{NumNodes: nodes, RetransmitMult: 8}
+	return d
 }
 
 func (d *delegate) set(meta []byte) {
@@ -213,9 +217,9 @@ const patience = 6
 // count notes how many live. memberlist counts those that have died in the last minute among those that may confirm a
 // suspicion: where there are not enough others, it would wait for the word of the dead.
 func (d *delegate) count(change int) {
-	d.living += change
+	living := int(d.living.Add(int64(change)))
 	d.list.SuspicionMaxTimeoutMult = patience
-	if others, wanted := d.living-2, d.list.SuspicionMult-2; others < wanted {
+	if others, wanted := living-2, d.list.SuspicionMult-2; others < wanted {
 		d.list.SuspicionMaxTimeoutMult = 1
 	}
 }

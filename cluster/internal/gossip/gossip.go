@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -120,20 +119,13 @@ func Start(ctx context.Context, c Config) (*Gossip, error) {
 	}
 	t.start()
 	g := &Gossip{t: t, timeout: c.Timing.Stream, probe: c.Timing.Probe, joins: map[chan struct{}]struct{}{}}
-	var created atomic.Pointer[memberlist.Memberlist] // it calls before Create has returned
-	g.d = newDelegate(c.Handler, t.pacer, c.Meta, func() int {
-		if l := created.Load(); l != nil {
-			return l.NumMembers()
-		}
-		return 1
-	})
+	g.d = newDelegate(c.Handler, t.pacer, c.Meta)
 	config := g.config(c)
 	config.Keyring = keys
 	if g.list, err = memberlist.Create(config); err != nil {
 		t.Shutdown()
 		return nil, err
 	}
-	created.Store(g.list)
 	return g, nil
 }
 
