@@ -67,7 +67,7 @@ func realCluster(t *testing.T, s *namespaces, n int) (ps []*process, names []str
 }
 
 func realDetection(t *testing.T, n, runs int) {
-	var killed, given, stopped, silent spread
+	var killed, given, silent spread
 	s := newNamespaces(t, 1)
 	for range runs {
 		ps, names := realCluster(t, s, n)
@@ -83,21 +83,14 @@ func realDetection(t *testing.T, n, runs int) {
 			}
 			return all
 		}
-		stopped = append(stopped, watch(func() { victim.Signal(syscall.SIGSTOP) }, "suspect")...)
-		start := time.Now()
-		for _, p := range others {
-			p.tell(t, "await "+names[n-1]+" unreachable")
-		}
-		first := stopped[len(stopped)-1]
-		for _, p := range others {
-			silent = append(silent, p.whenTold(t).Sub(start)+first)
-		}
+		// Not every node sees a silent member as Suspect: gossip may be faster than its heartbeats.
+		silent = append(silent, watch(func() { victim.Signal(syscall.SIGSTOP) }, "unreachable")...)
 		victim.Signal(syscall.SIGCONT)
 		for _, p := range others {
 			p.when(t, names[n-1], "reachable")
 		}
 		killed = append(killed, watch(func() { victim.Signal(os.Kill) }, "suspect")...)
-		start = time.Now()
+		start := time.Now()
 		for _, p := range others {
 			p.tell(t, "await "+names[n-1]+" unreachable")
 		}
@@ -110,7 +103,6 @@ func realDetection(t *testing.T, n, runs int) {
 	}
 	fmt.Printf("| %d real | kill -9, Suspect | %v |\n", n, killed)
 	fmt.Printf("| %d real | kill -9, Unreachable | %v |\n", n, given)
-	fmt.Printf("| %d real | SIGSTOP, Suspect | %v |\n", n, stopped)
 	fmt.Printf("| %d real | SIGSTOP, Unreachable | %v |\n", n, silent)
 }
 
