@@ -3,9 +3,11 @@
 package service_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 
 	"github.com/banyan-go/banyan/service"
 )
@@ -34,4 +36,26 @@ func ExampleHandle() {
 	// Output:
 	// 200 250
 	// 404 application/json
+}
+
+// A handler decodes the request body itself. The decoder's error is sent with status 422.
+func ExampleHandle_body() {
+	total := service.Handle(func(r *http.Request) (int, error) {
+		var order struct{ Count, Cents int }
+		if err := json.NewDecoder(r.Body).Decode(&order); err != nil {
+			return 0, err
+		}
+		return order.Count * order.Cents, nil
+	})
+
+	w := httptest.NewRecorder()
+	total(w, httptest.NewRequest("POST", "/total", strings.NewReader(`{"count": 2, "cents": 250}`)))
+	fmt.Print(w.Code, " ", w.Body)
+
+	w = httptest.NewRecorder()
+	total(w, httptest.NewRequest("POST", "/total", strings.NewReader(`{"count": "two"}`)))
+	fmt.Println(w.Code)
+	// Output:
+	// 200 500
+	// 422
 }
