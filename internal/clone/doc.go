@@ -42,6 +42,6 @@
 //
 // Of is one lookup in a concurrent map once the type is known. A copy allocates what the copy consists of and nothing
 // else: a slice of numbers is one allocation and one memmove. Maps other than those from strings or 64-bit integers to
-// simple values go through package reflect (about 100 ns an entry), and so do calls of Clone. Types that can reach
+// simple values go through package reflect, and so do calls of Clone. Types that can reach
 // themselves pay for remembering what was seen: a scan of up to eight pointers, then a map.
 package clone

@@ -15,7 +15,7 @@
 //   - A token has a LIFO slot, a queue and one holder, a worker goroutine (or a Plain). Go's scheduler calls these P and M.
 //   - A worker runs turns inside a coroutine ([Coro], iter.Pull). A turn that must wait calls [Coro.Park]: the coroutine
 //     yields to its worker, which goes on with another coroutine under the same token. Parking costs two coroutine
-//     switches, about 130 ns, instead of two goroutine switches.
+//     switches instead of two goroutine switches.
 //   - A monitor ticks each millisecond while something runs. It takes the token from a turn that has run for a tick and
 //     gives it to another worker: at once if the machine has idle capacity (the turn is blocked in I/O), after ten ticks
 //     and more otherwise (a crowd of CPU-bound turns is not multiplied). The worker that lost its token ends its turn
