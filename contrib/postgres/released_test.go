@@ -14,19 +14,26 @@ import (
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
 
-// TestReleasedDump loads the tables that a service of f29c4384 wrote, and checks them with that service's program.
-// Never change the dump or the program to make it pass.
+// TestReleasedDump loads the tables that a service of each release wrote, and checks them with that service's program.
+// Never change a dump or a program to make it pass.
 func TestReleasedDump(t *testing.T) {
 	t.Parallel()
-	const source = "../../internal/test/released/testdata/ledger/"
-	server, dir := pgtest.New(t), archive.Unpack(t, source+"stores-f29c4384.tgz", "postgres.sql")
+	for commit, program := range map[string]string{"f29c4384": "ledger", "00f144bd": "club"} {
+		t.Run(commit, func(t *testing.T) { checkReleasedDump(t, commit, program) })
+	}
+}
+
+func checkReleasedDump(t *testing.T, commit, program string) {
+	source := "../../internal/test/released/testdata/" + program + "/"
+	server, dir := pgtest.New(t), archive.Unpack(t, source+"stores-"+commit+".tgz", "postgres.sql")
 	dump, err := os.ReadFile(filepath.Join(dir, "postgres.sql"))
 	check(t, err)
-	// Older versions of psql do not have these two commands.
+	// Older versions of psql do not have \restrict and \unrestrict, and this server does not have the owner's role.
+	omitted := regexp.MustCompile(`(?m)^(\\(un)?restrict .*|ALTER .* OWNER TO postgres;)$`)
 	script := filepath.Join(dir, "load.sql")
-	check(t, os.WriteFile(script, regexp.MustCompile(`(?m)^\\(un)?restrict .*$`).ReplaceAll(dump, nil), 0o600))
+	check(t, os.WriteFile(script, omitted.ReplaceAll(dump, nil), 0o600))
 	harness.Run(t, harness.Cmd(sqlserver.Program("psql"), "-Xq", "-v", "ON_ERROR_STOP=1", "-f", script, server.URL))
 
-	ledger := harness.Build(t, ".", "-ldflags=-s", source+"main.go", source+"postgres.go")
-	harness.Run(t, harness.Cmd(ledger, "check", t.TempDir()).WithEnv("BANYAN_POSTGRES="+server.URL))
+	checker := harness.Build(t, ".", "-ldflags=-s", source+"main.go", source+"postgres.go")
+	harness.Run(t, harness.Cmd(checker, "check", t.TempDir()).WithEnv("BANYAN_POSTGRES="+server.URL))
 }

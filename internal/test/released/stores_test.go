@@ -5,14 +5,16 @@
 //	programs             the examples of 5d72ca1, with their tests
 //	programs/6fe7244     the examples that 6fe7244 added or changed, and "banyan new shop" without its go.mod
 //	programs/f29c4384    the same for f29c4384; 00-service is the service of the README
+//	programs/00f144bd    the same for 00f144bd
 //	stores.tgz           from 5d72ca1: a single-process database, a three-node database, and two ets files
 //	ledger               the stores of f29c4384, and the program that wrote them and checks them
+//	club                 the same for 00f144bd
 //
 // The copies of 13-observer are in 13-observer_test. Without that suffix, the runtime treats process types below
 // internal/ as its own and hides them from the process list that the example's test reads.
 //
-// The directory main tests the service data and the backup of 6fe7244. contrib/postgres tests the PostgreSQL dump
-// of f29c4384.
+// The directory main tests the service data and the backup of 6fe7244. contrib/postgres tests the PostgreSQL dumps
+// of f29c4384 and 00f144bd.
 //
 // internal/lint compiles the programs, and .ci/run runs their tests. Never change these files to make a test pass:
 // users have the same programs and the same data.
