@@ -29,6 +29,7 @@ var listing = flag.String("listing", "", "write the current flags, variables, ex
 var releases = map[string]int{
 	"6fe7244":  131,
 	"f29c4384": 217,
+	"00f144bd": 234,
 }
 
 // TestReleasedInterface checks the flags, environment variables, exit codes and HTTP responses of every release. Each

@@ -33,6 +33,7 @@ var releases = map[string]int{
 	"5d72ca1":  311,
 	"6fe7244":  1047,
 	"f29c4384": 1498,
+	"00f144bd": 1993,
 }
 
 // TestReleasedCommandLine checks the commands, argument counts, flags, defaults and exit codes of every release. Each

@@ -31,6 +31,7 @@ var releases = map[string]int{
 	"5d72ca1":  22,
 	"6fe7244":  36,
 	"f29c4384": 39,
+	"00f144bd": 42,
 }
 
 var freeze = flag.String("freeze", "", "write the current API to api/released/`commit`, which must not exist")

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package orders
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// Order is the input of a run.
+type Order struct {
+	ID        string
+	Cents     int64
+	ApproveIn time.Duration
+}
+
+// The errors of an order. They are declared, so errors.Is recognizes them after they have been stored.
+var (
+	ErrDeclined = service.Error("orders_declined", http.StatusPaymentRequired, "the partner declined")
+	ErrRejected = service.Error("orders_rejected", http.StatusConflict, "the order was rejected")
+)
+
+const approval workflow.Signal[bool] = "approval"
+
+var order = workflow.Define("order", func(r *workflow.Run, o Order) (parcel string, err error) {
+	if _, err := workflow.Step(r, "charge", charge, o, workflow.Undo(refund)); err != nil {
+		return "", err
+	}
+	approved, err := workflow.Await(r, approval, o.ApproveIn)
+	if err != nil {
+		return "", err // timed out or canceled: any error refunds the payment
+	}
+	if !approved {
+		return "", ErrRejected
+	}
+	return workflow.Step(r, "ship", ship, o, workflow.Timeout(5*time.Second), workflow.Undo(recall))
+})
+
+func charge(ctx context.Context, o Order) (payment string, err error) {
+	return service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), Request{"charge", o.ID, o.Cents, ""})
+}
+
+func refund(ctx context.Context, o Order, payment string) error {
+	_, err := service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), Request{"refund", o.ID, o.Cents, payment})
+	return err
+}
+
+func ship(ctx context.Context, o Order) (parcel string, err error) {
+	return service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), Request{"ship", o.ID, 0, ""})
+}
+
+// With this undo, a shipment that gives up with an unknown outcome parks the run, and is not refunded.
+func recall(ctx context.Context, o Order, parcel string) error {
+	_, err := service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), Request{"recall", o.ID, 0, parcel})
+	return err
+}
