@@ -60,11 +60,12 @@ func Build(t testing.TB, dir string, args ...string) string {
 }
 
 // BuildIn is like Build, but uses the library in another source tree, such as one from needs.Commit.
-func BuildIn(t testing.TB, tree, dir string) string {
+func BuildIn(t testing.TB, tree, dir string, args ...string) string {
 	t.Helper()
 	there, err := os.MkdirTemp(tree, "program")
 	Check(t, err)
 	defer os.RemoveAll(there)
 	Check(t, os.CopyFS(there, os.DirFS(dir)))
-	return Build(t, there, "-trimpath", "-buildvcs=false") // with -trimpath the build cache serves any directory
+	flags := []string{"-trimpath", "-buildvcs=false"} // with -trimpath the build cache serves any directory
+	return Build(t, there, append(flags, args...)...)
 }

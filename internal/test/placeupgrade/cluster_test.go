@@ -16,35 +16,73 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // cluster is three nodes of testdata/node.
 type cluster struct {
 	*harness.Cluster
-	t *testing.T
+	t       *testing.T
+	created time.Time
 
-	mu    sync.Mutex
-	fired map[string]bool // the reminders whose handler has run
+	mu      sync.Mutex
+	printed int              // the number of events
+	events  map[string][]int // for each text, its positions among all events
+}
+
+// build compiles files of testdata/node with a released commit, and with this tree.
+func build(t *testing.T, commit string, files ...string) (old, current string) {
+	t.Helper()
+	const dir = "testdata/node"
+	return harness.BuildIn(t, needs.Commit(t, commit), dir, files...), harness.Build(t, dir, files...)
 }
 
 func newCluster(t *testing.T) *cluster {
-	c := &cluster{t: t, fired: map[string]bool{}}
+	c := &cluster{t: t, created: time.Now(), events: map[string][]int{}}
 	var err error
-	c.Cluster, err = harness.New(t).NewCluster(harness.Command{Consume: c.recordFired}, 3, "a-secret-of-this-test")
+	c.Cluster, err = harness.New(t).NewCluster(harness.Command{Consume: c.record}, 3, "a-secret-of-this-test")
 	harness.Check(t, err)
+	c.Command.Env = []string{"LEDGER_LOCKS=" + c.Dir}
 	c.Client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: workers}, Timeout: 30 * time.Second}
 	t.Cleanup(c.Client.CloseIdleConnections)
 	return c
 }
 
-func (c *cluster) recordFired(line string) bool {
-	id, ok := strings.CutPrefix(line, "fired ")
-	if ok {
+// record takes the events and violations from the output of a node.
+func (c *cluster) record(line string) bool {
+	switch word, text, _ := strings.Cut(line, " "); word {
+	case "event":
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.fired[id] = true
+		c.events[text] = append(c.events[text], c.printed)
+		c.printed++
+		return true
+	case "violation":
+		c.t.Error(text)
 	}
-	return ok
+	return false
+}
+
+// occurrences returns the positions at which nodes have printed an event. Only those of one process are in order.
+func (c *cluster) occurrences(words ...string) []int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Clone(c.events[strings.Join(words, " ")])
+}
+
+// everywhere returns an error unless each node has printed the event "KIND NODE ID".
+func (c *cluster) everywhere(kind, id string) error {
+	for _, n := range c.Nodes {
+		if c.occurrences(kind, n.Name, id) == nil {
+			return fmt.Errorf("%s has not %s %s", n.Name, kind, id)
+		}
+	}
+	return nil
+}
+
+// others returns all nodes but one.
+func (c *cluster) others(except *harness.Node) []*harness.Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == except })
 }
 
 // await polls until check returns nil.

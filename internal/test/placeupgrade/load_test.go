@@ -5,11 +5,13 @@
 package placeupgrade
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -24,23 +26,33 @@ const (
 	clientsPerNode = 4
 )
 
-// load sends operations, each once and with an ID of its own, and remembers what it was told.
+// load sends operations, each with an ID of its own, and records their outcomes.
 type load struct {
 	c *cluster
-	// horizon is how far ahead reminders are set, at most.
+	// horizon is how far ahead reminders and other delayed work are set, at most.
 	horizon atomic.Int64
 	stopped atomic.Bool
 	clients sync.WaitGroup
 
-	mu   sync.Mutex
-	sent map[string]*operation // by ID
-	acks map[*harness.Node]int
+	mu    sync.Mutex
+	sent  []*operation
+	keyed []*operation // those of sent that have an idempotency key
+	acks  map[*harness.Node]int
 }
 
+// operation is the request POST /VERB/KEY/ID?QUERY. It is sent once, unless it is keyed.
 type operation struct {
-	verb, key string
-	outcome   outcome
+	verb, key, id string
+	query         url.Values
+	effects       []entry // what it adds to ledgers
+
+	// Guarded by load.mu:
+	outcome outcome
+	reply   int // of a keyed operation whose outcome is known
 }
+
+// entry is an ID in the ledger with the given key.
+type entry struct{ key, id string }
 
 type outcome int
 
@@ -50,60 +62,113 @@ const (
 	refused                     // not at all
 )
 
+func (o outcome) String() string { return []string{"unknown", "acknowledged", "refused"}[o] }
+
 func newLoad(c *cluster) *load {
-	l := &load{c: c, sent: map[string]*operation{}, acks: map[*harness.Node]int{}}
+	l := &load{c: c, acks: map[*harness.Node]int{}}
 	c.t.Cleanup(l.stop)
 	return l
 }
 
-// send reports whether the operation was acknowledged. verb is write, cast or remind.
-func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool {
-	op := &operation{verb: verb, key: key}
+// newOperation records an operation that adds its ID to the ledger of key.
+func (l *load) newOperation(verb, key string, after time.Duration) *operation {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	id := fmt.Sprint(verb[:1], len(l.sent))
-	l.sent[id] = op
-	l.mu.Unlock()
+	op := &operation{verb: verb, key: key, id: id, effects: []entry{{key, id}}}
+	op.query = url.Values{"after": {fmt.Sprint(after.Milliseconds(), "ms")}}
+	l.sent = append(l.sent, op)
+	return op
+}
 
+// expect adds an effect: the operation's ID, with a suffix, in the ledger of key.
+func (op *operation) expect(key, suffix string) {
+	op.effects = append(op.effects, entry{key, op.id + suffix})
+}
+
+func (op *operation) path() string {
+	return fmt.Sprintf("/%s/%s/%s?%s", op.verb, op.key, op.id, op.query.Encode())
+}
+
+// delay returns a random duration within the horizon.
+func (l *load) delay() time.Duration { return rand.N(time.Duration(l.horizon.Load())) }
+
+// send sends an operation without an idempotency key, and reports whether it was acknowledged.
+func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool {
+	op := l.newOperation(verb, key, after)
 	var done bool
-	err := post(n, fmt.Sprintf("/%s/%s/%s?after=%dms", verb, key, id, after.Milliseconds()), &done)
+	err := post(n, op.path(), &done)
+	l.checkStatus(err)
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	answer, answered := errors.AsType[*harness.StatusError](err)
 	switch {
 	case err == nil && done:
 		op.outcome = acknowledged
 		l.acks[n]++
-	case answered && answer.Status == http.StatusServiceUnavailable && strings.Contains(answer.Body, `"maybe":false`):
+	case unavailable(err) && strings.Contains(err.Error(), `"maybe":false`):
 		op.outcome = refused
-	case answered && answer.Status != http.StatusServiceUnavailable:
-		l.c.t.Errorf("no handler returns an error, but: %v", err)
 	}
 	return op.outcome == acknowledged
 }
 
-// start runs clients against every node, whether it is up or not.
-func (l *load) start() {
+// sendKeyed sends or repeats an operation whose ID is its idempotency key. The reply is the length of its ledger, so
+// a second run would give another one, or 0 for a refusal.
+func (l *load) sendKeyed(n *harness.Node, op *operation) error {
+	var reply int
+	err := post(n, op.path(), &reply)
+	l.checkStatus(err)
+	if err != nil {
+		return err
+	}
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.acks[n]++
+	switch {
+	case op.outcome != unknown:
+		if reply != op.reply {
+			l.c.t.Errorf("%s got the reply %d, and its repeat on %s got %d", op.path(), op.reply, n.Name, reply)
+		}
+	case reply == 0:
+		op.outcome = refused
+	default:
+		op.outcome = acknowledged
+		op.reply = reply
+	}
+	return nil
+}
+
+// checkStatus fails the test if a node has responded with an error that is not temporary.
+func (l *load) checkStatus(err error) {
+	if _, answered := errors.AsType[*harness.StatusError](err); answered && !unavailable(err) {
+		l.c.t.Errorf("no handler returns an error, but: %v", err)
+	}
+}
+
+// start runs clients against every node, whether it is up or not. The pause between the operations of a client limits
+// the rate, and so the size of the states.
+func (l *load) start(pause time.Duration, send func(*harness.Node) bool) {
 	for _, n := range l.c.Nodes {
 		for range clientsPerNode {
 			l.clients.Go(func() {
 				for !l.stopped.Load() {
-					pause := 20 * time.Millisecond
-					if !l.sendRandom(n) {
-						pause *= 5
+					if send(n) {
+						<-time.After(pause)
+					} else {
+						<-time.After(max(pause, 100*time.Millisecond))
 					}
-					<-time.After(pause) // limits the rate, and so the size of the states
 				}
 			})
 		}
 	}
 }
 
-func (l *load) sendRandom(n *harness.Node) bool {
+// sendBasic sends a random operation that 6fe7244 supports.
+func (l *load) sendBasic(n *harness.Node) bool {
 	hot := fmt.Sprint("hot", rand.N(40))      // always awake
 	sleepy := fmt.Sprint("idle", rand.N(600)) // mostly asleep
 	other := []string{"treasury", "branch0", "branch1"}[rand.N(3)]
-	after := rand.N(time.Duration(l.horizon.Load()))
 	switch rand.N(12) {
 	case 0:
 		return l.send(n, "write", other, 0)
@@ -112,9 +177,9 @@ func (l *load) sendRandom(n *harness.Node) bool {
 	case 2, 3:
 		return l.send(n, "cast", hot, 0)
 	case 4:
-		return l.send(n, "remind", hot, after)
+		return l.send(n, "remind", hot, l.delay())
 	case 5:
-		return l.send(n, "remind", sleepy, after)
+		return l.send(n, "remind", sleepy, l.delay())
 	case 6, 7:
 		return l.send(n, "write", sleepy, 0)
 	default:
@@ -146,13 +211,13 @@ func (l *load) awaitProgress(nodes ...*harness.Node) {
 	})
 }
 
-// forEach calls f for all keys, concurrently and with all nodes in turn.
-func (l *load) forEach(keys []string, f func(n *harness.Node, key string)) {
+// forEach calls f for all items, concurrently and with all nodes in turn.
+func forEach[T any](c *cluster, items []T, f func(*harness.Node, T)) {
 	var work sync.WaitGroup
 	for w := range workers {
 		work.Go(func() {
-			for i := w; i < len(keys); i += workers {
-				f(l.c.Nodes[i%len(l.c.Nodes)], keys[i])
+			for i := w; i < len(items); i += workers {
+				f(c.Nodes[i%len(c.Nodes)], items[i])
 			}
 		})
 	}
@@ -162,31 +227,32 @@ func (l *load) forEach(keys []string, f func(n *harness.Node, key string)) {
 // awaitReminders waits until all acknowledged reminders have fired. It calls no entity, since that would wake it.
 func (l *load) awaitReminders() {
 	l.c.t.Helper()
-	var waiting []string
-	for id, op := range l.sent {
-		if op.verb == "remind" && op.outcome == acknowledged {
-			waiting = append(waiting, id)
-		}
-	}
+	waiting := slices.Clone(l.sent)
 	l.c.await(func() error {
-		l.c.mu.Lock()
-		defer l.c.mu.Unlock()
-		if waiting = slices.DeleteFunc(waiting, func(id string) bool { return l.c.fired[id] }); len(waiting) == 0 {
+		waiting = slices.DeleteFunc(waiting, func(op *operation) bool {
+			return op.verb != "remind" || op.outcome != acknowledged || l.c.occurrences("fired", op.id) != nil
+		})
+		if len(waiting) == 0 {
 			return nil
 		}
-		return fmt.Errorf("%d reminders have not fired, such as %s of %s", len(waiting), waiting[0], l.sent[waiting[0]].key)
+		return fmt.Errorf("%d reminders have not fired, such as %s of %s", len(waiting), waiting[0].id, waiting[0].key)
 	})
 }
 
-// verify reads every key and compares it with the outcomes. The clients must have stopped.
-func (l *load) verify() {
-	t, keys, stored := l.c.t, map[string]bool{}, map[string]int{}
+// ledgers has the IDs of each key, in the order in which they were added.
+type ledgers map[string][]string
+
+// read returns the ledgers that operations may have changed.
+func (l *load) read() (ledgers, error) {
+	stored := ledgers{}
 	for _, op := range l.sent {
-		keys[op.key] = true
+		for _, e := range op.effects {
+			stored[e.key] = nil
+		}
 	}
-	var problems []string
+	var failure error
 	deadline := time.Now().Add(harness.Timeout)
-	l.forEach(slices.Collect(maps.Keys(keys)), func(n *harness.Node, key string) {
+	forEach(l.c, slices.Collect(maps.Keys(stored)), func(n *harness.Node, key string) {
 		var ids []string
 		err := post(n, "/read/"+key, &ids)
 		for unavailable(err) && time.Now().Before(deadline) {
@@ -194,30 +260,61 @@ func (l *load) verify() {
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if err != nil {
-			problems = append(problems, err.Error())
-		}
-		for _, id := range ids {
-			if stored[id]++; l.sent[id] == nil || l.sent[id].key != key {
-				problems = append(problems, fmt.Sprintf("%s has %s, which was not sent to it", key, id))
-			}
-		}
+		stored[key] = ids
+		failure = cmp.Or(failure, err)
 	})
-	counts := map[string][3]int{}
-	for id, op := range l.sent {
-		switch n := stored[id]; {
-		case n > 1, n == 0 && op.outcome == acknowledged, n == 1 && op.outcome == refused:
-			told := []string{"unknown", "acknowledged", "refused"}[op.outcome]
-			problems = append(problems, fmt.Sprintf("%s %s to %s (%s) is stored %d times", op.verb, id, op.key, told, n))
+	return stored, failure
+}
+
+// A check returns the problems that it finds in the ledgers, or in what must agree with them.
+type check func(*load, ledgers) []string
+
+// verify compares all ledgers with the outcomes, and runs further checks. The clients must have stopped.
+func (l *load) verify(checks []check) error {
+	stored, err := l.read()
+	if err != nil {
+		return err
+	}
+	problems := l.checkEffects(stored)
+	for _, check := range checks {
+		problems = append(problems, check(l, stored)...)
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("%d errors, such as:\n%s", len(problems), strings.Join(problems[:min(len(problems), 20)], "\n"))
+	}
+	return nil
+}
+
+// checkEffects finds entries that are lost, doubled, or not the effect of any operation.
+func (l *load) checkEffects(stored ledgers) (problems []string) {
+	counts := map[entry]int{}
+	for key, ids := range stored {
+		for _, id := range ids {
+			counts[entry{key, id}]++
 		}
+	}
+	for _, op := range l.sent {
+		for _, e := range op.effects {
+			if n := counts[e]; n > 1 || n == 0 && op.outcome == acknowledged || n == 1 && op.outcome == refused {
+				problems = append(problems, fmt.Sprintf("%s (%s): %s has %s %d times", op.path(), op.outcome, e.key, e.id, n))
+			}
+			delete(counts, e)
+		}
+	}
+	for e := range counts {
+		problems = append(problems, fmt.Sprintf("%s has %s, which was not sent to it", e.key, e.id))
+	}
+	return problems
+}
+
+func (l *load) logOutcomes() {
+	counts := map[string][3]int{}
+	for _, op := range l.sent {
 		count := counts[op.verb]
 		count[op.outcome]++
 		counts[op.verb] = count
 	}
-	t.Logf("operations on %d keys [unknown acknowledged refused]: %v", len(keys), counts)
-	if len(problems) > 0 {
-		t.Errorf("%d errors, such as:\n%s", len(problems), strings.Join(problems[:min(len(problems), 20)], "\n"))
-	}
+	l.c.t.Logf("operations [unknown acknowledged refused]: %v", counts)
 }
 
 func unavailable(err error) bool {

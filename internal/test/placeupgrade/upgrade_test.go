@@ -24,19 +24,19 @@ const coldKeys = 3000
 
 func coldKey(i int) string { return fmt.Sprintf("cold%04d", i) }
 
-// TestRollingUpdate updates a cluster from the released build, with a rollback halfway, upgrades its database and kills
+// TestRollingUpdate updates a cluster from 6fe7244, with a rollback halfway, upgrades its database and kills
 // the node that migrates the rows. Clients write through all nodes meanwhile. Each acknowledged write and reminder must
 // be stored exactly once.
 func TestRollingUpdate(t *testing.T) {
 	needs.Time(t)
-	old, current := harness.BuildIn(t, needs.Commit(t, "6fe7244"), "testdata/node"), harness.Build(t, "testdata/node")
+	old, current := build(t, "6fe7244", "main.go")
 	c := newCluster(t)
 	l := newLoad(c)
 	a, b := c.Nodes[0], c.Nodes[1]
-	roll := func(build, program string, nodes ...*harness.Node) {
+	roll := func(age, program string, nodes ...*harness.Node) {
 		t.Helper()
 		for _, n := range nodes {
-			c.step("restart %s with the %s build", n.Name, build)
+			c.step("restart %s with the %s build", n.Name, age)
 			c.stop(n)
 			c.start(program)
 			l.awaitProgress(c.Nodes...)
@@ -47,7 +47,7 @@ func TestRollingUpdate(t *testing.T) {
 	c.start(old)
 	writeColdKeys(l)
 	l.horizon.Store(int64(20 * time.Second)) // set by one build, fired by the other, also after the migration
-	l.start()
+	l.start(20*time.Millisecond, l.sendBasic)
 	l.awaitProgress(c.Nodes...)
 
 	roll("new", current, a, b)
@@ -59,7 +59,7 @@ func TestRollingUpdate(t *testing.T) {
 	l.horizon.Store(int64(5 * time.Second))
 
 	victim := upgradeAndKill(c)
-	survivors := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == victim })
+	survivors := c.others(victim)
 	c.step("wait for the migration")
 	c.awaitNoOldRows(survivors[0], "account:")
 	l.awaitProgress(survivors...)
@@ -91,7 +91,8 @@ func TestRollingUpdate(t *testing.T) {
 	c.step("wait for the reminders")
 	l.awaitReminders()
 	c.step("verify")
-	l.verify()
+	harness.Check(t, l.verify(nil))
+	l.logOutcomes()
 	c.awaitNoOldRows(a, "account:")
 }
 
@@ -100,7 +101,7 @@ func writeColdKeys(l *load) {
 	for i := range coldKeys {
 		keys = append(keys, coldKey(i))
 	}
-	l.forEach(keys, func(n *harness.Node, key string) {
+	forEach(l.c, keys, func(n *harness.Node, key string) {
 		for try := 0; try < 10 && !l.send(n, "write", key, 0); try++ {
 		}
 	})

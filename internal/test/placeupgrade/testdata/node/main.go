@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Node is the service of package placeupgrade. It uses only the API of commit 6fe7244.
+// Node is the service of package placeupgrade. This file uses only the API of commit 6fe7244. Each other file adds the
+// features of the release that it is named after. A test names the files to build, and all of their init functions run.
+//
+// Every effect adds an ID to a ledger, which the test reads at /read/KEY. An event that is not stored is printed as
+// "event TEXT", and a broken guarantee that only the node can see as "violation TEXT".
 package main
 
 import (
@@ -26,6 +30,19 @@ var (
 		place.Child(supervisor.Worker("branch", newLedger), place.Count(2), place.Saved()))
 )
 
+// What the other files add.
+var (
+	parts    []any                                           // for service.Main
+	handlers = map[string]handler{}                          // by pattern
+	ledgers  = map[string]func(string) banyan.Via[*Ledger]{} // by the part of a key before "-"
+	readers  = map[string]reader{}                           // likewise; they replace the call Read
+)
+
+type (
+	handler func(context.Context, *http.Request) (any, error)
+	reader  func(ctx context.Context, key string) (ids []string, err error)
+)
+
 func main() {
 	banyan.RegisterType[Entry]("#{}")
 	banyan.RegisterType[Summary]("#{}")
@@ -35,10 +52,10 @@ func main() {
 	banyan.RegisterCall[Read]("read")
 	banyan.RegisterCast[Append]("append")
 	place.RegisterReminder[Fire]("fire")
-	service.Main("ledger", accounts, treasury, branches, service.HTTP(routes))
+	service.Main("ledger", append(parts, accounts, treasury, branches, service.HTTP(routes))...)
 }
 
-// Ledger is the state of all three kinds of process. It does not deduplicate, so a second delivery shows.
+// Ledger is the state of nearly all processes. It does not deduplicate, so a second delivery shows.
 type Ledger struct {
 	Entries []Entry
 	Counts  map[string]int // by the first letter of an ID
@@ -97,7 +114,7 @@ type Fire struct{ ID string }
 
 func (m Fire) Cast(l *Ledger, _ *banyan.Self) error {
 	l.add(m.ID)
-	fmt.Println("fired", m.ID)
+	fmt.Println("event fired", m.ID)
 	return nil
 }
 
@@ -128,8 +145,17 @@ func (Read) Call(l *Ledger, _ *banyan.Self) ([]string, error) {
 	return ids, nil
 }
 
+func prefixOf(r *http.Request) string {
+	prefix, _, _ := strings.Cut(r.PathValue("key"), "-")
+	return prefix
+}
+
 func ledgerOf(r *http.Request) banyan.Via[*Ledger] {
-	switch key := r.PathValue("key"); key {
+	key := r.PathValue("key")
+	if of := ledgers[prefixOf(r)]; of != nil {
+		return of(key)
+	}
+	switch key {
 	case "treasury":
 		return treasury
 	case "branch0":
@@ -143,7 +169,7 @@ func ledgerOf(r *http.Request) banyan.Via[*Ledger] {
 
 func routes(s *service.Service) http.Handler {
 	mux := http.NewServeMux()
-	handle := func(pattern string, f func(context.Context, *http.Request) (any, error)) {
+	handle := func(pattern string, f handler) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			// Shorter than the time that a stopping service waits for its requests.
 			ctx, cancel := context.WithTimeout(r.Context(), 4*time.Second)
@@ -151,6 +177,9 @@ func routes(s *service.Service) http.Handler {
 			value, err := f(ctx, r)
 			service.Answer(w, value, err)
 		})
+	}
+	for pattern, f := range handlers {
+		handle(pattern, f)
 	}
 	handle("POST /write/{key}/{id}", func(ctx context.Context, r *http.Request) (any, error) {
 		return banyan.Call(ctx, ledgerOf(r), Write{r.PathValue("id")})
@@ -171,6 +200,9 @@ func routes(s *service.Service) http.Handler {
 		return banyan.Call(ctx, ledgerOf(r), Schedule{r.PathValue("id"), after})
 	})
 	handle("POST /read/{key}", func(ctx context.Context, r *http.Request) (any, error) {
+		if read := readers[prefixOf(r)]; read != nil {
+			return read(ctx, r.PathValue("key"))
+		}
 		return banyan.Call(ctx, ledgerOf(r), Read{})
 	})
 	handle("POST /upgrade", func(ctx context.Context, _ *http.Request) (any, error) {
