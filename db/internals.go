@@ -132,9 +132,14 @@ func (internals) DecodeKey(stored []byte, into any) bool { //lint:any a pointer 
 func (internals) InMemory() func(context.Context, *banyan.Node, Options) (*DB, error) {
 	fs := vfs.NewMem()
 	return func(ctx context.Context, node *banyan.Node, o Options) (*DB, error) {
-		o.Dir = "db"
-		return start(ctx, node, fs, o)
+		return internals{}.StartOn(ctx, node, fs, o)
 	}
+}
+
+// StartOn is Start on another file system, in a directory that replaces Options.Dir.
+func (internals) StartOn(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (*DB, error) {
+	o.Dir = "db"
+	return start(ctx, node, fs, o)
 }
 
 // foundingTime bounds the wait for the other founders of a new database to report their builds.

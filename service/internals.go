@@ -3,6 +3,7 @@
 package service
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/banyan-go/banyan"
@@ -10,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/sysmon"
 )
 
 var placeHooks = friend.Of[place.Placer]()
@@ -32,6 +34,13 @@ func (internals) Bundle(middleware func(*Service, http.Handler) http.Handler, op
 			o.apply(p)
 		}
 	})
+}
+
+// Watch raises the alarms of Run for a service that package servicetest has started, until ctx is done.
+func (internals) Watch(ctx context.Context, s *Service, m *sysmon.Monitor) {
+	s.watchDatabase(m)
+	s.watchProcesses(m)
+	s.keepWatch(ctx, m)
 }
 
 type parsedParts = servicehook.Parts[*Service, place.Placed, banyan.Option]

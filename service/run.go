@@ -101,12 +101,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer end(s.stopForRepair(ctx, damage, stopWatching))
 	defer stopWatching() // processes that wait for ctx must see it done before the node stops
 	defer end(s.DB.Close)
-	s.watchDisk(monitor)
-	s.watchDiskSpace(monitor)
-	s.watchServer(monitor)
-	s.watchReplicas(monitor)
-	s.watchConflicts(monitor)
-	s.watchGossip(monitor)
+	s.watchDatabase(monitor)
 	if c.restore != "" {
 		s.waitsFor("a backup to be restored", p.systemd)
 		if err := s.restore(ctx, c); err != nil {
@@ -119,10 +114,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := in.startProcesses(ctx); err != nil {
 		return s.brokenOff(ctx, err)
 	}
-	s.watchOutbox(monitor)
-	s.watchCommits(monitor)
-	s.watchResponses(monitor)
-	s.watchClock(monitor)
+	s.watchProcesses(monitor)
 	s.watchLoad(ctx, monitor, c.queueTimeout)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, view)
@@ -142,8 +134,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer running.Wait()
 	defer stopTasks()
 	running.Go(func() { s.notifyWhenReady(tasks, p.systemd) })
-	running.Go(func() { s.drainWhileDiskFails(tasks) })
-	running.Go(func() { watchParkedRuns(tasks, monitor, parkedPollInterval) })
+	running.Go(func() { s.keepWatch(tasks, monitor) })
 	if c.backupDir != "" {
 		go s.scheduleBackups(tasks, name, c, monitor) // exits with tasks, unless its volume hangs
 	}

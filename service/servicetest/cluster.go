@@ -35,6 +35,8 @@ import (
 
 type startDBFunc = func(context.Context, *banyan.Node, db.Options) (*db.DB, error)
 
+type machines = servicehook.Machines[*banyan.Node, db.Options, *db.DB]
+
 var (
 	inMemory   = friend.Of[db.DB]().InMemory
 	placeHooks = friend.Of[place.Placer]()
@@ -42,8 +44,9 @@ var (
 
 type serviceParts struct {
 	servicehook.Parts[*service.Service, place.Placed, banyan.Option]
-	skewed  bool               // offsets were passed
-	offsets *wallclock.Offsets // only this module's tests can pass them
+	skewed   bool               // offsets were passed
+	offsets  *wallclock.Offsets // only this module's tests can pass them
+	machines *machines          // likewise; nil if they were not passed
 
 	rehearsal *rehearsal // nil outside Rehearse
 }
@@ -123,11 +126,15 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 	t.Helper()
 	parts := serviceParts{offsets: &wallclock.Offsets{}}
 	list = slices.DeleteFunc(slices.Clone(list), func(part any) bool { //lint:any as above
-		offsets, ok := part.(*wallclock.Offsets)
-		if ok {
-			parts.offsets, parts.skewed = offsets, true
+		switch part := part.(type) {
+		case *wallclock.Offsets:
+			parts.offsets, parts.skewed = part, true
+		case *machines:
+			parts.machines = part
+		default:
+			return false
 		}
-		return ok
+		return true
 	})
 	var err error
 	if parts.Parts, err = friend.Of[service.Service]().Parse(list); err != nil {
@@ -207,15 +214,15 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	if r := c.parts.rehearsal; r != nil && roles == nil {
 		roles, zone = r.placement(i)
 	}
+	if m := c.parts.machines; m != nil {
+		roles, zone = m.Placement(i)
+	}
 	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(placed),
 		Roles: roles, Zone: zone, Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	startDB := c.startDB[i]
-	c.mu.Unlock()
-	d, err := startDB(ctx, node, db.Options{Expect: expect, Copies: servicehook.Copies})
+	d, err := c.openDB(ctx, i, node, db.Options{Expect: expect, Copies: servicehook.Copies})
 	if err != nil {
 		return err
 	}
@@ -250,6 +257,16 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		go c.watch(life, in)
 	}
 	return err
+}
+
+func (c *Cluster) openDB(ctx context.Context, i int, node *banyan.Node, o db.Options) (*db.DB, error) {
+	if m := c.parts.machines; m != nil {
+		return m.StartDB(ctx, i, node, o)
+	}
+	c.mu.Lock()
+	startDB := c.startDB[i]
+	c.mu.Unlock()
+	return startDB(ctx, node, o)
 }
 
 func nodeName(node int) string { return fmt.Sprintf("n%d@sim", node) }
