@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import "maps"
+
+// expiry is how long after their time the manual allows expired things to remain.
+const expiry = hour + 5*minute
+
+// age lets idle time pass after all work has ended. Exactly that must be gone which is meant to expire.
+func (w *world) age() (found []Violation) {
+	before := w.takeSnapshot(0)
+	w.mu.Lock()
+	executions := len(w.executions)
+	w.mu.Unlock()
+	w.cluster.Pass(w.scenario.Age.std())
+	after := w.takeSnapshot(1)
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, err := range append(before.failures, after.failures...) {
+		w.fail(noAnswer, []string{"after idle time"}, "%v", err)
+	}
+	for _, e := range w.executions[executions:] {
+		if e.op.Wait == 0 { // delayed work is not waited for if it may have been called off
+			w.fail(tookEffectTwice, append(w.factsOf(e.token), "after idle time"), "%v, after all work had ended", e)
+		}
+	}
+	if len(w.violations) > 0 || len(w.executions) > executions {
+		return w.violations
+	}
+	want := maps.Clone(before.heads)
+	for address := range want {
+		if declarationOf(address) == session {
+			want[address] = 0
+		}
+	}
+	if !maps.Equal(after.heads, want) {
+		w.fail(stateDiffers, []string{"after idle time"}, "the last turns are %v, want %v", after.heads, want)
+	}
+	for key, entries := range before.logs {
+		if w.expires(journal) && len(after.logs[key]) > 0 {
+			w.fail(notExpired, []string{journal}, "the log of %s still has %d entries", key, len(after.logs[key]))
+		}
+		if !w.scenario.sets(journal, keepOption) && len(after.logs[key]) != len(entries) {
+			w.fail(wrongLog, []string{"after idle time"}, "the log of %s has %d of %d entries", key, len(after.logs[key]), len(entries))
+		}
+	}
+	for _, r := range w.runs {
+		if w.expires(r.ref.Workflow) && r.info.Status != "" {
+			w.fail(notExpired, []string{"run"}, "%v is still stored", r.ref)
+		}
+	}
+	return w.violations
+}
+
+func (w *world) expires(declaration string) bool {
+	keep, limited := w.scenario.setting(declaration, keepOption)
+	return limited && keep.D+expiry < w.scenario.Age
+}

@@ -1,0 +1,255 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+// clockTolerance is how far docs/guarantees.md allows wall clocks to differ.
+const clockTolerance = 5 * second
+
+// checkEffects checks that each effect has kept the promise of its result.
+func (a *analysis) checkEffects() {
+	for _, e := range a.effects {
+		if e.op.Do == Erase || e.period.to == never || a.forsaken(e.op) {
+			continue
+		}
+		if e.err != nil {
+			a.checkFailure(e)
+			continue
+		}
+		if !a.durable(e) {
+			continue
+		}
+		switch e.op.Do {
+		case Call:
+			a.checkAnswer(e)
+		case Cast:
+			a.checkCast(e)
+		case Post, Remind, Enqueue:
+			a.checkScheduled(e)
+		case Answer:
+			a.checkJobAnswer(e)
+		}
+	}
+}
+
+// durable reports whether a successful effect counts: its turn has committed, or no restore has undone it.
+func (a *analysis) durable(e *effect) bool {
+	switch {
+	case !e.succeeded():
+		return false
+	case e.op.Do == Answer:
+		return e.by.succeeded() && !a.undone("", e.by.period.from, never)
+	case e.bound:
+		return a.committed[e.by]
+	}
+	return !a.undone("", e.period.from, e.period.to)
+}
+
+// checkFailure checks that an error is true, and that it has a reason.
+func (a *analysis) checkFailure(e *effect) {
+	if e.op.Do != Call && e.by != nil {
+		return
+	}
+	refused := errors.Is(e.err, errRefused) || errors.Is(e.err, place.ErrTaken)
+	heard := e.by == nil || a.committed[e.by]
+	rollsBack := traitsOf(e.to).atomic && !e.op.has(Deferred)
+	unique := len(a.restores) == 0 && !a.mayRepeat(e.token)
+	if turns := a.turnsOf(e.token); refused && heard && rollsBack && unique && len(turns) > 0 {
+		a.report(failureCommitted, a.factsOf(e.token), "%v has failed with %q, but %v has committed", e, e.err, turns[0])
+	}
+	if list := a.byToken[e.token]; undelivered(e.err) && e.by == nil && !e.op.has(Once) && len(a.turnsOf(e.token)) > 0 {
+		a.report(failureCommitted, a.factsOf(e.token), "%v was not delivered (%v), but there is %v", e, e.err, list[0])
+	}
+	if errors.Is(e.err, place.ErrKeyReused) && !a.dependsOnState(e.op) && unique {
+		a.report(wrongReply, a.factsOf(e.token), "%v: %v", e, e.err)
+	}
+	// A reference is to one activation, which may stop at any time.
+	resolved := e.op.has(ByRef) || e.op.has(Routed) || e.op.has(Gathered)
+	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || resolved
+	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
+	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))
+	from := e.period.from
+	if errors.Is(e.err, banyan.ErrReplyLost) { // it is stored, so the cause may be long past
+		from = 0
+	}
+	if !explained && !interrupted && a.calmBefore(e, from) {
+		a.report(failedWithoutFault, a.factsOf(e.token), "%v: %v", e, e.err)
+	}
+}
+
+// calmBefore is calm, except for the noise that the failure of an effect has itself made.
+func (a *analysis) calmBefore(e *effect, from Duration) bool {
+	return a.unharmed(from, e.period.to) && !slices.ContainsFunc(a.noises, func(p *period) bool {
+		consequence := p.what == "" && p.to >= e.period.to && e.by != nil && p.from <= e.by.period.from
+		return !consequence && p.overlaps(from-recovery, e.period.to)
+	})
+}
+
+// dependsOnState reports whether a rerun may send another message in the place of an op.
+func (a *analysis) dependsOnState(op *Op) bool {
+	return slices.ContainsFunc(a.plan.lineage(op), func(op *Op) bool { return op.has(Stateful) })
+}
+
+// checkAnswer checks that a call made after a restore was not answered by a turn which that has undone.
+func (a *analysis) checkAnswer(e *effect) {
+	turn := a.execution(e.reply.Execution)
+	if turn == nil || turn.token != e.token {
+		a.report(wrongReply, a.factsOf(e.token), "%v got the reply of %v", e, turn)
+		return
+	}
+	if e.by == nil || !a.committed[e.by] || !turn.changes || a.committed[turn] || len(a.deletionsOf(turn.process)) > 0 {
+		return
+	}
+	if slices.ContainsFunc(a.executions, func(other *execution) bool { return other.process == turn.process && other.deletes }) {
+		return
+	}
+	for _, r := range a.restores {
+		if !r.cluster && declarationOf(turn.process) == account && turn.period.from < r.restoring && e.by.period.from >= r.restoring {
+			a.report(undoneAnswer, a.factsOf(e.token), "%v got the reply of %v", e, turn)
+		}
+	}
+}
+
+func (a *analysis) checkCast(e *effect) {
+	arrived := len(a.byToken[e.token]) > 0
+	// A deletion drops the casts that the entity has not handled.
+	if !arrived && !a.plan.volatile[e.to] && a.calm(e.period.from, e.period.to+recovery) {
+		a.report(castLost, a.factsOf(e.token), "%v has not arrived", e)
+	}
+}
+
+// happened reports whether the work for a token has ended well.
+func (a *analysis) happened(t token) bool {
+	return slices.ContainsFunc(a.byToken[t], func(e *execution) bool {
+		if e.role == turnRole {
+			return a.possible(e)
+		}
+		return e.succeeded()
+	})
+}
+
+// checkScheduled checks a post, a reminder or a job: it happens, on time, unless something has called it off.
+func (a *analysis) checkScheduled(e *effect) {
+	due := e.period.from + e.op.Wait
+	if e.op.has(Cron) {
+		due = e.period.from
+	}
+	if a.scenario.does(clockFault) {
+		due -= clockTolerance
+	}
+	revoked, certainly := a.revocation(e, due)
+	for _, run := range a.byToken[e.token] {
+		if !e.bound || run.from != e.by.id { // it may be that of an earlier try, or of another turn
+			continue
+		}
+		if run.period.from < due-millisecond && !a.hasLetter(e.op) {
+			a.report(ranEarly, append(a.factsOf(e.token), a.faultFacts()...), "%v is due at %v, but there is %v", e, due, run)
+		}
+		if certainly && len(a.restores) == 0 && !e.op.repeats() {
+			a.report(revokedRan, a.factsOf(e.token), "%v was called off, but there is %v", e, run)
+		}
+	}
+	if revoked || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
+		return
+	}
+	last := e.token
+	if e.op.repeats() {
+		_, n := e.token.parts()
+		last = newToken(e.op.ID, n+e.op.times()-1)
+	}
+	if !a.happened(last) {
+		a.report(neverHappened, slices.Concat(a.factsOf(e.token), a.deletedBuiltins), "%v; its executions: %v", e, a.byToken[last])
+	}
+}
+
+// reminderGone reports whether a reminder may have been removed with its state.
+func (a *analysis) reminderGone(e *effect) bool {
+	if e.op.Do != Remind {
+		return false
+	}
+	keysRestored := !a.restoredCluster() && a.undone(e.by.process, e.period.from, never)
+	return !a.current[e.by] || keysRestored
+}
+
+// revocation reports whether later effects may have replaced or canceled one, and whether they did so before it was
+// due.
+func (a *analysis) revocation(e *effect, due Duration) (revoked, certainly bool) {
+	if !e.op.has(Named) {
+		return false, false
+	}
+	after := false
+	for _, other := range a.effects {
+		if other == e {
+			after = true
+		}
+		replaces := other.op.has(Named) && (other.op.Do == Remind) == (e.op.Do == Remind)
+		if other.token == e.token || other.op.Value != e.op.Value || other.op.Do != Revoke && !replaces {
+			continue
+		}
+		switch {
+		case !e.bound && !other.bound: // they may overlap, and one that has failed may have taken effect
+			revoked = revoked || other.op.To == e.op.To
+		case !e.bound || !other.bound || other.by.process != e.by.process:
+		case after && a.possible(other.by):
+			revoked = true
+			certainly = certainly || a.committed[other.by] && a.committedBy[other.by] < due
+		}
+	}
+	return revoked, certainly
+}
+
+// checkJobAnswer checks that a job has answered its sender with its result or its failure, and not with both.
+func (a *analysis) checkJobAnswer(e *effect) {
+	job := e.by.token
+	answers, failures := a.turnsOf(e.token), a.turnsOf(job.failure())
+	if len(answers) > 0 && len(failures) > 0 && len(a.restores) == 0 && !a.mayRepeat(job) {
+		a.report(tookEffectTwice, a.factsOf(e.token), "%v, and %v", answers[0], failures[0])
+	}
+	// A job that was called off is not run again if its node dies before it has stored the result.
+	calledOff := e.by.op.has(Named) && !a.unharmed(e.by.period.from, e.by.period.to+recovery)
+	excused := calledOff || a.discarded(job) || a.discarded(e.token) || a.happened(job.failure())
+	if !excused && !a.happened(e.token) {
+		a.report(neverHappened, a.factsOf(e.token), "%v", e)
+	}
+}
+
+// checkPostOrder checks that the posts from one process to another are handled in order.
+func (a *analysis) checkPostOrder() {
+	type route struct{ from, to string }
+	type delivery struct {
+		post *effect
+		turn *execution
+	}
+	last := map[route]delivery{}
+	for _, e := range a.effects {
+		if e.op.Do != Post || !e.bound || !a.durable(e) || a.hasLetter(e.op) {
+			continue
+		}
+		turns := slices.DeleteFunc(a.turnsOf(e.token), func(turn *execution) bool { return turn.from != e.by.id })
+		if len(turns) == 0 {
+			continue
+		}
+		// A delayed post takes its place when it is due.
+		way := route{e.by.process, e.to}
+		earlier := last[way]
+		if earlier.post != nil && earlier.turn.id > turns[0].id && a.queuedBefore(earlier.post, e) {
+			a.report(outOfOrder, a.factsOf(e.token), "%v has overtaken %v", e, earlier.post)
+		}
+		last[way] = delivery{e, turns[0]}
+	}
+}
+
+func (a *analysis) queuedBefore(first, later *effect) bool {
+	if first.op.Wait == 0 {
+		return true
+	}
+	due := max(first.period.from+first.op.Wait, a.committedBy[first.by])
+	return due+second < later.period.from && a.idle(first.period.from, later.period.from)
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+const (
+	// prompt is how long a write may take while nothing concerns its key.
+	prompt = second
+	// lasting is how long a key may be slow or unavailable without an alarm.
+	lasting = 60 * second
+)
+
+// checkProbes checks the writes to keys that no program uses.
+func (a *analysis) checkProbes() {
+	byKey := map[string][]probe{}
+	for _, p := range a.probes {
+		byKey[p.key] = append(byKey[p.key], p)
+	}
+	for _, key := range slices.Sorted(maps.Keys(byKey)) {
+		probes := byKey[key]
+		for i, p := range probes {
+			if p.err != nil || p.period.to-p.period.from > prompt {
+				a.checkSlowProbe(p, moved(probes, i))
+			}
+		}
+		a.checkAlarmed(probes)
+	}
+}
+
+// moved reports whether the shard of a probe has changed its holder around that time, or may have.
+func moved(probes []probe, i int) bool {
+	var before, after uint64
+	for _, p := range probes[:i] {
+		before = max(before, p.fence)
+	}
+	for _, p := range probes[i:] {
+		if p.err == nil {
+			after = p.fence
+			break
+		}
+	}
+	return before != after
+}
+
+func (a *analysis) checkSlowProbe(p probe, moved bool) {
+	from, to := p.period.from, p.period.to
+	var facts []string
+	for _, noise := range a.noises {
+		if noise.what != "" && noise.overlaps(from, to) {
+			facts = append(facts, noise.what)
+		}
+	}
+	switch {
+	case a.idle(from, to) && !moved:
+		a.report(bystanderDelayed, facts, "a write to %s lasted %v: %v", p.key, p.period, p.err)
+	case p.err != nil && a.calm(from, to): // a move waits for the turns of its shard
+		a.report(failedWithoutFault, []string{"probe"}, "a write to %s lasted %v: %v", p.key, p.period, p.err)
+	}
+}
+
+// checkAlarmed checks that an alarm is raised if most writes to a key are slow or fail for a long time.
+func (a *analysis) checkAlarmed(probes []probe) {
+	if !a.scenario.Alarms {
+		return
+	}
+	since, lastBad := never, -never
+	for _, p := range probes {
+		if p.err == nil && p.period.to-p.period.from < stall {
+			continue
+		}
+		if p.period.from-lastBad > 3*probeInterval {
+			since = p.period.from
+		}
+		lastBad = p.period.to
+		if lastBad-since < lasting {
+			continue
+		}
+		if !slices.ContainsFunc(a.alarms, func(x alarm) bool { return x.meaningful() && x.seen >= since && x.since <= lastBad }) {
+			a.report(missingAlarm, a.faultFacts(), "writes to %s were slow or failed from %v to %v", p.key, since, lastBad)
+		}
+		return
+	}
+}
+
+// meaningful is false for the alarms that measure the real machine, or the whole test process.
+func (x alarm) meaningful() bool {
+	real := []sysmon.Kind{sysmon.SlowNode, sysmon.SlowGC, sysmon.Memory, sysmon.GoroutineLeak, sysmon.HotProcess, sysmon.ClockJump}
+	return !slices.Contains(real, x.kind)
+}
+
+// checkQuiet checks that nothing complains while only the operator is at work.
+func (a *analysis) checkQuiet() {
+	seen := map[string]bool{}
+	for _, r := range a.errorLogs {
+		if !seen[r.message] && a.calm(r.at, r.at) {
+			seen[r.message] = true
+			a.report(errorLogged, []string{r.message}, "at %v: %s", r.at, r.text)
+		}
+	}
+	for _, x := range a.alarms {
+		// An alarm may follow its cause by minutes, so the whole time before it must be calm.
+		expected := x.kind == "workflow runs are parked" || x.kind == "dead letters" || x.kind == "consumer is behind"
+		if x.meaningful() && !expected && !seen[string(x.kind)] && a.calm(0, x.seen) {
+			seen[string(x.kind)] = true
+			a.report(falseAlarm, []string{string(x.kind)}, "since %v: %s", x.since, x.text)
+		}
+	}
+}

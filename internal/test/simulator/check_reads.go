@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// checkReads checks that each read has seen the turns that had committed before it began.
+func (a *analysis) checkReads() {
+	for _, r := range a.reads {
+		if a.undone(r.process, 0, r.period.to) {
+			continue
+		}
+		var newest *execution
+		for _, e := range a.chains[r.process] {
+			if a.committedBy[e] < r.period.from {
+				newest = e
+			}
+		}
+		if newest == nil || r.view.head > newest.id || r.view.head == newest.id && !newest.deletes {
+			continue
+		}
+		if r.view.head != 0 || a.current[newest] {
+			a.report(staleRead, a.faultFacts(), "a read %v has seen turn %d, after %v had committed", r.period, r.view.head, newest)
+		}
+	}
+	for address, seen := range a.watched {
+		if head := a.final.heads[address]; seen.head != head {
+			a.report(wrongQuery, a.faultFacts(), "the watcher of %s stays at turn %d, and the state has %d", address, seen.head, head)
+		}
+	}
+}
+
+// checkQueries compares the indexes and lists with the final states.
+func (a *analysis) checkQueries() {
+	views := map[string]view{}
+	sums := map[string]int{}
+	owners := map[int][]string{}
+	for address, head := range a.final.heads {
+		if declaration, key := splitAddress(address); declaration == account && head != 0 {
+			v := a.execution(head).view
+			views[key] = v
+			owners[v.seat] = append(owners[v.seat], key)
+			if v.sum > 0 {
+				sums[key] = v.sum
+			}
+		}
+	}
+	s, keys := a.final, slices.Sorted(maps.Keys(views))
+	listed := slices.DeleteFunc(slices.Clone(s.keys), func(key string) bool { return strings.HasPrefix(key, probePrefix) })
+	if !slices.Equal(listed, keys) || s.count != len(s.keys) || s.exported != len(s.keys) {
+		a.report(wrongQuery, nil, "Keys gives %v, Count %d and Export %d; the accounts are %v", s.keys, s.count, s.exported, keys)
+	}
+	if !maps.Equal(s.sums, sums) {
+		a.report(wrongQuery, nil, "the index has %v, and the states have %v", s.sums, sums)
+	}
+	slices.SortStableFunc(keys, func(x, y string) int {
+		return cmp.Or(cmp.Compare(views[x].turns, views[y].turns), cmp.Compare(views[y].sum, views[x].sum))
+	})
+	if !slices.Equal(s.ranking, keys) {
+		a.report(wrongQuery, nil, "the pages have %v, want %v", s.ranking, keys)
+	}
+	duplicates := 0
+	for seat, found := range s.owners {
+		if len(owners[seat]) > 1 { // checkSeats has reported that
+			duplicates++
+		} else if found != strings.Join(owners[seat], "") {
+			a.report(wrongQuery, nil, "Find of seat %d gives %q, want %q", seat, found, owners[seat])
+		}
+	}
+	if s.duplicates != duplicates {
+		a.report(wrongQuery, nil, "%d duplicates are listed, and the owners are %v", s.duplicates, owners)
+	}
+	for _, text := range s.wrong {
+		a.report(wrongQuery, nil, "%s", text)
+	}
+}
+
+// checkLogs checks that the consumer has had the entries of all committed turns, in order, and that each log and its
+// follower have those of the current state.
+func (a *analysis) checkLogs() {
+	want := map[string][]entryID{} // by key
+	missing := 0
+	for _, e := range a.effects {
+		if e.op.Do != Append || !a.durable(e) {
+			continue
+		}
+		id := entryID{e.token, e.by.id}
+		if _, key := splitAddress(e.by.process); a.current[e.by] {
+			want[key] = append(want[key], id)
+		}
+		if _, consumed := a.cursors[id]; !consumed && missing < 3 {
+			missing++
+			a.report(consumerStuck, a.consumerFacts(), "%v", e)
+		}
+	}
+	last := map[string]entry{}
+	for _, got := range a.consumed {
+		before := last[got.key]
+		if !a.restoredCluster() && (got.cursor <= before.cursor || got.from < before.from) {
+			a.report(outOfOrder, []string{consumer}, "the consumer got %+v after %+v", got, before)
+		}
+		last[got.key] = got
+	}
+	for _, key := range slices.Sorted(maps.Keys(a.final.logs)) {
+		// A restore of keys leaves the entries of the turns that it undoes.
+		got := a.identities(a.final.logs[key], !a.restoredCluster() && len(a.restores) > 0)
+		if !slices.Equal(got, want[key]) {
+			a.report(wrongLog, a.restoreFacts(), "the log of %s has %.20v, want %.20v", key, short(got), short(want[key]))
+		} else if followed := a.identities(a.followed[key], true); slices.Contains(watchedKeys, key) && !slices.Equal(followed, got) {
+			a.report(wrongLog, append(a.restoreFacts(), "follower"), "the follower of %s has %v, want %v", key, short(followed), short(got))
+		}
+	}
+}
+
+func short[T any](list []T) []T { return list[:min(len(list), 12)] }
+
+func (a *analysis) identities(entries []entry, onlyCurrent bool) (list []entryID) {
+	for _, e := range entries {
+		if !onlyCurrent || a.current[a.execution(e.from)] {
+			list = append(list, e.identity())
+		}
+	}
+	return list
+}
+
+func (a *analysis) consumerFacts() []string {
+	for _, e := range a.executions {
+		if e.role == entryRole && e.outcome == Success && e.err != nil && e.period.from > a.fixedAt {
+			return []string{"batch times out"}
+		}
+	}
+	return a.faultFacts()
+}

@@ -1,0 +1,235 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// checkRuns checks that every run has ended, and that the provider's books agree with its status.
+func (a *analysis) checkRuns() {
+	started := map[token]bool{}
+	for _, e := range a.effects {
+		if e.op.Do == Start && a.durable(e) {
+			started[e.token] = true
+		}
+	}
+	for _, t := range slices.Sorted(maps.Keys(a.runs)) {
+		r, op := a.runs[t], a.plan.op(t)
+		switch {
+		case a.forsaken(op):
+		case r.info.Status == "" && started[t]:
+			a.report(neverHappened, a.runFacts(r), "%v was started, and is not found", r.ref)
+		case r.info.Status == "":
+		case !r.info.Status.Finished():
+			a.report(runStuck, a.runFacts(r), "%v is %s: %s%s", r.ref, r.info.Status, r.info.Problem, openSteps(r.info))
+		case !r.abandoned && !a.restoredCluster(): // a restored run may take another path than the first time
+			a.checkBooks(r, op.Body)
+		}
+	}
+	signals := map[token]token{}
+	for _, await := range slices.Sorted(maps.Keys(a.received)) {
+		signal := a.received[await]
+		if other, twice := signals[signal]; twice && len(a.restores) == 0 && !a.mayRepeat(signal) && !a.mayRepeat(await) {
+			a.report(tookEffectTwice, a.factsOf(signal), "%s and %s have both received %s", other, await, signal)
+		}
+		signals[signal] = await
+	}
+}
+
+func openSteps(info workflow.Info) string {
+	var w words
+	for _, step := range info.Steps {
+		w.addIf(step.Finished.IsZero(), " %s is %s", step.Name, step.State)
+	}
+	return strings.Join(w, ";")
+}
+
+func (a *analysis) checkBooks(r *run, ops []*Op) {
+	for _, op := range ops {
+		switch op.Do {
+		case Parallel, Branch:
+			a.checkBooks(r, op.Body)
+		case Activity, Call, Child:
+			for i := range op.times() {
+				a.checkStep(r, op, r.token.below(op, i))
+			}
+		}
+	}
+}
+
+func (a *analysis) checkStep(r *run, op *Op, t token) {
+	completed := r.info.Status == workflow.Completed
+	facts := func() []string { return append(a.runFacts(r), a.factsOf(t)...) }
+	if completed && !op.has(Revised) && !a.mayHaveEffect(t) {
+		a.report(booksDiffer, facts(), "%v has completed without %s", r.ref, t)
+	}
+	if op.Undo == nil {
+		return
+	}
+	_, n := t.parts()
+	undo := newToken(op.Undo.ID, n)
+	if completed && a.hasEffect(undo) {
+		a.report(booksDiffer, facts(), "%v has completed, and %s was undone", r.ref, t)
+	}
+	if !completed && a.hasEffect(t) && !a.mayHaveEffect(undo) {
+		a.report(notUndone, facts(), "%v has %s, and %s has taken effect: %v", r.ref, r.info.Status, t, a.byToken[t])
+	}
+}
+
+// hasEffect reports whether a step has charged the provider, a call has committed, or a child has completed.
+func (a *analysis) hasEffect(t token) bool {
+	child := a.runs[t]
+	return len(a.charges[t]) > 0 || len(a.turnsOf(t)) > 0 || child != nil && child.info.Status == workflow.Completed
+}
+
+func (a *analysis) mayHaveEffect(t token) bool {
+	return a.hasEffect(t) || a.happened(t) || a.forsaken(a.plan.op(t))
+}
+
+// checkLimits checks the limits of a job type when an attempt begins. mu must be held.
+func (w *world) checkLimits(e *execution) {
+	name := e.op.To
+	if e.attempt < 1 {
+		w.fail(stateDiffers, nil, "%v is attempt %d", e, e.attempt)
+	}
+	for _, p := range w.pauses {
+		const announcement = 6 * second
+		if p.what == name && now() > p.from+announcement && now() < p.to && w.pausedOnce(name) && w.unharmed(p.from, now()) {
+			w.fail(limitExceeded, []string{"pause"}, "%v began during a pause %v", e, p)
+		}
+	}
+	if !w.scenario.sets(name, "Concurrency", "Limit", "LimitBy") {
+		return
+	}
+	running := map[string]int{}
+	oldest := now()
+	for _, other := range w.executions {
+		if other.role != jobRole || other.op.To != name || other.period.to != never || other.node.state == nodeGone {
+			continue
+		}
+		oldest = min(oldest, other.period.from)
+		running["Limit"]++
+		if other.node == e.node {
+			running["Concurrency"]++
+		}
+		if other.token.tenant() == e.token.tenant() {
+			running["LimitBy"]++
+		}
+	}
+	for option, n := range running {
+		limit, _ := w.scenario.setting(name, option)
+		if limit.N > 0 && n > limit.N && (option == "Concurrency" || !w.maybeCutOff(oldest)) {
+			w.fail(limitExceeded, append(slices.Clone(w.deletedBuiltins), option), "%v is one of %d, with %v", e, n, limit)
+		}
+	}
+}
+
+// pausedOnce is false if another command may have resumed a job type.
+func (w *world) pausedOnce(name string) bool {
+	n := 0
+	for a := range w.scenario.actions() {
+		if a.Do == "pause-jobs" && a.On == name {
+			n++
+		}
+	}
+	return n == 1
+}
+
+// maybeCutOff reports whether a node that is still running may have lost its lease since a time. Its jobs no longer
+// count then. The kill of a single node does not cause that.
+func (w *world) maybeCutOff(since Duration) bool {
+	faults := 0
+	for _, p := range w.faults {
+		if !p.overlaps(since-recovery, now()) {
+			continue
+		}
+		faults++
+		if p.what != killFault {
+			return true
+		}
+	}
+	return faults > 0 && faults+len(w.operations) > 1
+}
+
+func (a *analysis) checkRates() {
+	for _, name := range []string{mail, charge} {
+		rate, limited := a.scenario.setting(name, "Rate")
+		if !limited {
+			continue
+		}
+		starts := slices.DeleteFunc(slices.Clone(a.executions), func(e *execution) bool { return e.role != jobRole || e.op.To != name })
+		for i := rate.N; i < len(starts); i++ {
+			// A permit travels to its job, so starts may be closer together than their grants.
+			const jitter = 100 * millisecond
+			first, last := starts[i-rate.N].period.from, starts[i].period.from
+			if last-first < rate.D-jitter && a.unharmed(first, last) {
+				a.report(limitExceeded, append(slices.Clone(a.deletedBuiltins), "Rate"), "%d jobs began from %v to %v, with %v",
+					rate.N+1, first, last, rate)
+				break
+			}
+		}
+	}
+}
+
+// defaultGrace is that of place.Grace.
+const defaultGrace = 5 * second
+
+// checkRepeats checks that a job or a step runs again only after a failure or a fault, or if it outlasts its grace.
+func (a *analysis) checkRepeats() {
+	for _, t := range a.tokens() {
+		list := a.byToken[t]
+		for i := 1; i < len(list); i++ {
+			first, again := list[i-1], list[i]
+			if first.role != jobRole && first.role != stepRole || first.outcome != Success || first.from != again.from {
+				continue
+			}
+			if !a.unharmed(first.period.from, again.period.from) || a.mayRepeat(t) || len(a.restores) > 0 {
+				continue
+			}
+			grace := defaultGrace
+			if s, ok := a.scenario.setting(a.plan.workOf(first.op), "Grace"); ok {
+				grace = s.D
+			}
+			cutShort := first.canceled && first.period.to-first.period.from < grace
+			if first.succeeded() && first.period.to-first.period.from < grace || cutShort {
+				a.report(repeatedWithoutFault, a.factsOf(t), "%v ended at %v with %v, and there is %v", first, first.period.to, first.err, again)
+			}
+		}
+	}
+}
+
+// checkDeadLetters checks that only work which has failed, or whose nodes have died, is given up.
+func (a *analysis) checkDeadLetters() {
+	// Twenty attempts take about ten minutes.
+	const retries = 15 * minute
+	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
+		l := a.deadLetters[id]
+		guilty := ownFailure(l.err) ||
+			slices.ContainsFunc(a.byToken[l.token], func(e *execution) bool { return e.outcome != Success || e.err != nil })
+		if !guilty && a.onlyPoison(l.failed-retries, l.failed) {
+			a.report(innocentGivenUp, []string{l.name}, "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
+		}
+	}
+}
+
+// onlyPoison reports whether the only faults in a span of time, if any, are the deaths that one piece of work has
+// caused, which the scheduler must tell from the others.
+func (a *analysis) onlyPoison(from, to Duration) bool {
+	culprits := map[string]bool{}
+	for _, p := range a.faults {
+		if !p.overlaps(from, to) {
+			continue
+		}
+		culprit, death := strings.CutPrefix(p.what, deathOf(""))
+		if !death || !slices.Contains([]Verb{Post, Remind, Enqueue}, a.plan.op(token(culprit)).Do) {
+			return false
+		}
+		culprits[culprit] = true
+	}
+	return len(culprits) <= 1
+}

@@ -1,0 +1,256 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/task"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// actor performs ops: a turn, a goroutine of a process, a job or a client.
+type actor struct {
+	node      *node
+	ctx       context.Context
+	execution *execution // nil for a client
+	// self and state are set only in a handler, for effects that commit with its turn.
+	self  *banyan.Self
+	state state
+	// keyPrefix is not empty if the actor may run again without a cause, and so needs idempotency keys.
+	keyPrefix string
+	// persistent means that it continues after any error.
+	persistent bool
+}
+
+// performAll performs ops in order. It follows the manual: it continues after a refusal, and returns an error after
+// which the outcome may differ.
+func (a actor) performAll(ops []*Op, parent token) error {
+	for _, op := range ops {
+		times := op.times()
+		if op.repeats() {
+			times = 1
+		}
+		for i := range times {
+			err := a.performVia(op, parent.below(op, i))
+			if errors.Is(err, errRefused) {
+				err = a.performAll(op.Else, parent)
+			}
+			if err != nil && !isFinal(err) && !a.persistent {
+				return fmt.Errorf("%s %s: %w", op.Do, parent.below(op, i), err)
+			}
+		}
+	}
+	return nil
+}
+
+// isFinal reports whether a repeat of an effect would get the same error.
+func isFinal(err error) bool {
+	final := []error{errRefused, place.ErrTaken, place.ErrKeyReused, banyan.ErrReplyLost, workflow.ErrFinished, workflow.ErrNotFound}
+	for _, target := range final {
+		if errors.Is(err, target) {
+			return true
+		}
+	}
+	return false
+}
+
+// performVia performs an op with the context that it asks for.
+func (a actor) performVia(op *Op, t token) error {
+	self := a.self
+	if op.Via == ViaSelf || self == nil {
+		return a.perform(op, t).err
+	}
+	a.self = nil
+	perform := func(ctx context.Context) error {
+		a.ctx = ctx
+		return a.perform(op, t).err
+	}
+	switch op.Via {
+	case ViaGoroutine:
+		var done banyan.Latch
+		result := make(chan error, 1)
+		ctx := self.Context()
+		go func() {
+			result <- perform(ctx)
+			done.Open()
+		}()
+		if err := done.Wait(self); err != nil {
+			return err
+		}
+		return <-result
+	case ViaTask:
+		result := make(chan error, 1) // a task that returns an error crashes its owner
+		job, err := task.Async(self, func(ctx context.Context) (bool, error) {
+			result <- perform(ctx)
+			return true, nil
+		})
+		if err != nil {
+			return err
+		}
+		if _, err := job.Await(self); err != nil {
+			return err
+		}
+		return <-result
+	}
+	return perform(self.Context())
+}
+
+// perform causes a token, and records that.
+func (a actor) perform(op *Op, t token) *effect {
+	w := a.node.w
+	_, n := t.parts()
+	e := &effect{op: op, token: t, to: addressOf(op, n), by: a.execution, period: period{from: now(), to: never}}
+	e.bound = a.self != nil && op.Do != Call && op.Do != Erase || op.Do == Answer
+	w.locked(func() {
+		w.effects = append(w.effects, e)
+		if op.has(SlowStart) && !w.fixed {
+			_, key := splitAddress(e.to)
+			w.slowStarts[key] = op.Takes
+		}
+	})
+	reply, err := a.cause(e, a.message(e))
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if a.node.state == nodeGone && err == nil { // nobody hears what a killed node says
+		err = errGone
+	}
+	e.period.to = now()
+	e.reply = reply
+	e.err = err
+	if err == nil {
+		w.confirm(reply.Execution, byReply)
+	}
+	w.tracef("%v: %d, %v", e, reply.Execution, err)
+	return e
+}
+
+const largeMessage = 200 << 10
+
+func (a actor) message(e *effect) Message {
+	m := Message{Token: e.token, ReadOnly: e.op.has(ReadOnly), Idempotent: e.op.has(Idempotent)}
+	// A cast may leave before its turn commits, and the reply of a job has no turn.
+	if e.bound && e.op.Do != Cast && e.op.Do != Answer {
+		m.From = a.execution.id
+		m.Sender = declarationOf(a.execution.process)
+	}
+	if e.op.has(Stateful) && a.self != nil {
+		m.State = a.state.core().Turns
+	}
+	if e.op.has(Large) {
+		m.Padding = make([]byte, largeMessage)
+	}
+	return m
+}
+
+// key returns the idempotency key of a token. An empty one means none.
+func (a actor) key(t token) banyan.CallOption {
+	if a.keyPrefix == "" {
+		return place.Once("")
+	}
+	return place.Once(a.keyPrefix + string(t))
+}
+
+// nameOf returns the name of a reminder, or of a named post or job.
+func nameOf(op *Op, t token) string {
+	if op.has(Named) || op.Do == Revoke {
+		return fmt.Sprint("n", op.Value)
+	}
+	return string(t)
+}
+
+func postOptions(op *Op, t token) (opts []place.PostOption) {
+	if op.Wait > 0 {
+		opts = append(opts, place.After(op.Wait.std()))
+	}
+	if op.has(Named) {
+		opts = append(opts, place.Named(nameOf(op, t)))
+	}
+	if op.has(Urgent) {
+		opts = append(opts, place.Urgent())
+	}
+	return opts
+}
+
+// cause makes the call into Banyan for an effect.
+func (a actor) cause(e *effect, m Message) (Reply, error) {
+	b, op := a.node.build, e.op
+	declaration, key := splitAddress(e.to)
+	switch op.Do {
+	case Call:
+		return b.processes[declaration].call(a.ctx, key, op, m, a.key(e.token))
+	case Cast:
+		return Reply{}, b.processes[declaration].cast(a.ctx, key, m)
+	case Post:
+		return Reply{}, a.post(b.processes[declaration], key, op, m)
+	case Erase:
+		return Reply{}, b.processes[declaration].entities().Delete(a.ctx, key)
+	case Enqueue:
+		return Reply{}, a.enqueue(b.jobs[declaration], op, m)
+	case Revoke:
+		if a.self == nil {
+			return Reply{}, b.jobs[declaration].Cancel(a.ctx, nameOf(op, e.token))
+		}
+		return Reply{}, place.Cancel(a.self, nameOf(op, e.token))
+	case Answer:
+		return Reply{}, b.processes[declarationOf(a.node.w.plan.hostOf(op))].answer(a.ctx, m)
+	case Start:
+		return Reply{}, b.workflows[declaration].Start(a.ctx, string(e.token), m)
+	case Signal:
+		return Reply{}, signalOf(op).Send(a.ctx, refOf(op.To), m, a.key(e.token))
+	case Cancel:
+		return Reply{}, refOf(op.To).Cancel(a.ctx)
+	}
+	return Reply{}, a.changeOwn(op, m)
+}
+
+func (a actor) post(to process, key string, op *Op, m Message) error {
+	if !op.has(InTx) {
+		if place.InTurn(a.ctx) != (a.self != nil) {
+			return fmt.Errorf("place.InTurn is wrong for %v", op)
+		}
+		return to.post(a.ctx, key, m, postOptions(op, m.Token)...)
+	}
+	return a.node.service.DB.Update(a.ctx, func(tx *db.Tx) error {
+		return to.postTx(tx, key, m, postOptions(op, m.Token)...)
+	})
+}
+
+func (a actor) enqueue(job *place.Job[Message], op *Op, m Message) error {
+	opts := postOptions(op, m.Token)
+	switch {
+	case a.self != nil:
+		return job.Add(a.self, m, opts...)
+	case a.keyPrefix != "":
+		return job.EnqueueOnce(a.ctx, a.key(m.Token), m, opts...)
+	}
+	return job.Enqueue(a.ctx, m, opts...)
+}
+
+// changeOwn performs an op that only a turn can.
+func (a actor) changeOwn(op *Op, m Message) error {
+	w, b := a.node.w, a.node.build
+	switch op.Do {
+	case Remind:
+		return b.processes[declarationOf(a.execution.process)].remind(a.self, nameOf(op, m.Token), op, m)
+	case Append:
+		return b.accounts.append(a.self, m)
+	case Claim:
+		if !w.isFixed() { // a post that claims a taken value fails until the program is fixed
+			a.state.core().Seat = op.Value
+		}
+	case Put:
+		a.state.put(op.Value)
+	case Delete:
+		w.locked(func() { a.execution.deletes = true })
+		return place.Delete(a.self)
+	default:
+		panic(fmt.Sprintf("a turn cannot perform %v", op))
+	}
+	return nil
+}

@@ -1,0 +1,195 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/banyan-go/banyan/place"
+)
+
+// This file has what turns, jobs, steps and the consumer share: the record of an execution, and its scripted outcome.
+
+const (
+	// stall is the time from which a turn delays others enough to make their calls fail.
+	stall = 500 * millisecond
+	// mostDeaths allows for the four deaths after which docs/jobs.md gives work up, and for one that a fault hides.
+	mostDeaths = 5
+	// shortHang is how long a job ignores its context if its type has a limit, which it counts against meanwhile.
+	shortHang = 15 * second
+)
+
+// begin records the start of an execution, and chooses its outcome.
+func (n *node) begin(r role, m Message) (*execution, error) {
+	if err := n.enter(); err != nil {
+		return nil, err
+	}
+	w := n.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	op := w.plan.op(m.Token)
+	if op == nil {
+		w.fail(stateDiffers, nil, "a %s got a message that was never sent: %.200v", r, m)
+		return nil, place.Permanent(errors.New("unknown message"))
+	}
+	e := &execution{
+		id:        len(w.executions) + 1,
+		role:      r,
+		token:     m.Token,
+		op:        op,
+		node:      n,
+		from:      m.From,
+		outcome:   Success,
+		period:    period{from: now(), to: never},
+		confirmed: never,
+	}
+	if !m.Failed {
+		e.outcome = w.nextOutcome(e)
+	}
+	w.executions = append(w.executions, e)
+	w.byToken[e.token] = append(w.byToken[e.token], e)
+	if op.Do != Remind { // one that is due fires before the turn that has set it has committed
+		w.confirm(m.From, byMessage)
+	}
+	w.tracef("%s %d of %s begins on node %d, to end in %s", r, e.id, e.token, n.number, e.outcome)
+	return e, nil
+}
+
+// nextOutcome is called with mu held.
+func (w *world) nextOutcome(e *execution) Outcome {
+	script, earlier := e.op.Outcomes, w.byToken[e.token]
+	outcome := Success
+	switch {
+	case w.fixed || len(script) == 0:
+	case len(earlier) < len(script):
+		outcome = script[len(earlier)]
+	case e.op.has(Always):
+		outcome = script[len(script)-1]
+	}
+	if outcome != Death {
+		return outcome
+	}
+	deaths := 0
+	for _, other := range earlier {
+		if other.outcome == Death && other.period.to != never {
+			deaths++
+		}
+	}
+	// The operator's retries and restores start the count again.
+	if deaths < mostDeaths*(1+len(w.lettersOf(e.token))+len(w.restores)+w.retries) {
+		return Death
+	}
+	w.fail(killsForEver, w.factsOf(e.token), "%s has killed %d nodes, and runs again", e.token, deaths)
+	return Success
+}
+
+// The kinds of evidence that a turn has committed.
+const (
+	byReply   = "its reply"
+	byRead    = "a read"
+	byMessage = "a message or entry of it"
+)
+
+// confirm records evidence that an execution has committed. mu must be held.
+func (w *world) confirm(id int, evidence string) {
+	if e := w.execution(id); e != nil && e.confirmed == never {
+		e.confirmed = now()
+		e.evidence = evidence
+	}
+}
+
+// finish records the end of an execution.
+func (w *world) finish(e *execution, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	e.period.to = now()
+	e.err = err
+	refusedCall := e.op.Do == Call && errors.Is(err, errRefused)
+	if err != nil && !refusedCall && !e.canceled {
+		w.noises = append(w.noises, &e.period)
+	}
+	w.tracef("%s %d of %s ends: %v", e.role, e.id, e.token, err)
+}
+
+// conclude plays the outcome of an execution, and returns its error. It does not return from a panic.
+func (n *node) conclude(ctx context.Context, e *execution) error {
+	w := n.w
+	switch e.outcome {
+	case Refusal:
+		return errRefused
+	case Temporary:
+		return place.Temporary(errFailed)
+	case RetryAfter:
+		return place.RetryAfter(errFailed, (3 * second).std())
+	case Permanent:
+		return place.Permanent(errFailed)
+	case Panic:
+		w.finish(e, errFailed)
+		panic(scripted + " panic")
+	case Timeout:
+		defer w.during(&w.noises, string(Timeout))()
+		<-ctx.Done()
+		return fmt.Errorf("%s: %w", scripted, ctx.Err())
+	case Hang:
+		defer w.during(&w.noises, string(Hang))()
+		length := never
+		if w.scenario.sets(e.op.To, "Limit", "LimitBy", "Concurrency") {
+			length = shortHang
+		}
+		_ = sleepFor(n.ctx, length) // either way the attempt has failed
+		return errFailed
+	case Death:
+		endFault := w.during(&w.faults, deathOf(e.token))
+		w.spawn(func() {
+			defer endFault()
+			w.crashAndRestart(n, 0)
+		})
+		<-n.ctx.Done()
+		return errGone
+	}
+	return nil
+}
+
+func deathOf(t token) string { return "death of " + string(t) }
+
+// factsOf returns the circumstances of a token, from its program and from what has happened to it. mu must be held.
+func (w *world) factsOf(t token) (facts []string) {
+	op := w.plan.op(t)
+	if op == nil {
+		return nil
+	}
+	facts = append(facts, string(op.Do))
+	lineage := w.plan.lineage(op)
+	for _, above := range lineage {
+		if above != op {
+			facts = append(facts, "below "+string(above.Do))
+		}
+		if w.plan.detached(above) {
+			facts = append(facts, string(above.Do)+" from a goroutine")
+		}
+	}
+	for _, l := range w.deadLetters {
+		if dead := w.plan.op(l.token); l.retried && slices.Contains(lineage, dead) {
+			facts = append(facts, "retried dead "+string(dead.Do))
+		}
+	}
+	for _, e := range w.byToken[t] {
+		if e.outcome != Success {
+			facts = append(facts, string(e.outcome))
+		}
+	}
+	return append(facts, w.restoreFacts()...)
+}
+
+func (w *world) restoreFacts() []string {
+	switch {
+	case len(w.restores) == 0:
+		return nil
+	case w.restoredCluster():
+		return []string{"restore", "cluster restored"}
+	}
+	return []string{"restore", "keys restored"}
+}

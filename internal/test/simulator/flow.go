@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// run is what is known of a run of a workflow. It is guarded by the mu of the world.
+type run struct {
+	token token // of its Start or Child
+	ref   workflow.Ref
+	// info is from the last poll, and has no status if the run was not found.
+	info workflow.Info
+	// runningSince is the first of the consecutive polls that have found it running, or never.
+	runningSince Duration
+	// canceled means that the operator has canceled it. abandoned and deleted void its promises.
+	canceled, abandoned, deleted bool
+}
+
+// runToken returns the token of the run with an address such as "order/17".
+func runToken(address string) token {
+	_, id := splitAddress(address)
+	return newToken(must(strconv.Atoi(id)), 0)
+}
+
+func refOf(address string) workflow.Ref {
+	return workflow.Ref{Workflow: declarationOf(address), ID: string(runToken(address))}
+}
+
+func signalOf(op *Op) workflow.Signal[Message] {
+	return workflow.Signal[Message](fmt.Sprint("s", op.Value))
+}
+
+// noteRun is called with mu held.
+func (w *world) noteRun(t token, ref workflow.Ref) *run {
+	if w.runs[t] == nil {
+		w.runs[t] = &run{token: t, runningSince: never}
+	}
+	w.runs[t].ref = ref // the id of a child changes if a restore has undone its parent
+	return w.runs[t]
+}
+
+// flow is the function of every workflow, for one run on one build.
+type flow struct {
+	w     *world
+	build *build
+	token token
+}
+
+func (f *flow) run(r *workflow.Run) (Reply, error) {
+	op := f.w.plan.op(f.token)
+	f.w.locked(func() { f.w.noteRun(f.token, f.build.workflows[op.To].Of(r.ID())) })
+	return Reply{Fence: uint64(op.ID)}, f.sequence(r, op.Body)
+}
+
+func (f *flow) sequence(r *workflow.Run, ops []*Op) error {
+	for _, op := range ops {
+		for i := range op.times() {
+			t := f.token.below(op, i)
+			if err := f.perform(r.Scope(string(t)), op, t); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// stepName is the name of every step within its scope, which is its token.
+const stepName = "step"
+
+func (f *flow) perform(r *workflow.Run, op *Op, t token) (err error) {
+	if op.has(Revised) && !f.build.Revised && !r.Has(stepName) {
+		return nil
+	}
+	m := Message{Token: t}
+	switch op.Do {
+	case Activity:
+		_, err = workflow.Step(r, stepName, runStep, m, f.options(op, t)...)
+	case Call:
+		declaration, key := splitAddress(op.To)
+		var reply Reply
+		reply, err = f.build.processes[declaration].callStep(r, stepName, key, m, f.options(op, t)...)
+		f.w.locked(func() { f.w.confirm(reply.Execution, byReply) })
+	case Child:
+		_, err = workflow.Child(r, stepName, f.build.workflows[op.To], m, f.options(op, t)...)
+	case Sleep:
+		err = workflow.Sleep(r, stepName, op.Wait.std())
+	case Await:
+		err = f.await(r, op, t)
+	case Parallel:
+		var branches []func(*workflow.Run) error
+		for _, branch := range op.Body {
+			branches = append(branches, func(r *workflow.Run) error { return f.sequence(r, branch.Body) })
+		}
+		err = workflow.Parallel(r, branches...)
+	case Fail:
+		err = errRefused
+	case Crash:
+		panic(scripted + " panic in a workflow")
+	}
+	return err
+}
+
+func (f *flow) await(r *workflow.Run, op *Op, t token) error {
+	signal, err := workflow.Await(r, signalOf(op), op.Wait.std())
+	if errors.Is(err, workflow.ErrTimeout) {
+		return nil
+	}
+	if signal.Token == "" { // an error, or the run is compensating
+		return err
+	}
+	w := f.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if earlier, replay := w.received[t]; replay && earlier != signal.Token && !w.restoredCluster() && !w.forsaken(op) {
+		w.fail(wrongReply, w.factsOf(t), "%s has received %s, and in a replay %s", t, earlier, signal.Token)
+	}
+	w.received[t] = signal.Token
+	return err
+}
+
+func (f *flow) options(op *Op, t token) []workflow.StepOption {
+	opts := retryOptions(op)
+	undo := op.Undo
+	if undo == nil {
+		return opts
+	}
+	_, n := t.parts()
+	m := Message{Token: newToken(undo.ID, n)}
+	if undo.Do == Call {
+		declaration, key := splitAddress(undo.To)
+		return append(opts, f.build.processes[declaration].undoCall(key, m, retryOptions(undo)...))
+	}
+	if op.Do == Call {
+		return append(opts, f.build.processes[declarationOf(op.To)].undoStep(m, retryOptions(undo)...))
+	}
+	return append(opts, undoStep[Message](m, retryOptions(undo)...))
+}
+
+// undoStep reverses a step whose input is an I.
+func undoStep[I any](m Message, opts ...workflow.StepOption) workflow.StepOption {
+	return workflow.Undo(func(ctx context.Context, _ I, _ Reply) error {
+		_, err := runStep(ctx, m)
+		return err
+	}, opts...)
+}
+
+const hastyTimeout = 3 * second
+
+func retryOptions(op *Op) (opts []workflow.StepOption) {
+	if op.has(Hasty) {
+		opts = append(opts, workflow.Timeout(hastyTimeout.std()), workflow.MaxAttempts(2))
+	}
+	if op.has(Brief) {
+		opts = append(opts, workflow.RetryFor((5 * second).std()))
+	}
+	return opts
+}
+
+// forsaken reports whether the operator has deleted a run that an op is part of. A repeat of its start then begins
+// another run. mu must be held.
+func (w *world) forsaken(op *Op) bool {
+	for _, above := range w.plan.lineage(op) {
+		if r := w.runs[newToken(above.ID, 0)]; r != nil && r.deleted {
+			return true
+		}
+	}
+	return false
+}

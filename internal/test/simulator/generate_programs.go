@@ -1,0 +1,436 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"fmt"
+	"slices"
+)
+
+const (
+	maxDepth = 3
+	names    = 2 // of reminders, posts and jobs, and of signals
+)
+
+// site is where an op is performed. It decides which ops the manual allows.
+type site struct {
+	depth int
+	// process is the address of the caller, or "" for a client, a job or a workflow.
+	process string
+	// bound means that effects can commit with a turn. inHandler means that there is a self.
+	bound, inHandler bool
+	// job means that the code runs at least once, so that it needs idempotency keys.
+	job bool
+}
+
+func (s site) client() bool { return s.process == "" && !s.job }
+
+func (g *generator) newOp(do Verb) *Op {
+	g.lastID++
+	return &Op{ID: g.lastID, Do: do}
+}
+
+func (g *generator) flag(op *Op, f Flag, oneIn int) bool {
+	if !g.sometimes(string(f), oneIn) {
+		return false
+	}
+	op.Flags = append(op.Flags, f)
+	return true
+}
+
+// program returns the request of a client.
+func (g *generator) program() *Op {
+	for {
+		verb := pickAllowed(g, Call, Post, Cast, Enqueue, Erase, Revoke, Start, Start, Signal, Signal, Cancel)
+		if g.oneIn(2) {
+			verb = Call
+		}
+		if op := g.op(verb, site{}); op != nil {
+			return op
+		}
+	}
+}
+
+// body returns what a turn or a job does.
+func (g *generator) body(at site) (ops []*Op) {
+	verbs := []Verb{Call, Call}
+	switch {
+	case at.job:
+		verbs = append(verbs, Enqueue, Start, Signal)
+	case at.bound:
+		verbs = append(verbs, Post, Post, Cast, Enqueue, Enqueue, Erase, Revoke, Start, Signal, Cancel)
+	case traitsOf(at.process).durable:
+		verbs = append(verbs, Post, Enqueue)
+	}
+	if at.bound && traitsOf(at.process).rich() {
+		verbs = append(verbs, Remind, Remind, Put, Delete)
+	}
+	if at.bound && declarationOf(at.process) == account {
+		verbs = append(verbs, Append, Append, Claim, Claim)
+	}
+	for range g.random.IntN(4) {
+		verb := pickAllowed(g, Call, verbs...)
+		leaf := verb == Put || verb == Claim || verb == Append
+		if at.depth >= maxDepth && !leaf {
+			continue
+		}
+		if op := g.op(verb, at); op != nil {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
+// op returns nil if the verb has nothing to apply to.
+func (g *generator) op(verb Verb, at site) *Op {
+	op := g.newOp(verb)
+	outsideVerbs := []Verb{Call, Post, Enqueue, Erase, Start, Signal}
+	if at.inHandler && slices.Contains(outsideVerbs, verb) && g.oneIn(4) {
+		op.Via = pickAllowed(g, ViaSelf, ViaContext, ViaGoroutine, ViaTask)
+	}
+	if !at.bound && at.inHandler && verb != Call && op.Via == ViaSelf { // such a turn must not write
+		op.Via = ViaContext
+	}
+	at.bound = at.bound && op.Via == ViaSelf
+	switch verb {
+	case Call:
+		return g.call(op, at)
+	case Cast, Post:
+		return g.message(op, at)
+	case Remind:
+		g.reminder(op, at)
+	case Enqueue:
+		g.job(op, at)
+	case Erase:
+		op.To = g.callee(at, func(t traits) bool { return t.rich() })
+		if op.To == "" || !g.oneIn(3) {
+			return nil
+		}
+	case Delete:
+		if !g.oneIn(2) {
+			return nil
+		}
+	case Revoke:
+		op.Value = g.random.IntN(names)
+		if !at.bound {
+			op.To = mail
+		}
+	case Append:
+		g.entry(op)
+	case Claim:
+		op.Value = g.random.IntN(seats + 1)
+	case Put:
+		op.Value = g.random.IntN(16) - 3
+	case Start:
+		g.run(op, at)
+	case Signal, Cancel:
+		return g.command(op, at)
+	}
+	return op
+}
+
+// callee returns a process that the site may call, or "".
+func (g *generator) callee(at site, fits func(traits) bool) string {
+	later := g.ranked[slices.Index(g.ranked, at.process)+1:]
+	later = slices.DeleteFunc(slices.Clone(later), func(address string) bool { return !fits(traitsOf(address)) })
+	if len(later) == 0 {
+		return ""
+	}
+	return pick(g, later...)
+}
+
+func (g *generator) call(op *Op, at site) *Op {
+	op.To = g.callee(at, func(t traits) bool { return t.durable || !at.job })
+	if op.To == "" {
+		return nil
+	}
+	callee := traitsOf(op.To)
+	inside := site{depth: at.depth + 1, process: op.To, bound: callee.durable, inHandler: true}
+	if at.client() {
+		if callee.durable && !g.oneIn(3) {
+			op.Flags = append(op.Flags, Once)
+		}
+		if declarationOf(op.To) != desk {
+			g.flag(op, Dialed, 6)
+		}
+		if callee.keyed && g.sometimes(string(Scattered), 12) {
+			return g.scatter(op)
+		}
+	} else if !at.job {
+		_ = g.flag(op, ByRef, 8) || g.flag(op, Routed, 8) || g.flag(op, Gathered, 8)
+		if at.inHandler && op.Via == ViaSelf {
+			g.flag(op, Stateful, 8)
+		}
+	}
+	if callee.durable && (g.flag(op, ReadOnly, 10) || g.flag(op, Idempotent, 10)) {
+		inside.bound = false
+	}
+	if callee.durable && g.flag(op, Deferred, 8) {
+		inside.bound = false
+		inside.inHandler = false
+	}
+	if callee.durable || declarationOf(op.To) == relay {
+		op.Body = g.body(inside)
+	}
+	if op.has(Deferred) {
+		g.outcomes(op, 6, Refusal)
+	} else {
+		g.outcomes(op, 6, Refusal, Refusal, Temporary, Panic, Death)
+	}
+	g.duration(op)
+	if op.Takes > 0 && !op.has(Deferred) {
+		_ = g.flag(op, SlowReply, 4) || callee.keyed && g.flag(op, SlowStart, 4)
+	}
+	// Only a refusal that is stored can be built on.
+	stored := callee.durable && !op.has(ReadOnly) && !op.has(Idempotent)
+	if stored && at.process != "" && slices.Contains(op.Outcomes, Refusal) {
+		at.depth++
+		op.Else = g.body(at)
+	}
+	return op
+}
+
+// scatter calls many new keys at once.
+func (g *generator) scatter(op *Op) *Op {
+	op.To = fmt.Sprint(declarationOf(op.To), "/s", op.ID)
+	op.Flags = append(op.Flags, Scattered)
+	op.Times = pick(g, 4, 12)
+	return op
+}
+
+func (g *generator) message(op *Op, at site) *Op {
+	op.To = g.callee(site{}, func(t traits) bool { return t.posts })
+	op.Body = g.body(site{depth: at.depth + 1, process: op.To, bound: true, inHandler: true})
+	g.duration(op)
+	if op.Do == Cast {
+		g.outcomes(op, 10, Refusal, Panic)
+		return op
+	}
+	if at.client() {
+		g.flag(op, InTx, 3)
+	}
+	g.schedule(op, at.bound)
+	g.retriedOutcomes(op)
+	g.repeat(op, at)
+	return op
+}
+
+// schedule delays or names a post, a job or a reminder.
+func (g *generator) schedule(op *Op, mayName bool) {
+	if g.sometimes("delay", 3) {
+		op.Wait = pick(g, 300*millisecond, 3*second, 10*second, 20*second)
+	}
+	if mayName && g.flag(op, Named, 3) {
+		op.Value = g.random.IntN(names)
+	}
+}
+
+// repeat turns an op into a backlog.
+func (g *generator) repeat(op *Op, at site) {
+	if !at.bound || len(op.Body) > 0 || len(op.Outcomes) > 0 || op.Takes > second {
+		return
+	}
+	switch {
+	case g.rarely("burst", 4):
+		op.Times = pick(g, 40, 110, 300)
+		op.Takes = min(op.Takes, 50*millisecond)
+	case g.sometimes("backlog", 3):
+		op.Times = pick(g, 3, 10)
+		g.flag(op, Large, 4)
+	}
+}
+
+func (g *generator) reminder(op *Op, at site) {
+	op.Body = g.body(site{depth: at.depth + 1, process: at.process, bound: true, inHandler: true})
+	g.schedule(op, true)
+	if op.Wait == 0 {
+		op.Wait = pick(g, 0, 2*second, 8*second)
+	}
+	g.duration(op)
+	switch {
+	case g.flag(op, Every, 5):
+		op.Times = 3
+		op.Wait = min(op.Wait, 3*second)
+	case g.flag(op, Cron, 25):
+		op.Times = 1
+	default:
+		g.retriedOutcomes(op)
+	}
+}
+
+func (g *generator) job(op *Op, at site) {
+	op.To = mail
+	// The message of OnFailure is one of the accounts.
+	if (!at.bound || declarationOf(at.process) == account) && g.sometimes(charge, 2) {
+		op.To = charge
+	}
+	if at.client() && !g.oneIn(3) {
+		op.Flags = append(op.Flags, Once)
+	}
+	if g.oneIn(3) {
+		op.Body = g.body(site{depth: at.depth + 1, job: true})
+	}
+	if at.bound && traitsOf(at.process).posts && g.sometimes(string(Answer), 2) {
+		answer := g.newOp(Answer)
+		answer.Body = g.body(site{depth: at.depth + 1, process: at.process, bound: true, inHandler: true})
+		g.retriedOutcomes(answer)
+		op.Body = append(op.Body, answer)
+	}
+	g.schedule(op, true)
+	g.flag(op, Urgent, 4)
+	g.workDuration(op)
+	g.retriedOutcomes(op, Timeout, Hang)
+	g.repeat(op, at)
+}
+
+// entry describes what the consumer does with an entry.
+func (g *generator) entry(op *Op) {
+	g.outcomes(op, 5, Refusal, Refusal, Panic, Death)
+	if g.sometimes("slow consumer", 3) {
+		op.Takes = pick(g, 50*millisecond, 50*millisecond, 2*second)
+	}
+	if len(op.Outcomes) == 0 && g.sometimes("backlog", 4) {
+		op.Times = pick(g, 3, 10, 40)
+	}
+}
+
+// duration sometimes makes a turn slow, so that faults hit it between its calls and its commit.
+func (g *generator) duration(op *Op) {
+	switch {
+	case g.sometimes("stall", 40):
+		op.Takes = pick(g, second, 3*second, 8*second)
+	case g.sometimes("slow handlers", 3):
+		op.Takes = pick(g, 20*millisecond, 60*millisecond, 200*millisecond)
+	}
+}
+
+func (g *generator) workDuration(op *Op) {
+	if g.sometimes("slow work", 2) {
+		op.Takes = pick(g, 50*millisecond, 700*millisecond, 700*millisecond, 2500*millisecond)
+	}
+}
+
+// retriedOutcomes is outcomes for work that the scheduler retries.
+func (g *generator) retriedOutcomes(op *Op, more ...Outcome) {
+	g.outcomes(op, 4, append(more, Refusal, Temporary, RetryAfter, Permanent, Panic, Death)...)
+}
+
+// outcomes scripts the first executions of one op in n. A part of the seeds has no failing program at all.
+func (g *generator) outcomes(op *Op, n int, choices ...Outcome) {
+	if !g.allows("failures") && !g.allows("more failures") || !g.oneIn(n) {
+		return
+	}
+	for range pick(g, 1, 1, 2, 3) {
+		outcome := pickAllowed(g, Success, choices...)
+		if outcome != Success && (outcome != Death || g.rarely("death", 1)) {
+			op.Outcomes = append(op.Outcomes, outcome)
+		}
+	}
+	if len(op.Outcomes) == 0 {
+		return
+	}
+	// Nothing bounds the deaths that a client causes by repeating its call.
+	switch last := op.Outcomes[len(op.Outcomes)-1]; {
+	case last == Hang, last == Death && op.Do == Call:
+	case last == Death:
+		g.flag(op, Always, 2)
+	default:
+		g.flag(op, Always, 4)
+	}
+}
+
+func (g *generator) run(op *Op, at site) {
+	op.To = order
+	if at.client() && !g.oneIn(3) {
+		op.Flags = append(op.Flags, Once)
+	}
+	op.Body = g.steps(at.depth + 1)
+	g.runs = append(g.runs, op)
+}
+
+// steps returns the function of a workflow, or of a branch.
+func (g *generator) steps(depth int) (ops []*Op) {
+	for range 1 + g.random.IntN(3) {
+		verb := pickAllowed(g, Activity, Activity, Activity, Activity, Call, Sleep, Await, Child, Parallel)
+		if depth >= maxDepth && (verb == Child || verb == Parallel) {
+			verb = Activity
+		}
+		ops = append(ops, g.step(verb, depth))
+	}
+	if g.sometimes(string(Crash), 12) {
+		ops = append(ops, g.newOp(Crash))
+	} else if g.sometimes(string(Fail), 3) {
+		ops = append(ops, g.newOp(Fail))
+	}
+	return ops
+}
+
+func (g *generator) step(verb Verb, depth int) *Op {
+	op := g.newOp(verb)
+	switch verb {
+	case Activity, Call:
+		g.activity(op, depth)
+		g.flag(op, Revised, 6)
+	case Sleep:
+		op.Wait = pick(g, 500*millisecond, 5*second, 15*second)
+		if g.rarely("long wait", 4) {
+			op.Wait = 12 * minute
+		}
+	case Await:
+		op.Value = g.random.IntN(names)
+		op.Wait = pick(g, 0, 0, 5*second, 20*second)
+		if op.Wait == 0 && g.sometimes("backlog", 4) {
+			op.Times = 3
+		}
+	case Child:
+		op.To = parcel
+		op.Body = g.steps(depth + 1)
+	case Parallel:
+		for range 2 {
+			branch := g.newOp(Branch)
+			branch.Body = g.steps(depth + 1)
+			op.Body = append(op.Body, branch)
+		}
+	}
+	if (verb == Activity || verb == Call || verb == Child) && !g.oneIn(3) {
+		op.Undo = g.newOp(pickAllowed(g, Activity, Activity, Activity, Call))
+		g.activity(op.Undo, maxDepth)
+		op.Undo.Times = 0
+	}
+	return op
+}
+
+// activity fills in a step or a call of a workflow.
+func (g *generator) activity(op *Op, depth int) {
+	_ = g.flag(op, Hasty, 2) || g.flag(op, Brief, 4)
+	if op.Do == Call {
+		op.To = g.callee(site{}, func(t traits) bool { return t.posts })
+		op.Body = g.body(site{depth: depth + 1, process: op.To, bound: true, inHandler: true})
+		g.outcomes(op, 5, Refusal, Temporary, Panic)
+		return
+	}
+	g.workDuration(op)
+	g.outcomes(op, 2, Refusal, Temporary, RetryAfter, Permanent, Panic, Death, Timeout, Hang)
+	if !op.has(Hasty) && (slices.Contains(op.Outcomes, Timeout) || slices.Contains(op.Outcomes, Hang)) {
+		op.Flags = append(op.Flags, Hasty) // the default timeout is a minute
+	}
+	if len(op.Outcomes) == 0 && op.Takes > 0 && g.sometimes("loop", 3) {
+		op.Times = pick(g, 4, 12, 30)
+	}
+}
+
+// command fills in a signal or a cancellation for a run of an earlier program, which may begin later.
+func (g *generator) command(op *Op, at site) *Op {
+	if len(g.runs) == 0 {
+		return nil
+	}
+	op.To = fmt.Sprint(order, "/", pick(g, g.runs...).ID)
+	if at.client() && !g.oneIn(3) {
+		op.Flags = append(op.Flags, Once)
+	}
+	if op.Do == Signal {
+		op.Value = g.random.IntN(names)
+		g.repeat(op, at)
+	}
+	return op
+}

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// inspect runs the commands that only read, while everything else continues. They must neither fail without a fault
+// nor change an outcome.
+func (o operator) inspect(a *Action) error {
+	const key = "k0"
+	r, ctx, b := o.remote, o.ctx, o.node.build
+	errs := []error{
+		errorOf(r.List(ctx)),
+		errorOf(r.Entities(ctx, 3)),
+		errorOf(r.AllEntities(ctx, 3)),
+		errorOf(r.Entity(ctx, account, key)),
+		errorOf(r.Explain(ctx, account+"/"+key)),
+		errorOf(r.Get(ctx, account, key)),
+		errorOf(r.Indexes(ctx, account)),
+		errorOf(r.Logs(ctx, account)),
+		errorOf(r.Consumers(ctx)),
+		errorOf(r.Jobs(ctx)),
+		errorOf(r.Outbox(ctx)),
+		errorOf(b.accounts.kind.Where(ctx, key)),
+		r.Export(ctx, account, io.Discard),
+		o.node.service.Placer.Ready(),
+	}
+	_, _, err := r.Work(ctx, place.WorkFilter{}, 100)
+	errs = append(errs, err)
+	if o.plan.uses[journal] {
+		_, _, err := r.Log(ctx, account, journal, key, "", 10, place.Newest)
+		errs = append(errs, err)
+	}
+	if o.plan.uses[hub] {
+		errs = append(errs, errorOf(r.Explain(ctx, hub)))
+	}
+	if o.plan.uses[desk] {
+		errs = append(errs, errorOf(b.tree.Explain(ctx, "")))
+	}
+	if o.plan.uses[order] && place.Declared(ctx, runsKind) {
+		_, _, err := workflow.List(ctx, "", "", 20)
+		errs = append(errs, err)
+	}
+	var backup bytes.Buffer
+	if a.N%2 == 0 {
+		errs = append(errs, o.backUp(&backup), listBackup(backup.Bytes()))
+	}
+	return errors.Join(errs...)
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// listBackup is "banyan backup" with its subcommands.
+func listBackup(backup []byte) error {
+	kinds, err := place.BackupKinds(bytes.NewReader(backup))
+	if err != nil || kinds[account] == 0 {
+		return err
+	}
+	listed := 0
+	for e, err := range place.ReadBackup(bytes.NewReader(backup), account, nil) {
+		if err != nil {
+			return err
+		}
+		if len(e.JSON()) == 0 || e.Size() == 0 {
+			return fmt.Errorf("the backup shows no state for %s, with the reminders %v", e.Key, e.Reminders())
+		}
+		listed++
+	}
+	if listed != kinds[account] {
+		return fmt.Errorf("the backup lists %d accounts, and counts %d", listed, kinds[account])
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import "slices"
+
+// Known is a bug that the simulator finds and that is not fixed yet.
+type Known struct {
+	// Name is also that of its scenario in testdata/known.
+	Name  string
+	Cause string
+	// A violation shows the bug if it has one of the symptoms, and all of the facts. These must be as narrow as the
+	// cause allows, so that they hide no other bug.
+	Symptoms []Symptom
+	Facts    []string
+}
+
+// KnownFailures lists the known bugs. To fix one, remove its entry, and move its scenario to testdata/fixed.
+var KnownFailures = []Known{
+	{
+		Name:     "retried-reminder-has-new-cause",
+		Cause:    "the dead letter of a reminder gets a random id, which becomes the cause of its turn",
+		Symptoms: []Symptom{unstableID, tookEffectTwice, chargedTwice},
+		Facts:    []string{"retried dead remind"},
+	},
+	{
+		Name:     "enqueue-outside-turn-repeats",
+		Cause:    "Job.Enqueue from a goroutine of a process derives no id from the cause of the turn",
+		Symptoms: []Symptom{chargedTwice, tookEffectTwice, repeatedWithoutFault},
+		Facts:    []string{"enqueue from a goroutine"},
+	},
+	{
+		Name:     "early-cancel-is-dropped",
+		Cause:    "a posted cancellation is dropped if it arrives before the start of its run",
+		Symptoms: []Symptom{runStuck},
+		Facts:    []string{"canceled in a turn", "status waiting"},
+	},
+	{
+		Name:     "hung-step",
+		Cause:    "nothing gives up an attempt at a step that ignores its timeout",
+		Symptoms: []Symptom{runStuck},
+		Facts:    []string{"step hangs"},
+	},
+	{
+		Name:     "cancel-of-parked-run",
+		Cause:    "a problem outranks a cancellation",
+		Symptoms: []Symptom{runStuck},
+		Facts:    []string{"function panics"},
+	},
+	{
+		Name:     "consumer-batch-too-slow",
+		Cause:    "a batch always has up to 1,000 entries and a minute, and no progress within it is kept",
+		Symptoms: []Symptom{consumerStuck},
+		Facts:    []string{"batch times out"},
+	},
+}
+
+// Explain returns the known bug that a violation shows.
+func Explain(v Violation) (Known, bool) {
+	for _, k := range KnownFailures {
+		if slices.Contains(k.Symptoms, v.Symptom) && v.has(k.Facts...) {
+			return k, true
+		}
+	}
+	return Known{}, false
+}

@@ -1,0 +1,443 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/place"
+)
+
+const (
+	deployCommand         = "deploy"
+	deleteCommand         = "delete"
+	restoreKeysCommand    = "restore-keys"
+	restoreClusterCommand = "restore-cluster"
+	discardCommand        = "discard-dead"
+	deleteBuiltinCommand  = "delete-built-in"
+
+	commandTimeout = 30 * second
+)
+
+// operator runs one command through a node.
+type operator struct {
+	*world
+	node   *node
+	ctx    context.Context
+	remote place.Remote
+}
+
+// commands are the planned actions. They use what the command banyan uses.
+var commands = map[string]func(o operator, a *Action) error{
+	"restart":             operator.restartNode,
+	deployCommand:         operator.deploy,
+	"add-node":            operator.addNode,
+	"remove-node":         operator.removeNode,
+	"replace-disk":        operator.replaceDisk,
+	"drain":               operator.drain,
+	"move":                operator.move,
+	"reshard":             operator.reshard,
+	"stop-tree":           operator.stopTree,
+	"pause-jobs":          operator.pauseJobs,
+	"retry-dead":          func(o operator, _ *Action) error { return o.treatDeadLetters(false) },
+	discardCommand:        func(o operator, _ *Action) error { return o.treatDeadLetters(true) },
+	"set":                 operator.set,
+	deleteCommand:         operator.delete,
+	deleteBuiltinCommand:  operator.deleteBuiltin,
+	"prune":               operator.prune,
+	"retry-run":           func(o operator, a *Action) error { return o.control(a, workflowops.Retry) },
+	"cancel-run":          func(o operator, a *Action) error { return o.control(a, workflowops.Cancel) },
+	"abandon-run":         func(o operator, a *Action) error { return o.control(a, workflowops.Abandon) },
+	restoreKeysCommand:    operator.restoreKeys,
+	restoreClusterCommand: operator.restoreCluster,
+	"inspect":             operator.inspect,
+}
+
+// operate calls f with an operator on a ready node.
+func (w *world) operate(number int, f func(operator) error) error {
+	n, done := w.pick(number)
+	done() // a node that stops does not wait for commands
+	if n == nil {
+		return errors.New("no node is ready")
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, commandTimeout.std())
+	defer cancel()
+	return f(operator{w, n, ctx, n.remote()})
+}
+
+// command runs a command, which must succeed if nothing else is happening.
+func (w *world) command(number int, a *Action) {
+	if a.On != "" && !w.declares(declarationOf(a.On)) { // shrinking has removed what it is about
+		return
+	}
+	began := now()
+	end := w.during(&w.operations, a.Do)
+	err := w.operate(number, func(o operator) error { return commands[a.Do](o, a) })
+	end()
+	w.tracef("%v returns %v", a, err)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	overlapping := 0
+	for _, p := range w.operations {
+		if p.overlaps(began-recovery, now()) {
+			overlapping++
+		}
+	}
+	if err != nil && overlapping == 1 && w.calm(began, now()) {
+		w.fail(failedWithoutFault, []string{a.Do}, "%v at %v: %v", a, began, err)
+	}
+}
+
+func (w *world) declares(name string) bool {
+	uses := w.plan.uses
+	switch name {
+	case runsKind:
+		return uses[order] || uses[parcel]
+	case jobsKind:
+		return uses[mail] || uses[charge] || uses[payout]
+	}
+	return uses[name]
+}
+
+// exclusively runs a command that takes nodes down. An operator runs one of those at a time.
+func (o operator) exclusively(f func() error) error {
+	o.rollout <- struct{}{}
+	defer func() { <-o.rollout }()
+	return f()
+}
+
+func (o operator) restartNode(*Action) error {
+	return o.exclusively(func() error {
+		o.restart(o.node.machine, nil)
+		return nil
+	})
+}
+
+// deploy rolls a build out to N nodes, or with 0 to all.
+func (o operator) deploy(a *Action) error {
+	return o.exclusively(func() error {
+		members := o.members()
+		if a.N > 0 {
+			members = members[:min(a.N, len(members))]
+		}
+		for _, m := range members {
+			o.restart(m, o.build(a.Build))
+		}
+		return nil
+	})
+}
+
+func (o operator) addNode(*Action) error {
+	const mostMachines = 7
+	return o.exclusively(func() error {
+		o.mu.Lock()
+		number := len(o.machines)
+		healthy := !slices.ContainsFunc(o.faults, func(p *period) bool { return p.to == never })
+		o.mu.Unlock()
+		if number >= mostMachines || !healthy { // servicetest fails the test if the node does not start
+			return nil
+		}
+		m := o.machine(number)
+		m.lock()
+		defer m.unlock()
+		o.cluster.Add()
+		return nil
+	})
+}
+
+// removeNode shrinks the cluster as docs/operations.md does.
+func (o operator) removeNode(*Action) error {
+	const fewest = 3
+	return o.exclusively(func() error {
+		members := o.members()
+		if len(members) <= fewest {
+			return nil
+		}
+		last := members[len(members)-1]
+		last.lock()
+		defer last.unlock()
+		o.stop(last)
+		o.locked(func() { last.removed = true })
+		return o.retrying(func(o operator) error {
+			return db.At(nodeAtom(o.node.number)).Remove(o.ctx, nodeAtom(last.number))
+		})
+	})
+}
+
+// retrying runs f through one node after another until it succeeds, as an operator would.
+func (w *world) retrying(f func(operator) error) (err error) {
+	const tries = 30
+	for try := range tries {
+		err = w.operate(try, f)
+		if err == nil {
+			return nil
+		}
+		sleep(3 * second)
+	}
+	return err
+}
+
+// replaceDisk gives a node an empty disk. It waits for no fault, since "banyan node safe" would refuse during one.
+func (o operator) replaceDisk(*Action) error {
+	return o.exclusively(func() error {
+		m := o.node.machine
+		m.lock()
+		defer m.unlock()
+		o.mu.Lock()
+		safe := o.unharmed(now(), now()) && !m.removed
+		o.mu.Unlock()
+		if !safe {
+			return nil
+		}
+		o.stop(m)
+		m.disk.replace()
+		o.start(m)
+		sleep(10 * second) // until it has its replicas, and is ready
+		return nil
+	})
+}
+
+// drain takes a node out of service for a while.
+func (o operator) drain(a *Action) error {
+	return o.exclusively(func() error {
+		n := o.node
+		ctx, cancel := context.WithTimeout(n.ctx, commandTimeout.std())
+		defer cancel()
+		err := n.service.Cluster.Quiesce(ctx)
+		sleep(a.For)
+		return errors.Join(err, n.service.Cluster.Undrain(n.ctx))
+	})
+}
+
+// move moves a singleton, a child or the shard of a key to the operator's node.
+func (o operator) move(a *Action) error {
+	declaration, key := splitAddress(a.On)
+	to, b := nodeAtom(o.node.number), o.node.build
+	if o.scenario.sets(declaration, "Role", "Zone", "Apart", "Capacity") { // the node may not be eligible
+		to = nodeAtom(2)
+	}
+	var err error
+	switch {
+	case declaration == account && key != "":
+		err = b.accounts.kind.Move(o.ctx, b.accounts.kind.ShardOf(key), to)
+	case declaration == desk && key != "":
+		err = b.tree.Move(o.ctx, "clerk/"+key, to)
+	default:
+		err = o.remote.Move(o.ctx, declaration, to)
+	}
+	if o.scenario.sets(declaration, "Apart") { // another copy may be there
+		return nil
+	}
+	return err
+}
+
+func (o operator) reshard(a *Action) error {
+	const mostShards = 16
+	count, err := o.remote.Reshard(o.ctx, a.On, 0)
+	if err != nil || count.Target >= mostShards || count.Now != count.Target {
+		return err
+	}
+	count, err = o.remote.Reshard(o.ctx, a.On, 2*count.Target)
+	for err == nil && count.Now != count.Target {
+		sleep(500 * millisecond)
+		count, err = o.remote.Reshard(o.ctx, a.On, 0)
+	}
+	return err
+}
+
+func (o operator) stopTree(a *Action) error {
+	defer o.during(&o.noises, a.Do)() // calls fail meanwhile
+	var err error
+	if a.N%2 == 0 {
+		err = o.remote.Stop(o.ctx, desk)
+	} else {
+		err = o.node.build.tree.Stop(o.ctx, "clerk")
+	}
+	sleep(a.For)
+	return errors.Join(err, o.retrying(func(o operator) error {
+		if a.N%2 == 0 {
+			return o.remote.Restart(o.ctx, desk)
+		}
+		return o.node.build.tree.Restart(o.ctx, "clerk")
+	}))
+}
+
+// jobType returns the name under which the operator knows a job type or the job of a workflow.
+func jobType(declaration string) string {
+	if declaration == order || declaration == parcel {
+		return "workflow/" + declaration
+	}
+	return declaration
+}
+
+func (o operator) pauseJobs(a *Action) error {
+	name := jobType(a.On)
+	err := o.remote.PauseJobs(o.ctx, name)
+	if err == nil {
+		o.locked(func() { o.pauses = append(o.pauses, period{now(), now() + a.For, a.On}) })
+	}
+	sleep(a.For)
+	return errors.Join(err, o.retrying(func(o operator) error { return o.remote.ResumeJobs(o.ctx, name) }))
+}
+
+var tokenInJSON = regexp.MustCompile(`"(t\d+\.\d+)"`)
+
+// treatDeadLetters retries or discards all dead letters.
+func (o operator) treatDeadLetters(discard bool) error {
+	var letters []place.DeadLetter
+	for l, err := range o.remote.DeadLetters(o.ctx) {
+		if err != nil {
+			return err
+		}
+		letters = append(letters, l)
+	}
+	var errs []error
+	for _, l := range letters {
+		seen := deadLetter{name: l.Name, err: l.Error, failed: Duration(l.Failed.Sub(firstStep))}
+		if match := tokenInJSON.FindStringSubmatch(l.JSON); match != nil {
+			seen.token = token(match[1])
+		}
+		// The oracles need the reports of commits.
+		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l)
+		seen.retried = !seen.discarded
+		o.tracef("dead letter %+v", seen)
+		o.locked(func() {
+			id := fmt.Sprint(l.ID, l.Failed)
+			seen.discarded = seen.discarded || o.deadLetters[id].discarded // an earlier command may still succeed
+			o.deadLetters[id] = seen
+		})
+		if seen.retried {
+			errs = append(errs, o.remote.RetryDeadLetter(o.ctx, l.ID))
+		} else {
+			errs = append(errs, o.remote.DiscardDeadLetter(o.ctx, l.ID))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// set changes one field of a state, and so must keep all others.
+func (o operator) set(a *Action) error {
+	kind, key := splitAddress(a.On)
+	stored, err := o.remote.State(o.ctx, kind, key)
+	if err != nil || stored.Version == "" || stored.Problem != "" {
+		return err
+	}
+	var fields map[string]json.RawMessage
+	if err := json.Unmarshal(stored.JSON, &fields); err != nil {
+		return err
+	}
+	fields["Edits"] = json.RawMessage(strconv.Itoa(int(now() / millisecond)))
+	o.locked(func() { o.edited[a.On] = true })
+	_, err = o.remote.Set(o.ctx, kind, key, must(json.Marshal(fields)), stored.Version)
+	if errors.Is(err, place.ErrChanged) || errors.Is(err, place.ErrInvalidState) && len(o.builds) > 1 {
+		return nil
+	}
+	return err
+}
+
+func (o operator) delete(a *Action) error {
+	kind, key := splitAddress(a.On)
+	// Each deletion needs a token of its own, and no op has a negative id.
+	e := &effect{op: &Op{Do: Erase}, to: a.On, period: period{from: now(), to: never}}
+	o.locked(func() {
+		e.token = newToken(-1, len(o.effects))
+		o.effects = append(o.effects, e)
+	})
+	err := o.remote.Delete(o.ctx, kind, key)
+	o.locked(func() {
+		e.period.to = now()
+		e.err = err
+	})
+	return err
+}
+
+// deleteBuiltin deletes a key of one of Banyan's own kinds. That may be refused.
+func (o operator) deleteBuiltin(a *Action) error {
+	var keys []string
+	for key, err := range o.remote.Keys(o.ctx, a.On, "", "") {
+		if err != nil {
+			return err
+		}
+		keys = append(keys, key)
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	key := keys[a.N%len(keys)]
+	o.tracef("deleting %s/%s", a.On, key)
+	known := a.On == jobsKind
+	o.locked(func() {
+		for _, r := range o.runs {
+			if r.ref.String() == key {
+				r.deleted = true
+				known = true
+			}
+		}
+		if known {
+			o.deletedBuiltins = append(o.deletedBuiltins, a.On)
+		}
+	})
+	if known {
+		_ = o.remote.Delete(o.ctx, a.On, key) // the oracles judge the consequences
+	}
+	return nil
+}
+
+// prune must find nothing, since every stored state has had a turn.
+func (o operator) prune(a *Action) error {
+	var pruned int
+	var err error
+	if a.On == account {
+		pruned, err = o.node.build.accounts.kind.Prune(o.ctx)
+	} else {
+		pruned, err = o.remote.Prune(o.ctx, a.On)
+	}
+	if pruned > 0 {
+		o.locked(func() { o.fail(stateVanished, nil, "%v has removed %d entities", a, pruned) })
+	}
+	return err
+}
+
+// control acts on the Nth run, from the command if N is even and otherwise from Go.
+func (o operator) control(a *Action, do workflowops.Action) error {
+	runs := o.knownRuns()
+	if len(runs) == 0 {
+		return nil
+	}
+	err := o.controlRun(runs[a.N%len(runs)], do, a.N%2 == 0)
+	if isFinal(err) || errors.Is(err, workflowops.ErrFinished) || errors.Is(err, workflowops.ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err error) {
+	o.mu.Lock()
+	ref := r.ref
+	r.abandoned = r.abandoned || do == workflowops.Abandon
+	if do == workflowops.Retry {
+		o.retries++
+	}
+	o.mu.Unlock()
+	switch {
+	case byCommand:
+		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Act(o.ctx, ref.String(), do)
+	case do == workflowops.Retry:
+		err = ref.Retry(o.ctx)
+	case do == workflowops.Cancel:
+		err = ref.Cancel(o.ctx)
+	default:
+		err = ref.Abandon(o.ctx)
+	}
+	o.tracef("%s of %v: %v", do, ref, err)
+	o.locked(func() { r.canceled = r.canceled || do == workflowops.Cancel && err == nil })
+	return err
+}

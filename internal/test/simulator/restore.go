@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+)
+
+func (o operator) backUp(to io.Writer) error {
+	return db.At(nodeAtom(o.node.number)).Backup(o.ctx, to)
+}
+
+// restoreLater takes a backup, lets the programs continue for a while, and calls restore.
+func (o operator) restoreLater(a *Action, cluster bool, restoreFrom func(backup []byte) error) error {
+	began := now()
+	var backup bytes.Buffer
+	if err := o.backUp(&backup); err != nil {
+		return err
+	}
+	sleep(a.For)
+	return o.exclusively(func() error {
+		o.mu.Lock()
+		superseded := o.undone(account, began, never) // the backup may have what another restore has undone
+		r := &restore{cluster: cluster, lost: period{from: began, to: never}, restoring: now()}
+		if !superseded {
+			o.restores = append(o.restores, r)
+		}
+		o.mu.Unlock()
+		if superseded {
+			return nil
+		}
+		defer o.locked(func() { r.lost.to = now() })
+		return restoreFrom(backup.Bytes())
+	})
+}
+
+// restoreKeys restores all accounts, as docs/repair.md advises for keys that have called each other. An even N restores
+// their reminders too.
+func (o operator) restoreKeys(a *Action) error {
+	return o.restoreLater(a, false, func(backup []byte) error {
+		var errs []error
+		for e, err := range place.ReadBackup(bytes.NewReader(backup), account, nil) {
+			if errors.Is(err, place.ErrNotStarted) { // it has no account
+				break
+			}
+			if err != nil {
+				return err
+			}
+			err = o.operate(o.node.number, func(o operator) error {
+				return errorOf(o.remote.Restore(o.ctx, e, place.RestoreOptions{Reminders: a.N%2 == 0}))
+			})
+			o.tracef("restore of %s: %v", e.Key, err)
+			if !errors.Is(err, place.ErrTaken) {
+				errs = append(errs, err)
+			}
+		}
+		err := errors.Join(errs...)
+		if err != nil { // a request that has timed out may still take effect
+			sleep(recovery)
+		}
+		return err
+	})
+}
+
+// clusterRestore is a backup that the nodes restore when they start. The first one does it.
+type clusterRestore struct {
+	backup []byte
+	turn   chan struct{} // holds a value while a node tries
+	done   bool          // guarded by turn
+}
+
+// restoreCluster loses all disks, and starts the nodes from a backup.
+func (o operator) restoreCluster(a *Action) error {
+	return o.restoreLater(a, true, func(backup []byte) error {
+		defer o.during(&o.faults, a.Do)()
+		members, unlock := o.lockAll()
+		defer unlock()
+		o.crashAll(members)
+		o.mu.Lock()
+		o.restoring = &clusterRestore{backup: backup, turn: make(chan struct{}, 1)}
+		for _, m := range o.machines[:o.scenario.Nodes] {
+			if m.removed { // a new database needs all of its founders
+				m.removed = false
+				members = append(members, m)
+			}
+		}
+		for _, r := range o.runs {
+			r.canceled = false
+		}
+		clear(o.followed) // a cursor is not valid in another database
+		o.mu.Unlock()
+		for _, m := range members {
+			m.disk.replace()
+		}
+		together(members, o.start)
+		return nil
+	})
+}
+
+// restoreBeforeStart does what the flag -restore of a service does.
+func (w *world) restoreBeforeStart(ctx context.Context, s *service.Service) (service.Running, error) {
+	w.mu.Lock()
+	r := w.restoring
+	w.mu.Unlock()
+	if r == nil {
+		return nil, nil
+	}
+	r.turn <- struct{}{}
+	defer func() { <-r.turn }()
+	if r.done {
+		return nil, nil
+	}
+	err := s.DB.Restore(ctx, bytes.NewReader(r.backup))
+	r.done = err == nil || errors.Is(err, db.ErrExists) // an earlier attempt has succeeded without learning of it
+	return nil, err
+}

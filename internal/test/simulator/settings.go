@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"fmt"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/route"
+)
+
+// Every node but the first has the role, and the zones alternate. So a cluster of three has two nodes for the role and
+// for mainZone, and one of them can drain.
+const (
+	workerRole = "worker"
+	mainZone   = "a"
+)
+
+func placementOf(number int) (roles []string, zone string) {
+	if number > 0 {
+		roles = []string{workerRole}
+	}
+	return roles, []string{mainZone, "b"}[number%2]
+}
+
+func nodeName(number int) string { return fmt.Sprintf("n%d@sim", number) }
+
+func nodeAtom(number int) banyan.Atom { return banyan.Atom(nodeName(number)) }
+
+// options are the functions of package place that a Setting can name.
+var options = map[string]func(Setting) place.Option{
+	"Apart":        func(Setting) place.Option { return place.Apart(route.Node) },
+	"Capacity":     func(s Setting) place.Option { return place.Capacity(s.N) },
+	"Concurrency":  func(s Setting) place.Option { return place.Concurrency(s.N) },
+	"Grace":        func(s Setting) place.Option { return place.Grace(s.D.std()) },
+	"Idle":         func(s Setting) place.Option { return place.Idle(s.D.std()) },
+	"JobTimeout":   func(s Setting) place.Option { return place.JobTimeout(s.D.std()) },
+	"KeepReceipts": func(s Setting) place.Option { return place.KeepReceipts(s.D.std()) },
+	"Limit":        func(s Setting) place.Option { return place.Limit(s.N) },
+	"LimitBy":      func(s Setting) place.Option { return place.LimitBy(tenantOf, s.N) },
+	"MaxAttempts":  func(s Setting) place.Option { return place.MaxAttempts(s.N) },
+	"Prefer":       func(s Setting) place.Option { return place.Prefer(nodeAtom(s.N)) },
+	"Priority":     func(s Setting) place.Option { return place.Priority(s.N) },
+	"Rate":         func(s Setting) place.Option { return place.Rate(s.N, s.D.std()) },
+	"RetryFor":     func(s Setting) place.Option { return place.RetryFor(s.D.std()) },
+	"Role":         func(Setting) place.Option { return place.Role(workerRole) },
+	"Shards":       func(s Setting) place.Option { return place.Shards(s.N) },
+	"Spread":       func(Setting) place.Option { return place.Spread(route.Node) },
+	"StartTimeout": func(s Setting) place.Option { return place.StartTimeout(s.D.std()) },
+	"Takeover":     func(Setting) place.Option { return place.Takeover() },
+	"Zone":         func(Setting) place.Option { return place.Zone(mainZone) },
+}
+
+// keepOption is place.Keep for the journal, and workflow.Keep for a workflow.
+const keepOption = "Keep"
+
+func tenantOf(m Message) string { return m.Token.tenant() }
+
+// optionsOf returns the given options, followed by those that the scenario sets on a declaration.
+func (s *Scenario) optionsOf(declaration string, given ...place.Option) []place.Option {
+	for _, setting := range s.Settings {
+		if setting.On == declaration && setting.Option != keepOption {
+			given = append(given, options[setting.Option](setting))
+		}
+	}
+	return given
+}

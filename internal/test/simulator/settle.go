@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"slices"
+	"strings"
+)
+
+const (
+	// unaided is how long the cluster must cope with the programs' own failures, before the operator fixes them.
+	unaided = 30 * second
+	// stuck is how long work may make no progress. The longest pause between two attempts is 75 seconds.
+	stuck = 100 * second
+	// quietTime is how long no turn must have run, for a snapshot of all states to be consistent.
+	quietTime = 2 * second
+	// longestSettle ends a scenario in which work keeps making progress without ever ending.
+	longestSettle = 30 * minute
+)
+
+// settle waits for the end of all faults, applies the documented remedies until all work has ended, and returns the
+// violations.
+func (w *world) settle() []Violation {
+	w.awaitTasks()
+	if w.scenario.struggles() {
+		w.cluster.Pass(unaided.std())
+		w.awaitTasks()
+	}
+	w.locked(func() {
+		w.fixed = true
+		w.fixedAt = now()
+	})
+	w.awaitTasks()
+	w.completeBuilds()
+
+	deadline := now() + longestSettle
+	lastProgress, counts := now(), map[int]bool{}
+	for round, pause := 0, quietTime; ; round, pause = round+1, min(2*pause, 15*second) {
+		_ = w.operate(round, operator.applyRemedies) // it is repeated
+		w.cluster.Pass(pause.std())
+		final := w.takeSnapshot(round)
+		found, quiet := w.judge(final)
+		if quiet && !slices.ContainsFunc(found, Violation.mayResolve) {
+			return found
+		}
+		count, due := w.progress(found)
+		if !counts[count] || due > now() {
+			lastProgress = now()
+		}
+		counts[count] = true
+		if now()-lastProgress > stuck || now() > deadline {
+			return found
+		}
+		w.cluster.Pass(min(due-now(), 5*minute).std())
+	}
+}
+
+// mayResolve reports whether a violation may only mean that work is still under way.
+func (v Violation) mayResolve() bool {
+	late := []Symptom{neverHappened, runStuck, consumerStuck, noAnswer, workRemains, castLost, wrongQuery, wrongLog}
+	return slices.Contains(late, v.Symptom)
+}
+
+// struggles reports whether a program keeps failing until it is fixed.
+func (s *Scenario) struggles() bool {
+	for op := range s.ops() {
+		if op.has(Always) {
+			return true
+		}
+	}
+	return false
+}
+
+func (w *world) awaitTasks() {
+	for {
+		w.mu.Lock()
+		tasks := w.tasks
+		w.mu.Unlock()
+		if tasks == 0 {
+			return
+		}
+		w.cluster.Pass((200 * millisecond).std())
+	}
+}
+
+// completeBuilds rolls out one build that has all declarations, unless the nodes run that already.
+func (w *world) completeBuilds() {
+	members := w.members()
+	target := w.nodeOn(members[0]).build.Build
+	target.Without = nil
+	final := w.build(target)
+	for _, m := range members {
+		w.mu.Lock()
+		current := m.node.build == final && m.node.state == nodeReady
+		w.mu.Unlock()
+		if !current {
+			end := w.during(&w.operations, deployCommand)
+			w.restart(m, final)
+			end()
+		}
+	}
+}
+
+func (o operator) applyRemedies() error {
+	err := o.treatDeadLetters(false)
+	o.remedyRuns()
+	return err
+}
+
+// progress returns a number that changes whenever work advances, and the latest time at which delayed work is due.
+func (w *world) progress(found []Violation) (count int, due Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	count = len(found) + len(w.received)
+	for _, list := range w.byToken {
+		if slices.ContainsFunc(list, (*execution).succeeded) {
+			count += 1 << 16
+		}
+	}
+	for _, e := range w.effects {
+		if len(w.byToken[e.token]) == 0 && e.op.Do != Await {
+			due = max(due, e.period.from+e.op.Wait)
+		}
+	}
+	for _, r := range w.runs {
+		for _, step := range r.info.Steps {
+			if (step.Kind == "sleep" || step.Kind == "signal") && step.Finished.IsZero() && !step.Due.IsZero() {
+				due = max(due, Duration(step.Due.Sub(firstStep)))
+			}
+		}
+	}
+	return count, due
+}
+
+// judge asks the oracles. quiet is false if a turn has run during the snapshot; only liveness can be judged then.
+func (w *world) judge(final *snapshot) (found []Violation, quiet bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	since := final.began - quietTime
+	quiet = !slices.ContainsFunc(w.executions, func(e *execution) bool {
+		return e.role == turnRole && e.period.to >= since && e.node.state != nodeGone
+	})
+	found = analyze(w, final)
+	if !quiet || len(final.failures) > 0 {
+		found = slices.DeleteFunc(found, func(v Violation) bool { return !strings.HasPrefix(string(v.Symptom), "liveness") })
+	}
+	if !quiet {
+		found = append(found, violation(workRemains, nil, "turns keep running at %v", now()))
+	}
+	return slices.Concat(w.violations, found), quiet
+}

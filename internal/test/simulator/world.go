@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+// firstStep is the virtual time from which steps count. The cluster has started by then.
+var firstStep = time.Date(2000, 1, 1, 0, 0, 10, 0, time.UTC)
+
+func now() Duration {
+	elapsed := time.Since(firstStep)
+	virtualTime.Store(int64(elapsed))
+	return Duration(elapsed)
+}
+
+func sleep(d Duration) { time.Sleep(d.std()) }
+
+// sleepFor returns the error of ctx if that is done first.
+func sleepFor(ctx context.Context, d Duration) error {
+	if d == 0 {
+		return nil
+	}
+	select {
+	case <-time.After(d.std()):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// world is one run of a scenario.
+type world struct {
+	scenario *Scenario
+	plan     *plan
+	cluster  *servicetest.Cluster
+	clocks   *wallclock.Offsets
+	store    *outsideStore
+	trace    io.Writer // or nil
+	// rollout holds a value while the operator takes nodes down.
+	rollout chan struct{}
+
+	// mu is never held while virtual time passes.
+	mu sync.Mutex
+	history
+	machines []*machine
+	builds   map[string]*build // by the description of their Build
+	tasks    int               // steps and restarts in progress
+	// fixed means that the operator has fixed the program: no outcome other than success remains.
+	fixed      bool
+	fixedAt    Duration
+	runs       map[token]*run
+	holders    map[string][]holder // by the name of their token
+	slowStarts map[string]Duration // by key: the next constructor takes that long
+	restoring  *clusterRestore     // or nil
+	outsider   context.Context     // of a client that is not a member, or nil
+}
+
+// Result is what a scenario has shown.
+type Result struct {
+	Violations []Violation
+	Executions int
+	Elapsed    Duration // in virtual time
+}
+
+// Run runs a scenario in this process, and calls report before the cluster stops. trace may be nil.
+func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
+	t.Setenv("BANYAN_SEED", fmt.Sprint(s.Seed))
+	w := &world{
+		scenario:   s,
+		plan:       newPlan(s),
+		clocks:     &wallclock.Offsets{},
+		store:      &outsideStore{rows: map[string]storeRow{}},
+		trace:      trace,
+		history:    newHistory(),
+		builds:     map[string]*build{},
+		runs:       map[token]*run{},
+		holders:    map[string][]holder{},
+		slowStarts: map[string]Duration{},
+	}
+	parts := []any{ //lint:any as service.Main
+		&servicehook.Machines[*banyan.Node, db.Options, *db.DB]{StartDB: w.startDB, Placement: placementOf},
+		service.With(banyan.WithLogger(slog.New(logHandler{w: w}))),
+		service.Provide(w.provideNode),
+		service.Before(w.restoreBeforeStart),
+		service.Start(func(ctx context.Context, _ *service.Service) error { return nodeOf(ctx).started() }),
+	}
+	for _, p := range w.build(s.First).placed {
+		parts = append(parts, p)
+	}
+	if s.does(clockFault) { // idle time is not skipped then
+		parts = append(parts, w.clocks)
+	}
+	servicetest.RunService(t, s.Nodes, func(c *servicetest.Cluster) {
+		w.cluster = c
+		w.rollout = make(chan struct{}, 1)
+		violations := w.run()
+		w.mu.Lock()
+		result := Result{violations, len(w.executions), now()}
+		w.mu.Unlock()
+		report(result)
+	}, parts...)
+}
+
+func (w *world) startDB(ctx context.Context, number int, node *banyan.Node, o db.Options) (*db.DB, error) {
+	return friend.Of[db.DB]().StartOn(ctx, node, w.machine(number).disk.mount(), o)
+}
+
+// run takes the steps, applies the remedies, and asks the oracles.
+func (w *world) run() []Violation {
+	w.cluster.Pass(-now().std())
+	observers := w.startObservers()
+	for _, step := range w.scenario.Steps {
+		w.cluster.Pass((step.At - now()).std())
+		if step.Program != nil {
+			w.spawn(func() { w.runProgram(step.Node, step.Program) })
+		} else {
+			w.spawn(func() { w.act(step.Node, step.Action) })
+		}
+	}
+	found := w.settle()
+	observers.stop()
+	if len(found) == 0 && w.scenario.Age > 0 {
+		found = w.age()
+	}
+	return found
+}
+
+// spawn starts a task, which settle waits for.
+func (w *world) spawn(f func()) {
+	w.locked(func() { w.tasks++ })
+	go func() {
+		defer w.locked(func() { w.tasks-- })
+		f()
+	}()
+}
+
+func (w *world) locked(f func()) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f()
+}
+
+func (w *world) isFixed() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.fixed
+}
+
+func (w *world) build(spec Build) *build {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.builds[spec.describe()] == nil {
+		w.builds[spec.describe()] = w.declare(spec)
+	}
+	return w.builds[spec.describe()]
+}
+
+// during adds a period to a list of the history. It lasts until end is called.
+func (w *world) during(list *[]*period, what string) (end func()) {
+	p := &period{now(), never, what}
+	w.locked(func() { *list = append(*list, p) })
+	return func() { w.locked(func() { p.to = min(p.to, now()) }) }
+}
+
+// fail records a violation. mu must be held.
+func (w *world) fail(s Symptom, facts []string, format string, args ...any) { //lint:any as fmt.Sprintf
+	const most = 1000
+	if len(w.violations) < most {
+		w.violations = append(w.violations, violation(s, facts, format, args...))
+	}
+}
+
+func (w *world) tracef(format string, args ...any) { //lint:any as fmt.Sprintf
+	if w.trace != nil {
+		fmt.Fprintf(w.trace, "%11.6fs  %s\n", now().std().Seconds(), fmt.Sprintf(format, args...))
+	}
+}
+
+// logHandler records the errors that the nodes log.
+type logHandler struct {
+	w     *world
+	attrs string
+}
+
+func (h logHandler) Enabled(_ context.Context, level slog.Level) bool {
+	return level >= slog.LevelError || h.w.trace != nil && level >= slog.LevelInfo
+}
+
+func (h logHandler) WithGroup(string) slog.Handler { return h }
+
+func (h logHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	for _, a := range attrs {
+		h.attrs += " " + a.String()
+	}
+	return h
+}
+
+func (h logHandler) Handle(_ context.Context, r slog.Record) error {
+	var text strings.Builder
+	text.WriteString(r.Message + h.attrs)
+	for a := range r.Attrs {
+		fmt.Fprintf(&text, " %.400q", a)
+	}
+	h.w.tracef("log: %v %s", r.Level, &text)
+	if r.Level < slog.LevelError {
+		return nil
+	}
+	w := h.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if ownFailure(text.String()) {
+		w.noises = append(w.noises, &period{now(), now(), "crash"})
+	} else {
+		w.errorLogs = append(w.errorLogs, logRecord{now(), r.Message, text.String()})
+	}
+	return nil
+}
+
+// ownFailure reports whether a text is about a failure that a program has asked for.
+func ownFailure(text string) bool {
+	return strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
+}
