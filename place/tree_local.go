@@ -27,7 +27,8 @@ type localTree struct {
 	raised   sync.Map               // store.Part to *localChild: the shards that have replaced them
 	began    time.Time
 	planner  atomic.Pointer[banyan.Self]
-	woken    atomic.Bool // a wakeUp is in the planner's mailbox
+	planners atomic.Uint64 // how many have started on this node
+	woken    atomic.Bool   // a wakeUp is in the planner's mailbox
 	box      *outbox[planner.Status]
 	reports  atomic.Uint64
 

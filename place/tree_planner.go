@@ -32,7 +32,7 @@ type treePlanner struct {
 	state        *planner.Tree
 	began        time.Time
 	lines        map[banyan.Atom]*line
-	orders       atomic.Uint64 // messages with orders
+	orders       atomic.Uint64 // the number of the last message with orders
 	heard        map[banyan.Atom]reported
 	pause        time.Duration // the last one after too many restarts
 	failed       time.Time     // when that was
@@ -57,6 +57,11 @@ type reported struct{ agent, seq uint64 }
 // resume ends the pause after too many restarts.
 type resume struct{ round uint64 }
 
+// ordersPerPlanner is the range of order numbers that one planner process has. A planner that restarts on its node
+// keeps its token, and nodes drop an order unless its token or number is higher than the last. With a range of its own,
+// it also outranks the orders that its predecessor is still sending.
+const ordersPerPlanner = 1 << 40
+
 func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treePlanner, error) {
 	v, ok := placers.Load(self.Node())
 	if !ok {
@@ -65,6 +70,7 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	p := v.(*Placer)
 	pl := &treePlanner{p: p, local: p.trees[t], began: time.Now(), lines: map[banyan.Atom]*line{},
 		heard: map[banyan.Atom]reported{}, store: treeStore{p.db, p.treeRows, t.Name(), Token(self).Value()}}
+	pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner)
 	err := aside(self, func(ctx context.Context) error {
 		head, rows, err := pl.store.claim(ctx)
 		if err == nil {
@@ -89,9 +95,8 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 			return nil
 		})
 	}
-	pl.local.woken.Store(false)
 	pl.local.planner.Store(self)
-	pl.local.wake()
+	self.SendAfter(0, wakeUp{}) // not by wake: woken may be set for a wakeUp that went to an earlier planner
 	return pl, nil
 }
 
