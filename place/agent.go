@@ -72,6 +72,7 @@ func (a *agent) worker() supervisor.Item {
 		a.keepers, a.turns = map[*localChild]*keeper{}, new(turns)
 		a.mu.Unlock()
 		a.parents.Clear()
+		a.held.Store(nil) // the previous agent's token may look valid for a moment, and nothing watches it
 		self.Go(func(ctx context.Context) error { return a.hold(ctx, self.PID()) })
 		return &agentServer{a}, nil
 	}, supervisor.With(banyan.Name(agentName)))

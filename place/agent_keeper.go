@@ -37,7 +37,7 @@ type childProcess struct {
 	*localChild
 	order    planner.Order
 	tenure   *tenure           // nil: nothing runs, and nothing is about to
-	end      func()            // of its token
+	end      func()            // ends its token, and removes it from the agent
 	run      *activation       // nil: no process runs, or is being saved
 	left     []banyan.Leftover // casts for the next process
 	stopping bool
@@ -131,6 +131,13 @@ func (k *keeper) Info(self *banyan.Self, m any) error { //lint:any any message
 	return nil
 }
 
+// Terminate stops the agent if the link does not, because only a new agent replaces a keeper.
+func (k *keeper) Terminate(self *banyan.Self, reason error) {
+	if errors.Is(reason, banyan.ErrNormal) {
+		_ = banyan.SendExit(self, self.Parent(), banyan.ErrShutdown) // it may have exited
+	}
+}
+
 // follow does what a child's last order says.
 func (k *keeper) follow(self *banyan.Self) {
 	c := k.c
@@ -165,9 +172,21 @@ func (k *keeper) occupy(self *banyan.Self) {
 		return // the planner hears that by another way
 	}
 	part, end := token.Part(c.d.key(), c.order.Token)
-	c.tenure, c.end = k.a.p.newTenure(c.d.name, part, c.storedFormat(), c.space, c.part), end
-	c.tenure.tree, c.lost = c.tree.t, ""
-	k.a.enter(c.tenure)
+	t := k.a.p.newTenure(c.d.name, part, c.storedFormat(), c.space, c.part)
+	t.tree = c.tree.t
+	k.a.enter(t)
+	// A keeper that exits cannot release the tenure, and a drain would wait for it.
+	disarm := context.AfterFunc(self.Context(), func() {
+		t.kill()
+		end()
+		k.a.leave(t)
+	})
+	c.tenure, c.lost = t, ""
+	c.end = func() {
+		disarm()
+		end()
+		k.a.leave(t)
+	}
 	k.start(self)
 }
 
@@ -180,7 +199,6 @@ func (k *keeper) release() {
 	c.left, c.lost = nil, c.tenure.takeLoss()
 	c.tenure.outbox.stop()
 	c.end()
-	k.a.leave(c.tenure)
 	c.tenure, c.end = nil, nil
 }
 
