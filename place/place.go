@@ -115,7 +115,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		if err != nil {
 			return fail(fmt.Errorf("%q: its state: %w", decl.name, err))
 		}
-		p.slots[decl] = &slot{p: p, d: decl, space: space, format: f}
+		p.slots[decl] = &slot{p: p, d: decl, space: space, format: f, running: make(chan struct{}, 1)}
 		if k, ok := x.(interface{ kind() *entityKind }); ok {
 			if err := p.addKind(ctx, k.kind()); err != nil {
 				return fail(fmt.Errorf("entities %q: %w", decl.name, err))

@@ -44,6 +44,7 @@ type slot struct {
 	ref    atomic.Pointer[nodeRef]     // how it is reached on another node
 
 	failure startFailure
+	running chan struct{} // has an element while run is active, also in a process that was killed
 
 	wish    atomic.Pointer[wish]  // that this node takes it from the one that has it
 	offered atomic.Pointer[offer] // by the one that has had it
@@ -94,6 +95,13 @@ func (s *slot) look() {
 // run is the slot's process.
 func (s *slot) run(self *banyan.Self) error {
 	self.TrapExits(true) // the child ends first, then the name is given back
+	// The previous process may still be releasing the name, if it or its supervisor was killed.
+	select {
+	case s.running <- struct{}{}:
+		defer func() { <-s.running }()
+	case <-self.Context().Done():
+		return nil
+	}
 	s.self.Store(self)
 	s.woken.Store(false)
 	if s.barred.IsZero() {
@@ -194,6 +202,7 @@ func (s *slot) next(self *banyan.Self, wait time.Duration) error {
 		return m.Reason
 	}
 	if errors.Is(err, banyan.ErrTimeout) {
+		s.woken.Store(false) // the wakeUp may have gone to the previous process
 		return nil
 	}
 	return err
