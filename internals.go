@@ -102,3 +102,14 @@ func (internals) Trail(ctx context.Context) *audit.Trail {
 func (internals) PollTrace(ctx context.Context, node string, t carry.Trace) (carry.Events, error) {
 	return Call(ctx, At[*kernel](kernelName, Atom(node)), pollTrace{t})
 }
+
+// KeepRunning calls start, which spawns a process on n, and calls it again after each exit of that process, until ctx
+// is done or the node stops. It returns the error of the first call; later ones are retried. The calls do not overlap.
+//
+// To stop the process, cancel ctx, call wait, and then stop the process that start returned last. wait is never nil.
+func (internals) KeepRunning(ctx context.Context, n *Node, name string, start func() (PID, error)) (wait func(), err error) {
+	return n.keepRunning(ctx, name, start)
+}
+
+// RestartFailure returns why processes of KeepRunning are not running, or nil if no restart is failing.
+func (internals) RestartFailure(n *Node) error { return n.residents.failures() }

@@ -48,6 +48,7 @@ type Node struct {
 	nodeMonitors nodeMonitorTable
 	unknown      unknownMessages
 	drain        drainState
+	residents    residentTable
 
 	refs        atomic.Uint64
 	queuedBytes atomic.Int64

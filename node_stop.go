@@ -87,6 +87,7 @@ func (n *Node) stop(ctx context.Context) error {
 			n.logger.Error("AtStop function failed", "error", err.Error())
 		}
 	}
+	n.residents.close()
 	n.procs.mu.Lock()
 	n.procs.closed = true
 	n.procs.mu.Unlock()

@@ -18,7 +18,11 @@ import (
 type Port struct{ n *Node }
 
 func (n *Node) openTransport() error {
-	if _, err := Spawn(n, newKernel, Name(kernelName)); err != nil {
+	_, err := n.keepRunning(context.Background(), string(kernelName), func() (PID, error) {
+		ref, err := Spawn(n, newKernel, Name(kernelName))
+		return ref.PID(), err
+	})
+	if err != nil {
 		return err
 	}
 	return n.cfg.transport.Open(n.Context(context.Background()), &Port{n})
