@@ -16,7 +16,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
-	"github.com/banyan-go/banyan/internal/clockguard"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/repeated"
 )
@@ -28,8 +27,8 @@ type Cluster struct {
 	log    *slog.Logger
 	g      *gossip.Gossip
 	id     gossip.ID
-	doze   *doze.Clock // nil outside a simulation
-	server banyan.PID  // answers for this node's part
+	doze   *doze.Clock               // nil outside a simulation
+	server banyan.Ref[*remoteServer] // answers for this node's part
 
 	stopClock func() // stops the server for clock comparisons; nil before it has started
 
@@ -158,7 +157,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err := c.startServer(); err != nil {
 		return err
 	}
-	if c.stopClock, err = clockguard.Serve(c.node); err != nil {
+	if err := c.keepRunning(string(clockServerName), c.startClockServer); err != nil {
 		return err
 	}
 	old := c.recall()
@@ -265,7 +264,7 @@ func (c *Cluster) end(why error) {
 	if c.stopClock != nil {
 		c.stopClock()
 	}
-	if pid, ok := c.node.Whereis(serverName); ok && pid == c.server { // another start may have it; answers are still given
+	if pid, ok := c.node.Whereis(serverName); ok && pid == c.server.PID() { // another start may have it; answers are still given
 		c.node.Unregister(serverName)
 	}
 	c.undrained()

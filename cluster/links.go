@@ -5,6 +5,9 @@ package cluster
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -12,47 +15,68 @@ import (
 	"github.com/banyan-go/banyan/internal/repeated"
 )
 
-// watchLinks starts the process that hears of links. It is told first and looks at those that are there afterwards, so that none is
-// missed.
+// watchLinks starts the process that follows the node's connections, and waits until it has seen the existing ones.
 func (c *Cluster) watchLinks(ctx context.Context) error {
 	ready := make(chan struct{})
-	_, err := banyan.Go(c.node, func(self *banyan.Self) error {
-		self.MonitorNodes(true)
-		close(ready)
-		ctx, cancel := context.WithCancel(self.Context())
-		defer cancel()
-		defer context.AfterFunc(c.ctx, cancel)()
-		for {
-			m, err := self.Receive(ctx, banyan.OfType[banyan.NodeUp](), banyan.OfType[banyan.NodeDown](),
-				banyan.OfType[banyan.NodeDraining]()) // the last one the members say by themselves
-			if c.ctx.Err() != nil {
-				return nil
-			}
-			if err != nil {
-				return err
-			}
-			switch m := m.(type) {
-			case banyan.NodeUp:
-				c.linkIs(m.Node, true)
-			case banyan.NodeDown:
-				c.linkIs(m.Node, false)
-			}
-		}
+	signalReady := sync.OnceFunc(func() { close(ready) })
+	err := c.keepRunning("cluster connections", func() (banyan.PID, error) {
+		return banyan.Go(c.node, func(self *banyan.Self) error {
+			self.MonitorNodes(true) // before the scan, so that no change is missed
+			c.scanLinks()
+			signalReady()
+			return c.followLinks(self)
+		})
 	})
 	if err != nil {
 		return err
 	}
 	select {
 	case <-ready:
+		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-c.node.Done():
 		return banyan.ErrNodeStopped
 	}
-	for _, name := range c.node.Nodes() {
+}
+
+// scanLinks records the connections that opened or closed while no process followed them.
+func (c *Cluster) scanLinks() {
+	c.mu.Lock()
+	recorded := slices.Collect(maps.Keys(c.core.links))
+	c.mu.Unlock()
+	connected := c.node.Nodes()
+	for _, name := range recorded {
+		if !slices.Contains(connected, name) {
+			c.linkIs(name, false)
+		}
+	}
+	for _, name := range connected {
 		c.linkIs(name, true)
 	}
-	return nil
+}
+
+// followLinks records each change of a connection, until the membership ends.
+func (c *Cluster) followLinks(self *banyan.Self) error {
+	ctx, cancel := context.WithCancel(self.Context())
+	defer cancel()
+	defer context.AfterFunc(c.ctx, cancel)()
+	for {
+		m, err := self.Receive(ctx, banyan.OfType[banyan.NodeUp](), banyan.OfType[banyan.NodeDown](),
+			banyan.OfType[banyan.NodeDraining]()) // the last one the members say by themselves
+		if c.ctx.Err() != nil {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		switch m := m.(type) {
+		case banyan.NodeUp:
+			c.linkIs(m.Node, true)
+		case banyan.NodeDown:
+			c.linkIs(m.Node, false)
+		}
+	}
 }
 
 // linkIs takes what is heard of a link. A link that is lost is made again, if it should be there.

@@ -49,16 +49,20 @@ func init() {
 }
 
 func (c *Cluster) startServer() error {
-	ref, err := banyan.Spawn(c.node, func(context.Context, *banyan.Self) (*remoteServer, error) {
-		return &remoteServer{c: c, began: time.Now()}, nil
-	}, banyan.Name(serverName))
+	began := time.Now()
+	err := c.keepRunning(string(serverName), func() (banyan.PID, error) {
+		ref, err := banyan.SpawnState(c.node, &remoteServer{c: c, began: began}, banyan.Name(serverName))
+		if err == nil {
+			c.server = ref
+		}
+		return ref.PID(), err
+	})
 	if err != nil {
 		return err
 	}
-	c.server = ref.PID()
 	go func() { // ends with c
 		<-c.done
-		_ = banyan.Cast(c.node.Context(context.Background()), ref, closing{}) // it may have ended with the node
+		_ = banyan.Cast(c.node.Context(context.Background()), c.server, closing{}) // it may have ended with the node
 	}()
 	return nil
 }

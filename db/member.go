@@ -48,7 +48,8 @@ type member struct {
 	lastRoster   atomic.Pointer[roster]
 	trust        trust
 	awake        chan struct{}    // wakes the goroutine that tends; has room for one
-	trees        []supervisor.Ref // supervisors of the processes
+	trees        []supervisor.Ref // supervisors of the processes; guarded by mu until restarts have returned
+	restarts     []func()         // each waits until one of trees is no longer restarted
 
 	recovering atomic.Bool // see lockRecovery
 
@@ -108,12 +109,12 @@ func databaseName(cluster uint64) string { return fmt.Sprintf("%016x", cluster) 
 func (m *member) followLinks(self *banyan.Self) error {
 	self.MonitorNodes(true)
 	for {
-		v, err := self.Receive(m.ctx)
-		if m.ctx.Err() != nil {
-			return nil
-		}
+		v, err := self.Receive(self)
 		if err != nil {
 			return err
+		}
+		if m.ctx.Err() != nil { // its supervisor is about to stop it, and would restart it if it returned
+			continue
 		}
 		switch v := v.(type) {
 		case banyan.NodeUp:

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -406,7 +407,7 @@ func (m *member) serve(create bool) error {
 	// Only now: what came before would have found no host.
 	frames := supervisor.Worker(frameName, func(context.Context, *banyan.Self) (*frameServer, error) { return &frameServer{m}, nil },
 		supervisor.With(banyan.Name(frameName), banyan.Mailbox(banyan.Limits{Messages: 16384, Bytes: 64 << 20})))
-	if err := m.supervise("banyan_db_doors", frames, supervisor.Process("links", m.followLinks, supervisor.Transient)); err != nil {
+	if err := m.supervise("banyan_db_doors", frames, supervisor.Process("links", m.followLinks)); err != nil {
 		return err
 	}
 	m.run(m.tend)
@@ -421,10 +422,24 @@ func (m *member) newServer(context.Context, *banyan.Self) (*rpcServer, error) {
 
 // supervise starts processes of the database that are started again when they fail.
 func (m *member) supervise(name string, children ...supervisor.Item) error {
-	ref, err := supervisor.New(name, supervisor.OneForOne, append(children, supervisor.Intensity(1000, time.Minute))...).Start(m.node)
-	if err == nil {
-		m.trees = append(m.trees, ref)
-	}
+	tree := supervisor.New(name, supervisor.OneForOne, append(children, supervisor.Intensity(1000, time.Minute))...)
+	var last supervisor.Ref
+	wait, err := friend.Of[banyan.Node]().KeepRunning(m.ctx, m.node, name, func() (banyan.PID, error) {
+		ref, err := tree.Start(m.node)
+		if err != nil {
+			return banyan.PID{}, err
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		if i := slices.Index(m.trees, last); i >= 0 {
+			m.trees[i] = ref
+		} else {
+			m.trees = append(m.trees, ref)
+		}
+		last = ref
+		return ref.PID(), nil
+	})
+	m.restarts = append(m.restarts, wait)
 	return err
 }
 
@@ -498,6 +513,9 @@ func (m *member) stopWork() {
 	m.cancel()
 	m.starting.Unlock()
 	m.transfers.drop(0, 0)
+	for _, wait := range m.restarts {
+		wait()
+	}
 	for _, t := range slices.Backward(m.trees) {
 		_ = supervisor.Stop(m.node.Context(context.Background()), t, banyan.ErrShutdown) // gone already with a node that was stopped
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 var (
@@ -55,13 +56,15 @@ type NameHolder struct {
 // cost what a transaction costs, and are for what must not exist twice. All nodes see the same names; package global's are others, which Erlang nodes see
 // too, and which two processes may have while the cluster is split.
 type Names struct {
-	db    *DB
-	node  *banyan.Node
-	l     leaseHolder
-	guard banyan.Ref[*nameGuard]
+	db   *DB
+	node *banyan.Node
+	l    leaseHolder
+	// guardRestarts waits until the guard is no longer restarted.
+	guardRestarts func()
 
-	mu   sync.Mutex
-	held map[banyan.PID]map[*holding]bool
+	mu    sync.Mutex
+	guard *nameGuard // the last one that has started
+	held  map[banyan.PID]map[*holding]bool
 	// freeing are grants that are to be taken back, with their names. A name may have several, of which it is not known whether they were written.
 	freeing map[uint64]string
 	inWork  map[uint64]chan struct{} // those that are being given back; each closes when that has been tried
@@ -86,14 +89,16 @@ func StartNames(d *DB, node *banyan.Node) (*Names, error) {
 	}
 	n := &Names{db: d, node: node, l: l, held: map[banyan.PID]map[*holding]bool{}, freeing: map[uint64]string{}, inWork: map[uint64]chan struct{}{},
 		kick: make(chan struct{}, 1)}
-	if n.guard, err = banyan.SpawnState(node, &nameGuard{n, map[banyan.PID]bool{}}); err != nil {
+	n.ctx, n.cancel = context.WithCancel(node.Context(context.Background()))
+	if n.guardRestarts, err = friend.Of[banyan.Node]().KeepRunning(n.ctx, node, "name guard", n.startGuard); err != nil {
+		n.cancel()
 		return nil, fmt.Errorf("db: names: %w", err)
 	}
 	if !l.OnLapse(n.lapse) {
-		_ = banyan.SendExit(node.Context(context.Background()), n.guard.PID(), banyan.ErrShutdown)
+		n.cancel()
+		n.stopGuard()
 		return nil, errors.New("db: names: already started on this node")
 	}
-	n.ctx, n.cancel = context.WithCancel(node.Context(context.Background()))
 	n.work.Go(n.release)
 	n.forget = d.OnDown(func([]Down) {
 		d.names.changes.tell()
@@ -113,7 +118,7 @@ func (n *Names) Close() {
 	n.mu.Unlock()
 	n.drop(func(*holding) bool { return true }) // what comes later finds that this is over; see register
 	n.work.Wait()
-	_ = banyan.SendExit(n.node.Context(context.Background()), n.guard.PID(), banyan.ErrShutdown)
+	n.stopGuard()
 	ctx, cancel := context.WithTimeout(context.Background(), liveness.Farewell)
 	defer cancel()
 	n.free(ctx, "") // what is not freed now ends with the node's life
@@ -147,10 +152,11 @@ func (n *Names) register(ctx context.Context, name string, pid banyan.PID, vouch
 	if err != nil {
 		return Token{}, err
 	}
-	if err := n.watch(ctx, pid); n.ctx.Err() != nil {
+	if n.ctx.Err() != nil {
 		return Token{}, ErrClosed
-	} else if err != nil {
-		return Token{}, err
+	}
+	if _, alive := n.node.Info(pid); !alive {
+		return Token{}, banyan.ErrNoProcess
 	}
 	r := &registration{name: name, voucher: voucher, row: nameRow{Node: life.Node, Inc: life.Inc, PID: pid, Grant: rand.Uint64() | 1}}
 	token, err := n.write(ctx, r)
@@ -161,6 +167,7 @@ func (n *Names) register(ctx context.Context, name string, pid banyan.PID, vouch
 	n.mu.Lock()
 	if n.held[pid] == nil {
 		n.held[pid] = map[*holding]bool{}
+		n.guard.watch(pid)
 	}
 	n.held[pid][h] = true
 	closed := n.ctx.Err() != nil
@@ -170,7 +177,7 @@ func (n *Names) register(ctx context.Context, name string, pid banyan.PID, vouch
 		n.free(ctx, name)
 		return Token{}, ErrClosed
 	}
-	if _, alive := n.node.Info(pid); !alive { // the guard may have heard of that before we were in its list
+	if _, alive := n.node.Info(pid); !alive { // it has exited during the write
 		n.drop(func(x *holding) bool { return x == h })
 		return Token{}, banyan.ErrNoProcess
 	}
@@ -179,24 +186,6 @@ func (n *Names) register(ctx context.Context, name string, pid banyan.PID, vouch
 	}
 	n.drop(func(x *holding) bool { return x == h })
 	return Token{}, fmt.Errorf("%w: the node's lease has expired", ErrNoQuorum)
-}
-
-// watch has the guard hear of a process's end. It does already of one that holds something.
-func (n *Names) watch(ctx context.Context, pid banyan.PID) error {
-	n.mu.Lock()
-	watched := len(n.held[pid]) > 0
-	n.mu.Unlock()
-	if watched {
-		return nil
-	}
-	if banyan.NodeOf(ctx) != n.node { // a process waits as itself: else it keeps others from running meanwhile
-		ctx = n.node.Context(ctx)
-	}
-	alive, err := banyan.Call(ctx, n.guard, guardCall{pid})
-	if err == nil && !alive {
-		err = banyan.ErrNoProcess
-	}
-	return err
 }
 
 // holder reads who holds a name. A row of a life that is over holds nothing.

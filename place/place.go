@@ -58,7 +58,8 @@ type Placer struct {
 	former   formerEntities              // that have ended here lately
 	late     chan lateNote               // those that came for them
 	silent   sync.Map                    // banyan.Atom to time.Time: nodes that did not tell what became of late notes
-	tree     supervisor.Ref
+	tree     supervisor.Ref              // the last one that has started; read it only after restarts
+	restarts func()                      // waits until tree is no longer restarted
 	links    atomic.Pointer[links]
 	dials    sync.Map        // banyan.Atom: nodes to which a link is being made
 	renewed  sync.Map        // the names that renewTokens has given up
@@ -167,7 +168,15 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	for _, s := range p.slots {
 		items = append(items, supervisor.Process(s.d.key(), s.run, supervisor.Shutdown(leaveTime)))
 	}
-	if p.tree, err = supervisor.New("place", supervisor.OneForOne, items...).Start(p.node); err != nil {
+	tree := supervisor.New("place", supervisor.OneForOne, items...)
+	p.restarts, err = hooks.KeepRunning(p.life, p.node, "place", func() (banyan.PID, error) {
+		ref, err := tree.Start(p.node)
+		if err == nil {
+			p.tree = ref
+		}
+		return ref.PID(), err
+	})
+	if err != nil {
 		p.Close()
 		return fail(err)
 	}
@@ -211,6 +220,7 @@ func (p *Placer) closeBy(jobs context.Context) {
 	}
 	p.cancel()
 	p.wake() // nothing is wanted any more: who waits for a constructor must know
+	p.restarts()
 	if !p.tree.IsZero() {
 		if p.agent != nil {
 			p.agent.close()

@@ -39,7 +39,7 @@ func (p *Placer) Ready() error {
 	case !p.names.Held():
 		return errors.New("place: the node has no lease: it cannot reach a quorum of the database")
 	}
-	if err := p.store.CommitsRefused(); err != nil {
+	if err := cmp.Or(hooks.RestartFailure(p.node), p.store.CommitsRefused()); err != nil {
 		return fmt.Errorf("place: %w", err)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -36,8 +37,12 @@ type server struct {
 // Serve starts the server of a node. It stops with the node.
 func Serve(node *banyan.Node, b Backend) error {
 	start := func(context.Context, *banyan.Self) (*server, error) { return &server{backend: b}, nil }
-	_, err := supervisor.New("workflows", supervisor.OneForOne, supervisor.Intensity(100, time.Minute),
-		supervisor.Worker(string(serverName), start, supervisor.With(banyan.Name(serverName)))).Start(node)
+	tree := supervisor.New("workflows", supervisor.OneForOne, supervisor.Intensity(100, time.Minute),
+		supervisor.Worker(string(serverName), start, supervisor.With(banyan.Name(serverName))))
+	_, err := friend.Of[banyan.Node]().KeepRunning(context.Background(), node, "workflows", func() (banyan.PID, error) {
+		ref, err := tree.Start(node)
+		return ref.PID(), err
+	})
 	return err
 }
 
