@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -29,7 +31,8 @@ func newCourier(t *tenure, d *declaration) *courier {
 	at, o := t.store.Address(), t.p.office
 	c := &courier{p: t.p, t: t, d: d, stream: at.Stream(), began: t.p.clock.Now().UnixMicro()}
 	c.Outbox = queue.New(queue.Config{Life: o.context, Spawn: o.spawn, Clock: t.p.clock, Failing: o.failing,
-		Shard: t.store, Token: t.token.Value(), Name: d.name, Keyed: d.shards != 0, Unlimited: d.name == deskKind}, c)
+		Limits: nodelocal.Get[placehook.Limits](t.p.node),
+		Shard:  t.store, Token: t.token.Value(), Name: d.name, Keyed: d.shards != 0, Unlimited: d.name == deskKind}, c)
 	o.enter(at, c)
 	o.spawn(func() {
 		defer o.leave(at, c)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -206,6 +207,13 @@ func (w *world) declarePlain(b *build) {
 	declareKind(draft, place.SavedOnMove())
 	declareKind(vault, place.Transactional(w.store))
 	declareKind(relay)
+
+	newGate := func(ctx context.Context, self *banyan.Self) (*Gate, error) {
+		return &Gate{Machine: statem.In(0)}, nodeOf(self).construct(ctx, self)
+	}
+	gates := place.Entities(gate, newGate, s.optionsOf(gate, place.Transactional(), place.Defaults(place.Shards(defaultShards)))...)
+	b.processes[gate] = kindProcess(gates, originalHeader{})
+	w.add(b, gate, gates)
 
 	single := place.Singleton(hub, construct[Plain], s.optionsOf(hub, place.Transactional())...)
 	b.processes[hub] = typedProcess[*Plain, originalHeader]{dest: func(string) banyan.Dest[*Plain] { return single }}

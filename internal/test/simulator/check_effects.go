@@ -72,7 +72,8 @@ func (a *analysis) checkFailure(e *effect) {
 	}
 	// A reference is to one activation, which may stop at any time.
 	resolved := e.op.has(ByRef) || e.op.has(Routed) || e.op.has(Gathered)
-	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || resolved
+	full := errors.Is(e.err, place.ErrOutboxFull) && a.scenario.Limits.PerSender > 0
+	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || resolved || full
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
 	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))
 	from := e.period.from

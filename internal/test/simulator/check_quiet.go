@@ -50,15 +50,9 @@ func moved(probes []probe, i int) bool {
 
 func (a *analysis) checkSlowProbe(p probe, moved bool) {
 	from, to := p.period.from, p.period.to
-	var facts []string
-	for _, noise := range a.noises {
-		if noise.what != "" && noise.overlaps(from, to) {
-			facts = append(facts, noise.what)
-		}
-	}
 	switch {
 	case a.idle(from, to) && !moved:
-		a.report(bystanderDelayed, facts, "a write to %s lasted %v: %v", p.key, p.period, p.err)
+		a.report(bystanderDelayed, a.noiseFacts(from, to), "a write to %s lasted %v: %v", p.key, p.period, p.err)
 	case p.err != nil && a.calm(from, to): // a move waits for the turns of its shard
 		a.report(failedWithoutFault, []string{"probe"}, "a write to %s lasted %v: %v", p.key, p.period, p.err)
 	}

@@ -77,7 +77,7 @@ func (w *world) followUp(number int, first *effect) {
 	if first.op.Do != Call {
 		return
 	}
-	if traitsOf(first.to).rich() {
+	if traitsOf(first.to).stored() {
 		w.peek(number, first.to)
 	}
 	if !first.op.has(Once) || first.op.has(ReadOnly) || first.op.has(Idempotent) {

@@ -16,8 +16,8 @@ import (
 const (
 	// stall is the time from which a turn delays others enough to make their calls fail.
 	stall = 500 * millisecond
-	// mostDeaths allows for the four deaths after which docs/jobs.md gives work up, and for one that a fault hides.
-	mostDeaths = 5
+	// mostDeaths is the number after which docs/jobs.md gives work up. A move or another fault may hide a few.
+	mostDeaths, hiddenDeaths = 4, 2
 	// shortHang is how long a job ignores its context if its type has a limit, which it counts against meanwhile.
 	shortHang = 15 * second
 )
@@ -78,8 +78,12 @@ func (w *world) nextOutcome(e *execution) Outcome {
 			deaths++
 		}
 	}
+	allowed := mostDeaths
+	if len(w.operations) > 0 || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
+		allowed += hiddenDeaths
+	}
 	// The operator's retries and restores start the count again.
-	if deaths < mostDeaths*(1+len(w.lettersOf(e.token))+len(w.restores)+w.retries) {
+	if deaths < allowed*(1+len(w.lettersOf(e.token))+len(w.restores)+w.retries) {
 		return Death
 	}
 	w.fail(killsForEver, w.factsOf(e.token), "%s has killed %d nodes, and runs again", e.token, deaths)

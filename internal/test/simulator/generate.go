@@ -13,6 +13,8 @@ const (
 	programsPerSeed = 100
 	// span is the time in which programs begin.
 	span = 30 * second
+	// smallOutbox holds the posts and jobs of any one turn, if it makes no burst.
+	smallOutbox = 40
 )
 
 // generator derives a scenario from a seed. It tests in a swarm: each seed enables a random part of all choices, so
@@ -45,6 +47,12 @@ func Generate(seed uint64) *Scenario {
 	s.Nodes = pick(g, 3, 3, 3, 5)
 	s.Alarms = g.oneIn(3)
 	s.First = g.build(false)
+	if g.allows("short lanes") {
+		s.Limits.Lane = 4
+	}
+	if g.sometimes("small outbox", 2) {
+		s.Limits.PerSender = smallOutbox
+	}
 	g.rankProcesses()
 	for range programsPerSeed {
 		program := g.program()
@@ -98,7 +106,7 @@ func pickAllowed[T ~string](g *generator, fallback T, choices ...T) T {
 }
 
 func (g *generator) rankProcesses() {
-	all := []string{"account/k0", "hub", "desk/0", "account/k1", "ledger/k0", "relay/k0", "session/k0", "account/k2",
+	all := []string{"account/k0", "hub", "desk/0", "account/k1", "ledger/k0", "relay/k0", "session/k0", "gate/k0", "account/k2",
 		"desk/1", "account/k3", "ledger/k1", "account/k4", "vault/k0", "vault/k1", "cache/k0", "draft/k0"}
 	g.ranked = slices.DeleteFunc(all, func(address string) bool {
 		return declarationOf(address) != account && !g.allows(declarationOf(address))

@@ -21,6 +21,11 @@ func (g *generator) addActions() {
 		choices := append(slices.Sorted(maps.Keys(faults)), killFault, killFault, processFault, processFault)
 		g.addSome(plan, choices, 1+g.random.IntN(5))
 	}
+	// An operator who comes late finds work that has used up all of its default attempts.
+	if g.oneIn(8) {
+		late := &Action{Do: pick(g, "retry-dead", discardCommand, discardCommand)}
+		g.scenario.Steps = append(g.scenario.Steps, Step{At: 13 * minute, Action: late})
+	}
 }
 
 func (g *generator) addSome(p *plan, choices []string, n int) {
@@ -56,7 +61,7 @@ func (g *generator) fill(p *plan, a *Action) bool {
 		return a.On != ""
 	}
 	all := func(string) bool { return true }
-	rich := func(address string) bool { return traitsOf(address).rich() }
+	stored := func(address string) bool { return traitsOf(address).stored() }
 	if faults[a.Do] != nil {
 		a.N = g.random.IntN(100)
 		a.For = pick(g, 300*millisecond, 2*second, 2*second, 6*second, 6*second, 15*second)
@@ -74,7 +79,7 @@ func (g *generator) fill(p *plan, a *Action) bool {
 	case "reshard":
 		return choose(func(kind string) bool { return kind != runsKind }, account, account, ledger, session, cache, jobsKind)
 	case "set", deleteCommand:
-		return choose(rich, p.addresses()...)
+		return choose(stored, p.addresses()...)
 	case "prune":
 		return choose(all, account, ledger, session)
 	case deleteBuiltinCommand:

@@ -62,7 +62,7 @@ func (g *generator) body(at site) (ops []*Op) {
 	case traitsOf(at.process).durable:
 		verbs = append(verbs, Post, Enqueue)
 	}
-	if at.bound && traitsOf(at.process).rich() {
+	if at.bound && traitsOf(at.process).stored() {
 		verbs = append(verbs, Remind, Remind, Put, Delete)
 	}
 	if at.bound && declarationOf(at.process) == account {
@@ -102,7 +102,7 @@ func (g *generator) op(verb Verb, at site) *Op {
 	case Enqueue:
 		g.job(op, at)
 	case Erase:
-		op.To = g.callee(at, func(t traits) bool { return t.rich() })
+		op.To = g.callee(at, func(t traits) bool { return t.stored() })
 		if op.To == "" || !g.oneIn(3) {
 			return nil
 		}
@@ -210,7 +210,7 @@ func (g *generator) message(op *Op, at site) *Op {
 		g.flag(op, InTx, 3)
 	}
 	g.schedule(op, at.bound)
-	g.retriedOutcomes(op)
+	g.retriedOutcomes(op, postponements(op.To)...)
 	g.repeat(op, at)
 	return op
 }
@@ -231,7 +231,7 @@ func (g *generator) repeat(op *Op, at site) {
 		return
 	}
 	switch {
-	case g.rarely("burst", 4):
+	case g.scenario.Limits.PerSender == 0 && g.rarely("burst", 4):
 		op.Times = pick(g, 40, 110, 300)
 		op.Takes = min(op.Takes, 50*millisecond)
 	case g.sometimes("backlog", 3):
@@ -254,8 +254,15 @@ func (g *generator) reminder(op *Op, at site) {
 	case g.flag(op, Cron, 25):
 		op.Times = 1
 	default:
-		g.retriedOutcomes(op)
+		g.retriedOutcomes(op, postponements(at.process)...)
 	}
+}
+
+func postponements(receiver string) []Outcome {
+	if declarationOf(receiver) != gate {
+		return nil
+	}
+	return []Outcome{Postpone, Postpone, Postpone}
 }
 
 func (g *generator) job(op *Op, at site) {
@@ -431,6 +438,9 @@ func (g *generator) command(op *Op, at site) *Op {
 	if op.Do == Signal {
 		op.Value = g.random.IntN(names)
 		g.repeat(op, at)
+		if at.bound && g.scenario.Limits.PerSender == 0 && g.sometimes("backlog", 6) {
+			op.Times = 110
+		}
 	}
 	return op
 }

@@ -5,6 +5,7 @@ package simulator
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -115,11 +116,9 @@ type execution struct {
 }
 
 func (e *execution) String() string {
-	where := e.process
-	if e.role != turnRole {
-		where = e.op.To
-	}
-	return fmt.Sprintf("%s %d of %s in %s on node %d at %v", e.role, e.id, e.token, where, e.node.number, e.period.from)
+	w := words{fmt.Sprintf("%s %d of %s", e.role, e.id, e.token)}
+	w.addIf(e.process != "", "in %s", e.process)
+	return fmt.Sprintf("%s on node %d at %v", strings.Join(w, " "), e.node.number, e.period.from)
 }
 
 func (e *execution) succeeded() bool { return e.period.to != never && e.err == nil }

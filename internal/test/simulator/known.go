@@ -42,6 +42,24 @@ var KnownFailures = []Known{
 		Facts:    []string{"step hangs"},
 	},
 	{
+		Name:     "refusal-erases-doubt",
+		Cause:    "a refusal erases the doubt that an earlier attempt at a step has left",
+		Symptoms: []Symptom{notUndone},
+		Facts:    []string{string(Permanent)},
+	},
+	{
+		Name:     "retry-after-leaves-no-doubt",
+		Cause:    "an attempt that ends in RetryAfter counts as no failure, and so as without effect",
+		Symptoms: []Symptom{notUndone},
+		Facts:    []string{string(RetryAfter)},
+	},
+	{
+		Name:     "cron-stops-with-its-key",
+		Cause:    "the operator can delete the key of banyan_jobs that has the schedule, and nothing sets it again",
+		Symptoms: []Symptom{neverHappened},
+		Facts:    []string{payout, jobsKind},
+	},
+	{
 		Name:     "cancel-of-parked-run",
 		Cause:    "a problem outranks a cancellation",
 		Symptoms: []Symptom{runStuck},
@@ -53,6 +71,11 @@ var KnownFailures = []Known{
 		Symptoms: []Symptom{consumerStuck},
 		Facts:    []string{"batch times out"},
 	},
+}
+
+func (v Violation) known() bool {
+	_, known := Explain(v)
+	return known
 }
 
 // Explain returns the known bug that a violation shows.

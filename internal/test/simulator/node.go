@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/sysmon"
@@ -98,6 +99,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 	if _, err := fmt.Sscanf(string(s.Node.Name()), "n%d@", &n.number); err != nil {
 		return nil, err
 	}
+	nodelocal.Set(s.Node, w.scenario.Limits)
 	n.machine = w.machine(n.number)
 	n.ctx, n.cancel = context.WithCancel(s.Node.Context(context.Background()))
 	w.locked(func() {

@@ -38,7 +38,11 @@ func (w *world) startObservers() *observers {
 		}
 	}
 	for i := range probeKeys {
-		o.repeat(probeInterval, func(round int) { o.probe(round+i, fmt.Sprint(probePrefix, i)) })
+		o.repeat(probeInterval, func(round int) {
+			if w.eventful() {
+				o.probe(round+i, fmt.Sprint(probePrefix, i))
+			}
+		})
 	}
 	for i, key := range watchedKeys {
 		if !w.plan.processes[account+"/"+key] {
@@ -50,10 +54,19 @@ func (w *world) startObservers() *observers {
 		}
 	}
 	o.repeat(pollInterval, func(round int) {
-		w.pollRuns(round)
+		if w.eventful() {
+			w.pollRuns(round)
+		}
 		w.pollAlarms()
 	})
 	return o
+}
+
+// eventful reports whether a step is under way, or was recently. The observers rest in a long pause, to save CPU time.
+func (w *world) eventful() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.tasks > 0 || now()-w.lastTask < lasting
 }
 
 func (o *observers) stop() {

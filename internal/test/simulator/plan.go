@@ -99,7 +99,7 @@ func (p *plan) addOp(op *Op) {
 	case Erase:
 		p.volatile[op.To] = true
 	case Delete:
-		p.volatile[p.hostOf(p.parents[op.ID])] = true
+		p.volatile[p.senderOf(op)] = true
 	case Append:
 		p.uses[journal] = true
 	case Claim:
@@ -131,21 +131,21 @@ func (p *plan) hostOf(op *Op) string {
 }
 
 // senderOf returns the process that causes an op, or "".
-func (p *plan) senderOf(op *Op) string {
-	parent := p.parents[op.ID]
-	if parent != nil && slices.Contains(parent.Else, op) {
-		return p.senderOf(parent)
-	}
-	return p.hostOf(parent)
-}
+func (p *plan) senderOf(op *Op) string { return p.hostOf(p.causeOf(op)) }
 
 // detached reports whether a process causes an op outside its turn.
 func (p *plan) detached(op *Op) bool {
+	cause := p.causeOf(op)
+	return op.Via != ViaSelf || cause != nil && cause.has(Deferred)
+}
+
+// causeOf returns the op whose receiver performs an op, or nil for a client.
+func (p *plan) causeOf(op *Op) *Op {
 	parent := p.parents[op.ID]
 	if parent != nil && slices.Contains(parent.Else, op) {
-		return op.Via != ViaSelf || p.parents[parent.ID].has(Deferred) || p.detached(parent) && parent.Via == ViaSelf
+		return p.causeOf(parent)
 	}
-	return op.Via != ViaSelf || parent != nil && parent.has(Deferred)
+	return parent
 }
 
 // workOf returns the job type or the workflow that runs an op.

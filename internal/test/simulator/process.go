@@ -19,6 +19,7 @@ const (
 	account = "account" // a Transactional kind, with a log and indexes
 	ledger  = "ledger"  // a Saved kind
 	session = "session" // a Transactional kind that expires
+	gate    = "gate"    // a Transactional kind whose entities are state machines
 	hub     = "hub"     // a Transactional singleton
 	desk    = "desk"    // a tree with Transactional children
 	cache   = "cache"   // a kind with SavedEvery
@@ -53,6 +54,7 @@ var processTraits = map[string]traits{
 	account: {keyed: true, durable: true, atomic: true, posts: true},
 	ledger:  {keyed: true, durable: true, posts: true},
 	session: {keyed: true, durable: true, atomic: true, posts: true},
+	gate:    {keyed: true, durable: true, atomic: true, posts: true},
 	hub:     {durable: true, atomic: true, posts: true},
 	desk:    {durable: true, atomic: true},
 	vault:   {keyed: true, atomic: true},
@@ -63,8 +65,8 @@ var processTraits = map[string]traits{
 
 func traitsOf(address string) traits { return processTraits[declarationOf(address)] }
 
-// rich reports whether the state is a Rich, which also has reminders.
-func (t traits) rich() bool { return t.keyed && t.durable }
+// stored reports whether it is a kind in the database, which has reminders and can be read without a call.
+func (t traits) stored() bool { return t.keyed && t.durable }
 
 // process is a declaration of one build, without its types.
 type process interface {

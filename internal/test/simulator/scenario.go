@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 // Scenario is everything that one run does. Generate derives it from a seed, Shrink removes parts of it, and its JSON
@@ -21,6 +23,8 @@ type Scenario struct {
 	// Alarms runs the monitor of a service on each node, which costs CPU time.
 	Alarms   bool      `json:"alarms,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`
+	// Limits lowers those limits that no option changes.
+	Limits placehook.Limits `json:"limits,omitzero"`
 	// First is the build that all nodes begin with. A deploy has its own.
 	First Build  `json:"first,omitzero"`
 	Steps []Step `json:"steps"`
@@ -181,6 +185,7 @@ const (
 	Refusal    Outcome = "refusal"
 	Permanent  Outcome = "permanent"
 	Panic      Outcome = "panic"
+	Postpone   Outcome = "postpone" // only in a state machine
 )
 
 // Action is a fault, or a command of the operator.

@@ -5,12 +5,17 @@ package simulator
 import (
 	"fmt"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 // String lists the steps for a reader. An indented op is what the receiver of the op above it does.
 func (s *Scenario) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d nodes%s\n", s.Nodes, s.First.describe())
+	if s.Limits != (placehook.Limits{}) {
+		fmt.Fprintf(&b, "the limits are %+v\n", s.Limits)
+	}
 	for _, setting := range s.Settings {
 		fmt.Fprintf(&b, "%s has %v\n", setting.On, setting)
 	}

@@ -12,6 +12,8 @@ const (
 	unaided = 30 * second
 	// stuck is how long work may make no progress. The longest pause between two attempts is 75 seconds.
 	stuck = 100 * second
+	// knownStuck replaces it if only known bugs are left, so that these cost little.
+	knownStuck = 20 * second
 	// quietTime is how long no turn must have run, for a snapshot of all states to be consistent.
 	quietTime = 2 * second
 	// longestSettle ends a scenario in which work keeps making progress without ever ending.
@@ -22,9 +24,9 @@ const (
 // violations.
 func (w *world) settle() []Violation {
 	w.awaitTasks()
-	if w.scenario.struggles() {
+	for deaths := -1; w.scenario.struggles() && deaths < w.countDeaths(); w.awaitTasks() {
+		deaths = w.countDeaths()
 		w.cluster.Pass(unaided.std())
-		w.awaitTasks()
 	}
 	w.locked(func() {
 		w.fixed = true
@@ -48,7 +50,11 @@ func (w *world) settle() []Violation {
 			lastProgress = now()
 		}
 		counts[count] = true
-		if now()-lastProgress > stuck || now() > deadline {
+		limit := stuck
+		if quiet && !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() && !v.known() }) {
+			limit = knownStuck
+		}
+		if now()-lastProgress > limit || now() > deadline {
 			return found
 		}
 		w.cluster.Pass(min(due-now(), 5*minute).std())
@@ -69,6 +75,12 @@ func (s *Scenario) struggles() bool {
 		}
 	}
 	return false
+}
+
+func (w *world) countDeaths() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.deaths)
 }
 
 func (w *world) awaitTasks() {

@@ -15,6 +15,8 @@ func Shrink(s *Scenario, fails func(*Scenario) bool, more func() bool) *Scenario
 		k.try(func(s *Scenario) { s.Age = 0 })
 		k.try(func(s *Scenario) { s.Alarms = false })
 		k.apply(stepRemovals)
+		k.try(func(s *Scenario) { s.Limits.Lane = 0 })
+		k.try(func(s *Scenario) { s.Limits.PerSender = 0 })
 		k.apply(opRemovals)
 		k.apply(settingRemovals)
 		k.apply(opHoists)

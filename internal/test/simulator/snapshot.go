@@ -71,7 +71,7 @@ func (o operator) readHead(s *snapshot, address string) error {
 	s.mu.Lock()
 	s.heads[address] = reply.Execution
 	s.mu.Unlock()
-	if traitsOf(address).rich() {
+	if traitsOf(address).stored() {
 		o.locked(func() { o.confirm(reply.Execution, byRead) })
 		o.peek(o.node.number, address)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/statem"
 )
 
 // This file has the types that the simulated service stores and sends. Builds differ in the type parameters: F holds
@@ -39,7 +40,13 @@ type Rich[F fields[F]] struct {
 // Plain is the state of all other processes.
 type Plain struct{ Core }
 
-// state is a *Rich or a *Plain.
+// Gate is a state machine. Each message that it handles changes its state, which releases those that it has postponed.
+type Gate struct {
+	Plain
+	statem.Machine[int] `place:"-"`
+}
+
+// state is a *Rich, a *Plain or a *Gate.
 type state interface {
 	core() *Core
 	// put sets an item. 0 clears all items, and a negative number deletes one.
@@ -251,13 +258,16 @@ func registerRich[F fields[F], E any]() {
 const scripted = "scripted"
 
 var (
-	errRefused = errors.New(scripted + " refusal")
-	errFailed  = errors.New(scripted + " failure")
-	errGone    = fmt.Errorf("the node is gone: %w", context.Canceled)
+	errRefused   = errors.New(scripted + " refusal")
+	errFailed    = errors.New(scripted + " failure")
+	errPostponed = errors.New("postponed")
+	errGone      = fmt.Errorf("the node is gone: %w", context.Canceled)
 )
 
 func init() {
 	register[*Plain, originalHeader]()
+	register[*Gate, originalHeader]()
+	place.RegisterReminder[reminder[*Gate, originalHeader]]("%reminder")
 	registerRich[originalFields, originalHeader]()
 	registerRich[widerFields, widerHeader]()
 	registerRich[retypedFields, widerHeader]()

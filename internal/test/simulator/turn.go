@@ -53,7 +53,11 @@ func (w *world) checkHolder(n *node, t db.Token) {
 
 // handle is the handler of every call, cast, post and reminder.
 func (n *node) handle(s state, self *banyan.Self, m Message) (Reply, error) {
+	machine, isMachine := s.(*Gate)
 	if m.Ping {
+		if isMachine {
+			machine.Next(machine.State() + 1)
+		}
 		if !m.ReadOnly {
 			s.core().Pings++
 		}
@@ -72,13 +76,20 @@ func (n *node) handle(s state, self *banyan.Self, m Message) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
+	if isMachine && e.outcome != Postpone {
+		machine.Next(machine.State() + 1)
+	}
 	t := &turn{actor{node: n, ctx: self, self: self, state: s, execution: e}, m}
 	t.describe()
 	if e.op.Takes >= stall && !t.harmless() {
 		defer n.w.during(&n.w.noises, "stall")()
 	}
 	reply, err := t.run()
-	n.w.finish(e, err)
+	if e.outcome == Postpone {
+		n.w.finish(e, errPostponed)
+	} else {
+		n.w.finish(e, err)
+	}
 	return reply, err
 }
 
@@ -129,7 +140,7 @@ func (t *turn) describe() {
 	}
 	traits := traitsOf(e.process)
 	// A process that does not roll back must fail before it changes anything.
-	failsFirst := !traits.atomic && e.op.Do == Call && e.outcome != Success && !e.op.has(Deferred)
+	failsFirst := !traits.atomic && e.op.Do == Call && e.outcome != Success && !e.op.has(Deferred) || e.outcome == Postpone
 	e.changes = declarationOf(e.process) != relay && !t.message.ReadOnly && !t.message.Idempotent && !failsFirst
 	e.previous = found.head
 	e.cause = cause
@@ -146,6 +157,8 @@ func (t *turn) run() (Reply, error) {
 	switch {
 	case t.message.Failed:
 		return reply, t.change(nil)
+	case e.outcome == Postpone:
+		return Reply{}, t.state.(*Gate).Postpone()
 	case op.has(Deferred):
 		t.deferReply(reply)
 		return Reply{}, t.change(nil)

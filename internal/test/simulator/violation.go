@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -68,6 +69,7 @@ const (
 // Isolation: a stall delays only what the manual says that it delays.
 const (
 	bystanderDelayed Symptom = "isolation: another key was delayed"
+	startedLate      Symptom = "isolation: work started late without a reason"
 	runIdle          Symptom = "isolation: running workflow does nothing"
 )
 
@@ -103,8 +105,12 @@ func (v Violation) has(facts ...string) bool {
 	return !slices.ContainsFunc(facts, func(fact string) bool { return !slices.Contains(v.Facts, fact) })
 }
 
+// typeArguments matches the long names of this package's generic messages in errors.
+var typeArguments = regexp.MustCompile(`(simulator\.\w+)\[\S*\]`)
+
 func violation(s Symptom, facts []string, format string, args ...any) Violation { //lint:any as fmt.Sprintf
 	facts = slices.Clone(facts)
 	slices.Sort(facts)
-	return Violation{s, slices.Compact(facts), fmt.Sprintf(format, args...)}
+	text := typeArguments.ReplaceAllString(fmt.Sprintf(format, args...), "$1")
+	return Violation{s, slices.Compact(facts), text}
 }

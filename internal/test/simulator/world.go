@@ -63,6 +63,7 @@ type world struct {
 	machines []*machine
 	builds   map[string]*build // by the description of their Build
 	tasks    int               // steps and restarts in progress
+	lastTask Duration          // when one has last ended
 	// fixed means that the operator has fixed the program: no outcome other than success remains.
 	fixed      bool
 	fixedAt    Duration
@@ -147,7 +148,10 @@ func (w *world) run() []Violation {
 func (w *world) spawn(f func()) {
 	w.locked(func() { w.tasks++ })
 	go func() {
-		defer w.locked(func() { w.tasks-- })
+		defer w.locked(func() {
+			w.tasks--
+			w.lastTask = now()
+		})
 		f()
 	}()
 }

@@ -42,11 +42,20 @@ type queueBounds struct {
 }
 
 // A sender whose lane is full cannot post, so its later posts seldom overtake those in the backlog.
-var postBounds = queueBounds{bound{maxPerSender, 8 << 20, 0}, bound{maxOutbox / 4, maxOutboxSize / 4, 0}, bound{maxOutbox / 2, maxOutboxSize / 2, 0}}
+func postBounds(perSender int) queueBounds {
+	return queueBounds{
+		lane:   bound{perSender, 8 << 20, 0},
+		window: bound{maxOutbox / 4, maxOutboxSize / 4, 0},
+		limit:  bound{maxOutbox / 2, maxOutboxSize / 2, 0},
+	}
+}
+
+// defaultLane is the number of due jobs that a lane keeps in memory.
+const defaultLane = 512
 
 // jobBounds lets one lane fill the concurrency of a type.
-func jobBounds(n int) queueBounds {
-	count, least := max(512, 2*n), n+(n+1)/2
+func jobBounds(lane, n int) queueBounds {
+	count, least := max(lane, 2*n), n+(n+1)/2
 	return queueBounds{bound{count, 1 << 20, least}, bound{4 * count, 4 << 20, least}, bound{16 * count, 32 << 20, least}}
 }
 
@@ -74,9 +83,9 @@ type queueState struct {
 func (c *Outbox) queue(id store.Queue) *queueState {
 	q := c.queues[id]
 	if q == nil {
-		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End(), queueBounds: postBounds}
+		q = &queueState{id: id, lanes: map[string]*volume{}, floor: id.End(), queueBounds: postBounds(c.cfg.Limits.PerSender)}
 		if id.Job != "" {
-			q.queueBounds = jobBounds(c.host.Concurrency(id.Job))
+			q.queueBounds = jobBounds(c.cfg.Limits.Lane, c.host.Concurrency(id.Job))
 		}
 		c.queues[id] = q
 	}

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -39,6 +41,7 @@ type Config struct {
 	Spawn   func(func())    // starts a goroutine, unless Life is done
 	Clock   *wallclock.Clock
 	Failing *Failing
+	Limits  placehook.Limits
 
 	Shard     *store.Shard
 	Token     uint64
@@ -126,6 +129,8 @@ const Page = 256
 
 // New returns an Outbox that can stage items. They are handed to the host only after Load.
 func New(cfg Config, host Host) *Outbox {
+	cfg.Limits.PerSender = cmp.Or(cfg.Limits.PerSender, maxPerSender)
+	cfg.Limits.Lane = cmp.Or(cfg.Limits.Lane, defaultLane)
 	c := &Outbox{cfg: cfg, host: host, kick: make(chan struct{}, 1), last: uint64(cfg.Clock.Now().UnixNano()),
 		routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{},
 		queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*Parcel]Run{}}
@@ -158,7 +163,7 @@ func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
 	switch n, q := c.bySender[item.From]+c.spilled[item.From]+inTurn, c.queues[item.Queue()]; {
 	case item.To == "" && q != nil && q.stored >= maxBacklog:
 		return fmt.Errorf("%d jobs of this type are waiting in its shard; try again later", q.stored)
-	case n >= factor*maxPerSender && c.limitsSender(item):
+	case n >= factor*c.cfg.Limits.PerSender && c.limitsSender(item):
 		return fmt.Errorf("%d of its posts and jobs are waiting; try again later, and check their receivers", n)
 	case item.To != "" && !c.inMemory.below(bound{count: factor * maxOutbox, size: factor * maxOutboxSize}):
 		return fmt.Errorf("%d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package placehook
+
+// Limits lowers limits of a node that no option changes, so that the simulator reaches them with little work. Set it
+// with package nodelocal before place.Start. A field that is 0 keeps its default.
+type Limits struct {
+	// PerSender is the number of due posts and jobs at which the outbox of a sender is full.
+	PerSender int
+	// Lane is the number of due jobs of one tenant that a shard keeps in memory.
+	Lane int
+}

@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	// lateStart is how long due work may wait while nothing explains that.
+	lateStart = 2 * second
+	// defaultConcurrency is that of place.Concurrency.
+	defaultConcurrency = 16
+)
+
+// checkDelays checks that posts, reminders and jobs wait only for what the manual says: their receiver, or a limit.
+func (a *analysis) checkDelays() {
+	for _, e := range a.effects {
+		scheduled := e.op.Do == Post || e.op.Do == Enqueue || e.op.Do == Remind && !e.op.has(Cron)
+		runs := a.byToken[e.token]
+		if !scheduled || len(runs) == 0 || !a.durable(e) {
+			continue
+		}
+		due, began := max(e.period.from+e.op.Wait, e.period.to), runs[0].period.from
+		if e.bound {
+			due = max(due, e.by.period.to)
+		}
+		if began-due < lateStart || !a.idle(due, began) || len(a.deaths) > 0 || len(a.restores) > 0 {
+			continue
+		}
+		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
+			a.report(startedLate, append(a.factsOf(e.token), a.noiseFacts(due, began)...), "%v is due at %v, but there is %v", e, due, runs[0])
+		}
+	}
+}
+
+// receiverBusy reports whether the process of a turn was working, failing or starting while the turn was due.
+func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
+	if slices.Contains(a.noiseFacts(due, turn.period.from), string(SlowStart)) {
+		return true
+	}
+	var busy Duration
+	for _, other := range a.executions[:turn.id-1] {
+		if other.process != turn.process {
+			continue
+		}
+		// Whatever has failed is retried, and holds up the posts behind it.
+		if other.role == turnRole && other.op.Do != Call && !a.committed[other] {
+			return true
+		}
+		busy += max(other.period.to-max(other.period.from, due), 0)
+	}
+	return turn.period.from-due-busy < lateStart
+}
+
+// limited reports whether the limits of its type explain the wait of a job: there is no gap in which it could start.
+func (a *analysis) limited(e *effect, due, began Duration) bool {
+	limit := defaultConcurrency
+	for _, option := range []string{"Concurrency", "Limit", "LimitBy"} {
+		setting, _ := a.scenario.setting(e.op.To, option)
+		limit = min(limit, cmp.Or(setting.N, limit))
+	}
+	var spacing Duration
+	if rate, ok := a.scenario.setting(e.op.To, "Rate"); ok {
+		spacing = rate.D / Duration(rate.N)
+	}
+	free := due // since when nothing has explained the wait
+	for at := due; at < began; at += 100 * millisecond {
+		running, paced := 0, false
+		for _, other := range a.executions {
+			if other.role == jobRole && other.op.To == e.op.To && other.period.from <= at {
+				paced = paced || spacing > 0 && at <= other.period.from+max(spacing, second)
+				if at <= other.period.to {
+					running++
+				}
+			}
+		}
+		if running >= limit || paced {
+			free = at
+		}
+		if at-free >= lateStart {
+			return false
+		}
+	}
+	return true
+}
+
+// noiseFacts returns the kinds of stalls in a span of time.
+func (a *analysis) noiseFacts(from, to Duration) (facts []string) {
+	for _, noise := range a.noises {
+		if noise.what != "" && noise.overlaps(from, to) {
+			facts = append(facts, noise.what)
+		}
+	}
+	return facts
+}
