@@ -157,7 +157,7 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err := c.startServer(); err != nil {
 		return err
 	}
-	if err := c.keepRunning(string(clockServerName), c.startClockServer); err != nil {
+	if err := c.startClockServer(); err != nil {
 		return err
 	}
 	old := c.recall()

@@ -11,8 +11,8 @@ import (
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
-// serverName is not registered on older builds, so a question to them fails at once.
-const serverName banyan.Atom = "banyan_clock"
+// ServerName is not registered on older builds, so a question to them fails at once.
+const ServerName banyan.Atom = "banyan_clock"
 
 func init() { banyan.RegisterCall[question]("%banyan_clock") }
 
@@ -21,14 +21,14 @@ var guards sync.Map
 
 // Serve starts the process that answers other nodes. It must run before the node joins a cluster, so that the node's
 // clock counts even while it has no Guard.
-func Serve(node *banyan.Node) (stop func(), err error) {
-	ref, err := banyan.SpawnState(node, &server{wallclock.Of(node)}, banyan.Name(serverName))
+func Serve(node *banyan.Node) (pid banyan.PID, stop func(), err error) {
+	ref, err := banyan.SpawnState(node, &server{wallclock.Of(node)}, banyan.Name(ServerName))
 	if err != nil {
-		return nil, err
+		return banyan.PID{}, nil, err
 	}
-	return func() {
-		if pid, ok := node.Whereis(serverName); ok && pid == ref.PID() {
-			node.Unregister(serverName) // at once: the node may join again
+	return ref.PID(), func() {
+		if holder, ok := node.Whereis(ServerName); ok && holder == ref.PID() {
+			node.Unregister(ServerName) // at once: the node may join again
 		}
 		_ = banyan.Cast(node.Context(context.Background()), ref, closing{}) // it may have exited with the node
 	}, nil
@@ -93,7 +93,7 @@ type reply struct {
 // ask fails with banyan.ErrNoProcess on an older build.
 func ask(ctx context.Context, node banyan.Atom, q question) (*reply, error) {
 	sent := time.Now()
-	a, err := banyan.Call(ctx, banyan.At[*server](serverName, node), q, banyan.Timeout(askTimeout))
+	a, err := banyan.Call(ctx, banyan.At[*server](ServerName, node), q, banyan.Timeout(askTimeout))
 	if err != nil {
 		return nil, err
 	}
