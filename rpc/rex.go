@@ -173,7 +173,7 @@ func (r *rex) serve(self *banyan.Self, from banyan.PID, request any) {
 }
 
 // Terminate takes erpc's functions back.
-func (r *rex) Terminate(self *banyan.Self, _ error) { r.s.ended(self.Node()) }
+func (r *rex) Terminate(self *banyan.Self, _ error) { r.s.ended(self.Node(), self.PID()) }
 
 // rexRequest reads {Op, M, F, Args, GroupLeader}; the leader may be the name user.
 func rexRequest(self *banyan.Self, request any) (op etf.Atom, req Request, ok bool) {

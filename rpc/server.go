@@ -30,6 +30,8 @@ func MaxCalls(n int) Option { return option(func(s *Server) { s.max = int64(n) }
 
 // Server is the functions that a node answers. It serves one node: by Start, under a supervisor, or as an application.
 type Server struct {
+	//lint:ignore U1000 friend.Of uses it
+	grant
 	max     int64
 	running atomic.Int64
 	refused atomic.Uint64
@@ -39,6 +41,8 @@ type Server struct {
 	exported  map[key]bool // those that others can spawn
 	node      *banyan.Node
 	pid       banyan.PID
+
+	stopRestarts func() // nil unless internals.KeepRunning has started the server; guarded by mu
 }
 
 // New makes a server without functions, which does not run yet.
@@ -133,6 +137,7 @@ func (s *Server) Start(n *banyan.Node) error {
 
 // Stop ends the server and waits for that; the functions cannot be called any more. Calls that run go on and are answered.
 func (s *Server) Stop(ctx context.Context) error {
+	s.stopRestarting()
 	s.mu.RLock()
 	n, pid := s.node, s.pid
 	s.mu.RUnlock()
@@ -147,6 +152,7 @@ func (s *Server) Stop(ctx context.Context) error {
 			return err
 		}
 		_, err := banyan.ReceiveOf[banyan.Down](self, self)
+		s.ended(n, pid) // a killed process does not run Terminate
 		return err
 	})
 	if errors.Is(err, banyan.ErrNodeStopped) {
@@ -194,9 +200,12 @@ func stopped(n *banyan.Node) bool {
 }
 
 // ended is called when the server ends.
-func (s *Server) ended(n *banyan.Node) {
+func (s *Server) ended(n *banyan.Node, pid banyan.PID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.pid != pid { // it was called already, or a restarted process owns the functions
+		return
+	}
 	for _, e := range s.entries() {
 		n.Export(erpcAtom, e.name, e.arity, nil)
 	}

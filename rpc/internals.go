@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rpc
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+)
+
+// internals is what the other packages of this module may use: see package friend. Server grants it.
+type internals struct{}
+
+//lint:ignore U1000 friend.Of uses it
+type grant = friend.Grant[internals]
+
+// KeepRunning starts s on n, and restarts it after each exit until Server.Stop is called or the node stops.
+func (internals) KeepRunning(s *Server, n *banyan.Node) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	start := func() (banyan.PID, error) { return s.launch(n, nil) }
+	wait, err := friend.Of[banyan.Node]().KeepRunning(ctx, n, string(rexName), start)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stopRestarts = func() {
+		cancel()
+		wait()
+	}
+	return err
+}
+
+// stopRestarting undoes KeepRunning, and waits for a restart in progress.
+func (s *Server) stopRestarting() {
+	s.mu.RLock()
+	stop := s.stopRestarts
+	s.mu.RUnlock() // a restart needs mu
+	if stop != nil {
+		stop()
+	}
+}
