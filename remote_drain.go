@@ -76,11 +76,16 @@ type draining struct {
 
 // Cast notes it.
 func (m draining) Cast(k *kernel, _ *Self) error {
-	l := k.n.remotes.get(m.Node)
-	if l == nil || l.draining.Swap(m.On) == m.On {
-		return nil
-	}
-	k.n.remotes.version.Add(1)
-	k.n.tellWatchers(NodeDraining(m))
+	m.record(k.n)
 	return nil
+}
+
+// record stores the peer's state, and notifies the watchers of a change. It does not block.
+func (m draining) record(n *Node) {
+	l := n.remotes.get(m.Node)
+	if l == nil || l.draining.Swap(m.On) == m.On {
+		return
+	}
+	n.remotes.version.Add(1)
+	n.tellWatchers(NodeDraining(m))
 }

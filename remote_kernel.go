@@ -44,7 +44,8 @@ const protocolVersion = 7
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }
 
-// greeted takes note of a hello, and of a call that was given up; false if it is another message.
+// greeted takes note of a hello, of a drain, and of a call that was given up; false if it is another message. A peer
+// sends these only once, so they bypass the kernel's process, which may be restarting.
 func (l *remoteNode) greeted(s *Signal) bool {
 	if s.Name != kernelName || s.Op != OpSendName {
 		return false
@@ -52,6 +53,10 @@ func (l *remoteNode) greeted(s *Signal) bool {
 	if m, ok := s.Body.Value.(*gaveUp); ok {
 		l.abandoned.add(m.Call)
 		l.forget(m.Call)
+		return true
+	}
+	if m, ok := s.Body.Value.(*draining); ok {
+		m.record(l.n)
 		return true
 	}
 	m, ok := s.Body.Value.(*hello)

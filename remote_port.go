@@ -64,6 +64,9 @@ type Target struct{ server reflect.Type }
 // Target finds out who is addressed; nil if that is no server here.
 func (p *Port) Target(s *Signal) *Target {
 	q := p.n.addressee(s)
+	if q == nil && s.Name == kernelName && s.Body.Kind == BodyCast { // it is restarting, and greeted needs their types
+		return &serverKind[*kernel]().target
+	}
 	if _, state := p.n.dormant(s, q); state != nil {
 		return &kindFor(state, "").target
 	}
