@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/global"
 	"github.com/banyan-go/banyan/internal/erltools"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/rpc"
 )
@@ -56,7 +57,7 @@ func (c *config) checkErlang() error {
 func (s *Service) startErlang(c *config) error {
 	s.RPC = rpc.New()
 	if c.erlang == erlangVisible {
-		_, err := global.Start(s.Node)
+		err := keepRunning(s.Node, "global", func() (banyan.PID, error) { return global.Start(s.Node) })
 		if err := errors.Join(err, s.RPC.Register(rpc.Func4("global", "resolve_it", global.ResolveIt))); err != nil {
 			return err
 		}
@@ -64,5 +65,5 @@ func (s *Service) startErlang(c *config) error {
 	if err := errors.Join(rpc.RegisterErlang(s.RPC), erltools.Register(s.RPC)); err != nil {
 		return err
 	}
-	return s.RPC.Start(s.Node)
+	return friend.Of[rpc.Server]().KeepRunning(s.RPC, s.Node)
 }

@@ -59,14 +59,16 @@ type gatewayRequest struct {
 }
 
 func (s *Service) startGateway(placed []place.Placed) error {
-	g := &gateway{s: s, targets: map[string]placehook.Target{}}
+	targets := map[string]placehook.Target{}
 	for _, p := range placed {
 		if t, ok := placeHooks.TargetOf(p); ok {
-			g.targets[t.Name] = t
+			targets[t.Name] = t
 		}
 	}
-	_, err := banyan.SpawnState(s.Node, g, banyan.Name(term.Gateway))
-	return err
+	return keepRunning(s.Node, term.Gateway, func() (banyan.PID, error) {
+		ref, err := banyan.SpawnState(s.Node, &gateway{s: s, targets: targets}, banyan.Name(term.Gateway))
+		return ref.PID(), err
+	})
 }
 
 // TermCall implements banyan.TermCaller. Each request waits in a goroutine of its own.

@@ -10,11 +10,15 @@ import (
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
+	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-var placeHooks = friend.Of[place.Placer]()
+var (
+	nodeHooks  = friend.Of[banyan.Node]()
+	placeHooks = friend.Of[place.Placer]()
+)
 
 // internals is what the other packages of this module may use: see package friend. Service grants it.
 type internals struct{}
@@ -42,6 +46,9 @@ func (internals) Watch(ctx context.Context, s *Service, m *sysmon.Monitor) {
 	s.watchProcesses(m)
 	s.keepWatch(ctx, m)
 }
+
+// StartScope starts a scope for package servicetest, as Run does.
+func (internals) StartScope(node *banyan.Node, scope pg.Scope) error { return startScope(node, scope) }
 
 type parsedParts = servicehook.Parts[*Service, place.Placed, banyan.Option]
 

@@ -81,7 +81,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		defer end(stopHTTP)
 	}
 
-	if _, err := pg.Start(s.Node, pg.Default); err != nil {
+	if err := startScope(s.Node, pg.Default); err != nil {
 		return err
 	}
 	if c.servesErlang() {

@@ -199,7 +199,7 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	defer cancel()
 	node := c.Sim.Node(nodeName(i))
 	c.parts.offsets.Attach(i, wallclock.Of(node))
-	if _, err := pg.Start(node, pg.Default); err != nil {
+	if err := friend.Of[service.Service]().StartScope(node, pg.Default); err != nil {
 		return err
 	}
 	var seeds []string
