@@ -111,6 +111,9 @@ func (s *Service) healthOptions() health.Options {
 			if err := placeHooks.CommitsOf(s.Placer).CommitsRefused(); err != nil {
 				return err
 			}
+			if err := nodeHooks.RestartFailure(s.Node); err != nil {
+				return err
+			}
 			return dbHooks.CaughtUp(s.DB)
 		}}}
 }
