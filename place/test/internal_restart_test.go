@@ -17,15 +17,16 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/workflowops"
+	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/route"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
 // recoveryTime is how long a cluster may take to recover from the exit of an internal process.
 const recoveryTime = 3 * time.Second
 
-// internalProcesses returns Banyan's own processes on a node by sort, such as "place/logged/shard". It omits the scope
-// of package pg, which its caller supervises.
+// internalProcesses returns Banyan's own processes on a node by sort, such as "place/logged/shard".
 func internalProcesses(node *banyan.Node) map[string][]banyan.PID {
 	sorts := map[string][]banyan.PID{}
 	node.Processes(func(p banyan.ProcessInfo) bool {
@@ -35,7 +36,7 @@ func internalProcesses(node *banyan.Node) map[string][]banyan.PID {
 		} else if p.Label != "" {
 			sort = p.Kind + " " + p.Label
 		}
-		if sort != "pg" && !strings.HasSuffix(p.Kind, ".fund") {
+		if !strings.HasSuffix(p.Kind, ".fund") {
 			sorts[sort] = append(sorts[sort], p.PID)
 		}
 		return true
@@ -206,6 +207,39 @@ func TestNameIsReleasedAfterGuardRestart(t *testing.T) {
 	})
 }
 
+// A restarted scope learns the members of other nodes. Those of its own node must join again.
+func TestGroupsWorkAfterScopeRestart(t *testing.T) {
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		group := pg.In[*fund](pg.Default, "funds")
+		var members [2]banyan.Ref[*fund]
+		var routers [2]*route.Router[*fund]
+		for node := range 2 {
+			var err error
+			members[node], err = banyan.SpawnState(c.Service(node).Node, &fund{})
+			must(t, err)
+			must(t, group.Join(c.On(node), members[node]))
+			routers[node] = route.New(c.Service(node).Node, group)
+		}
+		expectTargets := func(when string, want int) {
+			t.Helper()
+			c.Pass(recoveryTime)
+			for node, router := range routers {
+				if got, err := router.ResolveAll(c.On(node)); len(got) != want {
+					t.Errorf("%s: node %d routes to %v, want %d targets: %v", when, node, got, want, err)
+				}
+			}
+		}
+		expectTargets("before the kill", 2)
+
+		scope, _ := c.Service(0).Node.Whereis(banyan.Atom(pg.Default))
+		must(t, banyan.SendExit(c.On(0), scope, banyan.ErrKill))
+		expectTargets("after the kill", 1)
+
+		must(t, group.Join(c.On(0), members[0]))
+		expectTargets("after the new join", 2)
+	})
+}
+
 func TestNodeIsNotReadyWhileRestartFails(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		ctx, s := c.On(0), c.Service(0)
@@ -217,10 +251,14 @@ func TestNodeIsNotReadyWhileRestartFails(t *testing.T) {
 		if err := s.Placer.Ready(); !errors.Is(err, banyan.ErrNameTaken) {
 			t.Errorf("got %v, want the cause of the failed restart", err)
 		}
+		if err := s.Ready(ctx); err == nil || !strings.Contains(err.Error(), "banyan_cluster failed to restart") {
+			t.Errorf("the service reports %v, want the failed restart", err)
+		}
 
 		must(t, banyan.SendExit(ctx, squatter.PID(), banyan.ErrKill))
 		c.Pass(recoveryTime)
 		must(t, s.Placer.Ready())
+		must(t, s.Ready(ctx))
 		_, err = cluster.At(s.Node.Name()).Members(ctx)
 		must(t, err)
 	})
