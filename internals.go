@@ -30,6 +30,9 @@ func (internals) WithGate(g gate) SpawnOption {
 // GateOf returns the gate of a live server, or nil.
 func (internals) GateOf(p *Self) gate { return p.gate() }
 
+// LastGateOf is GateOf, also after a kill. The gate has exited then: use it only to describe the process and its turn.
+func (internals) LastGateOf(p *Self) gate { return p.lastGate() }
+
 // Sender returns the gate of the server that sends or calls with ctx, or nil.
 func (internals) Sender(ctx context.Context) gate { return senderOf(ctx) }
 

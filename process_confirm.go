@@ -14,7 +14,7 @@ func (p *Self) confirm() bool {
 	p.mu.Lock()
 	r := p.ext
 	p.mu.Unlock()
-	if r == nil { // killed
+	if r == nil || r.formerGate != nil { // killed
 		return false
 	}
 	err := r.confirm(p)

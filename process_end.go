@@ -180,6 +180,9 @@ func (p *Self) declareDead(reason error) {
 	killedInStart := p.killed && p.starting.Load() != nil // a start timeout writes its own record
 	rel := p.ext
 	p.ext = nil
+	if rel != nil && rel.gate != nil && !mine { // its handler may still be running, and may ask who it is
+		p.ext = &relations{formerGate: rel.gate, interrupted: true}
+	}
 	outer := p.outer
 	p.outer = nil
 	var first envelope

@@ -67,6 +67,19 @@ func (p *Self) gate() gate {
 	return p.ext.gate
 }
 
+// lastGate is gate, but also for a handler that continues after its process has been killed.
+func (p *Self) lastGate() gate {
+	if g := p.gate(); g != nil || p.hooks&hookGate == 0 {
+		return g
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ext == nil {
+		return nil
+	}
+	return p.ext.formerGate
+}
+
 // gatedTurn is the part of handle1 that runs the message of a server with a gate. A call opens its turn in runCall,
 // because its query may be read only after it has been claimed.
 func (p *Self) gatedTurn(e *envelope) {

@@ -28,6 +28,7 @@ type relations struct {
 	onCrash      func(CrashReport)
 	confirm      func(*Self) error // see BeforeReply
 	gate         gate              // see package turn
+	formerGate   gate              // replaces gate once the process has been killed
 	interrupted  bool              // user code has seen an exit signal
 	leave        func([]Leftover)  // see Leftovers
 	last         string            // type of the message in which the process asked to stop

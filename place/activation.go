@@ -125,6 +125,13 @@ func activationOf(self *banyan.Self) *activation {
 	return a
 }
 
+// lastActivationOf is activationOf, also in a handler that continues after a kill, as when its node has lost its lease.
+// Such a handler may still act on other systems, and must not do so with an empty key or id.
+func lastActivationOf(self *banyan.Self) *activation {
+	a, _ := hooks.LastGateOf(self).(*activation)
+	return a
+}
+
 // spawnOptions makes the process that is spawned with them the activation's.
 func (a *activation) spawnOptions(name string) []banyan.SpawnOption {
 	return []banyan.SpawnOption{banyan.Name(banyan.Atom(registeredName(name))), hooks.WithGate(a), banyan.Leftovers(a.keep)}

@@ -307,7 +307,7 @@ func (k *entityKind) entityName(key string) string { return k.d.name + ":" + key
 
 // Key is the key of the entity that a process is; "" if it is none.
 func Key(self *banyan.Self) string {
-	if a := activationOf(self); a != nil {
+	if a := lastActivationOf(self); a != nil {
 		return a.key
 	}
 	return ""
