@@ -3,18 +3,20 @@
 package members
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/route"
 )
 
 // Of is the members of a cluster, as long as the node takes part in it. Then it stays as it was last.
 func Of(c *cluster.Cluster) (route.Nodes, error) {
 	list := route.NewStatic(all(c)...)
-	_, err := banyan.Go(c.Node(), func(self *banyan.Self) error {
+	follow := func(self *banyan.Self) error {
 		self.MonitorNodes(true)
 		defer c.Monitor(self)()
 		last := []route.NodeInfo(nil)
@@ -27,7 +29,9 @@ func Of(c *cluster.Cluster) (route.Nodes, error) {
 				return err
 			}
 		}
-	})
+	}
+	start := func() (banyan.PID, error) { return banyan.Go(c.Node(), follow) }
+	_, err := friend.Of[banyan.Node]().KeepRunning(context.Background(), c.Node(), "members", start)
 	if err != nil {
 		return nil, fmt.Errorf("members of the cluster: %w", err)
 	}
