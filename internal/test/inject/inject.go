@@ -17,23 +17,49 @@ type Bug struct{ File, Correct, Broken string }
 // Test runs go test with the bug and the given arguments until the first failure, and returns its output.
 func (b Bug) Test(t *testing.T, args ...string) string {
 	t.Helper()
-	must := func(data []byte, err error) []byte {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-		return data
-	}
-	root := filepath.Dir(strings.TrimSpace(string(must(exec.Command("go", "env", "GOMOD").Output()))))
-	file := filepath.Join(root, b.File)
-	source := string(must(os.ReadFile(file)))
-	if !strings.Contains(source, b.Correct) {
-		t.Fatalf("%s does not contain %q", b.File, b.Correct)
-	}
-	changed, overlay := filepath.Join(t.TempDir(), "changed.go"), filepath.Join(t.TempDir(), "overlay.json")
-	must(nil, os.WriteFile(changed, []byte(strings.Replace(source, b.Correct, b.Broken, 1)), 0o600))
-	must(nil, os.WriteFile(overlay, must(json.Marshal(map[string]map[string]string{"Replace": {file: changed}})), 0o600))
-	args = append([]string{"test", "-vet=off", "-failfast", "-timeout", "1h", "-overlay", overlay}, args...)
+	files := map[string]string{}
+	b.apply(t, files)
+	args = append([]string{"test", "-vet=off", "-failfast", "-timeout", "1h", "-overlay", overlay(t, files)}, args...)
 	out, _ := exec.Command("go", args...).CombinedOutput() // it is meant to fail
 	return string(out)
+}
+
+// apply changes a file in files, which it reads first if it is not there, and returns its path.
+func (b Bug) apply(t *testing.T, files map[string]string) string {
+	t.Helper()
+	module, err := exec.Command("go", "env", "GOMOD").Output()
+	check(t, err)
+	path := filepath.Join(filepath.Dir(strings.TrimSpace(string(module))), b.File)
+	if files[path] == "" {
+		source, err := os.ReadFile(path)
+		check(t, err)
+		files[path] = string(source)
+	}
+	if !strings.Contains(files[path], b.Correct) {
+		t.Fatalf("%s does not contain %q", b.File, b.Correct)
+	}
+	files[path] = strings.Replace(files[path], b.Correct, b.Broken, 1)
+	return path
+}
+
+// overlay returns a file for the flag -overlay of the go command.
+func overlay(t *testing.T, files map[string]string) string {
+	t.Helper()
+	replacements := map[string]string{}
+	for path, content := range files {
+		replacements[path] = filepath.Join(t.TempDir(), filepath.Base(path))
+		check(t, os.WriteFile(replacements[path], []byte(content), 0o600))
+	}
+	text, err := json.Marshal(map[string]map[string]string{"Replace": replacements})
+	check(t, err)
+	path := filepath.Join(t.TempDir(), "overlay.json")
+	check(t, os.WriteFile(path, text, 0o600))
+	return path
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
 }

@@ -101,7 +101,13 @@ func (a *analysis) checkDeleted(last, next *execution, unused []deletion) []dele
 	}
 	i := slices.IndexFunc(unused, func(d deletion) bool { return d.period.overlaps(last.period.from, until) })
 	if i < 0 {
-		a.report(stateVanished, a.faultFacts(), "the state of %v is gone at %v", last, until)
+		facts := a.faultFacts()
+		for _, e := range a.effects {
+			if e.op.Do == Erase && e.to == last.process && e.period.overlaps(last.period.from, until) {
+				facts = append(facts, a.factsOf(e.token)...)
+			}
+		}
+		a.report(stateVanished, facts, "the state of %v is gone at %v", last, until)
 		return unused
 	}
 	return slices.Delete(unused, i, i+1)

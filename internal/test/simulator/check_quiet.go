@@ -5,6 +5,7 @@ package simulator
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -94,7 +95,7 @@ func (a *analysis) checkQuiet() {
 	for _, r := range a.errorLogs {
 		if !seen[r.message] && a.calm(r.at, r.at) {
 			seen[r.message] = true
-			a.report(errorLogged, []string{r.message}, "at %v: %s", r.at, r.text)
+			a.report(errorLogged, errorFacts(r.message, r.text), "at %v: %s", r.at, r.text)
 		}
 	}
 	for _, x := range a.alarms {
@@ -105,4 +106,12 @@ func (a *analysis) checkQuiet() {
 			a.report(falseAlarm, []string{string(x.kind)}, "since %v: %s", x.since, x.text)
 		}
 	}
+}
+
+// errorFacts returns the subject of an error, and a fact for a cause that its text names.
+func errorFacts(subject, text string) []string {
+	if strings.Contains(text, "that it has not awaited") {
+		return []string{subject, "unread signals"}
+	}
+	return []string{subject}
 }

@@ -197,7 +197,11 @@ func (a *analysis) checkRepeats() {
 			}
 			cutShort := first.canceled && first.period.to-first.period.from < grace
 			if first.succeeded() && first.period.to-first.period.from < grace || cutShort {
-				a.report(repeatedWithoutFault, a.factsOf(t), "%v ended at %v with %v, and there is %v", first, first.period.to, first.err, again)
+				facts := a.factsOf(t)
+				if cutShort {
+					facts = append(facts, "cut short")
+				}
+				a.report(repeatedWithoutFault, facts, "%v ended at %v with %v, and there is %v", first, first.period.to, first.err, again)
 			}
 		}
 	}
@@ -212,7 +216,7 @@ func (a *analysis) checkDeadLetters() {
 		guilty := ownFailure(l.err) ||
 			slices.ContainsFunc(a.byToken[l.token], func(e *execution) bool { return e.outcome != Success || e.err != nil })
 		if !guilty && a.onlyPoison(l.failed-retries, l.failed) {
-			a.report(innocentGivenUp, []string{l.name}, "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
+			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}
 	}
 }

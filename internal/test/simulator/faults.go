@@ -195,7 +195,7 @@ func (w *world) fillDisk(m *machine, a *Action) {
 
 // slowStore makes the place.Store slower than a lease.
 func (w *world) slowStore(_ *machine, a *Action) {
-	w.store.setSlow(Duration(1+a.N%6) * second)
+	w.store.setSlow(Duration(1+a.N%12) * second)
 	sleep(a.For)
 	w.store.setSlow(0)
 }

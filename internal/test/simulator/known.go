@@ -20,7 +20,7 @@ var KnownFailures = []Known{
 	{
 		Name:     "retried-reminder-has-new-cause",
 		Cause:    "the dead letter of a reminder gets a random id, which becomes the cause of its turn",
-		Symptoms: []Symptom{unstableID, tookEffectTwice, chargedTwice},
+		Symptoms: []Symptom{unstableID, tookEffectTwice, chargedTwice, stateVanished},
 		Facts:    []string{"retried dead remind"},
 	},
 	{
@@ -58,6 +58,30 @@ var KnownFailures = []Known{
 		Cause:    "the operator can delete the key of banyan_jobs that has the schedule, and nothing sets it again",
 		Symptoms: []Symptom{neverHappened},
 		Facts:    []string{payout, jobsKind},
+	},
+	{
+		Name:     "limit-resets-with-its-key",
+		Cause:    "the operator can delete the key of banyan_jobs that has the permits of running jobs",
+		Symptoms: []Symptom{limitExceeded},
+		Facts:    []string{jobsKind},
+	},
+	{
+		Name:     "retyped-entry-reads-zero",
+		Cause:    "the Restore method of a log entry is never called",
+		Symptoms: []Symptom{wrongEntry},
+		Facts:    []string{"retyped"},
+	},
+	{
+		Name:     "full-run-fails-signals",
+		Cause:    "a run that has 100 unread signals refuses the next as a failure, and not as back pressure",
+		Symptoms: []Symptom{innocentGivenUp, errorLogged},
+		Facts:    []string{"unread signals"},
+	},
+	{
+		Name:     "drain-cuts-steps",
+		Cause:    "the grace of a drain applies to all steps up to the next wait, and a draining node begins steps",
+		Symptoms: []Symptom{repeatedWithoutFault},
+		Facts:    []string{string(Activity), "cut short"},
 	},
 	{
 		Name:     "cancel-of-parked-run",

@@ -51,6 +51,11 @@ func (o operator) refresh(r *run) error {
 	o.mu.Lock()
 	news := r.info.Status != info.Status
 	r.info = info
+	for _, step := range info.Steps { // a child may be parked before its function has run
+		if scope := strings.Split(step.Name, "/"); step.Kind == "child" {
+			o.noteRun(token(scope[len(scope)-2]), step.Child)
+		}
+	}
 	o.checkRunIsBusy(r)
 	o.mu.Unlock()
 	if news && info.Status.Finished() {

@@ -18,10 +18,13 @@ type outsideStore struct {
 	mu   sync.Mutex
 	rows map[string]storeRow
 	slow Duration // added to each request
+	// lateSave is called for a save that has succeeded although the next activation had loaded the state.
+	lateSave func(name string)
 }
 
 type storeRow struct {
 	token uint64 // the highest that has loaded it
+	loads int
 	state *place.State
 }
 
@@ -47,13 +50,24 @@ func (s *outsideStore) Load(_ context.Context, name string, token uint64) (*plac
 	if token < row.token {
 		return nil, place.ErrStale
 	}
-	s.rows[name] = storeRow{token, row.state}
+	s.rows[name] = storeRow{token, row.loads + 1, row.state}
 	return row.state, nil
 }
 
 func (s *outsideStore) Save(_ context.Context, name string, token uint64, state place.State) error {
+	loads := s.loadsOf(name)
 	s.travel()
-	return s.write(name, token, state)
+	err := s.write(name, token, state)
+	if err == nil && s.loadsOf(name) != loads {
+		s.lateSave(name)
+	}
+	return err
+}
+
+func (s *outsideStore) loadsOf(name string) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.rows[name].loads
 }
 
 func (s *outsideStore) write(name string, token uint64, state place.State) error {
@@ -63,6 +77,7 @@ func (s *outsideStore) write(name string, token uint64, state place.State) error
 	if token != row.token {
 		return place.ErrStale
 	}
-	s.rows[name] = storeRow{row.token, &state}
+	row.state = &state
+	s.rows[name] = row
 	return nil
 }

@@ -96,6 +96,11 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 		holders:    map[string][]holder{},
 		slowStarts: map[string]Duration{},
 	}
+	w.store.lateSave = func(name string) {
+		w.locked(func() {
+			w.fail(twoHolders, []string{vault}, "a save of %s has succeeded at %v, after the next load", name, now())
+		})
+	}
 	parts := []any{ //lint:any as service.Main
 		&servicehook.Machines[*banyan.Node, db.Options, *db.DB]{StartDB: w.startDB, Placement: placementOf},
 		service.With(banyan.WithLogger(slog.New(logHandler{w: w}))),

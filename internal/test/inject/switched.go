@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package inject
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const switchVariable = "BANYAN_INJECTED_BUG"
+
+// Switched is a set of bugs, by name, that share one build. Broken must behave as Correct unless the word BUG in it is
+// true, which it is in a process whose environment has the result of Switch.
+type Switched map[string]Bug
+
+// Switch returns the environment variable that turns a bug on.
+func Switch(name string) string { return switchVariable + "=" + name }
+
+// Apply returns the content of all files that the bugs change or add, by path. The test fails if a bug does not fit.
+func (bugs Switched) Apply(t *testing.T) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	for name, b := range bugs {
+		b.Broken = strings.ReplaceAll(b.Broken, "BUG", fmt.Sprintf("(activeBug == %q)", name))
+		dir := filepath.Dir(b.apply(t, files))
+		const source = "package %s\n\nimport \"os\"\n\nvar activeBug = os.Getenv(%q)\n"
+		files[filepath.Join(dir, "active_bug.go")] = fmt.Sprintf(source, filepath.Base(dir), switchVariable)
+	}
+	return files
+}
+
+// Compile builds the test binary of the current directory with all bugs, and returns its path.
+func (bugs Switched) Compile(t *testing.T) string {
+	t.Helper()
+	binary := filepath.Join(t.TempDir(), "bugs.test")
+	build := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay(t, bugs.Apply(t)), "-o", binary)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("compile with the bugs: %v\n%s", err, out)
+	}
+	return binary
+}

@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"flag"
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/inject"
+)
+
+var (
+	injectBugs = flag.Bool("bugs", false, "run TestInjectedBugsAreFound, which compiles Banyan again")
+	bugRuns    = flag.Int("bug-runs", 100, "the number of runs in which each injected bug must be found")
+)
+
+// injectedBug is a mechanism that is broken on purpose.
+type injectedBug struct {
+	inject.Bug
+	symptoms []Symptom // any of them
+	// needs selects the seeds that can show it, to save time. It is nil if a scenario in testdata/fixed, which has the
+	// name of the bug, shows it.
+	needs func(*Scenario) bool
+}
+
+// doing selects scenarios with any of the actions.
+func doing(actions ...string) func(*Scenario) bool {
+	return func(s *Scenario) bool { return slices.ContainsFunc(actions, s.does) }
+}
+
+// having selects scenarios with at least n ops that fit.
+func having(n int, fits func(*plan, *Op) bool) func(*Scenario) bool {
+	return func(s *Scenario) bool {
+		p, found := newPlan(s), 0
+		for op := range s.ops() {
+			if fits(p, op) {
+				found++
+			}
+		}
+		return found >= n
+	}
+}
+
+func verb(v Verb) func(*plan, *Op) bool { return func(_ *plan, op *Op) bool { return op.Do == v } }
+
+// rerun selects the ops that fit, in a turn that fails after them and is retried.
+func rerun(fits func(*Op) bool) func(*plan, *Op) bool {
+	return func(p *plan, op *Op) bool {
+		turn := p.causeOf(op)
+		return fits(op) && turn != nil && (turn.Do == Post || turn.Do == Remind) && len(turn.Outcomes) > 0
+	}
+}
+
+func both(a, b func(*Scenario) bool) func(*Scenario) bool {
+	return func(s *Scenario) bool { return a(s) && b(s) }
+}
+
+func bug(file, correct, broken string, needs func(*Scenario) bool, symptoms ...Symptom) injectedBug {
+	return injectedBug{inject.Bug{File: file, Correct: correct, Broken: broken}, symptoms, needs}
+}
+
+var twice = []Symptom{tookEffectTwice, failureCommitted, chargedTwice, wrongReply}
+
+const storeFile = "internal/test/simulator/store.go"
+
+var injectedBugs = map[string]injectedBug{
+	// Turns that run again.
+	"refusals-are-not-stored": bug("place/activation_once.go",
+		"c.sort != stampNumbered && c.outcome[0] != outcomeRetry", "(c.sort == stampOnce || !BUG && c.sort != stampNumbered) && c.outcome[0] != outcomeRetry",
+		having(1, rerun(func(op *Op) bool { return len(op.Else) > 0 })), twice...),
+	"retried-post-has-new-cause": bug("place/post_delivery.go",
+		"a.causedBy(m.ID)", "if BUG { a.causedBy(fmt.Sprint(m.ID, m.Failures)) } else { a.causedBy(m.ID) }",
+		having(3, rerun(func(op *Op) bool { return op.Do == Call })), twice...),
+	"call-by-reference-has-no-cause": bug("place/cause.go",
+		"if ofPlace(query) || !p.mayBePlaced(to)", "if BUG || ofPlace(query) || !p.mayBePlaced(to)",
+		having(1, rerun(func(op *Op) bool { return op.has(ByRef) || op.has(Routed) || op.has(Gathered) })), twice...),
+	"call-without-receipt-is-not-journaled": bug("place/cause.go",
+		"if n.writes && !to.Receipts && !idempotent {", "if n.writes && !to.Receipts && !idempotent && !BUG {",
+		having(2, rerun(func(op *Op) bool { return op.Do == Call && !traitsOf(op.To).durable })), twice...),
+	"post-from-goroutine-is-not-journaled": bug("place/journal.go",
+		"if c == nil || !c.a.asTarget().hasRows() {", "if c == nil || !c.a.asTarget().hasRows() || BUG {",
+		having(1, rerun(func(op *Op) bool { return op.Do == Post && op.Via != ViaSelf })), twice...),
+	"early-cast-is-sent-again": bug("place/journal.go",
+		"if earlier != nil {", "if earlier != nil && !BUG {",
+		having(3, rerun(func(op *Op) bool { return op.Do == Cast })), twice...),
+	"deletion-has-no-receipt": bug("place/delete.go",
+		"a.storedReceipt(ctx, s.receiptID(), s)", `a.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
+		having(1, rerun(func(op *Op) bool { return op.Do == Erase })), stateVanished),
+
+	// Commits, moves and failovers.
+	"reply-does-not-wait-for-commit": bug("place/activation_commit.go",
+		"o.seq = a.staged.seq\n", "o.seq = a.staged.seq; if BUG { o.seq = a.durable.seq }\n",
+		doing(killFault, powerFault, "isolate", "pause"), commitLost, uncommittedCause, staleRead, neverHappened),
+	"log-is-not-synced": bug("db/internal/raftlog/store.go",
+		"durable: pebble.Sync}", "durable: &pebble.WriteOptions{Sync: !BUG}}",
+		doing(powerFault), commitLost, uncommittedCause, neverHappened, stateVanished, nodeDown),
+	"queued-casts-do-not-follow": bug("place/activation.go",
+		"a.self.Inherit(left)", "if !BUG { a.self.Inherit(left) }",
+		nil, castLost),
+	"jump-of-clock-is-followed": bug("internal/wallclock/clock.go",
+		"now.Time = steady", "if !BUG { now.Time = steady }",
+		both(doing(clockFault), having(3, func(_ *plan, op *Op) bool { return op.Do != Await && op.Wait >= 8*second })), ranEarly, stateVanished),
+	"restarted-planner-is-ignored": bug("place/tree_planner.go",
+		"pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner)",
+		"if !BUG { pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner) }",
+		doing(processFault), noAnswer, failedWithoutFault, errorLogged, missingAlarm),
+	"store-takes-old-token": bug(storeFile,
+		"return place.ErrStale\n\t}\n\trow.state", "if !BUG { return place.ErrStale }}\nrow.state",
+		nil, commitLost, twoHolders),
+	"store-hides-refusal": bug(storeFile,
+		"if token != row.token {", "if token != row.token { if BUG { return nil };",
+		nil, twoHolders),
+	"store-saves-after-failure": bug(storeFile,
+		"loads := s.loadsOf(name)",
+		"loads := s.loadsOf(name); if BUG && s.slow > 0 {\n"+
+			"time.AfterFunc(3*time.Second, func() { _ = s.write(name, token, state) }); return context.DeadlineExceeded }",
+		nil, commitLost),
+
+	// Logs.
+	"failed-batch-is-skipped": bug("place/internal/logs/feeder.go",
+		"f.call(ctx, batch, shares); err != nil", "f.call(ctx, batch, shares); err != nil && (!BUG || ctx.Err() != nil)",
+		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 0 }), consumerStuck),
+	"deletion-does-not-wait-for-consumers": bug("place/internal/logs/book.go",
+		"c.Log != e.Log || e.Seq <= last", "BUG || c.Log != e.Log || e.Seq <= last",
+		both(having(8, verb(Append)), having(3, verb(Delete))), consumerStuck),
+	"consumer-overtakes-open-commit": bug("place/internal/logs/book.go",
+		"end = b.open[0]", "if !BUG { end = b.open[0] }",
+		both(having(15, verb(Append)), doing(diskFault, "slow-network")), consumerStuck, outOfOrder),
+
+	// The scheduler.
+	"move-counts-as-death": bug("place/outbox_send.go",
+		"\tif noted {\n\t\t_ = c.Note(p, \"\", \"\")", "\tif noted && !BUG {\n\t\t_ = c.Note(p, \"\", \"\")",
+		nil, innocentGivenUp),
+	"postponed-reminder-counts-as-death": bug("place/reminder_retry.go",
+		"if last.ID == note.ID && last.Run != note.Run {", "if last.ID == note.ID && (last.Run != note.Run || BUG) {",
+		nil, innocentGivenUp),
+	"replaced-job-uses-rate": bug("place/internal/permit/permit.go",
+		"book.started(limits, max(", "if BUG { r.Unused = 0 }; book.started(limits, max(",
+		nil, startedLate),
+	"permits-of-workers-die-with-holder": bug("place/job_permits.go",
+		"return !m.Workers && known", "return (!m.Workers || BUG) && known",
+		nil, limitExceeded),
+	"stuck-job-loses-permit": bug("place/job_attempt.go",
+		"if result.Stuck {", "if result.Stuck && !BUG {",
+		nil, limitExceeded),
+	"posts-of-sender-share-lane": bug("place/internal/store/backlog.go",
+		"return i.From + laneMark + i.To + laneMark + i.Key", "if BUG { return i.From }; return i.From + laneMark + i.To + laneMark + i.Key",
+		nil, startedLate, outOfOrder),
+	"suspect-post-is-not-isolated": bug("place/post_delivery.go",
+		"} else if m.Post.Deaths > 0 {", "} else if m.Post.Deaths > 0 && !BUG {",
+		nil, innocentGivenUp),
+	"death-after-timeout-is-not-counted": bug("place/outbox_send.go",
+		"r.Timeouts, wait = r.Timeouts+1, time.Nanosecond", "r.Timeouts++; if !BUG { wait = time.Nanosecond }",
+		nil, killsForEver),
+	"large-jobs-starve-concurrency": bug("place/internal/queue/backlog.go",
+		"max(lane, 2*n), n+(n+1)/2", "max(lane, 2*n), n+(n+1)/2; if BUG { least = 0 }",
+		nil, startedLate),
+}
+
+func switchedBugs() inject.Switched {
+	bugs := inject.Switched{}
+	for name, b := range injectedBugs {
+		bugs[name] = b.Bug
+	}
+	return bugs
+}
+
+// TestInjectedBugsFit notices a change to the code that a bug replaces, without compiling anything.
+func TestInjectedBugsFit(t *testing.T) {
+	switchedBugs().Apply(t)
+	stored := storedScenarios(t, "fixed")
+	for name, b := range injectedBugs {
+		if b.needs == nil && stored[name] == nil {
+			t.Errorf("testdata/fixed has no scenario for %s", name)
+		}
+	}
+}
+
+// TestInjectedBugsAreFound checks that the simulator fails if a mechanism is broken:
+//
+//	go test ./internal/test/simulator -run InjectedBugsAreFound -bugs -timeout 0
+func TestInjectedBugsAreFound(t *testing.T) {
+	if !*injectBugs {
+		t.Skip("needs -bugs")
+	}
+	stored := storedScenarios(t, "fixed")
+	binary := switchedBugs().Compile(t)
+	for _, name := range slices.Sorted(maps.Keys(injectedBugs)) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := injectedBugs[name]
+			runner := Runner{Binary: binary, Env: []string{inject.Switch(name)}}
+			seed, runs := uint64(0), *bugRuns
+			if b.needs == nil {
+				runs = 5 // it may depend on the schedule
+			}
+			for run := 1; run <= runs; run++ {
+				s := stored[name]
+				for fits := b.needs == nil; !fits; fits = b.needs(s) {
+					seed++
+					s = Generate(seed)
+				}
+				fresh, _ := unexplained(mustRun(t, runner, s).Violations)
+				if i := slices.IndexFunc(fresh, func(v Violation) bool { return slices.Contains(b.symptoms, v.Symptom) }); i >= 0 {
+					t.Logf("found in run %d, with seed %d: %.300v", run, seed, fresh[i])
+					return
+				}
+				if len(fresh) > 0 {
+					t.Logf("seed %d has other violations:\n%s", seed, describe(fresh))
+				}
+			}
+			t.Errorf("not found in %d runs", runs)
+		})
+	}
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	gotoken "go/token"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/banyan-go/banyan/internal/test/needs"
+)
+
+// fixedSeeds is the number of seeds, from 1, that TestSeeds runs.
+const fixedSeeds = 12
+
+// TestSeeds checks all oracles on the first seeds.
+func TestSeeds(t *testing.T) {
+	for seed := uint64(1); seed <= fixedSeeds; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			if seed > 1 {
+				needs.Time(t)
+			}
+			t.Parallel()
+			report := mustRun(t, self, Generate(seed))
+			if fresh, _ := unexplained(report.Violations); len(fresh) > 0 {
+				t.Errorf("shrink it with -run TestShrink -seed %d:\n%s%.4000s", seed, describe(fresh), report.Output)
+			}
+			if report.Executions == 0 {
+				t.Error("no program has run")
+			}
+		})
+	}
+}
+
+func storedScenarios(t *testing.T, dir string) map[string]*Scenario {
+	paths, err := filepath.Glob(filepath.Join("testdata", dir, "*.json"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	byName := map[string]*Scenario{}
+	for _, path := range paths {
+		s, err := ReadScenario(path)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		byName[strings.TrimSuffix(filepath.Base(path), ".json")] = s
+	}
+	return byName
+}
+
+// TestFixed runs the scenarios of bugs that have been fixed. No violation may remain, not even a known one.
+func TestFixed(t *testing.T) {
+	needs.Time(t)
+	for name, s := range storedScenarios(t, "fixed") {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if report := mustRun(t, self, s); len(report.Violations) > 0 {
+				t.Errorf("\n%v\n%s%.4000s", s, describe(report.Violations), report.Output)
+			}
+		})
+	}
+}
+
+// TestKnownFailuresRemain fails for a known bug that is gone, so that its entry hides nothing.
+func TestKnownFailuresRemain(t *testing.T) {
+	needs.Nightly(t)
+	const runs = 5 // a scenario may depend on the schedule
+	for name, s := range storedScenarios(t, "known") {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for range runs {
+				if _, known := unexplained(mustRun(t, self, s).Violations); known[name] > 0 {
+					return
+				}
+			}
+			t.Errorf("it no longer fails: remove it from KnownFailures, and move its scenario to testdata/fixed\n%v", s)
+		})
+	}
+}
+
+func TestKnownFailuresHaveScenarios(t *testing.T) {
+	var listed []string
+	for _, k := range KnownFailures {
+		listed = append(listed, k.Name)
+	}
+	slices.Sort(listed)
+	if stored := slices.Sorted(maps.Keys(storedScenarios(t, "known"))); !slices.Equal(listed, stored) {
+		t.Errorf("KnownFailures has %q, and testdata/known has %q", listed, stored)
+	}
+}
+
+func TestScenarioDependsOnlyOnSeed(t *testing.T) {
+	for seed := range uint64(50) {
+		s := Generate(seed)
+		if again := Generate(seed); string(again.JSON()) != string(s.JSON()) {
+			t.Fatalf("seed %d gives two scenarios", seed)
+		}
+		if read := s.clone(); read.String() != s.String() {
+			t.Fatalf("seed %d is stored as another scenario", seed)
+		}
+	}
+}
+
+// TestEverythingIsGenerated checks that the generator uses all that the interpreter can do.
+func TestEverythingIsGenerated(t *testing.T) {
+	missing := declaredChoices(t)
+	for _, table := range [][]string{slices.Collect(maps.Keys(options)), slices.Collect(maps.Keys(faults)), slices.Collect(maps.Keys(commands))} {
+		for _, name := range table {
+			missing[name] = true
+		}
+	}
+	for seed := range uint64(400) {
+		s := Generate(seed)
+		delete(missing, string(s.First.Shape))
+		for _, setting := range s.Settings {
+			delete(missing, setting.Option)
+		}
+		for a := range s.actions() {
+			delete(missing, a.Do)
+		}
+		for op := range s.ops() {
+			delete(missing, string(op.Do))
+			delete(missing, string(op.Via))
+			for _, f := range op.Flags {
+				delete(missing, string(f))
+			}
+			for _, o := range op.Outcomes {
+				delete(missing, string(o))
+			}
+		}
+	}
+	delete(missing, string(Success)) // it is what follows the script
+	if len(missing) > 0 {
+		t.Errorf("never generated: %q", slices.Sorted(maps.Keys(missing)))
+	}
+}
+
+// declaredChoices returns the values of the constants of the types that a scenario consists of.
+func declaredChoices(t *testing.T) map[string]bool {
+	file, err := parser.ParseFile(gotoken.NewFileSet(), "scenario.go", nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	choices := map[string]bool{}
+	for node := range ast.Preorder(file) {
+		spec, ok := node.(*ast.ValueSpec)
+		if ok && slices.Contains([]string{"Verb", "Via", "Flag", "Outcome", "Shape"}, fmt.Sprint(spec.Type)) {
+			choices[must(strconv.Unquote(spec.Values[0].(*ast.BasicLit).Value))] = true
+		}
+	}
+	if !choices[string(Call)] {
+		t.Fatalf("scenario.go declares only %v", choices)
+	}
+	return choices
+}
+
+// TestShrinkKeepsOnlyWhatFails shrinks with a failure that needs a reminder and any command.
+func TestShrinkKeepsOnlyWhatFails(t *testing.T) {
+	fails := func(s *Scenario) bool {
+		reminds := slices.ContainsFunc(slices.Collect(s.ops()), func(op *Op) bool { return op.Do == Remind })
+		return reminds && len(s.Steps) > s.Programs()
+	}
+	tried := 0
+	for seed := uint64(1); tried < 3; seed++ {
+		s := Generate(seed)
+		if !fails(s) {
+			continue
+		}
+		tried++
+		short := Shrink(s, fails, func() bool { return true })
+		if ops := slices.Collect(short.ops()); !fails(short) || len(short.Steps) != 2 || len(ops) > maxDepth+1 || len(short.Settings) > 0 {
+			t.Errorf("seed %d shrinks to\n%v", seed, short)
+		}
+	}
+}
