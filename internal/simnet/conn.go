@@ -35,6 +35,7 @@ func (c *conn) Read(b []byte) (int, error) {
 
 // Write sends; it waits while the buffer is full.
 func (c *conn) Write(b []byte) (int, error) {
+	c.out.n.observe(&c.local, &c.remote, b)
 	n, err := c.out.write(b, c.writeBy)
 	return n, c.error("write", err)
 }

@@ -7,6 +7,7 @@ import (
 	"hash/fnv"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
@@ -30,6 +31,8 @@ const DefaultBuffer = 256 << 10
 type Network struct {
 	seed uint64
 	doze *doze.Clock // is told of writes and faults
+
+	observer atomic.Pointer[Observer]
 
 	mu      sync.Mutex
 	buffer  int

@@ -91,6 +91,7 @@ func (n *Network) find(name string) *Host {
 
 // WriteTo sends a packet. It never waits.
 func (c *packetConn) WriteTo(b []byte, to net.Addr) (int, error) {
+	c.h.n.observe(c.addr, to, b)
 	host, port, err := net.SplitHostPort(to.String())
 	if err != nil {
 		return 0, err
