@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -60,6 +61,7 @@ func (r Runner) Run(ctx context.Context, s *Scenario) (report Report, _ error) {
 	child := exec.CommandContext(ctx, r.Binary, args...)
 	// One thread spends the least CPU time on a scenario, and a search runs several processes.
 	child.Env = append(os.Environ(), scenarioVariable+"="+path, "GOMAXPROCS=1", "GOGC=400")
+	child.Env = append(child.Env, "BANYAN_SEED="+strconv.FormatUint(s.Seed, 10)) // for the runtime of a replay
 	child.Env = append(child.Env, r.Env...)
 	output, exit := child.CombinedOutput()
 	if child.ProcessState == nil || ctx.Err() != nil {
@@ -103,7 +105,7 @@ func RunChild(t *testing.T) {
 	}
 	stop := watchProgress()
 	defer stop()
-	Run(t, s, nil, func(result Result) {
+	Run(t, s, prepareReplay(t, s), func(result Result) {
 		if err := os.WriteFile(path+resultSuffix, must(json.Marshal(result)), 0o600); err != nil {
 			t.Error(err)
 		}

@@ -73,6 +73,7 @@ func TestSearch(t *testing.T) {
 	if *searchTime == 0 {
 		t.Skip("needs -for")
 	}
+	applyReplayFlag(t)
 	var next atomic.Uint64
 	next.Store(*firstSeed)
 	if *firstSeed == 0 {
@@ -129,7 +130,7 @@ func (s *search) try(seed uint64) {
 		return
 	}
 	s.t.Fail()
-	fmt.Printf("FAILED with -run TestOne -seed %d\n%s", seed, describe(fresh))
+	fmt.Printf("FAILED with %s -seed %d\n%s", rerunFlags(), seed, describe(fresh))
 	if s.failures[fresh[0].Symptom] == nil {
 		s.failures[fresh[0].Symptom] = scenario
 	}
@@ -203,6 +204,7 @@ func TestOne(t *testing.T) {
 
 // TestShrink shrinks one scenario.
 func TestShrink(t *testing.T) {
+	applyReplayFlag(t)
 	wanted := regexp.MustCompile(*symptom)
 	var first Symptom
 	shrink(t, chosenScenario(t), func(v Violation) bool {

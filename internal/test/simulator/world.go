@@ -110,6 +110,7 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 	}
 	servicetest.RunService(t, s.Nodes, func(c *servicetest.Cluster) {
 		w.cluster = c
+		w.traceNetwork()
 		w.rollout = make(chan struct{}, 1)
 		violations := w.run()
 		w.mu.Lock()
