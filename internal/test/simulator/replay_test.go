@@ -17,7 +17,7 @@ import (
 
 var (
 	replayed = flag.Bool("replay", false, "TestSearch and TestShrink use the patched runtime, so that failures repeat")
-	schedule = flag.Uint64("schedule", 0, "the schedule of the patched runtime, or the first that TestReplay -for tries")
+	schedule = flag.Uint64("schedule", 0, "the schedule of a replay, or the first that TestReplay -for tries")
 )
 
 func withVariable(r Runner, name, value string) Runner {
@@ -95,7 +95,7 @@ func firstDifference(first, second string) string {
 	for i < min(len(a), len(b))-1 && a[i] == b[i] {
 		i++
 	}
-	return fmt.Sprintf("from line %d of the trace, whose first column is the network's checksum:\n%s\n%s", i+1, a[i], b[i])
+	return fmt.Sprintf("at line %d of the trace (the first column is a network checksum):\n%s\n%s", i+1, a[i], b[i])
 }
 
 // failingSchedule returns the first schedule that has a violation matching -symptom, or else an unexplained one.
