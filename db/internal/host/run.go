@@ -230,7 +230,7 @@ func (h *Host) wait(ticks, rest <-chan time.Time) {
 	case <-c.cfg.State.Dead():
 		dead = c.cfg.State.Err()
 	}
-	h.turn.Lock()
+	c.cfg.Doze.Lock(&h.turn) // its holder may be waiting for the disk
 	switch {
 	case ticked && !h.resting.Load():
 		c.Tick()

@@ -13,7 +13,8 @@ import (
 const switchVariable = "BANYAN_INJECTED_BUG"
 
 // Switched is a set of bugs, by name, that share one build. Broken must behave as Correct unless the word BUG in it is
-// true, which it is in a process whose environment has the result of Switch.
+// true, which it is in a process whose environment has the result of Switch. A bug that needs several
+// changes has the keys "name/1", "name/2" and so on.
 type Switched map[string]Bug
 
 // Switch returns the environment variable that turns a bug on.
@@ -23,7 +24,8 @@ func Switch(name string) string { return switchVariable + "=" + name }
 func (bugs Switched) Apply(t *testing.T) map[string]string {
 	t.Helper()
 	files := map[string]string{}
-	for name, b := range bugs {
+	for key, b := range bugs {
+		name, _, _ := strings.Cut(key, "/")
 		b.Broken = strings.ReplaceAll(b.Broken, "BUG", fmt.Sprintf("(activeBug == %q)", name))
 		dir := filepath.Dir(b.apply(t, files))
 		const source = "package %s\n\nimport \"os\"\n\nvar activeBug = os.Getenv(%q)\n"

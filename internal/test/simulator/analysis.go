@@ -166,8 +166,8 @@ func (a *analysis) checkOnce() {
 func (a *analysis) mayRepeat(t token) bool {
 	op := a.plan.op(t)
 	for _, above := range a.plan.lineage(op) {
-		// The next occurrence of a repeating reminder takes the token of one that was given up.
-		if above.repeats() && a.hasLetter(above) {
+		// An occurrence of a repeating reminder takes the token of one that was given up, or merged after a fault.
+		if _, round := t.parts(); above.repeats() && (a.hasLetter(above) || round > 0 && len(a.faults) > 0) {
 			return true
 		}
 	}

@@ -160,7 +160,10 @@ var injectedBugs = map[string]injectedBug{
 }
 
 func switchedBugs() inject.Switched {
-	bugs := inject.Switched{}
+	// Two mechanisms each keep a replaced job from using the rate.
+	bugs := inject.Switched{"replaced-job-uses-rate/2": {
+		File: "place/job_runner.go", Correct: "return r.queue.Remove(", Broken: "return !BUG && r.queue.Remove(",
+	}}
 	for name, b := range injectedBugs {
 		bugs[name] = b.Bug
 	}

@@ -26,7 +26,7 @@ func (a *analysis) checkDelays() {
 		if e.bound {
 			due = max(due, e.by.period.to)
 		}
-		if began-due < lateStart || !a.idle(due, began) || len(a.deaths) > 0 || len(a.restores) > 0 {
+		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || len(a.deaths) > 0 || len(a.restores) > 0 {
 			continue
 		}
 		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {

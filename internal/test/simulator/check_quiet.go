@@ -76,7 +76,7 @@ func (a *analysis) checkAlarmed(probes []probe) {
 		if lastBad-since < lasting {
 			continue
 		}
-		if !slices.ContainsFunc(a.alarms, func(x alarm) bool { return x.meaningful() && x.seen >= since && x.since <= lastBad }) {
+		if !slices.ContainsFunc(a.alarms, func(x alarm) bool { return x.aboutCluster() && x.seen >= since && x.since <= lastBad }) {
 			a.report(missingAlarm, a.faultFacts(), "writes to %s were slow or failed from %v to %v", p.key, since, lastBad)
 		}
 		return
@@ -87,6 +87,15 @@ func (a *analysis) checkAlarmed(probes []probe) {
 func (x alarm) meaningful() bool {
 	real := []sysmon.Kind{sysmon.SlowNode, sysmon.SlowGC, sysmon.Memory, sysmon.GoroutineLeak, sysmon.HotProcess, sysmon.ClockJump}
 	return !slices.Contains(real, x.kind)
+}
+
+// aboutWork reports whether it describes work that a program has left, which is true also without a fault.
+func (x alarm) aboutWork() bool {
+	return slices.Contains([]sysmon.Kind{"workflow runs are parked", "dead letters", "consumer is behind", "work keeps failing"}, x.kind)
+}
+
+func (x alarm) aboutCluster() bool {
+	return x.meaningful() && !x.aboutWork() && x.kind != sysmon.Crashing
 }
 
 // checkQuiet checks that nothing complains while only the operator is at work.
@@ -100,8 +109,7 @@ func (a *analysis) checkQuiet() {
 	}
 	for _, x := range a.alarms {
 		// An alarm may follow its cause by minutes, so the whole time before it must be calm.
-		expected := x.kind == "workflow runs are parked" || x.kind == "dead letters" || x.kind == "consumer is behind"
-		if x.meaningful() && !expected && !seen[string(x.kind)] && a.calm(0, x.seen) {
+		if x.meaningful() && !x.aboutWork() && !seen[string(x.kind)] && a.calm(0, x.seen) {
 			seen[string(x.kind)] = true
 			a.report(falseAlarm, []string{string(x.kind)}, "since %v: %s", x.since, x.text)
 		}

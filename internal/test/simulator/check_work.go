@@ -213,8 +213,7 @@ func (a *analysis) checkDeadLetters() {
 	const retries = 15 * minute
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
-		guilty := ownFailure(l.err) ||
-			slices.ContainsFunc(a.byToken[l.token], func(e *execution) bool { return e.outcome != Success || e.err != nil })
+		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed)
 		if !guilty && a.onlyPoison(l.failed-retries, l.failed) {
 			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}

@@ -72,12 +72,13 @@ func (w *world) nextOutcome(e *execution) Outcome {
 	if outcome != Death {
 		return outcome
 	}
-	deaths := 0
+	killed := map[*node]bool{}
 	for _, other := range earlier {
-		if other.outcome == Death && other.period.to != never {
-			deaths++
+		if other.outcome == Death && other.node.state == nodeGone {
+			killed[other.node] = true
 		}
 	}
+	deaths := len(killed)
 	allowed := mostDeaths
 	if len(w.operations) > 0 || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
 		allowed += hiddenDeaths
@@ -151,10 +152,25 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 			defer endFault()
 			w.crashAndRestart(n, 0)
 		})
-		<-n.ctx.Done()
-		return errGone
+		return n.awaitDeath(e)
 	}
 	return nil
+}
+
+// awaitDeath returns when the node is gone. A node that has begun to stop cannot be killed, so the execution only fails.
+func (n *node) awaitDeath(e *execution) error {
+	for sleepFor(n.ctx, 20*millisecond) == nil {
+		n.w.mu.Lock()
+		stopping := n.state == nodeStopping
+		if stopping {
+			e.outcome = Temporary
+		}
+		n.w.mu.Unlock()
+		if stopping {
+			return place.Temporary(errFailed)
+		}
+	}
+	return errGone
 }
 
 func deathOf(t token) string { return "death of " + string(t) }

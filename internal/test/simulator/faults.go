@@ -82,10 +82,16 @@ func (w *world) cutAllPower(_ *machine, a *Action) {
 }
 
 // killProcess is "banyan proc kill". It chooses among the sorts of processes, so that the numerous ones do not hide the
-// others. It kills one sort each second.
+// others. It kills one sort each second: on the machine, or if N is odd on all.
 func (w *world) killProcess(m *machine, a *Action) {
+	machines := []*machine{m}
+	if a.N%2 == 1 {
+		machines = w.members()
+	}
 	for i := range 1 + int(min(a.For, 10*second)/second) {
-		w.killSort(w.nodeOn(m), a.N+7*i)
+		for _, m := range machines {
+			w.killSort(w.nodeOn(m), a.N/2+7*i)
+		}
 		sleep(second)
 	}
 }

@@ -40,7 +40,7 @@ func Generate(seed uint64) *Scenario {
 		random:   rand.New(rand.NewPCG(seed, 0)),
 		scenario: &Scenario{Seed: seed},
 		enabled:  map[string]bool{},
-		costly:   map[string]int{"death": 2, "burst": 2, "long wait": 2},
+		costly:   map[string]int{"burst": 2, "long wait": 2},
 	}
 	g.share = pick(g, 0.35, 0.5, 0.7)
 	s := g.scenario
@@ -57,6 +57,9 @@ func Generate(seed uint64) *Scenario {
 	for range programsPerSeed {
 		program := g.program()
 		s.Steps = append(s.Steps, Step{At: g.between(0, span), Node: g.random.IntN(s.Nodes), Program: program})
+	}
+	if g.oneIn(4) {
+		g.addPoison()
 	}
 	g.addSettings()
 	g.addActions()
@@ -184,8 +187,8 @@ func (g *generator) addSettings() {
 			g.scenario.Settings = append(g.scenario.Settings, Setting{On: job, Option: "JobTimeout", D: 8 * second})
 		}
 	}
-	if g.oneIn(4) {
-		set(order, "JobTimeout", 0, 4*second)
+	if g.oneIn(3) {
+		set(order, "JobTimeout", 0, 2*second)
 	}
 	for _, name := range []string{journal, order, parcel} {
 		set(name, keepOption, 0, 90*minute)

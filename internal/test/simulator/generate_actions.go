@@ -7,24 +7,32 @@ import (
 	"slices"
 )
 
-// addActions adds the operator's commands, and in most seeds faults. The others show that the commands alone change no
-// outcome.
+// addActions adds the operator's commands, and in most seeds faults. Seeds without faults show that the commands change
+// no outcome, and seeds without commands that the programs do not delay each other.
 func (g *generator) addActions() {
 	plan := newPlan(g.scenario)
 	// A key that is restored after the cluster could be from a backup of what that has undone.
-	excluded := pick(g, restoreKeysCommand, restoreClusterCommand)
-	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == excluded })
+	restores := []string{restoreKeysCommand, restoreClusterCommand}
+	kept := pick(g, 0, 0, 1)
+	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == restores[1-kept] })
 	// These meet the most features.
-	choices = append(choices, deployCommand, deployCommand, "restart", "move", "move", "retry-dead", "cancel-run")
-	g.addSome(plan, choices, 2+g.random.IntN(8))
-	if !g.oneIn(3) {
-		choices := append(slices.Sorted(maps.Keys(faults)), killFault, killFault, processFault, processFault)
-		g.addSome(plan, choices, 1+g.random.IntN(5))
+	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart"})
+	if !g.oneIn(8) {
+		g.addSome(plan, choices, 2+g.random.IntN(8))
 	}
-	// An operator who comes late finds work that has used up all of its default attempts.
-	if g.oneIn(8) {
-		late := &Action{Do: pick(g, "retry-dead", discardCommand, discardCommand)}
-		g.scenario.Steps = append(g.scenario.Steps, Step{At: 13 * minute, Action: late})
+	if !g.oneIn(3) {
+		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
+		g.addSome(plan, append(slices.Sorted(maps.Keys(faults)), weighted...), 1+g.random.IntN(5))
+	}
+	// An operator who comes late finds work that has used up all of its default attempts, above all after a bad deploy.
+	odds := 12
+	for a := range g.scenario.actions() {
+		if a.Build.incomplete(plan) {
+			odds = 2
+		}
+	}
+	if g.oneIn(odds) {
+		g.addAction(13*minute, &Action{Do: pick(g, "retry-dead", discardCommand, discardCommand)})
 	}
 }
 
@@ -35,28 +43,45 @@ func (g *generator) addSome(p *plan, choices []string, n int) {
 		chosen = append(chosen, pick(g, choices...))
 	}
 	for range n {
-		a := &Action{Do: pick(g, chosen...)}
-		if g.fill(p, a) {
-			g.scenario.Steps = append(g.scenario.Steps, Step{At: g.moment(), Node: g.random.IntN(g.scenario.Nodes), Action: a})
+		at, busy := g.moment()
+		if a := (&Action{Do: pick(g, chosen...)}); g.fill(p, a, busy) {
+			g.addAction(at, a)
 		}
 	}
 }
 
-// moment is usually just after the start of a program or another action, while that is at work.
-func (g *generator) moment() Duration {
-	if g.oneIn(4) {
-		return g.between(0, 2*span)
+func (g *generator) addAction(at Duration, a *Action) {
+	g.scenario.Steps = append(g.scenario.Steps, Step{At: at, Node: g.random.IntN(g.scenario.Nodes), Action: a})
+	switch {
+	case a.Do == processFault && g.oneIn(2): // a cluster may look healthy afterwards, until it has to fail over
+		g.addAction(at+12*second, &Action{Do: pick(g, killFault, "restart"), For: 30 * second})
+	case a.Do == restoreKeysCommand && g.oneIn(2): // keys are restored because something has happened to them
+		g.addAction(at+a.For-second, &Action{Do: deleteCommand, On: pick(g, "account/k0", "account/k1", "account/k2")})
 	}
-	return pick(g, g.scenario.Steps...).At + pick(g, 0, millisecond, 2*millisecond, 5*millisecond, 15*millisecond, 100*millisecond)
+}
+
+// moment is usually just after the start of a program or another action, while that is at work. busy is the process
+// that such a program begins with, or "".
+func (g *generator) moment() (at Duration, busy string) {
+	if g.oneIn(4) {
+		return g.between(0, 2*span), ""
+	}
+	step := pick(g, g.scenario.Steps...)
+	if op := step.Program; op != nil && (op.Do == Call || op.Do == Cast || op.Do == Post) {
+		busy = addressOf(op, 0)
+	}
+	return step.At + pick(g, 0, millisecond, 2*millisecond, 5*millisecond, 15*millisecond, 100*millisecond), busy
 }
 
 // fill chooses the arguments of an action. It returns false if there is nothing to apply it to.
-func (g *generator) fill(p *plan, a *Action) bool {
-	w := &world{plan: p}
+func (g *generator) fill(p *plan, a *Action, busy string) bool {
 	choose := func(fits func(string) bool, choices ...string) bool {
-		choices = slices.DeleteFunc(choices, func(c string) bool { return !w.declares(declarationOf(c)) || !fits(c) })
+		choices = slices.DeleteFunc(choices, func(c string) bool { return !p.declares(declarationOf(c)) || !fits(c) })
 		if len(choices) > 0 {
 			a.On = pick(g, choices...)
+		}
+		if slices.Contains(choices, busy) {
+			a.On = busy
 		}
 		return a.On != ""
 	}
@@ -65,7 +90,7 @@ func (g *generator) fill(p *plan, a *Action) bool {
 	if faults[a.Do] != nil {
 		a.N = g.random.IntN(100)
 		a.For = pick(g, 300*millisecond, 2*second, 2*second, 6*second, 6*second, 15*second)
-		if g.scenario.Alarms && g.oneIn(3) {
+		if g.scenario.Alarms && g.oneIn(2) {
 			a.For = lasting + 20*second
 		}
 		return true

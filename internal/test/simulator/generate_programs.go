@@ -175,11 +175,11 @@ func (g *generator) call(op *Op, at site) *Op {
 	if op.has(Deferred) {
 		g.outcomes(op, 6, Refusal)
 	} else {
-		g.outcomes(op, 6, Refusal, Refusal, Temporary, Panic, Death)
+		g.outcomes(op, 6, Refusal, Refusal, Temporary, Panic)
 	}
 	g.duration(op)
-	if op.Takes > 0 && !op.has(Deferred) {
-		_ = g.flag(op, SlowReply, 4) || callee.keyed && g.flag(op, SlowStart, 4)
+	if !op.has(Deferred) && (g.flag(op, SlowReply, 60) || callee.keyed && g.flag(op, SlowStart, 30)) {
+		op.Takes = pick(g, 200*millisecond, 3*second)
 	}
 	// Only a refusal that is stored can be built on.
 	stored := callee.durable && !op.has(ReadOnly) && !op.has(Idempotent)
@@ -292,7 +292,7 @@ func (g *generator) job(op *Op, at site) {
 
 // entry describes what the consumer does with an entry.
 func (g *generator) entry(op *Op) {
-	g.outcomes(op, 5, Refusal, Refusal, Panic, Death)
+	g.outcomes(op, 5, Refusal, Refusal, Panic)
 	if g.sometimes("slow consumer", 3) {
 		op.Takes = pick(g, 50*millisecond, 50*millisecond, 2*second)
 	}
@@ -319,7 +319,7 @@ func (g *generator) workDuration(op *Op) {
 
 // retriedOutcomes is outcomes for work that the scheduler retries.
 func (g *generator) retriedOutcomes(op *Op, more ...Outcome) {
-	g.outcomes(op, 4, append(more, Refusal, Temporary, RetryAfter, Permanent, Panic, Death)...)
+	g.outcomes(op, 4, append(more, Refusal, Temporary, RetryAfter, Permanent, Panic)...)
 }
 
 // outcomes scripts the first executions of one op in n. A part of the seeds has no failing program at all.
@@ -329,20 +329,28 @@ func (g *generator) outcomes(op *Op, n int, choices ...Outcome) {
 	}
 	for range pick(g, 1, 1, 2, 3) {
 		outcome := pickAllowed(g, Success, choices...)
-		if outcome != Success && (outcome != Death || g.rarely("death", 1)) {
+		if outcome != Success {
 			op.Outcomes = append(op.Outcomes, outcome)
 		}
 	}
-	if len(op.Outcomes) == 0 {
+	if len(op.Outcomes) > 0 && op.Outcomes[len(op.Outcomes)-1] != Hang {
+		g.flag(op, Always, 4)
+	}
+}
+
+// addPoison makes one op kill its node. Deaths are costly, so each sort of work gets an equal share of them.
+func (g *generator) addPoison() {
+	verb := pick(g, Call, Post, Remind, Enqueue, Append, Append, Activity)
+	candidates := slices.DeleteFunc(slices.Collect(g.scenario.ops()), func(op *Op) bool {
+		return op.Do != verb || op.Times > 0 || len(op.Outcomes) > 0 || op.has(Deferred)
+	})
+	if len(candidates) == 0 {
 		return
 	}
-	// Nothing bounds the deaths that a client causes by repeating its call.
-	switch last := op.Outcomes[len(op.Outcomes)-1]; {
-	case last == Hang, last == Death && op.Do == Call:
-	case last == Death:
-		g.flag(op, Always, 2)
-	default:
-		g.flag(op, Always, 4)
+	op := pick(g, candidates...)
+	op.Outcomes = []Outcome{Death}
+	if verb != Call && !g.oneIn(3) { // nothing bounds the deaths that a client causes by repeating its call
+		op.Flags = append(op.Flags, Always)
 	}
 }
 
@@ -417,7 +425,7 @@ func (g *generator) activity(op *Op, depth int) {
 		return
 	}
 	g.workDuration(op)
-	g.outcomes(op, 2, Refusal, Temporary, RetryAfter, Permanent, Panic, Death, Timeout, Hang)
+	g.outcomes(op, 2, Refusal, Temporary, RetryAfter, Permanent, Panic, Timeout, Hang)
 	if !op.has(Hasty) && (slices.Contains(op.Outcomes, Timeout) || slices.Contains(op.Outcomes, Hang)) {
 		op.Flags = append(op.Flags, Hasty) // the default timeout is a minute
 	}

@@ -123,6 +123,14 @@ func (e *execution) String() string {
 
 func (e *execution) succeeded() bool { return e.period.to != never && e.err == nil }
 
+// failed reports whether the execution counts against its work. One that was postponed or cut short does not.
+func (e *execution) failed() bool {
+	if e.outcome == Success {
+		return e.err != nil && !e.canceled && e.node.state != nodeGone
+	}
+	return e.outcome != Postpone && e.outcome != RetryAfter
+}
+
 // effect is one attempt to cause a token.
 type effect struct {
 	op    *Op

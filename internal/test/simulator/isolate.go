@@ -6,14 +6,15 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"runtime/metrics"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -24,8 +25,8 @@ import (
 const (
 	scenarioVariable = "BANYAN_SIMULATOR_SCENARIO"
 	resultSuffix     = ".result"
-	// wedgedAfter is the CPU-independent sign of a deadlock: virtual time has not advanced for that long in real time.
-	wedgedAfter = 90 * time.Second
+	// wedgedAfter is how long a process may do nothing, in real time.
+	wedgedAfter = 15 * time.Second
 	// processTimeout also ends a scenario that keeps advancing.
 	processTimeout = 20 * time.Minute
 )
@@ -112,27 +113,25 @@ func RunChild(t *testing.T) {
 	})
 }
 
-// virtualTime is the latest result of now.
-var virtualTime atomic.Int64
-
-// watchProgress ends the process if virtual time stops. That happens if a goroutine spins, or waits for a
-// sync.Mutex whose holder waits for time to pass.
+// watchProgress ends the process if it has stopped allocating. That happens if a goroutine spins, or waits for a
+// sync.Mutex whose holder waits for virtual time to pass.
 func watchProgress() (stop func()) {
+	const ownAllocations = 100
 	done := make(chan struct{})
 	go func() {
-		for last := int64(-1); ; {
+		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
+		for last := uint64(0); ; last = allocated[0].Value.Uint64() {
 			select {
 			case <-done:
 				return
 			case <-time.After(wedgedAfter):
 			}
-			if virtualTime.Load() == last {
+			metrics.Read(allocated)
+			if allocated[0].Value.Uint64()-last < ownAllocations {
 				stacks := make([]byte, 64<<20)
-				os.Stderr.Write(stacks[:runtime.Stack(stacks, true)])
-				os.Stderr.WriteString("\n" + wedgedMessage + "\n")
+				fmt.Fprintf(os.Stderr, "%s\n%s\n", stacks[:runtime.Stack(stacks, true)], wedgedMessage)
 				os.Exit(1)
 			}
-			last = virtualTime.Load()
 		}
 	}()
 	return func() { close(done) }

@@ -84,6 +84,12 @@ var KnownFailures = []Known{
 		Facts:    []string{string(Activity), "cut short"},
 	},
 	{
+		Name:     "renamed-unique-index",
+		Cause:    "claims are kept by the name of their index, and a missing claim counts as free",
+		Symptoms: []Symptom{twoOwners},
+		Facts:    []string{"index renamed"},
+	},
+	{
 		Name:     "cancel-of-parked-run",
 		Cause:    "a problem outranks a cancellation",
 		Symptoms: []Symptom{runStuck},

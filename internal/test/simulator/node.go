@@ -113,7 +113,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 // supervise exits with the node. It restarts one that has stopped without being asked to.
 func (n *node) supervise() {
 	w := n.w
-	if slices.ContainsFunc(n.build.Without, func(name string) bool { return name != indexes && w.plan.uses[name] }) {
+	if n.build.incomplete(w.plan) {
 		defer w.during(&w.faults, incompleteBuild)()
 	}
 	<-n.service.Node.Done()

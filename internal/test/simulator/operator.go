@@ -61,6 +61,9 @@ var commands = map[string]func(o operator, a *Action) error{
 	"inspect":             operator.inspect,
 }
 
+// harmless are the commands that move nothing, and so excuse no delay.
+var harmless = []string{"inspect", "retry-run", "cancel-run", "abandon-run", "retry-dead", discardCommand, "set", deleteCommand}
+
 // operate calls f with an operator on a ready node.
 func (w *world) operate(number int, f func(operator) error) error {
 	n, done := w.pick(number)
@@ -75,36 +78,26 @@ func (w *world) operate(number int, f func(operator) error) error {
 
 // command runs a command, which must succeed if nothing else is happening.
 func (w *world) command(number int, a *Action) {
-	if a.On != "" && !w.declares(declarationOf(a.On)) { // shrinking has removed what it is about
+	if a.On != "" && !w.plan.declares(declarationOf(a.On)) { // shrinking has removed what it is about
 		return
 	}
 	began := now()
-	end := w.during(&w.operations, a.Do)
-	err := w.operate(number, func(o operator) error { return commands[a.Do](o, a) })
-	end()
+	err := w.operate(number, func(o operator) error {
+		if !slices.Contains(harmless, a.Do) {
+			defer w.during(&w.operations, a.Do)()
+		}
+		return commands[a.Do](o, a)
+	})
 	w.tracef("%v returns %v", a, err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	overlapping := 0
-	for _, p := range w.operations {
-		if p.overlaps(began-recovery, now()) {
-			overlapping++
-		}
-	}
-	if err != nil && overlapping == 1 && w.calm(began, now()) {
+	alone := !slices.ContainsFunc(w.scenario.Steps, func(other Step) bool {
+		return other.Action != nil && other.Action != a && other.At >= began-recovery && other.At <= now()
+	})
+	alone = alone && !slices.ContainsFunc(w.operations, func(p *period) bool { return p.from < began && p.overlaps(began-recovery, began) })
+	if err != nil && alone && w.calm(began, now()) {
 		w.fail(failedWithoutFault, []string{a.Do}, "%v at %v: %v", a, began, err)
 	}
-}
-
-func (w *world) declares(name string) bool {
-	uses := w.plan.uses
-	switch name {
-	case runsKind:
-		return uses[order] || uses[parcel]
-	case jobsKind:
-		return uses[mail] || uses[charge] || uses[payout]
-	}
-	return uses[name]
 }
 
 // exclusively runs a command that takes nodes down. An operator runs one of those at a time.

@@ -107,6 +107,23 @@ func (p *plan) addOp(op *Op) {
 	}
 }
 
+// declares is uses, and also knows the kinds that Banyan declares.
+func (p *plan) declares(name string) bool {
+	uses := p.uses
+	switch name {
+	case runsKind:
+		return uses[order] || uses[parcel]
+	case jobsKind:
+		return uses[mail] || uses[charge] || uses[payout]
+	}
+	return uses[name]
+}
+
+// incomplete reports whether a build lacks a declaration that the programs need.
+func (b Build) incomplete(p *plan) bool {
+	return slices.ContainsFunc(b.Without, func(name string) bool { return p.uses[name] })
+}
+
 // addressOf returns the receiver of the nth repetition of an op.
 func addressOf(op *Op, n int) string {
 	if op.has(Scattered) {

@@ -25,7 +25,7 @@ var (
 	scenarioFile = flag.String("scenario", "", "the file that TestOne runs instead of a seed")
 	traced       = flag.Bool("trace", false, "TestOne prints what happens")
 	shrinkTime   = flag.Duration("shrink", 3*time.Minute, "the time for shrinking each failure")
-	symptom      = flag.String("symptom", "", "a regular expression for the violation to shrink, which may be a known one")
+	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps, or for the name of a known one")
 	outputDir    = flag.String("out", os.TempDir(), "the directory for the scenarios that fail")
 	workers      = flag.Int("workers", runtime.GOMAXPROCS(0), "the number of scenarios that run at a time")
 )
@@ -97,8 +97,7 @@ func TestSearch(t *testing.T) {
 	}
 	for _, symptom := range slices.Sorted(maps.Keys(s.failures)) {
 		shrink(t, s.failures[symptom], func(v Violation) bool {
-			_, known := Explain(v)
-			return v.Symptom == symptom && !known
+			return v.Symptom == symptom && !v.known()
 		})
 	}
 }
@@ -165,7 +164,7 @@ func shrink(t *testing.T, s *Scenario, matches func(Violation) bool) {
 		t.Errorf("seed %d has not failed again in two runs", s.Seed)
 		return
 	}
-	short := Shrink(s, fails, func() bool { return time.Now().Before(end) })
+	short := Shrink(s, last[0].Text, fails, func() bool { return time.Now().Before(end) })
 	fmt.Printf("\nseed %d shrinks from %d to %d steps:\n\n%v\n%s", s.Seed, len(s.Steps), len(short.Steps), short, describe(last))
 	name := regexp.MustCompile(`\W+`).ReplaceAllString(string(last[0].Symptom), "-")
 	save(t, fmt.Sprint("seed-", s.Seed, "-", name, ".json"), short.JSON())
@@ -208,8 +207,8 @@ func TestShrink(t *testing.T) {
 	wanted := regexp.MustCompile(*symptom)
 	var first Symptom
 	shrink(t, chosenScenario(t), func(v Violation) bool {
-		_, known := Explain(v)
-		if !wanted.MatchString(v.String()) || known && *symptom == "" {
+		k, known := Explain(v)
+		if !wanted.MatchString(k.Name+" "+v.String()) || known && *symptom == "" {
 			return false
 		}
 		if first == "" {

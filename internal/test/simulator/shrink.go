@@ -3,13 +3,16 @@
 package simulator
 
 import (
+	"regexp"
 	"slices"
 )
 
 // Shrink removes as much of a scenario as it can while fails still returns true, or until more returns false.
-// Scenarios are not deterministic, so an attempt may pass by chance; the result is then larger than it could be.
-func Shrink(s *Scenario, fails func(*Scenario) bool, more func() bool) *Scenario {
+// Without replay an attempt may pass by chance; the result is then larger than it could be. hint is the text of the
+// violation.
+func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bool) *Scenario {
 	k := &shrinker{best: s, fails: fails, more: more}
+	k.try(func(s *Scenario) { keepMentioned(s, hint) })
 	for size := len(s.JSON()) + 1; len(k.best.JSON()) < size && more(); {
 		size = len(k.best.JSON())
 		k.try(func(s *Scenario) { s.Age = 0 })
@@ -62,6 +65,25 @@ func (k *shrinker) bisect(edits []edit) {
 		k.bisect(edits[len(edits)/2:]) // later steps matter less often
 		k.bisect(edits[:len(edits)/2])
 	}
+}
+
+var mentionedToken = regexp.MustCompile(`\bt\d+\.\d+`)
+
+// keepMentioned removes the programs that have no token of a text, and send nothing to a run that has one. They are
+// most of the cost of a scenario, and seldom matter.
+func keepMentioned(s *Scenario, text string) {
+	p := newPlan(s)
+	mentioned := map[*Op]bool{}
+	for _, t := range mentionedToken.FindAllString(text, -1) {
+		for _, op := range p.lineage(p.op(token(t))) {
+			mentioned[op] = true
+		}
+	}
+	s.Steps = slices.DeleteFunc(s.Steps, func(step Step) bool {
+		return step.Program != nil && !slices.ContainsFunc(slices.Collect(step.Program.all()), func(op *Op) bool {
+			return mentioned[op] || (op.Do == Signal || op.Do == Cancel) && mentioned[p.op(runToken(op.To))]
+		})
+	})
 }
 
 func stepRemovals(s *Scenario) (edits []edit) {

@@ -174,7 +174,7 @@ func TestShrinkKeepsOnlyWhatFails(t *testing.T) {
 			continue
 		}
 		tried++
-		short := Shrink(s, fails, func() bool { return true })
+		short := Shrink(s, "", fails, func() bool { return true })
 		if ops := slices.Collect(short.ops()); !fails(short) || len(short.Steps) != 2 || len(ops) > maxDepth+1 || len(short.Settings) > 0 {
 			t.Errorf("seed %d shrinks to\n%v", seed, short)
 		}

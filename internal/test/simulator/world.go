@@ -25,11 +25,7 @@ import (
 // firstStep is the virtual time from which steps count. The cluster has started by then.
 var firstStep = time.Date(2000, 1, 1, 0, 0, 10, 0, time.UTC)
 
-func now() Duration {
-	elapsed := time.Since(firstStep)
-	virtualTime.Store(int64(elapsed))
-	return Duration(elapsed)
-}
+func now() Duration { return Duration(time.Since(firstStep)) }
 
 func sleep(d Duration) { time.Sleep(d.std()) }
 
