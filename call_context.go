@@ -147,7 +147,7 @@ func (p *Self) currentTurn() *turnContext {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.ext == nil {
+	if p.ext == nil || p.ext.formerGate != nil {
 		return endedTurn()
 	}
 	return p.ext.turn

@@ -36,6 +36,14 @@ func (internals) LastGateOf(p *Self) gate { return p.lastGate() }
 // Sender returns the gate of the server that sends or calls with ctx, or nil.
 func (internals) Sender(ctx context.Context) gate { return senderOf(ctx) }
 
+// LastSender is Sender, also for a handler that continues after a kill.
+func (internals) LastSender(ctx context.Context) gate {
+	if from := callerOf(ctx); from.self != nil {
+		return from.self.lastGate()
+	}
+	return senderOf(ctx)
+}
+
 // Bypassed returns the gate of a server if ctx is its Context and is used on its turn, and otherwise nil.
 func (internals) Bypassed(ctx context.Context) gate { return bypassed(ctx) }
 

@@ -30,10 +30,7 @@ import (
 //
 // It returns "" outside the turns of a placed process.
 func TurnID(self *banyan.Self) string {
-	a, _ := hooks.Sender(self).(*activation)
-	if a == nil && activationOf(self) == nil {
-		a = lastActivationOf(self)
-	}
+	a, _ := hooks.LastSender(self).(*activation)
 	if a == nil {
 		return ""
 	}

@@ -71,6 +71,20 @@ func (h clockHost) Changed() {
 	h.p.resumeVotes()
 }
 
+// Stepped sets the timers of reminders again. They run on the monotonic clock, and may be months long.
+func (h clockHost) Stepped() {
+	h.p.placed.Range(func(_, v any) bool { //lint:any of sync.Map
+		a := v.(*activation)
+		a.mu.Lock()
+		self, waiting := a.self, a.phase == running && len(a.staged.Reminders) > 0
+		a.mu.Unlock()
+		if waiting {
+			hooks.Do(self, a.armReminder)
+		}
+		return true
+	})
+}
+
 // Replaceable asks nodes what they have declared until all is covered, so it usually asks one.
 func (h clockHost) Replaceable(ctx context.Context, by []banyan.Atom) bool {
 	open := h.p.duties()

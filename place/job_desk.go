@@ -89,7 +89,7 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 		if tx := usersql.TxOf(ctx); tx != nil {
 			err = addIncomingJob(ctx, tx, desks.Of(key), item, o)
 		} else {
-			_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent}, once...)
+			_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent, item.Carried}, once...)
 		}
 	}
 	if err != nil {
@@ -104,6 +104,8 @@ type addJob struct {
 	Tenant, Name string
 	Delay        time.Duration
 	Urgent       bool
+	// Carried has the caller's context values. The tag keeps them out of the comparison of a repeated request.
+	Carried string `place:"-"`
 }
 
 func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
@@ -111,7 +113,7 @@ func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
 		return true, Cancel(self, m.Name)
 	}
 	item, err := blankItem(self, m.Job)
-	item.Data, item.Tenant = m.Data, m.Tenant
+	item.Data, item.Tenant, item.Carried = m.Data, m.Tenant, m.Carried
 	return true, activationOf(self).enqueueItem("job", item, PostOption{m.Delay, m.Name, m.Name != "", m.Urgent}, err)
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
@@ -61,6 +63,9 @@ func (o *office) runner(name string) *jobRunner {
 func (o *office) jobType(name string) *jobType {
 	if t := o.jobs[name]; t != nil {
 		return t
+	}
+	if nodelocal.Get[placehook.OwnProgram](o.p.node) {
+		return nil
 	}
 	if t, ok := jobTypes.Load(name); ok && (o.desks != nil || !t.(*jobType).d.job.limited()) {
 		return t.(*jobType)

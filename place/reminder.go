@@ -221,7 +221,7 @@ func mergeReminders(stored, set []store.Reminder, canceled []string, now time.Ti
 	}
 	for _, r := range set {
 		name, spec := splitReminder(r)
-		if i := indexOfReminder(list, name); i >= 0 && list[i].At <= r.At && !replacesTime(list[i], r, now) {
+		if i := indexOfReminder(list, name); i >= 0 && keepsTime(list[i], r, now) {
 			old := list[i]
 			if spec == "" || withoutValues(old.Name) == withoutValues(r.Name) && old.Message == r.Message && bytes.Equal(old.Data, r.Data) {
 				continue
@@ -234,6 +234,15 @@ func mergeReminders(stored, set []store.Reminder, canceled []string, now time.Ti
 		list = append(slices.Clip(withoutReminder(list, name)), r)
 	}
 	return list
+}
+
+// keepsTime reports whether a stored reminder keeps its time when a constructor sets it again as r.
+func keepsTime(old, r store.Reminder, now time.Time) bool {
+	_, was := splitReminder(old)
+	_, spec := splitReminder(r)
+	// On a clock that is behind, the same schedule gives an occurrence that has fired already.
+	sameSchedule := spec == was && recurrence.IsCron(spec)
+	return sameSchedule || old.At <= r.At && !replacesTime(old, r, now)
 }
 
 // replacesTime reports whether r has another cron schedule than old, which then must not fire. The exception is an old

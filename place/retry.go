@@ -73,7 +73,7 @@ func (e *directedError) Unwrap() error { return e.error }
 // Attempt returns the number of the attempt at a job, counted from 1. With the self of a handler, it does so for a post
 // or a reminder. Elsewhere it returns 0.
 func Attempt(ctx context.Context) int {
-	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
+	if a, _ := hooks.LastSender(ctx).(*activation); a != nil {
 		return a.attempt
 	}
 	if j := runningJobOf(ctx); j != nil {

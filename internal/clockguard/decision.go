@@ -54,6 +54,9 @@ func (g *Guard) decide(ctx context.Context) bool {
 	next := status{s.status.Revision, v.Support, v.Wrong[0], setting.Excluded}
 	stepped := setting.Time.Sub(now.Time).Abs() > time.Second
 	g.log(g.clock.Setting(), setting)
+	if stepped {
+		defer g.host.Stepped() // after the clock is set, and without the lock
+	}
 
 	g.mu.Lock()
 	defer g.mu.Unlock()

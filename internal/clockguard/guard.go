@@ -43,6 +43,8 @@ type Host interface {
 	Replaceable(ctx context.Context, by []banyan.Atom) bool
 	// Changed is called when the Standing of a node has changed.
 	Changed()
+	// Stepped is called when the node's time has jumped, so that timers which were derived from it are wrong.
+	Stepped()
 }
 
 // Standing says whether a node's clock allows it to run placed processes.

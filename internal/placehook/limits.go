@@ -10,3 +10,7 @@ type Limits struct {
 	// Lane is the number of due jobs of one tenant that a shard keeps in memory.
 	Lane int
 }
+
+// OwnProgram, if it is true for a node, makes the node know only the job types that it was started with. The nodes of a
+// simulation share one program, but stand for builds of which some lack a type.
+type OwnProgram bool
