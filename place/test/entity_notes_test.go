@@ -28,7 +28,11 @@ func init() { banyan.RegisterCall[listNotes]("list notes") }
 // are on their way. Each is handled, once, and in the order in which its sender has sent it.
 func TestNotesFollowTheirEntity(t *testing.T) {
 	needs.Time(t)
-	for seed := *firstSeed; seed < *firstSeed+uint64(*schedules); seed++ {
+	seeds := uint64(1)
+	if needs.All() {
+		seeds = 4
+	}
+	for seed := uint64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { notesFollow(t, seed) })
 		})

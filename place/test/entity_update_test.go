@@ -4,6 +4,7 @@ package place_test
 
 import (
 	"fmt"
+	"os"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,4 +68,18 @@ func TestRollingUpdateMovesEntitiesOnce(t *testing.T) {
 			t.Errorf("they are on %v", on)
 		}
 	})
+}
+
+// folder returns a directory for databases that outlive their nodes. It is in memory if possible, which is faster.
+func folder(t *testing.T) string {
+	dir, err := os.MkdirTemp("/dev/shm", "place")
+	if err != nil {
+		return t.TempDir()
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
 }

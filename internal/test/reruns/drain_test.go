@@ -127,3 +127,11 @@ func TestDrainOutlastsLongPolls(t *testing.T) {
 		must(t, <-write)
 	}, orders)
 }
+
+func moveAll(t *testing.T, c *servicetest.Cluster, placed []place.Placed, node int) {
+	t.Helper()
+	for _, p := range placed {
+		//lint:ignore SA1019 Remote.Move would add the commit of an audit record to the schedule
+		must(t, c.Service(0).Placer.Move(c.On(0), p.(interface{ Name() string }).Name(), c.Service(node).Node.Name()))
+	}
+}

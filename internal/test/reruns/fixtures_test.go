@@ -180,3 +180,15 @@ func (m *memoryStore) Save(_ context.Context, name string, token uint64, s place
 	m.states[name] = s
 	return nil
 }
+
+const (
+	doomed   = 1 // the node that is killed
+	survivor = 2
+)
+
+func topUp(ctx context.Context, w banyan.Dest[*Wallet], tag string) error {
+	_, err := banyan.Call(ctx, w, TopUp{tag})
+	return err
+}
+
+var paidOnce = Account{Cents: 9, Charges: 1, TopUps: 1}

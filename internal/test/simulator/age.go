@@ -12,6 +12,7 @@ func (w *world) age() (found []Violation) {
 	before := w.takeSnapshot(0)
 	w.mu.Lock()
 	executions := len(w.executions)
+	w.violations = nil // settle has returned them
 	w.mu.Unlock()
 	w.cluster.Pass(w.scenario.Age.std())
 	after := w.takeSnapshot(1)

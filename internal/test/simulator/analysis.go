@@ -51,7 +51,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkCommits, a.checkChains, a.checkOnce, a.checkCharges, a.checkEffects, a.checkPostOrder, a.checkSeats,
 		a.checkRuns, a.checkRates, a.checkCron,
 		a.checkReads, a.checkQueries, a.checkLogs,
-		a.checkRepeats, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkQuiet,
+		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkQuiet,
 	} {
 		check()
 	}
@@ -159,6 +159,20 @@ func (a *analysis) checkOnce() {
 			}
 		}
 		a.checkCause(t)
+		a.checkBranch(t, turns)
+	}
+}
+
+// checkBranch checks that a call has not taken effect if its caller has acted on its refusal.
+func (a *analysis) checkBranch(t token, turns []*execution) {
+	op := a.plan.op(t)
+	if len(turns) == 0 || !traitsOf(op.To).atomic || op.has(Deferred) || len(a.restores) > 0 {
+		return
+	}
+	for _, instead := range op.Else {
+		if other := a.turnsOf(t.below(instead, 0)); len(other) > 0 {
+			a.report(tookEffectTwice, a.factsOf(t), "%v has committed, and so has %v, which follows its refusal", turns[0], other[0])
+		}
 	}
 }
 

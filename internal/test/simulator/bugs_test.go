@@ -43,18 +43,12 @@ func having(n int, fits func(*plan, *Op) bool) func(*Scenario) bool {
 	}
 }
 
-func verb(v Verb) func(*plan, *Op) bool { return func(_ *plan, op *Op) bool { return op.Do == v } }
-
 // rerun selects the ops that fit, in a turn that fails after them and is retried.
 func rerun(fits func(*Op) bool) func(*plan, *Op) bool {
 	return func(p *plan, op *Op) bool {
 		turn := p.causeOf(op)
 		return fits(op) && turn != nil && (turn.Do == Post || turn.Do == Remind) && len(turn.Outcomes) > 0
 	}
-}
-
-func both(a, b func(*Scenario) bool) func(*Scenario) bool {
-	return func(s *Scenario) bool { return a(s) && b(s) }
 }
 
 func bug(file, correct, broken string, needs func(*Scenario) bool, symptoms ...Symptom) injectedBug {
@@ -69,7 +63,7 @@ var injectedBugs = map[string]injectedBug{
 	// Turns that run again.
 	"refusals-are-not-stored": bug("place/activation_once.go",
 		"c.sort != stampNumbered && c.outcome[0] != outcomeRetry", "(c.sort == stampOnce || !BUG && c.sort != stampNumbered) && c.outcome[0] != outcomeRetry",
-		having(1, rerun(func(op *Op) bool { return len(op.Else) > 0 })), twice...),
+		nil, twice...),
 	"retried-post-has-new-cause": bug("place/post_delivery.go",
 		"a.causedBy(m.ID)", "if BUG { a.causedBy(fmt.Sprint(m.ID, m.Failures)) } else { a.causedBy(m.ID) }",
 		having(3, rerun(func(op *Op) bool { return op.Do == Call })), twice...),
@@ -101,7 +95,7 @@ var injectedBugs = map[string]injectedBug{
 		nil, castLost),
 	"jump-of-clock-is-followed": bug("internal/wallclock/clock.go",
 		"now.Time = steady", "if !BUG { now.Time = steady }",
-		both(doing(clockFault), having(3, func(_ *plan, op *Op) bool { return op.Do != Await && op.Wait >= 8*second })), ranEarly, stateVanished),
+		nil, ranEarly, stateVanished),
 	"restarted-planner-is-ignored": bug("place/tree_planner.go",
 		"pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner)",
 		"if !BUG { pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner) }",
@@ -124,10 +118,10 @@ var injectedBugs = map[string]injectedBug{
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 0 }), consumerStuck),
 	"deletion-does-not-wait-for-consumers": bug("place/internal/logs/book.go",
 		"c.Log != e.Log || e.Seq <= last", "BUG || c.Log != e.Log || e.Seq <= last",
-		both(having(8, verb(Append)), having(3, verb(Delete))), consumerStuck),
+		nil, consumerStuck),
 	"consumer-overtakes-open-commit": bug("place/internal/logs/book.go",
 		"end = b.open[0]", "if !BUG { end = b.open[0] }",
-		both(having(15, verb(Append)), doing(diskFault, "slow-network")), consumerStuck, outOfOrder),
+		nil, consumerStuck, outOfOrder),
 
 	// The scheduler.
 	"move-counts-as-death": bug("place/outbox_send.go",

@@ -47,6 +47,12 @@ func (a *analysis) deletionsOf(process string) (list []deletion) {
 	return list
 }
 
+// deleted reports whether anything has tried to delete an entity.
+func (a *analysis) deleted(process string) bool {
+	itself := slices.ContainsFunc(a.executions, func(e *execution) bool { return e.process == process && e.deletes })
+	return itself || len(a.deletionsOf(process)) > 0
+}
+
 // checkChains checks that the committed turns of each process form one chain, which only a deletion ends.
 func (a *analysis) checkChains() {
 	for _, process := range slices.Sorted(maps.Keys(a.chains)) {
@@ -95,7 +101,7 @@ func (a *analysis) checkDeleted(last, next *execution, unused []deletion) []dele
 	if next != nil {
 		until = next.period.from
 	}
-	expired := declarationOf(last.process) == session && until-last.period.from >= sessionLife-clockTolerance
+	expired := declarationOf(last.process) == session && (until-last.period.from >= sessionLife-2*clockTolerance || a.scenario.does(allClocksFault))
 	if last.deletes || expired {
 		return unused
 	}
@@ -149,10 +155,10 @@ func (a *analysis) holdings() (list []*holding) {
 }
 
 func (a *analysis) checkSeats() {
-	var facts []string
-	for _, b := range a.builds {
-		if b.Renamed != a.scenario.First.Renamed {
-			facts = append(facts, "index renamed")
+	renamedAt := never
+	for _, step := range a.scenario.Steps {
+		if step.Action != nil && step.Action.Build.Renamed {
+			renamedAt = min(renamedAt, step.At)
 		}
 	}
 	holdings := a.holdings()
@@ -161,6 +167,10 @@ func (a *analysis) checkSeats() {
 			end := min(x.certain.to, y.certain.to)
 			overlap := x.certain.from < end && y.certain.from < end
 			if x.seat == y.seat && x.process != y.process && overlap && (len(a.restores) == 0 || end == never) {
+				var facts []string
+				if max(x.certain.from, y.certain.from) > renamedAt {
+					facts = append(facts, "index renamed")
+				}
 				a.report(twoOwners, facts, "%s has seat %d %v, and %s %v", x.process, x.seat, x.certain, y.process, y.certain)
 			}
 		}
@@ -176,7 +186,7 @@ func (a *analysis) checkSeats() {
 			})
 		}
 		if !explained {
-			a.report(wronglyTaken, facts, "%v: %v", e, e.err)
+			a.report(wronglyTaken, a.faultFacts(), "%v: %v", e, e.err)
 		}
 	}
 }

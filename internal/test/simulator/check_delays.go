@@ -26,7 +26,7 @@ func (a *analysis) checkDelays() {
 		if e.bound {
 			due = max(due, e.by.period.to)
 		}
-		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || len(a.deaths) > 0 || len(a.restores) > 0 {
+		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.suspected(began) || a.undone(account, 0, began) || a.scenario.does(allClocksFault) {
 			continue
 		}
 		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
@@ -34,6 +34,9 @@ func (a *analysis) checkDelays() {
 		}
 	}
 }
+
+// suspected reports whether a node has died before a time. Work that was under way then may run one piece at a time.
+func (a *analysis) suspected(at Duration) bool { return len(a.deaths) > 0 && a.deaths[0] < at }
 
 // receiverBusy reports whether the process of a turn was working, failing or starting while the turn was due.
 func (a *analysis) receiverBusy(turn *execution, due Duration) bool {

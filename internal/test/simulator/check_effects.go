@@ -54,9 +54,6 @@ func (a *analysis) durable(e *effect) bool {
 
 // checkFailure checks that an error is true, and that it has a reason.
 func (a *analysis) checkFailure(e *effect) {
-	if e.op.Do != Call && e.by != nil {
-		return
-	}
 	refused := errors.Is(e.err, errRefused) || errors.Is(e.err, place.ErrTaken)
 	heard := e.by == nil || a.committed[e.by]
 	rollsBack := traitsOf(e.to).atomic && !e.op.has(Deferred)
@@ -80,17 +77,9 @@ func (a *analysis) checkFailure(e *effect) {
 	if errors.Is(e.err, banyan.ErrReplyLost) { // it is stored, so the cause may be long past
 		from = 0
 	}
-	if !explained && !interrupted && a.calmBefore(e, from) {
+	if !explained && !interrupted && a.calm(from, e.period.to) {
 		a.report(failedWithoutFault, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
-}
-
-// calmBefore is calm, except for the noise that the failure of an effect has itself made.
-func (a *analysis) calmBefore(e *effect, from Duration) bool {
-	return a.unharmed(from, e.period.to) && !slices.ContainsFunc(a.noises, func(p *period) bool {
-		consequence := p.what == "" && p.to >= e.period.to && e.by != nil && p.from <= e.by.period.from
-		return !consequence && p.overlaps(from-recovery, e.period.to)
-	})
 }
 
 // dependsOnState reports whether a rerun may send another message in the place of an op.
@@ -105,10 +94,7 @@ func (a *analysis) checkAnswer(e *effect) {
 		a.report(wrongReply, a.factsOf(e.token), "%v got the reply of %v", e, turn)
 		return
 	}
-	if e.by == nil || !a.committed[e.by] || !turn.changes || a.committed[turn] || len(a.deletionsOf(turn.process)) > 0 {
-		return
-	}
-	if slices.ContainsFunc(a.executions, func(other *execution) bool { return other.process == turn.process && other.deletes }) {
+	if e.by == nil || !a.committed[e.by] || !turn.changes || a.committed[turn] || a.deleted(turn.process) {
 		return
 	}
 	for _, r := range a.restores {
@@ -142,8 +128,11 @@ func (a *analysis) checkScheduled(e *effect) {
 	if e.op.has(Cron) {
 		due = e.period.from
 	}
-	if a.scenario.does(clockFault) {
-		due -= clockTolerance
+	if a.scenario.shiftsClocks() {
+		due -= 2 * clockTolerance // from the clock of its sender to that of its holder
+	}
+	if a.scenario.does(allClocksFault) { // what is scheduled while the time is back is due earlier
+		due = 0
 	}
 	revoked, certainly := a.revocation(e, due)
 	for _, run := range a.byToken[e.token] {

@@ -118,7 +118,7 @@ func (a *analysis) checkQuiet() {
 
 // errorFacts returns the subject of an error, and a fact for a cause that its text names.
 func errorFacts(subject, text string) []string {
-	if strings.Contains(text, "that it has not awaited") {
+	if strings.Contains(text, unreadSignals) {
 		return []string{subject, "unread signals"}
 	}
 	return []string{subject}

@@ -4,6 +4,8 @@ package simulator
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -110,7 +112,11 @@ func (a *analysis) checkLogs() {
 		// A restore of keys leaves the entries of the turns that it undoes.
 		got := a.identities(a.final.logs[key], !a.restoredCluster() && len(a.restores) > 0)
 		if !slices.Equal(got, want[key]) {
-			a.report(wrongLog, a.restoreFacts(), "the log of %s has %.20v, want %.20v", key, short(got), short(want[key]))
+			facts := a.restoreFacts()
+			if a.deleted(account + "/" + key) {
+				facts = append(facts, "key deleted")
+			}
+			a.report(wrongLog, facts, "the log of %s has %v, want %v", key, short(got), short(want[key]))
 		} else if followed := a.identities(a.followed[key], true); slices.Contains(watchedKeys, key) && !slices.Equal(followed, got) {
 			a.report(wrongLog, append(a.restoreFacts(), "follower"), "the follower of %s has %v, want %v", key, short(followed), short(got))
 		}
@@ -130,7 +136,7 @@ func (a *analysis) identities(entries []entry, onlyCurrent bool) (list []entryID
 
 func (a *analysis) consumerFacts() []string {
 	for _, e := range a.executions {
-		if e.role == entryRole && e.outcome == Success && e.err != nil && e.period.from > a.fixedAt {
+		if e.role == entryRole && e.outcome == Success && errors.Is(e.err, context.DeadlineExceeded) && e.period.from > a.fixedAt {
 			return []string{"batch times out"}
 		}
 	}

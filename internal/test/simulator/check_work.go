@@ -29,6 +29,7 @@ func (a *analysis) checkRuns() {
 			a.report(runStuck, a.runFacts(r), "%v is %s: %s%s", r.ref, r.info.Status, r.info.Problem, openSteps(r.info))
 		case !r.abandoned && !a.restoredCluster(): // a restored run may take another path than the first time
 			a.checkBooks(r, op.Body)
+			a.checkCourse(r, op)
 		}
 	}
 	signals := map[token]token{}
@@ -77,7 +78,11 @@ func (a *analysis) checkStep(r *run, op *Op, t token) {
 		a.report(booksDiffer, facts(), "%v has completed, and %s was undone", r.ref, t)
 	}
 	if !completed && a.hasEffect(t) && !a.mayHaveEffect(undo) {
-		a.report(notUndone, facts(), "%v has %s, and %s has taken effect: %v", r.ref, r.info.Status, t, a.byToken[t])
+		facts := facts()
+		if !a.happened(t) {
+			facts = append(facts, "in doubt")
+		}
+		a.report(notUndone, facts, "%v has %s, and %s has taken effect: %v", r.ref, r.info.Status, t, a.byToken[t])
 	}
 }
 
@@ -133,7 +138,7 @@ func (w *world) checkLimits(e *execution) {
 func (w *world) pausedOnce(name string) bool {
 	n := 0
 	for a := range w.scenario.actions() {
-		if a.Do == "pause-jobs" && a.On == name {
+		if a.Do == pauseCommand && a.On == name {
 			n++
 		}
 	}
@@ -153,7 +158,8 @@ func (w *world) maybeCutOff(since Duration) bool {
 			return true
 		}
 	}
-	return faults > 0 && faults+len(w.operations) > 1
+	takesNodeDown := func(p *period) bool { return p.what != "move" && p.overlaps(since-recovery, now()) }
+	return faults > 1 || faults > 0 && slices.ContainsFunc(w.operations, takesNodeDown)
 }
 
 func (a *analysis) checkRates() {

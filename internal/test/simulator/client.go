@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/banyan-go/banyan"
 )
@@ -68,7 +69,7 @@ func (w *world) send(number int, op *Op, t token) *effect {
 	}
 	ctx, cancel := context.WithTimeout(client.ctx, clientTimeout.std())
 	defer cancel()
-	client.ctx = ctx
+	client.ctx = context.WithValue(ctx, programKey{}, strconv.Itoa(op.ID))
 	return client.perform(op, t)
 }
 

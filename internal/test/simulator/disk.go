@@ -58,6 +58,8 @@ func (d *disk) change(f func()) {
 func (d *disk) mount() vfs.FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	// The exit of a process releases its locks, also those of a store that has failed.
+	d.files = d.files.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: d.random})
 	return mounted{errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept)), d}
 }
 

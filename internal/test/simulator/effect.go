@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
@@ -57,8 +58,11 @@ func isFinal(err error) bool {
 			return true
 		}
 	}
-	return false
+	return err != nil && strings.Contains(err.Error(), unreadSignals) // the run may never read them
 }
+
+// unreadSignals is in the error for a signal to a run that has too many.
+const unreadSignals = "that it has not awaited"
 
 // performVia performs an op with the context that it asks for.
 func (a actor) performVia(op *Op, t token) error {

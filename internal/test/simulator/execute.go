@@ -18,6 +18,8 @@ const (
 	stall = 500 * millisecond
 	// mostDeaths is the number after which docs/jobs.md gives work up. A move or another fault may hide a few.
 	mostDeaths, hiddenDeaths = 4, 2
+	// retryDelay is that of the outcome RetryAfter.
+	retryDelay = 3 * second
 	// shortHang is how long a job ignores its context if its type has a limit, which it counts against meanwhile.
 	shortHang = 15 * second
 )
@@ -80,7 +82,8 @@ func (w *world) nextOutcome(e *execution) Outcome {
 	}
 	deaths := len(killed)
 	allowed := mostDeaths
-	if len(w.operations) > 0 || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
+	operated := deaths > 0 && slices.ContainsFunc(w.operations, func(p *period) bool { return p.to >= earlier[0].period.from })
+	if operated || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
 		allowed += hiddenDeaths
 	}
 	// The operator's retries and restores start the count again.
@@ -113,7 +116,10 @@ func (w *world) finish(e *execution, err error) {
 	e.period.to = now()
 	e.err = err
 	refusedCall := e.op.Do == Call && errors.Is(err, errRefused)
-	if err != nil && !refusedCall && !e.canceled {
+	// An error that no program has asked for, and that nothing explains, must not excuse its own consequences.
+	explained := err != nil && (ownFailure(err.Error()) || errors.Is(err, errPostponed) || errors.Is(err, place.ErrOutboxFull) ||
+		e.role == entryRole || !w.calm(e.period.from, now()) || w.scenario.sets(w.plan.workOf(e.op), "JobTimeout") && e.role == stepRole)
+	if explained && !refusedCall && !e.canceled {
 		w.noises = append(w.noises, &e.period)
 	}
 	w.tracef("%s %d of %s ends: %v", e.role, e.id, e.token, err)
@@ -128,7 +134,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	case Temporary:
 		return place.Temporary(errFailed)
 	case RetryAfter:
-		return place.RetryAfter(errFailed, (3 * second).std())
+		return place.RetryAfter(errFailed, retryDelay.std())
 	case Permanent:
 		return place.Permanent(errFailed)
 	case Panic:
@@ -187,8 +193,8 @@ func (w *world) factsOf(t token) (facts []string) {
 		if above != op {
 			facts = append(facts, "below "+string(above.Do))
 		}
-		if w.plan.detached(above) {
-			facts = append(facts, string(above.Do)+" from a goroutine")
+		if w.plan.detached(above) && w.successes(above) > above.times() {
+			facts = append(facts, "repeated "+string(above.Do)+" from a goroutine")
 		}
 	}
 	for _, l := range w.deadLetters {
@@ -202,6 +208,16 @@ func (w *world) factsOf(t token) (facts []string) {
 		}
 	}
 	return append(facts, w.restoreFacts()...)
+}
+
+// successes counts the effects of an op that may have taken effect.
+func (w *world) successes(op *Op) (n int) {
+	for _, e := range w.effects {
+		if e.op == op && !undelivered(e.err) {
+			n++
+		}
+	}
+	return n
 }
 
 func (w *world) restoreFacts() []string {

@@ -14,12 +14,13 @@ import (
 )
 
 const (
-	killFault     = "kill"
-	powerFault    = "power-cut"
-	clockFault    = "clock"
-	processFault  = "kill-process"
-	diskFault     = "slow-disk"
-	fullDiskFault = "full-disk"
+	killFault      = "kill"
+	powerFault     = "power-cut"
+	clockFault     = "clock"
+	allClocksFault = "all-clocks"
+	processFault   = "kill-process"
+	diskFault      = "slow-disk"
+	fullDiskFault  = "full-disk"
 )
 
 // faults are the actions that nobody has planned. Each applies to a machine, and returns when it is over.
@@ -37,6 +38,7 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	diskFault:       (*world).slowDisk,
 	fullDiskFault:   (*world).fillDisk,
 	"slow-store":    (*world).slowStore,
+	allClocksFault:  (*world).stepAllClocks,
 	clockFault:      (*world).shiftClock,
 }
 
@@ -44,11 +46,20 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 func (w *world) act(number int, a *Action) {
 	w.tracef("node %d: %v", number, a)
 	if inject := faults[a.Do]; inject != nil {
+		for a.For > recovery && w.isAdding() { // servicetest fails the test if a new node does not start in a minute
+			sleep(second)
+		}
 		defer w.during(&w.faults, a.Do)()
 		inject(w, w.member(number), a)
 		return
 	}
 	w.command(number, a)
+}
+
+func (w *world) isAdding() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.adding
 }
 
 func (w *world) killInDrain(m *machine, a *Action) {
@@ -207,7 +218,27 @@ func (w *world) slowStore(_ *machine, a *Action) {
 }
 
 func (w *world) shiftClock(m *machine, a *Action) {
-	w.clocks.Set(m.number, []Duration{-hour, -5 * minute, 5 * minute, hour}[a.N%4].std())
-	sleep(a.For)
-	w.clocks.Set(m.number, 0)
+	offsets := []Duration{-hour, -5 * minute, 5 * minute, hour, -3 * second, 3 * second}
+	w.shiftClocks([]*machine{m}, offsets[a.N%len(offsets)], a.For)
 }
+
+// stepAllClocks sets all clocks back, which the cluster follows, and then forward again.
+func (w *world) stepAllClocks(_ *machine, a *Action) { w.shiftClocks(w.members(), -5*minute, a.For) }
+
+// shiftClocks does nothing while other clocks are wrong. A majority could then step the cluster's time forward, and
+// package time, which all nodes share, would stay behind.
+func (w *world) shiftClocks(machines []*machine, offset, length Duration) {
+	if !w.shifting.CompareAndSwap(false, true) {
+		return
+	}
+	defer w.shifting.Store(false)
+	for _, m := range machines {
+		w.clocks.Set(m.number, offset.std())
+	}
+	sleep(length)
+	for _, m := range machines {
+		w.clocks.Set(m.number, 0)
+	}
+}
+
+func (s *Scenario) shiftsClocks() bool { return s.does(clockFault) || s.does(allClocksFault) }

@@ -21,6 +21,8 @@ type run struct {
 	runningSince Duration
 	// canceled means that the operator has canceled it. abandoned and deleted void its promises.
 	canceled, abandoned, deleted bool
+	// controlled means that the operator has tried to cancel or abandon it.
+	controlled bool
 }
 
 // runToken returns the token of the run with an address such as "order/17".

@@ -11,8 +11,7 @@ import (
 
 const (
 	programsPerSeed = 100
-	// span is the time in which programs begin.
-	span = 30 * second
+	longestSpan     = 30 * second
 	// smallOutbox holds the posts and jobs of any one turn, if it makes no burst.
 	smallOutbox = 40
 )
@@ -24,7 +23,9 @@ type generator struct {
 	scenario *Scenario
 	enabled  map[string]bool
 	// share is the probability that a choice is enabled.
-	share  float64
+	share float64
+	// span is the time in which programs begin. In a short one, their turns and commits overlap.
+	span   Duration
 	lastID int
 	// ranked lists the processes. A process calls only later ones, so that calls form no cycle.
 	ranked []string
@@ -53,10 +54,12 @@ func Generate(seed uint64) *Scenario {
 	if g.sometimes("small outbox", 2) {
 		s.Limits.PerSender = smallOutbox
 	}
+	s.Carries = g.oneIn(3)
+	g.span = pick(g, longestSpan, longestSpan, longestSpan, 4*second)
 	g.rankProcesses()
 	for range programsPerSeed {
 		program := g.program()
-		s.Steps = append(s.Steps, Step{At: g.between(0, span), Node: g.random.IntN(s.Nodes), Program: program})
+		s.Steps = append(s.Steps, Step{At: g.between(0, g.span), Node: g.random.IntN(s.Nodes), Program: program})
 	}
 	if g.oneIn(4) {
 		g.addPoison()
@@ -65,7 +68,7 @@ func Generate(seed uint64) *Scenario {
 	g.addActions()
 	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.
-	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.does(clockFault) {
+	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
 		s.Age = pick(g, 3*hour, 26*hour)
 	}
 	return s

@@ -16,13 +16,16 @@ func (g *generator) addActions() {
 	kept := pick(g, 0, 0, 1)
 	choices := slices.DeleteFunc(slices.Sorted(maps.Keys(commands)), func(name string) bool { return name == restores[1-kept] })
 	// These meet the most features.
-	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart"})
+	choices = slices.Concat(choices, slices.Repeat([]string{deployCommand, "move", restores[kept]}, 3), []string{"restart", "inspect"})
 	if !g.oneIn(8) {
 		g.addSome(plan, choices, 2+g.random.IntN(8))
 	}
 	if !g.oneIn(3) {
 		weighted := []string{killFault, killFault, powerFault, processFault, processFault, diskFault}
 		g.addSome(plan, append(slices.Sorted(maps.Keys(faults)), weighted...), 1+g.random.IntN(5))
+	}
+	if g.oneIn(2) {
+		g.addAction(g.span+recovery, &Action{Do: "inspect"})
 	}
 	// An operator who comes late finds work that has used up all of its default attempts, above all after a bad deploy.
 	odds := 12
@@ -64,7 +67,7 @@ func (g *generator) addAction(at Duration, a *Action) {
 // that such a program begins with, or "".
 func (g *generator) moment() (at Duration, busy string) {
 	if g.oneIn(4) {
-		return g.between(0, 2*span), ""
+		return g.between(0, 2*g.span), ""
 	}
 	step := pick(g, g.scenario.Steps...)
 	if op := step.Program; op != nil && (op.Do == Call || op.Do == Cast || op.Do == Post) {
@@ -110,11 +113,11 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 	case deleteBuiltinCommand:
 		a.N = g.random.IntN(100)
 		return choose(all, runsKind, jobsKind)
-	case "stop-tree":
+	case stopTreeCommand:
 		a.N = g.random.IntN(2)
 		a.For = 2 * second
 		return choose(all, desk)
-	case "pause-jobs":
+	case pauseCommand:
 		a.For = pick(g, 2*second, 12*second)
 		return choose(all, mail, charge, order)
 	case "drain":

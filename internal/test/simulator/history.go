@@ -44,7 +44,8 @@ type history struct {
 	errorLogs []logRecord
 	alarms    []alarm
 
-	violations []Violation // those that need no analysis
+	violations []Violation    // those that need no analysis
+	reported   map[string]int // by their symptom and facts
 }
 
 func newHistory() history {
@@ -55,6 +56,7 @@ func newHistory() history {
 		watched:     map[string]view{},
 		received:    map[token]token{},
 		deadLetters: map[string]deadLetter{},
+		reported:    map[string]int{},
 		edited:      map[string]bool{},
 		chargedKeys: map[string]token{},
 		cursors:     map[entryID]string{},

@@ -8,6 +8,9 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -32,6 +35,9 @@ func (o operator) inspect(a *Action) error {
 		errorOf(b.accounts.kind.Where(ctx, key)),
 		r.Export(ctx, account, io.Discard),
 		o.node.service.Placer.Ready(),
+		errorOf(collect(r.Keys(ctx, account, "k", ""))),
+		errorOf(placeInternals.Latencies(ctx, nodeName(o.node.number))),
+		o.scanTables(),
 	}
 	_, _, err := r.Work(ctx, place.WorkFilter{}, 100)
 	errs = append(errs, err)
@@ -51,9 +57,54 @@ func (o operator) inspect(a *Action) error {
 	}
 	var backup bytes.Buffer
 	if a.N%2 == 0 {
-		errs = append(errs, o.backUp(&backup), listBackup(backup.Bytes()))
+		if err := o.backUp(&backup); err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+		errs = append(errs, listBackup(backup.Bytes()), o.checkStates(backup.Bytes()))
 	}
 	return errors.Join(errs...)
+}
+
+var placeInternals = friend.Of[place.Placer]()
+
+// scanTables is "banyan db scan", for the first rows of each table.
+func (o operator) scanTables() error {
+	const most = 200
+	database := db.At(nodeAtom(o.node.number))
+	tables, err := database.Tables(o.ctx)
+	for _, table := range tables {
+		rows := 0
+		err = errors.Join(err, database.Rows(o.ctx, table.Name, "", "", func(db.RowText) bool {
+			rows++
+			return rows < most
+		}))
+	}
+	return err
+}
+
+// checkStates is the flag -check-state of a service. It must accept the build that is running.
+func (o operator) checkStates(backup []byte) error {
+	copied, err := db.Open("")
+	if err != nil {
+		return err
+	}
+	defer copied.Close()
+	if err := copied.Restore(o.ctx, bytes.NewReader(backup)); err != nil {
+		return err
+	}
+	var errs []error
+	b := o.node.build
+	_, err = placeInternals.CheckStates(o.ctx, copied, b.placed, func(f placehook.Finding) {
+		if !f.Warning {
+			errs = append(errs, fmt.Errorf("check of %s/%s: %w", f.Name, f.Key, f.Err))
+		}
+	})
+	workErr := placeInternals.Work(o.ctx, copied, b.placed, func(work placehook.Work) {
+		if work.Missing != "" && !b.incomplete(o.plan) {
+			errs = append(errs, fmt.Errorf("%s of %s lacks %q", work.What, work.Owner, work.Missing))
+		}
+	})
+	return errors.Join(append(errs, err, workErr)...)
 }
 
 func errorOf[T any](_ T, err error) error { return err }

@@ -3,6 +3,7 @@
 package simulator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"flag"
@@ -12,7 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"runtime/metrics"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -28,7 +29,7 @@ const (
 	// wedgedAfter is how long a process may do nothing, in real time.
 	wedgedAfter = 15 * time.Second
 	// processTimeout also ends a scenario that keeps advancing.
-	processTimeout = 20 * time.Minute
+	processTimeout = 6 * time.Minute
 )
 
 // Runner runs scenarios in child processes of a test binary whose test TestChild calls RunChild.
@@ -70,20 +71,25 @@ func (r Runner) Run(ctx context.Context, s *Scenario) (report Report, _ error) {
 	}
 	report.CPU = child.ProcessState.UserTime() + child.ProcessState.SystemTime()
 	report.Output = string(output)
-	if data, err := os.ReadFile(path + resultSuffix); err == nil {
+	data, missing := os.ReadFile(path + resultSuffix)
+	if missing == nil {
 		if err := json.Unmarshal(data, &report.Result); err != nil {
 			return report, err
 		}
 	}
 	// Pebble cannot close a store whose write has failed. The database abandons it, and its goroutines remain.
-	abandoned := s.does(fullDiskFault) && strings.Contains(report.Output, "blocked goroutines remain")
-	if exit != nil && !abandoned {
+	failures := failureLine.FindAllString(report.Output, -1)
+	unrelated := func(line string) bool { return !abandonedStore.MatchString(line) }
+	abandoned := s.does(fullDiskFault) && len(failures) > 0 && !slices.ContainsFunc(failures, unrelated)
+	if missing != nil || exit != nil && !abandoned {
 		report.Violations = append(report.Violations, failureOf(report.Output))
 	}
 	return report, nil
 }
 
-var failureLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |\s+\S+\.go:\d+: ).*`)
+var failureLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE| +\S+\.go:\d+: ).*`)
+
+var abandonedStore = regexp.MustCompile(`blocked goroutines remain|stop node \d+: .*the store is dead|the cluster's seed was`)
 
 const wedgedMessage = "virtual time does not advance"
 
@@ -91,7 +97,7 @@ func failureOf(output string) Violation {
 	if strings.Contains(output, wedgedMessage) {
 		return violation(wedged, nil, "%s", wedgedMessage)
 	}
-	return violation(crashed, nil, "%.500s", strings.TrimSpace(failureLine.FindString(output)))
+	return violation(crashed, nil, "%.500s", strings.TrimSpace(cmp.Or(failureLine.FindString(output), output)))
 }
 
 // RunChild runs the scenario that a Runner has passed to this process, or skips the test.
@@ -119,15 +125,15 @@ func watchProgress() (stop func()) {
 	const ownAllocations = 100
 	done := make(chan struct{})
 	go func() {
-		allocated := []metrics.Sample{{Name: "/gc/heap/allocs:objects"}}
-		for last := uint64(0); ; last = allocated[0].Value.Uint64() {
+		var memory runtime.MemStats // a replay has no runtime metrics
+		for last := uint64(0); ; last = memory.Mallocs {
 			select {
 			case <-done:
 				return
 			case <-time.After(wedgedAfter):
 			}
-			metrics.Read(allocated)
-			if allocated[0].Value.Uint64()-last < ownAllocations {
+			runtime.ReadMemStats(&memory)
+			if memory.Mallocs-last < ownAllocations {
 				stacks := make([]byte, 64<<20)
 				fmt.Fprintf(os.Stderr, "%s\n%s\n", stacks[:runtime.Stack(stacks, true)], wedgedMessage)
 				os.Exit(1)

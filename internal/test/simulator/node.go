@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/sysmon"
@@ -100,6 +101,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 		return nil, err
 	}
 	nodelocal.Set(s.Node, w.scenario.Limits)
+	nodelocal.Set(s.Node, placehook.OwnProgram(true))
 	n.machine = w.machine(n.number)
 	n.ctx, n.cancel = context.WithCancel(s.Node.Context(context.Background()))
 	w.locked(func() {
@@ -119,6 +121,9 @@ func (n *node) supervise() {
 	<-n.service.Node.Done()
 	w.mu.Lock()
 	unexpected := n.state == nodeReady && !w.fixed
+	if unexpected && w.unharmed(now(), now()) {
+		w.fail(failedWithoutFault, nil, "node %d has stopped at %v", n.number, now())
+	}
 	w.mu.Unlock()
 	if unexpected {
 		w.tracef("node %d has stopped", n.number)

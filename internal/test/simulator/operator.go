@@ -23,6 +23,8 @@ const (
 	restoreClusterCommand = "restore-cluster"
 	discardCommand        = "discard-dead"
 	deleteBuiltinCommand  = "delete-built-in"
+	pauseCommand          = "pause-jobs"
+	stopTreeCommand       = "stop-tree"
 
 	commandTimeout = 30 * second
 )
@@ -45,8 +47,8 @@ var commands = map[string]func(o operator, a *Action) error{
 	"drain":               operator.drain,
 	"move":                operator.move,
 	"reshard":             operator.reshard,
-	"stop-tree":           operator.stopTree,
-	"pause-jobs":          operator.pauseJobs,
+	stopTreeCommand:       operator.stopTree,
+	pauseCommand:          operator.pauseJobs,
 	"retry-dead":          func(o operator, _ *Action) error { return o.treatDeadLetters(false) },
 	discardCommand:        func(o operator, _ *Action) error { return o.treatDeadLetters(true) },
 	"set":                 operator.set,
@@ -141,6 +143,8 @@ func (o operator) addNode(*Action) error {
 		m := o.machine(number)
 		m.lock()
 		defer m.unlock()
+		o.locked(func() { o.adding = true })
+		defer o.locked(func() { o.adding = false })
 		o.cluster.Add()
 		return nil
 	})
@@ -327,10 +331,12 @@ func (o operator) set(a *Action) error {
 	if err := json.Unmarshal(stored.JSON, &fields); err != nil {
 		return err
 	}
-	fields["Edits"] = json.RawMessage(strconv.Itoa(int(now() / millisecond)))
+	if kind != gate { // its JSON is a snapshot, which is set again as it is
+		fields["Edits"] = json.RawMessage(strconv.Itoa(int(now() / millisecond)))
+	}
 	o.locked(func() { o.edited[a.On] = true })
 	_, err = o.remote.Set(o.ctx, kind, key, must(json.Marshal(fields)), stored.Version)
-	if errors.Is(err, place.ErrChanged) || errors.Is(err, place.ErrInvalidState) && len(o.builds) > 1 {
+	if errors.Is(err, place.ErrChanged) || errors.Is(err, place.ErrInvalidState) && o.scenario.does(deployCommand) {
 		return nil
 	}
 	return err
@@ -415,6 +421,7 @@ func (o operator) control(a *Action, do workflowops.Action) error {
 func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err error) {
 	o.mu.Lock()
 	ref := r.ref
+	r.controlled = r.controlled || do != workflowops.Retry
 	r.abandoned = r.abandoned || do == workflowops.Abandon
 	if do == workflowops.Retry {
 		o.retries++

@@ -32,7 +32,9 @@ func (w *world) chargeProvider(t token, key string) {
 func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	w := n.w
 	reachesProvider := !slices.Contains([]Outcome{Refusal, Permanent, Panic}, e.outcome)
+	carried := carriedBy(ctx)
 	w.locked(func() {
+		w.checkCarried(e, carried)
 		if reachesProvider && n.state != nodeGone {
 			w.chargeProvider(e.token, key)
 		}
@@ -149,7 +151,7 @@ func (w *world) checkEntry(got entry) {
 	by := w.execution(got.from)
 	if by == nil || by.process != account+"/"+got.key || got.amount != got.from {
 		var facts []string
-		if w.plan.retypes {
+		if w.plan.retypes && by != nil && by.process == account+"/"+got.key && got.amount == 0 {
 			facts = append(facts, "retyped")
 		}
 		w.fail(wrongEntry, facts, "got %+v at %v, whose amount must equal the turn that has appended it", got, now())

@@ -100,7 +100,7 @@ func (o operator) restoreCluster(a *Action) error {
 			m.disk.replace()
 		}
 		together(members, o.start)
-		return nil
+		return o.retrying(operator.resumeAfterRestore)
 	})
 }
 

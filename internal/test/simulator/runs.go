@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -95,7 +96,7 @@ func (o operator) checkResult(r *run, ref workflow.Ref, status workflow.Status) 
 		status == workflow.Canceled && errors.Is(waitErr, workflow.ErrCanceled) ||
 		status == workflow.Failed && waitErr != nil
 	if !right || len(updates) != 1 || updates[0].Status != status || updates[0].Ref() != ref {
-		o.fail(wrongRead, []string{"run"}, "%v is %s, but Wait gives %v, %v, and Watch %v", ref, status, result, waitErr, updates)
+		o.fail(wrongRead, []string{"run", "status " + string(status)}, "%v is %s, but Wait gives %v, %v, and Watch %v", ref, status, result, waitErr, updates)
 	}
 }
 
@@ -193,7 +194,7 @@ func (w *world) cancellation(r *run) string {
 				return "canceled by a client"
 			}
 			if e.by.confirmed != never && e.by.err == nil {
-				return "canceled in a turn"
+				return w.postedCancellation(e, t)
 			}
 		}
 		if op.Do == Start { // what is above it has only started it
@@ -201,6 +202,14 @@ func (w *world) cancellation(r *run) string {
 		}
 	}
 	return ""
+}
+
+// postedCancellation says whether a cancellation that has committed with a turn may have arrived before its run.
+func (w *world) postedCancellation(cancel *effect, run token) string {
+	if r := w.runs[run]; r != nil && r.info.Status != "" && Duration(r.info.Started.Sub(firstStep)) < cancel.period.from && !w.scenario.shiftsClocks() {
+		return "canceled in a turn"
+	}
+	return "canceled before its start"
 }
 
 // runFacts returns the circumstances of a run. mu must be held.
@@ -221,8 +230,13 @@ func (w *world) runFacts(r *run) []string {
 			facts = append(facts, "JobTimeout")
 		}
 	}
+	hung := 0
 	for _, e := range w.executions {
-		if e.outcome == Hang && e.period.to == never && (slices.Contains(w.plan.lineage(e.op), op) || e.role == stepRole && w.limitsRuns()) {
+		if e.role != stepRole || e.outcome != Hang || e.period.to != never || e.node.state == nodeGone {
+			continue
+		}
+		hung++
+		if slices.Contains(w.plan.lineage(e.op), op) || hung >= w.runLimit() {
 			facts = append(facts, "step hangs")
 		}
 	}
@@ -239,6 +253,13 @@ func (w *world) runFacts(r *run) []string {
 	return facts
 }
 
-func (w *world) limitsRuns() bool {
-	return w.scenario.sets(order, "Limit", "Concurrency") || w.scenario.sets(parcel, "Limit", "Concurrency")
+// runLimit returns the lowest limit on the runs of a workflow that execute at a time.
+func (w *world) runLimit() int {
+	limit := math.MaxInt
+	for _, s := range w.scenario.Settings {
+		if (s.On == order || s.On == parcel) && (s.Option == "Limit" || s.Option == "Concurrency") {
+			limit = min(limit, s.N)
+		}
+	}
+	return limit
 }

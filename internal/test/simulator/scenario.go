@@ -5,6 +5,7 @@ package simulator
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"iter"
 	"os"
 	"slices"
@@ -21,7 +22,9 @@ type Scenario struct {
 	Seed  uint64 `json:"seed"`
 	Nodes int    `json:"nodes"`
 	// Alarms runs the monitor of a service on each node, which costs CPU time.
-	Alarms   bool      `json:"alarms,omitempty"`
+	Alarms bool `json:"alarms,omitempty"`
+	// Carries declares a context value and an interceptor, with which messages take other paths.
+	Carries  bool      `json:"carries,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`
 	// Limits lowers those limits that no option changes.
 	Limits placehook.Limits `json:"limits,omitzero"`
@@ -329,7 +332,14 @@ func ReadScenario(path string) (*Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	return parseScenario(data)
+	s, err := parseScenario(data)
+	if err == nil {
+		err = s.validate()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("scenario %s: %w", path, err)
+	}
+	return s, nil
 }
 
 func parseScenario(data []byte) (*Scenario, error) {

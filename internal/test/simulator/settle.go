@@ -3,6 +3,7 @@
 package simulator
 
 import (
+	"errors"
 	"slices"
 	"strings"
 )
@@ -84,11 +85,15 @@ func (w *world) countDeaths() int {
 }
 
 func (w *world) awaitTasks() {
-	for {
+	for began := now(); ; {
 		w.mu.Lock()
+		if w.tasks > 0 && now()-began > longestSettle {
+			w.fail(noAnswer, w.faultFacts(), "%d steps or restarts have not returned since %v", w.tasks, began)
+			w.tasks = 0
+		}
 		tasks := w.tasks
 		w.mu.Unlock()
-		if tasks == 0 {
+		if tasks <= 0 {
 			return
 		}
 		w.cluster.Pass((200 * millisecond).std())
@@ -117,6 +122,20 @@ func (o operator) applyRemedies() error {
 	err := o.treatDeadLetters(false)
 	o.remedyRuns()
 	return err
+}
+
+// resumeAfterRestore undoes the pauses and stops that a backup has brought back.
+func (o operator) resumeAfterRestore() error {
+	var errs []error
+	for a := range o.scenario.actions() {
+		switch {
+		case a.Do == pauseCommand && o.plan.declares(a.On):
+			errs = append(errs, o.remote.ResumeJobs(o.ctx, jobType(a.On)))
+		case a.Do == stopTreeCommand && o.plan.declares(a.On):
+			errs = append(errs, o.remote.Restart(o.ctx, desk))
+		}
+	}
+	return errors.Join(errs...)
 }
 
 // progress returns a number that changes whenever work advances, and the latest time at which delayed work is due.

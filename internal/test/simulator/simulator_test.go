@@ -4,13 +4,9 @@ package simulator
 
 import (
 	"fmt"
-	"go/ast"
-	"go/parser"
-	gotoken "go/token"
 	"maps"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -110,14 +106,20 @@ func TestScenarioDependsOnlyOnSeed(t *testing.T) {
 
 // TestEverythingIsGenerated checks that the generator uses all that the interpreter can do.
 func TestEverythingIsGenerated(t *testing.T) {
-	missing := declaredChoices(t)
-	for _, table := range [][]string{slices.Collect(maps.Keys(options)), slices.Collect(maps.Keys(faults)), slices.Collect(maps.Keys(commands))} {
-		for _, name := range table {
-			missing[name] = true
-		}
-	}
+	missing := map[string]bool{}
+	addWords(missing, slices.Concat(turnVerbs, jobVerbs, flowVerbs)...)
+	addWords(missing, allVias...)
+	addWords(missing, allShapes...)
+	addWords(missing, allFlags...)
+	addWords(missing, allOutcomes...)
+	addWords(missing, slices.Collect(maps.Keys(options))...)
+	addWords(missing, slices.Collect(maps.Keys(faults))...)
+	addWords(missing, slices.Collect(maps.Keys(commands))...)
 	for seed := range uint64(400) {
 		s := Generate(seed)
+		if err := s.validate(); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
 		delete(missing, string(s.First.Shape))
 		for _, setting := range s.Settings {
 			delete(missing, setting.Option)
@@ -142,23 +144,28 @@ func TestEverythingIsGenerated(t *testing.T) {
 	}
 }
 
-// declaredChoices returns the values of the constants of the types that a scenario consists of.
-func declaredChoices(t *testing.T) map[string]bool {
-	file, err := parser.ParseFile(gotoken.NewFileSet(), "scenario.go", nil, 0)
-	if err != nil {
+func addWords[T ~string](to map[string]bool, words ...T) {
+	for _, word := range words {
+		to[string(word)] = true
+	}
+}
+
+func TestMistakesInScenariosAreRefused(t *testing.T) {
+	const valid = `{"nodes":3,"settings":[{"on":"mail","option":"Limit","n":1}],"steps":[
+		{"at":"1s","program":{"id":1,"do":"call","to":"account/k0","body":[
+			{"id":2,"do":"enqueue","to":"mail","flags":["named"],"outcomes":["temporary"]}]}},
+		{"at":"2s","action":{"do":"move","on":"hub"}}]}`
+	if err := must(parseScenario([]byte(valid))).validate(); err != nil {
 		t.Fatal(err)
 	}
-	choices := map[string]bool{}
-	for node := range ast.Preorder(file) {
-		spec, ok := node.(*ast.ValueSpec)
-		if ok && slices.Contains([]string{"Verb", "Via", "Flag", "Outcome", "Shape"}, fmt.Sprint(spec.Type)) {
-			choices[must(strconv.Unquote(spec.Values[0].(*ast.BasicLit).Value))] = true
+	for right, wrong := range map[string]string{
+		`"nodes":3`: `"nodes":0`, `"on":"mail"`: `"on":"mial"`, "Limit": "Limits", `"call"`: `"remind"`, "account/k0": "account",
+		`"id":2`: `"id":1`, `"to":"mail"`: `"to":"sms"`, "named": "nmed", "temporary": "temporry", "move": "mov", "hub": "hug",
+	} {
+		if must(parseScenario([]byte(strings.Replace(valid, right, wrong, 1)))).validate() == nil {
+			t.Errorf("%s is accepted", wrong)
 		}
 	}
-	if !choices[string(Call)] {
-		t.Fatalf("scenario.go declares only %v", choices)
-	}
-	return choices
 }
 
 // TestShrinkKeepsOnlyWhatFails shrinks with a failure that needs a reminder and any command.

@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"iter"
@@ -56,7 +57,15 @@ func (w *world) takeSnapshot(number int) *snapshot {
 	together(w.plan.addresses(), func(address string) {
 		s.note(address, w.operate(number, func(o operator) error { return o.readHead(s, address) }))
 	})
-	s.note("queries", w.operate(number, func(o operator) error { return o.query(s) }))
+	s.note("queries", w.operate(number, func(o operator) error {
+		if o.outsider == nil || o.plan.retypes { // a client cannot read retyped entries: see retyped-entry-reads-zero
+			return o.query(s)
+		}
+		ctx, cancel := context.WithTimeout(o.outsider, commandTimeout.std())
+		defer cancel()
+		o.ctx = ctx // a client that is no member reads by other paths
+		return o.query(s)
+	}))
 	s.note("runs", w.operate(number, operator.refreshRuns))
 	return s
 }

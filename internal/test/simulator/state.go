@@ -4,6 +4,7 @@ package simulator
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -43,7 +44,19 @@ type Plain struct{ Core }
 // Gate is a state machine. Each message that it handles changes its state, which releases those that it has postponed.
 type Gate struct {
 	Plain
-	statem.Machine[int] `place:"-"`
+	statem.Machine[int]
+}
+
+// Snapshot makes it a state that encodes itself. It leaves the state of the machine out, which reads may change.
+func (s *Gate) Snapshot() (version int, data []byte, err error) {
+	data, err = json.Marshal(s.Core)
+	return 1, data, err
+}
+
+// Restore is the reverse of Snapshot.
+func (s *Gate) Restore(_ int, data []byte) error {
+	s.Core = Core{}
+	return json.Unmarshal(data, &s.Core)
 }
 
 // state is a *Rich, a *Plain or a *Gate.

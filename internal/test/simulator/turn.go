@@ -65,6 +65,9 @@ func (n *node) handle(s state, self *banyan.Self, m Message) (Reply, error) {
 	}
 	if op := n.w.plan.op(m.Token); op != nil && op.repeats() {
 		due, err := nextRound(s.core(), self, op, &m)
+		if !due {
+			n.w.checkExtraRound(op, m.Token)
+		}
 		if err != nil || !due {
 			return Reply{}, err
 		}
@@ -111,6 +114,15 @@ func nextRound(c *Core, self *banyan.Self, op *Op, m *Message) (due bool, err er
 	return true, err
 }
 
+// checkExtraRound is called for a repeating reminder that fires after it has canceled itself.
+func (w *world) checkExtraRound(op *Op, t token) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.deadLetters) == 0 && len(w.restores) == 0 && w.successes(op) <= 1 {
+		w.fail(revokedRan, w.factsOf(t), "%s has fired at %v, after its last round", t, now())
+	}
+}
+
 // turn is an execution in a process.
 type turn struct {
 	actor
@@ -126,7 +138,7 @@ func (t *turn) harmless() bool {
 // describe fills in the execution, and checks the state that the turn has found.
 func (t *turn) describe() {
 	w, e := t.node.w, t.execution
-	found, cause := t.state.view(), place.TurnID(t.self)
+	found, cause, carried := t.state.view(), place.TurnID(t.self), carriedBy(t.self)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	_, n := e.token.parts()
@@ -145,6 +157,7 @@ func (t *turn) describe() {
 	e.previous = found.head
 	e.cause = cause
 	w.checkHolder(t.node, place.Token(t.self))
+	w.checkCarried(e, carried)
 	w.checkView(stateDiffers, e.process, found)
 	if _, key := splitAddress(e.process); traits.keyed && key != place.Key(t.self) {
 		w.fail(stateDiffers, nil, "%v runs for the key %q", e, place.Key(t.self))
@@ -171,7 +184,7 @@ func (t *turn) run() (Reply, error) {
 	if op.has(SlowReply) {
 		reply.Text = slowText{op.Takes}
 		t.node.w.locked(func() {
-			t.node.w.noises = append(t.node.w.noises, &period{now(), now() + op.Takes, string(SlowReply)})
+			t.node.w.noises = append(t.node.w.noises, &period{now(), now() + 3*op.Takes, string(SlowReply)}) // it is stored, and sent
 		})
 	} else if !op.has(SlowStart) {
 		sleep(op.Takes) // like most handlers, it ignores its context

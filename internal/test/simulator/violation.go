@@ -34,6 +34,7 @@ const (
 	wronglyTaken     Symptom = "conservation: free value was refused"
 	notUndone        Symptom = "conservation: step was not undone"
 	booksDiffer      Symptom = "conservation: books differ from the run"
+	wrongRetry       Symptom = "conservation: retry breaks its policy"
 	limitExceeded    Symptom = "conservation: limit exceeded"
 )
 

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,7 +51,8 @@ type world struct {
 	cluster  *servicetest.Cluster
 	clocks   *wallclock.Offsets
 	store    *outsideStore
-	trace    io.Writer // or nil
+	trace    io.Writer   // or nil
+	shifting atomic.Bool // some clocks are wrong
 	// rollout holds a value while the operator takes nodes down.
 	rollout chan struct{}
 
@@ -60,6 +63,7 @@ type world struct {
 	builds   map[string]*build // by the description of their Build
 	tasks    int               // steps and restarts in progress
 	lastTask Duration          // when one has last ended
+	adding   bool              // a new node is starting
 	// fixed means that the operator has fixed the program: no outcome other than success remains.
 	fixed      bool
 	fixedAt    Duration
@@ -107,7 +111,10 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 	for _, p := range w.build(s.First).placed {
 		parts = append(parts, p)
 	}
-	if s.does(clockFault) { // idle time is not skipped then
+	if s.Carries {
+		parts = append(parts, declareCarried())
+	}
+	if s.shiftsClocks() { // idle time is not skipped then
 		parts = append(parts, w.clocks)
 	}
 	servicetest.RunService(t, s.Nodes, func(c *servicetest.Cluster) {
@@ -140,8 +147,9 @@ func (w *world) run() []Violation {
 	}
 	found := w.settle()
 	observers.stop()
-	if len(found) == 0 && w.scenario.Age > 0 {
-		found = w.age()
+	// Work that a known bug keeps retrying would make idle time costly.
+	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
+		found = append(found, w.age()...)
 	}
 	return found
 }
@@ -188,9 +196,12 @@ func (w *world) during(list *[]*period, what string) (end func()) {
 
 // fail records a violation. mu must be held.
 func (w *world) fail(s Symptom, facts []string, format string, args ...any) { //lint:any as fmt.Sprintf
-	const most = 1000
-	if len(w.violations) < most {
-		w.violations = append(w.violations, violation(s, facts, format, args...))
+	const most = 10 // of one sort, so that a frequent one displaces no other
+	v := violation(s, facts, format, args...)
+	sort := fmt.Sprint(v.Symptom, v.Facts)
+	w.reported[sort]++
+	if w.reported[sort] <= most {
+		w.violations = append(w.violations, v)
 	}
 }
 
