@@ -69,7 +69,7 @@ var injectedBugs = map[string]injectedBug{
 		having(3, rerun(func(op *Op) bool { return op.Do == Call })), twice...),
 	"call-by-reference-has-no-cause": bug("place/cause.go",
 		"if ofPlace(query) || !p.mayBePlaced(to)", "if BUG || ofPlace(query) || !p.mayBePlaced(to)",
-		having(1, rerun(func(op *Op) bool { return op.has(ByRef) || op.has(Routed) || op.has(Gathered) })), twice...),
+		having(1, rerun((*Op).resolves)), twice...),
 	"call-without-receipt-is-not-journaled": bug("place/cause.go",
 		"if n.writes && !to.Receipts && !idempotent {", "if n.writes && !to.Receipts && !idempotent && !BUG {",
 		having(2, rerun(func(op *Op) bool { return op.Do == Call && !traitsOf(op.To).durable })), twice...),

@@ -154,23 +154,23 @@ func (a *analysis) holdings() (list []*holding) {
 	return list
 }
 
-func (a *analysis) checkSeats() {
-	renamedAt := never
-	for _, step := range a.scenario.Steps {
-		if step.Action != nil && step.Action.Build.Renamed {
-			renamedAt = min(renamedAt, step.At)
-		}
+// renameFacts says whether a deploy before a time has renamed the unique index.
+func (a *analysis) renameFacts(at Duration) []string {
+	renames := func(step Step) bool { return step.Action != nil && step.Action.Build.Renamed && step.At < at }
+	if slices.ContainsFunc(a.scenario.Steps, renames) {
+		return []string{"index renamed"}
 	}
+	return nil
+}
+
+func (a *analysis) checkSeats() {
 	holdings := a.holdings()
 	for i, x := range holdings {
 		for _, y := range holdings[:i] {
 			end := min(x.certain.to, y.certain.to)
 			overlap := x.certain.from < end && y.certain.from < end
 			if x.seat == y.seat && x.process != y.process && overlap && (len(a.restores) == 0 || end == never) {
-				var facts []string
-				if max(x.certain.from, y.certain.from) > renamedAt {
-					facts = append(facts, "index renamed")
-				}
+				facts := a.renameFacts(max(x.certain.from, y.certain.from))
 				a.report(twoOwners, facts, "%s has seat %d %v, and %s %v", x.process, x.seat, x.certain, y.process, y.certain)
 			}
 		}

@@ -67,10 +67,8 @@ func (a *analysis) checkFailure(e *effect) {
 	if errors.Is(e.err, place.ErrKeyReused) && !a.dependsOnState(e.op) && unique {
 		a.report(wrongReply, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
-	// A reference is to one activation, which may stop at any time.
-	resolved := e.op.has(ByRef) || e.op.has(Routed) || e.op.has(Gathered)
 	full := errors.Is(e.err, place.ErrOutboxFull) && a.scenario.Limits.PerSender > 0
-	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || resolved || full
+	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || full
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
 	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))
 	from := e.period.from

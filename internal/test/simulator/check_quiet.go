@@ -104,7 +104,11 @@ func (a *analysis) checkQuiet() {
 	for _, r := range a.errorLogs {
 		if !seen[r.message] && a.calm(r.at, r.at) {
 			seen[r.message] = true
-			a.report(errorLogged, errorFacts(r.message, r.text), "at %v: %s", r.at, r.text)
+			facts := errorFacts(r.message, r.text)
+			if r.message == "unique value is a duplicate" {
+				facts = append(facts, a.renameFacts(r.at)...)
+			}
+			a.report(errorLogged, facts, "at %v: %s", r.at, r.text)
 		}
 	}
 	for _, x := range a.alarms {

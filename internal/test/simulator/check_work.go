@@ -217,6 +217,9 @@ func (a *analysis) checkRepeats() {
 func (a *analysis) checkDeadLetters() {
 	// Twenty attempts take about ten minutes.
 	const retries = 15 * minute
+	if a.scenario.shiftsClocks() { // the time of a failure is then not comparable with those of the faults
+		return
+	}
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
 		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed)

@@ -130,6 +130,9 @@ func (a actor) perform(op *Op, t token) *effect {
 	if err == nil {
 		w.confirm(reply.Execution, byReply)
 	}
+	if err != nil && op.resolves() && !isFinal(err) { // the error spreads to the callers
+		w.noises = append(w.noises, &period{now(), now(), "stale reference"})
+	}
 	w.tracef("%v: %d, %v", e, reply.Execution, err)
 	return e
 }

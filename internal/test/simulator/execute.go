@@ -163,7 +163,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	return nil
 }
 
-// awaitDeath returns when the node is gone. A node that has begun to stop cannot be killed, so the execution only fails.
+// awaitDeath returns when the node is gone. A node that is stopping cannot be killed, so the execution only fails.
 func (n *node) awaitDeath(e *execution) error {
 	for sleepFor(n.ctx, 20*millisecond) == nil {
 		n.w.mu.Lock()

@@ -89,7 +89,7 @@ func (r Runner) Run(ctx context.Context, s *Scenario) (report Report, _ error) {
 
 var failureLine = regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE| +\S+\.go:\d+: ).*`)
 
-var abandonedStore = regexp.MustCompile(`blocked goroutines remain|stop node \d+: .*the store is dead|the cluster's seed was`)
+var abandonedStore = regexp.MustCompile(`blocked goroutines remain|goroutines of the runtime are left|stop node \d+: .*the store is dead|the cluster's seed was`)
 
 const wedgedMessage = "virtual time does not advance"
 

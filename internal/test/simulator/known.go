@@ -86,7 +86,7 @@ var KnownFailures = []Known{
 	{
 		Name:     "renamed-unique-index",
 		Cause:    "claims are kept by the name of their index, and a missing claim counts as free",
-		Symptoms: []Symptom{twoOwners},
+		Symptoms: []Symptom{twoOwners, errorLogged},
 		Facts:    []string{"index renamed"},
 	},
 	{

@@ -57,8 +57,8 @@ func (w *world) startObservers() *observers {
 		if w.eventful() {
 			w.pollRuns(round)
 		}
-		w.pollAlarms()
 	})
+	o.repeat(pollInterval, func(int) { w.pollAlarms() }) // apart, because a poll of runs waits for the cluster
 	return o
 }
 

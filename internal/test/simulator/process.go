@@ -105,7 +105,7 @@ func kindProcess[S state, E any](kind *place.Kind[S], header E) typedProcess[S, 
 
 func (p typedProcess[S, E]) call(ctx context.Context, key string, op *Op, m Message, opts ...banyan.CallOption) (Reply, error) {
 	to, q := p.dest(key), request[S, E]{m, p.header}
-	if !op.has(ByRef) && !op.has(Routed) && !op.has(Gathered) {
+	if !op.resolves() {
 		return banyan.Call(ctx, to, q, opts...)
 	}
 	resolving, cancel := context.WithTimeout(ctx, 5*time.Second)

@@ -236,7 +236,8 @@ func (w *world) runFacts(r *run) []string {
 			continue
 		}
 		hung++
-		if slices.Contains(w.plan.lineage(e.op), op) || hung >= w.runLimit() {
+		// After two deaths, the runs that were under way execute one at a time.
+		if slices.Contains(w.plan.lineage(e.op), op) || hung >= w.runLimit() || len(w.deaths) >= 2 {
 			facts = append(facts, "step hangs")
 		}
 	}

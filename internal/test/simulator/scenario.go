@@ -232,6 +232,9 @@ func (o *Op) times() int { return max(o.Times, 1) }
 
 func (o *Op) repeats() bool { return o.has(Every) || o.has(Cron) }
 
+// resolves reports whether a call goes to a reference. That is to one activation, which may stop at any time.
+func (o *Op) resolves() bool { return o.has(ByRef) || o.has(Routed) || o.has(Gathered) }
+
 // all yields o and every op below it, parents first.
 func (o *Op) all() iter.Seq[*Op] {
 	return func(yield func(*Op) bool) { o.walk(yield) }
