@@ -99,7 +99,7 @@ var outages = []struct {
 
 // defects are mistakes in the program, which no client can avoid. They are temporary: the next release may fix them.
 var defects = []error{banyan.ErrNotRegistered, banyan.ErrNoNode, banyan.ErrCallingSelf, banyan.ErrCallCycle,
-	db.ErrNoTable, db.ErrType, db.ErrReadOnly, db.ErrTxDone}
+	db.ErrNoTable, db.ErrType, db.ErrReadOnly, db.ErrTxDone, errJobNotGiven}
 
 // codecFailure matches the errors for a value that the runtime cannot encode or decode.
 var codecFailure = regexp.MustCompile(`(?:^|: )(?:its state cannot be saved: |the stored state cannot be read|` +
