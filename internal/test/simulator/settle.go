@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/banyan-go/banyan/place"
 )
 
 const (
@@ -43,7 +45,8 @@ func (w *world) settle() []Violation {
 		w.cluster.Pass(pause.std())
 		final := w.takeSnapshot(round)
 		found, quiet := w.judge(final)
-		if quiet && !slices.ContainsFunc(found, Violation.mayResolve) {
+		backlog := w.hasBacklog()
+		if quiet && !backlog && !slices.ContainsFunc(found, Violation.mayResolve) {
 			return found
 		}
 		count, due := w.progress(found)
@@ -60,6 +63,19 @@ func (w *world) settle() []Violation {
 		}
 		w.cluster.Pass(min(due-now(), 5*minute).std())
 	}
+}
+
+// hasBacklog reports whether a job waits or runs. The oracles do not wait for one that may have been called off.
+func (w *world) hasBacklog() bool {
+	var jobs []place.JobStats
+	for number := range w.members() {
+		_ = w.operate(number, func(o operator) error { // the snapshot reports a node that does not answer
+			list, err := o.remote.Jobs(o.ctx)
+			jobs = append(jobs, list...)
+			return err
+		})
+	}
+	return slices.ContainsFunc(jobs, func(j place.JobStats) bool { return j.Waiting+j.Running > 0 })
 }
 
 // mayResolve reports whether a violation may only mean that work is still under way.
