@@ -347,7 +347,13 @@ func (f *failure) text() string {
 
 func now() int64 { return time.Now().UnixMicro() }
 
-func after(d time.Duration) int64 { return now() + max(d, 0).Microseconds() }
+// after returns the time at which d has passed. It rounds up, so that no wait ends early.
+func after(d time.Duration) int64 {
+	if d <= 0 {
+		return now()
+	}
+	return time.Now().Add(d).Add(time.Microsecond - 1).UnixMicro()
+}
 
 func since(t int64) time.Duration { return time.Since(time.UnixMicro(t)) }
 
