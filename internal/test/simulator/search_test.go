@@ -160,7 +160,11 @@ func shrink(t *testing.T, s *Scenario, matches func(Violation) bool) {
 		return len(found) > 0
 	}
 	end := time.Now().Add(*shrinkTime)
-	if !fails(s) && !fails(s) {
+	repeats := fails(s)
+	if !repeats {
+		repeats = fails(s) // the failure may depend on the schedule
+	}
+	if !repeats {
 		t.Errorf("seed %d has not failed again in two runs", s.Seed)
 		return
 	}
