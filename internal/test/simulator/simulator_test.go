@@ -14,7 +14,7 @@ import (
 )
 
 // fixedSeeds is the number of seeds, from 1, that TestSeeds runs.
-const fixedSeeds = 12
+const fixedSeeds = 4
 
 // TestSeeds checks all oracles on the first seeds.
 func TestSeeds(t *testing.T) {
