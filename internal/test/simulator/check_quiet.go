@@ -125,5 +125,8 @@ func errorFacts(subject, text string) []string {
 	if strings.Contains(text, unreadSignals) {
 		return []string{subject, "unread signals"}
 	}
+	if strings.Contains(text, "reason=stopped while starting") {
+		return []string{subject, "stopped while starting"}
+	}
 	return []string{subject}
 }

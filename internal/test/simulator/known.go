@@ -155,6 +155,12 @@ var KnownFailures = []Known{
 		Symptoms: []Symptom{consumerStuck},
 		Facts:    []string{"batch times out"},
 	},
+	{
+		Name:     "move-reported-as-crash",
+		Cause:    "an entity whose shard stops while it starts is reported as a process that failed to start",
+		Symptoms: []Symptom{errorLogged},
+		Facts:    []string{"stopped while starting"},
+	},
 }
 
 func (v Violation) known() bool {
