@@ -57,7 +57,7 @@ func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
 	return turn.period.from-due-busy < lateStart
 }
 
-// limited reports whether the limits of its type explain the wait of a job: there is no gap in which it could start.
+// limited reports whether the limits of its type explain the wait of a job: it could not have started earlier.
 func (a *analysis) limited(e *effect, due, began Duration) bool {
 	limit := defaultConcurrency
 	for _, option := range []string{"Concurrency", "Limit", "LimitBy"} {

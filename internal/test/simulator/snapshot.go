@@ -63,7 +63,7 @@ func (w *world) takeSnapshot(number int) *snapshot {
 		}
 		ctx, cancel := context.WithTimeout(o.outsider, commandTimeout.std())
 		defer cancel()
-		o.ctx = ctx // a client that is no member reads by other paths
+		o.ctx = ctx // a client outside the cluster reads by other paths
 		return o.query(s)
 	}))
 	s.note("runs", w.operate(number, operator.refreshRuns))
