@@ -152,6 +152,9 @@ func (d *DB) restore(ctx context.Context, r io.Reader) error {
 			return err
 		}
 	}
+	if err := d.recordParent(ctx, staged); err != nil {
+		return err
+	}
 	return d.nameRestored(ctx, staged, highest)
 }
 

@@ -5,6 +5,7 @@ package dbhook
 import (
 	"context"
 	"io"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/readmostly"
@@ -40,3 +41,17 @@ type Discovery interface {
 	Discover(ctx context.Context, found func(addrs []string)) error
 	Announce(ctx context.Context, addr string) error
 }
+
+// BackupIdentity names a database in its scheduled backups.
+type BackupIdentity struct {
+	// Database is "" until a node has chosen a name, also after a restore.
+	Database string
+	// Parent is the database that this one was restored or copied from, UnknownDatabase if that had no name, or "".
+	Parent string
+	// Claimed is the time of the last label that this database has set out to write. A later label with its name is
+	// from a copy.
+	Claimed time.Time
+}
+
+// UnknownDatabase stands for a database whose backups do not name it.
+const UnknownDatabase = "unknown"
