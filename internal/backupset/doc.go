@@ -7,5 +7,14 @@
 //	SERVICE-20270131T060100.000Z-CHAIN.60000ms.zst   an increment, with the distance to the one that it follows
 //
 // Each of them is a restore point. One process writes all objects of a chain, under a random name, so that two writers
-// cannot mix their increments. The names are the only catalog.
+// cannot mix their increments. CHAIN begins with the name of the database.
+//
+// Empty objects say what the names of points cannot, because released builds must still parse those. TIME is spelled as
+// in the name of the point.
+//
+//	SERVICE-TIME-DATABASE.label               the full backup of TIME is of DATABASE
+//	SERVICE-TIME-DATABASE-PARENT.label        and that was restored or copied from PARENT
+//	SERVICE-TIME-DATABASE-SUCCESSOR.retired   DATABASE ended with its point of TIME; SUCCESSOR may delete its points
+//
+// The names are the only catalog.
 package backupset

@@ -36,7 +36,7 @@ const (
 // RandomName returns eight hexadecimal digits.
 func RandomName() string { return fmt.Sprintf("%08x", rand.Uint32()) }
 
-// Origin tells the backups of a database, and of those restored from it, from others. It is "" if that is not known.
+// Origin is the name of the point's database, or "" if only a Catalog knows it.
 func (p Point) Origin() string { return p.Chain[:max(len(p.Chain)-8, 0)] }
 
 // Name returns the name of the point's object.

@@ -3,6 +3,7 @@
 package backupset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,8 @@ type Source struct {
 	Location string
 	// Service selects among the backups of several services. It may be "" if there is only one.
 	Service string
+	// Database selects among the backups of several databases of the service. It may be "" if only one is in use.
+	Database string
 	// Before selects the last point that is not later. Zero selects the newest.
 	Before time.Time
 	// Now, unless it is zero, keeps a point from the future from counting as the newest.
@@ -74,14 +77,17 @@ func (s Source) Open(ctx context.Context) (io.ReadCloser, Point, error) {
 	switch {
 	case name != "" && !s.Before.IsZero():
 		return nil, Point{}, errors.New("a time was given for a single backup: name its directory, or omit the time")
+	case name != "" && s.Database != "":
+		return nil, Point{}, errors.New("a database was given for a single backup: name its directory, or omit the database")
 	case name != "" && (!isPoint || named.Since == 0):
 		r, err := openObject(ctx, store, name)
 		return r, named, err
 	}
-	points, err := List(ctx, store, "")
-	if err == nil {
-		points, err = s.choose(points, name)
+	objects, err := store.List(ctx, "")
+	if err != nil {
+		return nil, Point{}, err
 	}
+	points, err := s.choose(objects, name)
 	if err != nil {
 		return nil, Point{}, err
 	}
@@ -89,30 +95,28 @@ func (s Source) Open(ctx context.Context) (io.ReadCloser, Point, error) {
 }
 
 // choose returns the chain of the selected point.
-func (s Source) choose(points []Point, name string) ([]Point, error) {
-	if i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name }); i >= 0 {
-		return Chain(points[:i+1])
-	} else if name != "" {
+func (s Source) choose(objects []backup.Object, name string) ([]Point, error) {
+	if name != "" {
+		points := PointsOf(objects, "")
+		if i := slices.IndexFunc(points, func(p Point) bool { return p.Name() == name }); i >= 0 {
+			return Chain(points[:i+1])
+		}
 		return nil, fmt.Errorf("%s: %w", name, os.ErrNotExist)
 	}
-	var services []string
-	for _, p := range points {
-		if !slices.Contains(services, p.Service) {
-			services = append(services, p.Service)
-		}
-	}
-	switch {
-	case len(points) == 0:
-		return nil, errors.New("there are no scheduled backups: check the location, or name a file")
-	case s.Service == "" && len(services) > 1:
-		return nil, fmt.Errorf("there are backups of the services %q: choose one, or name a file", services)
-	case s.Service != "" && !slices.Contains(services, s.Service):
-		return nil, fmt.Errorf("there are backups of %q, but not of %q: check the location, or name a file", services, s.Service)
-	}
-	points = slices.DeleteFunc(points, func(p Point) bool { return s.Service != "" && p.Service != s.Service })
-	if err := s.checkOrigins(points); err != nil {
+	catalog, err := s.Catalog(objects)
+	if err != nil {
 		return nil, err
 	}
+	var database *Database
+	if s.Database == "" {
+		database, err = catalog.choose(s.Before)
+	} else {
+		database, err = catalog.Find(s.Database)
+	}
+	if err != nil {
+		return nil, err
+	}
+	points := database.Points
 	if newest := points[len(points)-1]; s.Before.IsZero() && !s.Now.IsZero() && newest.Time.After(s.Now.Add(time.Minute)) {
 		return nil, fmt.Errorf("%s is from the future: check the clocks, and give a time or name a file", newest.Name())
 	}
@@ -126,17 +130,21 @@ func (s Source) choose(points []Point, name string) ([]Point, error) {
 		s.Before.UTC().Format(time.RFC3339Nano), points[0].Time.Format(time.RFC3339Nano))
 }
 
-// checkOrigins refuses to choose between databases, such as a lost one and an empty one that has replaced it.
-func (s Source) checkOrigins(points []Point) error {
-	var newest Point
-	for _, p := range slices.Backward(points) {
-		switch {
-		case p.Origin() == "" || !s.Before.IsZero() && p.Time.After(s.Before):
-		case newest.Origin() == "":
-			newest = p
-		case p.Origin() != newest.Origin():
-			return fmt.Errorf("%s and %s are of different databases: add the name of a backup to the location", newest.Name(), p.Name())
+// Catalog returns the catalog of the selected service, which has at least one database.
+func (s Source) Catalog(objects []backup.Object) (*Catalog, error) {
+	var services []string
+	for _, p := range PointsOf(objects, "") {
+		if !slices.Contains(services, p.Service) {
+			services = append(services, p.Service)
 		}
 	}
-	return nil
+	switch {
+	case len(services) == 0:
+		return nil, errors.New("there are no scheduled backups: check the location, or name a file")
+	case s.Service == "" && len(services) > 1:
+		return nil, fmt.Errorf("there are backups of the services %q: choose one, or name a file", services)
+	case s.Service != "" && !slices.Contains(services, s.Service):
+		return nil, fmt.Errorf("there are backups of %q, but not of %q: check the location, or name a file", services, s.Service)
+	}
+	return NewCatalog(objects, cmp.Or(s.Service, services[0]), ""), nil
 }
