@@ -9,14 +9,13 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/backup"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -24,8 +23,7 @@ import (
 )
 
 const (
-	backupFailed   sysmon.Kind = "backup failed"
-	foreignBackups sysmon.Kind = "backups of another database"
+	backupFailed sysmon.Kind = "backup failed"
 
 	// backupPoll is how often the store is listed at least, and the first pause after a failure.
 	backupPoll = time.Minute
@@ -35,33 +33,36 @@ const (
 	slowIncrement = 5 * time.Minute
 )
 
-// backupSchedule writes a backup whenever the newest one in a store is too old. So restarts do not delay it, and nodes
-// that share the store take turns. Increments come from the node that wrote the newest full backup. If they stop,
-// another node begins a new chain. Two nodes that write at once waste work, but damage nothing.
+// backupSchedule writes a backup whenever the newest one of its database in a store is too old. So restarts do not
+// delay it, and nodes that share the store take turns. Increments come from the node that wrote the newest full backup.
+// If they stop, another node begins a new chain. Two nodes that write at once waste work, but damage nothing.
 type backupSchedule struct {
 	store             backup.Store
-	service           string
+	location, service string
 	every, increments time.Duration // increments may be 0
 	keep              int
 	compress          bool
 	chain             dbhook.BackupChain
-	// identify returns the origin of the database, which a restore keeps. It is nil without compress.
-	identify func(context.Context) (string, error)
-	found    func(newest time.Time)
-	log      *slog.Logger
+	cluster           backupCluster
+	found             func(newest time.Time)
+	log               *slog.Logger
 	// now is the cluster's time, so that the nodes agree on the order and age of backups.
 	now func() time.Time
 
-	origin     string
+	identity    dbhook.BackupIdentity // as this node has last read it
+	nodes       []nodeIncarnation     // at the last scan
+	labelsSince time.Time             // from then on, only the nodes that are running can have written for this cluster
+	namesTaken  bool                  // another database uses the names of uncompressed backups
+
 	base, last backupset.Point // the first and the last point of this node's chain
 	unpruned   bool            // old backups remain to be deleted
 	newest     time.Time       // of any node's last point, or the start of the schedule if that is later
 	failedAt   time.Time       // of this node's last failure to write a point
 
-	failure   atomic.Pointer[string]    // of the last attempt
-	began     atomic.Pointer[time.Time] // of the attempt under way
-	foreign   atomic.Pointer[string]    // the name of a point of another origin
-	increment atomic.Bool               // one is being written
+	failure   atomic.Pointer[string]         // of the last attempt
+	began     atomic.Pointer[time.Time]      // of the attempt under way
+	shared    atomic.Pointer[sysmon.Reading] // the alarm about another database
+	increment atomic.Bool                    // one is being written
 }
 
 // fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
@@ -74,37 +75,19 @@ func (f fullBackups) Next(ctx context.Context, _ bool, save func(func(io.Writer)
 // scheduleBackups runs the schedule until ctx is done.
 func (s *Service) scheduleBackups(ctx context.Context, service string, c *config, m *sysmon.Monitor) {
 	defer s.stats.NewestBackup.Store(nil)
-	b := &backupSchedule{store: c.backupStore, service: service, every: c.backupEvery, increments: c.backupIncrements,
+	b := &backupSchedule{store: c.backupStore, location: c.backupDir, cluster: serviceCluster{s},
+		service: service, every: c.backupEvery, increments: c.backupIncrements,
 		keep: c.backupKeep, compress: backupset.Scheme(c.backupDir) != "", chain: fullBackups(s.DB.Backup),
 		log: s.Node.Logger().With("dir", c.backupDir), now: wallclock.Of(s.Node).Now,
 		found: func(t time.Time) { s.stats.NewestBackup.Store(&t) }}
 	if b.increments > 0 {
 		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)
 	}
-	if b.compress {
-		b.identify = s.backupOrigin
+	if dir, err := os.Getwd(); err == nil {
+		blockURLAsPath(dir, c.backupDir, b.log)
 	}
 	m.AddSource(b.readings)
 	b.run(ctx)
-}
-
-// backupOrigin returns a random name that is stored in the database, and so in its backups.
-func (s *Service) backupOrigin(ctx context.Context) (origin string, _ error) {
-	table, err := db.NewTable[string, string](ctx, s.DB, "banyan_backup")
-	if err != nil {
-		return "", err
-	}
-	err = s.DB.Update(ctx, func(tx *db.Tx) (err error) {
-		if origin, err = table.Get(tx, "origin"); origin != "" || err != nil {
-			return err
-		}
-		origin = backupset.RandomName()
-		return table.Put(tx, "origin", origin)
-	})
-	if err != nil {
-		return "", err
-	}
-	return origin, nil
 }
 
 // interval is the time between two restore points.
@@ -113,7 +96,12 @@ func (b *backupSchedule) interval() time.Duration { return cmp.Or(b.increments, 
 // limit bounds an attempt.
 func (b *backupSchedule) limit() time.Duration { return max(b.every, time.Hour) }
 
-func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
+// overdue is the age of its newest point at which a database has stopped writing.
+func (b *backupSchedule) overdue() time.Duration {
+	return 2*b.interval() + max(b.interval(), time.Hour)
+}
+
+func (b *backupSchedule) readings(now time.Time) (list []sysmon.Reading) {
 	text, overdue := b.failure.Load(), max(b.interval(), time.Hour)
 	if b.increment.Load() {
 		overdue = max(b.interval(), slowIncrement)
@@ -122,14 +110,13 @@ func (b *backupSchedule) readings(now time.Time) []sysmon.Reading {
 		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
 	if text != nil {
-		return []sysmon.Reading{{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
-			Advice: "Check that -backup-dir is reachable and writable, and has free space. Earlier backups are kept."}}
+		list = append(list, sysmon.Reading{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
+			Advice: "Check that -backup-dir is reachable and writable, and has free space. Earlier backups are kept."})
 	}
-	if name := b.foreign.Load(); name != nil {
-		return []sysmon.Reading{{Kind: foreignBackups, On: "database", Over: true, Text: *name + " is of another database, and will not be deleted",
-			Advice: "If this cluster was started empty by mistake, restore it. Otherwise give each cluster its own -backup-dir."}}
+	if alarm := b.shared.Load(); alarm != nil {
+		list = append(list, *alarm)
 	}
-	return nil
+	return list
 }
 
 func (b *backupSchedule) run(ctx context.Context) {
@@ -178,7 +165,7 @@ func (b *backupSchedule) notePoint(t time.Time) {
 // checkProgress updates the alarm after a step without an error. Such a step may only have waited for a node that never
 // finishes, or have found what a failed attempt left behind.
 func (b *backupSchedule) checkProgress() {
-	if overdue := 2*b.interval() + max(b.interval(), time.Hour); b.now().Sub(b.newest) > overdue {
+	if overdue := b.overdue(); b.now().Sub(b.newest) > overdue {
 		b.failure.CompareAndSwap(nil, new(fmt.Sprintf("no node has finished one for %v", overdue)))
 	} else if b.newest.After(b.failedAt) {
 		b.failure.Store(nil)
@@ -188,10 +175,11 @@ func (b *backupSchedule) checkProgress() {
 // step writes a backup if one is due, and returns when the next one is.
 func (b *backupSchedule) step(ctx context.Context) (due time.Time, _ error) {
 	recent := backupset.Point{Service: b.service, Time: b.now().Add(-b.limit() - 2*b.interval())}
-	points, busy, err := b.scan(ctx, recent.Name())
+	catalog, busy, err := b.scan(ctx, recent.Name())
 	if err != nil {
 		return due, err
 	}
+	points := b.ownPoints(catalog)
 	if !b.continues(points) {
 		b.base, b.last = backupset.Point{}, backupset.Point{}
 	}
@@ -237,12 +225,11 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	err := b.chain.Next(ctx, full, func(write func(io.Writer) error) (err error) {
 		// The time is rounded up, so that the point has nothing that happened after it.
 		p.Time = b.now().Truncate(time.Millisecond).Add(time.Millisecond)
-		if !full {
-			p.Chain, p.Since = b.last.Chain, max(p.Time.Sub(b.last.Time), time.Millisecond)
-			p.Time = b.last.Time.Add(p.Since)
-		} else if b.compress {
-			p.Chain = b.origin + backupset.RandomName()
+		if full {
+			return b.putFull(ctx, &p, write)
 		}
+		p.Chain, p.Since = b.last.Chain, max(p.Time.Sub(b.last.Time), time.Millisecond)
+		p.Time = b.last.Time.Add(p.Since)
 		p.Size, err = backupset.Put(ctx, b.store, p, write)
 		return err
 	})
@@ -260,6 +247,31 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	return nil
 }
 
+// putFull completes the name of a full backup, and stores it with its label.
+func (b *backupSchedule) putFull(ctx context.Context, p *backupset.Point, write func(io.Writer) error) error {
+	// Uncompressed names have only the second, so two databases that used them could overwrite each other's files.
+	compress := b.compress || b.namesTaken
+	claim := p.Time
+	if !compress {
+		claim = claim.Truncate(time.Second)
+	}
+	if err := b.claim(ctx, claim); err != nil {
+		return err
+	}
+	if compress {
+		p.Chain = b.identity.Database + backupset.RandomName()
+	}
+	label := backupset.LabelFor(*p, b.identity.Database, b.identity.Parent)
+	err := backupset.PutEmpty(ctx, b.store, label.Name())
+	if err == nil {
+		p.Size, err = backupset.Put(ctx, b.store, *p, write)
+	}
+	if err != nil {
+		b.dropLabel(ctx, label)
+	}
+	return err
+}
+
 // busyFor is how long other nodes wait after a sign that a backup is being written.
 func (b *backupSchedule) busyFor() time.Duration {
 	return min(max(b.interval(), 5*time.Second), backupPoll)
@@ -267,13 +279,14 @@ func (b *backupSchedule) busyFor() time.Duration {
 
 // announce keeps an empty temporary object fresh until stop is called. A quick increment needs none.
 func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func()) {
-	name := fmt.Sprintf("%s.%d.new", backupset.Point{Service: b.service, Time: b.now()}.Name(), rand.Uint32())
+	p := backupset.Point{Service: b.service, Time: b.now(), Chain: b.identity.Database + backupset.RandomName()}
+	name := fmt.Sprintf("%s.%d.new", p.Name(), rand.Uint32())
 	done := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() {
 		for put := now; ; put = true {
 			if put {
-				_ = b.store.Put(ctx, name, strings.NewReader("")) // the backup reports a store that fails
+				_ = backupset.PutEmpty(ctx, b.store, name) // the backup reports a store that fails
 			}
 			select {
 			case <-time.After(min(b.interval(), backupPoll) / 3):
@@ -288,70 +301,38 @@ func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func()) {
 	return func() { close(done); running.Wait() }
 }
 
-// scan returns the points whose names sort after the given one, and whether another node is writing a backup or has
-// just finished one. It deletes what a crash has left. A point from the future is ignored, because it would suspend the
-// schedule.
-func (b *backupSchedule) scan(ctx context.Context, after string) (points []backupset.Point, busy bool, err error) {
+// scan returns a catalog with at least the objects whose names sort after the given one, and whether another node of
+// this database is writing a backup or has just finished one. It deletes what a crash has left.
+func (b *backupSchedule) scan(ctx context.Context, after string) (catalog *backupset.Catalog, busy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*backupPoll)
 	defer cancel()
-	if b.origin == "" && b.identify != nil {
-		if b.origin, err = b.identify(ctx); err != nil {
-			return nil, false, err
-		}
+	objects, catalog, err := b.survey(ctx, after)
+	if err != nil {
+		return nil, false, err
 	}
-	if b.foreign.Load() != nil { // the alarm lasts until all are gone
-		after = ""
-	}
-	objects, err := b.store.List(ctx, after)
-	var foreign *string
-	objects = slices.DeleteFunc(objects, func(o backup.Object) bool {
-		p, ok := backupset.ParseName(o.Name)
-		if ok = ok && p.Service == b.service && p.Origin() != "" && b.origin != "" && p.Origin() != b.origin; ok {
-			foreign = &o.Name
-		}
-		return ok
-	})
-	b.foreign.Store(foreign)
-	now := b.now()
 	for _, o := range objects {
 		name, temporary := backupset.CutTemporary(o.Name)
-		if p, ok := backupset.ParseName(name); !ok || p.Service != b.service {
-			continue
+		idle := b.now().Sub(o.Modified).Abs()
+		database := catalog.Owner(name)
+		if database == b.identity.Database && idle < b.busyFor() && (temporary || b.increments > 0) {
+			busy = true
 		}
-		idle := now.Sub(o.Modified).Abs()
-		if busy = busy || idle < b.busyFor() && (temporary || b.increments > 0); temporary && idle > abandonedAfter {
+		if temporary && idle > abandonedAfter && b.manages(catalog, database) {
 			_ = b.store.Delete(ctx, o.Name) // the next scan tries again
 		}
 	}
-	points = slices.DeleteFunc(backupset.PointsOf(objects, b.service), func(p backupset.Point) bool { return p.Time.After(now.Add(backupPoll)) })
-	if len(points) > 0 {
+	if points := b.ownPoints(catalog); len(points) > 0 {
 		b.notePoint(points[len(points)-1].Time)
 	}
-	return points, busy, err
+	return catalog, busy, nil
 }
 
-// prune deletes all but the newest full backups, with their increments. With increments, a restart causes an extra full
-// backup, which must not shorten the history: so what is younger than the retention stays too.
-func (b *backupSchedule) prune(ctx context.Context) error {
-	points, _, err := b.scan(ctx, "")
-	if err != nil {
-		return err
-	}
-	chainOf := func(p backupset.Point) string { return cmp.Or(p.Chain, p.Name()) }
-	kept := map[string]bool{}
-	slices.Reverse(points) // an interrupted run leaves no increment without its base
-	for _, p := range points {
-		if p.Since == 0 && (len(kept) < b.keep || b.increments > 0 && int64(b.now().Sub(p.Time)/b.every) < int64(b.keep)) {
-			kept[chainOf(p)] = true
-		}
-	}
-	for _, p := range points {
-		if !kept[chainOf(p)] {
-			if failed := b.store.Delete(ctx, p.Name()); failed != nil {
-				kept[chainOf(p)], err = true, fmt.Errorf("delete an old backup: %w", failed)
-			}
-		}
-	}
-	b.unpruned = err != nil
-	return err
+// ownPoints returns the points of this database, oldest first.
+func (b *backupSchedule) ownPoints(c *backupset.Catalog) []backupset.Point {
+	return slices.DeleteFunc(c.PointsOf(b.identity.Database), b.isFuture)
+}
+
+// isFuture reports whether a point is ignored for its time, which would suspend the schedule.
+func (b *backupSchedule) isFuture(p backupset.Point) bool {
+	return p.Time.After(b.now().Add(backupPoll))
 }

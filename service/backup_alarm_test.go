@@ -17,13 +17,14 @@ import (
 
 // alarmFixture runs schedules on one store, in virtual time.
 type alarmFixture struct {
-	t     *testing.T
-	store memoryStore
-	stall atomic.Bool // the next backup hangs, and ignores its context
+	t       *testing.T
+	store   memoryStore
+	cluster fakeCluster
+	stall   atomic.Bool // the next backup hangs, and ignores its context
 }
 
 func (f *alarmFixture) start(increments time.Duration) *backupSchedule {
-	b := &backupSchedule{store: &f.store, service: "shop", every: time.Hour, increments: increments, keep: 2,
+	b := &backupSchedule{store: &f.store, cluster: &f.cluster, service: "shop", every: time.Hour, increments: increments, keep: 2,
 		compress: true, found: func(time.Time) {}, log: slog.New(slog.DiscardHandler), now: time.Now,
 		chain: fullBackups(func(context.Context, io.Writer) error {
 			if f.stall.Swap(false) {

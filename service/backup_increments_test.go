@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -42,7 +43,10 @@ func (m *memoryStore) Put(_ context.Context, name string, r io.Reader) error {
 }
 
 func (m *memoryStore) Get(_ context.Context, name string) (io.ReadCloser, error) {
-	o, _ := m.objects.Load(name)
+	o, ok := m.objects.Load(name)
+	if !ok {
+		return nil, os.ErrNotExist
+	}
 	return io.NopCloser(bytes.NewReader(o.(memoryObject).data)), nil
 }
 
@@ -78,10 +82,10 @@ func (c slowChain) Next(ctx context.Context, full bool, save func(func(io.Writer
 
 func TestBackupIncrements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		store := &memoryStore{}
+		store, cluster := &memoryStore{}, &fakeCluster{}
 		var fulls atomic.Int64
 		start := func(ctx context.Context) {
-			b := &backupSchedule{store: store, service: "shop", every: time.Hour, increments: time.Minute, keep: 2, compress: true,
+			b := &backupSchedule{store: store, cluster: cluster, service: "shop", every: time.Hour, increments: time.Minute, keep: 2, compress: true,
 				chain: slowChain{&fulls}, found: func(time.Time) {}, log: slog.New(slog.DiscardHandler), now: time.Now}
 			go b.run(ctx)
 		}
@@ -136,29 +140,4 @@ func TestBackupSettingsAreRefused(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", args, err, want)
 		}
 	}
-}
-
-func TestBackupsOfAnotherDatabaseAreKept(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		store := &memoryStore{}
-		run := func(origin string) (points []backupset.Point, alarms int) {
-			b := &backupSchedule{store: store, service: "shop", every: time.Hour, keep: 2, compress: true,
-				chain: slowChain{new(atomic.Int64)}, found: func(time.Time) {}, log: slog.New(slog.DiscardHandler), now: time.Now,
-				identify: func(context.Context) (string, error) { return origin, nil }}
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Hour+30*time.Minute)
-			defer cancel()
-			b.run(ctx)
-			points, _ = backupset.List(t.Context(), store, "shop")
-			return points, len(b.readings(time.Now()))
-		}
-		lost, before := run("aaaaaaaa")
-		all, after := run("bbbbbbbb")
-		if before != 0 || after != 1 || len(all) != 4 || all[0] != lost[0] {
-			t.Errorf("%d and %d alarms; %v remain", before, after, all)
-		}
-		source := backupset.Source{Location: "mem://", OpenURL: func(string) (backup.Store, error) { return store, nil }}
-		if _, _, err := source.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "different databases") {
-			t.Errorf("the newest point: %v", err)
-		}
-	})
 }

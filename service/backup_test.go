@@ -28,8 +28,9 @@ func TestBackupSchedule(t *testing.T) {
 		}
 		var broken atomic.Bool
 		var written atomic.Int64
+		cluster := &fakeCluster{}
 		start := func() *backupSchedule {
-			b := &backupSchedule{store: backupset.Dir(dir), service: "shop", now: time.Now, every: time.Hour, keep: 3, log: slog.New(slog.DiscardHandler),
+			b := &backupSchedule{store: backupset.Dir(dir), cluster: cluster, service: "shop", now: time.Now, every: time.Hour, keep: 3, log: slog.New(slog.DiscardHandler),
 				found: func(time.Time) {}, chain: fullBackups(func(_ context.Context, w io.Writer) error {
 					if _, err := io.WriteString(w, "rows"); err != nil || broken.Load() {
 						return errors.New("no quorum")
@@ -46,8 +47,8 @@ func TestBackupSchedule(t *testing.T) {
 			synctest.Wait()
 			files, _ := os.ReadDir(dir)
 			kept, raised := len(files)-len(foreign), len(b.readings(time.Now()))
-			if written.Load() != total || kept != min(int(total), 3) || raised != alarms {
-				t.Fatalf("%d written, %d kept, %d alarms; want %d written, %d alarms", written.Load(), kept, raised, total, alarms)
+			if written.Load() != total || kept != 2*min(int(total), 3) || raised != alarms {
+				t.Fatalf("%d written, %d backups and labels kept, %d alarms; want %d written, %d alarms", written.Load(), kept, raised, total, alarms)
 			}
 		}
 		b := start()

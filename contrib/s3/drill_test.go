@@ -191,6 +191,7 @@ func TestDrill(t *testing.T) {
 	dir, url := t.TempDir(), s3test.New(t, nil).URL("prod")
 	command(t, "go", "build", "-C", "../..", "-o", dir, "./cmd/banyan")
 	command(t, "go", "build", "-o", dir, "./cmd/banyan-s3")
+	t.Chdir(t.TempDir()) // a service leaves the file "s3:" there
 	t.Setenv("PATH", dir+string(os.PathListSeparator)+os.Getenv("PATH"))
 	release, keyFile := filepath.Join(dir, "bad"), filepath.Join(dir, "keys")
 	env := []string{releaseVariable + "=" + release, "BANYAN_BACKUP_DIR=" + url, "BANYAN_BACKUP_INCREMENTS=" + interval.String()}

@@ -98,6 +98,7 @@ func awaitIncrement(t *testing.T, url string) backupset.Point {
 }
 
 func TestBackUpAndRestore(t *testing.T) {
+	t.Chdir(t.TempDir()) // a service leaves the file "s3:" there
 	var requests atomic.Int64
 	url := s3test.New(t, func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 		if requests.Add(1)%17 == 0 {
@@ -126,6 +127,11 @@ func TestBackUpAndRestore(t *testing.T) {
 	check(t, node.Close())
 
 	add(openBank(t, "-restore", url, "-backup-dir", url, "-backup-every", "1s", "-backup-keep", "1"), 0, 2)
+	points := awaitPoints(t, url, func(points []backupset.Point) bool { return points[len(points)-1].Origin() != first.Origin() })
+	store, err := bucket.Open(url)
+	check(t, err)
+	retirement := backupset.Retirement{Service: "bank", Time: time.Now(), Database: first.Origin(), Successor: points[len(points)-1].Origin()}
+	check(t, backupset.PutEmpty(t.Context(), store, retirement.Name()))
 	awaitPoints(t, url, func(points []backupset.Point) bool { // retention deletes the first chain
 		return !slices.ContainsFunc(points, func(p backupset.Point) bool { return p.Chain == first.Chain })
 	})
