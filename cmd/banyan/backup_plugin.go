@@ -19,7 +19,7 @@ import (
 	"github.com/banyan-go/banyan/internal/backupset"
 )
 
-// pluginStore reads a backup.Store through the program banyan-SCHEME, so that this command needs no storage clients.
+// pluginStore reaches a backup.Store through the program banyan-SCHEME, so that this command needs no storage clients.
 type pluginStore struct{ program, url string }
 
 func openPlugin(url string) (backup.Store, error) {
@@ -44,15 +44,24 @@ func s3InstallHint(fetched string) string {
 	return `run "go install github.com/banyan-go/banyan/contrib/s3/cmd/banyan-s3@` + fetched + `"`
 }
 
-func (pluginStore) Put(context.Context, string, io.Reader) error { return errors.ErrUnsupported }
-func (pluginStore) Delete(context.Context, string) error         { return errors.ErrUnsupported }
+func (p pluginStore) Put(ctx context.Context, name string, content io.Reader) error {
+	out, err := p.run(ctx, content, "put", p.url, name)
+	if err != nil {
+		return err
+	}
+	defer out.Close()
+	_, err = io.Copy(io.Discard, out)
+	return err
+}
+
+func (pluginStore) Delete(context.Context, string) error { return errors.ErrUnsupported }
 
 func (p pluginStore) Get(ctx context.Context, name string) (io.ReadCloser, error) {
-	return p.run(ctx, "get", p.url, name)
+	return p.run(ctx, nil, "get", p.url, name)
 }
 
 func (p pluginStore) List(ctx context.Context, after string) (list []backup.Object, _ error) {
-	r, err := p.run(ctx, "list", p.url)
+	r, err := p.run(ctx, nil, "list", p.url)
 	if err != nil {
 		return nil, err
 	}
@@ -71,10 +80,10 @@ func (p pluginStore) List(ctx context.Context, after string) (list []backup.Obje
 }
 
 // run returns the program's output, which ends with an error if the program fails.
-func (p pluginStore) run(ctx context.Context, args ...string) (io.ReadCloser, error) {
+func (p pluginStore) run(ctx context.Context, stdin io.Reader, args ...string) (io.ReadCloser, error) {
 	var message errorText
 	cmd := exec.CommandContext(ctx, p.program, args...)
-	cmd.Stderr, cmd.WaitDelay = &message, time.Second
+	cmd.Stdin, cmd.Stderr, cmd.WaitDelay = stdin, &message, time.Second
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

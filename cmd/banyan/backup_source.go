@@ -19,17 +19,18 @@ import (
 
 // backupSource has the flags that select a restore point.
 type backupSource struct {
-	before, service string
-	taken           time.Time // of the point that read has opened; zero if its name has no time
+	before, service, database string
+	taken                     time.Time // of the point that read has opened; zero if its name has no time
 }
 
 func (s *backupSource) flags(c *cobra.Command) {
 	c.Flags().StringVar(&s.before, "before", "", "ignore backups after this time, like 2027-01-31T14:05:00Z, or age, like 90m")
 	c.Flags().StringVar(&s.service, "service", "", "name of the service, if the location has backups of several")
+	c.Flags().StringVar(&s.database, "database", "", "name of the database, if the location has backups of several")
 }
 
 func (s *backupSource) at(c *cobra.Command, location string) (source backupset.Source, err error) {
-	source = backupset.Source{Location: location, Service: s.service, OpenURL: openPlugin}
+	source = backupset.Source{Location: location, Service: s.service, Database: s.database, OpenURL: openPlugin}
 	if c.Flags().Changed("before") { // an unset shell variable must not select the newest backup
 		now := time.Now()
 		if source.Before, err = backupset.ParseTime(s.before, now); err != nil {
@@ -51,6 +52,8 @@ func (s *backupSource) read(ctx context.Context, c *cobra.Command, location stri
 		return err
 	case location == "-" && s.before != "":
 		return usage("--before needs a directory or a URL, not standard input")
+	case location == "-" && s.database != "":
+		return usage("--database needs a directory or a URL, not standard input")
 	case location == "-":
 		r, err := backupset.Decompress(c.InOrStdin())
 		if err != nil {

@@ -84,12 +84,7 @@ func TestBackupSources(t *testing.T) {
 
 	if runtime.GOOS != "windows" {
 		runBackup(t, nil, exitUsage, "needs the program banyan-mock", "ls", "mock://"+dir)
-		const script = `#!/bin/sh
-cd "${2#mock://}" || { echo no such bucket >&2; exit 1; }
-if [ "$1" = get ]; then cat "$3"; else printf '{"Name":"%s"}\n' *; fi
-`
-		check(os.WriteFile(filepath.Join(dir, "banyan-mock"), []byte(script), 0o700))
-		t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+		installMockPlugin(t)
 		runBackup(t, nil, 0, newest, "fetch", "mock://"+dir, "-")
 		runBackup(t, nil, exitFailed, "no such bucket", "ls", "mock://"+dir+"/missing")
 		runBackup(t, nil, exitFailed, "no such bucket", "kinds", "mock://"+dir+"/missing/"+full)
@@ -100,4 +95,52 @@ if [ "$1" = get ]; then cat "$3"; else printf '{"Name":"%s"}\n' *; fi
 	}
 	check(os.Remove(filepath.Join(dir, second)))
 	runBackup(t, nil, 0, "broken", "ls", dir)
+}
+
+func TestBackupDatabases(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("../../internal/backupset/testdata/lineage")); err != nil {
+		t.Fatal(err)
+	}
+	list := strings.Join(strings.Fields(runBackup(t, nil, 0, "", "ls", dir)), " ")
+	for _, want := range []string{"DATABASE PARENT SUCCESSOR", "ok 0123abcd - 89abcdef", "ok 89abcdef 0123abcd -"} {
+		if !strings.Contains(list, want) {
+			t.Errorf("%q lacks %q", list, want)
+		}
+	}
+	runBackup(t, nil, exitUsage, "different databases", "fetch", dir, "-")
+	runBackup(t, nil, 0, "drill", "fetch", dir, "-", "--database", "fedcba98")
+	runBackup(t, nil, exitUsage, "no backups of database", "fetch", dir, "-", "--database", "fedcba99")
+	if names := runBackup(t, nil, 0, "", "ls", dir, "--database", "fedcba98", "-o", "name"); strings.Count(names, "\n") != 1 {
+		t.Errorf("got %q, want one backup", names)
+	}
+
+	runBackup(t, nil, exitUsage, "needs --successor", "retire", dir, "fedcba98")
+	runBackup(t, nil, exitUsage, "no backups of database", "retire", dir, "fedcba98", "--successor", "../x")
+	runBackup(t, nil, exitUsage, "cannot succeed itself", "retire", dir, "fedcba98", "--successor", "fedcba98")
+	runBackup(t, nil, exitUsage, "0123abcd is retired", "retire", dir, "89abcdef", "--successor", "0123abcd")
+	location := dir
+	if runtime.GOOS != "windows" {
+		installMockPlugin(t)
+		location = "mock://" + dir
+	}
+	runBackup(t, nil, 0, "", "retire", location, "fedcba98", "--successor", "89abcdef")
+	runBackup(t, nil, 0, "successor", "fetch", dir, "-")
+}
+
+// installMockPlugin serves mock://DIRECTORY.
+func installMockPlugin(t *testing.T) {
+	const script = `#!/bin/sh
+cd "${2#mock://}" || { echo no such bucket >&2; exit 1; }
+case "$1" in
+get) cat "$3" ;;
+put) cat >"$3" ;;
+*) printf '{"Name":"%s"}\n' * ;;
+esac
+`
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "banyan-mock"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }

@@ -83,6 +83,8 @@ A service creates its tables at startup. To restore into a service, start it wit
 directory and "-restore -" before you run this command, or let it read the file itself with
 "-restore FILE".
 
+The result is a new database. Its scheduled backups name that of FILE as their parent.
+
 The exit code is 2 if the file is not a complete backup or a table already exists. Nothing is
 restored in that case.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",

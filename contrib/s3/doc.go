@@ -23,7 +23,7 @@
 // The first of these is used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with AWS_SESSION_TOKEN; the profile
 // AWS_PROFILE in the shared credentials file; a web identity or container role; the role of the EC2 instance, unless
 // AWS_EC2_METADATA_DISABLED is true. A service needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and
-// s3:AbortMultipartUpload.
+// s3:AbortMultipartUpload. The banyan command needs the first two, and s3:PutObject for "backup retire".
 //
 // # The bucket
 //

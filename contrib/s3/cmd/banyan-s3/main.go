@@ -14,20 +14,25 @@ import (
 )
 
 func main() {
-	if err := run(context.Background(), os.Args[1:], os.Stdout); err != nil {
+	if err := run(context.Background(), os.Args[1:], os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, args []string, out io.Writer) error {
-	list, get := len(args) == 2 && args[0] == "list", len(args) == 3 && args[0] == "get"
-	if !list && !get {
-		return errors.New("usage: banyan-s3 list URL\n       banyan-s3 get URL NAME")
+func run(ctx context.Context, args []string, in io.Reader, out io.Writer) error {
+	list := len(args) == 2 && args[0] == "list"
+	get := len(args) == 3 && args[0] == "get"
+	put := len(args) == 3 && args[0] == "put"
+	if !list && !get && !put {
+		return errors.New("usage: banyan-s3 list URL\n       banyan-s3 get URL NAME\n       banyan-s3 put URL NAME")
 	}
 	store, err := bucket.Open(args[1])
 	if err != nil {
 		return err
+	}
+	if put {
+		return store.Put(ctx, args[2], in)
 	}
 	if get {
 		r, err := store.Get(ctx, args[2])

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/banyan-go/banyan/contrib/s3/internal/bucket"
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
 )
 
@@ -14,11 +13,7 @@ func TestMain(m *testing.M) { s3test.Main(m) }
 
 func TestCommands(t *testing.T) {
 	url := s3test.New(t, nil).URL("prod")
-	store, err := bucket.Open(url)
-	if err == nil {
-		err = store.Put(t.Context(), "a", strings.NewReader("tea"))
-	}
-	if err != nil {
+	if err := run(t.Context(), []string{"put", url, "a"}, strings.NewReader("tea"), nil); err != nil {
 		t.Fatal(err)
 	}
 	for want, args := range map[string][]string{
@@ -28,7 +23,7 @@ func TestCommands(t *testing.T) {
 		"error: usage":                       {"get", url},
 	} {
 		var out strings.Builder
-		if err := run(t.Context(), args, &out); err != nil {
+		if err := run(t.Context(), args, nil, &out); err != nil {
 			out.WriteString("error: " + err.Error())
 		}
 		if !strings.HasPrefix(out.String(), want) {
