@@ -21,7 +21,7 @@ import (
 //     and deletes those of a database that an operator has retired in its favor.
 //   - Before each full backup, a node commits the time as a claim, and then writes a label. So a label that is later
 //     than the claim is from a twin: a copy that has the same name, as when its disks were cloned.
-//   - Older builds write no labels. A new backup without one is from a twin if no node of this cluster runs such a build.
+//   - Older builds write no labels. A new backup without one is from a twin if no node here runs such a build.
 //   - A database that finds a twin takes a new name. It may be the original, so the alarm needs an operator.
 
 const (
