@@ -105,6 +105,43 @@ func completeRow(indexes []string) Row {
 	return Row{Key: completeKey, Value: []byte(strings.Join(indexes, "\x00")), Delete: len(indexes) == 0}
 }
 
+// Mark is what a shard has stored about its indexes and its holder.
+type Mark struct {
+	Part     Part
+	Token    uint64 // of its fence; 0: no holder has written one
+	complete []string
+	unused   bool // it has had no holder, and has no records
+}
+
+// Covers reports whether the index has the values of all records, and the holder maintains it. Unlike a query, it
+// wants the mark also from a shard without records, whose holder may be about to store the first.
+func (m Mark) Covers(index string) bool { return m.unused || slices.Contains(m.complete, index) }
+
+// Marks returns the marks of all current shards, in no order.
+func (s *Space) Marks(ctx context.Context) ([]Mark, error) { return readShards(ctx, s, s.readMark) }
+
+func (s *Space) readMark(tx *db.Tx, p Part) (Mark, error) {
+	id := s.partID(p)
+	complete, _, err := s.d.shards.Lookup(tx, id.key(completeKey))
+	if err != nil {
+		return Mark{}, err
+	}
+	fence, held, err := s.d.shards.Lookup(tx, id.key(Key{Family: familyFence}))
+	if err != nil {
+		return Mark{}, err
+	}
+	m := Mark{Part: p, complete: completeIndexes(complete)}
+	switch {
+	case !held:
+		m.unused, err = s.d.hasNoRecords(tx, id)
+	case len(fence) < 8:
+		err = errDamagedFence
+	default:
+		m.Token = binary.BigEndian.Uint64(fence)
+	}
+	return m, err
+}
+
 // forgetIndexes marks the indexes that this holder does not maintain as incomplete.
 func (r *dbRows) forgetIndexes(tx *db.Tx) error {
 	value, ok, err := r.d.shards.Lookup(tx, r.id.key(completeKey))

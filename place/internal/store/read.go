@@ -132,7 +132,7 @@ const MaxPage = 8192
 func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	q.Limit = min(max(q.Limit, 1), MaxPage)
 	each := min(q.Limit, 2*q.Limit/s.shards+8)
-	parts, err := readShards(ctx, s, func(tx *db.Tx, id shardID) (Page, error) { return s.d.listShard(tx, id, q, each) })
+	parts, err := readShards(ctx, s, func(tx *db.Tx, p Part) (Page, error) { return s.d.listShard(tx, s.partID(p), q, each) })
 	if err != nil {
 		return page, err
 	}
@@ -189,6 +189,10 @@ func (d *DB) indexComplete(tx *db.Tx, id shardID, index string) (bool, error) {
 	if err != nil || slices.Contains(completeIndexes(value), index) {
 		return err == nil, err
 	}
+	return d.hasNoRecords(tx, id)
+}
+
+func (d *DB) hasNoRecords(tx *db.Tx, id shardID) (bool, error) {
 	for _, err := range d.shards.All(tx, id.from(stateKey(""))) {
 		return false, err
 	}
@@ -202,7 +206,7 @@ const readers = 8
 const shardsPerView = 64
 
 // readShards returns the results of read for all current shards, in no order. read may run more than once for a shard.
-func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, shardID) (T, error)) (results []T, err error) {
+func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, Part) (T, error)) (results []T, err error) {
 	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
 	defer cancel()
 	var mu sync.Mutex
@@ -228,7 +232,7 @@ func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, shardID)
 						successors = append(successors, p.Successors(into)...)
 					} else if err == nil {
 						var result T
-						result, err = read(tx, s.partID(p))
+						result, err = read(tx, p)
 						found = append(found, result)
 					}
 					if err != nil {
