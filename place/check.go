@@ -129,9 +129,10 @@ func (c *checker) record(f *format, name string, s store.Stored) {
 	c.checked++
 	err := s.Err
 	var state savedState
+	value := blankState(f.d.state).Interface()
 	if err == nil {
 		wait := func(op func(context.Context) error) error { return op(c.ctx) }
-		state, err = f.open(blankState(f.d.state).Interface(), wait)
+		state, err = f.open(value, wait)
 	}
 	if err == nil {
 		_, err = loadState(state, s.Record, s.Elements)
@@ -143,6 +144,11 @@ func (c *checker) record(f *format, name string, s store.Stored) {
 		c.report(placehook.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Err: err})
 	} else if _, _, err := state.capture(checkTarget, true); err != nil {
 		c.report(placehook.Finding{Name: name, Key: s.Key, Whole: s.Key == "", Warning: true, Err: fmt.Errorf("writes would fail: %w", err)})
+	}
+	if err == nil {
+		if x := f.d.changedFunction(value, s.Record); x != nil {
+			c.report(placehook.Finding{Name: name, Key: s.Key, Err: x.changedError()})
+		}
 	}
 	for _, r := range s.Record.Reminders {
 		if _, err := f.decodeReminder(r); err != nil {

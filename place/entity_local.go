@@ -19,7 +19,6 @@ import (
 // localKind is this node's part in a kind of entities.
 type localKind struct {
 	logs     *logs.Kind
-	complete sync.Map // the ids of the unique indexes that have been seen complete
 	p        *Placer
 	kind     *entityKind
 	tree     *localTree
@@ -33,6 +32,8 @@ type localKind struct {
 	running  sync.Map               // store.Part to *shard, likewise
 	pristine atomic.Pointer[[]byte] // see startsAlike
 	errors   lastErrors
+
+	coverages coverageReads
 
 	// Keys for which kind:key is also the name of another declared process: whole keys, and prefixes of keys.
 	sharedKeys, sharedPrefixes []string

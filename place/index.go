@@ -38,6 +38,7 @@ type index struct {
 	state    reflect.Type
 	evaluate func(state any) (value string, listed bool) //lint:any of the type state
 	show     func(value string) string                   // of a unique one
+	function string                                      // likewise: see functionName
 	// kinds has those that were declared with it. There are several if a program has two builds of one, as in a test.
 	kinds []*entityKind
 }
@@ -247,6 +248,13 @@ func (a *activation) completeIndexes(ctx context.Context) error {
 			"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
 		return nil
 	}
+	// The data stays the same, so its values in the unique indexes of other builds do too. Those keep their claims,
+	// because a node of release 00f144bd takes a value without a claim for free.
+	for _, x := range a.record.Index {
+		if x.Unique() && a.d.indexByID(x.Index) == nil {
+			r.Index = append(r.Index, x)
+		}
+	}
 	defer a.settleClaims()
 	if err = a.claimValues(ctx, a.record.Index, r.Index, true); err == nil {
 		err = a.saveWithoutProcess(r, store.Changes{})
@@ -301,12 +309,24 @@ type indexQuery struct{ Kind string }
 func (m indexQuery) Call(s *remoteServer, self *banyan.Self) ([]IndexStatus, error) {
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (list []IndexStatus, err error) {
 		for _, x := range l.kind.d.indexes {
-			page, err := l.list(ctx, store.Query{Index: x.id, Bounded: true})
+			status, err := l.indexStatus(ctx, x)
 			if err != nil {
 				return nil, err
 			}
-			list = append(list, IndexStatus{x.name, page.Incomplete, page.Shards})
+			list = append(list, status)
 		}
 		return list, nil
 	})
+}
+
+func (l *localKind) indexStatus(ctx context.Context, x *index) (IndexStatus, error) {
+	if !x.unique() {
+		page, err := l.list(ctx, store.Query{Index: x.id, Bounded: true})
+		return IndexStatus{x.name, page.Incomplete, page.Shards}, err
+	}
+	c, err := l.coverage(ctx)
+	if err != nil || c.missing[x.id] == 0 {
+		return IndexStatus{Name: x.name}, err
+	}
+	return IndexStatus{x.name, c.missing[x.id], c.shards}, nil
 }

@@ -198,6 +198,13 @@ func (p *Placer) recordSchemas(ctx context.Context) error {
 		}
 		builds = append(builds, f.builds()...)
 	}
+	for _, l := range p.kinds {
+		functions, err := l.uniqueBuilds(ctx)
+		if err != nil {
+			return fmt.Errorf("%q: %w", l.kind.d.name, err)
+		}
+		builds = append(builds, functions...)
+	}
 	return p.store.RecordSchemas(ctx, builds)
 }
 

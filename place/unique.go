@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -31,11 +32,16 @@ type UniqueIndex[V cmp.Ordered] struct{ x *index }
 // back. A value is free once the turn that gives it up, or the deletion of its entity, has committed. Only turns that
 // take a value pay for the index, with one more commit before their own.
 //
-// Entities that are stored already keep their values when the index is added. If several have the same, that is
-// logged, and [Remote.Duplicates] lists them. Turns are checked against all entities once the index is complete.
+// Entities that are stored already keep their values when the index is added. If several have the same, that raises an
+// alarm, and [Remote.Duplicates] lists them. Until the index is complete, and while a node that does not declare it has
+// shards of the kind, a turn that takes a value fails with [ErrIndexIncomplete].
+//
+// If you change what of returns for a state, give the index a new name. [Start] refuses a new build whose function
+// disagrees with a sample of the stored states.
 func Unique[S any, V cmp.Ordered](name string, of func(S) (V, bool)) *UniqueIndex[V] {
 	x := Index(name, of).x
 	x.id += store.UniqueMark
+	x.function = functionName(of)
 	x.show = func(value string) string { return fmt.Sprint(decodeOrdered[V](value)) }
 	return &UniqueIndex[V]{x}
 }
@@ -61,14 +67,25 @@ func (l *localKind) find(ctx context.Context, x store.IndexEntry) (string, error
 	if len(x.Value) > store.MaxIndexValue {
 		return "", nil
 	}
-	_, complete := l.complete.Load(x.Index)
-	var incomplete error
-	if !complete { // before the claim is read
-		incomplete = listAll(ctx, l, store.Query{Index: x.Index, Bounded: true}, nil)
+	// A missing claim counts only if the index was complete before and after the read, under the same holders.
+	index := l.kind.d.indexByID(x.Index)
+	for before := l.lastCoverage(); ; {
+		if key, err := l.owner(ctx, x); key != "" || err != nil {
+			return key, err
+		}
+		after, err := l.awaitComplete(ctx, index, indexGrace)
+		if err != nil {
+			return "", err
+		}
+		if before != nil && before.check(index) == nil && maps.Equal(before.plan, after.plan) {
+			return "", nil
+		}
+		before = after
 	}
-	if !complete && incomplete == nil {
-		l.complete.Store(x.Index, true)
-	}
+}
+
+// owner returns an entity that has claimed a value and has it, or "".
+func (l *localKind) owner(ctx context.Context, x store.IndexEntry) (string, error) {
 	claim, err := l.space.Claim(ctx, x)
 	if err != nil {
 		return "", err
@@ -80,7 +97,7 @@ func (l *localKind) find(ctx context.Context, x store.IndexEntry) (string, error
 			return o.Key, nil
 		}
 	}
-	return "", incomplete
+	return "", nil
 }
 
 func (k clientKind) find(ctx context.Context, x store.IndexEntry) (string, error) {
@@ -101,8 +118,8 @@ func (m findQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 	})
 }
 
-// Duplicate is a value of a [Unique] index that several entities had when the index was added. No other entity can take
-// it. Change or delete all but one of them.
+// Duplicate is a value of a [Unique] index that several entities got while the index was not in effect. No other entity
+// can take it. Change or delete all but one of them.
 type Duplicate struct {
 	Index, Value string
 	Keys         []string
@@ -117,25 +134,7 @@ func (r Remote) Duplicates(ctx context.Context, kind string) ([]Duplicate, error
 type duplicatesQuery struct{ Kind string }
 
 func (m duplicatesQuery) Call(s *remoteServer, self *banyan.Self) ([]Duplicate, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (list []Duplicate, _ error) {
-		for after := (store.IndexEntry{}); l.hasUnique() && len(list) < maxPageRows; {
-			page, err := l.space.Claims(ctx, true, after)
-			if err != nil || len(page) == 0 {
-				return list, err
-			}
-			for _, c := range page {
-				after = c.IndexEntry
-				if x := l.kind.d.indexByID(c.Index); x != nil && len(list) < maxPageRows {
-					d := Duplicate{Index: x.name, Value: x.show(c.Value)}
-					for _, o := range c.Owners {
-						d.Keys = append(d.Keys, o.Key)
-					}
-					list = append(list, d)
-				}
-			}
-		}
-		return list, nil
-	})
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) ([]Duplicate, error) { return l.duplicates(ctx) })
 }
 
 func (l *localKind) hasUnique() bool { return slices.ContainsFunc(l.kind.d.indexes, (*index).unique) }

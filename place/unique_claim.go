@@ -24,7 +24,9 @@ import (
 //  1. The entity notes the value as pending, in the memory of its shard's holder.
 //  2. It writes the claim, with a new nonce. If that names another entity, it first asks the holder of that whether
 //     the value is committed or pending there. If neither, it replaces the claim, provided that the nonce is the same.
-//  3. It commits its record. The value is pending until that has ended.
+//  3. It checks that the index is complete: see unique_coverage.go. An entity that has the value and no claim cannot
+//     be indexed while the value is pending, so it is noticed here.
+//  4. It commits its record. The value is pending until that has ended.
 //
 // A holder answers only if its token is at least that of the claim, and reads behind its fence. So its "neither" holds
 // until the entity claims again, which changes the nonce. A claim that is left behind therefore blocks nobody. It is
@@ -49,6 +51,8 @@ type pendingValue struct {
 const (
 	// claimTime is how long a turn tries to claim its values.
 	claimTime = 4 * time.Second
+	// completeTime is how much of that it waits for an index, as it must for a moment when a kind is new.
+	completeTime = 2 * time.Second
 	// The first shard of a kind looks for the claims that crashes have left.
 	firstClaimSweep = 10 * time.Minute
 	claimSweep      = 24 * time.Hour
@@ -67,32 +71,89 @@ func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEnt
 	ctx, cancel := context.WithTimeout(a.tenure.p.node.Context(ctx), claimTime)
 	defer cancel()
 	a.tenure.registrar.enter(a)
+	waitUntil := time.Now().Add(completeTime)
 	for tries := 1; ; tries++ {
-		a.mu.Lock()
-		for _, x := range values {
-			a.claimed = append(a.claimed, pendingValue{IndexEntry: x})
+		err := a.claimAll(ctx, values, share)
+		var incomplete *index
+		if err == nil && !share {
+			incomplete, err = a.incompleteIndex(ctx, values)
 		}
-		a.mu.Unlock()
-		errs := make([]error, len(values))
-		var claims sync.WaitGroup
-		for i := range values[1:] {
-			claims.Go(func() { errs[i+1] = a.claim(ctx, values[i+1], share) })
-		}
-		errs[0] = a.claim(ctx, values[0], share)
-		claims.Wait()
-		if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ErrTaken) }); i >= 0 {
-			return errs[i]
-		}
-		err := cmp.Or(errs...)
-		if err == nil {
+		if err == nil && incomplete == nil {
 			a.tenure.p.step("after claim", a.name)
 			return nil
 		}
-		a.settleClaims() // or two entities that each have one of two values would wait for each other
-		if !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
+		if errors.Is(err, ErrTaken) {
+			return err
+		}
+		// Pending values would hold up the backfill, and two entities that each have one of two values each other.
+		a.settleClaims()
+		if incomplete != nil {
+			_, err = a.kind.awaitComplete(ctx, incomplete, time.Until(waitUntil))
+		}
+		if errors.Is(err, ErrIndexIncomplete) {
+			return fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err)
+		}
+		if err != nil && !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
 			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))
 		}
 	}
+}
+
+// claimAll notes the values as pending, and claims them. ErrTaken takes precedence over other errors.
+func (a *activation) claimAll(ctx context.Context, values []store.IndexEntry, share bool) error {
+	a.mu.Lock()
+	for _, x := range values {
+		a.claimed = append(a.claimed, pendingValue{IndexEntry: x})
+	}
+	a.mu.Unlock()
+	errs := make([]error, len(values))
+	var claims sync.WaitGroup
+	for i := range values[1:] {
+		claims.Go(func() { errs[i+1] = a.claimOrJoin(ctx, values[i+1], share) })
+	}
+	errs[0] = a.claimOrJoin(ctx, values[0], share)
+	claims.Wait()
+	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ErrTaken) }); i >= 0 {
+		return errs[i]
+	}
+	return cmp.Or(errs...)
+}
+
+// claimOrJoin is claim, except that it records a duplicate if the stored state has the value already. Refusing that
+// would fail every write of the entity, and hide the duplicate.
+func (a *activation) claimOrJoin(ctx context.Context, x store.IndexEntry, share bool) error {
+	taken := a.claim(ctx, x, share)
+	if !errors.Is(taken, ErrTaken) || !a.stagedRecord().Exists {
+		return taken
+	}
+	had, err := a.kind.hadUnlisted(ctx, a.key, x)
+	if err != nil || !had {
+		return cmp.Or(err, taken)
+	}
+	return a.claim(ctx, x, true)
+}
+
+// incompleteIndex returns an index of values in which a missing claim proves nothing, or nil. It skips an index that
+// waits for this very entity, whose state could not be indexed: correcting that state is the only way to complete it.
+func (a *activation) incompleteIndex(ctx context.Context, values []store.IndexEntry) (*index, error) {
+	c, err := a.kind.coverage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := a.stagedRecord()
+	for _, v := range values {
+		awaited := r.Exists && !r.Evaluated([]string{v.Index})
+		if c.missing[v.Index] > 0 && !awaited {
+			return a.d.indexByID(v.Index), nil
+		}
+	}
+	return nil, nil
+}
+
+func (a *activation) stagedRecord() store.Record {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.staged.Record
 }
 
 func newValues(old, next []store.IndexEntry) (values []store.IndexEntry) {

@@ -1,0 +1,199 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+	"runtime"
+	"slices"
+	"sync"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// If the function of a unique index changes and its name does not, the stored claims describe other values than the
+// new build takes. Functions cannot be compared, so a build that is new to the cluster runs them on a sample of the
+// stored states, and is refused if a result differs from the stored entry.
+//
+// The sample changes with the data. A build that has started once is therefore recorded and never checked again: a
+// restart or a rollback must not fail because of what has been written since.
+
+const (
+	maxSampleKeys = 1024
+	maxSampleSize = 32 << 20
+	// executableHead is how much of the executable identifies it. The linker puts the build id there.
+	executableHead = 64 << 10
+)
+
+// executableID tells the executables of a service apart. It is empty if the file cannot be read.
+var executableID = sync.OnceValue(func() []byte {
+	path, err := os.Executable()
+	if err != nil {
+		return nil
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer file.Close()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, io.LimitReader(file, executableHead)); err != nil {
+		return nil
+	}
+	return hash.Sum(nil)
+})
+
+// functionName tells functions of one executable apart, as in a test that has two builds.
+func functionName[S, V any](f func(S) (V, bool)) string {
+	return runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
+}
+
+// functionID identifies the function of a unique index in this executable.
+func (x *index) functionID() []byte {
+	sum := sha256.Sum256(slices.Concat(executableID(), []byte(x.function)))
+	return sum[:16]
+}
+
+// uniqueBuilds returns the functions of the kind's unique indexes for store.DB.RecordSchemas.
+func (l *localKind) uniqueBuilds(ctx context.Context) (builds []store.Build, _ error) {
+	changes := sync.OnceValue(func() map[*index]error { return l.changedFunctions(ctx) })
+	for _, x := range l.kind.d.indexes {
+		if !x.unique() {
+			continue
+		}
+		key, id := store.SchemaKey{Owner: l.format.owner, Part: "index " + x.id}, x.functionID()
+		earlier, err := l.p.store.Schemas(ctx, key)
+		if err != nil {
+			return nil, err
+		}
+		var refusal error
+		switch {
+		case slices.ContainsFunc(earlier, func(s store.Schema) bool { return bytes.Equal(s.Data, id) }):
+		case changes()[x] == nil:
+		case len(earlier) == 0: // an earlier release recorded nothing, and may have run this very function
+			l.p.node.Logger().Error("unique index does not match the stored states", "name", l.kind.d.name, "error", changes()[x])
+		default:
+			refusal = fmt.Errorf("%q: %w", l.kind.d.name, changes()[x])
+		}
+		builds = append(builds, store.Build{Key: key, Schema: id, Admit: func([]store.Schema) error { return refusal }})
+	}
+	return builds, nil
+}
+
+// changedFunctions returns an error for each unique index whose function the sample shows to have changed. A node must
+// be able to start while a part of the database is unavailable, so a failed read only ends the sample.
+func (l *localKind) changedFunctions(ctx context.Context) map[*index]error {
+	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
+	defer cancel()
+	changed := map[*index]error{}
+	if !l.admitState(ctx) {
+		return changed
+	}
+	err := l.sample(ctx, func(s store.Stored) {
+		stored, err := expand(s.Record, s.Elements)
+		if err != nil {
+			return
+		}
+		state, err := l.decode(ctx, stored)
+		if err != nil { // its own load reports that
+			return
+		}
+		if x := l.kind.d.changedFunction(state.value, s.Record); x != nil && changed[x] == nil {
+			changed[x] = fmt.Errorf("key %q: %w", s.Key, x.changedError())
+		}
+	})
+	if err != nil {
+		l.p.node.Logger().Warn("unique indexes were not compared with the stored states", "name", l.kind.d.name, "error", err)
+	}
+	return changed
+}
+
+// admitState prepares the format for decoding before the build is recorded. It reports whether the type fits.
+func (l *localKind) admitState(ctx context.Context) bool {
+	build := l.format.state.build(l.format.name)
+	earlier, err := l.p.store.Schemas(ctx, build.Key)
+	return err == nil && build.Admit(earlier) == nil
+}
+
+// sample calls visit for the records of the first keys.
+func (l *localKind) sample(ctx context.Context, visit func(store.Stored)) error {
+	if !l.space.Indexed() { // nothing has been indexed yet
+		return nil
+	}
+	var keys []string
+	err := listAll(ctx, l, store.Query{Limit: maxSampleKeys}, func(p store.Position) bool {
+		keys = append(keys, p.Name)
+		return len(keys) < maxSampleKeys
+	})
+	if err != nil {
+		return err
+	}
+	size := 0
+	for batch := range slices.Chunk(keys, peekBatch) {
+		records, err := l.space.PeekAll(ctx, batch, l.partOf, true)
+		if err != nil {
+			return err
+		}
+		for _, s := range records {
+			if s.Err == nil && s.Record.Exists {
+				visit(s)
+			}
+			size += len(s.Record.Data)
+			for _, e := range s.Elements {
+				size += len(e.Value)
+			}
+		}
+		if size > maxSampleSize {
+			break
+		}
+	}
+	return nil
+}
+
+// changedFunction returns a unique index that gives another result for the state of r than r has stored, or nil.
+func (d *declaration) changedFunction(state any, r store.Record) *index { //lint:any the user's state
+	stored := func(x *index) bool { return x.unique() && r.Evaluated([]string{x.id}) }
+	if !slices.ContainsFunc(d.indexes, stored) {
+		return nil
+	}
+	entries, err := d.indexEntries(state)
+	if err != nil { // no result to compare
+		return nil
+	}
+	for i, x := range d.indexes {
+		if stored(x) && !slices.Contains(r.Index, entries[i]) {
+			return x
+		}
+	}
+	return nil
+}
+
+func (x *index) changedError() error {
+	return fmt.Errorf("the function of unique index %q returns another value than the one that was stored with the state: "+
+		"give the index a new name if the function has changed, and let it depend on saved fields only", x.name)
+}
+
+// hadUnlisted reports whether the committed state of a key has a value that its record does not list. That happens
+// after a change of the function that the sample has missed.
+func (l *localKind) hadUnlisted(ctx context.Context, key string, x store.IndexEntry) (bool, error) {
+	r, elements, err := l.record(ctx, key)
+	if err != nil || !r.Evaluated([]string{x.Index}) || slices.Contains(r.Index, x) {
+		return false, err
+	}
+	stored, err := expand(r, elements)
+	if err != nil {
+		return false, nil // an operator is replacing a damaged state
+	}
+	state, err := l.decode(ctx, stored)
+	if err != nil {
+		return false, nil // likewise
+	}
+	entries, _ := l.kind.d.indexEntries(state.value) // a state that cannot be indexed has no value
+	return slices.Contains(entries, x), nil
+}
