@@ -17,7 +17,7 @@ func entityDuplicatesCommand() *cobra.Command {
 	var f format
 	c := &cobra.Command{
 		Use: "duplicates KIND", Short: "List the values of unique indexes that several entities have", Args: cobra.ExactArgs(1),
-		Long: `Duplicates lists the values that several entities had when a unique index was added, with one row for each entity.
+		Long: `Duplicates lists the values that several entities got while a unique index was not in effect, with one row for each entity.
 Change or delete all but one of them. It lists up to 1,000 values. While an index is being built, more can appear.`,
 		Example: "  banyan entity duplicates account --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {

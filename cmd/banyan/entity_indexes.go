@@ -17,8 +17,8 @@ func entityIndexesCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "indexes KIND", Short: "List the indexes of a kind and their build progress", Args: cobra.ExactArgs(1),
 		Long: `Indexes lists the indexes that the node declares for a kind. An index that was added to stored entities is built in
-the background, and its queries fail until it is complete. If it makes no progress, search the logs for
-"entity cannot be indexed".`,
+the background, and its queries fail until it is complete. So do the turns that take a value of a unique index. If it
+makes no progress, search the logs for "entity cannot be indexed".`,
 		Example: "  banyan entity indexes cart --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.check(); err != nil {
