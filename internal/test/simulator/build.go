@@ -71,6 +71,25 @@ func entryOf[F fields[F]](e place.Logged[Entry[F]]) entry {
 
 func (b *build) lacks(declaration string) bool { return slices.Contains(b.Without, declaration) }
 
+// seatWait is how long a turn waits for an incomplete unique index before it fails.
+const seatWait = 2 * second
+
+// noteClaim records that a turn takes a seat. While the nodes disagree on the name of the unique index, the manual
+// promises that such a turn waits and fails, so it counts as the program's own stall.
+func (w *world) noteClaim() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	renamed := map[bool]bool{}
+	for _, m := range w.machines {
+		if !m.removed && m.build != nil {
+			renamed[m.build.Renamed] = true
+		}
+	}
+	if len(renamed) > 1 {
+		w.noises = append(w.noises, &period{now(), now() + seatWait, "incomplete index"})
+	}
+}
+
 func (w *world) declare(spec Build) *build {
 	b := &build{
 		Build:     spec,
