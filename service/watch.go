@@ -22,6 +22,7 @@ func (s *Service) watchDatabase(m *sysmon.Monitor) {
 // watchProcesses adds the alarms that need the placed processes.
 func (s *Service) watchProcesses(m *sysmon.Monitor) {
 	s.watchOutbox(m)
+	s.watchUnique(m)
 	s.watchCommits(m)
 	s.watchResponses(m)
 	s.watchClock(m)
