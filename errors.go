@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
 )
@@ -150,13 +151,21 @@ type TermError struct {
 	// Answer says that a process which ends with it did not crash: this is what it was started to find out, for who
 	// monitors it. It is not logged. It does not travel.
 	Answer bool
+	classSlot
 }
 
 // Error prints the term.
 func (e *TermError) Error() string { return plaintext.Of(fmt.Sprintf("%v", e.Term)) }
 
-// RemoteError is an error of another Go node whose type is not registered: only its text crossed the wire.
-type RemoteError struct{ Text string }
+// RemoteError is an error of another Go node whose type is not registered. Only its text has crossed the wire, and
+// for a reply what place.Classify says of it.
+type RemoteError struct {
+	Text string
+	classSlot
+}
+
+//lint:ignore U1000 package errclass uses it
+type classSlot = errclass.Slot
 
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }

@@ -165,7 +165,7 @@ func TestBacklogIsBounded(t *testing.T) {
 		}
 		p.full = true
 		for i := 0; p.ended == nil && i < 1000; i++ {
-			l.control(&Signal{Op: OpExit, From: n.outsider(), To: from, Reason: &RemoteError{string(large)}})
+			l.control(&Signal{Op: OpExit, From: n.outsider(), To: from, Reason: &RemoteError{Text: string(large)}})
 		}
 		if p.ended == nil || l.backlog.size > backlogLost+2<<20 {
 			t.Errorf("%d bytes of what must not get lost wait, ended: %v", l.backlog.size, p.ended)

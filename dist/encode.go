@@ -209,6 +209,7 @@ func (e *encoder) value(b *banyan.Body) error {
 	enc := &e.enc
 	switch {
 	case b.Kind == banyan.BodyReply && b.Err != nil:
+		e.hintClass(b.Err)
 		enc.Tuple(2)
 		enc.Atom("error")
 		if err := enc.Term(reasonTerm(b.Err)); err != nil {

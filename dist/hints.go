@@ -7,7 +7,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/hint"
 )
 
 // hintedAtom begins {Atom, Hints, Message} between Banyan nodes, where Message is any other form. See package hint.
@@ -38,6 +40,27 @@ func (e *encoder) hintedBody(s *banyan.Signal) error {
 	copy(buf[start+len(wrapper):], buf[start:end])
 	copy(buf[start:], wrapper)
 	return nil
+}
+
+// hintClass adds the class of the error that is written next.
+func (e *encoder) hintClass(err error) {
+	if !e.takesHints {
+		return
+	}
+	if class := errclass.Of(err); class != nil {
+		e.hints.AddErrorClass(len(e.enc.Bytes()), class)
+	}
+}
+
+// classified gives the error of a reply the class that came with the term at an offset.
+func (r *receiver) classified(err error, at int) error {
+	if !r.hinted {
+		return err
+	}
+	if class, ok := r.hints.Take(at, hint.ErrorClass); ok {
+		errclass.Set(err, class)
+	}
+	return err
 }
 
 // hintedBody reads the hints of a message, and the message after them.

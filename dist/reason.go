@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/typereg"
@@ -150,6 +151,7 @@ func goError(err error) any { return etf.Tuple{goErrorAtom, []byte(guard.ErrorTe
 type codedError struct {
 	sentinels []error
 	text      string
+	errclass.Slot
 }
 
 func (e *codedError) Error() string   { return e.text }
@@ -214,7 +216,7 @@ func tupleReason(t etf.Tuple, depth int) error {
 	if err == nil {
 		return nil
 	}
-	coded := &codedError{[]error{err}, text}
+	coded := &codedError{sentinels: []error{err}, text: text}
 	if err == banyan.ErrReplyLost { // programs look for a RemoteError, too
 		coded.sentinels = append(coded.sentinels, &banyan.RemoteError{Text: text})
 	}

@@ -138,7 +138,7 @@ func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
 					return nil, nil, err
 				}
 				if !rt.Raw || term.OfRuntime(t) {
-					return nil, termReason(t), nil
+					return nil, r.classified(termReason(t), start), nil
 				}
 			}
 		}
@@ -166,5 +166,5 @@ func (r *receiver) result(rt banyan.ReplyType) (v any, result, err error) {
 
 // lostReply is the error of a call that was handled, and whose reply nobody can read.
 func lostReply(what string, why error) error {
-	return &codedError{[]error{banyan.ErrReplyLost, why}, what + ": " + why.Error()}
+	return &codedError{sentinels: []error{banyan.ErrReplyLost, why}, text: what + ": " + why.Error()}
 }

@@ -23,6 +23,8 @@ const (
 	Time     Code = 16 // see Writer.AddTime
 	Duration Code = 17 // nanoseconds, as a varint
 	Type     Code = 18 // the descriptor of the dynamic type of an interface
+	// ErrorClass is on the error of a reply: see package errclass.
+	ErrorClass Code = 19
 )
 
 const (
@@ -82,6 +84,9 @@ func (w *Writer) AddDuration(at int, nanoseconds int64) {
 	var b [binary.MaxVarintLen64]byte
 	w.addPayload(at, Duration, binary.AppendVarint(b[:0], nanoseconds))
 }
+
+// AddErrorClass adds an ErrorClass.
+func (w *Writer) AddErrorClass(at int, class []byte) { w.addPayload(at, ErrorClass, class) }
 
 // AddType adds a Type in its shortest form.
 func (w *Writer) AddType(at int, descriptor string) {
