@@ -127,6 +127,16 @@ func (internals) DecodeKey(stored []byte, into any) bool { //lint:any a pointer 
 	return err == nil && len(rest) == 0
 }
 
+// EncodeKey is the reverse of DecodeKey.
+func (internals) EncodeKey(key any) ([]byte, error) { //lint:any the key of a table
+	v := reflect.ValueOf(key)
+	codec, err := keyCodecOf(v.Type())
+	if err != nil {
+		return nil, err
+	}
+	return codec.append(nil, v), nil
+}
+
 // InMemory returns Start on a new directory in memory, which replaces Options.Dir and keeps its files after Close. The
 // caller must close one database before it starts the next.
 func (internals) InMemory() func(context.Context, *banyan.Node, Options) (*DB, error) {

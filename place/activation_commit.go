@@ -280,9 +280,13 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 // stage makes r, with changes, the next record to be saved. With mu held.
 func (a *activation) stage(r store.Record, changes store.Changes) {
 	changes.Log = a.tenure.logbook.Stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
+	size := a.entry.Size(changes)
+	if r.Retries = a.storedRetries(r.Reminders); len(r.Retries) > 0 && r.Size()+size > store.MaxCommit {
+		r.Retries = nil
+	}
 	a.staged = sequenced{r, a.staged.seq + 1}
 	a.stageClaims()
-	b := batch{sequenced: a.staged, Changes: changes, size: a.entry.Size(changes)}
+	b := batch{sequenced: a.staged, Changes: changes, size: size}
 	if len(changes.Items) > 0 {
 		b.parcels = a.tenure.outbox.Stage(changes.Items, true)
 	}

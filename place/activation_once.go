@@ -111,7 +111,7 @@ func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 // open sets the times of a call whose handler is about to run, and returns its cause.
 func (c *stampedCall) open(a *activation) *cause {
 	c.expires = a.clock().Now().Add(c.ttl)
-	c.cause = cause{a: a, call: c, until: time.Now().Add(c.ttl)}
+	c.cause = cause{a: a, call: c, lineage: c.lineage, until: time.Now().Add(c.ttl)}
 	return &c.cause
 }
 
@@ -137,6 +137,8 @@ func (a *activation) resume(text string) {
 	delete(a.deferred, s.receiptID())
 	a.mu.Unlock()
 	if c != nil {
+		c.cause.postponed = false
+		c.cause.added.reset()
 		a.serve(c)
 	} else if s.causeOnly {
 		a.cause.Store((&stampedCall{stamp: s}).open(a))
@@ -238,7 +240,7 @@ func (a *activation) findReceipt(id string, s *stamp) (store.Receipt, error) {
 	a.mu.Lock()
 	for _, b := range slices.Backward(a.batches) {
 		for _, receipt := range slices.Backward(b.Receipts) {
-			if receipt.ID == id {
+			if receipt.ID == id && !s.ofOtherInstance(receipt) {
 				a.mu.Unlock()
 				return receipt, nil
 			}
@@ -258,8 +260,11 @@ func (a *activation) findReceipt(id string, s *stamp) (store.Receipt, error) {
 // storedReceipt is findReceipt for committed receipts. An expired one still counts unless its id may be used again.
 func (a *activation) storedReceipt(ctx context.Context, id string, s *stamp) (store.Receipt, error) {
 	r, ok, err := a.entry.Receipt(ctx, id)
-	if err != nil || !ok || len(r.Outcome) == 0 || s.reusable() && a.clock().Expired(r.Expires, max(s.ttl, a.d.keepsReceipts())) {
+	if err != nil || !ok || len(r.Outcome) == 0 || s.ofOtherInstance(r) {
 		return store.Receipt{}, err
+	}
+	if s.reusable() && a.clock().Expired(r.Expires, max(s.ttl, a.d.keepsReceipts())) {
+		return store.Receipt{}, nil
 	}
 	return r, nil
 }
@@ -379,7 +384,7 @@ type receipts struct {
 
 // add leaves out an outcome that does not fit. A repeat then learns only that the call has taken effect.
 func (r *receipts) add(c *stampedCall, outcome []byte) {
-	receipt := store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Detail: c.detail, Outcome: outcome}
+	receipt := store.Receipt{ID: c.receiptID(), Expires: storedTime(c.expires), Digest: c.digest, Detail: c.storedDetail(), Outcome: outcome}
 	if r.entry.ReceiptSize(receipt) > r.room { // a repeat must then have the very same message
 		receipt.Detail = ""
 	}

@@ -5,7 +5,6 @@ package place
 import (
 	"errors"
 
-	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -29,9 +28,4 @@ func (a *activation) replyRefused() {
 			a.queue[i].reply, a.queue[i].seq = replaced{o.reply, a.failed}, a.durable.seq
 		}
 	}
-}
-
-// mentionsRefusedCommit works on the text of an error, which is all that crosses nodes.
-func mentionsRefusedCommit(text string) bool {
-	return plaintext.Mentions(text, store.ErrCommitRefused.Error())
 }

@@ -80,6 +80,7 @@ func (a *activation) load(ctx context.Context) error {
 	}
 	a.mu.Lock()
 	a.entry, a.durable.Record, a.staged.Record = entry, r, r
+	a.loadRetries(r)
 	a.mu.Unlock()
 	var deletes bool
 	var receipts []store.Receipt
@@ -96,8 +97,14 @@ func (a *activation) load(ctx context.Context) error {
 		a.left = withoutTimers(a.left)
 	}
 	a.mu.Unlock()
-	if gone && (r.Exists || receipts != nil) {
-		return a.erase(receipts)
+	orphaned := false
+	if !r.Exists {
+		if orphaned, err = a.hasOrphanedLog(ctx); err != nil {
+			return fmt.Errorf("place: %s: load state: %w", a.name, err)
+		}
+	}
+	if gone && (r.Exists || receipts != nil) || orphaned {
+		return a.erase(receipts, r.Exists || orphaned)
 	} else if receipts != nil {
 		return a.saveWithoutProcess(r, store.Changes{Receipts: receipts})
 	}
@@ -118,9 +125,10 @@ func (a *activation) expired(r store.Record) bool {
 	return a.kind != nil && a.clock().Expired(r.Expires(a.d.expire), a.d.expire)
 }
 
-// erase deletes the record while there is no process.
-func (a *activation) erase(receipts []store.Receipt) error {
+// erase deletes the record while there is no process. cut says that its key may have log entries.
+func (a *activation) erase(receipts []store.Receipt, cut bool) error {
 	changes := store.Changes{Receipts: append(receipts, erasedCalls(a.durable.Calls, a.callHorizon())...)}
+	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
 	a.tenure.outbox.expireSoon(changes.Receipts)
 	if err := a.saveWithoutProcess(store.Record{}, changes); err != nil {
 		return fmt.Errorf("place: %s: delete state: %w", a.name, err)
@@ -134,7 +142,6 @@ func (a *activation) erase(receipts []store.Receipt) error {
 // saveWithoutProcess replaces the loaded record before the first turn.
 func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) error {
 	result := make(chan error, 1)
-	changes.Log = a.tenure.logbook.Stage(nil, a.key, !r.Exists && a.durable.Exists)
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result
 	a.tenure.logbook.Committed(changes.Log)
@@ -167,7 +174,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	differs := false
 	if stored.Exists {
 		if differs, err = loadState(saved, stored, elements); err != nil {
-			return fail(fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err))
+			return fail(codecError{fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err)})
 		}
 	}
 	if err := saved.begin(); err != nil { // a state that cannot be saved must fail before a message changes it
@@ -193,7 +200,7 @@ func unsavable(err error) error {
 	if errors.Is(err, codec.ErrUnregistered) { // the program is wrong, and not this value
 		err = fmt.Errorf("%w: %w", banyan.ErrNotRegistered, err)
 	}
-	return fmt.Errorf("its state cannot be saved: %w", err)
+	return codecError{fmt.Errorf("its state cannot be saved: %w", err)}
 }
 
 func loadState(state savedState, r store.Record, elements []store.Element) (differs bool, err error) {
@@ -273,8 +280,8 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	}
 	a.checkReadOnly()
 	a.checkUnsaved()
-	if c, failure := a.cause.Load(), cmp.Or(o.Crash, o.Err); c != nil && failure != nil {
-		c.failed(failure)
+	if failure := cmp.Or(o.Crash, o.Err); failure != nil {
+		a.turnFailed(failure)
 	}
 	switch {
 	case o.Crash != nil:
@@ -298,6 +305,14 @@ func (a *activation) End(o turn.Outcome) (err error) {
 		a.endVisit()
 	}
 	return err
+}
+
+// turnFailed is called with the error of the open turn's handler, before the turn ends.
+func (a *activation) turnFailed(err error) {
+	a.tenure.p.warnOfFlattened(a.name, err)
+	if c := a.cause.Load(); c != nil {
+		c.failed(err)
+	}
 }
 
 func (a *activation) checkReadOnly() {
@@ -460,11 +475,13 @@ func (a *activation) abandon(reason error) {
 	if a.abandoned == nil {
 		a.abandoned, a.abandonedTurn = reason, a.turn
 	}
+	a.failReminders(reason)
 	a.mu.Unlock()
 	a.frozen = true
 	for _, o := range dropped {
 		o.fail(reason)
 	}
+	a.advance()
 }
 
 // Terminating implements turn.Gate. After a graceful stop, Terminate is a last turn, except with Saved.

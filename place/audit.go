@@ -14,7 +14,7 @@ import (
 
 // stateAction is an action whose errors may quote a state.
 func stateAction(name, object string) audit.Action {
-	return audit.Action{Name: name, Object: object, Causes: []error{ErrChanged, ErrTaken, ErrInvalidState,
+	return audit.Action{Name: name, Object: object, Causes: []error{ErrChanged, ErrTaken, ErrInvalidState, ErrProtected,
 		ErrInvalidEntityKey, ErrNotStarted, ErrNowhere, banyan.ErrTimeout, context.DeadlineExceeded}}
 }
 
@@ -36,6 +36,12 @@ func (m restoreQuery) Audit() audit.Action {
 		return a
 	}
 	return stateAction("entity restore", m.Kind+"/"+m.Restore.Key)
+}
+
+func (m restoreLogQuery) Audit() audit.Action {
+	a := stateAction("entity restore", m.Kind+"/"+m.Put.Key)
+	a.Detail = fmt.Sprintf("%d log entries", len(m.Put.Entries))
+	return a
 }
 
 func (m deleteQuery) Audit() audit.Action {

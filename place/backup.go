@@ -25,14 +25,14 @@ func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds
 // An error is the last element: db.ErrBackup for a damaged backup, or [ErrNotStarted] if it lacks the kind.
 func ReadBackup(r io.Reader, kind string, match func(key string) bool) iter.Seq2[BackupEntity, error] {
 	return func(yield func(BackupEntity, error) bool) {
-		err := store.ReadBackup(r, kind, match, func(s store.Stored) bool {
+		err := store.ReadBackup(r, kind, match, func(s store.BackedUp) bool {
 			state, err := expand(s.Record, s.Elements)
 			if err = cmp.Or(s.Err, err); err != nil {
 				yield(BackupEntity{}, fmt.Errorf("key %q in the backup: %w", s.Key, err))
 				return false
 			}
-			record := backupRecord{state, len(s.Record.Tables) > 0, s.Record.Reminders}
-			return yield(BackupEntity{kind, s.Key, micro(s.Record.Changed), record}, nil)
+			record := backupRecord{state, len(s.Record.Tables) > 0, s.Record.Reminders, s.Record.Changed, s.Receipts, logEnds(s.Log)}
+			return yield(BackupEntity{kind, s.Key, micro(s.Record.Changed), record, s.Log, s.Omitted}, nil)
 		})
 		if errors.Is(err, store.ErrNoKind) {
 			err = unknownKindError(err.Error())
@@ -48,12 +48,18 @@ type BackupEntity struct {
 	Kind, Key string
 	Changed   time.Time // zero if unknown
 	record    backupRecord
+
+	log            []store.LogEntry
+	omittedEntries int // that did not fit into log
 }
 
 type backupRecord struct {
 	State     storedState
 	HasTables bool
 	Reminders []store.Reminder
+	Changed   int64
+	Receipts  store.ReceiptSet
+	LogEnds   []store.LogEntry
 }
 
 // JSON renders the state without knowing its Go type, so it is not the form that [Remote.Set] takes. Bytes appear as
@@ -71,5 +77,9 @@ func (e BackupEntity) Reminders() []Scheduled { return showReminders(e.record.Re
 
 // Size returns the approximate number of bytes that e holds.
 func (e BackupEntity) Size() int {
-	return len(e.Key) + len(e.record.State.Data) + store.RemindersSize(e.record.Reminders)
+	n := len(e.Key) + len(e.record.State.Data) + store.RemindersSize(e.record.Reminders) + 8*len(e.record.Receipts.Hashes)
+	for _, entry := range e.log {
+		n += entry.Size()
+	}
+	return n
 }

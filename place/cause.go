@@ -9,13 +9,10 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
-	"sync"
+	"strconv"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/failure"
-	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
@@ -26,7 +23,7 @@ import (
 
 // TurnID returns an id of the message that the calling handler is handling. It is the same whenever the turn runs
 // again, as after a crash or for the retry of a post or reminder, and differs between messages. Use it as an
-// idempotency key for other systems, or to name what the turn creates.
+// idempotency key for other systems, or to name what the turn creates. That of a reminder depends on its time.
 //
 // It returns "" outside the turns of a placed process.
 func TurnID(self *banyan.Self) string {
@@ -49,6 +46,12 @@ type cause struct {
 	call  *stampedCall // nil for a post or reminder
 	item  string       // the id of the post or reminder
 	until time.Time    // a rerun may come; by the monotonic clock
+	lineage
+	added positions
+
+	// Of the process's turns: see reidentifyPostponed.
+	assigned  []string // the ids of the work that this run has added
+	postponed bool
 
 	// Guarded by activation.mu.
 	settled uint64 // no rerun comes once this sequence number is durable; 0: not known yet
@@ -82,7 +85,7 @@ type unusedNumber struct {
 
 type answered struct {
 	id      string
-	refusal string // the text of its error, or ""
+	refusal error
 }
 
 const maxAnswered = 64
@@ -95,11 +98,17 @@ func (a *activation) Cause() turn.Cause {
 	return nil
 }
 
-// causedBy sets the cause of a turn that handles a post or a reminder.
-func (a *activation) causedBy(id string) {
+// letterRetention is how long the calls of a failing post or reminder are remembered, for an operator who retries it.
+const letterRetention = 30 * 24 * time.Hour
+
+// causedBy sets the cause of a turn that handles a post or a reminder. a.attempt is set.
+func (a *activation) causedBy(id string, l lineage) {
 	policy := a.d.itemRetries()
 	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*queue.LastRetry, 2*policy.Period)
-	a.cause.Store(&cause{a: a, item: id, until: time.Now().Add(retried)})
+	if a.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
+		retried = max(retried, letterRetention)
+	}
+	a.cause.Store(&cause{a: a, item: id, lineage: l, until: time.Now().Add(retried)})
 }
 
 // liveCause returns the cause of ctx, or nil if there is none or its turn cannot run again.
@@ -150,6 +159,9 @@ var errDiverged = fmt.Errorf("%w: an earlier attempt of the calling handler made
 
 // derive returns the next call of a series. It must be ended.
 func (c *cause) derive(to, message string, content reflect.Value, writes bool, deadline time.Time) (*nestedCall, error) {
+	if err := c.beginCalls(); err != nil {
+		return nil, err
+	}
 	var f fingerprint
 	if content.IsValid() {
 		f = nestedFingerprint(content)
@@ -162,9 +174,6 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if c.nested == nil {
-		c.nested = &nestedCalls{series: map[string]*series{}, reopened: a.tenure.p.reopened.take(c.runsKey())}
-	}
 	if n.series = c.nested.series[prefix]; n.series == nil {
 		n.series = &series{}
 		c.nested.series[prefix] = n.series
@@ -181,6 +190,10 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 	}
 	if n.id = fmt.Sprintf("%x.%d", prefix, n.number); legacy != id {
 		n.stableID, n.id = n.id, fmt.Sprintf("%x.%d", digestOf(a.name, legacy, to, message), n.number)
+	}
+	n.instance = c.instance
+	if c.origin != "" {
+		n.origin = digestOf(c.root(), to, message, strconv.Itoa(n.number))
 	}
 	n.reopen = slices.Contains(c.nested.reopened, n.receiptID())
 	if writes {
@@ -207,10 +220,6 @@ func (n *nestedCall) end(err error, deduplicated bool) {
 	if !n.writes {
 		return
 	}
-	var text string
-	if err != nil {
-		text = guard.ErrorText(err)
-	}
 	_, ofRuntime := err.(*banyan.OpError)
 	noOutcome := errors.Is(err, banyan.ErrNotDelivered) || !ofRuntime && isTemporary(err) || ofRuntime && deduplicated
 	inDoubt := !errors.Is(err, banyan.ErrNotDelivered) && (ofRuntime || errors.Is(err, context.Canceled))
@@ -232,18 +241,18 @@ func (n *nestedCall) end(err error, deduplicated bool) {
 	case diverged:
 		n.series.diverged = true
 	case len(nested.last) < maxAnswered:
-		nested.last = append(nested.last, answered{n.receiptID(), text})
+		nested.last = append(nested.last, answered{n.receiptID(), err})
 	}
 }
 
 // ticket returns the ticket of a call that the turn makes.
-func (c *cause) ticket(to callee, query any, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.Time) (turn.Ticket, error) { //lint:any the message
 	readOnly, idempotent := markersOf(query)
 	message, content := messageName(reflect.TypeOf(query)), reflect.Value{}
 	if readOnly { // a rerun may read more or less often
 		message += " read"
 	} else if to.Saved {
-		content = reflect.ValueOf(query)
+		content = comparedValue(ctx, query)
 	} else {
 		c.builtOnLast() // the callee may call a saved process
 	}
@@ -273,66 +282,5 @@ func (c *cause) Stamp(ctx context.Context, to turn.Address, query any, deadline 
 	if err != nil || who.Name == "" {
 		return nil, err
 	}
-	return c.ticket(who, query, deadline)
-}
-
-// failed is called when a run has failed with err. If that is the handler's reaction to its last call, and the call had
-// no effect, nothing has been built on the outcome, and the retry of the turn asks again. An outage or a panic is not
-// such a reaction: an earlier run may have continued from the same outcome.
-func (c *cause) failed(err error) {
-	c.a.mu.Lock()
-	var last []answered
-	if c.nested != nil {
-		last, c.nested.last = c.nested.last, nil
-	}
-	c.a.mu.Unlock()
-	if len(last) == 0 {
-		return
-	}
-	verdict := classify(err)
-	if c.call != nil && c.call.sort != stampDerived && !verdict.Temporary { // it is not retried
-		return
-	}
-	var ids []string
-	for _, call := range last {
-		if verdict.Class == failure.Refusal || verdict.Throttled || call.refusal != "" && strings.Contains(guard.ErrorText(err), call.refusal) {
-			ids = append(ids, call.id)
-		}
-	}
-	c.a.tenure.p.reopened.put(c.runsKey(), ids)
-}
-
-// runsKey is the same for the runs of a cause in one tenure.
-func (c *cause) runsKey() string {
-	return fmt.Sprint(c.a.tenure.token.Value(), " ", c.a.name, " ", c.id())
-}
-
-// reopenedCalls passes the calls that are to be made again from a failed run to the next. Losing them is safe: the next
-// run gets the stored outcomes, and fails as this one did.
-type reopenedCalls struct {
-	mu         sync.Mutex          // a leaf
-	young, old map[string][]string // by runsKey
-}
-
-const maxReopened = 1 << 15 // in each of the two maps
-
-func (r *reopenedCalls) put(key string, ids []string) {
-	if len(ids) == 0 {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.young == nil || len(r.young) >= maxReopened {
-		r.young, r.old = map[string][]string{}, r.young
-	}
-	r.young[key] = ids
-}
-
-func (r *reopenedCalls) take(key string) []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	ids := append(r.young[key], r.old[key]...)
-	delete(r.young, key)
-	delete(r.old, key)
-	return ids
+	return c.ticket(ctx, who, query, deadline)
 }

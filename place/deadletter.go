@@ -135,7 +135,13 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	case !p.office.polls:
 		err = ErrNoDeadLetter
 	default:
-		err = p.db.Update(ctx, func(tx *db.Tx) error { return p.store.Resolve(tx, l.Address, l.ID, retry) })
+		err = p.db.Update(ctx, func(tx *db.Tx) error {
+			letter, err := p.store.Resolve(tx, l.Address, l.ID, retry)
+			if err == nil && !retry {
+				err = checkDiscardable(letter)
+			}
+			return err
+		})
 	}
 	if err != nil {
 		return fmt.Errorf("place: dead letter %q: %w", id, err)
@@ -152,13 +158,15 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	})
 }
 
-// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and a job keeps its [JobID].
+// RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and it keeps its [JobID] or
+// [TurnID]. A post or a reminder repeats the calls that it has made if it is retried more than 30 days later, or a day
+// if its first attempt was [Permanent].
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
 	return notStarted(err)
 }
 
-// DiscardDeadLetter deletes a dead letter.
+// DiscardDeadLetter deletes a dead letter. It returns [ErrProtected] for one that a workflow run has sent.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

@@ -180,7 +180,11 @@ func (a *activation) checkRequest(ctx context.Context) (first bool, receipts []s
 	if err != nil || done.Outcome != nil && !a.expiresSoon(done, s) {
 		return false, nil, err
 	}
-	return done.Outcome == nil, []store.Receipt{{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Outcome: unknownOutcome}}, nil
+	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Outcome: unknownOutcome}
+	if s.instance != "" {
+		receipt.Digest, receipt.Detail = s.digest, s.storedDetail()
+	}
+	return done.Outcome == nil, []store.Receipt{receipt}, nil
 }
 
 // pruneWorkers is the number of shards that Prune works on at a time.
@@ -319,7 +323,8 @@ func answerAside[R any](self *banyan.Self, f func(context.Context) (R, error)) {
 	})
 }
 
-// Delete is [Kind.Delete] for a kind that the node has declared.
+// Delete is [Kind.Delete] for a kind that the node has declared. It returns [ErrProtected] for a key that a job type
+// needs, and for a workflow run that has not finished.
 func (r Remote) Delete(ctx context.Context, kind, key string) error {
 	m := deleteQuery{Kind: kind, Key: key}
 	_, err := atMostOnce(ctx, receiverName(kind, key), reflect.ValueOf(m), func() (int, error) { return banyan.Call(ctx, r.at, m) })
@@ -352,6 +357,9 @@ func (m deleteQuery) Call(s *remoteServer, self *banyan.Self) (int, error) {
 		defer cancel()
 		if m.Prune {
 			return k.prune(ctx)
+		}
+		if err := s.p.kinds[k].checkDeletable(ctx, m.Key); err != nil {
+			return 0, err
 		}
 		_, err := k.delete(ctx, deleteEntity{Key: m.Key})
 		return 0, err

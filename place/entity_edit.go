@@ -147,8 +147,8 @@ const AnyVersion = "*"
 // already.
 //
 // The node that has the key checks the JSON against the state's type, stops the entity between two turns, commits the
-// state with its index rows, and logs that. Reminders, the outbox and receipts stay. The errors are [ErrInvalidState]
-// and [ErrChanged].
+// state with its index rows, and logs that. Reminders, the outbox and receipts stay. The errors are [ErrInvalidState],
+// [ErrChanged] and [ErrProtected].
 func (r Remote) Set(ctx context.Context, kind, key string, json []byte, version string) (string, error) {
 	m := setQuery{kind, replaceEntity{Key: key, JSON: json, Version: version}}
 	version, err := atMostOnce(ctx, receiverName(kind, key), reflect.ValueOf(m), func() (string, error) {
@@ -178,7 +178,7 @@ type setQuery struct {
 
 func (m setQuery) Call(s *remoteServer, self *banyan.Self) (string, error) {
 	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (string, error) {
-		if err := errors.Join(l.checkReadable(), checkKey(m.Kind, m.Replace.Key)); err != nil {
+		if err := errors.Join(checkReplaceable(m.Kind), l.checkReadable(), checkKey(m.Kind, m.Replace.Key)); err != nil {
 			return "", err
 		}
 		_, json, err := l.parse(ctx, m.Replace.JSON) // before the entity is stopped for nothing
@@ -287,7 +287,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 		return err
 	}
 	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
-	if err = a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log); errors.Is(err, ErrTaken) {
+	if err = a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log, nil); errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)
 	}
 	return err
@@ -302,12 +302,17 @@ func (a *activation) checkResent(receipts []store.Receipt) error {
 	return nil
 }
 
-// commitReplacement claims the unique values of r, and saves it.
-func (a *activation) commitReplacement(ctx context.Context, r store.Record, changes store.Changes, log *slog.Logger) error {
+// commitReplacement claims the unique values of r, calls prepare unless that is nil, and saves r.
+func (a *activation) commitReplacement(ctx context.Context, r store.Record, changes store.Changes, log *slog.Logger, prepare func() error) error {
 	r.Exists, r.Changed = true, a.clock().Now().UnixMicro()
 	defer a.settleClaims()
 	if err := a.claimValues(ctx, a.record.Index, r.Index, false); err != nil {
 		return err
+	}
+	if prepare != nil {
+		if err := prepare(); err != nil {
+			return err
+		}
 	}
 	if err := a.saveWithoutProcess(r, changes); err != nil {
 		log.Warn("entity state may have been set by an operator", "error", err)

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -22,6 +24,7 @@ func init() { // these may get fields
 	banyan.RegisterCall[restoreEntity]("")
 	banyan.RegisterType[backupRecord]("#{}")
 	banyan.RegisterType[RestoreResult]("#{}")
+	banyan.RegisterType[restoreReply]("#{}")
 }
 
 // RestoreOptions are the options of [Remote.Restore].
@@ -30,7 +33,7 @@ type RestoreOptions struct {
 	DryRun bool
 	// Reminders replaces the entity's reminders with those of the backup. Overdue ones fire at once, even if they have
 	// fired before. By default an existing entity keeps its reminders, and a deleted one gets back those that repeat
-	// or are not due yet.
+	// or are not due yet. If reminders call other restored entities, pause [AllWork] until all are restored.
 	Reminders bool
 }
 
@@ -41,20 +44,44 @@ type RestoreResult struct {
 	Differed bool
 	// OtherReminders reports that the entity is left with other reminders than it has in the backup.
 	OtherReminders bool
+	// Caveats says, for people, what differs from a restore of the cluster for this entity. It may be "".
+	Caveats string
+}
+
+// restoreReply has the fields of RestoreResult, which is the reply of earlier releases.
+type restoreReply struct {
+	Existed, Differed, OtherReminders bool
+
+	Caveats    []string
+	LogMissing bool
 }
 
 // Restore replaces the state of an entity with that in a backup, or recreates the entity, as [Remote.Set] does with
-// [AnyVersion]. It keeps the stored form, including fields that the running build does not know. It does not change the
-// outbox, logs or receipts. [ExpireAfter] counts from the restore.
+// [AnyVersion]. It keeps the stored form, including fields that the running build does not know. [ExpireAfter] counts
+// from the restore.
 //
-// The errors are [ErrInvalidState] if the running build cannot read the state, and [ErrTaken].
+// The calls that the restore undoes lose their receipts, so a repeat with the same key of [Once] or from the same
+// reminder takes effect again. Log entries that were deleted with the entity come back, up to 64 MiB, and consumers do
+// not get them again. The outbox and later log entries stay.
+//
+// The errors are [ErrInvalidState] if the running build cannot read the state, [ErrTaken] and [ErrProtected].
 func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (RestoreResult, error) {
 	m := restoreQuery{e.Kind, o.DryRun, restoreEntity{Key: e.Key, Backup: e.record, Reminders: o.Reminders}}
-	result, err := atMostOnce(ctx, receiverName(e.Kind, e.Key), reflect.ValueOf(m), func() (RestoreResult, error) {
+	reply, err := atMostOnce(ctx, receiverName(e.Kind, e.Key), reflect.ValueOf(m), func() (restoreReply, error) {
 		m.Restore.By, m.Restore.Stamp = requester(ctx)
 		return banyan.Call(ctx, r.at, m)
 	})
-	return result, notStarted(err)
+	if reply.LogMissing && e.omittedEntries > 0 {
+		reply.Caveats = append(reply.Caveats, fmt.Sprintf("%d log entries are not restored, because the log exceeds 64 MiB", e.omittedEntries))
+	}
+	if reply.LogMissing && !o.DryRun && err == nil {
+		var caveat string
+		if caveat, err = r.restoreLog(ctx, e); caveat != "" {
+			reply.Caveats = append(reply.Caveats, caveat)
+		}
+	}
+	differed := reply.Differed || reply.LogMissing
+	return RestoreResult{reply.Existed, differed, reply.OtherReminders, strings.Join(reply.Caveats, "; ")}, notStarted(err)
 }
 
 type restoreQuery struct {
@@ -63,23 +90,26 @@ type restoreQuery struct {
 	Restore restoreEntity
 }
 
-func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (RestoreResult, error) {
-	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (result RestoreResult, _ error) {
+func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (reply restoreReply, _ error) {
 		key := m.Restore.Key
 		if err := checkKey(m.Kind, key); err != nil {
-			return result, err
+			return reply, err
+		}
+		if err := checkReplaceable(m.Kind); err != nil && !m.DryRun { // "banyan backup diff" is a dry run
+			return reply, err
 		}
 		live, elements, err := l.record(ctx, key)
 		if err != nil {
-			return result, err
+			return reply, err
 		}
-		if result = m.Restore.compare(ctx, l, live, elements); result.Differed {
+		if reply, err = m.Restore.describe(ctx, l, live, elements); err == nil && reply.Differed {
 			_, err = m.Restore.Backup.index(ctx, l) // before the entity is stopped for nothing
 		}
-		if err == nil && !m.DryRun && (result.Differed || l.kind.d.saving.lazy()) { // it may have unsaved changes
+		if err == nil && !m.DryRun && (reply.Differed || l.kind.d.saving.lazy()) { // it may have unsaved changes
 			_, err = callShard(ctx, l.shardOf(key), m.Restore, banyan.Timeout(leaveTime))
 		}
-		return result, olderHolder(err)
+		return reply, olderHolder(err)
 	})
 }
 
@@ -96,13 +126,63 @@ func (m restoreEntity) Call(s *shard, _ *banyan.Self) (bool, error) {
 	return false, s.queueStamped(m.Key, m.Stamp, deletion{purpose: forReplace, replacement: m})
 }
 
-func (m restoreEntity) compare(ctx context.Context, l *localKind, live store.Record, elements []store.Element) RestoreResult {
-	return RestoreResult{
-		Existed: live.Exists,
-		Differed: !m.Backup.hasState(ctx, l, live, elements) ||
-			m.Reminders && !equivalentReminders(live.Reminders, m.Backup.Reminders),
-		OtherReminders: !equivalentReminders(m.reminders(live, l.p.clock.Now()), m.Backup.Reminders),
+// compare reports whether a restore changes the record, and whether it undoes calls that have receipts.
+func (m restoreEntity) compare(ctx context.Context, l *localKind, live store.Record, elements []store.Element) (differs, undoesCalls bool, err error) {
+	sameState := m.Backup.hasState(ctx, l, live, elements)
+	if !sameState || live.Changed != m.Backup.Changed { // later changes may have canceled each other out
+		err = l.space.LaterReceipts(ctx, m.Key, m.Backup.Receipts, func([]string) (bool, error) {
+			undoesCalls = true
+			return false, nil
+		})
 	}
+	otherReminders := m.Reminders && !equivalentReminders(live.Reminders, m.Backup.Reminders)
+	return !sameState || otherReminders || undoesCalls, undoesCalls, err
+}
+
+// describe returns what a restore would do.
+func (m restoreEntity) describe(ctx context.Context, l *localKind, live store.Record, elements []store.Element) (restoreReply, error) {
+	now := l.p.clock.Now()
+	after := m.reminders(live, now)
+	reply := restoreReply{Existed: live.Exists, OtherReminders: !equivalentReminders(after, m.Backup.Reminders)}
+	differs, undoesCalls, err := m.compare(ctx, l, live, elements)
+	if err != nil {
+		return reply, err
+	}
+	missing, laterEntries, err := l.compareLogs(ctx, m.Key, m.Backup.LogEnds)
+	if reply.Differed, reply.LogMissing = differs, missing; err != nil || !differs {
+		return reply, err
+	}
+	say := func(applies bool, caveat string, names ...string) {
+		if applies && len(names) > 0 {
+			caveat += fmt.Sprintf(": %.500s", strings.Join(names, ", "))
+		}
+		if applies {
+			reply.Caveats = append(reply.Caveats, caveat)
+		}
+	}
+	again, lost := lacking(after, live.Reminders), lacking(m.Backup.Reminders, after)
+	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts", again...)
+	say(!m.Reminders && len(lost) > 0, "reminders that have fired or changed since the backup do not fire again", lost...)
+	replaced := lacking(live.Reminders, after)
+	say(len(replaced) > 0, "reminders that were set since the backup are dropped", replaced...)
+	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts")
+	say(!m.Backup.Receipts.Known, "calls since the backup keep their stored replies")
+	say(laterEntries, "the log keeps the entries since the backup")
+	return reply, nil
+}
+
+// lacking returns the quoted names of the reminders of a list that another does not have with the same time.
+func lacking(list, other []store.Reminder) (names []string) {
+	times := map[string]int64{}
+	for _, r := range other {
+		times[withoutValues(r.Name)] = r.At
+	}
+	for _, r := range list {
+		if name, _ := splitReminder(r); times[withoutValues(r.Name)] != r.At {
+			names = append(names, strconv.Quote(name))
+		}
+	}
+	return names
 }
 
 // reminders returns those that the entity has after the restore.
@@ -177,7 +257,11 @@ func (b backupRecord) index(ctx context.Context, l *localKind) (entries []store.
 
 func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	first, receipts, err := a.checkRequest(ctx)
-	if err != nil || !first || !m.compare(ctx, a.kind, a.record, a.elements).Differed {
+	if err != nil || !first {
+		return err
+	}
+	differs, undoesCalls, err := m.compare(ctx, a.kind, a.record, a.elements)
+	if err != nil || !differs {
 		return err
 	}
 	if err := a.checkResent(receipts); err != nil {
@@ -200,5 +284,25 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	was, _ := a.kind.show(ctx, a.record, a.elements)
 	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version,
 		"new_version", m.Backup.show(ctx, a.kind).Version, "from", "backup")
-	return a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log)
+	if m.Reminders { // a pause for this restore must apply before they fire
+		a.tenure.p.office.pauses.changed()
+	}
+	return a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log, func() error {
+		if !undoesCalls {
+			return nil
+		}
+		return m.forgetCalls(ctx, a)
+	})
+}
+
+// forgetCalls deletes the receipts of the calls that the restore undoes. They may not fit into its commit, and come
+// first, because a resent request stops at the receipt of that commit.
+func (m restoreEntity) forgetCalls(ctx context.Context, a *activation) error {
+	err := a.kind.space.LaterReceipts(ctx, m.Key, m.Backup.Receipts, func(ids []string) (bool, error) {
+		return true, a.entry.DeleteReceipts(ctx, ids)
+	})
+	if err != nil {
+		return fmt.Errorf("place: %s: the state is not restored, and calls since the backup may have lost their replies; repeat the restore: %w", a.name, err)
+	}
+	return nil
 }

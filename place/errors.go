@@ -37,7 +37,8 @@ var (
 	// deadline. It comes with banyan.ErrNotDelivered: the call had no effect. Try again later.
 	ErrOverloaded = errors.New("the process is overloaded")
 	// ErrIndexIncomplete is the error of a query while its [Index] is being built, or while a node that does not
-	// declare it has shards of the kind. Its text has the progress.
+	// declare it has shards of the kind. A turn that takes a value of a [Unique] index fails with it, too. Its text
+	// has the progress.
 	ErrIndexIncomplete = errors.New("the index is not complete yet")
 	// ErrTaken is the error of a turn that takes a value of a [Unique] index which another entity has.
 	ErrTaken = errors.New("the value is taken")
@@ -47,6 +48,9 @@ var (
 	ErrChanged = errors.New("the stored state is not the expected one")
 	// ErrInvalidState is returned by [Remote.Set] for JSON that does not fit the type of the state.
 	ErrInvalidState = errors.New("invalid state")
+	// ErrProtected is returned for a command on one of Banyan's own kinds that would break jobs or workflows. Its text
+	// names the command to use instead.
+	ErrProtected = errors.New("refused")
 	// ErrNoDeadLetter is returned for the id of a dead letter that does not exist, or no longer does.
 	ErrNoDeadLetter = store.ErrNoLetter
 )

@@ -28,6 +28,8 @@ type detail struct {
 	columns string
 	// earlier has the beginnings of the digests that an earlier build may have for the message.
 	earlier string
+	// instance is that of the call's lineage. Only receipts have it.
+	instance string
 }
 
 const (
@@ -44,15 +46,21 @@ func (d detail) encode() string {
 	for _, part := range []string{d.request, d.columns, d.earlier} {
 		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
 	}
+	if d.instance != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(d.instance))), d.instance...)
+	}
 	return string(b)
 }
 
 // parseDetail ignores what a later release may append. The result for invalid text matches nothing.
 func parseDetail(text string) detail {
 	in := store.Varints{Rest: []byte(text)}
-	d := detail{string(in.Bytes()), string(in.Bytes()), string(in.Bytes())}
+	d := detail{request: string(in.Bytes()), columns: string(in.Bytes()), earlier: string(in.Bytes())}
 	if in.Err != nil || len(d.columns)%columnSize != 0 || len(d.earlier)%earlierSize != 0 {
 		return detail{}
+	}
+	if len(in.Rest) > 0 {
+		d.instance = string(in.Bytes())
 	}
 	return d
 }
@@ -107,20 +115,26 @@ func describeMessage(message reflect.Value, keyed bool) (digest string, d detail
 		name = messageName(message.Type())
 		hash = func(content []byte) string { return digestOf(name, string(content)) }
 	}
-	var columns, earlier []byte
-	for _, c := range codec.Columns(message, keyed, maxColumns) {
+	var earlier []byte
+	if len(content) <= maxGuessed {
+		for _, c := range codec.EarlierContents(message, keyed, maxEarlier) {
+			earlier = append(earlier, hash(c)[:earlierSize]...)
+		}
+	}
+	return hash(content), detail{columns: columnsOf(message, name, keyed), earlier: string(earlier)}, nil
+}
+
+// columnsOf returns the columns of a detail, for a value that stands for the message of a name.
+func columnsOf(v reflect.Value, name string, times bool) string {
+	var columns []byte
+	for _, c := range codec.Columns(v, times, maxColumns) {
 		if c.Path == "" {
 			c.Values = append(c.Values, name...)
 		}
 		path, values := sha256.Sum256([]byte(c.Path)), sha256.Sum256(c.Values)
 		columns = append(append(columns, path[:pathSize]...), values[:columnSize-pathSize]...)
 	}
-	if len(content) <= maxGuessed {
-		for _, c := range codec.EarlierContents(message, keyed, maxEarlier) {
-			earlier = append(earlier, hash(c)[:earlierSize]...)
-		}
-	}
-	return hash(content), detail{columns: string(columns), earlier: string(earlier)}, nil
+	return string(columns)
 }
 
 // nestedFingerprint ignores times. It is zero for a message that cannot be compared.

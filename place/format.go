@@ -112,7 +112,7 @@ type blocking func(func(context.Context) error) error
 func (f *format) open(state any, wait blocking) (savedState, error) { //lint:any the user's state
 	v := reflect.ValueOf(state)
 	if !v.IsValid() {
-		return nil, fmt.Errorf("its state cannot be saved: %w", errNilState)
+		return nil, unsavable(errNilState)
 	}
 	s, err := f.typeOf(v.Type(), wait)
 	switch {
@@ -123,7 +123,7 @@ func (f *format) open(state any, wait blocking) (savedState, error) { //lint:any
 		reflect.ValueOf(&own.state).Elem().Set(v)
 		return own, nil
 	case v.IsNil():
-		return nil, fmt.Errorf("its state cannot be saved: %w", errNilState)
+		return nil, unsavable(errNilState)
 	}
 	var lossy func(error)
 	if f.d.saving != transactional {

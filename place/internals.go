@@ -4,10 +4,12 @@ package place
 
 import (
 	"context"
+	"io"
 
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // internals is what the other packages of this module may use: see package friend. Placer grants it.
@@ -30,6 +32,9 @@ func (internals) CommitsOf(p *Placer) placehook.Commits { return p.store }
 
 // Classify returns what an error means.
 func (internals) Classify(err error) failure.Verdict { return classify(err) }
+
+// PausedBackup returns a backup that is like r, except that AllWork is paused in it.
+func (internals) PausedBackup(r io.Reader) (io.Reader, error) { return store.PausedBackup(r) }
 
 // AfterCommit has f called with the result of the commit of the open turn of ctx, if that writes anything.
 func (internals) AfterCommit(ctx context.Context, f func(error)) {

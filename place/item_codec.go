@@ -7,16 +7,26 @@ import (
 	"reflect"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/errclass"
 )
 
 // Encode returns v as the argument of a job is stored, for a state that keeps values of types that it does not know.
 // With T = error, the result decodes like an error from another node.
-func Encode[T any](v T) ([]byte, error) { return encodeItem(reflect.ValueOf(&v).Elem()) }
+func Encode[T any](v T) ([]byte, error) {
+	data, err := encodeItem(reflect.ValueOf(&v).Elem())
+	if stored, isError := any(&v).(*error); isError && err == nil && *stored != nil { //lint:any to test T
+		data = codec.WithErrorClass(data, errclass.Of(*stored))
+	}
+	return data, err
+}
 
 // Decode is the reverse of [Encode]. T may have gained or lost fields since. Any change that would misread a value,
 // such as another type or a renamed field, is an error.
 func Decode[T any](data []byte) (v T, err error) {
 	err = decodeItem(data, reflect.ValueOf(&v))
+	if stored, isError := any(&v).(*error); isError { //lint:any to test T
+		errclass.Set(*stored, codec.ErrorClass(data))
+	}
 	return v, err
 }
 
@@ -26,7 +36,7 @@ func encodeItem(v reflect.Value) (data []byte, _ error) {
 		data, err = t.Marshal(v)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
+		return nil, codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
 	}
 	return data, nil
 }
@@ -38,7 +48,7 @@ func decodeItem(data []byte, ptr reflect.Value) error {
 		err = t.UnmarshalWhole(data, ptr.Elem(), nil, nil)
 	}
 	if err != nil {
-		return fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)
+		return codecError{fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)}
 	}
 	return nil
 }

@@ -79,17 +79,24 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 		desks = office.desks
 	}
 	if err = cmp.Or(err, o.check()); err == nil {
-		spread := item.Data // a repeat of the call must reach the same desk
-		if o.named {
+		c := liveCause(ctx)
+		spread := item.Data
+		switch { // a repeat of the call must reach the same desk, whatever the build makes of the argument
+		case o.named:
 			spread = []byte(o.name)
-		} else if len(once) > 0 {
+		case len(once) > 0:
 			spread = nil
+		case c != nil:
+			spread = []byte(c.id())
 		}
-		key := deskKey(fmt.Sprint("add/", crc32.ChecksumIEEE(spread)%deskShards), t.d.name)
+		to := desks.Of(deskKey(fmt.Sprint("add/", crc32.ChecksumIEEE(spread)%deskShards), t.d.name))
 		if tx := usersql.TxOf(ctx); tx != nil {
-			err = addIncomingJob(ctx, tx, desks.Of(key), item, o)
+			err = addIncomingJob(ctx, tx, to, item, o)
 		} else {
-			_, err = banyan.Call(ctx, desks.Of(key), addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent, item.Carried}, once...)
+			if c == nil && len(once) == 0 {
+				identifyByContent(ctx, &item)
+			}
+			_, err = banyan.Call(ctx, to, addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent, item.Carried, item.ID}, once...)
 		}
 	}
 	if err != nil {
@@ -106,15 +113,16 @@ type addJob struct {
 	Urgent       bool
 	// Carried has the caller's context values. The tag keeps them out of the comparison of a repeated request.
 	Carried string `place:"-"`
+	// ID is "" if the job is to get its id from the stamp of this call.
+	ID string `place:"-"`
 }
 
 func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
 	if m.Job == "" {
 		return true, Cancel(self, m.Name)
 	}
-	item, err := blankItem(self, m.Job)
-	item.Data, item.Tenant, item.Carried = m.Data, m.Tenant, m.Carried
-	return true, activationOf(self).enqueueItem("job", item, PostOption{m.Delay, m.Name, m.Name != "", m.Urgent}, err)
+	item := store.Item{ID: m.ID, Name: m.Job, Data: m.Data, Tenant: m.Tenant, Carried: m.Carried}
+	return true, activationOf(self).enqueueItem("job", item, PostOption{m.Delay, m.Name, m.Name != "", m.Urgent}, nil)
 }
 
 // announceCron gives the desk of a Cron its schedule. It retries until the office is closed.
@@ -164,6 +172,7 @@ func (c *courier) answerable() bool {
 // toSender addresses a message to the sender of a job.
 func (c *courier) toSender(job, m store.Item) store.Item {
 	at := c.t.store.Address()
+	identifyResult(job, &m)
 	m.From, m.To, m.ToSpace, m.ToSlot = job.From, c.d.name, at.Space, at.Slot
 	if job.From != c.d.name {
 		m.Key = job.Owner(at.Space)

@@ -3,12 +3,10 @@
 package place
 
 import (
-	"context"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/nodelocal"
@@ -214,72 +212,4 @@ func (r *jobRunner) shuffledWorkers() []banyan.Atom {
 	r.mu.Unlock()
 	rand.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
 	return list
-}
-
-// pauseList is a node's copy of the list of paused job types. It is read only while there are jobs to start.
-type pauseList struct {
-	o *office
-
-	mu      sync.Mutex // a leaf
-	jobs    []string
-	read    time.Time // when the read of jobs began; zero: it must be read again
-	changes int       // that were announced
-	since   time.Time // jobs has been the same
-	reading bool
-	waking  bool // a timer will have the runners ask again
-}
-
-const (
-	pausesRefresh = 3 * time.Second
-	pausesValid   = 5 * time.Second
-)
-
-// holds reports whether jobs of a type must wait. If so, the runners reconsider when that may have changed.
-func (s *pauseList) holds(job string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	age, paused := time.Since(s.read), slices.Contains(s.jobs, job)
-	if age > pausesRefresh && !s.reading {
-		s.reading = true
-		s.o.spawn(s.refresh)
-	} else if paused && !s.waking {
-		s.waking = true
-		time.AfterFunc(pausesValid, func() { // in case the announcement of a resume is lost
-			s.mu.Lock()
-			s.waking = false
-			s.mu.Unlock()
-			s.o.reconsiderJobs()
-		})
-	}
-	return paused || age > pausesValid
-}
-
-func (s *pauseList) refresh() {
-	s.mu.Lock()
-	changes := s.changes
-	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(s.o.life, store.Timeout)
-	defer cancel()
-	jobs, err := s.o.p.store.Paused(ctx)
-	if err != nil {
-		pace.Sleep(s.o.life, pace.ScanRetry)
-	}
-	s.mu.Lock()
-	if s.reading = false; err == nil && changes == s.changes {
-		if !slices.Equal(s.jobs, jobs) {
-			s.since = time.Now()
-		}
-		s.jobs, s.read = jobs, time.Now()
-	} else if !s.read.IsZero() { // a part of the database is unavailable: keep the last list
-		s.read = time.Now()
-	}
-	s.mu.Unlock()
-	s.o.reconsiderJobs()
-}
-
-func (s *pauseList) changed() {
-	s.mu.Lock()
-	s.read, s.changes = time.Time{}, s.changes+1
-	s.mu.Unlock()
-	s.o.reconsiderJobs()
 }

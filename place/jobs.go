@@ -110,7 +110,8 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
 		if !inTurn {
-			return j.sendToDesk(ctx, item, combine(opts), err, key...)
+			o := combine(opts)
+			return j.sendToDesk(CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg}), item, o, err, key...)
 		}
 		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
 			err = errJobNotGiven
@@ -121,6 +122,13 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		return add(ctx)
 	}
 	return intercept(ctx, "job", j.d.name, arg, add)
+}
+
+// addedJob is what a repeat of an addJob must have in common with it. Its delay may be computed from the clock.
+type addedJob[T any] struct {
+	Job, Name string
+	Urgent    bool
+	Arg       T
 }
 
 // Cancel is [Cancel] for a job that Enqueue has added outside a turn.
@@ -135,7 +143,8 @@ type runningJob struct {
 	id         string
 	attempt    int
 	answerable bool
-	reply      atomic.Pointer[store.Item]
+	reply      *atomic.Pointer[store.Item]
+	added      positions
 }
 
 type runningJobKey struct{}
@@ -145,7 +154,19 @@ func runningJobOf(ctx context.Context) *runningJob {
 	return j
 }
 
-// JobID returns the id of the job that ctx belongs to, or "". It is unique, and the same in all attempts.
+// WithJobID returns the context of a job in which [JobID] and [Attempt] describe one part of that job. It is for a
+// package that runs several steps in one job. The work that is added with the result derives its ids from id.
+func WithJobID(ctx context.Context, id string, attempt int) context.Context {
+	part := &runningJob{id: id, attempt: attempt}
+	if j := runningJobOf(ctx); j != nil {
+		part.answerable, part.reply = j.answerable, j.reply
+	}
+	return context.WithValue(ctx, runningJobKey{}, part)
+}
+
+// JobID returns the id of the job that ctx belongs to, or "". It is the same in all attempts, and when a restored
+// cluster adds the job again. It derives from the message whose turn has added the job, and from the job's type, name
+// and position in that turn: so add jobs of one type in a fixed order, or give them names.
 func JobID(ctx context.Context) string {
 	if j := runningJobOf(ctx); j != nil {
 		return j.id

@@ -37,7 +37,7 @@ func (n *nestedCall) journal() *journalEntry {
 
 func (j *journalEntry) receipt(outcome []byte) store.Receipt {
 	return store.Receipt{ID: "j" + j.receiptID(), Expires: storedTime(j.cause.a.clock().Now().Add(j.ttl)),
-		Digest: j.digest, Detail: j.detail, Outcome: outcome}
+		Digest: j.digest, Detail: j.storedDetail(), Outcome: outcome}
 }
 
 // begin returns the entry of an earlier run. If there is none, it commits one and returns nil.
@@ -56,17 +56,23 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 		}
 		return found.Outcome, nil
 	}
+	err = a.awaitReceipt(intent)
+	j.begun = err == nil
+	return nil, err
+}
+
+// awaitReceipt is commitReceipt that waits for the commit.
+func (a *activation) awaitReceipt(r store.Receipt) error {
 	var committed banyan.Latch
 	result := make(chan error, 1)
-	a.commitReceipt(intent, func(err error) {
+	a.commitReceipt(r, func(err error) {
 		result <- err
 		committed.Open()
 	})
-	if err = committed.Wait(context.WithoutCancel(a.self)); err == nil {
-		err = <-result
+	if err := committed.Wait(context.WithoutCancel(a.self)); err != nil {
+		return err
 	}
-	j.begun = err == nil
-	return nil, err
+	return <-result
 }
 
 // Replay implements turn.Journal.
@@ -119,10 +125,15 @@ func (a *activation) commitReceipt(r store.Receipt, done commitWatcher) {
 
 // atMostOnce calls do, unless an earlier run of the turn of ctx has: then it returns that result. request says what do
 // does to the named process.
-func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do func() (R, error)) (r R, err error) {
+func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do func() (R, error)) (R, error) {
+	return journaled(ctx, to, request, func(*nestedCall) (R, error) { return do() })
+}
+
+// journaled is atMostOnce for a function that takes the call. That is nil if nothing keeps it from running again.
+func journaled[R any](ctx context.Context, to string, request reflect.Value, do func(*nestedCall) (R, error)) (r R, err error) {
 	c := liveCause(ctx)
 	if c == nil || !c.a.asTarget().hasRows() {
-		return do()
+		return do(nil)
 	}
 	if inTurn := hooks.Sender(ctx); inTurn != nil { // as for a call
 		if err := inTurn.Flush(); err != nil {
@@ -135,7 +146,7 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 	}
 	j, done := n.journal(), false
 	if done, err = j.Replay(&r); !done {
-		r, err = do()
+		r, err = do(n)
 		if !classify(err).Maybe {
 			j.Record(&r, err)
 		}

@@ -153,7 +153,7 @@ func (a *activation) appendEntry(l *logType, v reflect.Value) error {
 	e := store.LogEntry{Log: l.name, Key: a.key, At: a.clock().Now().UnixMicro(), Data: data}
 	switch {
 	case err != nil:
-		return fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
+		return codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
 	case len(data) > maxLogEntry:
 		return fmt.Errorf("%w: the entry has %d bytes, and the limit is %d", ErrStateTooLarge, len(data), maxLogEntry)
 	case a.itemsSize+e.Size() > maxTurnItems:
@@ -229,7 +229,7 @@ func (l *logType) decode(r reader, e store.LogEntry, ptr reflect.Value) (err err
 		err = decodeItem(e.Data, ptr)
 	}
 	if err != nil {
-		return fmt.Errorf("the stored data is damaged, or does not fit this build: entry %s of %q: %w", e.Seq, e.Key, err)
+		return codecError{fmt.Errorf("the stored data is damaged, or does not fit this build: entry %s of %q: %w", e.Seq, e.Key, err)}
 	}
 	return nil
 }

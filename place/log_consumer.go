@@ -48,7 +48,8 @@ func (p *Placer) logsOf(d *declaration) *logs.Kind {
 	for _, l := range d.logs {
 		keep[l.name] = l.keep
 	}
-	return &logs.Kind{Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Retry: retryBatch}
+	resumed := func(ctx context.Context) bool { return p.office.pauses.await(ctx, AllWork) }
+	return &logs.Kind{Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Resumed: resumed, Retry: retryBatch}
 }
 
 func retryBatch(consumer string, failures int, err error) (time.Duration, string) {

@@ -64,6 +64,7 @@ type stamp struct {
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
 	fingerprint
+	lineage // of a derived one
 
 	caller, seq uint64
 	window      store.Window
@@ -101,6 +102,11 @@ func (s *stamp) encode() string {
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
 	}
+	if s.lineage != (lineage{}) {
+		for _, text := range []string{s.origin, s.instance} {
+			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
+		}
+	}
 	return string(b)
 }
 
@@ -135,6 +141,12 @@ func parseStamp(text string) (s stamp, err error) {
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open
 	}
+	if len(in.Rest) > 0 && s.sort == stampDerived {
+		s.origin, s.instance = string(in.Bytes()), string(in.Bytes())
+	}
+	if len(s.origin) > sha256.Size || len(s.instance) > instanceLength {
+		return s, errors.New("too long")
+	}
 	if len(s.acks) > maxAcks || max(len(s.id), len(s.stableID)) > maxOnceKey || len(s.digest) > sha256.Size || len(s.detail) > maxDetail || len(s.window.Open) > maxOpen {
 		return s, errors.New("too long")
 	}
@@ -160,6 +172,25 @@ func (s *stamp) legacyReceiptID() string {
 // reusable reports whether another call may have the same id once the receipt has expired. That holds for a key, and
 // for what may be derived from one.
 func (s *stamp) reusable() bool { return s.sort == stampOnce || s.stableID != "" }
+
+// storedDetail returns the detail for the receipt of the call.
+func (s *stamp) storedDetail() string {
+	if s.instance == "" || s.detail == "" {
+		return s.detail
+	}
+	d := parseDetail(s.detail)
+	d.instance = s.instance
+	return d.encode()
+}
+
+// ofOtherInstance reports whether a receipt with the id of the call belongs to another cause: see lineage.
+func (s *stamp) ofOtherInstance(r store.Receipt) bool {
+	if s.instance == "" {
+		return false
+	}
+	stored := parseDetail(r.Detail).instance
+	return stored != "" && stored != s.instance
+}
 
 // ticket implements turn.Ticket.
 type ticket struct {
@@ -198,7 +229,7 @@ func (t *ticket) End(err error) error {
 	}
 	if t.nested != nil {
 		t.nested.end(err, !t.causeOnly)
-		if err != nil && mentionsRefusedCommit(guard.ErrorText(err)) { // the caller's own turn may have an effect
+		if classify(err) == refusedCommit { // the caller's own turn may have an effect
 			err = failure.MarkUnavailable.Wrap(err)
 		}
 	}
@@ -304,12 +335,12 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 		if c := liveCause(ctx); c != nil {
 			c.builtOnLast()
 		}
-		return onceTicket(to, query, key, deadline)
+		return onceTicket(ctx, to, query, key, deadline)
 	case ofPlace(query) || !to.upgraded():
 		return nil, nil
 	}
 	if c := liveCause(ctx); c != nil {
-		return c.ticket(to.callee(), query, deadline)
+		return c.ticket(ctx, to.callee(), query, deadline)
 	}
 	readOnly, idempotent := markersOf(query)
 	resends := to.d.saving == transactional && to.hasRows()
@@ -340,8 +371,8 @@ func markersOf(query any) (readOnly, idempotent bool) { //lint:any the message
 
 var placePath = reflect.TypeFor[stamp]().PkgPath()
 
-// ofPlace reports whether a message is one of this package. These deal with repeats themselves.
+// ofPlace reports whether a message is one of this package that deals with repeats itself.
 func ofPlace(query any) bool { //lint:any the message
 	t := reflect.TypeOf(query)
-	return t == nil || t.PkgPath() == placePath
+	return t == nil || t.PkgPath() == placePath && t != reflect.TypeFor[addJob]()
 }

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 	"time"
@@ -24,7 +25,24 @@ import (
 // The destination must be [Transactional] or [Saved], with the database as its store.
 func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
 
-func onceTicket(to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
+// CompareAs returns a context in which a call with a message of type M is recognized as a repeat by value, and not by
+// the message. It is for a package whose message holds the result of [Encode], which differs between builds. value must
+// be a type that Encode accepts.
+func CompareAs[M, T any](ctx context.Context, value T) context.Context {
+	return context.WithValue(ctx, comparedKey{reflect.TypeFor[M]()}, reflect.ValueOf(&value).Elem())
+}
+
+type comparedKey struct{ message reflect.Type }
+
+// comparedValue returns what tells a repeat of a call from another call.
+func comparedValue(ctx context.Context, query any) reflect.Value { //lint:any the message
+	if v, ok := ctx.Value(comparedKey{reflect.TypeOf(query)}).(reflect.Value); ok {
+		return v
+	}
+	return reflect.ValueOf(query)
+}
+
+func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
 	if err := to.checkRows("place.Once"); err != nil {
 		return nil, err
 	}
@@ -33,7 +51,10 @@ func onceTicket(to target, query any, key turn.Key, deadline time.Time) (turn.Ti
 	}
 	digest, d, err := describeMessage(reflect.ValueOf(query), true)
 	if err != nil {
-		return nil, fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)
+		return nil, codecError{fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)}
+	}
+	if v := comparedValue(ctx, query); v.Type() != reflect.TypeOf(query) { // the digest stays, for earlier releases
+		d.columns = columnsOf(v, messageName(reflect.TypeOf(query)), true)
 	}
 	if key.Request != nil {
 		if request := key.Request.Fingerprint(digestOf(to.d.name, to.key, key.ID), digest); request != "" {

@@ -5,14 +5,13 @@ package place
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -21,8 +20,6 @@ func init() { // they may get fields
 	banyan.RegisterCall[outboxQuery]("")
 	banyan.RegisterCall[jobsQuery]("")
 	banyan.RegisterCall[workQuery]("")
-	banyan.RegisterCall[pauseJobs]("")
-	banyan.RegisterCast[pausesChanged]("")
 }
 
 // OutboxStats describes the posts, jobs and reminders of a node.
@@ -42,6 +39,9 @@ type OutboxStats struct {
 	Failing int
 	// OldestJob is the longest [JobStats.Oldest] of the types that are not paused, since the last pause or resume.
 	OldestJob time.Duration
+	// Paused is [AllWork] while that is paused, or else the name of a pause of reminders that a restore of keys has
+	// set.
+	Paused string
 }
 
 // Outbox returns the statistics of this node.
@@ -60,14 +60,13 @@ func (p *Placer) Outbox() OutboxStats {
 	}
 	o.pauses.mu.Lock()
 	defer o.pauses.mu.Unlock()
+	for _, name := range slices.Backward(o.pauses.names) {
+		if name == AllWork || strings.HasPrefix(name, placehook.RemindersOf) {
+			s.Paused = name
+		}
+	}
 	s.OldestJob = min(s.OldestJob, time.Since(o.pauses.since))
 	return s
-}
-
-func (s *pauseList) known() []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.jobs
 }
 
 func (o *office) allCouriers() []*courier {
@@ -152,62 +151,10 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 		r.mu.Unlock()
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		all[name].Paused = all[name].Paused || slices.Contains(paused, AllWork)
 		list = append(list, *all[name])
 	}
 	return list
-}
-
-// PauseJobs stops all nodes from starting jobs of a type, also after a restart. Running jobs finish, and jobs can
-// still be added. A node that misses the announcement follows within five seconds.
-func (r Remote) PauseJobs(ctx context.Context, name string) error {
-	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
-	return notStarted(err)
-}
-
-// ResumeJobs is the reverse of [Remote.PauseJobs].
-func (r Remote) ResumeJobs(ctx context.Context, name string) error {
-	_, err := banyan.Call(ctx, r.at, pauseJobs{name, false})
-	return notStarted(err)
-}
-
-type pauseJobs struct {
-	Job    string
-	Paused bool
-}
-
-func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
-	p, o := s.p, s.p.office
-	if !o.polls {
-		return false, fmt.Errorf("place: node %s has no jobs", p.node.Name())
-	}
-	answerAside(self, func(ctx context.Context) (bool, error) {
-		paused, err := p.store.Paused(ctx)
-		if err == nil && o.jobType(m.Job) == nil && !slices.ContainsFunc(o.jobStats(paused), func(j JobStats) bool { return j.Name == m.Job }) {
-			err = errors.New(`there is no such type: "banyan job ls" lists them`)
-		}
-		if err == nil {
-			err = p.store.SetPaused(ctx, m.Job, m.Paused)
-		}
-		if err != nil {
-			return false, fmt.Errorf("place: job %q: %w", m.Job, err)
-		}
-		p.node.Logger().Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
-		o.pauses.changed()
-		for member := range p.cluster.Members() {
-			if !member.State.Over() && member.Name != p.node.Name() {
-				_ = banyan.Cast(banyan.NoWait(o.context), At(member.Name).at, pausesChanged{}) // see pausesValid
-			}
-		}
-		return true, nil
-	})
-	return false, nil
-}
-
-type pausesChanged struct{}
-
-func (pausesChanged) Cast(s *remoteServer, _ *banyan.Self) error {
-	s.p.office.pauses.changed()
-	return nil
 }
 
 // WorkState is the state of a post or a job that has not finished.

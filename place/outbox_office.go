@@ -204,12 +204,14 @@ func (o *office) run() {
 	case <-o.life.Done():
 		return
 	}
+	o.pauses.poll()
 	for _, t := range o.jobs {
 		if t.cron != "" {
 			o.spawn(func() { o.announceCron(t) })
 		}
 	}
 	for doze.Of(o.p.node).Await(o.life, officePoll, o.kick) {
+		o.pauses.poll()
 		o.poll()
 		pace.Sleep(o.life, pace.ScanRetry)
 	}

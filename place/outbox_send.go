@@ -3,6 +3,8 @@
 package place
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -15,7 +17,9 @@ import (
 )
 
 const (
-	storedAttempts = 4 // from this one on, the failures of a post are counted in its row, and survive a move
+	// storedAttempts is from which one on the attempts that have not reached a receiver are stored. A failover causes
+	// a few for every post.
+	storedAttempts = 4
 	// lastUnreachedRetry is the longest pause after an attempt that did not reach the handler.
 	lastUnreachedRetry = 5 * time.Second
 
@@ -29,6 +33,12 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	to, stream := c.p.office.receivers[p.To], c.stream
 	if p.Stream != "" { // other shards have inherited posts of it, too, so its floor must stay
 		stream, floor = p.Stream, ""
+	}
+	if !c.p.office.pauses.await(c.Running(), AllWork) {
+		return lastUnreachedRetry
+	}
+	if wait := c.p.clock.Until(p.RetryAt); p.RetryAt != 0 && r.Retries == 0 && wait > 0 { // an earlier holder has set it
+		return min(wait, pace.MaxSleep)
 	}
 	if c.p.step("before post", p.From); !c.t.valid() {
 		return lastUnreachedRetry
@@ -55,8 +65,8 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	}
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if to != nil {
-		err = to.deliver(ctx, p.Key, postCall{stream, p.Seq(), floor, p.ID, p.Name, p.Fields, p.Data, p.Carried,
-			p.Attempts, p.Reminder, p.Deaths}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
+		err = to.deliver(ctx, p.Key, postCall{stream, p.Seq(), floor, cmp.Or(p.Cause, p.ID), p.Name, p.Fields, p.Data, p.Carried,
+			p.Attempts, p.Reminder, p.Deaths, p.Origin, p.Instance}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -75,7 +85,7 @@ func (c *courier) judge(p *queue.Parcel, err error, noted bool) {
 	switch {
 	case c.Context().Err() != nil:
 		return
-	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered), receivedSetback(err).Text == errOtherSuspect.Error():
+	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered), classify(err).Withheld:
 	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
 		if p.Inherited = true; noted {
 			c.Update(p, func(i *store.Item) { i.Deaths++ })
@@ -128,12 +138,15 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 		c.bury(p, item)
 		return 0
 	}
-	c.Update(p, func(i *store.Item) { *i = item })
-	if s.After == 0 && p.Attempts >= storedAttempts {
-		_ = c.Note(p, "", "") // if it fails, the next holder makes one more attempt
+	if unreached && item.Attempts < positiveOr(to.itemRetries().Attempts, defaultAttempts)/2 { // a failover must not delay it for long
+		wait = min(wait, lastUnreachedRetry)
 	}
-	if unreached && p.Attempts < positiveOr(to.itemRetries().Attempts, defaultAttempts)/2 { // a failover must not delay it for long
-		return min(wait, lastUnreachedRetry)
+	item.RetryAt = storedTime(c.p.clock.Now().Add(wait))
+	c.Update(p, func(i *store.Item) { *i = item })
+	if !unreached || item.Attempts >= storedAttempts {
+		c.Work(1)
+		defer c.Work(-1)
+		_ = c.Note(p, "", "") // if it fails, the next holder makes one more attempt
 	}
 	return wait
 }
@@ -170,7 +183,22 @@ func attrsOf(i store.Item) []any { //lint:any as slog takes them
 
 // bury replaces a parcel with a dead letter.
 func (c *courier) bury(p *queue.Parcel, item store.Item) {
+	c.keepOtherLetter(&item)
 	c.p.node.Logger().Error("post or job became a dead letter", append(attrsOf(item), "attempts", item.Attempts, "error", item.Error)...)
 	c.Replace(p, item, queue.AsDead)
 	c.p.office.poke()
+}
+
+// keepOtherLetter changes the id of an item whose dead letter would replace that of other work: see lineage.
+func (c *courier) keepOtherLetter(item *store.Item) {
+	page, _ := c.t.store.Items(c.Context(), item.Dead().Row, 1) // if that fails, so does the commit
+	if len(page) == 0 || page[0].ID != item.ID || page[0].Instance == item.Instance {
+		return
+	}
+	if item.To != "" {
+		item.Cause = cmp.Or(item.Cause, item.ID)
+	} else if bytes.Equal(page[0].Data, item.Data) { // other systems take them for one job
+		return
+	}
+	item.ID = deriveID(item.ID, item.Instance)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
 )
@@ -28,10 +29,11 @@ func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer
 	outcome = unknownOutcome
 	_ = guard.Call(func() { // a method of the value or of the error may panic
 		kind, v := byte(outcomeValue), reflect.ValueOf(value)
+		verdict := classify(err)
 		if err != nil {
 			answer := portable(err)
 			kind, v = outcomeError, reflect.ValueOf(&answer)
-			if classify(err).Temporary {
+			if verdict.Temporary {
 				kind = outcomeRetry
 			}
 		}
@@ -39,6 +41,9 @@ func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer
 		var data []byte
 		if failed == nil {
 			data, failed = t.Append(append(make([]byte, 0, 16), kind), v.Elem())
+		}
+		if failed == nil && err != nil {
+			data = append([]byte{kind}, codec.WithErrorClass(data[1:], verdict.Encode())...)
 		}
 		if failed != nil {
 			data, failed = etf.Append([]byte{kind}, v.Interface())
@@ -71,6 +76,9 @@ func decodeOutcome(outcome []byte, value any) (answer error) { //lint:any a poin
 	}
 	if err != nil {
 		return fmt.Errorf("%w: the call has taken effect, but its stored reply cannot be read: %w", banyan.ErrReplyLost, err)
+	}
+	if answer != nil {
+		errclass.Set(answer, codec.ErrorClass(outcome[1:]))
 	}
 	return answer
 }

@@ -72,6 +72,8 @@ type Placer struct {
 	drained  atomic.Bool // a drain has handed over the votes
 	closed   chan struct{}
 
+	flattenedLogged atomic.Bool // see warnOfFlattened
+
 	localMessages localMessages
 	recentKeys    recentKeys
 	acked         ackedCalls
@@ -135,11 +137,11 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if err := p.recordSchemas(ctx); err != nil {
 		return fail(err)
 	}
-	if err := p.addConsumers(given); err != nil {
-		return fail(err)
-	}
 	p.findSharedNames()
 	p.office.findReceivers()
+	if err := p.addConsumers(given); err != nil { // they start, and use the office
+		return fail(err)
+	}
 	for _, x := range given {
 		for _, w := range warnings(x) {
 			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)

@@ -4,7 +4,6 @@ package place
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"reflect"
@@ -81,7 +80,12 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	}
 	if err == nil {
 		warnOfDetachedPost(ctx, reflect.TypeOf(m))
-		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
+		_, err = journaled(ctx, receiver.name(), reflect.ValueOf(m), func(n *nestedCall) (bool, error) {
+			if n != nil {
+				identifyByCall(n, &item)
+			} else {
+				identifyByContent(ctx, &item)
+			}
 			return true, receiver.p.postAlone(ctx, receiver, item)
 		})
 	}
@@ -106,6 +110,7 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 		err = combine(opts).applyTo(&item, receiver.p.clock)
 	}
 	if err == nil {
+		identifyByContent(ctx, &item)
 		err = receiver.p.postIn(tx, receiver, item)
 	}
 	if err != nil {
@@ -168,13 +173,10 @@ func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
 
 const maxItem = 1 << 20
 
-func blankItem(ctx context.Context, name string) (store.Item, error) {
-	carried, err := carry.From(ctx)
-	return store.Item{ID: rand.Text(), Name: name, Carried: string(carried)}, err
-}
-
+// newItem returns an item without an id: see identity.go.
 func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, error) {
-	item, err := blankItem(ctx, name)
+	carried, err := carry.From(ctx)
+	item := store.Item{Name: name, Carried: string(carried)}
 	if err != nil {
 		return item, err
 	}
@@ -242,6 +244,9 @@ func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err
 	}
 	if item.From = a.name; err == nil {
 		err = o.applyTo(&item, a.clock())
+	}
+	if err == nil && item.ID == "" {
+		a.identify(&item)
 	}
 	if err == nil && a.itemsSize+item.Size() > maxTurnItems {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+

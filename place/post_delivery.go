@@ -28,6 +28,9 @@ type postCall struct {
 	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
 	// See maxDeaths. Only the receiver can isolate a post, or know that it has not taken effect.
 	Deaths int `etf:",omitempty"`
+	// See lineage.
+	Origin   []byte `etf:",omitempty"`
+	Instance string `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it. It is not
@@ -111,14 +114,15 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		}
 	}
 	a.atomic, a.attempt = true, m.Failures+1
-	a.causedBy(m.ID)
+	a.causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		a.tenure.p.node.Logger().Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
 		a.restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {
-		return setbackError(setbackOf(err)) // what it wraps says nothing about this call
+		a.turnFailed(err)
+		return postFailureOf(err)
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
 		return nil

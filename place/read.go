@@ -195,10 +195,10 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 		s.partial, err = s.saved.load(stored.Version, stored.Data)
 	}
 	if err != nil {
-		if _, restores := s.value.(Restorer); restores && strings.Contains(err.Error(), "panic") {
+		if _, restores := s.value.(Restorer); restores && strings.Contains(err.Error(), "panic") { // only a hint
 			err = fmt.Errorf("%w (here Restore is called on a zero value, without the constructor)", err)
 		}
-		return s, fmt.Errorf("the stored state cannot be read: %w", err)
+		return s, codecError{fmt.Errorf("the stored state cannot be read: %w", err)}
 	}
 	return s, nil
 }

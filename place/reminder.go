@@ -5,7 +5,6 @@ package place
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"reflect"
@@ -141,15 +140,16 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 	if err != nil {
 		return fail(err)
 	}
+	at := storedTime(a.clock().Adjust(when))
 	if spec != "" {
 		name += scheduleMark + spec
 	}
 	if carried, err := carry.From(ctx); err != nil {
 		return fail(err)
 	} else if a.format.db.Upgraded() { // an earlier release would take them for part of the name
-		name += carriedMark + string(carried) + idMark + rand.Text()[:idLength]
+		name += carriedMark + string(carried) + idMark + a.newReminderID(name, at)
 	}
-	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: storedTime(a.clock().Adjust(when)), Message: stored, Data: data})
+	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: at, Message: stored, Data: data})
 	return nil
 }
 

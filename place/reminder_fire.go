@@ -5,12 +5,12 @@ package place
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -24,7 +24,8 @@ type firing struct {
 	seq      uint64
 }
 
-// retry is the backoff of a failing reminder. The shard passes it from one activation to the next.
+// retry is the backoff of a failing reminder. It is stored with the record, if that is in the database. The shard also
+// passes it from one activation to the next.
 type retry struct {
 	at int64 // of the reminder: one that is set again starts afresh
 	queue.Failures
@@ -91,8 +92,13 @@ func (a *activation) armReminder() {
 	}
 	if _, wait, ok := a.nextReminder(a.firingFor(0)); ok {
 		a.ticks++
-		a.reminderTimer = a.d.tickAfter(a.self, wait, a.ticks)
+		a.reminderTimer = a.d.tickAfter(a.self, max(wait, a.reminderPause()), a.ticks)
 	}
+}
+
+// reminderPause returns how long reminders wait because an operator has paused them, or 0.
+func (a *activation) reminderPause() time.Duration {
+	return a.tenure.p.office.pauses.delay(placehook.RemindersOf + a.d.name)
 }
 
 // firingFor returns the reminders that a tick may fire: the one that was postponed with it, or else those that are not
@@ -113,7 +119,12 @@ func (a *activation) firingFor(tick uint64) []store.Reminder {
 // Keep implements turn.Gate.
 func (a *activation) Keep() {
 	a.kept = true
-	if c := a.cause.Load(); c != nil && c.call == nil { // its next run starts from the first call
+	c := a.cause.Load()
+	if c == nil {
+		return
+	}
+	a.reidentifyPostponed(c)
+	if c.call == nil { // its next run starts from the first call
 		c.failed(errors.New("postponed"))
 	}
 }
@@ -122,6 +133,11 @@ func (a *activation) Keep() {
 func (a *activation) fireReminder(tick uint64) error {
 	r, wait, ok := a.nextReminder(a.firingFor(tick))
 	if !ok || wait > 0 || a.frozen {
+		a.armReminder()
+		return nil
+	}
+	if a.reminderPause() > 0 {
+		delete(a.postponed, r.Name) // its tick is used up
 		a.armReminder()
 		return nil
 	}
@@ -145,23 +161,25 @@ func (a *activation) fireReminder(tick uint64) error {
 		defer ended()
 	}
 	if history.givenUp != nil {
-		handle, err = func(any, *banyan.Self) error { a.bury(r, history); return nil }, nil //lint:any the state
+		handle, err = func(any, *banyan.Self) error { a.bury(r, next, history); return nil }, nil //lint:any the state
 	}
 	a.mu.Lock()
 	if a.reminded = true; err != nil {
 		a.backOff(r, err, "reminder cannot be read, retrying")
+		a.stageRetries()
 	} else {
 		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
 	}
 	a.mu.Unlock()
 	if err != nil {
+		a.advance()
 		a.armReminder()
 		return nil
 	}
 	if a.attempt = history.Count + 1; history.Count > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
-	a.causedBy(fmt.Sprint("reminder ", reminderID(r), " ", r.At, " ", name))
+	a.causedBy(reminderCause(r, next))
 	before := a.reminders
 	a.reminders = withoutReminder(before, name) // first: the handler may set or cancel it
 	if !next.IsZero() {

@@ -94,7 +94,7 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 	strict := typ != nil && f.d.saving == transactional
 	if typ != nil {
 		if data, err = typ.Marshal(message); f.db.Upgraded() && err == nil || strict && err != nil {
-			return t.name, data, err
+			return t.name, data, asCodecError(err)
 		}
 	}
 	back := reflect.New(t.message)
@@ -108,9 +108,16 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 		}
 	}
 	if termErr == nil || typ == nil {
-		return t.name, term, termErr
+		return t.name, term, asCodecError(termErr)
 	}
-	return t.name, data, err
+	return t.name, data, asCodecError(err)
+}
+
+func asCodecError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return codecError{err}
 }
 
 // decodeReminder returns the handler of a stored reminder.

@@ -4,12 +4,14 @@ package place
 
 import (
 	"context"
-	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -47,11 +49,80 @@ func (a *activation) backOff(r store.Reminder, cause error, message string) {
 	}
 }
 
+// failReminders backs off the reminders of an open turn that is abandoned, and stores that. With mu held.
+func (a *activation) failReminders(reason error) {
+	interrupted := a.asked && (errors.Is(reason, banyan.ErrShutdown) || errors.Is(reason, context.Canceled))
+	first := slices.IndexFunc(a.fired, func(f firing) bool { return f.seq > a.staged.seq })
+	if first < 0 || interrupted || a.failed != nil { // wakeTime covers the rest
+		return
+	}
+	for _, f := range a.fired[first:] {
+		a.backOff(f.reminder, reason, "reminder failed, retrying")
+	}
+	a.fired = a.fired[:first]
+	a.stageRetries()
+}
+
+// stageRetries stages the last completed record again, with the current backoffs. With mu held.
+func (a *activation) stageRetries() {
+	if a.staged.Exists && a.asTarget().hasRows() {
+		a.commit(new(a.staged.Record), store.Changes{}, false, nil)
+	}
+}
+
+// storedRetries returns the backoffs of some reminders in their stored form. With mu held.
+func (a *activation) storedRetries(reminders []store.Reminder) (list []store.Retry) {
+	if len(a.retries) == 0 {
+		return nil
+	}
+	for _, r := range reminders {
+		b := a.retries[r.Name]
+		if b.at != r.At {
+			continue
+		}
+		stored := store.Retry{Reminder: retryID(r), Failures: b.Count, First: b.First, Until: b.until}
+		if b.givenUp != nil {
+			stored.GivenUp, stored.Error = true, b.givenUp.Text
+		}
+		list = append(list, stored)
+	}
+	return list
+}
+
+// loadRetries adds the backoffs of a record to those that the shard has passed on, which are newer. With mu held.
+func (a *activation) loadRetries(record store.Record) {
+	if len(record.Retries) == 0 {
+		return
+	}
+	byID := map[string]store.Retry{}
+	for _, stored := range record.Retries {
+		byID[string(stored.Reminder)] = stored
+	}
+	for _, r := range record.Reminders {
+		stored, found := byID[string(retryID(r))]
+		if !found || a.retries[r.Name].at == r.At {
+			continue
+		}
+		b := retry{at: r.At, Failures: queue.Failures{Count: stored.Failures, First: stored.First}, until: stored.Until}
+		if stored.GivenUp {
+			b.givenUp = &queue.Setback{Text: stored.Error}
+		}
+		if a.retries == nil {
+			a.retries = map[string]retry{}
+		}
+		a.retries[r.Name] = b
+	}
+}
+
+func retryID(r store.Reminder) []byte { return []byte(digestOf(r.Name, strconv.FormatInt(r.At, 10))) }
+
 // bury adds the dead letter of a reminder to the open turn.
-func (a *activation) bury(r store.Reminder, history retry) {
+func (a *activation) bury(r store.Reminder, next time.Time, history retry) {
 	at, o := a.tenure.store.Address(), a.tenure.p.office
 	_, carried, _ := strings.Cut(withoutID(r).Name, carriedMark)
-	letter := store.Item{ID: rand.Text(), From: a.name, To: a.d.name, Key: a.key, ToSpace: at.Space, ToSlot: at.Slot,
+	cause, l := reminderCause(r, next)
+	letter := store.Item{ID: deriveID(a.name, cause), From: a.name, To: a.d.name, Key: a.key, ToSpace: at.Space, ToSlot: at.Slot,
+		Cause: cause, Origin: []byte(l.origin), Instance: l.instance,
 		Name: r.Message, Data: r.Data, Carried: carried, Reminder: true,
 		Attempts: history.Count, Error: history.givenUp.Text, Failed: a.clock().Now().UnixMicro()}.Dead()
 	letter.Direct = true

@@ -5,13 +5,11 @@ package place
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
@@ -36,30 +34,13 @@ func Permanent(err error) error {
 }
 
 // RetryAfter marks the error of a job, a post or a reminder that is to be retried after d, but at least 100 ms. That
-// does not count as a failure. RetryAfter(nil, d) is nil.
+// does not count as a failure. As the error of a call it is also [Temporary], and service.Answer sends d in
+// Retry-After. RetryAfter(nil, d) is nil.
 func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
 	}
 	return &directedError{error: err, after: max(d, queue.FirstRetry)}
-}
-
-// ErrorClass says how to go on after an error. See [Classify].
-type ErrorClass struct {
-	// Temporary means that the same request may succeed later, and Maybe that it may have taken effect.
-	Temporary, Maybe bool
-	// These are the marks of [Permanent] and [RetryAfter].
-	Permanent  bool
-	RetryAfter time.Duration
-}
-
-// Classify judges an error as receipts, the scheduler and service.Answer do, for programs that retry on their own.
-func Classify(err error) ErrorClass {
-	if err == nil {
-		return ErrorClass{}
-	}
-	v, s := classify(err), setbackOf(err)
-	return ErrorClass{v.Temporary, v.Maybe, s.Permanent, s.After}
 }
 
 type directedError struct {
@@ -99,40 +80,34 @@ var errKillsNodes = Permanent(errors.New("its node died in each of its last atte
 var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
 
 func setbackOf(err error) queue.Setback {
-	s := queue.Setback{Text: guard.ErrorText(err)}
-	_ = guard.Call(func() { // a method of err may panic
-		if d, ok := errors.AsType[*directedError](err); ok {
-			s.Permanent, s.After = d.permanent, d.after
-		} else if plaintext.Mentions(s.Text, ErrOutboxFull.Error()) { // back pressure
-			s.After = time.Second
-		}
-	})
-	s.Text = strings.ToValidUTF8(s.Text[:min(len(s.Text), maxErrorText)], "?")
-	return s
+	v := classify(err)
+	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After}
 }
 
-// setbackMark begins the text of a post's error that is not a plain failure. Only a text reaches its sender.
-const setbackMark = "[banyan:retry "
-
-func setbackError(s queue.Setback) error {
-	if !s.Permanent && s.After == 0 && !strings.HasPrefix(s.Text, setbackMark) {
-		return errors.New(s.Text)
-	}
-	after := s.After
-	if s.Permanent {
-		after = -1
-	}
-	return fmt.Errorf("%s%d] %s", setbackMark, after, s.Text)
+func shortErrorText(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
 }
 
-// receivedSetback is the reverse of setbackError.
+// postFailure is the answer to a post that has not taken effect. It wraps nothing: the errors of the handler's own
+// calls say nothing about the delivery.
+type postFailure struct {
+	text    string
+	verdict failure.Verdict
+}
+
+func (e *postFailure) Error() string { return withRetryMark(e.verdict, e.text) }
+
+func postFailureOf(err error) error {
+	s := setbackOf(err)
+	return &postFailure{s.Text, failure.Verdict{Permanent: s.Permanent, After: s.After, Withheld: err == errOtherSuspect}}
+}
+
+// receivedSetback is setbackOf for the error of a delivery.
 func receivedSetback(err error) queue.Setback {
-	rest, marked := strings.CutPrefix(guard.ErrorText(err), setbackMark)
-	number, text, _ := strings.Cut(rest, "] ")
-	if n, invalid := strconv.ParseInt(number, 10, 64); marked && invalid == nil {
-		return queue.Setback{Text: text, Permanent: n < 0, After: time.Duration(max(n, 0))}
-	}
-	return setbackOf(err)
+	s := setbackOf(err)
+	_, text, _ := cutRetryMark(guard.ErrorText(err))
+	s.Text = shortErrorText(text)
+	return s
 }
 
 // reminderRetries returns the policy for the reminders of d.

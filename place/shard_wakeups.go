@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -127,6 +128,9 @@ func (w *wakeups) run(ctx context.Context) {
 			w.mu.Lock()
 			w.cursor, w.next = store.FirstWake, 1
 			w.mu.Unlock()
+		}
+		if !w.s.p.office.pauses.await(ctx, placehook.RemindersOf+w.s.kind.d.name) {
+			return
 		}
 		next := store.Earlier(w.wakeHeld(ctx), w.wakeFromMemory(ctx))
 		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {

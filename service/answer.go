@@ -9,7 +9,9 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"math"
 	"net/http"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,6 +22,8 @@ type Problem struct {
 	Error string `json:"error"`
 	// Maybe reports that the request may have taken effect, so a repeat without an idempotency key may apply it twice.
 	Maybe bool `json:"maybe"`
+	// Code is the name that [Error] or banyan.RegisterError has given the error, or "". Unlike the text, it is stable.
+	Code string `json:"code,omitempty"`
 }
 
 // Answer writes the result of a call as JSON, or a [Problem] for its error:
@@ -34,7 +38,9 @@ type Problem struct {
 //	     Problem.Maybe says if the request may have taken effect
 //
 // Only the program's own errors are shown to the client. Otherwise the body has a fixed phrase, and the error is
-// logged. A response that asks the client to slow down has "Retry-After: 1", unless w has that header already.
+// logged. A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
+// or the delay of [place.RetryAfter].
+//
 // An HTTP handler calls Answer last:
 //
 //	total, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
@@ -49,10 +55,11 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 
 func writeProblem(w http.ResponseWriter, o outcome, err error) {
 	if o.throttled && w.Header().Get("Retry-After") == "" {
-		w.Header().Set("Retry-After", "1")
+		seconds := max(math.Ceil(o.pause.Seconds()), 1)
+		w.Header().Set("Retry-After", strconv.FormatFloat(seconds, 'f', 0, 64))
 	}
 	failures.log(o, err)
-	writeJSON(w, o.status, Problem{o.text, o.maybe})
+	writeJSON(w, o.status, Problem{Error: o.text, Maybe: o.maybe, Code: o.code})
 }
 
 // failureLog logs the errors that responses do not show, one per second for each public text. Answer has no context
@@ -96,7 +103,7 @@ func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JS
 		status = http.StatusInternalServerError
 		text.Reset()
 		failures.log(outcome{status: status, text: internalError}, err)
-		_ = json.NewEncoder(&text).Encode(Problem{internalError, true}) // text always can
+		_ = json.NewEncoder(&text).Encode(Problem{Error: internalError, Maybe: true}) // text always can
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)

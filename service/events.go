@@ -44,7 +44,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			data, err := json.Marshal(v)
 			if err != nil {
 				failures.log(outcome{status: http.StatusInternalServerError, text: internalError}, err)
-				data, _ = json.Marshal(Problem{"the event cannot be written", true}) // text always can
+				data, _ = json.Marshal(Problem{Error: "the event cannot be written", Maybe: true}) // text always can
 			}
 			text = "data: " + string(data) + "\n\n"
 		case <-silent.C:

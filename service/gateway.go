@@ -179,7 +179,7 @@ func gatewayResult(reply any, err error) any { //lint:any terms
 	}
 	o := outcomeOf(err)
 	failures.log(o, err)
-	_, refused := refusal(err)
+	_, refused := refusal(err, placeHooks.Classify(err))
 	// A client resends what had no effect, so an error that a handler may have passed on does not count as such.
 	noEffect := errors.Is(err, banyan.ErrNotDelivered) || has[*turn.Temporary](err)
 	switch {

@@ -4,8 +4,10 @@ package service
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -16,6 +18,7 @@ const (
 	postWaiting sysmon.Kind = "post is waiting"
 	jobWaiting  sysmon.Kind = "job is waiting"
 	workFailing sysmon.Kind = "work keeps failing"
+	workPaused  sysmon.Kind = "work is paused"
 )
 
 const (
@@ -45,7 +48,16 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 			Advice: `These posts, jobs or reminders failed on every attempt. "banyan dead ls" shows the errors. ` +
 				`Fix the cause, then run "banyan dead retry" or "banyan dead discard".`})
 	}
-	if o.Oldest > maxPostWait {
+	if o.Paused == place.AllWork {
+		list = append(list, sysmon.Reading{Kind: workPaused, On: "outbox", Over: true,
+			Text:   "all jobs, posts, reminders and consumers are paused",
+			Advice: `"banyan job pending" lists what is waiting. "banyan job resume --all" lets it run.`})
+	} else if o.Paused != "" {
+		list = append(list, sysmon.Reading{Kind: workPaused, On: "outbox", Over: true,
+			Text:   fmt.Sprintf("the reminders of %q are paused for a restore of keys", strings.TrimPrefix(o.Paused, placehook.RemindersOf)),
+			Advice: fmt.Sprintf(`If "banyan entity restore" is not running, repeat it, or run "banyan job resume '%s'".`, o.Paused)})
+	}
+	if o.Oldest > maxPostWait && o.Paused != place.AllWork {
 		list = append(list, sysmon.Reading{Kind: postWaiting, On: "outbox", Over: true,
 			Text: fmt.Sprintf("a post has been waiting for %v (%d pending on this node)", o.Oldest.Round(time.Second), o.Posts),
 			Advice: "Its receiver is unavailable or keeps failing, and later posts from the same sender to it wait too. " +

@@ -8,13 +8,12 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/failure"
-	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -24,8 +23,10 @@ type outcome struct {
 	status    int
 	maybe     bool // the request may have taken effect
 	text      string
-	throttled bool // the client should pause before it retries
-	expected  bool // there is nothing to log
+	code      string        // the name under which the error is registered, or ""
+	throttled bool          // the client should pause before it retries
+	pause     time.Duration // how long, if the error says
+	expected  bool          // there is nothing to log
 }
 
 const internalError = "internal error"
@@ -37,11 +38,31 @@ func has[E error](err error) bool {
 
 // outcomeOf turns the verdict on an error into a status.
 func outcomeOf(err error) outcome {
-	if o, ok := refusal(err); ok && !has[*banyan.ProcessError](err) { // its reason may be the fault of another message
-		return o
+	v := placeHooks.Classify(err)
+	if has[*banyan.ProcessError](err) { // its reason may be the fault of another message
+		return failureOutcome(err, v)
 	}
+	o, refused := refusal(err, v)
+	if !refused {
+		o = failureOutcome(err, v)
+	}
+	o.code, o.pause = registeredName(err), v.After
+	o.throttled = o.throttled || v.After > 0
+	return o
+}
+
+func registeredName(err error) string {
+	if declared, ok := errors.AsType[*failure.Declared](err); ok {
+		err = declared // it decides the status
+	}
+	code, _, _ := banyan.ErrorCode(err)
+	return code
+}
+
+// failureOutcome is outcomeOf for an error that refusal does not recognize.
+func failureOutcome(err error, v failure.Verdict) outcome {
 	busy := outcome{status: http.StatusServiceUnavailable, throttled: true, expected: true}
-	switch v := placeHooks.Classify(err); {
+	switch {
 	case errors.Is(err, errStarting):
 		busy.text = "the service is starting"
 		return busy
@@ -62,22 +83,21 @@ func plainRefusal(err error) outcome {
 
 // responseTo is outcomeOf for the request that w answers.
 func responseTo(w http.ResponseWriter, err error) outcome {
-	if _, refused := refusal(err); !refused && isShortBody(w, err) {
+	if _, refused := refusal(err, placeHooks.Classify(err)); !refused && isShortBody(w, err) {
 		return plainRefusal(err)
 	}
 	return outcomeOf(err)
 }
 
 // refusal recognizes the errors that are the fault of the request.
-func refusal(err error) (outcome, bool) {
+func refusal(err error, v failure.Verdict) (outcome, bool) {
 	declared, _ := errors.AsType[*failure.Declared](err)
-	remote, _ := errors.AsType[*banyan.RemoteError](err)
 	large, _ := errors.AsType[*http.MaxBytesError](err)
 	status, text := http.StatusUnprocessableEntity, ""
 	switch {
 	case declared != nil:
 		status, text = declared.Status, publicText(err)
-		if text != declared.Text && failure.OfIO(err, err.Error()) != failure.Refusal {
+		if v.Private {
 			text = declared.Text
 		}
 	case large != nil:
@@ -102,9 +122,8 @@ func refusal(err error) (outcome, bool) {
 		status, text = http.StatusBadRequest, "invalid cursor or limit"
 	case errors.Is(err, place.ErrKeyReused):
 		text = place.ErrKeyReused.Error()
-	case errors.Is(err, place.ErrStateTooLarge), errors.Is(err, db.ErrTooLarge),
-		remote != nil && plaintext.Mentions(remote.Text, db.ErrTooLarge.Error()):
-		text = "the result is too large to be stored"
+	case v.Class == failure.Refusal && v.Text != "":
+		text = v.Text
 	default:
 		return outcome{}, false
 	}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -39,7 +40,7 @@ func (s *Service) restore(ctx context.Context, c *config) error {
 				log.Info(`waiting for "banyan db restore"`)
 			}
 		case err == nil && first == s.Node.Name():
-			return s.restoreFrom(ctx, c.restoreSource)
+			return s.restoreFrom(ctx, c.restoreSource, c.restorePaused)
 		case !told:
 			log.Info("waiting for the first node to restore the backup", "first", first)
 		}
@@ -62,7 +63,7 @@ func (s *Service) hasTables(ctx context.Context) (bool, error) {
 	return false, err
 }
 
-func (s *Service) restoreFrom(ctx context.Context, source backupset.Source) error {
+func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paused bool) error {
 	name := source.Location
 	f, point, err := source.Open(ctx)
 	if err != nil {
@@ -73,7 +74,13 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source) erro
 	}
 	defer f.Close()
 	began := time.Now()
-	err = s.DB.Restore(ctx, f)
+	var backup io.Reader = f
+	if paused {
+		backup, err = placeHooks.PausedBackup(f)
+	}
+	if err == nil {
+		err = s.DB.Restore(ctx, backup)
+	}
 	if errors.Is(err, db.ErrExists) {
 		return fmt.Errorf("-restore %s: nothing was restored because a node created tables first: stop all nodes, "+
 			"and start them with -restore and an empty -data: %w", name, err)
@@ -84,6 +91,6 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source) erro
 	if there, err := s.hasTables(ctx); err != nil || !there { // others would wait for ever
 		return errors.Join(fmt.Errorf("-restore %s: it has no tables: start without -restore", name), err)
 	}
-	s.Node.Logger().Info("backup restored", "file", name, "took", time.Since(began))
+	s.Node.Logger().Info("backup restored", "file", name, "took", time.Since(began), "paused", paused)
 	return nil
 }

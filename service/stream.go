@@ -135,6 +135,6 @@ func (e *eventWriter) fail(err error) {
 		return
 	}
 	failures.log(o, err)
-	data, _ := json.Marshal(Problem{Error: o.text}) // text cannot fail
+	data, _ := json.Marshal(Problem{Error: o.text, Code: o.code}) // text cannot fail
 	e.write("event: problem\ndata: " + string(data) + "\n\n")
 }

@@ -100,6 +100,7 @@ func (r *Run) attempt(e *entry, p policy, f func(context.Context) ([]byte, error
 	}
 	defer time.AfterFunc(time.Second, x.commit).Stop()
 	ctx := context.WithValue(x.ctx, attemptKey{}, attemptInfo{x.id(*e), e.Failures + 1})
+	ctx = place.WithJobID(ctx, x.id(*e), e.Failures+1)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.timeout, time.Minute))
 	defer cancel()
 	value, err := func() (_ []byte, err error) {

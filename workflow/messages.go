@@ -3,6 +3,7 @@
 package workflow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,6 +40,8 @@ type start struct {
 	Input           []byte
 	Keep            time.Duration
 	Carried, Parent string
+	// Nonce is set if the sender knows that it is the same whenever this start is sent again, as after a restore.
+	Nonce string `etf:",omitempty"`
 }
 
 func (m start) Cast(s *state, self *banyan.Self) error { return posted(m.Call(s, self)) }
@@ -47,7 +50,7 @@ func (m start) Call(s *state, self *banyan.Self) (bool, error) {
 	if s.Started != 0 {
 		return false, nil
 	}
-	s.Started, s.Nonce, s.Again = now(), place.TurnID(self), true
+	s.Started, s.Nonce, s.Again = now(), cmp.Or(m.Nonce, place.TurnID(self)), true
 	s.Input, s.Keep, s.Carried, s.Parent = m.Input, m.Keep, m.Carried, m.Parent
 	return true, s.settle(self)
 }
@@ -259,7 +262,7 @@ func (m commit) Call(s *state, self *banyan.Self) (_ bool, err error) {
 func (s *state) beginWait(self *banyan.Self, e entry) (err error) {
 	w := wait{e.Name, e.To, e.Kind, e.Due}
 	if s.Waits = append(s.Waits, w); e.Kind == kindChild {
-		err = place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), start{e.Input, e.Keep, s.Carried, place.Key(self)})
+		err = place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), start{e.Input, e.Keep, s.Carried, place.Key(self), e.To})
 	}
 	if s.Canceled && !s.Outcome.known() && !e.mustFinish() { // the job did not know yet
 		err = errors.Join(err, s.interrupt(self, func(other wait) bool { return other == w }))

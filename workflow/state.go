@@ -69,6 +69,9 @@ type state struct {
 	waiters []banyan.Later[outcome] `place:"-"` // only while Executing
 }
 
+// Unfinished tells package place that the run must not be deleted.
+func (s *state) Unfinished() bool { return s.Started != 0 && s.Finished == 0 }
+
 // wait has the fields of an entry that decide when it continues.
 type wait struct {
 	Name, To string

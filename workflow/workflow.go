@@ -104,7 +104,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	data, err := encodeValue(input)
 	carried, tooLarge := banyan.Carried(ctx)
 	if err = errors.Join(err, tooLarge); err == nil {
-		err = send(ctx, w.Of(id), start{Input: data, Keep: w.keep, Carried: carried})
+		err = send(ctx, w.Of(id), start{Input: data, Keep: w.keep, Carried: carried, Nonce: place.JobID(ctx)})
 	}
 	return w.Of(id).wrap("start", err)
 }
@@ -132,9 +132,16 @@ type Signal[T any] string
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
 	data, err := encodeValue(value)
 	if err == nil {
+		ctx = place.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
 		err = send(ctx, to, signal{string(s), data}, opts...)
 	}
 	return to.wrap("signal", err)
+}
+
+// sentSignal is what a repeat of a signal must have in common with it.
+type sentSignal[T any] struct {
+	Name string
+	Arg  T
 }
 
 func encodeValue[T any](v T) ([]byte, error) {

@@ -236,7 +236,7 @@ func TestRetries(t *testing.T) {
 	var fixed atomic.Bool
 	var ids sync.Map
 	step := func(ctx context.Context, how string) (string, error) {
-		if first, _ := ids.LoadOrStore(how, workflow.StepID(ctx)); first != workflow.StepID(ctx) || ctx.Value(tenantKey{}) != "acme" {
+		if first, _ := ids.LoadOrStore(how, workflow.StepID(ctx)); first != workflow.StepID(ctx) || first != place.JobID(ctx) || ctx.Value(tenantKey{}) != "acme" {
 			t.Errorf("%s: id %s after %s, tenant %v", how, workflow.StepID(ctx), first, ctx.Value(tenantKey{}))
 		}
 		switch result, _ := w.do(ctx, fmt.Sprint(workflow.Attempt(ctx))); {
@@ -267,12 +267,14 @@ func TestRetries(t *testing.T) {
 		expectResult(t, ctx, flow, start("panics"), "3", nil)
 		expectResult(t, ctx, flow, start("fails"), "", errBroke)
 		expectResult(t, ctx, flow, start("declined"), "", errBroke)
-		expectStatus(t, c, flow.Of(start("throttled")), workflow.Waiting, "")
-		must(t, flow.Of("throttled").Cancel(ctx))
-		expectResult(t, ctx, flow, "throttled", "", workflow.ErrCanceled)
-		w.expect(t, "1 2 3 1 2 3 1 1")
+		w.expect(t, "1 2 3 1 2 3 1")
 
 		// A step that may have had an effect must finish before it can be undone.
+		throttled := flow.Of(start("throttled"))
+		expectStatus(t, c, throttled, workflow.Waiting, "")
+		must(t, throttled.Cancel(ctx))
+		expectStatus(t, c, throttled, workflow.Waiting, "")
+		w.expect(t, "1 1")
 		run := flow.Of(start("hangs"))
 		expectStatus(t, c, run, workflow.Parked, "without its outcome")
 		must(t, run.Cancel(ctx))
@@ -281,6 +283,9 @@ func TestRetries(t *testing.T) {
 		must(t, run.Retry(ctx))
 		expectResult(t, ctx, flow, "hangs", "", workflow.ErrCanceled)
 		w.expect(t, "1 2 3 1 -hangs1")
+		must(t, throttled.Retry(ctx))
+		expectResult(t, ctx, flow, "throttled", "", workflow.ErrCanceled)
+		w.expect(t, "1 -throttled1")
 	}, flow)
 }
 

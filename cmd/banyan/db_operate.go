@@ -15,7 +15,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/wholefile"
+	"github.com/banyan-go/banyan/place"
 )
 
 // longTime is how long commands may take that move replicas, or all rows.
@@ -73,6 +75,7 @@ unchanged.`,
 
 func dbRestoreCommand() *cobra.Command {
 	var source backupSource
+	var paused bool
 	c := &cobra.Command{
 		Use: "restore FILE", Short: "Restore tables from a backup", Args: cobra.ExactArgs(1),
 		Long: `Restore creates the tables of a backup in a database of any number of nodes. The tables must not
@@ -83,15 +86,24 @@ A service creates its tables at startup. To restore into a service, start it wit
 directory and "-restore -" before you run this command, or let it read the file itself with
 "-restore FILE".
 
-The result is a new database. Its scheduled backups name that of FILE as their parent.
+The result is a new database. Its scheduled backups name that of FILE as their parent. With --paused,
+its jobs, posts, reminders and consumers wait until you run "banyan job resume --all".
 
 The exit code is 2 if the file is not a complete backup or a table already exists. Nothing is
 restored in that case.`,
 		Example: "  banyan db restore shop.backup --node shop@127.0.0.1",
 	}
 	source.flags(c)
+	c.Flags().BoolVar(&paused, "paused", false, "pause all jobs, posts, reminders and consumers")
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
-		err := source.read(ctx, c, args[0], func(r io.Reader) error { return i.Restore(ctx, r) })
+		err := source.read(ctx, c, args[0], func(r io.Reader) (err error) {
+			if paused {
+				if r, err = friend.Of[place.Placer]().PausedBackup(r); err != nil {
+					return err
+				}
+			}
+			return i.Restore(ctx, r)
+		})
 		if errors.Is(err, db.ErrExists) {
 			err = fmt.Errorf("%w: nothing was restored. Restore into a new database: start the service with an empty -data directory and with -restore FILE or -restore -", err)
 		} else if err == nil {

@@ -182,7 +182,7 @@ func (r resolution) command(c *cobra.Command) *cobra.Command {
 }
 
 // applyAll resolves the dead letters that match, and stops at the first error. One that no longer exists is not an
-// error: another operator has resolved it.
+// error: another operator has resolved it. One that is protected does not keep the others from being discarded.
 func (r resolution) applyAll(ctx context.Context, node banyan.Atom, filter workFilter) ([]resolvedJSON, error) {
 	list, err := filter.letters(ctx, node)
 	if err != nil {
@@ -192,16 +192,20 @@ func (r resolution) applyAll(ctx context.Context, node banyan.Atom, filter workF
 	for i, l := range list {
 		routes[i] = entityview.DeadLetter{From: l.From, To: l.To}
 	}
-	resolved := make([]resolvedJSON, len(list))
+	resolved, refused := make([]resolvedJSON, len(list)), make([]error, len(list))
 	err = entityview.ResolveAll(ctx, routes, !r.final, func(i int) error {
 		err := r.do(place.At(node), ctx, list[i].ID)
 		if err == nil {
 			resolved[i] = resolvedJSON{list[i].ID, r.done}
 		} else if errors.Is(err, place.ErrNoDeadLetter) {
 			return nil
+		} else if errors.Is(err, place.ErrProtected) {
+			refused[i] = err
+			return nil
 		}
 		return err
 	})
+	err = cmp.Or(err, cmp.Or(refused...))
 	return slices.DeleteFunc(resolved, func(r resolvedJSON) bool { return r.ID == "" }), deadError(node, err)
 }
 

@@ -12,11 +12,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
-const notUndone = `A restore does not undo calls, posts, jobs or outside effects since the backup. Pending posts and jobs still run.
-Logs, dead letters, stored replies to idempotency keys and other entities stay as they are.`
+const notUndone = `A restore of keys does not undo what they have done since the backup: calls to other entities, posts, jobs and outside
+effects stay, and pending ones still run. The posts that they have received since the backup do not come again.`
 
 func entityRestoreCommand() *cobra.Command {
 	var k connection
@@ -36,7 +37,11 @@ exit code 1, if the running build cannot read its state or if another entity has
 does not check unique values.
 
 An existing entity keeps its reminders. A deleted one gets back those that repeat or are not due yet. With --reminders,
-both get those of the backup instead, and overdue ones fire at once, even if they have fired before.
+both get those of the backup instead, and overdue ones fire again when the command has finished. To restore several
+kinds with their reminders, run "banyan job pause --all" first.
+
+A deleted entity gets its log back. A call that the restore undoes takes effect again if it is repeated with its
+idempotency key, or by a reminder. For each key, standard error says what differs from a restore of the cluster.
 
 ` + notUndone,
 		Example: `  banyan entity restore cart --from /var/backups/shop --before 1h --prefix user- --dry-run --node a@127.0.0.1
@@ -69,7 +74,12 @@ both get those of the backup instead, and overdue ones fire at once, even if the
 						return found
 					}
 				}
-				err := x.run(ctx, joinKeys(s.entities(c, from, kind, match), listed))
+				resume, err := x.pauseReminders(ctx, kind)
+				if err != nil {
+					return err
+				}
+				err = x.run(ctx, joinKeys(s.entities(c, from, kind, match), listed))
+				err = errors.Join(err, resume())
 				if err == nil && x.restored == 0 && s.before == "" && !s.taken.IsZero() {
 					client.log.print("warning: this backup has the same states as the service: to choose an earlier one, use --before")
 				}
@@ -125,6 +135,27 @@ type restorer struct {
 	restored, unchanged, missing, failed, otherReminders int
 }
 
+// pauseReminders keeps a restored reminder from calling a key that is restored after it.
+func (x *restorer) pauseReminders(ctx context.Context, kind string) (resume func() error, _ error) {
+	nothing := func() error { return nil }
+	if !x.options.Reminders || x.options.DryRun {
+		return nothing, nil
+	}
+	name := placehook.RemindersOf + kind
+	err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.PauseJobs(ctx, name) })
+	if err != nil && exitCode(err) == exitFailed { // an earlier release
+		x.client.log.print(fmt.Sprintf("warning: reminders may fire before all keys are restored: %v", cause(err)))
+		return nothing, nil
+	}
+	return func() error {
+		ctx := context.WithoutCancel(ctx) // also after an interrupt
+		if err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.ResumeJobs(ctx, name) }); err != nil {
+			return fmt.Errorf(`reminders are still paused: run "banyan job resume '%s'": %w`, name, err)
+		}
+		return nil
+	}, err
+}
+
 func (x *restorer) run(ctx context.Context, keys iter.Seq2[joinedKey, error]) error {
 	p := pipeline[joinedKey, restoreOutcome]{joinedKey.Size, x.restore, x.finish}
 	err := p.run(ctx, keys)
@@ -172,6 +203,8 @@ func (x *restorer) finish(j joinedKey, o restoreOutcome) (err error) {
 		x.client.log.print(fmt.Sprintf("key %.200q is not in the backup", j.Key))
 	case errors.Is(o.err, place.ErrTaken) && !x.lastPass && x.blockedBytes < pipelineBytes:
 		x.blocked, x.blockedBytes = append(x.blocked, j), x.blockedBytes+j.Size()
+	case errors.Is(o.err, place.ErrProtected):
+		return cause(o.err)
 	case errors.Is(o.err, errInterrupted) || o.err != nil && exitCode(o.err) != exitFailed:
 		return fmt.Errorf("key %q: %w; it and the next %d keys may have been restored", j.Key, o.err, pipelineItems-1)
 	case o.err != nil:
@@ -182,6 +215,9 @@ func (x *restorer) finish(j joinedKey, o restoreOutcome) (err error) {
 	case o.Differed:
 		x.restored++
 		_, err = fmt.Fprintf(x.out, "%-14s  %s\n", statusOfKey(o.RestoreResult), keyLine(j.Key))
+		if o.Caveats != "" {
+			x.client.log.print(fmt.Sprintf("key %.200q: %s", j.Key, o.Caveats))
+		}
 	default:
 		x.unchanged++
 	}

@@ -40,12 +40,15 @@ Exit codes: 0 success, 1 failed, 2 invalid usage, 3 no such job type, 4 unreacha
 		},
 	}
 	c.AddCommand(jobListCommand(), jobPendingCommand(), pauseCommand(true, &cobra.Command{
-		Use: "pause NAME", Short: "Stop starting jobs of a type",
+		Use: "pause {NAME | --all}", Short: "Stop starting jobs of a type, or all background work",
 		Long: `Pause stops all nodes from starting jobs of a type, within five seconds. Running jobs finish, and jobs can
-still be added. The pause lasts until "banyan job resume", also across restarts.`,
+still be added. The pause lasts until "banyan job resume", also across restarts.
+
+With --all, it pauses all jobs, posts, reminders and consumers. Calls are still handled. That pause is independent of
+those of single types.`,
 		Example: "  banyan job pause send_receipt --node a@127.0.0.1",
 	}), pauseCommand(false, &cobra.Command{
-		Use: "resume NAME", Short: "Start jobs of a paused type again",
+		Use: "resume {NAME | --all}", Short: "End the pause of a job type, or that of all background work",
 		Example: "  banyan job resume send_receipt --node a@127.0.0.1",
 	}))
 	return strict(c)
@@ -218,7 +221,8 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 	if pause {
 		result = "paused"
 	}
-	c.Args = cobra.ExactArgs(1)
+	var all bool
+	c.Args = cobra.MaximumNArgs(1)
 	c.ValidArgsFunction = func(c *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		if len(args) > 0 {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -226,6 +230,12 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 		return k.completeJobs(c, args, typed)
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if all == (len(args) > 0) {
+			return usage(`%s needs either a name from "banyan job ls" or --all`, c.Name())
+		}
+		if all {
+			args = []string{place.AllWork}
+		}
 		return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
 			switch err := s.SetPaused(ctx, nodes, args[0], pause); {
 			case errors.Is(err, entityview.ErrUnknownJob):
@@ -242,6 +252,7 @@ func pauseCommand(pause bool, c *cobra.Command) *cobra.Command {
 	}
 	k.flags(c, jobTime)
 	f.flags(c)
+	c.Flags().BoolVar(&all, "all", false, "all jobs, posts, reminders and consumers")
 	return strict(c)
 }
 

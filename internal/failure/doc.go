@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package failure says what an error means for the client of a request. Receipts, retries, HTTP statuses and the
-// Erlang gateway all act on the same [Verdict].
+// Package failure says what an error means. Receipts, retries, HTTP statuses and the Erlang gateway all act on the
+// same [Verdict].
 //
-// An error crosses nodes, and comes back from a receipt, as its text and at most one registered error. So what this
-// package recognizes by type it also recognizes by text, and a [Mark] is part of the text.
+// The node on which an error arises judges it by its type. The verdict then travels with the error: see package
+// errclass. Nothing in this package looks at the text of an error.
 package failure

@@ -3,36 +3,12 @@
 package failure
 
 import (
+	"iter"
 	"net/http"
 	"strings"
 
 	"github.com/banyan-go/banyan"
 )
-
-// Class says whose fault an error is.
-type Class uint8
-
-const (
-	// Refusal is an answer that is meant for the client.
-	Refusal Class = iota
-	// Unavailable is the failure of something that the request needs, and that is expected to recover.
-	Unavailable
-	// Internal is an error that the program did not intend, and that needs a fix or an operator.
-	Internal
-)
-
-// Verdict is what an error means.
-type Verdict struct {
-	Class Class
-	// Temporary says that the same request may succeed later, so the error is not stored as its answer.
-	Temporary bool
-	// Maybe says that the request may have taken effect.
-	Maybe bool
-	// Throttled says that the client should pause before it retries.
-	Throttled bool
-	// Text is what a client may see of an error that is not a Refusal.
-	Text string
-}
 
 // Declared is an error of service.Error.
 type Declared struct {
@@ -47,7 +23,8 @@ func (e *Declared) Temporary() bool {
 	return e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable
 }
 
-// Mark follows the text of an error, and so survives wrapping, the wire, receipts and nodes of earlier releases.
+// Mark gives an error a class. It also follows the text of the error, for earlier releases and for Erlang, which get no
+// verdict.
 type Mark string
 
 // The marks are stored in receipts, and must not change.
@@ -60,9 +37,9 @@ const (
 // Wrap returns err with the mark.
 func (m Mark) Wrap(err error) error { return &marked{err, m} }
 
-// On reports whether err, whose text is given, has the mark.
-func (m Mark) On(err error, text string) bool {
-	return strings.Contains(text, string(m)) || anyCause(err, func(e error) bool {
+// On reports whether err wraps a result of Wrap.
+func (m Mark) On(err error) bool {
+	return anyCause(err, func(e error) bool {
 		inner, ok := e.(*marked)
 		return ok && inner.mark == m
 	})
@@ -80,6 +57,14 @@ type marked struct {
 
 func (e *marked) Error() string { return e.err.Error() + string(e.mark) }
 func (e *marked) Unwrap() error { return e.err }
+
+// Causes yields err and all errors that it wraps, outermost first. Unlike errors.As, it also finds those that a
+// banyan.NestedError hides.
+func Causes(err error) iter.Seq[error] {
+	return func(yield func(error) bool) {
+		anyCause(err, func(e error) bool { return !yield(e) })
+	}
+}
 
 // anyCause reports whether f holds for err or an error that it wraps.
 func anyCause(err error, f func(error) bool) bool {

@@ -26,6 +26,8 @@ type Kind struct {
 	Node    *banyan.Node
 	Clock   *wallclock.Clock
 	Step    func(what, name string) // reports a point at which a test may kill the node
+	// Resumed waits while consumers are paused. It reports false if the context is done first.
+	Resumed func(context.Context) bool
 	// Retry returns the pause after a failed batch, and the text of its error.
 	Retry func(consumer string, failures int, err error) (time.Duration, string)
 }
@@ -58,6 +60,7 @@ type Book struct {
 	cuts     bool                         // there may be some
 	idle     bool                         // no entry waits for its retention
 	held     bool                         // consumers keep entries from being deleted
+	putBack  bool                         // there may be entries before trimmed
 
 	// Of the goroutine: by log, up to where entries have been deleted.
 	trimmed map[string]store.Seq
@@ -239,6 +242,10 @@ type cleaning struct {
 func (b *Book) clean() (int64, error) {
 	b.mu.Lock()
 	pass := cleaning{Book: b, positions: maps.Clone(b.consumed)}
+	if b.putBack {
+		b.putBack = false
+		clear(b.trimmed)
+	}
 	cuts := b.cuts
 	b.cuts, b.idle, b.held = false, true, true // until the pass knows better, everything causes another
 	b.mu.Unlock()

@@ -67,7 +67,7 @@ func (f *Feeder) notify(b *Book) {
 
 // Run delivers batches until ctx is done.
 func (f *Feeder) Run(ctx context.Context) {
-	for failures := 0; ; {
+	for failures := 0; f.kind.Resumed(ctx); {
 		shares := f.next()
 		if len(shares) == 0 {
 			select {

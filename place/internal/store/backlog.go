@@ -98,13 +98,18 @@ func (s *Shard) Item(ctx context.Context, k Key) (Item, error) {
 	return q.Item, err
 }
 
+// AllWork is place.AllWork.
+const AllWork = "*"
+
+var pauseValue = []byte{1}
+
 func pauseKey(job string) rowKey { return rowKey{Space: "paused", Name: job} }
 
 // SetPaused stores whether the jobs of a type may start.
 func (d *DB) SetPaused(ctx context.Context, job string, paused bool) error {
 	return d.db.Update(ctx, func(tx *db.Tx) error {
 		if paused {
-			return d.shards.Put(tx, pauseKey(job), []byte{1})
+			return d.shards.Put(tx, pauseKey(job), pauseValue)
 		}
 		return d.shards.Delete(tx, pauseKey(job))
 	})

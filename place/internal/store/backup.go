@@ -37,7 +37,7 @@ type backupIndex struct {
 	legacy map[string]int  // likewise, by the name up to its first colon
 }
 
-// backupRow is a record or an element.
+// backupRow is a record, an element, a log entry, a cut or a receipt.
 type backupRow struct {
 	Slot             int
 	Key, Family, Sub string // Family is "" in the legacy table
@@ -128,7 +128,8 @@ func (x backupIndex) addShardRow(row backupfile.Row, kind string, visit func(bac
 	case k.Family == familyState:
 		x.states[id]++
 	}
-	if name == kind && (k.Family == familyState || strings.HasPrefix(k.Family, familyTable)) {
+	ofKey := slices.Contains([]string{familyState, familyLog, familyCut, familyReceipt}, k.Family) || strings.HasPrefix(k.Family, familyTable)
+	if name == kind && ofKey {
 		return visit(backupRow{k.Slot, k.Name, k.Family, k.Sub, row.Value})
 	}
 	return nil
@@ -173,41 +174,114 @@ func BackupKinds(r io.Reader) (map[string]int, error) {
 // ErrNoKind is returned by ReadBackup.
 var ErrNoKind = errors.New("the backup has no kind")
 
+// maxBackupLog bounds the log entries of one key that ReadBackup keeps.
+const maxBackupLog = 64 << 20
+
+// BackedUp is what a backup has of a key.
+type BackedUp struct {
+	Stored
+	Receipts ReceiptSet
+	// Log has the entries of all logs, by log and number. Omitted counts those before them that exceed maxBackupLog.
+	Log     []LogEntry
+	Omitted int
+}
+
 // ReadBackup verifies a backup, and then yields the matching records of a kind in the order of their keys.
-func ReadBackup(r io.Reader, kind string, match func(key string) bool, yield func(Stored) bool) error {
+func ReadBackup(r io.Reader, kind string, match func(key string) bool, yield func(BackedUp) bool) error {
 	sorter := extsort.Sorter[backupRow]{Compare: backupRow.compare, Memory: sortMemory}
 	defer sorter.Close()
+	add := func(row backupRow) error { return sorter.Add(row, 128+len(row.Key)+len(row.Sub)+len(row.Value)) }
+	receipts := newReceiptJoin()
+	defer receipts.sorter.Close()
 	found := false
 	x, err := scanBackup(r, kind, func(row backupRow) error {
+		if row.Family == familyReceipt {
+			return receipts.addReceipt(row)
+		}
 		if found = true; match != nil && !match(row.Key) {
 			return nil
 		}
+		if row.Family == familyState {
+			if err := receipts.addKey(row.Key); err != nil {
+				return err
+			}
+		}
 		row.Value = bytes.Clone(row.Value) // or it would keep its frame in memory
-		return sorter.Add(row, 128+len(row.Key)+len(row.Sub)+len(row.Value))
+		return add(row)
 	})
+	if err == nil {
+		err = receipts.each(add)
+	}
 	if err != nil {
 		return err
 	}
 	if !found && !x.kinds[kind].InDB {
 		return fmt.Errorf("%w %q: its kinds are %q", ErrNoKind, kind, slices.Sorted(maps.Keys(x.counts())))
 	}
-	var rows []backupRow // of one key
-	flush := func() bool {
-		s := assemble(rows)
-		rows = nil
-		return !s.Record.Exists && s.Err == nil || yield(s)
-	}
 	current := x.current(kind)
+	key := newBackupKey("")
 	for row, err := range sorter.All() {
-		if err != nil || len(rows) > 0 && row.Key != rows[0].Key && !flush() {
+		if err != nil {
 			return err
 		}
+		if row.Key != key.Key {
+			if !key.flush(yield) {
+				return nil
+			}
+			key = newBackupKey(row.Key)
+		}
 		if row.Family == "" && !x.kinds[kind].Migrated || row.Family != "" && current[row.Slot] {
-			rows = append(rows, row)
+			key.add(row)
 		}
 	}
-	flush()
+	key.flush(yield)
 	return nil
+}
+
+// backupKey collects the rows of one key, in their order: cuts come before log entries.
+type backupKey struct {
+	BackedUp
+	state   []backupRow // the record and its elements
+	cut     Seq
+	logSize int
+}
+
+func newBackupKey(key string) *backupKey {
+	return &backupKey{BackedUp: BackedUp{Stored: Stored{Key: key}, Receipts: ReceiptSet{Known: true}}}
+}
+
+func (k *backupKey) add(row backupRow) {
+	switch row.Family {
+	case familyReceipt:
+		k.Receipts.add(row.Sub)
+	case familyCut:
+		k.cut = Seq(row.Sub)
+	case familyLog:
+		var value []byte
+		k.Err = cmp.Or(k.Err, etf.Unmarshal(row.Value, &value))
+		k.addEntry(decodeLogEntry(row.Key, row.Sub, value))
+	default:
+		k.state = append(k.state, row)
+	}
+}
+
+func (k *backupKey) addEntry(e LogEntry) {
+	if e.Seq <= k.cut {
+		return
+	}
+	k.Log = append(k.Log, e)
+	for k.logSize += e.Size(); k.logSize > maxBackupLog; k.Omitted++ {
+		k.logSize -= k.Log[0].Size()
+		k.Log = k.Log[1:]
+	}
+}
+
+// flush yields the key if it has a record, and reports whether to continue.
+func (k *backupKey) flush(yield func(BackedUp) bool) bool {
+	s := assemble(k.state)
+	k.Record, k.Elements, k.Err = s.Record, s.Elements, cmp.Or(s.Err, k.Err)
+	slices.Sort(k.Receipts.Hashes)
+	return !k.Record.Exists && k.Err == nil || yield(k.BackedUp)
 }
 
 // assemble decodes the sorted rows of one key. It ignores elements that were waiting to be swept.

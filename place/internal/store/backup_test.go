@@ -17,7 +17,7 @@ func expectBackup(t *testing.T, s *Space, want map[string]Record) {
 	counts, err := BackupKinds(bytes.NewReader(b.Bytes()))
 	must(t, err)
 	n, last := 0, ""
-	must(t, ReadBackup(&b, s.name, nil, func(got Stored) bool {
+	must(t, ReadBackup(&b, s.name, nil, func(got BackedUp) bool {
 		if got.Err != nil || got.Key <= last || !same(got.Record, want[got.Key]) {
 			t.Errorf("key %q after %q: %s, %v", got.Key, last, describe(got.Record), got.Err)
 		}

@@ -98,7 +98,7 @@ func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
 		return
 	}
 	for _, r := range c.Receipts {
-		writes = append(writes, Row{Key: e.receiptKey(r.ID), Value: r.encode()})
+		writes = append(writes, Row{Key: receiptKey(e.key, r.ID), Value: r.encode()})
 	}
 	if len(c.Statements) > 0 {
 		e.shard.expiring.commitWith(e.rows, writes, c.Statements, done)

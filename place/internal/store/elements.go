@@ -30,7 +30,11 @@ const MaxCommit = 4<<20 - 4<<10
 
 // Size bounds the stored size of a record.
 func (r Record) Size() int {
-	return len(r.Data) + RemindersSize(r.Reminders) + r.Calls.Size() + len(r.Index)*IndexEntrySize
+	n := len(r.Data) + RemindersSize(r.Reminders) + r.Calls.Size() + len(r.Index)*IndexEntrySize
+	for _, retry := range r.Retries {
+		n += 128 + len(retry.Error)
+	}
+	return n
 }
 
 // RemindersSize bounds the stored size of reminders.

@@ -77,6 +77,10 @@ func (s *Space) Log(ctx context.Context, q LogQuery) (page LogPage, err error) {
 	d := s.d
 	err = s.viewShardOf(ctx, q.Key, func(tx *db.Tx, id shardID) error {
 		page = LogPage{}
+		// Release f29c4384 deletes a key without a cut.
+		if _, exists, err := d.shards.Lookup(tx, id.key(stateKey(q.Key))); err != nil || !exists {
+			return err
+		}
 		after, before := q.From, Seq("\x7f")
 		if q.Backward {
 			if after = ""; q.From != "" {
@@ -182,6 +186,43 @@ func (s *Shard) Cuts(ctx context.Context, after LogEntry) (list []LogEntry, err 
 		list = append(list, LogEntry{Key: row.Key.Name, Seq: Seq(row.Key.Sub)})
 	}
 	return list, err
+}
+
+// LastCut returns the number of the latest cut of a key, or "".
+func (s *Shard) LastCut(ctx context.Context, key string) (last Seq, _ error) {
+	for {
+		rows, err := s.scan(ctx, LogEntry{Key: key, Seq: last}.cutRow().Next(), 1)
+		if err != nil || len(rows) == 0 || rows[0].Key.Name != key {
+			return last, err
+		}
+		last = Seq(rows[0].Key.Sub)
+	}
+}
+
+// HasUncutEntries reports whether a key has log entries that no cut hides.
+func (s *Shard) HasUncutEntries(ctx context.Context, key string) (bool, error) {
+	for from := (Key{Family: familyLog, Name: key}); ; {
+		rows, err := s.scan(ctx, from, 1)
+		if err != nil || len(rows) == 0 || rows[0].Key.Name != key {
+			return false, err
+		}
+		e := decodeLogEntry(key, rows[0].Key.Sub, rows[0].Value)
+		cut, err := s.LastCut(ctx, key)
+		if err != nil || e.Seq > cut {
+			return err == nil, err
+		}
+		e.Seq = cut
+		from = e.row().Next()
+	}
+}
+
+// PutEntries stores entries that have their numbers.
+func (s *Shard) PutEntries(ctx context.Context, entries []LogEntry) error {
+	var writes []Row
+	for _, e := range entries {
+		writes = e.appendWrites(writes)
+	}
+	return await(ctx, func(done func(error)) { s.rows.Commit(writes, done) })
 }
 
 // SweepCut deletes the entries that a cut hides, as far as free allows, and then the cut if none is left. It asks in

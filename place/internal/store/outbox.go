@@ -40,6 +40,11 @@ type Item struct {
 
 	Carried string `etf:",omitempty"` // a carry.Set
 
+	// Cause replaces ID as the cause of the receiver's turn. Origin and Instance are the lineage of that cause.
+	Cause    string `etf:",omitempty"`
+	Origin   []byte `etf:",omitempty"`
+	Instance string `etf:",omitempty"`
+
 	// Stream is that of a ready post which a split has taken out of the shard that gave it its number.
 	Stream string `etf:",omitempty"`
 
@@ -49,6 +54,8 @@ type Item struct {
 	Failed   int64  `etf:",omitempty"`
 	// FirstFailed is 0 if an older build has counted the attempts.
 	FirstFailed int64 `etf:",omitempty"`
+	// RetryAt is the time of the next attempt at a post, which keeps its place meanwhile.
+	RetryAt int64 `etf:",omitempty"`
 
 	Tenant   string `etf:",omitempty"` // of a job, if its type has place.LimitBy
 	Urgent   bool   `etf:",omitempty"`
@@ -65,7 +72,7 @@ type Item struct {
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
 	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + 2*len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
-		len(i.Carried) + 2*len(i.Tenant) + len(i.Named)
+		len(i.Carried) + 2*len(i.Tenant) + len(i.Named) + len(i.Cause) + len(i.Origin) + len(i.Instance)
 }
 
 // Queued is an item and the key of its row, which is one of these:
@@ -305,8 +312,9 @@ func (d *DB) present(ctx context.Context, rows []db.Row[rowKey, []byte]) ([]db.R
 // ErrNoLetter is place.ErrNoDeadLetter.
 var ErrNoLetter = errors.New("no such dead letter")
 
-// Resolve removes a dead letter, and with retry posts it to its shard again.
-func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) error {
+// Resolve removes a dead letter, and with retry posts it to its shard again. It returns the item, unless that is
+// damaged.
+func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) (Item, error) {
 	key := shardID{shard.Space, shard.Slot}.key(Key{Family: familyDead, Name: id})
 	value, ok, err := d.shards.Lookup(tx, key)
 	if err == nil && !ok {
@@ -315,13 +323,16 @@ func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) error {
 	if err == nil {
 		err = d.shards.Delete(tx, key)
 	}
-	if err != nil || !retry {
-		return err
+	if err != nil {
+		return Item{}, err
 	}
 	q, err := decodeItem(Row{Value: value})
-	if err != nil {
-		return err
+	if !retry {
+		return q.Item, nil
 	}
-	q.Attempts, q.Error, q.Failed, q.FirstFailed, q.Deaths, q.Due = 0, "", 0, 0, 0, 0
-	return d.Post(tx, shard, d.now(), q.Item)
+	if err != nil {
+		return Item{}, err
+	}
+	q.Attempts, q.Error, q.Failed, q.FirstFailed, q.Deaths, q.Due, q.RetryAt = 0, "", 0, 0, 0, 0, 0
+	return q.Item, d.Post(tx, shard, d.now(), q.Item)
 }

@@ -27,9 +27,9 @@ type Receipt struct {
 
 // receiptKey has a hash of the entity's key, which must not remain after a deletion, and its bucket, by which a
 // split finds its shard.
-func (e *Entry) receiptKey(id string) Key {
-	sum := sha256.Sum256([]byte(e.key))
-	return Key{Family: familyReceipt, At: int64(BucketOf(e.key)), Name: base64.RawURLEncoding.EncodeToString(sum[:15]), Sub: id}
+func receiptKey(key, id string) Key {
+	sum := sha256.Sum256([]byte(key))
+	return Key{Family: familyReceipt, At: int64(BucketOf(key)), Name: base64.RawURLEncoding.EncodeToString(sum[:15]), Sub: id}
 }
 
 // The row of a receipt has no room for another field that earlier releases would skip. So the detail is in a second
@@ -90,7 +90,7 @@ func (e *Entry) Receipt(ctx context.Context, id string) (r Receipt, ok bool, err
 
 func (e *Entry) receiptRow(ctx context.Context, id string) (r Receipt, ok bool, err error) {
 	rows, err := e.shard.Rows(ctx)
-	row := Row{Key: e.receiptKey(id)}
+	row := Row{Key: receiptKey(e.key, id)}
 	if err == nil {
 		row.Value, ok, err = rows.Get(ctx, row.Key)
 	}

@@ -12,6 +12,7 @@ import (
 
 func init() {
 	banyan.RegisterType[Reminder]("#{}")
+	banyan.RegisterType[Retry]("#{}")
 	banyan.RegisterType[recordRow]("#{}")
 }
 
@@ -26,6 +27,16 @@ type Record struct {
 	Tables    []uint64     // the ids of the tables that Data refers to; none in a Simple store
 	Calls     Calls        // none in a Simple store
 	Index     []IndexEntry // likewise
+	Retries   []Retry      // likewise
+}
+
+// Retry is the history of a reminder that has failed. Earlier releases drop it, and count the failures again.
+type Retry struct {
+	Reminder     []byte // a digest of its name and time
+	Failures     int
+	First, Until int64
+	GivenUp      bool   `etf:",omitempty"`
+	Error        string `etf:",omitempty"`
 }
 
 // Reminder has the fields of place.Reminder.
@@ -70,6 +81,7 @@ type recordRow struct {
 	Tables    []uint64 `etf:",omitempty"`
 	Calls     []byte   `etf:",omitempty"`
 	Index     []byte   `etf:",omitempty"`
+	Retries   []Retry  `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
@@ -85,7 +97,7 @@ func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	if err != nil {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
-	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index}, row.Wake, nil
+	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index, row.Retries}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -98,7 +110,7 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	state := Row{Key: stateKey(key), Delete: !r.Exists}
 	if r.Exists {
 		var err error
-		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index)}
+		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index), r.Retries}
 		if state.Value, err = etf.Marshal(row); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// The keys of Banyan's own kinds agree with jobs, reminders and other keys, which an operator's edit leaves as they
+// are. So an edit is refused unless nothing depends on the key.
+
+func init() { banyan.RegisterError("place.protected", ErrProtected) }
+
+// runKind is the kind of package workflow.
+const runKind = "banyan_workflow"
+
+// run is the state of runKind.
+type run interface{ Unfinished() bool }
+
+const (
+	deskCommands = `use "banyan job" to pause jobs, "banyan dead" for those that have failed, and a deploy to change a limit or a schedule`
+	runCommands  = `use "banyan workflow retry", "cancel" or "abandon"`
+)
+
+// checkReplaceable returns an error unless an operator may set or restore the keys of a kind.
+func checkReplaceable(kind string) error {
+	switch kind {
+	case deskKind:
+		return fmt.Errorf("%w: %s has the permits and schedules of jobs: %s", ErrProtected, kind, deskCommands)
+	case runKind:
+		return fmt.Errorf("%w: a run with another state would repeat or skip steps: %s, or restore the cluster", ErrProtected, runCommands)
+	}
+	return nil
+}
+
+// checkDeletable returns an error unless an operator may delete a key.
+func (l *localKind) checkDeletable(ctx context.Context, key string) error {
+	switch l.kind.d.name {
+	case deskKind:
+		for name, t := range l.p.office.jobs {
+			if key == deskKey("cron", name) && t.cron != "" || key == deskKey("limit", name) && t.d.job.limited() {
+				return fmt.Errorf("%w: job %q needs the key %q: %s", ErrProtected, name, key, deskCommands)
+			}
+		}
+	case runKind:
+		record, elements, err := l.record(ctx, key)
+		if err != nil {
+			return err
+		}
+		if _, state := l.show(ctx, record, elements); state != nil {
+			if r, ok := state.value.(run); ok && r.Unfinished() {
+				return fmt.Errorf("%w: run %q has not finished, and would leave its steps and its parent behind: %s", ErrProtected, key, runCommands)
+			}
+		}
+	}
+	return nil
+}
+
+// checkDiscardable returns an error unless an operator may discard a dead letter.
+func checkDiscardable(letter store.Item) error {
+	if id, ofRun := strings.CutPrefix(letter.From, runKind+":"); ofRun {
+		return fmt.Errorf(`%w: run %q or its parent would wait for ever: fix the cause, and use "banyan dead retry"`, ErrProtected, id)
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place/internal/logs"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// A restore puts the log entries of a deleted key back under their old numbers. So cursors stay valid, and consumers do
+// not get the entries again. They are written after the state, oldest first: the log is complete if it has the newest.
+
+func init() { // they may get fields
+	banyan.RegisterCall[restoreLogQuery]("")
+	banyan.RegisterCall[putEntriesBack]("")
+	banyan.RegisterError("place.foreign_log", logs.ErrForeign)
+}
+
+// restoredLogPiece bounds the entries of one request.
+const restoredLogPiece = 1 << 20
+
+// logEnds returns the newest entry of each log, without its data. entries is ordered by log and number.
+func logEnds(entries []store.LogEntry) (ends []store.LogEntry) {
+	for i, e := range entries {
+		if i+1 == len(entries) || entries[i+1].Log != e.Log {
+			ends = append(ends, store.LogEntry{Log: e.Log, Seq: e.Seq, At: e.At})
+		}
+	}
+	return ends
+}
+
+// compareLogs reports whether the logs of a key lack entries of the backup, and whether they have later ones.
+func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.LogEntry) (missing, later bool, _ error) {
+	for _, log := range l.kind.d.logs {
+		var end store.LogEntry
+		if i := slices.IndexFunc(ends, func(e store.LogEntry) bool { return e.Log == log.name }); i >= 0 {
+			end = ends[i]
+		}
+		after, err := l.log(ctx, store.LogQuery{Log: log.name, Key: key, From: end.Seq, Limit: 1})
+		if err != nil {
+			return false, false, err
+		}
+		later = later || len(after.Entries) > 0
+		if end.Seq == "" || log.keep > 0 && l.p.clock.Until(end.At) < -log.keep {
+			continue
+		}
+		upTo, err := l.log(ctx, store.LogQuery{Log: log.name, Key: key, From: end.Seq + "\x00", Backward: true, Limit: 1})
+		if err != nil {
+			return false, false, err
+		}
+		missing = missing || len(upTo.Entries) == 0 || upTo.Entries[0].Seq != end.Seq
+	}
+	return missing, later, nil
+}
+
+// restoreLog sends the log entries of e, and returns a caveat or "".
+func (r Remote) restoreLog(ctx context.Context, e BackupEntity) (caveat string, _ error) {
+	for rest := e.log; len(rest) > 0; {
+		n := 0
+		for size := 0; n < len(rest) && size < restoredLogPiece; n++ {
+			size += rest[n].Size()
+		}
+		_, err := banyan.Call(ctx, r.at, restoreLogQuery{e.Kind, putEntriesBack{e.Key, rest[:n]}}, banyan.Timeout(leaveTime))
+		if errors.Is(err, logs.ErrForeign) {
+			return "the log is not restored, because the backup is of another database", nil
+		}
+		if err != nil {
+			return "", fmt.Errorf("place: %s: the state is restored, but the log is not complete; repeat the restore: %w",
+				receiverName(e.Kind, e.Key), err)
+		}
+		rest = rest[n:]
+	}
+	return "", nil
+}
+
+type restoreLogQuery struct {
+	Kind string
+	Put  putEntriesBack
+}
+
+func (m restoreLogQuery) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+	return answerFor(s, self, m.Kind, func(ctx context.Context, l *localKind) (bool, error) {
+		if err := checkKey(m.Kind, m.Put.Key); err != nil {
+			return false, err
+		}
+		_, err := callShard(ctx, l.shardOf(m.Put.Key), m.Put, banyan.Timeout(leaveTime))
+		return true, olderHolder(err)
+	})
+}
+
+// putEntriesBack asks a shard to store log entries of a key under the numbers that they have.
+type putEntriesBack struct {
+	Key     string
+	Entries []store.LogEntry
+}
+
+func (putEntriesBack) Idempotent() bool { return true }
+
+func (m putEntriesBack) Call(s *shard, self *banyan.Self) (bool, error) {
+	if s.tenure.logbook == nil {
+		return false, fmt.Errorf("%w: kind %q has no logs", errors.ErrUnsupported, s.kind.d.name)
+	}
+	answerAside(self, func(ctx context.Context) (bool, error) {
+		defer s.watched.changed(m.Key)
+		return true, s.tenure.logbook.PutBack(ctx, m.Key, m.Entries)
+	})
+	return false, nil
+}
+
+// hasOrphanedLog reports whether the key, which does not exist, has log entries that no deletion has hidden. Release
+// f29c4384 leaves them.
+func (a *activation) hasOrphanedLog(ctx context.Context) (bool, error) {
+	if a.kind == nil || len(a.d.logs) == 0 || !a.kind.space.Indexed() {
+		return false, nil
+	}
+	return a.tenure.store.HasUncutEntries(ctx, a.key)
+}

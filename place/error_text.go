@@ -1,0 +1,244 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/typereg"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// This is the only file that judges an error by its text. It does so in two cases:
+//
+//   - The error has come without a verdict: from a node or a receipt of an earlier release, or from Erlang. Then the
+//     rules of release 00f144bd apply, which relies on them.
+//   - An error of I/O has no type, because the program has formatted it with %v or its library declares none. Then
+//     only the patterns apply that a program is unlikely to produce on its own.
+
+// clauses matches a text in which one of the patterns begins a clause.
+func clauses(patterns ...string) *regexp.Regexp {
+	return regexp.MustCompile(`(?:^|: |\n)(` + strings.Join(patterns, "|") + `)`)
+}
+
+const (
+	endOfClause = `(?:$|[:,\n]| \[banyan:)`
+
+	networkErrnos = `connection (?:refused|reset by peer|timed out)|broken pipe|i/o timeout|no route to host|` +
+		`network is (?:down|unreachable)|resource temporarily unavailable|use of closed network connection`
+	fileErrnos = `no such file or directory|no space left on device|too many open files|input/output error|` +
+		`read-only file system|disk quota exceeded|bad file descriptor|cannot allocate memory|short write`
+	fileOperations = `open|openat|read|write|stat|lstat|mkdir|mkdirat|remove|unlinkat|sync|close|seek|truncate|chmod|chown|` +
+		`chdir|readdirent|readlink|fork/exec|rename|link|symlink`
+)
+
+// These match what the standard library and database drivers print: an operation with its object, or a prefix.
+var (
+	// misconfigured errors come wrapped in transient ones.
+	misconfigured = clauses(`x509: `, `tls: `, `unsupported protocol scheme "`)
+
+	transient = clauses(
+		`(?:dial|read|write|accept|proxyconnect|readfrom|writeto) (?:tcp|udp|unix)\w*[ :]`,
+		`(?:read|write) \S+: (?:`+networkErrnos+`)`,
+		`lookup \S+(?: on \S+:|: no such host)`,
+		`(?:Get|Head|Post|Put|Patch|Delete|Options) "\w+://`,
+		`unexpected EOF`+endOfClause,
+		`(?:net/http|http2): `, `io: read/write on closed pipe`,
+		`driver: bad connection`, `sql: (?:connection is already|database is) closed`, `database is locked`+endOfClause,
+		`.*\(SQLSTATE (?:08|40|53|55P|57)\w+\)`, `failed to connect to \x60`, `conn (?:closed|busy)`+endOfClause,
+		`pq: (?:deadlock detected|could not serialize|the database system is|sorry, too many|terminating connection)`,
+		`Error (?:1040|1205|1213)(?: \(\w{5}\))?: `,
+		`rpc error: code = (?:Unavailable|DeadlineExceeded|ResourceExhausted|Aborted) desc`)
+
+	lasting = clauses(
+		`(?:`+fileOperations+`) (?:/|\.\.?/|[A-Z]:\\)\S*(?: \S+)?: `,
+		`(?:`+fileOperations+`) \S*[./]\S*(?: \S+)?: (?:permission denied|file exists|file already closed|(?:is|not) a directory)`,
+		`(?:`+fileOperations+`) \S+(?: \S+)?: (?:`+fileErrnos+`)`,
+		`listen (?:tcp|udp|unix)\w*[ :]`, `exec: "`, `exit status \d+`+endOfClause,
+		`(?:sql|sql/driver|pq|redis): `, `.*\(SQLSTATE \w{5}\)`, `Error \d{4} \(\w{5}\): `,
+		`rpc error: code = \w+ desc`)
+)
+
+// These match words that a program may well say itself, so they apply only to an error without a verdict.
+var (
+	bareTransient = clauses(`(?:` + networkErrnos + `|EOF)` + endOfClause)
+	bareLasting   = clauses(`(?:` + fileErrnos + `)` + endOfClause)
+	codecFailure  = clauses(`its state cannot be saved: `, `the stored state cannot be read`,
+		`(?:post|job|post \S+): \S+ cannot be saved: `, `place: Once cannot compare`, `the stored data is damaged`,
+		`place: remind "[^"]*": field `)
+)
+
+// searchable bounds the time of a match. The cause of an error comes last.
+func searchable(text string) string {
+	const limit = 4 << 10
+	if len(text) > limit {
+		return text[:limit/2] + "\n" + text[len(text)-limit/2:]
+	}
+	return text
+}
+
+// ioClass is failure.OfIO, also for an error that has no type. flattened says that the program has formatted it with
+// %v.
+func ioClass(err error) (class failure.Class, flattened bool) {
+	text := searchable(err.Error())
+	class = failure.OfIO(err)
+	var pattern *regexp.Regexp
+	switch {
+	case class == failure.Unavailable && misconfigured.MatchString(text): // package tls has errors without a type
+		return failure.Internal, false
+	case class != failure.Refusal:
+		return class, false
+	case misconfigured.MatchString(text):
+		class, pattern = failure.Internal, misconfigured
+	case transient.MatchString(text):
+		class, pattern = failure.Unavailable, transient
+	case lasting.MatchString(text):
+		class, pattern = failure.Internal, lasting
+	default:
+		return failure.Refusal, false
+	}
+	for e := range failure.Causes(err) {
+		if at := pattern.FindStringSubmatchIndex(searchable(e.Error())); at != nil && at[2] == 0 { // such as sql.ErrNoRows
+			return class, false
+		}
+	}
+	return class, true
+}
+
+// mentionsIO reports whether a text may have paths, addresses or statements.
+func mentionsIO(text string) bool { return ioClassOfText(searchable(text)) != failure.Refusal }
+
+func ioClassOfText(text string) failure.Class {
+	switch {
+	case misconfigured.MatchString(text):
+		return failure.Internal
+	case strings.Contains(text, string(failure.MarkUnavailable)), transient.MatchString(text), bareTransient.MatchString(text):
+		return failure.Unavailable
+	case strings.Contains(text, string(failure.MarkInternal)), lasting.MatchString(text), bareLasting.MatchString(text):
+		return failure.Internal
+	}
+	return failure.Refusal
+}
+
+// verdictOfText judges an error that has come without a verdict.
+func verdictOfText(text string) failure.Verdict {
+	if v, _, marked := cutRetryMark(text); marked {
+		v.Withheld = strings.HasSuffix(text, errOtherSuspect.Error())
+		return v
+	}
+	// A single word may well be in the program's own error.
+	mentions := func(errs ...error) bool {
+		return slices.ContainsFunc(errs, func(e error) bool {
+			return strings.Contains(e.Error(), " ") && plaintext.Mentions(text, e.Error())
+		})
+	}
+	marked := strings.Contains(text, string(failure.MarkTemporary))
+	v := causeOfText(text, marked, mentions)
+	v.Throttled = v.Class == failure.Unavailable && (marked || mentions(throttling...))
+	if mentions(ErrOutboxFull) {
+		v.After = backPressurePause
+	}
+	switch {
+	case mentions(ErrStateTooLarge, db.ErrTooLarge):
+		return failure.Verdict{Temporary: marked, Text: textTooLarge}
+	case mentions(ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused):
+		return failure.Verdict{Temporary: marked}
+	}
+	return v
+}
+
+func causeOfText(text string, marked bool, mentions func(...error) bool) failure.Verdict {
+	died := func(how string) bool { return plaintext.Mentions(text, how) }
+	switch {
+	case died("process died in the call: panic"):
+		return defect(failure.AlwaysDoubt)
+	case died("process died in the call"), died("connection lost in the call"), died("process died before the call"):
+		return outage(textProcessFailed, failure.AlwaysDoubt)
+	case mentions(store.ErrCommitRefused) && !strings.Contains(text, string(failure.MarkUnavailable)):
+		return refusedCommit
+	case mentions(banyan.ErrReplyLost):
+		return failure.Verdict{Class: failure.Internal, Temporary: marked, Doubt: failure.AlwaysDoubt, Text: textInternal}
+	case mentions(defects...):
+		return defect(failure.NoDoubt)
+	}
+	for _, o := range outages {
+		if mentions(o.errs...) {
+			return outage(o.text, o.doubt)
+		}
+	}
+	text = searchable(text)
+	switch io := ioClassOfText(text); {
+	case codecFailure.MatchString(text):
+		return defect(failure.NoDoubt)
+	case marked && io == failure.Refusal:
+		return outage(textUnavailable, failure.DoubtIfPassed)
+	case marked, io == failure.Unavailable:
+		return outage(textUnavailable, failure.AlwaysDoubt)
+	case io == failure.Internal:
+		return defect(failure.AlwaysDoubt)
+	}
+	return failure.Verdict{}
+}
+
+// portable returns a handler's error such that earlier releases find it temporary if this one does. It adds a mark to
+// the text of an error that only its type gives away.
+func portable(err error) error {
+	form, ok := typereg.Errors()
+	here := classify(err)
+	if !ok || !here.Temporary {
+		return err
+	}
+	switch there := classify(form.Error(form.Term(err))); {
+	case there.Temporary:
+		return err
+	case isMarkedTemporary(err):
+		return failure.MarkTemporary.Wrap(err)
+	case here.Class == failure.Unavailable:
+		return failure.MarkUnavailable.Wrap(err)
+	case here.Class == failure.Internal:
+		return failure.MarkInternal.Wrap(err)
+	}
+	return err
+}
+
+// retryMark begins the text of the answer to a post, unless that is a plain failure. A number follows: the delay in
+// nanoseconds, or -1 for a permanent failure.
+const retryMark = "[banyan:retry "
+
+func withRetryMark(v failure.Verdict, text string) string {
+	if !v.Permanent && v.After == 0 && !strings.HasPrefix(text, retryMark) {
+		return text
+	}
+	number := int64(v.After)
+	if v.Permanent {
+		number = -1
+	}
+	return retryMark + strconv.FormatInt(number, 10) + "] " + text
+}
+
+// cutRetryMark is the reverse of withRetryMark.
+func cutRetryMark(text string) (v failure.Verdict, rest string, found bool) {
+	tail, marked := strings.CutPrefix(text, retryMark)
+	number, rest, _ := strings.Cut(tail, "] ")
+	n, err := strconv.ParseInt(number, 10, 64)
+	if !marked || err != nil {
+		return failure.Verdict{}, text, false
+	}
+	return failure.Verdict{Permanent: n < 0, After: time.Duration(max(n, 0))}, rest, true
+}
+
+// warnOfFlattened logs the first error of a handler on this node that only its text shows to be one of I/O.
+func (p *Placer) warnOfFlattened(name string, err error) {
+	if !p.flattenedLogged.Load() && classify(err).Flattened && !p.flattenedLogged.Swap(true) {
+		p.node.Logger().Warn("I/O error was recognized only by its text", "name", name, "error", err,
+			"remedy", "wrap it with %w instead of %v, or mark it with place.Temporary")
+	}
+}

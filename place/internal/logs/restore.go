@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package logs
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// ErrForeign is the error of PutBack for an entry whose number the shard has not reached.
+var ErrForeign = errors.New("the log entries are from another database")
+
+var errNotSwept = errors.New(`a consumer has not had the entries of the deleted key yet: see "banyan entity consumers"`)
+
+// sweepTime is how long PutBack waits for the entries of a deleted key to be swept.
+const sweepTime = 5 * time.Second
+
+// PutBack stores entries that a key had before it was deleted. It skips the logs that this build does not declare.
+func (b *Book) PutBack(ctx context.Context, key string, entries []store.LogEntry) error {
+	b.mu.Lock()
+	last := store.NewSeq(b.token, b.last)
+	b.mu.Unlock()
+	var list []store.LogEntry
+	for _, e := range entries {
+		if _, declared := b.kind.Keep[e.Log]; declared {
+			e.Key = key
+			list = append(list, e)
+		}
+	}
+	if slices.ContainsFunc(list, func(e store.LogEntry) bool { return e.Seq > last }) {
+		return ErrForeign
+	}
+	if err := b.awaitSweep(ctx, key); err != nil { // a cut would hide them, and have them deleted
+		return err
+	}
+	err := b.shard.PutEntries(ctx, list)
+	b.mu.Lock()
+	b.putBack = true
+	b.mu.Unlock()
+	pace.Poke(b.kick)
+	return err
+}
+
+func (b *Book) awaitSweep(ctx context.Context, key string) error {
+	for began := time.Now(); ; {
+		cut, err := b.shard.LastCut(ctx, key)
+		switch {
+		case err != nil || cut == "":
+			return err
+		case time.Since(began) > sweepTime:
+			return errNotSwept
+		case !pace.Sleep(ctx, pace.ScanRetry/2):
+			return ctx.Err()
+		}
+	}
+}

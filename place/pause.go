@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+func init() { // they may get fields
+	banyan.RegisterCall[pauseJobs]("")
+	banyan.RegisterCast[pausesChanged]("")
+}
+
+// AllWork is the name for [Remote.PauseJobs] that pauses all jobs, posts, reminders and consumers. Calls and casts are
+// still handled. It is independent of the pauses of job types, which outlast its end.
+const AllWork = "*"
+
+// PauseJobs stops all nodes from starting jobs of a type, or [AllWork], also after a restart. Running work finishes,
+// and work can still be added. A node that misses the announcement follows within five seconds.
+func (r Remote) PauseJobs(ctx context.Context, name string) error {
+	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
+	return notStarted(err)
+}
+
+// ResumeJobs is the reverse of [Remote.PauseJobs].
+func (r Remote) ResumeJobs(ctx context.Context, name string) error {
+	_, err := banyan.Call(ctx, r.at, pauseJobs{name, false})
+	return notStarted(err)
+}
+
+type pauseJobs struct {
+	Job    string
+	Paused bool
+}
+
+func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
+	p, o := s.p, s.p.office
+	if !o.polls {
+		return false, fmt.Errorf("place: node %s has no jobs", p.node.Name())
+	}
+	answerAside(self, func(ctx context.Context) (bool, error) {
+		paused, err := p.store.Paused(ctx)
+		if err == nil && !o.canPause(m.Job, paused) {
+			err = errors.New(`there is no such type: "banyan job ls" lists them`)
+		}
+		if err == nil {
+			err = p.store.SetPaused(ctx, m.Job, m.Paused)
+		}
+		if err != nil {
+			return false, fmt.Errorf("place: job %q: %w", m.Job, err)
+		}
+		p.node.Logger().Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
+		o.pauses.changed()
+		for member := range p.cluster.Members() {
+			if !member.State.Over() && member.Name != p.node.Name() {
+				_ = banyan.Cast(banyan.NoWait(o.context), At(member.Name).at, pausesChanged{}) // see pausesValid
+			}
+		}
+		return true, nil
+	})
+	return false, nil
+}
+
+func (o *office) canPause(name string, paused []string) bool {
+	if kind, ok := strings.CutPrefix(name, placehook.RemindersOf); name == AllWork || ok && o.receivers[kind] != nil {
+		return true
+	}
+	return o.jobType(name) != nil || slices.ContainsFunc(o.jobStats(paused), func(j JobStats) bool { return j.Name == name })
+}
+
+type pausesChanged struct{}
+
+func (pausesChanged) Cast(s *remoteServer, _ *banyan.Self) error {
+	s.p.office.pauses.changed()
+	return nil
+}
+
+// pauseList is a node's copy of the stored names of what is paused. The office reads it at each poll.
+type pauseList struct {
+	o    *office
+	news pace.News // that a read has ended
+
+	mu    sync.Mutex // a leaf
+	names []string
+	read  time.Time // when the last read ended; zero: none has succeeded
+	// current is false until the first read, and from an announcement until the next. No work starts meanwhile.
+	current bool
+	changes int       // that were announced
+	since   time.Time // names has been the same
+	reading bool
+}
+
+const (
+	pausesRefresh = 3 * time.Second
+	// pausesValid is the age of the list from which jobs wait for the next read. Other work does not, since it must not
+	// depend on the Raft group of the list.
+	pausesValid = 5 * time.Second
+)
+
+func (s *pauseList) known() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.names
+}
+
+// lists reports whether a name, or AllWork, is paused. With mu held.
+func (s *pauseList) lists(name string) bool {
+	return slices.Contains(s.names, name) || slices.Contains(s.names, AllWork)
+}
+
+// holds reports whether jobs of a type must wait. If so, the runners reconsider when that may have changed.
+func (s *pauseList) holds(job string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	age := time.Since(s.read)
+	if !s.current || age > pausesRefresh {
+		s.startRead()
+	}
+	return s.lists(job) || !s.current || age > pausesValid
+}
+
+// delay returns how long posts, reminders or consumers that go by a name must wait before they ask again, or 0.
+func (s *pauseList) delay(name string) time.Duration {
+	if !s.o.polls || !s.o.p.store.Upgraded() { // nothing can be paused
+		return 0
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case !s.current:
+		s.startRead()
+		return pace.MinScanPause
+	case s.lists(name):
+		return time.Second
+	}
+	return 0
+}
+
+// await returns when delay is 0. It reports false if ctx is done first.
+func (s *pauseList) await(ctx context.Context, name string) bool {
+	for s.delay(name) > 0 {
+		changed := s.news.Wait()
+		if s.delay(name) > 0 && changed.Wait(ctx) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// poll reads the list, in case an announcement was lost.
+func (s *pauseList) poll() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.startRead()
+}
+
+// startRead must be called with mu held.
+func (s *pauseList) startRead() {
+	if changes := s.changes; !s.reading {
+		s.reading = true
+		s.o.spawn(func() { s.refresh(changes) })
+	}
+}
+
+// refresh reads the list. changes is the number of announcements before it.
+func (s *pauseList) refresh(changes int) {
+	ctx, cancel := context.WithTimeout(s.o.life, store.Timeout)
+	defer cancel()
+	names, err := s.o.p.store.Paused(ctx)
+	if err != nil {
+		pace.Sleep(s.o.life, pace.ScanRetry)
+	}
+	s.mu.Lock()
+	s.reading = false
+	switch {
+	case changes != s.changes:
+	case err == nil:
+		if !slices.Equal(s.names, names) {
+			s.since = time.Now()
+		}
+		s.names, s.read, s.current = names, time.Now(), true
+	case s.current: // a part of the database is unavailable: keep the last list
+		s.read = time.Now()
+	}
+	s.mu.Unlock()
+	s.news.Tell()
+	s.o.reconsiderJobs()
+}
+
+// changed is called when the stored list may have changed.
+func (s *pauseList) changed() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.current = false
+	s.changes++
+	s.startRead()
+}
