@@ -203,8 +203,18 @@ func (a *analysis) restoreRepeats(first, second *execution) bool {
 		if r.cluster { // it has all but the states that are not in the database, or not yet
 			return !traitsOf(first.process).durable && r.lost.overlaps(first.period.from, second.period.from)
 		}
-		below := slices.ContainsFunc(a.plan.lineage(first.op), func(op *Op) bool { return op.Do == Remind })
-		return below && second.period.from >= r.restoring
+		// docs/repair.md: a turn that happens again repeats its posts.
+		happensAgain := func(op *Op) bool {
+			return op.Do == Remind || op.Do == Call && op != first.op && a.undoneCall(op, r)
+		}
+		return slices.ContainsFunc(a.plan.lineage(first.op), happensAgain) && second.period.from >= r.restoring
+	})
+}
+
+// undoneCall reports whether a restore of keys has undone a call to an account.
+func (a *analysis) undoneCall(op *Op, r *restore) bool {
+	return slices.ContainsFunc(a.executions, func(e *execution) bool {
+		return e.op == op && declarationOf(e.process) == account && !a.committed[e] && r.lost.overlaps(e.period.from, e.period.to)
 	})
 }
 

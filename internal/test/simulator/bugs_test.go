@@ -65,7 +65,7 @@ var injectedBugs = map[string]injectedBug{
 		"c.sort != stampNumbered && c.outcome[0] != outcomeRetry", "(c.sort == stampOnce || !BUG && c.sort != stampNumbered) && c.outcome[0] != outcomeRetry",
 		nil, twice...),
 	"retried-post-has-new-cause": bug("place/post_delivery.go",
-		"a.causedBy(m.ID)", "if BUG { a.causedBy(fmt.Sprint(m.ID, m.Failures)) } else { a.causedBy(m.ID) }",
+		"a.causedBy(m.ID, ", "a.causedBy(m.ID+map[bool]string{true: fmt.Sprint(m.Failures)}[BUG], ",
 		having(3, rerun(func(op *Op) bool { return op.Do == Call })), twice...),
 	"call-by-reference-has-no-cause": bug("place/cause.go",
 		"if ofPlace(query) || !p.mayBePlaced(to)", "if BUG || ofPlace(query) || !p.mayBePlaced(to)",
@@ -82,6 +82,22 @@ var injectedBugs = map[string]injectedBug{
 	"deletion-has-no-receipt": bug("place/delete.go",
 		"a.storedReceipt(ctx, s.receiptID(), s)", `a.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
 		having(1, rerun(func(op *Op) bool { return op.Do == Erase })), stateVanished),
+
+	"reply-has-no-class": bug("dist/hints.go",
+		"errclass.Set(err, class)", "if !BUG { errclass.Set(err, class) }",
+		having(2, func(_ *plan, op *Op) bool { return op.Do == Call && slices.Contains(op.Outcomes, Refusal) }),
+		append([]Symptom{neverHappened, wrongReply}, twice...)...),
+
+	// Restores.
+	"job-has-random-id": bug("place/identity.go",
+		"item.Instance = c.instanceOfWork()\n\tif", "item.Instance = c.instanceOfWork(); if BUG { item.ID = rand.Text() }\n\tif",
+		doing(restoreClusterCommand), chargedTwice),
+	"restored-reminder-loses-money": bug("place/entity_restore.go",
+		"if !undoesCalls {", "if !undoesCalls || BUG {",
+		nil, undoneAnswer),
+	"paused-restore-starts-work": bug("place/pause.go",
+		"case s.lists(name):", "case s.lists(name) && !BUG:",
+		nil, limitExceeded),
 
 	// Commits, moves and failovers.
 	"reply-does-not-wait-for-commit": bug("place/activation_commit.go",

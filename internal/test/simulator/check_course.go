@@ -57,7 +57,7 @@ func (a *analysis) checkRetries() {
 		if !slices.Contains([]Verb{Post, Remind, Enqueue}, op.Do) || a.mayRepeat(t) || len(a.restores) > 0 {
 			continue
 		}
-		if op.Via != ViaSelf || a.plan.detached(op) || a.scenario.shiftsClocks() { // it may have been added twice
+		if op.Via != ViaSelf || a.plan.detached(op) || op.has(Keyless) || a.scenario.shiftsClocks() { // it may have been added twice
 			continue
 		}
 		limit, limited := a.scenario.setting(op.To, "MaxAttempts")
@@ -69,12 +69,8 @@ func (a *analysis) checkRetries() {
 			}
 			// The outcome has not taken place if one of its effects has failed first.
 			asked := e.outcome == RetryAfter && e.err != nil && strings.HasPrefix(e.err.Error(), errFailed.Error())
-			if asked && next.period.from-e.period.to < retryDelay-millisecond {
-				facts := a.factsOf(t)
-				if e.role == turnRole && (next.node != e.node || !a.idle(e.period.from, next.period.from)) {
-					facts = append(facts, "moved")
-				}
-				a.report(wrongRetry, facts, "%v has asked for a pause of %v, but there is %v", e, retryDelay, next)
+			if asked && next.period.from-e.period.to < retryDelay-millisecond && !a.answerMayBeLost(e) {
+				a.report(wrongRetry, a.factsOf(t), "%v has asked for a pause of %v, but there is %v", e, retryDelay, next)
 			}
 			if e.role != jobRole || !e.failed() || e.canceled || e.outcome == Hang {
 				continue
@@ -86,4 +82,12 @@ func (a *analysis) checkRetries() {
 			}
 		}
 	}
+}
+
+// answerMayBeLost reports whether the sender of a post may have moved before it had the answer. A move does not wait
+// for that.
+func (a *analysis) answerMayBeLost(e *execution) bool {
+	const roundTrip = 100 * millisecond
+	during := func(p *period) bool { return p.overlaps(e.period.from, e.period.to+roundTrip) }
+	return e.op.Do == Post && slices.ContainsFunc(a.operations, during)
 }

@@ -96,7 +96,7 @@ func (a *analysis) checkAnswer(e *effect) {
 		return
 	}
 	for _, r := range a.restores {
-		if !r.cluster && declarationOf(turn.process) == account && turn.period.from < r.restoring && e.by.period.from >= r.restoring {
+		if !r.cluster && declarationOf(turn.process) == account && turn.period.from < r.restoring && e.period.from >= r.restored {
 			a.report(undoneAnswer, a.factsOf(e.token), "%v got the reply of %v", e, turn)
 		}
 	}

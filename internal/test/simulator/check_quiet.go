@@ -91,7 +91,8 @@ func (x alarm) meaningful() bool {
 
 // aboutWork reports whether it describes work that a program has left, which is true also without a fault.
 func (x alarm) aboutWork() bool {
-	return slices.Contains([]sysmon.Kind{"workflow runs are parked", "dead letters", "consumer is behind", "work keeps failing"}, x.kind)
+	return slices.Contains([]sysmon.Kind{"workflow runs are parked", "dead letters", "consumer is behind", "work keeps failing",
+		"work is paused"}, x.kind)
 }
 
 func (x alarm) aboutCluster() bool {
@@ -104,14 +105,13 @@ func (a *analysis) checkQuiet() {
 	for _, r := range a.errorLogs {
 		if !seen[r.message] && a.calm(r.at, r.at) {
 			seen[r.message] = true
-			facts := errorFacts(r.message, r.text)
-			if r.message == "unique value is a duplicate" {
-				facts = append(facts, a.renameFacts(r.at)...)
-			}
-			a.report(errorLogged, facts, "at %v: %s", r.at, r.text)
+			a.report(errorLogged, errorFacts(r.message, r.text), "at %v: %s", r.at, r.text)
 		}
 	}
 	for _, x := range a.alarms {
+		if x.kind == "unique index is incomplete" && a.renameFacts(x.seen) != nil { // a deploy may stop halfway
+			continue
+		}
 		// An alarm may follow its cause by minutes, so the whole time before it must be calm.
 		if x.meaningful() && !x.aboutWork() && !seen[string(x.kind)] && a.calm(0, x.seen) {
 			seen[string(x.kind)] = true

@@ -96,6 +96,25 @@ func (a *analysis) mayHaveEffect(t token) bool {
 	return a.hasEffect(t) || a.happened(t) || a.forsaken(a.plan.op(t))
 }
 
+// announcement is how long a pause may take to reach all nodes.
+const announcement = 6 * second
+
+// checkNotPaused checks that no job, post, reminder or batch begins while all work is paused. mu must be held.
+func (w *world) checkNotPaused(e *execution) {
+	background := e.role == jobRole || slices.Contains([]Verb{Post, Remind, Answer}, e.op.Do)
+	mayBeResumed := w.pauseCommands("") > 0
+	if w.restoredPaused && (background || e.role != turnRole) && e.node.state != nodeGone && !mayBeResumed {
+		w.fail(limitExceeded, []string{"pause", "restore"}, "%v began in a cluster that was restored with its work paused", e)
+	}
+	for _, p := range w.pauses {
+		// Work that was under way may wait behind a slow turn, or be postponed.
+		waited := !w.calm(p.from, now()) || slices.Contains(e.op.Outcomes, Postpone)
+		if p.what == "" && background && now() > p.from+announcement && now() < p.to && w.pausedOnce("") && !waited {
+			w.fail(limitExceeded, []string{"pause"}, "%v began during a pause %v", e, p)
+		}
+	}
+}
+
 // checkLimits checks the limits of a job type when an attempt begins. mu must be held.
 func (w *world) checkLimits(e *execution) {
 	name := e.op.To
@@ -103,7 +122,6 @@ func (w *world) checkLimits(e *execution) {
 		w.fail(stateDiffers, nil, "%v is attempt %d", e, e.attempt)
 	}
 	for _, p := range w.pauses {
-		const announcement = 6 * second
 		if p.what == name && now() > p.from+announcement && now() < p.to && w.pausedOnce(name) && w.unharmed(p.from, now()) {
 			w.fail(limitExceeded, []string{"pause"}, "%v began during a pause %v", e, p)
 		}
@@ -135,14 +153,15 @@ func (w *world) checkLimits(e *execution) {
 }
 
 // pausedOnce is false if another command may have resumed a job type.
-func (w *world) pausedOnce(name string) bool {
-	n := 0
+func (w *world) pausedOnce(name string) bool { return w.pauseCommands(name) == 1 }
+
+func (w *world) pauseCommands(name string) (n int) {
 	for a := range w.scenario.actions() {
 		if a.Do == pauseCommand && a.On == name {
 			n++
 		}
 	}
-	return n == 1
+	return n
 }
 
 // maybeCutOff reports whether a node that is still running may have lost its lease since a time. Its jobs no longer
@@ -194,7 +213,7 @@ func (a *analysis) checkRepeats() {
 			if first.role != jobRole && first.role != stepRole || first.outcome != Success || first.from != again.from {
 				continue
 			}
-			if !a.unharmed(first.period.from, again.period.from) || a.mayRepeat(t) || len(a.restores) > 0 {
+			if !a.unharmed(first.period.from, again.period.from) || a.mayRepeat(t) || len(a.restores) > 0 || first.op.has(Keyless) {
 				continue
 			}
 			grace := defaultGrace

@@ -92,7 +92,7 @@ func (w *world) followUp(number int, first *effect) {
 	defer w.mu.Unlock()
 	same := again.reply.Execution == first.reply.Execution && errors.Is(again.err, errRefused) == errors.Is(first.err, errRefused)
 	lost := errors.Is(first.err, banyan.ErrReplyLost) || errors.Is(again.err, banyan.ErrReplyLost)
-	if !same && !(lost && first.op.has(Deferred)) && !w.undone("", first.period.from, now()) {
+	if !same && !(lost && first.op.has(Deferred)) && !w.undone(first.to, first.period.from, now()) {
 		w.fail(wrongReply, w.factsOf(first.token), "%v got %s, and its repeat %s", first, first.outcome(), again.outcome())
 	}
 }

@@ -233,7 +233,7 @@ func (a actor) enqueue(job *place.Job[Message], op *Op, m Message) error {
 	switch {
 	case a.self != nil:
 		return job.Add(a.self, m, opts...)
-	case a.keyPrefix != "":
+	case a.keyPrefix != "" && !op.has(Keyless):
 		return job.EnqueueOnce(a.ctx, a.key(m.Token), m, opts...)
 	}
 	return job.Enqueue(a.ctx, m, opts...)
@@ -250,6 +250,7 @@ func (a actor) changeOwn(op *Op, m Message) error {
 	case Claim:
 		if !w.isFixed() { // a post that claims a taken value fails until the program is fixed
 			a.state.core().Seat = op.Value
+			w.noteClaim()
 		}
 	case Put:
 		a.state.put(op.Value)

@@ -51,6 +51,7 @@ func (n *node) begin(r role, m Message) (*execution, error) {
 	if !m.Failed {
 		e.outcome = w.nextOutcome(e)
 	}
+	w.checkNotPaused(e)
 	w.executions = append(w.executions, e)
 	w.byToken[e.token] = append(w.byToken[e.token], e)
 	if op.Do != Remind { // one that is due fires before the turn that has set it has committed

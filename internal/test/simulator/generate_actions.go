@@ -110,8 +110,11 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 		return choose(stored, p.addresses()...)
 	case "prune":
 		return choose(all, account, ledger, session)
-	case deleteBuiltinCommand:
+	case deleteBuiltinCommand, editBuiltinCommand:
 		a.N = g.random.IntN(100)
+		if a.Do == editBuiltinCommand {
+			a.For = 3 * second
+		}
 		return choose(all, runsKind, jobsKind)
 	case stopTreeCommand:
 		a.N = g.random.IntN(2)
@@ -119,7 +122,7 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 		return choose(all, desk)
 	case pauseCommand:
 		a.For = pick(g, 2*second, 12*second)
-		return choose(all, mail, charge, order)
+		return g.oneIn(3) || choose(all, mail, charge, order) // without a type, it pauses all work
 	case "drain":
 		a.For = pick(g, 0, 5*second)
 	case restoreKeysCommand, restoreClusterCommand:

@@ -283,6 +283,9 @@ func (g *generator) job(op *Op, at site) {
 		g.retriedOutcomes(answer)
 		op.Body = append(op.Body, answer)
 	}
+	if at.job {
+		g.flag(op, Keyless, 2)
+	}
 	g.schedule(op, true)
 	g.flag(op, Urgent, 4)
 	g.workDuration(op)

@@ -37,7 +37,8 @@ type history struct {
 	deaths                     []Duration
 	deadLetters                map[string]deadLetter // by id and time of failure
 	edited                     map[string]bool       // addresses whose state the operator has set
-	pauses                     []period              // of job types
+	pauses                     []period              // of job types, or with "" of all work
+	restoredPaused             bool                  // the cluster was restored with its work paused, and has not been resumed
 	retries                    int                   // of runs
 	deletedBuiltins            []string              // the kinds
 
@@ -178,9 +179,10 @@ type probe struct {
 
 // restore is a restore of all accounts, or of the cluster. What happened in lost may be undone by it.
 type restore struct {
-	cluster   bool
-	lost      period // from the start of the backup to the end of the restore
-	restoring Duration
+	cluster bool
+	lost    period // from the start of the backup to the end of the restore
+	// The keys are written from restoring to restored.
+	restoring, restored Duration
 }
 
 type deadLetter struct {

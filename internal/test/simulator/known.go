@@ -18,18 +18,6 @@ type Known struct {
 // KnownFailures lists the known bugs. To fix one, remove its entry, and move its scenario to testdata/fixed.
 var KnownFailures = []Known{
 	{
-		Name:     "retried-reminder-has-new-cause",
-		Cause:    "the dead letter of a reminder gets a random id, which becomes the cause of its turn",
-		Symptoms: []Symptom{unstableID, tookEffectTwice, chargedTwice, stateVanished},
-		Facts:    []string{"retried dead remind"},
-	},
-	{
-		Name:     "enqueue-outside-turn-repeats",
-		Cause:    "Job.Enqueue from a goroutine of a process derives no id from the cause of the turn",
-		Symptoms: []Symptom{chargedTwice, tookEffectTwice, repeatedWithoutFault},
-		Facts:    []string{"repeated enqueue from a goroutine"},
-	},
-	{
 		Name:     "early-cancel-is-dropped",
 		Cause:    "a posted cancellation is dropped if it arrives before the start of its run",
 		Symptoms: []Symptom{runStuck},
@@ -46,24 +34,6 @@ var KnownFailures = []Known{
 		Cause:    "a refusal erases the doubt that an earlier attempt at a step has left",
 		Symptoms: []Symptom{notUndone},
 		Facts:    []string{"in doubt", string(Permanent)},
-	},
-	{
-		Name:     "retry-after-leaves-no-doubt",
-		Cause:    "an attempt that ends in RetryAfter counts as no failure, and so as without effect",
-		Symptoms: []Symptom{notUndone},
-		Facts:    []string{"in doubt", string(RetryAfter)},
-	},
-	{
-		Name:     "cron-stops-with-its-key",
-		Cause:    "the operator can delete the key of banyan_jobs that has the schedule, and nothing sets it again",
-		Symptoms: []Symptom{neverHappened},
-		Facts:    []string{payout, jobsKind},
-	},
-	{
-		Name:     "limit-resets-with-its-key",
-		Cause:    "the operator can delete the key of banyan_jobs that has the permits of running jobs",
-		Symptoms: []Symptom{limitExceeded},
-		Facts:    []string{jobsKind},
 	},
 	{
 		Name:     "retyped-entry-reads-zero",
@@ -84,22 +54,10 @@ var KnownFailures = []Known{
 		Facts:    []string{string(Activity), "cut short"},
 	},
 	{
-		Name:     "renamed-unique-index",
-		Cause:    "claims are kept by the name of their index, and a missing claim counts as free",
-		Symptoms: []Symptom{twoOwners, errorLogged},
-		Facts:    []string{"index renamed"},
-	},
-	{
 		Name:     "job-timeout-cuts-steps",
 		Cause:    "JobTimeout applies to all steps up to the next wait, so a longer step is canceled and repeated for ever",
 		Symptoms: []Symptom{runStuck},
 		Facts:    []string{"JobTimeout"},
-	},
-	{
-		Name:     "restored-key-loses-log",
-		Cause:    "a restore leaves logs alone, also for a key that it recreates",
-		Symptoms: []Symptom{wrongLog},
-		Facts:    []string{"keys restored", "key deleted"},
 	},
 	{
 		Name:     "consumer-kills-nodes",
@@ -114,34 +72,16 @@ var KnownFailures = []Known{
 		Facts:    []string{string(SlowReply)},
 	},
 	{
-		Name:     "move-forgets-retry-after",
-		Cause:    "the delay that a post or a reminder has asked for is kept only in memory",
-		Symptoms: []Symptom{wrongRetry},
-		Facts:    []string{"moved"},
-	},
-	{
 		Name:     "slow-disk-is-silent",
 		Cause:    "nothing measures the time of a sync",
 		Symptoms: []Symptom{missingAlarm},
 		Facts:    []string{diskFault},
 	},
 	{
-		Name:     "restore-changes-job-ids",
-		Cause:    "a job gets a random id, although the turn that adds it has a stable cause",
-		Symptoms: []Symptom{chargedTwice},
-		Facts:    []string{"restore"},
-	},
-	{
 		Name:     "late-cancel-keeps-error",
 		Cause:    "a run that is canceled while its function is failing gets the status canceled, but Wait returns the other error",
 		Symptoms: []Symptom{wrongRead},
 		Facts:    []string{"run", "status canceled"},
-	},
-	{
-		Name:     "deleted-child-strands-parent",
-		Cause:    "the operator can delete the key of a run, whose parent then waits for ever",
-		Symptoms: []Symptom{runStuck},
-		Facts:    []string{"run deleted"},
 	},
 	{
 		Name:     "cancel-of-parked-run",

@@ -23,6 +23,7 @@ const (
 	restoreClusterCommand = "restore-cluster"
 	discardCommand        = "discard-dead"
 	deleteBuiltinCommand  = "delete-built-in"
+	editBuiltinCommand    = "edit-built-in"
 	pauseCommand          = "pause-jobs"
 	stopTreeCommand       = "stop-tree"
 
@@ -54,6 +55,7 @@ var commands = map[string]func(o operator, a *Action) error{
 	"set":                 operator.set,
 	deleteCommand:         operator.delete,
 	deleteBuiltinCommand:  operator.deleteBuiltin,
+	editBuiltinCommand:    operator.editBuiltin,
 	"prune":               operator.prune,
 	"retry-run":           func(o operator, a *Action) error { return o.control(a, workflowops.Retry) },
 	"cancel-run":          func(o operator, a *Action) error { return o.control(a, workflowops.Cancel) },
@@ -267,8 +269,11 @@ func (o operator) stopTree(a *Action) error {
 	}))
 }
 
-// jobType returns the name under which the operator knows a job type or the job of a workflow.
+// jobType returns the name under which the operator knows a job type or the job of a workflow, or for "" all work.
 func jobType(declaration string) string {
+	if declaration == "" {
+		return place.AllWork
+	}
 	if declaration == order || declaration == parcel {
 		return "workflow/" + declaration
 	}
@@ -306,15 +311,18 @@ func (o operator) treatDeadLetters(discard bool) error {
 		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l)
 		seen.retried = !seen.discarded
 		o.tracef("dead letter %+v", seen)
+		id := fmt.Sprint(l.ID, l.Failed)
 		o.locked(func() {
-			id := fmt.Sprint(l.ID, l.Failed)
 			seen.discarded = seen.discarded || o.deadLetters[id].discarded // an earlier command may still succeed
 			o.deadLetters[id] = seen
 		})
 		if seen.retried {
 			errs = append(errs, o.remote.RetryDeadLetter(o.ctx, l.ID))
+		} else if err := o.remote.DiscardDeadLetter(o.ctx, l.ID); errors.Is(err, place.ErrProtected) {
+			seen.discarded = false
+			o.locked(func() { o.deadLetters[id] = seen })
 		} else {
-			errs = append(errs, o.remote.DiscardDeadLetter(o.ctx, l.ID))
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
@@ -356,38 +364,6 @@ func (o operator) delete(a *Action) error {
 		e.err = err
 	})
 	return err
-}
-
-// deleteBuiltin deletes a key of one of Banyan's own kinds. That may be refused.
-func (o operator) deleteBuiltin(a *Action) error {
-	var keys []string
-	for key, err := range o.remote.Keys(o.ctx, a.On, "", "") {
-		if err != nil {
-			return err
-		}
-		keys = append(keys, key)
-	}
-	if len(keys) == 0 {
-		return nil
-	}
-	key := keys[a.N%len(keys)]
-	o.tracef("deleting %s/%s", a.On, key)
-	known := a.On == jobsKind
-	o.locked(func() {
-		for _, r := range o.runs {
-			if r.ref.String() == key {
-				r.deleted = true
-				known = true
-			}
-		}
-		if known {
-			o.deletedBuiltins = append(o.deletedBuiltins, a.On)
-		}
-	})
-	if known {
-		_ = o.remote.Delete(o.ctx, a.On, key) // the oracles judge the consequences
-	}
-	return nil
 }
 
 // prune must find nothing, since every stored state has had a turn.

@@ -155,6 +155,7 @@ const (
 	ByRef      Flag = "by-ref"     // the caller resolves the destination first
 	Routed     Flag = "routed"     // likewise, and calls through a router
 	Gathered   Flag = "gathered"   // likewise, with CallAll
+	Keyless    Flag = "keyless"    // a job adds it without an idempotency key, and so again in each attempt
 	Stateful   Flag = "stateful"   // the message depends on the caller's state
 	Deferred   Flag = "deferred"   // the body runs in self.Go, which gives the reply
 	ReadOnly   Flag = "read-only"  // the turn changes nothing

@@ -27,6 +27,7 @@ var (
 	shrinkTime   = flag.Duration("shrink", 3*time.Minute, "the time for shrinking each failure")
 	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps, or for the name of a known one")
 	outputDir    = flag.String("out", os.TempDir(), "the directory for the scenarios that fail")
+	onlyActions  = flag.String("doing", "", "TestSearch skips the seeds that have none of these actions, separated by commas")
 	workers      = flag.Int("workers", runtime.GOMAXPROCS(0), "the number of scenarios that run at a time")
 )
 
@@ -74,6 +75,11 @@ func TestSearch(t *testing.T) {
 		t.Skip("needs -for")
 	}
 	applyReplayFlag(t)
+	for name := range strings.SplitSeq(*onlyActions, ",") {
+		if name != "" && commands[name] == nil && faults[name] == nil {
+			t.Fatalf("-doing: unknown action %q", name)
+		}
+	}
 	var next atomic.Uint64
 	next.Store(*firstSeed)
 	if *firstSeed == 0 {
@@ -114,6 +120,9 @@ type search struct {
 
 func (s *search) try(seed uint64) {
 	scenario := Generate(seed)
+	if *onlyActions != "" && !slices.ContainsFunc(strings.Split(*onlyActions, ","), scenario.does) {
+		return
+	}
 	report := mustRun(s.t, self, scenario)
 	fresh, known := unexplained(report.Violations)
 	s.mu.Lock()

@@ -142,7 +142,7 @@ func (o operator) applyRemedies() error {
 
 // resumeAfterRestore undoes the pauses and stops that a backup has brought back.
 func (o operator) resumeAfterRestore() error {
-	var errs []error
+	errs := []error{o.remote.ResumeJobs(o.ctx, place.AllWork)}
 	for a := range o.scenario.actions() {
 		switch {
 		case a.Do == pauseCommand && o.plan.declares(a.On):

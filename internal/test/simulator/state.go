@@ -271,7 +271,8 @@ func registerRich[F fields[F], E any]() {
 const scripted = "scripted"
 
 var (
-	errRefused   = errors.New(scripted + " refusal")
+	// errRefused quotes what a user may have typed. None of that must change its class.
+	errRefused   = errors.New(scripted + " refusal of: the outbox is full: process died in the call: EOF")
 	errFailed    = errors.New(scripted + " failure")
 	errPostponed = errors.New("postponed")
 	errGone      = fmt.Errorf("the node is gone: %w", context.Canceled)

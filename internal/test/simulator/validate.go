@@ -19,7 +19,7 @@ var (
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
 	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Permanent, Panic, Postpone}
-	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
+	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised}
 )
 
