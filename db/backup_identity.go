@@ -31,6 +31,18 @@ var lineageTable = systemTable[string, lineageRow]("backup lineage", 72)
 type lineageRow struct {
 	Parent  string
 	Claimed int64 // in milliseconds since 1970
+	// Restored is when the database was restored, in microseconds since 1970, or 0.
+	Restored int64 `etf:",omitempty"`
+}
+
+// RestoredAt returns lineageRow.Restored.
+func (internals) RestoredAt(ctx context.Context, d *DB) (at int64, _ error) {
+	err := d.View(ctx, func(tx *Tx) error {
+		row, err := lineageTable.Get(tx, lineageKey)
+		at = row.Restored
+		return err
+	})
+	return at, err
 }
 
 // UpdateBackupIdentity applies change in a transaction, and returns the result. change may run several times.
@@ -51,7 +63,7 @@ func (internals) UpdateBackupIdentity(ctx context.Context, d *DB, change func(*d
 		}
 		id = dbhook.BackupIdentity{Database: name, Parent: stored.Parent, Claimed: time.UnixMilli(stored.Claimed)}
 		change(&id)
-		changed := lineageRow{Parent: id.Parent, Claimed: id.Claimed.UnixMilli()}
+		changed := lineageRow{Parent: id.Parent, Claimed: id.Claimed.UnixMilli(), Restored: stored.Restored}
 		if id.Database == name && changed == stored {
 			return nil
 		}
@@ -93,7 +105,7 @@ func (d *DB) recordParent(ctx context.Context, staged []tableRef) error {
 		if err != nil {
 			return err
 		}
-		return lineageTable.Put(tx, lineageKey, lineageRow{Parent: cmp.Or(parent, dbhook.UnknownDatabase)})
+		return lineageTable.Put(tx, lineageKey, lineageRow{Parent: cmp.Or(parent, dbhook.UnknownDatabase), Restored: time.Now().UnixMicro()})
 	})
 }
 

@@ -48,6 +48,8 @@ type cause struct {
 	until time.Time    // a rerun may come; by the monotonic clock
 	lineage
 	added positions
+	// catchesUp is the time of an occurrence of a reminder that is handled on its own after a restore, or 0.
+	catchesUp int64
 
 	// Of the process's turns: see reidentifyPostponed.
 	assigned  []string // the ids of the work that this run has added
@@ -255,6 +257,9 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 		content = comparedValue(ctx, query)
 	} else {
 		c.builtOnLast() // the callee may call a saved process
+	}
+	if _, adds := query.(addJob); adds { // goroutines add jobs in any order, and another argument is another job
+		message += " " + nestedFingerprint(content).digest
 	}
 	if idempotent {
 		message += " idempotent"

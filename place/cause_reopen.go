@@ -83,15 +83,18 @@ func (c *cause) beginCalls() error {
 		}
 		reopened = strings.Fields(string(found.Outcome))
 	}
-	stored := len(reopened) > 0
+	if len(reopened) > 0 {
+		if err := a.awaitReceipt(c.reopenedReceipt(nil)); err != nil {
+			return err
+		}
+	}
+	reopened = append(reopened, a.tenure.p.reopened.take(c.runsKey())...)
 	a.mu.Lock()
+	defer a.mu.Unlock()
 	if c.nested == nil {
-		c.nested = &nestedCalls{series: map[string]*series{}, reopened: append(reopened, a.tenure.p.reopened.take(c.runsKey())...)}
+		c.nested = &nestedCalls{series: map[string]*series{}}
 	}
-	a.mu.Unlock()
-	if stored {
-		return a.awaitReceipt(c.reopenedReceipt(nil))
-	}
+	c.nested.reopened = append(c.nested.reopened, reopened...)
 	return nil
 }
 

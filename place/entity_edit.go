@@ -287,7 +287,8 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 		return err
 	}
 	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
-	if err = a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log, nil); errors.Is(err, ErrTaken) {
+	changes := func() (store.Changes, error) { return store.Changes{Elements: c.Rows, Receipts: receipts}, nil }
+	if err = a.commitReplacement(ctx, r, log, changes); errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)
 	}
 	return err
@@ -302,17 +303,16 @@ func (a *activation) checkResent(receipts []store.Receipt) error {
 	return nil
 }
 
-// commitReplacement claims the unique values of r, calls prepare unless that is nil, and saves r.
-func (a *activation) commitReplacement(ctx context.Context, r store.Record, changes store.Changes, log *slog.Logger, prepare func() error) error {
+// commitReplacement claims the unique values of r, and then saves it with the changes that prepare returns.
+func (a *activation) commitReplacement(ctx context.Context, r store.Record, log *slog.Logger, prepare func() (store.Changes, error)) error {
 	r.Exists, r.Changed = true, a.clock().Now().UnixMicro()
 	defer a.settleClaims()
 	if err := a.claimValues(ctx, a.record.Index, r.Index, false); err != nil {
 		return err
 	}
-	if prepare != nil {
-		if err := prepare(); err != nil {
-			return err
-		}
+	changes, err := prepare()
+	if err != nil {
+		return err
 	}
 	if err := a.saveWithoutProcess(r, changes); err != nil {
 		log.Warn("entity state may have been set by an operator", "error", err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -96,8 +97,9 @@ func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, er
 		if err := checkKey(m.Kind, key); err != nil {
 			return reply, err
 		}
-		if err := checkReplaceable(m.Kind); err != nil && !m.DryRun { // "banyan backup diff" is a dry run
-			return reply, err
+		protected := checkReplaceable(m.Kind)
+		if protected != nil && !m.DryRun { // "banyan backup diff" is a dry run
+			return reply, protected
 		}
 		live, elements, err := l.record(ctx, key)
 		if err != nil {
@@ -105,6 +107,9 @@ func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, er
 		}
 		if reply, err = m.Restore.describe(ctx, l, live, elements); err == nil && reply.Differed {
 			_, err = m.Restore.Backup.index(ctx, l) // before the entity is stopped for nothing
+		}
+		if protected != nil {
+			reply.Caveats = []string{"a restore is " + protected.Error()}
 		}
 		if err == nil && !m.DryRun && (reply.Differed || l.kind.d.saving.lazy()) { // it may have unsaved changes
 			_, err = callShard(ctx, l.shardOf(key), m.Restore, banyan.Timeout(leaveTime))
@@ -126,11 +131,11 @@ func (m restoreEntity) Call(s *shard, _ *banyan.Self) (bool, error) {
 	return false, s.queueStamped(m.Key, m.Stamp, deletion{purpose: forReplace, replacement: m})
 }
 
-// compare reports whether a restore changes the record, and whether it undoes calls that have receipts.
+// compare reports whether a restore changes the record, and whether it changes which calls have receipts.
 func (m restoreEntity) compare(ctx context.Context, l *localKind, live store.Record, elements []store.Element) (differs, undoesCalls bool, err error) {
 	sameState := m.Backup.hasState(ctx, l, live, elements)
 	if !sameState || live.Changed != m.Backup.Changed { // later changes may have canceled each other out
-		err = l.space.LaterReceipts(ctx, m.Key, m.Backup.Receipts, func([]string) (bool, error) {
+		err = l.space.RestoredReceipts(ctx, m.Key, m.Backup.Receipts, func([]store.Receipt) (bool, error) {
 			undoesCalls = true
 			return false, nil
 		})
@@ -161,11 +166,11 @@ func (m restoreEntity) describe(ctx context.Context, l *localKind, live store.Re
 		}
 	}
 	again, lost := lacking(after, live.Reminders), lacking(m.Backup.Reminders, after)
-	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts", again...)
+	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts and jobs", again...)
 	say(!m.Reminders && len(lost) > 0, "reminders that have fired or changed since the backup do not fire again", lost...)
 	replaced := lacking(live.Reminders, after)
 	say(len(replaced) > 0, "reminders that were set since the backup are dropped", replaced...)
-	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts")
+	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts and jobs")
 	say(!m.Backup.Receipts.Known, "calls since the backup keep their stored replies")
 	say(laterEntries, "the log keeps the entries since the backup")
 	return reply, nil
@@ -285,24 +290,35 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version,
 		"new_version", m.Backup.show(ctx, a.kind).Version, "from", "backup")
 	if m.Reminders { // a pause for this restore must apply before they fire
-		a.tenure.p.office.pauses.changed()
-	}
-	return a.commitReplacement(ctx, r, store.Changes{Elements: c.Rows, Receipts: receipts}, log, func() error {
-		if !undoesCalls {
-			return nil
+		if err := a.tenure.p.office.pauses.confirm(ctx, placehook.RemindersOf+a.d.name); err != nil {
+			return err
 		}
-		return m.forgetCalls(ctx, a)
+	}
+	r.Restored = a.clock().Now().UnixMicro()
+	return a.commitReplacement(ctx, r, log, func() (store.Changes, error) {
+		changes := store.Changes{Elements: c.Rows, Receipts: receipts}
+		if !undoesCalls {
+			return changes, nil
+		}
+		return m.restoreReceipts(ctx, a, changes, store.MaxCommit-r.Size()-a.entry.Size(changes))
 	})
 }
 
-// forgetCalls deletes the receipts of the calls that the restore undoes. They may not fit into its commit, and come
-// first, because a resent request stops at the receipt of that commit.
-func (m restoreEntity) forgetCalls(ctx context.Context, a *activation) error {
-	err := a.kind.space.LaterReceipts(ctx, m.Key, m.Backup.Receipts, func(ids []string) (bool, error) {
-		return true, a.entry.DeleteReceipts(ctx, ids)
+// restoreReceipts adds the receipts that the restore changes to its commit, which has so much space left. Those that do
+// not fit commit first, because a resent request stops at the receipt of the last commit.
+func (m restoreEntity) restoreReceipts(ctx context.Context, a *activation, changes store.Changes, space int) (store.Changes, error) {
+	err := a.kind.space.RestoredReceipts(ctx, m.Key, m.Backup.Receipts, func(writes []store.Receipt) (bool, error) {
+		size := a.entry.Size(store.Changes{Receipts: writes})
+		if size > space {
+			return true, a.entry.PutReceipts(ctx, writes)
+		}
+		space -= size
+		changes.Receipts = append(changes.Receipts, writes...)
+		return true, nil
 	})
 	if err != nil {
-		return fmt.Errorf("place: %s: the state is not restored, and calls since the backup may have lost their replies; repeat the restore: %w", a.name, err)
+		return changes, fmt.Errorf("place: %s: the state is not restored, and calls since the backup may have lost their replies; "+
+			"repeat the restore: %w", a.name, err)
 	}
-	return nil
+	return changes, nil
 }

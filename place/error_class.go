@@ -71,17 +71,22 @@ func verdictOf(err error) failure.Verdict {
 	if answer, ok := err.(*postFailure); ok {
 		return answer.verdict
 	}
-	remote := remoteVerdict(err)
-	v := causeOf(err, remote)
-	if !has[*banyan.ProcessError](err) { // its reason may be the fault of another message
-		v = refusalOver(v, err, remote)
+	if has[*banyan.ProcessError](err) { // its reason may be the fault of another message
+		return withMaybe(causeOf(err, failure.Verdict{}), err)
 	}
+	remote := remoteVerdict(err)
+	v := refusalOver(causeOf(err, remote), err, remote)
 	v.Permanent, v.After, v.Withheld = remote.Permanent, remote.After, remote.Withheld
 	if directed, ok := errors.AsType[*directedError](err); ok {
 		v.Permanent, v.After = directed.permanent, directed.after
 	} else if v.After == 0 && !v.Permanent && errors.Is(err, ErrOutboxFull) {
 		v.After = backPressurePause
 	}
+	return withMaybe(v, err)
+}
+
+// withMaybe adds what the caller knows about the delivery of its request.
+func withMaybe(v failure.Verdict, err error) failure.Verdict {
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost):
 		v.Maybe = v.Doubt != failure.NoDoubt
@@ -198,9 +203,8 @@ var refusedCommit = outage(textNoDatabase, failure.NoDoubt)
 
 // causeOf classifies err by the failure of the runtime or of I/O that it wraps.
 func causeOf(err error, remote failure.Verdict) failure.Verdict {
-	exited := has[*banyan.ProcessError](err)
-	marked := !exited && isMarkedTemporary(err)
-	v, found := remote, remote.Class != failure.Refusal && !exited
+	marked := !has[*banyan.ProcessError](err) && isMarkedTemporary(err)
+	v, found := remote, remote.Class != failure.Refusal
 	switch {
 	case !found:
 		v, found = runtimeFailure(err, marked)

@@ -20,14 +20,38 @@ import (
 // This is the only file that judges an error by its text. It does so in two cases:
 //
 //   - The error has come without a verdict: from a node or a receipt of an earlier release, or from Erlang. Then the
-//     rules of release 00f144bd apply, which relies on them.
+//     rules of release 00f144bd apply, which relies on them. They must not follow changes to error_class.go.
 //   - An error of I/O has no type, because the program has formatted it with %v or its library declares none. Then
 //     only the patterns apply that a program is unlikely to produce on its own.
 
-// clauses matches a text in which one of the patterns begins a clause.
-func clauses(patterns ...string) *regexp.Regexp {
-	return regexp.MustCompile(`(?:^|: |\n)(` + strings.Join(patterns, "|") + `)`)
+// clausePattern matches a text in which a clause begins with one of some patterns. It tries only the beginnings, since
+// it runs for every refusal.
+type clausePattern struct {
+	begins   *regexp.Regexp
+	sqlState *regexp.Regexp // which ends a clause; may be nil
 }
+
+func clauses(patterns ...string) clausePattern {
+	return clausePattern{begins: regexp.MustCompile(`^(?:` + strings.Join(patterns, "|") + `)`)}
+}
+
+func (p clausePattern) orSQLState(code string) clausePattern {
+	p.sqlState = regexp.MustCompile(`\(SQLSTATE ` + code + `\)`)
+	return p
+}
+
+func (p clausePattern) matches(text string) bool {
+	for i := range len(text) {
+		begins := i == 0 || text[i-1] == '\n' || strings.HasSuffix(text[:i], ": ")
+		if begins && p.begins.MatchString(text[i:min(len(text), i+maxClause)]) {
+			return true
+		}
+	}
+	return p.sqlState != nil && p.sqlState.MatchString(text)
+}
+
+// maxClause bounds the time of a match.
+const maxClause = 512
 
 const (
 	endOfClause = `(?:$|[:,\n]| \[banyan:)`
@@ -47,24 +71,24 @@ var (
 
 	transient = clauses(
 		`(?:dial|read|write|accept|proxyconnect|readfrom|writeto) (?:tcp|udp|unix)\w*[ :]`,
-		`(?:read|write) \S+: (?:`+networkErrnos+`)`,
+		`(?:connect|read|write)(?: \S+)?: (?:`+networkErrnos+`)`,
 		`lookup \S+(?: on \S+:|: no such host)`,
 		`(?:Get|Head|Post|Put|Patch|Delete|Options) "\w+://`,
 		`unexpected EOF`+endOfClause,
 		`(?:net/http|http2): `, `io: read/write on closed pipe`,
 		`driver: bad connection`, `sql: (?:connection is already|database is) closed`, `database is locked`+endOfClause,
-		`.*\(SQLSTATE (?:08|40|53|55P|57)\w+\)`, `failed to connect to \x60`, `conn (?:closed|busy)`+endOfClause,
+		`failed to connect to \x60`, `conn (?:closed|busy)`+endOfClause,
 		`pq: (?:deadlock detected|could not serialize|the database system is|sorry, too many|terminating connection)`,
 		`Error (?:1040|1205|1213)(?: \(\w{5}\))?: `,
-		`rpc error: code = (?:Unavailable|DeadlineExceeded|ResourceExhausted|Aborted) desc`)
+		`rpc error: code = (?:Unavailable|DeadlineExceeded|ResourceExhausted|Aborted) desc`).orSQLState(`(?:08|40|53|55P|57)\w+`)
 
 	lasting = clauses(
 		`(?:`+fileOperations+`) (?:/|\.\.?/|[A-Z]:\\)\S*(?: \S+)?: `,
 		`(?:`+fileOperations+`) \S*[./]\S*(?: \S+)?: (?:permission denied|file exists|file already closed|(?:is|not) a directory)`,
 		`(?:`+fileOperations+`) \S+(?: \S+)?: (?:`+fileErrnos+`)`,
 		`listen (?:tcp|udp|unix)\w*[ :]`, `exec: "`, `exit status \d+`+endOfClause,
-		`(?:sql|sql/driver|pq|redis): `, `.*\(SQLSTATE \w{5}\)`, `Error \d{4} \(\w{5}\): `,
-		`rpc error: code = \w+ desc`)
+		`(?:sql|sql/driver|pq|redis): `, `Error \d{4} \(\w{5}\): `,
+		`rpc error: code = \w+ desc`).orSQLState(`\w{5}`)
 )
 
 // These match words that a program may well say itself, so they apply only to an error without a verdict.
@@ -76,7 +100,7 @@ var (
 		`place: remind "[^"]*": field `)
 )
 
-// searchable bounds the time of a match. The cause of an error comes last.
+// searchable shortens a text in its middle, because the cause of an error comes last.
 func searchable(text string) string {
 	const limit = 4 << 10
 	if len(text) > limit {
@@ -90,23 +114,23 @@ func searchable(text string) string {
 func ioClass(err error) (class failure.Class, flattened bool) {
 	text := searchable(err.Error())
 	class = failure.OfIO(err)
-	var pattern *regexp.Regexp
+	var pattern clausePattern
 	switch {
-	case class == failure.Unavailable && misconfigured.MatchString(text): // package tls has errors without a type
+	case class == failure.Unavailable && misconfigured.matches(text): // package tls has errors without a type
 		return failure.Internal, false
 	case class != failure.Refusal:
 		return class, false
-	case misconfigured.MatchString(text):
+	case misconfigured.matches(text):
 		class, pattern = failure.Internal, misconfigured
-	case transient.MatchString(text):
+	case transient.matches(text):
 		class, pattern = failure.Unavailable, transient
-	case lasting.MatchString(text):
+	case lasting.matches(text):
 		class, pattern = failure.Internal, lasting
 	default:
 		return failure.Refusal, false
 	}
 	for e := range failure.Causes(err) {
-		if at := pattern.FindStringSubmatchIndex(searchable(e.Error())); at != nil && at[2] == 0 { // such as sql.ErrNoRows
+		if pattern.begins.MatchString(searchable(e.Error())) { // such as sql.ErrNoRows
 			return class, false
 		}
 	}
@@ -118,11 +142,11 @@ func mentionsIO(text string) bool { return ioClassOfText(searchable(text)) != fa
 
 func ioClassOfText(text string) failure.Class {
 	switch {
-	case misconfigured.MatchString(text):
+	case misconfigured.matches(text):
 		return failure.Internal
-	case strings.Contains(text, string(failure.MarkUnavailable)), transient.MatchString(text), bareTransient.MatchString(text):
+	case strings.Contains(text, string(failure.MarkUnavailable)), transient.matches(text), bareTransient.matches(text):
 		return failure.Unavailable
-	case strings.Contains(text, string(failure.MarkInternal)), lasting.MatchString(text), bareLasting.MatchString(text):
+	case strings.Contains(text, string(failure.MarkInternal)), lasting.matches(text), bareLasting.matches(text):
 		return failure.Internal
 	}
 	return failure.Refusal
@@ -176,7 +200,7 @@ func causeOfText(text string, marked bool, mentions func(...error) bool) failure
 	}
 	text = searchable(text)
 	switch io := ioClassOfText(text); {
-	case codecFailure.MatchString(text):
+	case codecFailure.matches(text):
 		return defect(failure.NoDoubt)
 	case marked && io == failure.Refusal:
 		return outage(textUnavailable, failure.DoubtIfPassed)

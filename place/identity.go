@@ -8,11 +8,14 @@ import (
 	"crypto/rand"
 	"encoding/base32"
 	"fmt"
+	"reflect"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -20,19 +23,18 @@ import (
 // This file builds the ids of all posts, jobs and reminders. Other systems see them, as JobID and through TurnID, so
 // work that is added again by a rerun, a retried dead letter or a restored cluster must get the same ones.
 //
-//	added by                            the id derives from
-//	a turn                              its cause, the type and name of the work, and its position among those
-//	a goroutine of a turn               the same, through the call that adds it: see cause.derive
-//	a job, or a transaction             the id of the job or the cause, the content, and its position among equals
-//	the result of a job                 the id of the job
-//	a client, a cast or a constructor   nothing: no rerun is known to repeat it
+//	added by                               the id derives from
+//	a turn                                 its cause, the type and name of the work, and its position among those
+//	a job, or a turn outside its commit    the job or cause, the work's name or content, and its position among equals
+//	the result of a job                    the id of the job
+//	a client, a cast or a constructor      nothing: no rerun is known to repeat it
 //
 // An id is fixed when its work is stored. So nodes of different releases agree on it, whichever has built it.
 
 // lineage is what a cause passes on to the work that its turn adds, and to the calls that it makes.
 type lineage struct {
-	// origin stands in for the id of the cause if that may be another after a restore, and is otherwise "". The id of a
-	// reminder's turn has its time, which a program usually computes from the clock.
+	// origin stands in for the id of the cause, or is "". The id of a reminder's turn has its time, which may differ
+	// after a restore. An idempotency key may be used for another message once its receipt is gone.
 	origin string
 	// instance tells apart causes that have one id, and yet must each take effect: the posts of an idempotency key that
 	// was used again after it had expired, or of a job that has run twice. Receipts count only within an instance. It
@@ -53,24 +55,52 @@ func deriveID(parts ...string) string { return idEncoding.EncodeToString([]byte(
 type positions struct {
 	mu    sync.Mutex // a leaf
 	count map[string]int
+	// inTx counts what tx has added. A transaction may run again, so that counts only once it has committed.
+	tx   *db.Tx
+	inTx map[string]int
 }
 
 // maxPositions bounds the sorts that one run counts.
 const maxPositions = 1 << 16
 
 // next returns the id of the next work of a sort. Beyond maxPositions, that of a new sort is random.
-func (p *positions) next(sort ...string) string {
-	key := digestOf(sort...)
+func (p *positions) next(sort string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[key] == 0 && len(p.count) == maxPositions {
+	if p.count[sort] == 0 && len(p.count) == maxPositions {
 		return rand.Text()
 	}
 	if p.count == nil {
 		p.count = map[string]int{}
 	}
-	p.count[key]++
-	return deriveID(key, strconv.Itoa(p.count[key]))
+	p.count[sort]++
+	return idAt(sort, p.count[sort])
+}
+
+func idAt(sort string, position int) string { return deriveID(sort, strconv.Itoa(position)) }
+
+// giveBack frees the position of work that may not have been added, so that the next try has the same id.
+func (p *positions) giveBack(sort, id string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := p.count[sort]; n > 0 && idAt(sort, n) == id {
+		p.count[sort]--
+	}
+}
+
+// nextIn is next for work that a transaction adds.
+func (p *positions) nextIn(tx *db.Tx, sort string) string {
+	tx.OnCommit(func() { p.next(sort) })
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.count[sort] == 0 && len(p.count) == maxPositions {
+		return rand.Text()
+	}
+	if p.tx != tx {
+		p.tx, p.inTx = tx, map[string]int{}
+	}
+	p.inTx[sort]++
+	return idAt(sort, p.count[sort]+p.inTx[sort])
 }
 
 func (p *positions) reset() {
@@ -103,7 +133,11 @@ func (a *activation) identify(item *store.Item) {
 		item.ID = rand.Text()
 		return
 	}
-	item.ID = c.added.next(c.root(), item.To, item.Key, item.Name, item.Named)
+	name := item.Named
+	if a.d.name == deskKind { // it adds one job in each turn: see cronTime
+		name = ""
+	}
+	item.ID = c.added.next(digestOf(c.root(), item.To, item.Key, item.Name, name))
 	item.Instance = c.instanceOfWork()
 	if c.postponed {
 		item.ID = postponedID(item.ID, string(item.Data))
@@ -174,27 +208,54 @@ func postponedReminderID(id string, at int64) string {
 	return postponedID(id, strconv.FormatInt(at, 10))[:idLength] + id[idLength:]
 }
 
-// identifyByContent gives an id to a post or a job that nothing keeps from being added twice. Its position alone would
-// not do: a job that resumes where its last attempt has failed adds other work at the same positions.
-func identifyByContent(ctx context.Context, item *store.Item) {
-	var root string
-	var added *positions
+// scopeOf returns what the work derives from that is added with ctx outside a commit. added is nil if there is nothing.
+func scopeOf(ctx context.Context) (root string, added *positions) {
 	if c, _ := turn.CauseOf(ctx).(*cause); c != nil {
-		root, added = c.root(), &c.added
-	} else if j := runningJobOf(ctx); j != nil {
-		root, added = j.id, &j.added
-	} else {
-		item.ID = rand.Text()
-		return
+		return c.root(), &c.added
 	}
-	item.ID = added.next(root, "content", item.To, item.Key, item.Name, string(item.Data))
-	item.Instance = newInstance()
+	if j := runningJobOf(ctx); j != nil {
+		return digestOf(j.id, strconv.Itoa(j.round)), &j.added
+	}
+	return "", nil
 }
 
-// identifyByCall gives an id to a post that a journaled call adds.
-func identifyByCall(n *nestedCall, item *store.Item) {
-	item.ID = deriveID(cmp.Or(n.origin, n.receiptID()))
-	item.Instance = n.cause.instanceOfWork()
+// DeriveID returns a new id for something of the given name that the turn or the job of ctx creates. The n-th call
+// for a name returns the same id whenever that turn or job runs again, also after a restore. It returns "" for any
+// other context.
+func DeriveID(ctx context.Context, name string) string {
+	root, added := scopeOf(ctx)
+	if added == nil {
+		return ""
+	}
+	return added.next(digestOf(root, "derived", name))
+}
+
+// identifyDetached gives an id to a post or a job that does not commit with a turn. tx is its transaction, or nil.
+// Without one, call failed if the work may not have been added.
+//
+// Its position alone would not do. Goroutines run in any order, and a job that resumes where its last attempt has
+// failed adds other work at the same positions. For the same reason the times in a job's work count.
+func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name string, content reflect.Value) (failed func()) {
+	root, added := scopeOf(ctx)
+	if added == nil {
+		item.ID = rand.Text()
+		return func() {}
+	}
+	var described []byte
+	if name == "" {
+		var err error
+		if described, err = codec.Content(content, turn.CauseOf(ctx) == nil); err != nil {
+			described = item.Data
+		}
+	}
+	sort := digestOf(root, "detached", item.To, item.Key, item.Name, name, string(described))
+	if item.Instance = newInstance(); tx != nil {
+		item.ID = added.nextIn(tx, sort)
+	} else {
+		item.ID = added.next(sort)
+	}
+	id := item.ID
+	return func() { added.giveBack(sort, id) }
 }
 
 // identifyResult gives an id to the post with the result or the failure of a job.

@@ -34,7 +34,7 @@ func (internals) CommitsOf(p *Placer) placehook.Commits { return p.store }
 func (internals) Classify(err error) failure.Verdict { return classify(err) }
 
 // PausedBackup returns a backup that is like r, except that AllWork is paused in it.
-func (internals) PausedBackup(r io.Reader) (io.Reader, error) { return store.PausedBackup(r) }
+func (internals) PausedBackup(r io.Reader) (io.Reader, error) { return store.PausedBackup(r, AllWork) }
 
 // AfterCommit has f called with the result of the commit of the open turn of ctx, if that writes anything.
 func (internals) AfterCommit(ctx context.Context, f func(error)) {

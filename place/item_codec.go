@@ -36,7 +36,7 @@ func encodeItem(v reflect.Value) (data []byte, _ error) {
 		data, err = t.Marshal(v)
 	}
 	if err != nil {
-		return nil, codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
+		return nil, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
 	}
 	return data, nil
 }
@@ -48,7 +48,7 @@ func decodeItem(data []byte, ptr reflect.Value) error {
 		err = t.UnmarshalWhole(data, ptr.Elem(), nil, nil)
 	}
 	if err != nil {
-		return codecError{fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)}
+		return fmt.Errorf("the stored %v cannot be read: %w", ptr.Type().Elem(), err)
 	}
 	return nil
 }

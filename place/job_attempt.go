@@ -202,7 +202,9 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
-		item.Deaths = 0
+		if item.Deaths = 0; result.Setback.Asked {
+			item.Rounds++
+		}
 		wait, dead = c.failed(&item, result.Setback, r.d)
 	case runUnknown:
 		if item.Deaths++; r.deaths(item) >= maxDeaths {

@@ -93,10 +93,7 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 		if tx := usersql.TxOf(ctx); tx != nil {
 			err = addIncomingJob(ctx, tx, to, item, o)
 		} else {
-			if c == nil && len(once) == 0 {
-				identifyByContent(ctx, &item)
-			}
-			_, err = banyan.Call(ctx, to, addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent, item.Carried, item.ID}, once...)
+			_, err = banyan.Call(ctx, to, addJob{item.Name, item.Data, item.Tenant, o.name, o.delay, o.urgent, item.Carried, item.ID, item.Instance}, once...)
 		}
 	}
 	if err != nil {
@@ -114,14 +111,14 @@ type addJob struct {
 	// Carried has the caller's context values. The tag keeps them out of the comparison of a repeated request.
 	Carried string `place:"-"`
 	// ID is "" if the job is to get its id from the stamp of this call.
-	ID string `place:"-"`
+	ID, Instance string `place:"-"`
 }
 
 func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
 	if m.Job == "" {
 		return true, Cancel(self, m.Name)
 	}
-	item := store.Item{ID: m.ID, Name: m.Job, Data: m.Data, Tenant: m.Tenant, Carried: m.Carried}
+	item := store.Item{ID: m.ID, Instance: m.Instance, Name: m.Job, Data: m.Data, Tenant: m.Tenant, Carried: m.Carried}
 	return true, activationOf(self).enqueueItem("job", item, PostOption{m.Delay, m.Name, m.Name != "", m.Urgent}, nil)
 }
 
@@ -161,7 +158,11 @@ func (m cronTime) Cast(_ *desk, self *banyan.Self) error {
 		a.tenure.p.node.Logger().Info("cron job skipped: this build does not declare it", "job", m.Job)
 		return nil
 	}
-	return (&Job[time.Time]{t}).Add(self, a.clock().Now().UTC(), Named("cron"))
+	job := &Job[time.Time]{t}
+	if at := a.cause.Load().catchesUp; at != 0 { // the next occurrence follows at once, and must not replace it
+		return job.Add(self, time.UnixMicro(at).UTC())
+	}
+	return job.Add(self, a.clock().Now().UTC(), Named("cron"))
 }
 
 // answerable reports whether the sender of a job takes posts about it.

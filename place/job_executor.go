@@ -131,7 +131,7 @@ func (x *executor) endIsolation() {
 // run calls the function, unless e has been canceled. It calls finished with the result, and returns when the function
 // has, or the office is closed.
 func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
-	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, answerable: answerable, reply: new(atomic.Pointer[store.Item])}
+	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item])}
 	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
 	if err == nil {
 		stuck, err = x.call(e, job, item)

@@ -110,8 +110,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}
 		if !inTurn {
-			o := combine(opts)
-			return j.sendToDesk(CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg}), item, o, err, key...)
+			return j.enqueueDetached(ctx, item, arg, combine(opts), err, key)
 		}
 		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
 			err = errJobNotGiven
@@ -122,6 +121,19 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		return add(ctx)
 	}
 	return intercept(ctx, "job", j.d.name, arg, add)
+}
+
+// enqueueDetached adds a job that does not commit with a turn. err is that of making the item.
+func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o PostOption, err error, key []banyan.CallOption) error {
+	failed := func() {}
+	if err == nil && (len(key) == 0 || usersql.TxOf(ctx) != nil) { // else the key is the cause of the desk's turn
+		failed = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
+	}
+	ctx = CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+	if err = j.sendToDesk(ctx, item, o, err, key...); err != nil {
+		failed()
+	}
+	return err
 }
 
 // addedJob is what a repeat of an addJob must have in common with it. Its delay may be computed from the clock.
@@ -142,6 +154,7 @@ var errJobNotGiven = errors.New("this node was started without the job type: pas
 type runningJob struct {
 	id         string
 	attempt    int
+	round      int // see store.Item.Rounds
 	answerable bool
 	reply      *atomic.Pointer[store.Item]
 	added      positions

@@ -125,15 +125,10 @@ func (a *activation) commitReceipt(r store.Receipt, done commitWatcher) {
 
 // atMostOnce calls do, unless an earlier run of the turn of ctx has: then it returns that result. request says what do
 // does to the named process.
-func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do func() (R, error)) (R, error) {
-	return journaled(ctx, to, request, func(*nestedCall) (R, error) { return do() })
-}
-
-// journaled is atMostOnce for a function that takes the call. That is nil if nothing keeps it from running again.
-func journaled[R any](ctx context.Context, to string, request reflect.Value, do func(*nestedCall) (R, error)) (r R, err error) {
+func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do func() (R, error)) (r R, err error) {
 	c := liveCause(ctx)
 	if c == nil || !c.a.asTarget().hasRows() {
-		return do(nil)
+		return do()
 	}
 	if inTurn := hooks.Sender(ctx); inTurn != nil { // as for a call
 		if err := inTurn.Flush(); err != nil {
@@ -146,7 +141,7 @@ func journaled[R any](ctx context.Context, to string, request reflect.Value, do 
 	}
 	j, done := n.journal(), false
 	if done, err = j.Replay(&r); !done {
-		r, err = do(n)
+		r, err = do()
 		if !classify(err).Maybe {
 			j.Record(&r, err)
 		}

@@ -64,7 +64,7 @@ type stamp struct {
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
 	fingerprint
-	lineage // of a derived one
+	lineage // unless it is numbered
 
 	caller, seq uint64
 	window      store.Window
@@ -141,7 +141,7 @@ func parseStamp(text string) (s stamp, err error) {
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open
 	}
-	if len(in.Rest) > 0 && s.sort == stampDerived {
+	if len(in.Rest) > 0 && s.sort != stampNumbered {
 		s.origin, s.instance = string(in.Bytes()), string(in.Bytes())
 	}
 	if len(s.origin) > sha256.Size || len(s.instance) > instanceLength {

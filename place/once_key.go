@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -53,8 +54,10 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 	if err != nil {
 		return nil, codecError{fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)}
 	}
-	if v := comparedValue(ctx, query); v.Type() != reflect.TypeOf(query) { // the digest stays, for earlier releases
-		d.columns = columnsOf(v, messageName(reflect.TypeOf(query)), true)
+	compared := comparedValue(ctx, query)
+	if compared.Type() != reflect.TypeOf(query) {
+		// The digest stays, and is all that matches a receipt of an earlier release: its columns have another name.
+		d.columns = columnsOf(compared, messageName(reflect.TypeOf(query))+" by value", true)
 	}
 	if key.Request != nil {
 		if request := key.Request.Fingerprint(digestOf(to.d.name, to.key, key.ID), digest); request != "" {
@@ -62,5 +65,7 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 		}
 	}
 	s := stamp{sort: stampOnce, id: key.ID, ttl: time.Until(deadline), fingerprint: fingerprint{digest, d.encode()}}
+	content, _ := codec.Content(compared, false) // if it fails, the key alone is the origin
+	s.origin = digestOf(key.ID, string(content))
 	return &ticket{stamp: s, repeatable: to.d.saving == transactional}, nil
 }

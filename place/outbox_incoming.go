@@ -35,7 +35,6 @@ func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item
 	if err := opt.applyTo(&item, o.p.clock); err != nil {
 		return err
 	}
-	identifyByContent(ctx, &item)
 	item.ToSpace, item.ToSlot = shard.Space, shard.Slot
 	if err := o.p.store.AddIncoming(usersql.WithTx(ctx, nil), tx, o.nextTime(), item); err != nil {
 		return err

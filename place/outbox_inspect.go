@@ -65,6 +65,9 @@ func (p *Placer) Outbox() OutboxStats {
 			s.Paused = name
 		}
 	}
+	if s.Paused == AllWork {
+		s.OldestJob = 0
+	}
 	s.OldestJob = min(s.OldestJob, time.Since(o.pauses.since))
 	return s
 }
@@ -151,7 +154,6 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 		r.mu.Unlock()
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		all[name].Paused = all[name].Paused || slices.Contains(paused, AllWork)
 		list = append(list, *all[name])
 	}
 	return list
@@ -204,7 +206,8 @@ const (
 )
 
 // Work lists up to limit, but at most 1,000, of the posts and jobs in the shards that the node holds: first the running
-// ones. It searches 50,000 stored items. complete says that it has found all that match.
+// ones. While reminders are paused, it also lists those that are due, like posts of an entity to itself. It searches
+// 50,000 stored items. complete says that it has found all that match.
 func (r Remote) Work(ctx context.Context, f WorkFilter, limit int) (list []Work, complete bool, err error) {
 	found, err := banyan.Call(ctx, r.at, workQuery{f, limit})
 	return found.List, found.Complete, notStarted(err)
@@ -237,6 +240,9 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 		for _, c := range couriers {
 			for _, start := range c.Ranges(m.Filter.Name, m.Filter.selects(WorkWaiting), m.Filter.selects(WorkDelayed)) {
 				search.addRange(ctx, c, start)
+			}
+			if c.d.shards != 0 && s.p.office.pauses.delay(placehook.RemindersOf+c.d.name) > 0 {
+				search.addOverdueReminders(ctx, c)
 			}
 		}
 		return search.workList, nil
@@ -276,7 +282,7 @@ func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) 
 				return
 			}
 			if from = q.Row.Next(); q.Named != "" {
-				if holder, err := c.t.store.Item(ctx, c.NameRow(q.Item)); err == nil && holder.ID != q.ID {
+				if holder, err := c.t.store.Item(ctx, c.NameRow(q.Item)); err == nil && !holder.Names(q.Item) {
 					continue
 				}
 			}
@@ -285,6 +291,34 @@ func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) 
 			} else if !s.running[q.ID] {
 				s.add(q.Item, WorkWaiting, "", time.Time{})
 			}
+		}
+	}
+}
+
+// addOverdueReminders adds the reminders that wait for the end of a pause.
+func (s *workSearch) addOverdueReminders(ctx context.Context, c *courier) {
+	now, at := c.p.clock.Now().UnixMicro(), c.t.store.Address()
+	for cursor := store.FirstWake; s.Complete; {
+		page, err := c.t.store.Due(ctx, cursor, queue.Page)
+		s.scanned += len(page)
+		s.Complete = err == nil && s.scanned <= maxWorkScan
+		for _, due := range page {
+			if due.At > now || !s.Complete {
+				return
+			}
+			reminders, err := c.t.store.Reminders(ctx, due.Key)
+			s.Complete = err == nil
+			for _, r := range reminders {
+				if r.At <= now {
+					item := reminderItem(c.d.name, due.Key, at, r, time.Time{})
+					item.Named, _ = splitReminder(r)
+					s.add(item, WorkWaiting, "", time.Time{})
+				}
+			}
+			cursor = due.Next()
+		}
+		if len(page) == 0 {
+			return
 		}
 	}
 }

@@ -66,7 +66,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if to != nil {
 		err = to.deliver(ctx, p.Key, postCall{stream, p.Seq(), floor, cmp.Or(p.Cause, p.ID), p.Name, p.Fields, p.Data, p.Carried,
-			p.Attempts, p.Reminder, p.Deaths, p.Origin, p.Instance}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
+			p.Attempts, p.Reminder, p.Deaths, p.From == receiverName(p.To, p.Key), p.Origin, p.Instance}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)

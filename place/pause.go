@@ -94,7 +94,7 @@ type pauseList struct {
 	mu    sync.Mutex // a leaf
 	names []string
 	read  time.Time // when the last read ended; zero: none has succeeded
-	// current is false until the first read, and from an announcement until the next. No work starts meanwhile.
+	// current is false until the first read, and from an announcement until the next. No job starts meanwhile.
 	current bool
 	changes int       // that were announced
 	since   time.Time // names has been the same
@@ -103,8 +103,8 @@ type pauseList struct {
 
 const (
 	pausesRefresh = 3 * time.Second
-	// pausesValid is the age of the list from which jobs wait for the next read. Other work does not, since it must not
-	// depend on the Raft group of the list.
+	// pausesValid is the age of the list from which jobs wait for the next read. Other work waits only for the first,
+	// since it must not depend on the Raft group of the list.
 	pausesValid = 5 * time.Second
 )
 
@@ -138,7 +138,7 @@ func (s *pauseList) delay(name string) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case !s.current:
+	case s.read.IsZero():
 		s.startRead()
 		return pace.MinScanPause
 	case s.lists(name):
@@ -183,19 +183,42 @@ func (s *pauseList) refresh(changes int) {
 	}
 	s.mu.Lock()
 	s.reading = false
-	switch {
-	case changes != s.changes:
-	case err == nil:
+	if err == nil {
 		if !slices.Equal(s.names, names) {
 			s.since = time.Now()
 		}
-		s.names, s.read, s.current = names, time.Now(), true
-	case s.current: // a part of the database is unavailable: keep the last list
+		s.names, s.read, s.current = names, time.Now(), changes == s.changes
+	} else if s.current { // a part of the database is unavailable: keep the last list
 		s.read = time.Now()
+	}
+	if !s.current {
+		s.startRead()
 	}
 	s.mu.Unlock()
 	s.news.Tell()
 	s.o.reconsiderJobs()
+}
+
+// confirm returns when the list has been read after the call, unless it has a name already.
+func (s *pauseList) confirm(ctx context.Context, name string) error {
+	s.mu.Lock()
+	listed := s.lists(name)
+	s.mu.Unlock()
+	if listed {
+		return nil
+	}
+	for s.changed(); ; {
+		changed := s.news.Wait()
+		s.mu.Lock()
+		current := s.current
+		s.mu.Unlock()
+		if current {
+			return nil
+		}
+		if err := changed.Wait(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // changed is called when the stored list may have changed.

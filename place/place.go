@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/clockguard"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -72,6 +73,7 @@ type Placer struct {
 	drained  atomic.Bool // a drain has handed over the votes
 	closed   chan struct{}
 
+	restored        int64       // when the database was restored from a backup, or 0
 	flattenedLogged atomic.Bool // see warnOfFlattened
 
 	localMessages localMessages
@@ -135,6 +137,9 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 		}
 	}
 	if err := p.recordSchemas(ctx); err != nil {
+		return fail(err)
+	}
+	if p.restored, err = friend.Of[db.DB]().RestoredAt(ctx, d); err != nil {
 		return fail(err)
 	}
 	p.findSharedNames()

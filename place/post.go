@@ -65,6 +65,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	receiver, item, err := newPost(ctx, to, m)
 	if tx := usersql.TxOf(ctx); tx != nil {
 		if err == nil {
+			identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
 			err = receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts))
 		}
 		if err != nil {
@@ -80,14 +81,13 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	}
 	if err == nil {
 		warnOfDetachedPost(ctx, reflect.TypeOf(m))
-		_, err = journaled(ctx, receiver.name(), reflect.ValueOf(m), func(n *nestedCall) (bool, error) {
-			if n != nil {
-				identifyByCall(n, &item)
-			} else {
-				identifyByContent(ctx, &item)
-			}
+		failed := identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
+		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
 			return true, receiver.p.postAlone(ctx, receiver, item)
 		})
+		if err != nil {
+			failed()
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("place: post %T: %w", m, err)
@@ -110,7 +110,7 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 		err = combine(opts).applyTo(&item, receiver.p.clock)
 	}
 	if err == nil {
-		identifyByContent(ctx, &item)
+		identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m))
 		err = receiver.p.postIn(tx, receiver, item)
 	}
 	if err != nil {
@@ -182,7 +182,7 @@ func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, err
 	}
 	switch item.Data, err = encodeItem(v); {
 	case err != nil:
-		return item, err
+		return item, codecError{err}
 	case len(item.Data) > maxItem:
 		return item, fmt.Errorf("%w: the message has %d bytes, and the limit is %d", ErrStateTooLarge, len(item.Data), maxItem)
 	}
@@ -326,7 +326,7 @@ func Cancel(self *banyan.Self, name string) error {
 // rename gives a name to an item of the open turn, or with a zero item to none.
 func (a *activation) rename(name string, to store.Item) {
 	row := store.NameRow(a.key, name)
-	rows := []store.Queued{{Item: store.Item{ID: to.ID, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
+	rows := []store.Queued{{Item: store.Item{ID: to.ID, Instance: to.Instance, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
 	_ = aside(a.self, func(ctx context.Context) error { // if that fails, a delayed item takes up space until it is due
 		old, err := a.tenure.store.Item(ctx, row)
 		if old.Due != 0 {

@@ -27,7 +27,8 @@ type postCall struct {
 	Failures   int    `etf:",omitempty"`
 	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
 	// See maxDeaths. Only the receiver can isolate a post, or know that it has not taken effect.
-	Deaths int `etf:",omitempty"`
+	Deaths int  `etf:",omitempty"`
+	Own    bool `etf:",omitempty"` // the receiver is its sender
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
@@ -113,6 +114,16 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 			return nil
 		}
 	}
+	var second bool
+	var receipts []store.Receipt
+	if m.Own {
+		if second, receipts, err = a.isSecondCopy(m.ID); err != nil {
+			return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
+		}
+	}
+	if second {
+		handle = func() error { return nil }
+	}
 	a.atomic, a.attempt = true, m.Failures+1
 	a.causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
@@ -128,5 +139,6 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		return nil
 	}
 	a.changes.Delivered = append(a.changes.Delivered, id)
+	a.changes.Receipts = append(a.changes.Receipts, receipts...)
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
-	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -144,8 +143,16 @@ func (a *activation) fireReminder(tick uint64) error {
 	name, spec := splitReminder(r)
 	handle, err := a.format.decodeReminder(withoutID(r))
 	var next time.Time
+	var catchesUp bool
 	if err == nil && spec != "" {
-		next, err = recurrence.Next(spec, time.UnixMicro(r.At), a.clock().Now())
+		next, catchesUp, err = a.nextOccurrence(r, spec)
+	}
+	id, inherited := reminderCause(r, next)
+	var second bool
+	var receipts []store.Receipt
+	if err == nil {
+		second, receipts, err = a.isSecondCopy(id)
+		err = RetryAfter(err, time.Second)
 	}
 	a.mu.Lock()
 	history := a.retries[r.Name]
@@ -160,8 +167,11 @@ func (a *activation) fireReminder(tick uint64) error {
 		}
 		defer ended()
 	}
-	if history.givenUp != nil {
+	if second {
+		handle, err = func(any, *banyan.Self) error { return nil }, nil //lint:any the state
+	} else if history.givenUp != nil {
 		handle, err = func(any, *banyan.Self) error { a.bury(r, next, history); return nil }, nil //lint:any the state
+		receipts = nil
 	}
 	a.mu.Lock()
 	if a.reminded = true; err != nil {
@@ -179,7 +189,9 @@ func (a *activation) fireReminder(tick uint64) error {
 	if a.attempt = history.Count + 1; history.Count > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
-	a.causedBy(reminderCause(r, next))
+	if a.causedBy(id, inherited); catchesUp {
+		a.cause.Load().catchesUp = r.At
+	}
 	before := a.reminders
 	a.reminders = withoutReminder(before, name) // first: the handler may set or cancel it
 	if !next.IsZero() {
@@ -190,8 +202,12 @@ func (a *activation) fireReminder(tick uint64) error {
 	delete(a.postponed, r.Name)
 	fired := a.reminders
 	a.kept = false
-	if err := handle(a.state, a.self); err != nil || !a.kept {
+	if err := handle(a.state, a.self); err != nil {
 		return err
+	}
+	if !a.kept {
+		a.changes.Receipts = append(a.changes.Receipts, receipts...)
+		return nil
 	}
 	if !sameReminders(a.reminders, fired) {
 		before = append(slices.Clip(withoutReminder(a.reminders, name)), r)

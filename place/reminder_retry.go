@@ -116,15 +116,22 @@ func (a *activation) loadRetries(record store.Record) {
 
 func retryID(r store.Reminder) []byte { return []byte(digestOf(r.Name, strconv.FormatInt(r.At, 10))) }
 
-// bury adds the dead letter of a reminder to the open turn.
-func (a *activation) bury(r store.Reminder, next time.Time, history retry) {
-	at, o := a.tenure.store.Address(), a.tenure.p.office
+// reminderItem returns a reminder as a post of its entity to itself, which has the cause of the reminder.
+func reminderItem(kind, key string, shard store.Address, r store.Reminder, next time.Time) store.Item {
 	_, carried, _ := strings.Cut(withoutID(r).Name, carriedMark)
 	cause, l := reminderCause(r, next)
-	letter := store.Item{ID: deriveID(a.name, cause), From: a.name, To: a.d.name, Key: a.key, ToSpace: at.Space, ToSlot: at.Slot,
+	name := receiverName(kind, key)
+	return store.Item{ID: deriveID(name, cause), From: name, To: kind, Key: key, ToSpace: shard.Space, ToSlot: shard.Slot,
 		Cause: cause, Origin: []byte(l.origin), Instance: l.instance,
-		Name: r.Message, Data: r.Data, Carried: carried, Reminder: true,
-		Attempts: history.Count, Error: history.givenUp.Text, Failed: a.clock().Now().UnixMicro()}.Dead()
+		Name: r.Message, Data: r.Data, Carried: carried, Reminder: true}
+}
+
+// bury adds the dead letter of a reminder to the open turn.
+func (a *activation) bury(r store.Reminder, next time.Time, history retry) {
+	o := a.tenure.p.office
+	item := reminderItem(a.d.name, a.key, a.tenure.store.Address(), r, next)
+	item.Attempts, item.Error, item.Failed = history.Count, history.givenUp.Text, a.clock().Now().UnixMicro()
+	letter := item.Dead()
 	letter.Direct = true
 	a.changes.Items, a.itemsSize = append(a.changes.Items, letter), a.itemsSize+letter.Size()
 	name, _ := splitReminder(r)

@@ -81,7 +81,8 @@ var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node i
 
 func setbackOf(err error) queue.Setback {
 	v := classify(err)
-	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After}
+	asked := v.After > 0 && !wraps(err, ErrOutboxFull)
+	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After, Asked: asked}
 }
 
 func shortErrorText(text string) string {

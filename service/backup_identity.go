@@ -217,7 +217,7 @@ func (b *backupSchedule) sharingAlarm(kind sysmon.Kind, other *backupset.Databas
 	self := &backupset.Database{Name: b.identity.Database, Parent: b.identity.Parent}
 	return &sysmon.Reading{Kind: kind, On: "database", Over: true,
 		Text: fmt.Sprintf("this is %v, and %v %s; its newest is %s", self, other, what, other.Newest().Name()),
-		Advice: "Give a test copy its own -backup-dir. If this cluster was started empty by mistake, restore it. " +
+		Advice: "Stop a test copy, and give it its own -backup-dir. If this cluster was started empty by mistake, restore it. " +
 			"If this cluster is production, and the other database is gone for good, run: " +
 			fmt.Sprintf("banyan backup retire %q %s --successor %s", b.location, other.Name, self.Name)}
 }

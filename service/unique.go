@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -50,14 +51,20 @@ func (s *Service) watchUnique(m *sysmon.Monitor) {
 func (w *uniqueWatch) read(now time.Time) []sysmon.Reading {
 	if !now.Before(w.due) && w.polling.CompareAndSwap(false, true) {
 		w.due = now.Add(uniquePoll)
-		go w.poll(now)
+		poll := func(self *banyan.Self) error {
+			w.poll(self.Context(), now)
+			return nil
+		}
+		if _, err := banyan.Go(w.s.Node, poll); err != nil {
+			w.polling.Store(false)
+		}
 	}
 	return *w.readings.Load()
 }
 
-func (w *uniqueWatch) poll(now time.Time) {
+func (w *uniqueWatch) poll(ctx context.Context, now time.Time) {
 	defer w.polling.Store(false)
-	ctx, cancel := context.WithTimeout(w.s.Node.Context(context.Background()), uniquePollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, uniquePollTimeout)
 	defer cancel()
 	indexes, err := placeHooks.UniqueIndexes(ctx, w.s.Placer, w.kind)
 	if err != nil { // the database has alarms of its own

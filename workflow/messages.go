@@ -40,8 +40,8 @@ type start struct {
 	Input           []byte
 	Keep            time.Duration
 	Carried, Parent string
-	// Nonce is set if the sender knows that it is the same whenever this start is sent again, as after a restore.
-	Nonce string `etf:",omitempty"`
+	// Nonce is set if a job or a goroutine of a turn calls. The tag keeps it out of the comparison of a repeated call.
+	Nonce string `place:"-"`
 }
 
 func (m start) Cast(s *state, self *banyan.Self) error { return posted(m.Call(s, self)) }
@@ -49,6 +49,10 @@ func (m start) Cast(s *state, self *banyan.Self) error { return posted(m.Call(s,
 func (m start) Call(s *state, self *banyan.Self) (bool, error) {
 	if s.Started != 0 {
 		return false, nil
+	}
+	// The nonce must be the same if the start happens again after a restore. A child's key derives from its parent.
+	if m.Parent != "" {
+		m.Nonce = place.Key(self)
 	}
 	s.Started, s.Nonce, s.Again = now(), cmp.Or(m.Nonce, place.TurnID(self)), true
 	s.Input, s.Keep, s.Carried, s.Parent = m.Input, m.Keep, m.Carried, m.Parent
@@ -262,7 +266,7 @@ func (m commit) Call(s *state, self *banyan.Self) (_ bool, err error) {
 func (s *state) beginWait(self *banyan.Self, e entry) (err error) {
 	w := wait{e.Name, e.To, e.Kind, e.Due}
 	if s.Waits = append(s.Waits, w); e.Kind == kindChild {
-		err = place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), start{e.Input, e.Keep, s.Carried, place.Key(self), e.To})
+		err = place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), start{Input: e.Input, Keep: e.Keep, Carried: s.Carried, Parent: place.Key(self)})
 	}
 	if s.Canceled && !s.Outcome.known() && !e.mustFinish() { // the job did not know yet
 		err = errors.Join(err, s.interrupt(self, func(other wait) bool { return other == w }))

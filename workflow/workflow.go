@@ -104,7 +104,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	data, err := encodeValue(input)
 	carried, tooLarge := banyan.Carried(ctx)
 	if err = errors.Join(err, tooLarge); err == nil {
-		err = send(ctx, w.Of(id), start{Input: data, Keep: w.keep, Carried: carried, Nonce: place.JobID(ctx)})
+		err = send(ctx, w.Of(id), start{Input: data, Keep: w.keep, Carried: carried, Nonce: place.DeriveID(ctx, w.Of(id).String())})
 	}
 	return w.Of(id).wrap("start", err)
 }

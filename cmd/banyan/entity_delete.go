@@ -18,7 +18,7 @@ func entityDeleteCommand() *cobra.Command {
 	var k connection
 	c := &cobra.Command{
 		Use: "delete KIND/KEY", Short: "Delete the state and reminders of an entity", Args: cobra.RangeArgs(1, 2),
-		Long: `Delete stops an entity between two turns, and deletes its state and reminders. It returns when that is
+		Long: `Delete stops an entity between two turns, and deletes its state, reminders and logs. It returns when that is
 durable. It is not an error if the key does not exist. If the kind contains a slash, give kind and key as two arguments.
 
 The bytes stay on disk until a compaction: see "banyan db compact".`,

@@ -100,6 +100,8 @@ func (x *importer) finish(l entityLine, err error) error {
 	case errors.Is(err, place.ErrChanged):
 		x.conflicts++
 		report(fmt.Sprintf("key %q exists with another state", l.key))
+	case errors.Is(err, place.ErrProtected):
+		return fmt.Errorf("line %d: %w", l.number, err)
 	case errors.Is(err, errInterrupted) || exitCode(err) != exitFailed:
 		return fmt.Errorf("line %d: %w; repeat the command to continue", l.number, err)
 	default:

@@ -9,6 +9,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -143,17 +144,21 @@ func (x *restorer) pauseReminders(ctx context.Context, kind string) (resume func
 	}
 	name := placehook.RemindersOf + kind
 	err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.PauseJobs(ctx, name) })
-	if err != nil && exitCode(err) == exitFailed { // an earlier release
-		x.client.log.print(fmt.Sprintf("warning: reminders may fire before all keys are restored: %v", cause(err)))
+	if err != nil && strings.Contains(err.Error(), "there is no such type") { // all that 00f144bd says
+		x.client.log.print("warning: the node runs an older build, so reminders may fire before all keys are restored")
 		return nothing, nil
 	}
-	return func() error {
+	resume = func() error {
 		ctx := context.WithoutCancel(ctx) // also after an interrupt
 		if err := x.client.request(ctx, func(ctx context.Context, at place.Remote) error { return at.ResumeJobs(ctx, name) }); err != nil {
 			return fmt.Errorf(`reminders are still paused: run "banyan job resume '%s'": %w`, name, err)
 		}
 		return nil
-	}, err
+	}
+	if err != nil { // the pause may have been stored
+		return nil, errors.Join(err, resume())
+	}
+	return resume, nil
 }
 
 func (x *restorer) run(ctx context.Context, keys iter.Seq2[joinedKey, error]) error {

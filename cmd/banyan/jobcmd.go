@@ -142,7 +142,8 @@ func jobPendingCommand() *cobra.Command {
 		Use: "pending", Short: "List running, waiting and delayed jobs and posts", Args: cobra.NoArgs,
 		Long: `Pending lists the jobs and posts that have not finished, the running ones first. A job has no receiver. A delayed
 one is not due yet, or waits for a retry. TIME is how long a job has been running, or when it will be due. ATTEMPTS
-counts those that have failed. -o wide and -o json add the id, the whole error and the payload.
+counts those that have failed. -o wide and -o json add the id, the whole error and the payload. While all work is
+paused, the list also has the reminders that are due.
 
 Each node searches up to 50,000 items. A message on standard error says if the list may be incomplete.`,
 		Example: `  banyan job pending --state running --node a@127.0.0.1

@@ -93,7 +93,10 @@ func TestJobCommands(t *testing.T) {
 			t.Errorf("the metrics lack %s", line)
 		}
 	}
+	want(0, "paused", "pause", "--all")
 	want(0, `"result": "resumed"`, "resume", "mail", "--json")
+	awaitType(jobTypeJSON{Name: "mail", Waiting: 3, Paused: true})
+	want(0, "resumed", "resume", "--all")
 	awaitType(jobTypeJSON{Name: "mail", Waiting: 2, Running: 1})
 
 	want(0, "running", "pending", "-o", "wide")
@@ -105,7 +108,8 @@ func TestJobCommands(t *testing.T) {
 			t.Errorf("pending %s lists %d, want %d:\n%s", filter, got, n, out)
 		}
 	}
-	for _, args := range [][]string{{}, {"pause"}, {"pause", "a", "b"}, {"pending", "--state", "dead"}, {"pending", "--name", ""}, {"pending", "-n=-1"}} {
+	for _, args := range [][]string{{}, {"pause"}, {"pause", "a", "b"}, {"pause", "a", "--all"}, {"pending", "--state", "dead"},
+		{"pending", "--name", ""}, {"pending", "-n=-1"}} {
 		want(exitUsage, "", args...)
 	}
 	want(exitNotFound, "no such job type", "pause", "telex\x1b[2J")

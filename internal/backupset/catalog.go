@@ -209,7 +209,7 @@ func (c *Catalog) choose(before time.Time) (*Database, error) {
 		choices = append(choices, fmt.Sprintf("%v ends with %s", d, d.Newest().Name()))
 	}
 	return nil, fmt.Errorf(`the backups are of different databases: %s: add the name of a backup to the location, `+
-		`or run "banyan backup retire" for the databases that are gone`, strings.Join(choices, "; "))
+		`pass --database to the command, or run "banyan backup retire" for the databases that are gone`, strings.Join(choices, "; "))
 }
 
 // Newest returns the last point.

@@ -62,6 +62,83 @@ func TestJobsOfJobKeepTheirIDs(t *testing.T) {
 	}, parent, child)
 }
 
+func TestNamedJobsOfJobAreIdentifiedByName(t *testing.T) {
+	var ran events
+	child := ran.idJob("child")
+	parent := place.Jobs("parent", func(ctx context.Context, _ int) error {
+		err := child.Enqueue(ctx, fmt.Sprint("january, attempt ", place.Attempt(ctx)), place.Named("january"))
+		if place.Attempt(ctx) < 3 {
+			return errors.Join(err, errors.New("failed"))
+		}
+		return errors.Join(err, child.Enqueue(ctx, "february", place.Named("february")))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), "child"))
+		must(t, parent.Enqueue(c.On(0), 1))
+		c.Pass(5 * time.Second)
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), "child"))
+		c.Pass(5 * time.Second)
+		if ran.expectDistinctIDs(t, 2); len(ran.all()) != 2 {
+			t.Errorf("got %q: a name has not replaced its earlier job", ran.all())
+		}
+	}, parent, child)
+}
+
+// A job that polls adds new work in each round, also if that looks the same.
+func TestRoundsOfJobAddTheirOwnWork(t *testing.T) {
+	var ran events
+	var rounds atomic.Int32
+	child := ran.idJob("child")
+	flow := workflow.Define("sync", func(r *workflow.Run, _ int) (statement, error) {
+		return workflow.Call(r, "credit", funds.Of("a"), deposit{Cents: 5})
+	}, workflow.Keep(time.Second))
+	poll := place.Jobs("poll", func(ctx context.Context, _ int) error {
+		if err := errors.Join(child.Enqueue(ctx, "tick"), flow.Start(ctx, "a", 0)); err != nil || rounds.Add(1) == 3 {
+			return err
+		}
+		return place.RetryAfter(errors.New("again"), 5*time.Second)
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, poll.Enqueue(c.On(0), 1))
+		c.Pass(20 * time.Second)
+		ran.expectDistinctIDs(t, 3)
+		must(t, hasCents(c, funds.Of("a"), 15))
+	}, poll, child, flow, funds)
+}
+
+// A rerun adds a detached job again only if its argument differs.
+func TestDetachedJobsOfRerun(t *testing.T) {
+	var ran events
+	job := ran.idJob("detached")
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, place.Post(c.On(0), funds.Of("a"), newPostedTurn(func(_ *fund, self *banyan.Self) error {
+			err := errors.Join(job.Enqueue(self.Context(), fmt.Sprint(place.Attempt(self))), job.Enqueue(self.Context(), "same"))
+			if place.Attempt(self) == 1 {
+				return errors.Join(err, errors.New("failed"))
+			}
+			return err
+		})))
+		c.Pass(5 * time.Second)
+		if ran.expectDistinctIDs(t, 3); len(ran.all()) != 3 {
+			t.Errorf("got %q, want each job once", ran.all())
+		}
+	}, funds, job)
+}
+
+func TestExpiredKeyWithAnotherMessageGivesOtherIDs(t *testing.T) {
+	var ran events
+	job := ran.idJob("order")
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for _, item := range []string{"milk", "sofa"} {
+			order := newPostedTurn(func(_ *fund, self *banyan.Self) error { return job.Add(self, item) })
+			_, err := banyan.Call(c.On(0), funds.Of("a"), handle[fund]{order.ID}, place.Once("cart"))
+			must(t, err)
+			c.Pass(5 * time.Minute)
+		}
+		ran.expectDistinctIDs(t, 2)
+	}, funds, job)
+}
+
 func TestJobsOfOneTurnHaveTheirOwnIDs(t *testing.T) {
 	var ran events
 	job := ran.idJob("several")

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -67,7 +68,7 @@ func TestRestoreRepeatsExactlyWhatItHasUndone(t *testing.T) {
 				for _, key := range want.restored {
 					result, err := restoreKey(t, c, backup, "fund", key, place.RestoreOptions{Reminders: true})
 					must(t, err)
-					caveat := map[string]string{"payer": `fire again, and repeat their posts: "r"`, "payee": "take effect again"}[key]
+					caveat := map[string]string{"payer": `fire again, and repeat their posts and jobs: "r"`, "payee": "take effect again"}[key]
 					if !strings.Contains(result.Caveats, caveat) {
 						t.Errorf("%s: got the caveats %q, want %q", key, result.Caveats, caveat)
 					}
@@ -80,6 +81,86 @@ func TestRestoreRepeatsExactlyWhatItHasUndone(t *testing.T) {
 			}, accounts)
 		})
 	}
+}
+
+func TestRestoreToLaterPointBringsReceiptsBack(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		var backups [][]byte
+		pay := func(key string) {
+			_, err := banyan.Call(c.On(0), savedFunds.Of("a"), deposit{Cents: 100}, place.Once(key))
+			must(t, err)
+		}
+		for _, key := range []string{"first", "second"} {
+			pay(key)
+			backups = append(backups, backUp(t, c))
+		}
+		for _, backup := range backups {
+			_, err := restoreKey(t, c, backup, "saved fund", "a", place.RestoreOptions{})
+			must(t, err)
+		}
+		pay("second")
+		must(t, hasCents(c, savedFunds.Of("a"), 200))
+	}, savedFunds)
+}
+
+// The first firing leaves a dead letter, or a job that is still waiting. The restored reminder fires again.
+func TestRestoredKeyHandlesItsOwnMessagesOnce(t *testing.T) {
+	for _, left := range []string{"dead letter", "job"} {
+		t.Run(left, func(t *testing.T) {
+			var fixed atomic.Bool
+			fixed.Store(left == "job")
+			paid := newPostedTurn(func(f *fund, _ *banyan.Self) error { f.Log = append(f.Log, "paid"); return nil })
+			charge := place.Jobs("charge", func(ctx context.Context, _ int) error { return place.Reply(ctx, paid) })
+			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+				must(t, nodeOf(c, 0).PauseJobs(c.On(0), "charge"))
+				inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
+					return remindWith(self, time.Second, func(f *fund, self *banyan.Self) error {
+						if f.Log = append(f.Log, "billed"); !fixed.Load() {
+							return place.Permanent(errors.New("a bug"))
+						}
+						return charge.Add(self, 1)
+					})
+				})
+				backup := backUp(t, c)
+				c.Pass(5 * time.Second)
+				fixed.Store(true)
+				_, err := restoreKey(t, c, backup, "fund", "a", place.RestoreOptions{Reminders: true})
+				must(t, errors.Join(err, nodeOf(c, 0).ResumeJobs(c.On(0), "charge")))
+				c.Pass(5 * time.Second)
+				for _, letter := range deadLetters(t, c) {
+					must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letter.ID))
+				}
+				c.Pass(10 * time.Second)
+				expectLog(t, c, funds.Of("a"), "billed paid")
+			}, funds, charge)
+		})
+	}
+}
+
+func TestRestoredReminderRepeatsEachOccurrence(t *testing.T) {
+	var ran events
+	job := ran.idJob("invoice")
+	bill := newPostedTurn(func(f *fund, self *banyan.Self) error {
+		f.Cents++
+		return job.Add(self, fmt.Sprint("invoice ", f.Cents))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
+			return place.RemindEvery(self, "bill", 10*time.Second, postedReminder{bill.ID})
+		})
+		backup := backUp(t, c)
+		c.Pass(35 * time.Second)
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), place.AllWork))
+		_, err := restoreKey(t, c, backup, "fund", "a", place.RestoreOptions{Reminders: true})
+		must(t, err)
+		if list, _, err := nodeOf(c, 0).Work(c.On(0), place.WorkFilter{}, 10); err != nil || len(list) != 1 || list[0].Named != "bill" {
+			t.Errorf("got the pending work %+v, %v, want the overdue reminder", list, err)
+		}
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
+		c.Pass(10 * time.Second)
+		ran.expectDistinctIDs(t, 4)
+		must(t, hasCents(c, funds.Of("a"), 4))
+	}, funds, job)
 }
 
 func TestRecreatedKeyGetsItsLogBack(t *testing.T) {
@@ -165,4 +246,22 @@ func TestBuiltInKindsAreProtected(t *testing.T) {
 		must(t, c.Update(0, flow))
 		must(t, nodeOf(c, 0).Delete(c.On(0), "banyan_jobs", "cron/report"))
 	}, cron, flow)
+}
+
+// A build without the log deletes the key, as f29c4384 does.
+func TestRecreatedKeyDoesNotShowOrphanedLog(t *testing.T) {
+	history := place.Log[string]("history")
+	with := place.Entities("fund", zeroState[fund], place.Transactional(), place.Shards(1), history)
+	without := place.Entities("fund", zeroState[fund], place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		inTurn(t, c, with.Of("a"), func(self *banyan.Self) error { return history.Append(self, "first owner") })
+		must(t, c.Update(0, without))
+		must(t, without.Delete(c.On(0), "a"))
+		must(t, c.Update(0, with))
+		inTurn(t, c, with.Of("a"), func(self *banyan.Self) error { return history.Append(self, "second owner") })
+		page, _, err := history.Page(c.On(0), "a", "", 10, place.Oldest)
+		if err != nil || len(page) != 1 || page[0].Entry != "second owner" {
+			t.Errorf("got %+v, %v, want only the entry of the second owner", page, err)
+		}
+	}, with)
 }

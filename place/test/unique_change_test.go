@@ -104,7 +104,7 @@ func TestRenameStopsTheOldBuildToo(t *testing.T) {
 }
 
 func TestRenameWithAllNodesStopped(t *testing.T) {
-	resume := make(chan struct{})
+	var resume chan struct{} // made in the bubble, so that time passes while the backfill waits
 	slowMail := func(s *signup) (string, bool) {
 		if s.Slug == "stalls the backfill" {
 			<-resume
@@ -113,11 +113,13 @@ func TestRenameWithAllNodesStopped(t *testing.T) {
 	}
 	before, after := signups(place.Unique("address", exactMail)), signups(place.Unique("mail", slowMail))
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		resume = make(chan struct{})
 		must(t, signUp(c.On(0), before, "ann", "a@x", "stalls the backfill"))
 		must(t, c.Update(0, after))
 		wantError(t, signUp(c.On(0), after, "bob", "a@x", ""), place.ErrIndexIncomplete)
-		time.AfterFunc(time.Second, func() { close(resume) })
-		wantError(t, signUp(c.On(0), after, "bob", "a@x", ""), place.ErrTaken) // it waits
+		close(resume)
+		c.Pass(10 * time.Second) // the backfill has backed off
+		wantError(t, signUp(c.On(0), after, "bob", "a@x", ""), place.ErrTaken)
 	}, before)
 }
 

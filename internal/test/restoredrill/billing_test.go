@@ -5,6 +5,7 @@ package restoredrill
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"strconv"
@@ -23,11 +24,15 @@ import (
 //	          │             └─ job "bonus"
 //	          ├─ post to the ledger ── a reminder ── call to the account ── job "tax"
 //	          └─ workflow ── step "ship" ── child ── step "insure"
+//
+// An account also pays its rent in instalments, which a repeating reminder counts.
 
-var items = []string{"fee", "receipt", "bonus", "tax", "ship", "insure"}
+var items = []string{"fee", "receipt", "bonus", "tax", "ship", "insure", "rent-1", "rent-2", "rent-3"}
+
+const instalments = 3
 
 type (
-	account struct{ Billed, Paid, Taxed int }
+	account struct{ Billed, Paid, Taxed, Instalments int }
 	ledger  struct{ Entries int }
 
 	subscribe struct{ In time.Duration }
@@ -36,6 +41,7 @@ type (
 	enter     struct{ Account string }
 	taxDue    struct{ Account string }
 	tax       struct{}
+	rent      struct{}
 
 	item struct {
 		Account, What string
@@ -74,6 +80,7 @@ func init() {
 	banyan.RegisterCast[paid]("%paid")
 	banyan.RegisterCast[enter]("%enter")
 	place.RegisterReminder[bill]("%bill")
+	place.RegisterReminder[rent]("%rent")
 	place.RegisterReminder[taxDue]("%tax_due")
 }
 
@@ -87,7 +94,16 @@ func chargeStep(ctx context.Context, i item) (bool, error) {
 }
 
 func (m subscribe) Call(_ *account, self *banyan.Self) (bool, error) {
-	return true, place.Remind(self, "bill", time.Now().Add(m.In), bill{})
+	return true, errors.Join(place.Remind(self, "bill", time.Now().Add(m.In), bill{}), place.RemindEvery(self, "rent", 4*time.Second, rent{}))
+}
+
+func (rent) Cast(a *account, self *banyan.Self) error {
+	a.Instalments++
+	err := charges.Add(self, item{place.Key(self), fmt.Sprint("rent-", a.Instalments), time.Now()})
+	if a.Instalments == instalments {
+		return errors.Join(err, place.Cancel(self, "rent"))
+	}
+	return err
 }
 
 func (bill) Cast(a *account, self *banyan.Self) error {

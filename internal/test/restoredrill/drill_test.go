@@ -111,7 +111,7 @@ func TestBooksAreExactAfterRestore(t *testing.T) {
 	harness.Check(t, c.Await(ctx, "the end of the run", func(context.Context) error {
 		for i := range customers {
 			var a account
-			if _, err := c.Nodes[0].Do("GET", fmt.Sprint("/accounts/c", i), &a); err != nil || a != (account{1, 1, 1}) {
+			if _, err := c.Nodes[0].Do("GET", fmt.Sprint("/accounts/c", i), &a); err != nil || a != (account{1, 1, 1, instalments}) {
 				return fmt.Errorf("account %d has %+v, %v", i, a, err)
 			}
 		}

@@ -109,6 +109,10 @@ func (a *analysis) checkLogs() {
 		last[got.key] = got
 	}
 	for _, key := range slices.Sorted(maps.Keys(a.final.logs)) {
+		// The error has said that the log may be incomplete, and that the restore must be repeated.
+		if a.deleted(account+"/"+key) && slices.ContainsFunc(a.restores, func(r *restore) bool { return slices.Contains(r.failed, key) }) {
+			continue
+		}
 		// A restore of keys leaves the entries of the turns that it undoes.
 		got := a.identities(a.final.logs[key], !a.restoredCluster() && len(a.restores) > 0)
 		if !slices.Equal(got, want[key]) {

@@ -19,6 +19,7 @@ const (
 // generator derives a scenario from a seed. It tests in a swarm: each seed enables a random part of all choices, so
 // that those which it has meet each other often.
 type generator struct {
+	large    bool // the current program has an op with large messages
 	random   *rand.Rand
 	scenario *Scenario
 	enabled  map[string]bool

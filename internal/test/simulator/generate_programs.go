@@ -40,6 +40,7 @@ func (g *generator) flag(op *Op, f Flag, oneIn int) bool {
 
 // program returns the request of a client.
 func (g *generator) program() *Op {
+	g.large = false
 	for {
 		verb := pickAllowed(g, Call, Post, Cast, Enqueue, Erase, Revoke, Start, Start, Signal, Signal, Cancel)
 		if g.oneIn(2) {
@@ -236,7 +237,9 @@ func (g *generator) repeat(op *Op, at site) {
 		op.Takes = min(op.Takes, 50*millisecond)
 	case g.sometimes("backlog", 3):
 		op.Times = pick(g, 3, 10)
-		g.flag(op, Large, 4)
+		if !g.large { // two would exceed the size of a turn
+			g.large = g.flag(op, Large, 4)
+		}
 	}
 }
 

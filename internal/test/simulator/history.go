@@ -183,6 +183,7 @@ type restore struct {
 	lost    period // from the start of the backup to the end of the restore
 	// The keys are written from restoring to restored.
 	restoring, restored Duration
+	failed              []string // the keys for which it has reported an error
 }
 
 type deadLetter struct {

@@ -71,6 +71,9 @@ func (o operator) restoreKeys(a *Action) error {
 			if !errors.Is(err, place.ErrTaken) {
 				errs = append(errs, err)
 			}
+			if err != nil && !errors.Is(err, place.ErrTaken) {
+				o.locked(func() { r.failed = append(r.failed, e.Key) })
+			}
 		}
 		err := errors.Join(errs...)
 		if err != nil { // a request that has timed out may still take effect

@@ -19,8 +19,8 @@ type nameState struct {
 	parcels map[*Parcel]struct{}
 	writes  int
 	changes int  // writes that have ended
-	known   bool // id is what the row has, or "" if there is none
-	id      string
+	known   bool // holder is what the row has, or zero if there is none
+	holder  store.Item
 }
 
 // NameRow returns the row that says which item holds the name of i.
@@ -58,7 +58,7 @@ func (c *Outbox) isVoid(p *Parcel) bool {
 		return false
 	}
 	n := c.names[c.NameRow(p.Item)]
-	return n.known && n.id != p.ID
+	return n.known && !n.holder.Names(p.Item)
 }
 
 // dropVoid removes the waiting jobs that have lost a name. With mu held.
@@ -83,7 +83,7 @@ func (c *Outbox) IsCurrent(p *Parcel) (bool, error) {
 	before := *n
 	c.mu.Unlock()
 	if before.known {
-		return before.id == p.ID, nil
+		return before.holder.Names(p.Item), nil
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, store.Timeout)
 	defer cancel()
@@ -94,11 +94,11 @@ func (c *Outbox) IsCurrent(p *Parcel) (bool, error) {
 	case err != nil:
 		return false, err
 	case n.changes == before.changes:
-		n.known, n.id = true, holder.ID
+		n.known, n.holder = true, holder
 	case !n.known:
 		return false, errNameChanging
 	}
-	return n.id == p.ID, nil
+	return n.holder.Names(p.Item), nil
 }
 
 // lastRows returns the rows to delete when an item is done. With mu held, which the caller keeps until it has begun the
@@ -107,7 +107,7 @@ func (c *Outbox) lastRows(p *Parcel) []store.Key {
 	rows := []store.Key{p.Row}
 	if p.Named != "" {
 		row := c.NameRow(p.Item)
-		if n := c.names[row]; n.writes == 0 && n.known && n.id == p.ID {
+		if n := c.names[row]; n.writes == 0 && n.known && n.holder.Names(p.Item) {
 			rows = append(rows, row)
 		}
 	}

@@ -294,7 +294,7 @@ func (c *Outbox) Committed(items []store.Queued, parcels []*Parcel, err error) {
 		switch at := q.Row.At; {
 		case q.IsName():
 			n := c.useName(q.Row, nil, -1)
-			n.changes, n.known, n.id = n.changes+1, err == nil, q.ID
+			n.changes, n.known, n.holder = n.changes+1, err == nil, q.Item
 			c.dropVoid(n)
 		case q.Direct:
 		case q.Waits():

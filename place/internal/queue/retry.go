@@ -24,6 +24,7 @@ type Setback struct {
 	Text      string
 	Permanent bool
 	After     time.Duration // if not 0, it is no failure
+	Asked     bool          // the program has asked for After, which is otherwise back pressure
 }
 
 // RetryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.

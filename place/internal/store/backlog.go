@@ -77,7 +77,7 @@ func (k Key) NextName() Key { return Key{Family: k.Family, At: k.At, Name: k.Nam
 // NameRow returns the key of the row that says which item has a name that the process of a key has given.
 func NameRow(key, name string) Key { return Key{Family: familyNamed, Name: key, Sub: name} }
 
-// IsName reports whether q is such a row. It has only the ID and Due of its item.
+// IsName reports whether q is such a row. It has only the ID, Instance and Due of its item.
 func (q Queued) IsName() bool { return q.Row.Family == familyNamed }
 
 // AttemptRow returns the key of the row that is written before an entity handles a reminder that may have killed a
@@ -97,9 +97,6 @@ func (s *Shard) Item(ctx context.Context, k Key) (Item, error) {
 	q, err := decodeItem(Row{Key: k, Value: value})
 	return q.Item, err
 }
-
-// AllWork is place.AllWork.
-const AllWork = "*"
 
 var pauseValue = []byte{1}
 

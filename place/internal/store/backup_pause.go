@@ -12,9 +12,10 @@ import (
 	"github.com/banyan-go/banyan/internal/backupfile"
 )
 
-// pausedBackup copies a backup, and adds the row that pauses AllWork. The pause then appears atomically with the
+// pausedBackup copies a backup, and adds the row of a pause. The pause then appears atomically with the
 // restored tables, so no node can start work before it.
 type pausedBackup struct {
+	name   string
 	in     *backupfile.Reader
 	out    *backupfile.Writer
 	copied bytes.Buffer // what out has written
@@ -23,13 +24,13 @@ type pausedBackup struct {
 	err    error // io.EOF at the end
 }
 
-// PausedBackup returns a backup that is like r, except that AllWork is paused in it.
-func PausedBackup(r io.Reader) (io.Reader, error) {
+// PausedBackup returns a backup that is like r, except that a name is paused in it.
+func PausedBackup(r io.Reader, name string) (io.Reader, error) {
 	in, err := backupfile.NewReader(r)
 	if err != nil {
 		return nil, err
 	}
-	b := &pausedBackup{in: in}
+	b := &pausedBackup{name: name, in: in}
 	b.out = backupfile.NewWriter(&b.copied, in.Header)
 	return b, nil
 }
@@ -72,7 +73,7 @@ func (b *pausedBackup) copyNext() error {
 }
 
 func (b *pausedBackup) addPause() error {
-	key, keyErr := hooks.EncodeKey(pauseKey(AllWork))
+	key, keyErr := hooks.EncodeKey(pauseKey(b.name))
 	value, valueErr := etf.Marshal(pauseValue)
 	if err := errors.Join(keyErr, valueErr); err != nil {
 		return err

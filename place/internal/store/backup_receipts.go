@@ -10,11 +10,19 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/extsort"
 )
 
 // The restore of a key undoes the calls since the backup, so their receipts must go: they are those that the key has,
-// and the backup has not.
+// and the backup has not. They are only set aside, under another id, because the key may next be restored to a later
+// point.
+
+const (
+	// HandledPrefix begins the id of the receipt for a post or a reminder of a restored key.
+	HandledPrefix = 'h'
+	undonePrefix  = "u"
+)
 
 // maxKnownReceipts bounds a ReceiptSet, which travels in one message.
 const maxKnownReceipts = 1 << 18
@@ -40,9 +48,16 @@ func (s *ReceiptSet) add(id string) {
 	}
 }
 
-// undoable reports whether a receipt is that of a call to the key which can be repeated at any time: one with an
-// idempotency key, or a nested one. The ids of other receipts begin with other letters.
-func undoable(id string) bool { return strings.HasPrefix(id, "k") || strings.HasPrefix(id, "d") }
+// undoable reports whether a receipt is that of a message to the key which can be repeated at any time: a call with an
+// idempotency key, a nested one, or one of its own messages. The ids of other receipts begin with other letters.
+func undoable(id string) bool {
+	return id != "" && strings.IndexByte("dk"+string(HandledPrefix), id[0]) >= 0
+}
+
+func (s ReceiptSet) has(id string) bool {
+	_, found := slices.BinarySearch(s.Hashes, hashOfReceipt(id))
+	return found
+}
 
 // receiptJoin finds the keys of the receipts in a backup, whose rows have only a hash of them.
 type receiptJoin struct{ sorter extsort.Sorter[backupRow] }
@@ -57,7 +72,11 @@ func (j *receiptJoin) addKey(key string) error {
 }
 
 func (j *receiptJoin) addReceipt(row backupRow) error {
-	if !undoable(row.Sub) {
+	var value []byte
+	if !undoable(row.Sub) || etf.Unmarshal(row.Value, &value) != nil {
+		return nil
+	}
+	if r, err := decodeReceipt(Row{Value: value}); err != nil || len(r.Outcome) == 0 { // it has been set aside
 		return nil
 	}
 	row.Value = nil
@@ -83,43 +102,51 @@ func (j *receiptJoin) each(visit func(backupRow) error) error {
 	return nil
 }
 
-// LaterReceipts passes the ids of the undoable receipts of a key that a backup lacks to visit, a page at a time, until
-// that returns false. Any node may call it.
-func (s *Space) LaterReceipts(ctx context.Context, key string, backup ReceiptSet, visit func(ids []string) (more bool, _ error)) error {
+// RestoredReceipts passes the writes that give a key the receipts of a backup to visit, a page at a time, until that
+// returns false. A receipt without an outcome counts as none. Any node may call it.
+func (s *Space) RestoredReceipts(ctx context.Context, key string, backup ReceiptSet, visit func([]Receipt) (more bool, _ error)) error {
 	if !backup.Known || !s.Indexed() {
 		return nil
 	}
 	for from := receiptKey(key, "d"); ; {
 		var page []db.Row[rowKey, []byte]
 		err := s.viewShardOf(ctx, key, func(tx *db.Tx, id shardID) (err error) {
-			page, err = readPage(tx, s.d.shards, id.key(from), id.key(receiptKey(key, "l")), sweepPage)
+			page, err = readPage(tx, s.d.shards, id.key(from), id.key(from.NextName()), sweepPage)
 			return err
 		})
 		if err != nil || len(page) == 0 {
 			return err
 		}
-		var ids []string
+		var writes []Receipt
 		for _, row := range page {
-			id := row.Key.Sub
-			if _, found := slices.BinarySearch(backup.Hashes, hashOfReceipt(id)); undoable(id) && !found {
-				ids = append(ids, id)
+			from.Sub = row.Key.Sub + "\x00"
+			if r, err := decodeReceipt(Row{Key: Key{Sub: row.Key.Sub}, Value: row.Value}); err == nil && len(r.Outcome) > 0 {
+				writes = append(writes, backup.moves(r)...)
 			}
-			from.Sub = id + "\x00"
 		}
-		if len(ids) == 0 {
+		if len(writes) == 0 {
 			continue
 		}
-		if more, err := visit(ids); err != nil || !more {
+		if more, err := visit(writes); err != nil || !more {
 			return err
 		}
 	}
 }
 
-// DeleteReceipts deletes receipts of the entry, with their details.
-func (e *Entry) DeleteReceipts(ctx context.Context, ids []string) error {
-	var rows []Row
-	for _, id := range ids {
-		rows = append(rows, Row{Key: receiptKey(e.key, id)}, Row{Key: receiptKey(e.key, detailPrefix+id)})
+// moves returns the writes that set a receipt aside or bring it back, if it needs either. The row of its detail stays.
+func (s ReceiptSet) moves(r Receipt) []Receipt {
+	moved := r
+	if id, aside := strings.CutPrefix(r.ID, undonePrefix); aside && s.has(id) {
+		moved.ID = id
+	} else if undoable(r.ID) && !s.has(r.ID) {
+		moved.ID = undonePrefix + r.ID
+	} else {
+		return nil
 	}
-	return e.shard.deleteRows(ctx, rows)
+	return []Receipt{{ID: r.ID, Expires: r.Expires}, moved}
+}
+
+// PutReceipts commits receipts without the record.
+func (e *Entry) PutReceipts(ctx context.Context, list []Receipt) error {
+	return await(ctx, func(done func(error)) { e.commit(nil, Changes{Receipts: list}, done) })
 }

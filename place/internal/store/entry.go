@@ -84,12 +84,18 @@ func (s *Shard) FirstReminder(ctx context.Context, key string) (int64, error) {
 			return hint.At, err
 		}
 	}
+	reminders, err := s.Reminders(ctx, key)
+	return Record{Reminders: reminders}.FirstReminder(), err
+}
+
+// Reminders returns those of a key that is in the table of shards. It writes nothing and does not need an Entry.
+func (s *Shard) Reminders(ctx context.Context, key string) ([]Reminder, error) {
 	rows, err := s.scan(ctx, stateKey(key), 1)
 	if err != nil || len(rows) == 0 || rows[0].Key.Name != key {
-		return 0, err
+		return nil, err
 	}
 	r, _, err := decodeRecord(rows[0].Value)
-	return r.FirstReminder(), err
+	return r.Reminders, err
 }
 
 // Wake returns the earliest time at which the store may ask for the key to be woken.

@@ -54,6 +54,8 @@ type Item struct {
 	Failed   int64  `etf:",omitempty"`
 	// FirstFailed is 0 if an older build has counted the attempts.
 	FirstFailed int64 `etf:",omitempty"`
+	// Rounds counts how often a job has returned place.RetryAfter. Each round adds work of its own.
+	Rounds int `etf:",omitempty"`
 	// RetryAt is the time of the next attempt at a post, which keeps its place meanwhile.
 	RetryAt int64 `etf:",omitempty"`
 
@@ -67,6 +69,11 @@ type Item struct {
 	RunOn string `etf:",omitempty"`
 	// Deaths counts the latest attempts in a row during which their node died.
 	Deaths int `etf:",omitempty"`
+}
+
+// Names reports whether i, which is the row of a name, names an item. Earlier releases store no instances.
+func (i Item) Names(item Item) bool {
+	return i.ID == item.ID && (i.Instance == item.Instance || i.Instance == "" || item.Instance == "")
 }
 
 // Size bounds how much of a commit the item takes.

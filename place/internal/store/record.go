@@ -28,6 +28,7 @@ type Record struct {
 	Calls     Calls        // none in a Simple store
 	Index     []IndexEntry // likewise
 	Retries   []Retry      // likewise
+	Restored  int64        // when an operator last restored the key; likewise
 }
 
 // Retry is the history of a reminder that has failed. Earlier releases drop it, and count the failures again.
@@ -82,6 +83,7 @@ type recordRow struct {
 	Calls     []byte   `etf:",omitempty"`
 	Index     []byte   `etf:",omitempty"`
 	Retries   []Retry  `etf:",omitempty"`
+	Restored  int64    `etf:",omitempty"`
 }
 
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
@@ -97,7 +99,7 @@ func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	if err != nil {
 		return r, 0, fmt.Errorf("the stored record is damaged: %w", err)
 	}
-	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index, row.Retries}, row.Wake, nil
+	return Record{true, row.Version, row.Data, row.Reminders, row.Changed, row.Tables, calls, index, row.Retries, row.Restored}, row.Wake, nil
 }
 
 func stateKey(key string) Key { return Key{Family: familyState, Name: key} }
@@ -110,7 +112,7 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	state := Row{Key: stateKey(key), Delete: !r.Exists}
 	if r.Exists {
 		var err error
-		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index), r.Retries}
+		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index), r.Retries, r.Restored}
 		if state.Value, err = etf.Marshal(row); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/recurrence"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// This file has what an entity does differently after it, or its cluster, was restored.
+
+// maxCatchUp bounds the occurrences of one reminder that are handled one by one after a restore.
+const maxCatchUp = 1000
+
+// nextOccurrence returns when a reminder that is being handled repeats. Missed occurrences count as one, except for
+// those before a restore: they may have been handled, so each must happen again with its own ids.
+func (a *activation) nextOccurrence(r store.Reminder, spec string) (next time.Time, catchesUp bool, err error) {
+	at := time.UnixMicro(r.At)
+	if restored := max(a.tenure.p.restored, a.record.Restored); restored != 0 && r.At < restored {
+		next, err = recurrence.Next(spec, at, at)
+		if err != nil || next.IsZero() || time.UnixMicro(restored).Sub(at)/maxCatchUp <= next.Sub(at) {
+			return next, true, err
+		}
+	}
+	next, err = recurrence.Next(spec, at, a.clock().Now())
+	return next, false, err
+}
+
+// The restore of a key leaves the dead letters and the pending work of the turns that it undoes. When such a turn
+// happens again, the entity gets a reminder or the reply of a job twice. So for a while it stores a receipt for each.
+
+// isSecondCopy reports whether the entity has handled one of its own messages since it was restored. If not, it
+// returns the receipts that the turn must commit.
+func (a *activation) isSecondCopy(cause string) (second bool, receipts []store.Receipt, _ error) {
+	until := a.record.Restored + letterRetention.Microseconds()
+	if a.record.Restored == 0 || a.clock().Until(until) <= 0 {
+		return false, nil, nil
+	}
+	receipt := store.Receipt{ID: fmt.Sprintf("%c%x", store.HandledPrefix, digestOf(cause)), Expires: until, Outcome: unknownOutcome}
+	found, err := a.findReceipt(receipt.ID, &stamp{})
+	if err != nil || found.Outcome != nil {
+		return err == nil, nil, err
+	}
+	return false, []store.Receipt{receipt}, nil
+}
