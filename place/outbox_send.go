@@ -120,6 +120,10 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 			r.Timeouts++
 		}
 		return wait
+	case fromRuntime && errors.Is(err, banyan.ErrTimeout) && !errors.Is(err, ErrNowhere):
+		// It has waited behind the receiver's other messages, which is no failure of the post.
+		r.Timeouts++
+		return again()
 	case unreached && !p.Uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect
 		settled := time.Since(p.Uncertain) > 2*store.Timeout // no commit of that attempt is under way
 		arrived, failed := c.p.store.Arrived(c.Context(), p.Item, store.Delivery{Stream: stream, Seq: p.Seq()})

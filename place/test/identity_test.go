@@ -310,3 +310,19 @@ func TestRetriedLetterRepeatsOnlyDeclinedCall(t *testing.T) {
 		}, funds)
 	})
 }
+
+func TestPostBehindSlowTurnHasNotFailed(t *testing.T) {
+	strict := place.Entities("strict", zeroState[fund], place.Transactional(), place.Shards(1), place.MaxAttempts(1))
+	slow := newPostedTurn(func(*fund, *banyan.Self) error {
+		<-time.After(30 * time.Second) // virtual time
+		return nil
+	})
+	pay := newPostedTurn(func(f *fund, _ *banyan.Self) error { f.Cents++; return nil })
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, place.Post(c.On(0), strict.Of("a"), slow))
+		c.Pass(time.Second)
+		inTurn(t, c, funds.Of("b"), func(self *banyan.Self) error { return place.Post(self, strict.Of("a"), pay) })
+		c.Pass(time.Minute)
+		must(t, hasCents(c, strict.Of("a"), 1))
+	}, funds, strict)
+}
