@@ -30,6 +30,8 @@ type retry struct {
 	queue.Failures
 	until   int64
 	givenUp *queue.Setback // its next turn makes it a dead letter
+	// ofBuild means that this build cannot read the reminder. The pause is not stored, since the next may.
+	ofBuild bool
 }
 
 // ofProcess marks casts that mean nothing to the next activation.
@@ -176,7 +178,12 @@ func (a *activation) fireReminder(tick uint64) error {
 	a.mu.Lock()
 	if a.reminded = true; err != nil {
 		a.backOff(r, err, "reminder cannot be read, retrying")
-		a.stageRetries()
+		b := a.retries[r.Name]
+		b.ofBuild = b.givenUp == nil && setbackOf(err).After == 0
+		a.retries[r.Name] = b
+		if !b.ofBuild {
+			a.stageRetries()
+		}
 	} else {
 		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
 	}

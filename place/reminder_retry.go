@@ -29,6 +29,7 @@ func (a *activation) backOff(r store.Reminder, cause error, message string) {
 	if b.at != r.At {
 		b = retry{at: r.At}
 	}
+	b.ofBuild = false
 	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
 	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
 	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
@@ -77,7 +78,7 @@ func (a *activation) storedRetries(reminders []store.Reminder) (list []store.Ret
 	}
 	for _, r := range reminders {
 		b := a.retries[r.Name]
-		if b.at != r.At {
+		if b.at != r.At || b.ofBuild {
 			continue
 		}
 		stored := store.Retry{Reminder: retryID(r), Failures: b.Count, First: b.First, Until: b.until}

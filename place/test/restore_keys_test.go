@@ -125,7 +125,9 @@ func TestRestoredKeyHandlesItsOwnMessagesOnce(t *testing.T) {
 				c.Pass(5 * time.Second)
 				fixed.Store(true)
 				_, err := restoreKey(t, c, backup, "fund", "a", place.RestoreOptions{Reminders: true})
-				must(t, errors.Join(err, nodeOf(c, 0).ResumeJobs(c.On(0), "charge")))
+				must(t, err)
+				c.Pass(5 * time.Second)
+				must(t, nodeOf(c, 0).ResumeJobs(c.On(0), "charge"))
 				c.Pass(5 * time.Second)
 				for _, letter := range deadLetters(t, c) {
 					must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letter.ID))
