@@ -184,6 +184,10 @@ func (a *analysis) mayRepeat(t token) bool {
 		if _, round := t.parts(); above.repeats() && (a.hasLetter(above) || round > 0 && len(a.faults) > 0) {
 			return true
 		}
+		// Only a caller that is saved in the database can store the outcome for a callee without receipts.
+		if above.Do == Call && !traitsOf(above.To).durable && a.plan.calledByRelay(above) {
+			return true
+		}
 		// Each round of a job that asks to be retried adds work of its own.
 		if above.has(Keyless) && slices.Contains(a.plan.causeOf(above).Outcomes, RetryAfter) {
 			return true

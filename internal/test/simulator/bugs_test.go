@@ -83,8 +83,8 @@ var injectedBugs = map[string]injectedBug{
 		"a.storedReceipt(ctx, s.receiptID(), s)", `a.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
 		having(1, rerun(func(op *Op) bool { return op.Do == Erase })), stateVanished),
 
-	"reply-has-no-class": bug("dist/hints.go",
-		"errclass.Set(err, class)", "if !BUG { errclass.Set(err, class) }",
+	"class-from-text": bug("place/error_class.go",
+		"remote := remoteVerdict(err)", "if BUG { return verdictOfText(err.Error()) }; remote := remoteVerdict(err)",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Call && slices.Contains(op.Outcomes, Refusal) }),
 		append([]Symptom{neverHappened, wrongReply}, twice...)...),
 

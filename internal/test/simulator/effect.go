@@ -130,6 +130,9 @@ func (a actor) perform(op *Op, t token) *effect {
 	if err == nil {
 		w.confirm(reply.Execution, byReply)
 	}
+	if errors.Is(err, errRefused) && err.Error() == errRefused.Error() && place.Classify(err).Temporary {
+		w.fail(wrongReply, w.factsOf(t), "%v has got a refusal with the class %+v", e, place.Classify(err))
+	}
 	if err != nil && op.resolves() && !isFinal(err) { // the error spreads to the callers
 		w.noises = append(w.noises, &period{now(), now(), "stale reference"})
 	}

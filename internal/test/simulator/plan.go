@@ -165,6 +165,11 @@ func (p *plan) causeOf(op *Op) *Op {
 	return parent
 }
 
+func (p *plan) calledByRelay(op *Op) bool {
+	cause := p.causeOf(op)
+	return cause != nil && cause.Do == Call && declarationOf(cause.To) == relay && declarationOf(op.To) != relay
+}
+
 // workOf returns the job type or the workflow that runs an op.
 func (p *plan) workOf(op *Op) string {
 	if op.Do == Enqueue {
