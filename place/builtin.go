@@ -24,7 +24,7 @@ type run interface{ Unfinished() bool }
 
 const (
 	deskCommands = `use "banyan job" to pause jobs, "banyan dead" for those that have failed, and a deploy to change a limit or a schedule`
-	runCommands  = `use "banyan workflow retry", "cancel" or "abandon"`
+	runCommands  = `use "banyan workflow retry", "cancel", "settle" or "abandon"`
 )
 
 // checkReplaceable returns an error unless an operator may set or restore the keys of a kind.
@@ -61,9 +61,10 @@ func (l *localKind) checkDeletable(ctx context.Context, key string) error {
 	return nil
 }
 
-// checkDiscardable returns an error unless an operator may discard a dead letter.
+// checkDiscardable returns an error unless an operator may discard a dead letter. A run replaces its own job and its
+// timer, but not a post to its parent or its child.
 func checkDiscardable(letter store.Item) error {
-	if id, ofRun := strings.CutPrefix(letter.From, runKind+":"); ofRun {
+	if id, ofRun := strings.CutPrefix(letter.From, runKind+":"); ofRun && letter.To != "" && letter.Key != id {
 		return fmt.Errorf(`%w: run %q or its parent would wait for ever: fix the cause, and use "banyan dead retry"`, ErrProtected, id)
 	}
 	return nil

@@ -166,7 +166,7 @@ func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	return notStarted(err)
 }
 
-// DiscardDeadLetter deletes a dead letter. It returns [ErrProtected] for one that a workflow run has sent.
+// DiscardDeadLetter deletes a dead letter. It returns [ErrProtected] for a post between two workflow runs.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

@@ -222,7 +222,7 @@ func scopeOf(ctx context.Context) (root string, added *positions) {
 // DeriveID returns a new id for something of the given name that the turn or the job of ctx creates. The n-th call
 // for a name returns the same id whenever that turn or job runs again, also after a restore. It returns "" for any
 // other context.
-func DeriveID(ctx context.Context, name string) string {
+func (internals) DeriveID(ctx context.Context, name string) string {
 	root, added := scopeOf(ctx)
 	if added == nil {
 		return ""

@@ -36,6 +36,10 @@ const (
 // attempt runs a job, or waits for the attempt that its row names, and records the result. It calls started when
 // the function is being called.
 func (r *jobRunner) attempt(p dueJob, started func()) {
+	if p.step != nil {
+		r.lend(p, started)
+		return
+	}
 	c := p.c
 	if !c.Begin() {
 		return
@@ -83,8 +87,11 @@ func (r *jobRunner) requeue(p dueJob, after time.Duration) {
 func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func()) {
 	c, x := p.c, r.o.executor
 	run.Local = e
-	if (p.Inherited || p.Deaths > 0) && c.Note(p.Parcel, run.ID, run.Node) != nil {
-		e.Interrupt()
+	if p.Inherited || p.Deaths > 0 {
+		e.onAcquit = func() { c.Acquit(p.Parcel) }
+		if c.Note(p.Parcel, run.ID, run.Node) != nil {
+			e.Interrupt()
+		}
 	}
 	item := p.Item
 	c.Track(p.Parcel, run)
@@ -107,7 +114,8 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 			(!r.o.executor.hasCapacity(r.t, r.deaths(item) > 0) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
 			continue
 		}
-		result, err := banyan.Call(r.o.context, At(run.Node).at, runJob{run.ID, &item, c.answerable(), r.deaths(item) > 0, firstWait, false})
+		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Suspect: r.deaths(item) > 0, Wait: firstWait}
+		result, err := banyan.Call(r.o.context, At(run.Node).at, start)
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
 			continue
 		}
@@ -138,7 +146,11 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 // follow waits for an execution on any node, and records its result.
 func (r *jobRunner) follow(p dueJob, run queue.Run) {
 	p.c.Track(p.Parcel, run)
-	result := r.await(run, false)
+	result := r.await(run, runJob{Accused: p.Deaths > 0})
+	if result.State == runRunning {
+		p.c.Acquit(p.Parcel)
+		result = r.await(run, runJob{})
+	}
 	r.finish(p, run, result)
 	r.outwait(run, result)
 }
@@ -146,16 +158,17 @@ func (r *jobRunner) follow(p dueJob, run queue.Run) {
 // outwait keeps the permit of a job until its function has returned.
 func (r *jobRunner) outwait(run queue.Run, result jobResult) {
 	if result.Stuck {
-		r.await(run, true)
+		r.await(run, runJob{Returned: true})
 	}
 }
 
 // await waits for an execution on any node. It does so even if the shard has left, because the job holds a permit.
-func (r *jobRunner) await(run queue.Run, returned bool) jobResult {
+func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 	o := r.o
+	poll.Run, poll.Wait = run.ID, pollWait
 	for failures := 0; ; {
-		result, err := banyan.Call(o.context, At(run.Node).at, runJob{Run: run.ID, Wait: pollWait, Returned: returned}, banyan.Timeout(pollWait+store.Timeout))
-		if err == nil && result.State != runRunning {
+		result, err := banyan.Call(o.context, At(run.Node).at, poll, banyan.Timeout(pollWait+store.Timeout))
+		if err == nil && (result.State != runRunning || result.Acquitted) {
 			return result
 		} else if err == nil {
 			failures = 0
@@ -191,12 +204,17 @@ func (r *jobRunner) finish(p dueJob, run queue.Run, result jobResult) bool {
 func (r *jobRunner) record(p dueJob, result jobResult) {
 	c, item := p.c, p.Item
 	item.Run, item.RunOn = "", ""
+	if result.Acquitted {
+		item.Deaths = 0
+	}
 	var wait time.Duration
 	var dead bool
 	switch result.State {
 	case runSucceeded:
 		if r.o.ran.Add(1); result.Reply != nil {
 			c.Replace(p.Parcel, c.toSender(item, *result.Reply), queue.AsNew)
+		} else if r.d.job.runsSteps {
+			c.RemoveLater(p.Parcel)
 		} else {
 			c.Remove(p.Parcel)
 		}

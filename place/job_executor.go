@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -37,13 +38,18 @@ type executor struct {
 type execution struct {
 	id       string
 	t        *jobType
-	suspect  bool
+	suspect  bool // it has the node's isolation; guarded by executor.mu
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
 	result   jobResult     // set before done is closed
 	returned chan struct{} // closed when the function has; it stays in runs until then
 	fetched  bool          // guarded by executor.mu
+
+	// acquitted is closed once earlier deaths no longer count against the job.
+	// onAcquit, if it is set before run, is called then.
+	acquitted chan struct{}
+	onAcquit  func()
 }
 
 // jobResult is what a node knows of an execution.
@@ -52,6 +58,8 @@ type jobResult struct {
 	Setback queue.Setback
 	Stuck   bool // the function has not returned
 	Reply   *store.Item
+	// Acquitted says that the job has made progress since its last death: see placehook.Steps.
+	Acquitted bool
 }
 
 type runState uint8
@@ -62,7 +70,7 @@ const (
 	runRunning
 	runSucceeded
 	runFailed
-	runInterrupted // by a drain, or by the loss of its shard
+	runInterrupted // by a drain or the loss of its shard, or it has yielded
 )
 
 const (
@@ -106,11 +114,52 @@ func (x *executor) reserve(id string, t *jobType, suspect bool) *execution {
 	if !x.fits(t, suspect) {
 		return nil
 	}
-	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{}), returned: make(chan struct{})}
+	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{}), returned: make(chan struct{}),
+		acquitted: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancelCause(x.o.context)
 	x.runs[id], x.suspect = e, x.suspect || suspect
 	x.active[t.d.name]++
 	return e
+}
+
+// occupy counts a step that runs alongside its job, if there is capacity. Call vacate afterwards.
+func (x *executor) occupy(t *jobType) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if !x.fits(t, false) {
+		return false
+	}
+	x.active[t.d.name]++
+	return true
+}
+
+func (x *executor) vacate(t *jobType) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.active[t.d.name]--
+}
+
+// acquit clears a running job of suspicion.
+func (x *executor) acquit(e *execution) {
+	x.mu.Lock()
+	first := !isClosed(e.acquitted)
+	if first {
+		close(e.acquitted)
+	}
+	x.mu.Unlock()
+	x.endIsolationOf(e)
+	if first && e.onAcquit != nil {
+		e.onAcquit()
+	}
+}
+
+func (x *executor) endIsolationOf(e *execution) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if e.suspect {
+		e.suspect = false
+		x.suspect = false
+	}
 }
 
 // isolate reserves the node for a post or a reminder that is a suspect. If it succeeds, call endIsolation.
@@ -131,20 +180,25 @@ func (x *executor) endIsolation() {
 // run calls the function, unless e has been canceled. It calls finished with the result, and returns when the function
 // has, or the office is closed.
 func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
-	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item])}
+	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item]),
+		office: x.o, execution: e, item: &item}
 	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
 	if err == nil {
 		stuck, err = x.call(e, job, item)
 	}
+	if steps := job.steps.Load(); steps != nil && stuck == nil {
+		stuck = steps.end()
+	}
 	switch {
 	case err == nil:
 		e.result = jobResult{State: runSucceeded, Reply: job.reply.Load()}
-	case e.ctx.Err() != nil:
+	case e.ctx.Err() != nil, errors.Is(err, placehook.ErrYield):
 		e.result = jobResult{State: runInterrupted}
 	default:
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
 	}
 	e.result.Stuck = stuck != nil
+	e.result.Acquitted = isClosed(e.acquitted)
 	e.cancel(nil)
 	release := func() {
 		x.mu.Lock()
@@ -152,9 +206,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		x.active[e.t.d.name]--
 		close(e.returned)
 	}
-	if e.suspect {
-		x.endIsolation()
-	}
+	x.endIsolationOf(e)
 	if stuck == nil {
 		release()
 	}
@@ -273,6 +325,7 @@ type runJob struct {
 	Suspect    bool
 	Wait       time.Duration
 	Returned   bool // wait for the function, and not only for the result
+	Accused    bool // also answer when the job is acquitted
 }
 
 func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
@@ -300,6 +353,10 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
 		defer cancel()
+		var acquitted chan struct{}
+		if m.Accused {
+			acquitted = e.acquitted
+		}
 		for i, event := range []chan struct{}{e.done, e.returned} {
 			if i > 0 && !m.Returned {
 				break
@@ -307,6 +364,8 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			select {
 			case <-ctx.Done():
 				return jobResult{State: runRunning}, nil
+			case <-acquitted:
+				return jobResult{State: runRunning, Acquitted: true}, nil
 			case <-event:
 			}
 		}

@@ -25,6 +25,8 @@ type jobOptions struct {
 	tenant    func(arg []byte) (string, error)
 	onFailure func(ctx context.Context, arg []byte, cause error) (store.Item, error)
 	args      []reflect.Type // that they expect
+	// runsSteps is set for the job of a workflow. It stores its own end, so a repeat does nothing.
+	runsSteps bool
 }
 
 const (

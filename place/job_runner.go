@@ -96,25 +96,26 @@ func (r *jobRunner) add(p dueJob) {
 	if p.Run != "" { // it may be running, so it counts at once
 		r.start(p)
 		r.dispatch(true)
-	} else if p.c.Context().Err() == nil {
+	} else if p.step != nil || p.c.Context().Err() == nil {
 		n := r.queue.Push(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
 		r.dispatch(n <= r.capacity())
 	}
 }
 
-// dueJob is a job that a courier has offered to its runner.
+// dueJob is a job that a courier has offered to its runner, or the request of a step for a slot.
 type dueJob struct {
 	*queue.Parcel
-	c *courier
+	c    *courier  // nil for a step
+	step *stepSlot // nil for a job
 }
 
-func (c *courier) Offer(p *queue.Parcel) { c.p.office.runner(p.Name).add(dueJob{p, c}) }
+func (c *courier) Offer(p *queue.Parcel) { c.p.office.runner(p.Name).add(dueJob{Parcel: p, c: c}) }
 
 func (c *courier) Recall(p *queue.Parcel) bool {
 	r := c.p.office.runner(p.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{p, c})
+	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{Parcel: p, c: c})
 }
 
 func (c *courier) RecallAll(job string) {

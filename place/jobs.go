@@ -158,6 +158,12 @@ type runningJob struct {
 	answerable bool
 	reply      *atomic.Pointer[store.Item]
 	added      positions
+
+	// These are for StepsOf, and are not set in the context of a step.
+	office    *office
+	execution *execution
+	item      *store.Item
+	steps     atomic.Pointer[jobSteps]
 }
 
 type runningJobKey struct{}
@@ -165,16 +171,6 @@ type runningJobKey struct{}
 func runningJobOf(ctx context.Context) *runningJob {
 	j, _ := ctx.Value(runningJobKey{}).(*runningJob)
 	return j
-}
-
-// WithJobID returns the context of a job in which [JobID] and [Attempt] describe one part of that job. It is for a
-// package that runs several steps in one job. The work that is added with the result derives its ids from id.
-func WithJobID(ctx context.Context, id string, attempt int) context.Context {
-	part := &runningJob{id: id, attempt: attempt}
-	if j := runningJobOf(ctx); j != nil {
-		part.answerable, part.reply = j.answerable, j.reply
-	}
-	return context.WithValue(ctx, runningJobKey{}, part)
 }
 
 // JobID returns the id of the job that ctx belongs to, or "". It is the same in all attempts, and when a restored

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -43,6 +44,14 @@ func comparedValue(ctx context.Context, query any) reflect.Value { //lint:any th
 	return reflect.ValueOf(query)
 }
 
+type sentKey struct{}
+
+// WatchOnce returns a context for a call with Once. sent is set when that call has passed the caller's interceptors.
+func (internals) WatchOnce(ctx context.Context) (_ context.Context, sent *atomic.Bool) {
+	sent = new(atomic.Bool)
+	return context.WithValue(ctx, sentKey{}, sent), sent
+}
+
 func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadline time.Time) (turn.Ticket, error) { //lint:any the message
 	if err := to.checkRows("place.Once"); err != nil {
 		return nil, err
@@ -67,5 +76,8 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 	s := stamp{sort: stampOnce, id: key.ID, ttl: time.Until(deadline), fingerprint: fingerprint{digest, d.encode()}}
 	content, _ := codec.Content(compared, false) // if it fails, the key alone is the origin
 	s.origin = digestOf(key.ID, string(content))
+	if sent, ok := ctx.Value(sentKey{}).(*atomic.Bool); ok {
+		sent.Store(true)
+	}
 	return &ticket{stamp: s, repeatable: to.d.saving == transactional}, nil
 }

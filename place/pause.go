@@ -119,6 +119,13 @@ func (s *pauseList) lists(name string) bool {
 	return slices.Contains(s.names, name) || slices.Contains(s.names, AllWork)
 }
 
+// has reports whether a name is paused, as far as the node knows.
+func (s *pauseList) has(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lists(name)
+}
+
 // holds reports whether jobs of a type must wait. If so, the runners reconsider when that may have changed.
 func (s *pauseList) holds(job string) bool {
 	s.mu.Lock()

@@ -124,6 +124,7 @@ type PostOption struct {
 	delay         time.Duration
 	name          string
 	named, urgent bool
+	overtakes     bool // see UrgentPost
 }
 
 // After delays a post or a job by d from when it is added. A post takes its place in the order of its sender's posts
@@ -137,12 +138,16 @@ func Named(name string) PostOption { return PostOption{name: name, named: true} 
 // Urgent lets a job start before all waiting jobs of its type that are not urgent.
 func Urgent() PostOption { return PostOption{urgent: true} }
 
+// UrgentPost lets a post overtake those of its sender that do not have this option.
+func (internals) UrgentPost() PostOption { return PostOption{overtakes: true} }
+
 // combine merges options. Of two of the same sort, the later applies.
 func combine(opts []PostOption) (all PostOption) {
 	for _, o := range opts {
 		if o.delay > 0 {
 			all.delay = o.delay
 		}
+		all.overtakes = all.overtakes || o.overtakes
 		if all.urgent = all.urgent || o.urgent; o.named {
 			all.name, all.named = o.name, true
 		}
@@ -159,7 +164,7 @@ func (o PostOption) check() error {
 
 // applyTo changes an item, whose From is set if it has a sender.
 func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
-	if item.Named, item.Urgent = o.name, o.urgent; o.delay > 0 {
+	if item.Named, item.Urgent = o.name, o.urgent || o.overtakes; o.delay > 0 {
 		item.Due = storedTime(clock.Now().Add(o.delay))
 	}
 	switch {

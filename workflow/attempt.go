@@ -3,18 +3,29 @@
 package workflow
 
 import (
-	"cmp"
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-// receiptLife is how long a call of unknown outcome may be repeated: half of the default of place.KeepReceipts.
-const receiptLife = 12 * time.Hour
+const (
+	// receiptLife is how long a call of unknown outcome may be repeated: half of the default of place.KeepReceipts.
+	receiptLife = 12 * time.Hour
+	// returnTime is how long a step may take to notice that its context is done.
+	returnTime = time.Second
+)
+
+var (
+	errIgnoresTimeout = errors.New("the step did not return after its timeout")
+	errCallTooOld     = errors.New("the call is too old to be repeated safely: check whether it has taken effect")
+)
 
 type attemptKey struct{}
 
@@ -24,6 +35,7 @@ type attemptInfo struct {
 }
 
 // StepID returns an id that is the same in all attempts at the step of ctx, and differs from that of any other.
+// place.JobID returns the same.
 func StepID(ctx context.Context) string {
 	a, _ := ctx.Value(attemptKey{}).(attemptInfo)
 	return a.id
@@ -35,113 +47,267 @@ func Attempt(ctx context.Context) int {
 	return a.number
 }
 
-// activity returns the result of a Step or a Call, after one attempt if that is due.
-func activity[I, O any](r *Run, e entry, to string, f func(context.Context, I) (O, error), input I, opts []StepOption) (O, error) {
-	p := policyOf(opts)
-	registerUndo[I, O](r, &e, p.undo)
-	switch e.State {
-	case "":
-		if e.To = to; e.Undo != nil || e.Kind == kindCall {
-			e.Input = encode(r, about("input", e), input)
+// activity is a Step or a Call, as the function passes it.
+type activity[I, O any] struct {
+	to     string // "" for a Step
+	f      func(context.Context, I) (O, error)
+	input  I
+	policy policy
+}
+
+// run takes the step through its states, and returns its result.
+func (a activity[I, O]) run(r *Run, e entry) (O, error) {
+	registerUndo[I, O](r, &e, a.policy.undo, a.input)
+	if e.State == stepNew {
+		e.To = a.to
+		if e.needsOutcome() {
+			e.Input = encode(r, e.about("input"), a.input)
 		}
-	case stepReady, stepRunning:
-		if e.Uncertain = e.Uncertain || e.State == stepRunning; e.To != to {
-			r.park("step %q began with a call to %s, and now calls %s: restore that, or use a new name", e.Name, e.To, to)
-		}
-		if len(e.Input) > 0 {
-			input = decode[I](r, about("input", e), e.Input)
-		}
-	default:
-		return resultOf[O](r, e)
 	}
-	r.attempt(&e, p, func(ctx context.Context) ([]byte, error) {
-		var out O
-		step := banyan.Step{Handling: true, Kind: "step", To: refOf(r.x.ticket.Key).Workflow + "/" + e.Name, Message: input}
-		err := banyan.Intercept(ctx, step, func(ctx context.Context) (err error) {
-			out, err = f(ctx, input)
-			return err
-		})
-		if err != nil {
-			return nil, err
+	for !e.finished() {
+		switch {
+		case e.State == stepWaiting:
+			e = r.awaitEntry(e)
+		case e.State == stepBlocked:
+			e = resolve[O](r, e)
+		case e.State == stepNew:
+			e = r.attempt(e, a.policy, a.bind(r, e, a.input))
+		default:
+			e = r.attempt(e, a.policy, a.bind(r, e, a.storedInput(r, e)))
 		}
-		data, err := encodeValue(out)
-		if err != nil {
-			err = fmt.Errorf("%w: %w", errResultLost, err)
-		}
-		return data, err
-	})
-	r.x.put(e)
+	}
 	return resultOf[O](r, e)
 }
 
-var errResultLost = errors.New("it has run, but its result cannot be stored")
-
-// attempt runs f, unless the run is canceled, and sets the entry's next state.
-func (r *Run) attempt(e *entry, p policy, f func(context.Context) ([]byte, error)) {
-	x := r.x
-	if e.Kind == kindCall && e.Uncertain && since(e.Since) > receiptLife {
-		e.State, e.Outcome = stepBlocked, failed(errors.New("the call is too old to be repeated safely: check whether it has taken effect"))
-		return
+// storedInput returns the input for a further attempt.
+func (a activity[I, O]) storedInput(r *Run, e entry) I {
+	if e.To != a.to {
+		r.fault("step %q began with a call to %s, and now calls %s: restore that, or use a new name", e.Name, e.To, a.to)
 	}
-	e.State = stepRunning
-	x.locked(func() { e.Decisive = e.Kind == kindCall || len(x.undos) > 0 })
-	x.put(*e)
-	// The start of a step that can simply be repeated is only stored for operators, and is not worth a commit of its
-	// own.
-	x.locked(func() {
-		if len(x.pending) > 1 || e.Decisive {
-			x.commitLocked(commit{})
-		}
-	})
-	r.stopIfHalted()
-	if (x.canceled() || x.Compensating) && !r.undoing && !e.mustFinish() {
-		e.finish(failed(ErrCanceled))
-		return
+	if len(e.Input) == 0 {
+		return a.input
 	}
-	defer time.AfterFunc(time.Second, x.commit).Stop()
-	ctx := context.WithValue(x.ctx, attemptKey{}, attemptInfo{x.id(*e), e.Failures + 1})
-	ctx = place.WithJobID(ctx, x.id(*e), e.Failures+1)
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(p.timeout, time.Minute))
-	defer cancel()
-	value, err := func() (_ []byte, err error) {
-		defer func() {
-			if cause := recover(); cause != nil {
-				err = x.panicked(cause)
-			}
-		}()
-		return f(ctx)
-	}()
-	if err == nil {
-		e.finish(outcome{Value: value})
-		return
-	}
-	if x.ctx.Err() != nil { // the node is stopping, which is no failure of the step
-		r.stopIfHalted()
-	}
-	e.Uncertain = e.Uncertain || ctx.Err() != nil
-	e.fail(err, p, r.undoing)
+	return decode[I](r, e.about("input"), e.Input)
 }
 
-// fail sets the state after a failed attempt.
-func (e *entry) fail(err error, p policy, isUndo bool) {
-	class := place.Classify(err)
-	if e.Outcome, e.Uncertain = failed(err), e.Uncertain || class.Maybe; class.RetryAfter > 0 {
-		e.State, e.Due = stepWaiting, after(class.RetryAfter)
-		return
+// resolve finishes a blocked step, or parks the run.
+func resolve[O any](r *Run, e entry) entry {
+	if len(e.Settled) > 0 {
+		value, err := fromJSON[O](e.Settled)
+		if err == nil {
+			e.Uncertain = false
+			e.finish(outcome{Value: value})
+			r.x.journal.put(e)
+			return e
+		}
+		e.Settled = nil
+		e.hold(fmt.Errorf("the result that it was settled with is no %T: %w", *new(O), err))
+		r.x.journal.put(e)
 	}
-	e.Failures++
-	isCall := e.Kind == kindCall
-	refused := class.Permanent || isCall && !class.Temporary && !class.Maybe
-	switch pause, retry := p.pause(*e); {
-	case errors.Is(err, errResultLost), isCall && (errors.Is(err, banyan.ErrReplyLost) || errors.Is(err, place.ErrKeyReused)):
-		e.State, e.Uncertain = stepBlocked, true
-	case !refused && retry:
-		e.State, e.Due = stepWaiting, after(pause)
-	case isUndo && isCall && refused: // the callee would repeat its refusal under the same id
-		e.State, e.Uncertain, e.Round = stepBlocked, false, e.Round+1
-	case isUndo, !refused && e.Uncertain && (e.Undo != nil || isCall):
-		e.State = stepBlocked
+	if why, ok := r.interruption(); ok && !e.needsOutcome() && !e.isUndo() && !e.Shielded {
+		e.interrupt(why) // as if it had given up
+		r.x.journal.put(e)
+		return e
+	}
+	r.park("step %q has failed, and the run cannot continue without its outcome; fix the cause and retry the run, or settle the step: %s",
+		e.Name, e.Outcome.Failure.text())
+	return e
+}
+
+// fromJSON converts a value from JSON to its stored form.
+func fromJSON[T any](text []byte) ([]byte, error) {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	var v T
+	if err := decoder.Decode(&v); err != nil {
+		return nil, err
+	}
+	return encodeValue(v)
+}
+
+// work is the function of a step with its input. It returns the encoded result, or a setback with an error.
+type work func(context.Context) ([]byte, setback)
+
+func (a activity[I, O]) bind(r *Run, e entry, input I) work {
+	step := banyan.Step{Handling: true, Kind: "step", To: r.x.def.name + "/" + e.Name, Message: input}
+	return func(ctx context.Context) ([]byte, setback) {
+		var out O
+		ctx, sent := placeHooks.WatchOnce(ctx)
+		err := banyan.Intercept(ctx, step, func(ctx context.Context) (err error) {
+			out, err = a.f(ctx, input)
+			return err
+		})
+		if err != nil {
+			return nil, setback{err: err, unsent: !sent.Load()}
+		}
+		value, err := encodeValue(out)
+		if err != nil {
+			return nil, setback{err: fmt.Errorf("%w: %w", errResultLost, err)}
+		}
+		return value, setback{}
+	}
+}
+
+// interruption returns the reason, if there is one, for which steps of the whole run end early.
+func (r *Run) interruption() (why interruption, ok bool) {
+	if r.pass.mode != forward {
+		return byFailure, true
+	}
+	return byCancel, r.x.journal.isCanceled()
+}
+
+// interrupted ends a step that must have no further attempt, and reports whether it has.
+func (r *Run) interrupted(e *entry) bool {
+	why, ok := r.interruption()
+	if !ok || e.survives(why, r.x.hasUndo()) {
+		return false
+	}
+	e.interrupt(why)
+	return true
+}
+
+// attempt makes one attempt at a step that is new or ready, unless it is interrupted. It returns the changed entry.
+func (r *Run) attempt(e entry, p policy, f work) entry {
+	x := r.x
+	if r.interrupted(&e) {
+		x.journal.put(e)
+		return e
+	}
+	x.attempts.Add(1)
+	defer x.attempts.Add(-1)
+	slot := r.admit(e)
+	if !r.begin(&e) {
+		slot.Release()
+		x.journal.put(e)
+		r.stopIfHalted()
+		return e
+	}
+
+	value, s := r.invoke(e, p, f, slot)
+	switch {
+	case s.err == nil:
+		e.Uncertain = false
+		e.finish(outcome{Value: value})
+	case x.ctx.Err() != nil, r.stopped.Load():
+		// The node is stopping, or the step has begun another one that has to wait. Neither is a failure. The next job
+		// finds the step running, and so in doubt.
+		r.stopIfHalted()
 	default:
-		e.finish(e.Outcome)
+		e.fail(s, p)
+	}
+	x.journal.put(e)
+	return e
+}
+
+// admit waits until the limits allow one more step.
+func (r *Run) admit(e entry) placehook.Slot {
+	if r.inStep.Load() {
+		return outerSlot{}
+	}
+	slot, err := r.x.scheduler.Admit(r.x.ctx)
+	if err == nil && e.State == stepNew && r.pass.mode == forward && r.journalIsFull() { // parallel steps have filled it
+		slot.Release()
+		r.faultOfLimit(e.Name)
+	}
+	if err == nil {
+		return slot
+	}
+	r.x.noteHalt(func(h *halt) {
+		if errors.Is(err, placehook.ErrYield) {
+			h.yielded = true
+		} else {
+			h.retry = err
+		}
+	})
+	r.stop()
+	return nil
+}
+
+// outerSlot is the slot of a step that the function of another has begun. It would wait for the other's slot in vain.
+type outerSlot struct{}
+
+func (outerSlot) Release() {}
+
+func (outerSlot) Detach() {}
+
+// begin stores that an attempt is running. If it must not run after all, begin sets another state and reports false.
+func (r *Run) begin(e *entry) bool {
+	x := r.x
+	if e.Kind == kindCall && e.Uncertain && since(e.Since) > receiptLife {
+		e.hold(errCallTooOld)
+		return false
+	}
+	e.State = stepRunning
+	e.Decisive = e.Kind == kindCall || x.hasUndo()
+	x.journal.put(*e)
+	// The commit also stores the previous result, and brings news of a cancellation. The first step of a job needs
+	// neither. If it can simply be repeated, its start is only for operators, and can wait.
+	if first := x.firstAttempt(); !first || r.group != nil || e.Decisive {
+		x.journal.commit()
+	}
+	if !x.mayContinue() {
+		e.State = stepReady
+		return false
+	}
+	return !r.interrupted(e)
+}
+
+func (x *execution) firstAttempt() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	first := !x.attempted
+	x.attempted = true
+	return first
+}
+
+// invoke calls the function of a step, and releases its slot when that returns, however late.
+func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot) ([]byte, setback) {
+	x := r.x
+	info := attemptInfo{x.id(e), e.Failures + 1}
+	ctx := context.WithValue(x.ctx, attemptKey{}, info)
+	ctx = placeHooks.StepContext(ctx, info.id, info.number)
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+
+	outer := r.inStep.Swap(true)
+	defer r.inStep.Store(outer)
+	var value []byte
+	var s setback
+	returned := guard.Go(func() {
+		defer slot.Release()
+		value, s = f(ctx)
+	})
+	panicked, ok := awaitReturn(ctx, returned)
+	if !ok {
+		slot.Detach()
+		if x.ctx.Err() == nil {
+			x.logger().Warn("workflow step did not return after its timeout", "run", x.ticket.Key, "step", e.Name, "timeout", p.timeout)
+		}
+		return nil, setback{err: errIgnoresTimeout, timedOut: true}
+	}
+	if panicked != nil {
+		s.err = &banyan.PanicError{Value: panicked.Value}
+		if !r.stopped.Load() {
+			x.logPanic(panicked.Value, panicked.Stack)
+		}
+	}
+	s.timedOut = ctx.Err() != nil
+	return value, s
+}
+
+// awaitReturn reports false if a function has not returned soon after its context was done.
+func awaitReturn(ctx context.Context, returned <-chan *guard.Panic) (_ *guard.Panic, ok bool) {
+	select {
+	case panicked := <-returned:
+		return panicked, true
+	case <-ctx.Done():
+	}
+	late := time.NewTimer(returnTime)
+	defer late.Stop()
+	select {
+	case panicked := <-returned:
+		return panicked, true
+	case <-late.C:
+		return nil, false
 	}
 }

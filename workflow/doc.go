@@ -16,12 +16,18 @@
 //
 // # Replay
 //
-// The function is called again from its start after each wait, crash and deploy. A step that has finished then returns
-// its stored result, which is found by the step's name. So the function must decide only by its input and the results
-// of its steps. Put I/O, the time and random numbers into a [Step].
+// The function is called again from its start after a wait, a crash or a deploy, and may be between any two steps. A
+// step that has finished then returns its stored result, which is found by the step's name. So the function must decide
+// only by its input and the results of its steps. Put I/O, the time and random numbers into a [Step].
 //
 // A step that has to wait does not return: it stops the goroutine by runtime.Goexit. Deferred functions then run too,
 // so use [Undo] to clean up.
+//
+// # Compensation
+//
+// If the function returns an error, each step that has succeeded is reversed by its [Undo], the last one first.
+// [Ref.Cancel] causes such an error. A step that may have taken effect is never skipped: if its outcome stays unknown,
+// the run is parked until [Ref.Retry] or [Ref.Settle].
 //
 // # Debugging
 //

@@ -4,6 +4,7 @@ package workflow_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log"
 	"time"
@@ -44,8 +45,85 @@ func Example() {
 	// Output: ann approved 240 euros <nil>
 }
 
+// The second step is refused, so the first is undone.
+func ExampleUndo() {
+	charge := func(_ context.Context, euros int) (payment string, _ error) { return "p1", nil }
+	refund := func(_ context.Context, euros int, payment string) error {
+		fmt.Println("refund", euros, "euros of", payment)
+		return nil
+	}
+	ship := func(context.Context, int) (bool, error) { return false, place.Permanent(errors.New("sold out")) }
+	order := workflow.Define("order", func(r *workflow.Run, euros int) (bool, error) {
+		if _, err := workflow.Step(r, "charge", charge, euros, workflow.Undo(refund)); err != nil {
+			return false, err
+		}
+		return workflow.Step(r, "ship", ship, euros)
+	})
+	ctx, stop := startNode(order)
+	defer stop()
+
+	if err := order.Start(ctx, "1", 30); err != nil {
+		log.Fatal(err)
+	}
+	_, err := order.Wait(ctx, "1")
+	fmt.Println(err)
+	// Output:
+	// refund 30 euros of p1
+	// sold out
+}
+
+// Each branch uses its own Run, and stores its result in a variable of its own.
+func ExampleParallel() {
+	price := func(_ context.Context, what string) (int, error) { return 10 * len(what), nil }
+	quote := workflow.Define("quote", func(r *workflow.Run, _ struct{}) (int, error) {
+		var flight, hotel int
+		err := workflow.Parallel(r, func(r *workflow.Run) (err error) {
+			flight, err = workflow.Step(r, "flight", price, "flight")
+			return err
+		}, func(r *workflow.Run) (err error) {
+			hotel, err = workflow.Step(r, "hotel", price, "hotel")
+			return err
+		})
+		return flight + hotel, err
+	})
+	ctx, stop := startNode(quote)
+	defer stop()
+
+	if err := quote.Start(ctx, "1", struct{}{}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(quote.Wait(ctx, "1"))
+	// Output: 110 <nil>
+}
+
+// A child is a run of its own. The node needs both workflows.
+func ExampleChild() {
+	book := func(_ context.Context, city string) (string, error) { return "a room in " + city, nil }
+	hotel := workflow.Define("hotel", func(r *workflow.Run, city string) (string, error) {
+		return workflow.Step(r, "book", book, city)
+	})
+	trip := workflow.Define("trip", func(r *workflow.Run, cities []string) (rooms []string, _ error) {
+		for _, city := range cities {
+			room, err := workflow.Child(r.Scope(city), "hotel", hotel, city)
+			if err != nil {
+				return nil, err
+			}
+			rooms = append(rooms, room)
+		}
+		return rooms, nil
+	})
+	ctx, stop := startNode(trip, hotel)
+	defer stop()
+
+	if err := trip.Start(ctx, "1", []string{"Oslo", "Rome"}); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(trip.Wait(ctx, "1"))
+	// Output: [a room in Oslo a room in Rome] <nil>
+}
+
 // startNode starts a single node with an in-memory database. In a program, service.Main does this.
-func startNode(placed place.Placed) (ctx context.Context, stop func()) {
+func startNode(placed ...place.Placed) (ctx context.Context, stop func()) {
 	const name = "bookings@127.0.0.1"
 	node, err := banyan.Start(name, banyan.WithTransport(dist.New(dist.Config{
 		Cookie: "secret", Names: &dist.EPMD{Port: 14374},
@@ -62,7 +140,7 @@ func startNode(placed place.Placed) (ctx context.Context, stop func()) {
 	if err != nil {
 		log.Fatal(err)
 	}
-	p, err := place.Start(ctx, c, d, placed)
+	p, err := place.Start(ctx, c, d, placed...)
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -3,300 +3,217 @@
 package workflow
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"maps"
-	"runtime"
-	"runtime/debug"
+	"log/slog"
 	"slices"
-	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
-// An execution is one attempt at the job of a run. It loads the journal, and calls the function until that returns or
-// all of its branches wait. The result of a step is committed before anything else can have an effect: together with
-// the start of the next step, or with the end of the job.
+// execution is one attempt at the job of a run. It loads the journal, and calls the function until that returns or all
+// of its branches have stopped. Then it tells the entity why.
 //
-// When the function has failed, a further execution calls it only to find the functions that undo its steps. No new
-// step runs then: one that a deploy has added returns a zero value. Undoing uses only stored arguments.
+// The result of a step is committed before anything else can have an effect: together with the start of the next step,
+// or with the end of the job. The scheduler admits each attempt at a step, and may make the job yield instead.
 type execution struct {
-	ctx    context.Context
-	life   context.Context // for commits: outlasts ctx, but not the node
-	ticket ticket
+	ctx       context.Context
+	def       *definition
+	ticket    ticket
+	input     []byte
+	revision  int // of the entity
+	journal   *journal
+	scheduler placehook.Steps
+	// storedUndo means that the run, or one above it, had a step with an undo when the journal was loaded.
+	storedUndo bool
 
-	mu lock // is held during a commit
-	journal
-	steps   map[string]entry
-	size    int      // of steps
-	pending []string // steps with changes to commit
-	seen    map[string]bool
-	undos   map[string]func(*Run, entry) // nil until the function has reached the step
+	// These tell a function that hangs from one that is busy.
+	entered  atomic.Int64 // steps that the function has reached
+	attempts atomic.Int32 // that are running, or waiting for a slot
 
-	// Why a branch has stopped. After a problem or an error, all do.
+	mu sync.Mutex // a leaf
+	// undos has the undos that the function has passed, by the name of their step.
+	undos map[string]foundUndo
+	// attempted is false until an attempt has begun.
+	attempted bool
+	halt      halt
+}
+
+// halt collects why branches have stopped. See conclusion for the precedence.
+type halt struct {
+	retry   error  // the job must be repeated
+	problem string // the run must be parked
+	faulty  bool   // a problem is the function's, and not that of a blocked step
+	yielded bool
 	waiting bool
-	problem string
-	err     error // the job must be repeated
-	broken  bool  // a commit has failed, so no other may follow
-
-	refusals atomic.Int32 // steps that did not begin because the run is canceled
+	next    []byte // the input that was passed to Continue
 }
 
-// lock is a mutex whose waiters, unlike those of sync.Mutex, let the virtual time of a test advance.
-type lock chan struct{}
+// stopsAll reports whether no branch may begin another step.
+func (h halt) stopsAll() bool { return h.retry != nil || h.problem != "" || h.yielded }
 
-func (l lock) Lock()   { l <- struct{}{} }
-func (l lock) Unlock() { <-l }
+// jobRetry is the pause before a job is repeated that could not reach its entity.
+const jobRetry = time.Second
 
-// Run is the argument of a workflow's function. It belongs to one goroutine: see [Parallel].
-type Run struct {
-	x       *execution
-	prefix  string
-	stopped *atomic.Bool // deferred functions must not begin steps
-	undoing bool
-}
-
-func execute(ctx context.Context, t ticket, function func(*Run) ([]byte, error)) error {
-	j, err := banyan.Call(ctx, runs.Of(t.Key), load{t})
-	if err != nil || !j.Valid {
-		return place.RetryAfter(err, time.Second)
+// execute is the function of the job.
+func (d *definition) execute(ctx context.Context, t ticket) error {
+	s, err := banyan.Call(ctx, runs.Of(t.Key), load{t})
+	if err != nil {
+		return place.RetryAfter(err, jobRetry)
 	}
-	x := &execution{ctx: ctx, ticket: t, journal: j, steps: map[string]entry{}, seen: map[string]bool{}, undos: map[string]func(*Run, entry){}}
-	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	if !s.Valid {
+		return nil
+	}
+	life, cancel := untilNodeStops(ctx)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() {
+	x := &execution{
+		ctx:       ctx,
+		def:       d,
+		ticket:    t,
+		input:     s.Input,
+		revision:  s.Revision,
+		scheduler: placeHooks.StepsOf(ctx),
+		undos:     map[string]foundUndo{},
+	}
+	x.storedUndo = s.ParentHasUndo || slices.ContainsFunc(s.Entries, func(e entry) bool { return e.Undo != nil })
+	x.journal = newJournal(life, t, s, x.scheduler.Acquit)
+
+	if s.Compensating {
+		x.compensate()
+		return x.end(commit{End: endCompensated})
+	}
+	result := x.call(forward, func(r *Run) outcome {
+		value, err := d.function(r)
+		if err != nil {
+			return failed(err)
+		}
+		return outcome{Value: value}
+	})
+	return x.end(commit{End: endReturn, Outcome: result})
+}
+
+// untilNodeStops returns a context with the values of ctx that is not canceled with it, but with its node.
+func untilNodeStops(ctx context.Context) (context.Context, context.CancelFunc) {
+	life, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-banyan.NodeOf(ctx).Done():
 			cancel()
 		case <-life.Done():
 		}
-	})()
-	x.mu, x.life = make(lock, 1), life
-	for _, e := range j.Entries {
-		if x.steps[e.Name], x.size = e, x.size+e.size(); e.Undo != nil {
-			x.undos[e.Name] = nil
-		}
-	}
-	last := commit{End: endReturn}
-	x.branch(Run{}, func(r *Run) {
-		var err error
-		if last.Outcome.Value, err = function(r); err != nil {
-			if x.canceled() && !errors.Is(err, ErrCanceled) {
-				err = fmt.Errorf("%w: %v", ErrCanceled, err)
-			}
-			last.Outcome = failed(err)
-		}
 	})
-	if j.Compensating {
-		last = commit{End: endCompensated}
-		x.branch(Run{undoing: true}, (*Run).compensate)
+	return life, func() {
+		stop()
+		cancel()
 	}
-	x.mu.Lock()
-	defer x.mu.Unlock()
+}
+
+// end commits the end of the job, and returns its error. complete is the commit for a function that has not stopped.
+func (x *execution) end(complete commit) error {
+	h := x.halted()
+	if succeeded := complete.End == endReturn && complete.Outcome.Failure == nil; succeeded && !h.stopsAll() && !h.waiting {
+		h.problem = x.leftInDoubt()
+	}
+	err := x.journal.end(x.conclusion(h, complete))
+	if errors.Is(err, place.ErrStateTooLarge) { // a repeat of the job would get no further
+		err = x.journal.park("the progress of the run cannot be stored: " + err.Error())
+		return place.RetryAfter(err, jobRetry)
+	}
+	if err != nil {
+		return place.RetryAfter(err, jobRetry)
+	}
 	switch {
-	case x.err != nil:
-		last = commit{}
-	case x.problem != "":
-		last = commit{End: endPark, Problem: x.problem}
-	case x.waiting:
-		last = commit{End: endWait}
+	case h.retry != nil:
+		return place.RetryAfter(h.retry, jobRetry)
+	case h.problem != "":
+		return nil
+	case h.yielded:
+		return placehook.ErrYield
+	case h.next != nil:
+		return place.RetryAfter(x.journal.restart(h.next), jobRetry)
 	}
-	x.commitLocked(last)
-	err, x.err = x.err, context.Canceled // for goroutines that have kept a Run
-	return place.RetryAfter(err, time.Second)
+	return nil
 }
 
-// branch runs f on a goroutine that steps may stop, and reports whether f has returned.
-func (x *execution) branch(r Run, f func(*Run)) (returned bool) {
-	r.x, r.stopped = x, new(atomic.Bool)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		defer func() {
-			switch cause := recover(); {
-			case returned || r.stopped.Load() || r.searching():
-			case cause == nil:
-				x.setProblem("the function has called runtime.Goexit, or a branch of Parallel does not use its own Run")
-			default:
-				x.setProblem(x.panicked(cause).Error())
-			}
-		}()
-		f(&r)
-		returned = true
-	}()
-	<-done
-	return returned && !r.stopped.Load()
-}
-
-func (x *execution) panicked(cause any) error { //lint:any of recover
-	banyan.NodeOf(x.ctx).Logger().Error("workflow panicked", "run", x.ticket.Key, "panic", cause, "stack", string(debug.Stack()))
-	return &banyan.PanicError{Value: fmt.Sprint(cause)}
-}
-
-// searching reports whether the function runs only to find out how to undo its steps.
-func (r *Run) searching() bool { return r.x.Compensating && !r.undoing }
-
-func (x *execution) locked(f func()) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	f()
-}
-
-func (x *execution) canceled() (yes bool) {
-	x.locked(func() { yes = x.Canceled })
-	return yes
-}
-
-func (x *execution) setProblem(text string) {
-	x.locked(func() { x.problem = cmp.Or(x.problem, shorten(text)) })
-}
-
-// stop, wait and park do not return.
-func (r *Run) stop() {
-	r.stopped.Store(true)
-	runtime.Goexit()
-}
-
-func (r *Run) wait() {
-	r.x.locked(func() { r.x.waiting = true })
-	r.stop()
-}
-
-func (r *Run) park(format string, args ...any) { //lint:any as fmt.Sprintf
-	r.x.setProblem(fmt.Sprintf(format, args...))
-	r.stop()
-}
-
-// stopIfHalted stops the branch if the execution cannot continue.
-func (r *Run) stopIfHalted() {
-	x := r.x
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if x.err = cmp.Or(x.err, x.ctx.Err()); x.err != nil || x.problem != "" || r.stopped.Load() {
-		r.stop()
+// leftInDoubt returns a problem if the function has succeeded without a step that may have taken effect.
+func (x *execution) leftInDoubt() string {
+	for _, e := range x.journal.entries() {
+		if e.unresolved() {
+			return fmt.Sprintf("step %q may have taken effect, and this build does not reach it: keep it under Run.Has, or settle it", e.Name)
+		}
 	}
+	return ""
 }
 
-// enter returns the entry of a step. A new one has no State, unless the step must not begin; it then has the outcome to
-// return, and no Name.
-func (r *Run) enter(name string, kind stepKind) entry {
-	r.stopIfHalted()
-	x := r.x
-	name = r.prefix + name
-	x.mu.Lock()
-	e, exists := x.steps[name]
-	twice, canceled, full := x.seen[name], x.Canceled, len(x.seen) >= maxSteps || x.size > maxJournal
-	x.seen[name] = true
-	x.mu.Unlock()
+func (x *execution) conclusion(h halt, complete commit) commit {
+	canceled := x.journal.isCanceled()
 	switch {
-	case r.searching() && (twice || full && !exists):
-		r.stop()
-	case twice && !canceled:
-		r.park("two steps have the name %q: rename one, or use Run.Scope in a loop", name)
-	case exists && !twice && e.Kind != kind:
-		r.park("step %q was a %s and is now a %s: give the new one another name", name, e.Kind, kind)
-	case exists && !twice:
-		return e
-	case r.searching():
-		return entry{State: stepDone}
-	case r.undoing:
-	case canceled:
-		if x.refusals.Add(1) > maxSteps {
-			r.park("the function ignores ErrCanceled in a loop: return it")
-		}
-		return entry{State: stepFailed, Outcome: failed(ErrCanceled)}
-	case name == "" || len(name) > maxName || strings.HasSuffix(name, undoSuffix):
-		r.park("invalid step name %.50q: use 1 to %d bytes that do not end in %q", name, maxName, undoSuffix)
-	case full:
-		r.park("step %q exceeds the limit of %d steps or %d MiB: continue in a child or a new run", name, maxSteps, maxJournal>>20)
+	case h.retry != nil:
+		return commit{}
+	case h.faulty && canceled && complete.End == endReturn:
+		// The function would never get to return ErrCanceled, so the run compensates without it.
+		x.logger().Warn("workflow run is canceled despite its problem", "run", x.ticket.Key, "problem", h.problem)
+		complete.Outcome = failed(fmt.Errorf("%w: %s", ErrCanceled, h.problem))
+	case h.problem != "":
+		return commit{End: endPark, Problem: h.problem}
+	case h.yielded, h.next != nil:
+		return commit{}
+	case h.waiting:
+		return commit{End: endWait}
 	}
-	return entry{Name: name, Kind: kind, Started: now(), Since: now()}
+	if canceled { // an entity of an earlier release leaves this to the job
+		complete.Outcome = complete.Outcome.asCanceled()
+	}
+	complete.HasUndo = x.hasUndo()
+	return complete
 }
 
-// put changes an entry with the next commit.
-func (x *execution) put(e entry) {
+func (x *execution) logger() *slog.Logger { return banyan.NodeOf(x.ctx).Logger() }
+
+func (x *execution) halted() halt {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if old, ok := x.steps[e.Name]; ok {
-		e.Number, x.size = old.Number, x.size-old.size()
-	} else {
-		e.Number = len(x.steps)
-	}
-	x.steps[e.Name], x.size = e, x.size+e.size()
-	x.pending = append(slices.DeleteFunc(x.pending, func(name string) bool { return name == e.Name }), e.Name)
+	return x.halt
 }
 
-func (x *execution) commit() { x.locked(func() { x.commitLocked(commit{}) }) }
+func (x *execution) noteHalt(change func(*halt)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	change(&x.halt)
+}
 
-// commitLocked commits the pending entries, the last of them with m. It does so even while the node drains.
-func (x *execution) commitLocked(m commit) {
-	for !x.broken && (len(x.pending) > 0 || m.End != "") {
-		var part commit
-		var entries []entry
-		for size := 0; len(x.pending) > 0 && size < maxBatch; x.pending = x.pending[1:] {
-			e := x.steps[x.pending[0]]
-			entries, size = append(entries, e), size+e.size()
+func (x *execution) noteProblem(text string, faulty bool) {
+	x.noteHalt(func(h *halt) {
+		if h.problem == "" {
+			h.problem = shorten(text)
 		}
-		if len(x.pending) == 0 {
-			part, m = m, commit{}
-		}
-		part.Ticket, part.Commits, part.Entries = x.ticket, x.Commits, entries
-		canceled, err := banyan.Call(x.life, runs.Of(x.ticket.Key), part, banyan.Timeout(30*time.Second))
-		x.Commits, x.Canceled, x.err, x.broken = x.Commits+1, x.Canceled || canceled, cmp.Or(err, x.err), err != nil
+		h.faulty = h.faulty || faulty
+	})
+}
+
+// mayContinue reports whether a branch may begin another step.
+func (x *execution) mayContinue() bool {
+	if err := errors.Join(x.ctx.Err(), x.journal.failure()); err != nil {
+		x.noteHalt(func(h *halt) { h.retry = err })
 	}
+	return !x.halted().stopsAll()
+}
+
+func (x *execution) hasUndo() bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.storedUndo || len(x.undos) > 0
 }
 
 // id identifies a step among those of all runs.
 func (x *execution) id(e entry) string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", x.ticket.Key, x.ticket.Nonce, e.Name, e.Round))
 	return fmt.Sprintf("%x", sum[:16])
-}
-
-const undoSuffix = " (undo)"
-
-// compensate undoes the steps that have succeeded, the last one first.
-func (r *Run) compensate() {
-	r.stopIfHalted()
-	r.x.mu.Lock()
-	steps, undos, waiting := maps.Clone(r.x.steps), maps.Clone(r.x.undos), r.x.waiting
-	r.x.mu.Unlock()
-	if waiting {
-		r.stop()
-	}
-	// An entry without an Order has not finished, or has only just.
-	latestFirst := func(a, b entry) int { return cmp.Compare(uint(b.Order-1), uint(a.Order-1)) }
-	for _, e := range slices.SortedFunc(maps.Values(steps), latestFirst) {
-		hasEffect := e.State == stepDone || !e.finished() && (e.inDoubt() || e.State == stepRunning)
-		switch {
-		case e.Kind == kindChild && !e.finished():
-			r.wait()
-		case e.Undo == nil || !hasEffect || steps[e.Name+undoSuffix].State == stepDone:
-		case undos[e.Name] == nil:
-			r.park("step %q must be undone, but this build does not reach it with its Undo: keep it under Run.Has", e.Name)
-		default:
-			undos[e.Name](r, e)
-		}
-	}
-}
-
-func encode[T any](r *Run, what string, v T) []byte {
-	data, err := encodeValue(v)
-	if err != nil {
-		r.park("%s cannot be stored: %v", what, err)
-	}
-	return data
-}
-
-func decode[T any](r *Run, what string, data []byte) T {
-	v, err := place.Decode[T](data)
-	if err != nil {
-		r.park("%s does not fit its type in this build; restore the type, or use a new name: %v", what, err)
-	}
-	return v
 }

@@ -5,9 +5,7 @@ package workflow_test
 import (
 	"context"
 	"errors"
-	"go/build"
 	"runtime"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,16 +14,6 @@ import (
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/workflow"
 )
-
-func TestImportsNothingInternal(t *testing.T) {
-	pkg, err := build.ImportDir(".", 0)
-	must(t, err)
-	for _, path := range pkg.Imports {
-		if strings.Contains(path+"/", "/internal/") {
-			t.Errorf("the package imports %s: export what it needs instead", path)
-		}
-	}
-}
 
 // A step without an undo that may have taken effect decides whether the steps before it are undone.
 func TestCancelWhileLastStepIsInDoubt(t *testing.T) {

@@ -3,69 +3,21 @@
 package workflow
 
 import (
-	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 )
 
-// Status is the state of a run.
-type Status string
-
-// The statuses. The last three are final.
-const (
-	Running      Status = "running"
-	Waiting      Status = "waiting" // for a signal, a time, a retry or a child
-	Compensating Status = "compensating"
-	Parked       Status = "parked"
-	Completed    Status = "completed"
-	Failed       Status = "failed"
-	Canceled     Status = "canceled"
-)
-
-// Finished reports whether the status is final.
-func (s Status) Finished() bool { return s == Completed || s == Failed || s == Canceled }
-
 // Ref names a run. Its methods work on any node, and on a client of service.Dial.
 type Ref struct {
 	Workflow string `json:"workflow"`
 	ID       string `json:"id"`
-}
-
-// Info describes a run.
-type Info struct {
-	Workflow string    `json:"workflow"`
-	ID       string    `json:"id"`
-	Status   Status    `json:"status"`
-	Started  time.Time `json:"started"`
-	Finished time.Time `json:"finished,omitzero"`
-	// Error is that of the function. Problem says why the run is parked.
-	Error   string     `json:"error,omitempty"`
-	Problem string     `json:"problem,omitempty"`
-	Parent  Ref        `json:"parent,omitzero"`
-	Steps   []StepInfo `json:"steps"` // in the order in which they began
-}
-
-// Ref returns the run that i describes.
-func (i Info) Ref() Ref { return Ref{i.Workflow, i.ID} }
-
-// StepInfo describes a step of a run.
-type StepInfo struct {
-	Name     string    `json:"name"`
-	Kind     string    `json:"kind"`  // step, call, sleep, signal or child
-	State    string    `json:"state"` // running, waiting, ready, blocked, done or failed
-	Started  time.Time `json:"started"`
-	Finished time.Time `json:"finished,omitzero"`
-	Due      time.Time `json:"due,omitzero"` // of a wait or the next attempt
-	Failures int       `json:"failures,omitempty"`
-	Error    string    `json:"error,omitempty"` // the last one
-	Child    Ref       `json:"child,omitzero"`
 }
 
 // String returns WORKFLOW/ID.
@@ -83,47 +35,102 @@ func (r Ref) wrap(operation string, err error) error {
 	return fmt.Errorf("workflow: %s %.200q: %w", operation, r, err)
 }
 
+func (r Ref) check() error {
+	if r.ID == "" || len(r.ID) > maxID {
+		return fmt.Errorf("%w: the id of a run has 1 to %d bytes", place.ErrInvalidEntityKey, maxID)
+	}
+	return nil
+}
+
 // command is a message that can be called or posted.
 type command interface {
 	banyan.Query[*state, bool]
 	banyan.Note[*state]
 }
 
-func send[M command](ctx context.Context, to Ref, m M, opts ...banyan.CallOption) error {
-	switch {
-	case to.ID == "" || len(to.ID) > 128:
-		return fmt.Errorf("%w: the id of a run has 1 to 128 bytes", place.ErrInvalidEntityKey)
-	case place.InTurn(ctx):
-		return place.Post(ctx, runs.Of(to.String()), m)
+// send posts a command in a turn, and otherwise calls it. The reply to a post counts as true.
+func send[M command](ctx context.Context, to Ref, m M, post place.PostOption, call ...banyan.CallOption) (bool, error) {
+	if err := to.check(); err != nil {
+		return false, err
 	}
-	_, err := banyan.Call(ctx, runs.Of(to.String()), m, opts...)
-	return err
+	if place.InTurn(ctx) {
+		return true, place.Post(ctx, runs.Of(to.String()), m, post)
+	}
+	return banyan.Call(ctx, runs.Of(to.String()), m, call...)
+}
+
+func (r Ref) control(ctx context.Context, do action) error {
+	// A command must not wait behind signals for which the run has no capacity.
+	found, err := send(ctx, r, control{Action: do, Remember: do == actionCancel}, placeHooks.UrgentPost())
+	if err == nil && !found {
+		err = ErrNotFound
+	}
+	return r.wrap(string(do), err)
 }
 
 // Cancel makes the run's waits and further steps return [ErrCanceled], and cancels its children. The run may still
-// complete: no attempt is interrupted, and one with an unknown outcome is retried if it is a call or the run has an
-// [Undo]. In a turn, Cancel is like [Workflow.Start]. Otherwise its errors include [ErrNotFound] and [ErrFinished].
-func (r Ref) Cancel(ctx context.Context) error {
-	return r.wrap("cancel", send(ctx, r, control{actionCancel}))
-}
+// complete: no attempt is interrupted, and a step that may have taken effect is retried if its outcome decides what to
+// undo. A run that is parked for a problem of its function compensates.
+//
+// In a turn, Cancel commits with it, and is kept for a run that has not been started. Otherwise its errors include
+// [ErrFinished] and [ErrNotFound]. After ErrNotFound it still applies to a start that a turn had already committed.
+func (r Ref) Cancel(ctx context.Context) error { return r.control(ctx, actionCancel) }
 
 // Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has
-// parked the run gets new attempts. Otherwise it is like Cancel.
-func (r Ref) Retry(ctx context.Context) error {
-	return r.wrap("retry", send(ctx, r, control{actionRetry}))
+// parked the run gets new attempts. In a turn, Retry commits with it.
+func (r Ref) Retry(ctx context.Context) error { return r.control(ctx, actionRetry) }
+
+// Abandon finishes a run at once as canceled, cancels its children, and undoes nothing more. It is for a parked run
+// that you have dealt with by other means. In a turn, Abandon commits with it.
+func (r Ref) Abandon(ctx context.Context) error { return r.control(ctx, actionAbandon) }
+
+// Settle states whether a step has taken effect, and continues the run. The step must have parked the
+// run, or be waiting for a retry. Its name is that of [StepInfo].
+//
+// If it is done, the step returns result, which is decoded by encoding/json, or without one a zero value. A step with
+// an [Undo] needs a result. One of another type parks the run again. If the step is not done, it returns an error.
+//
+// The undo of a step has the name "NAME (undo)": it is skipped if it is done, and runs if not.
+func (r Ref) Settle(ctx context.Context, step string, done bool, result json.RawMessage) error {
+	err := errors.Join(r.check(), checkResult(done, result))
+	if err == nil {
+		_, err = banyan.Call(ctx, runs.Of(r.String()), settlement{step, done, result})
+	}
+	return r.wrap("settle", err)
 }
 
-// Abandon is like Cancel, but finishes the run at once, and undoes nothing more. It is for a parked run that you have
-// settled by other means.
-func (r Ref) Abandon(ctx context.Context) error {
-	return r.wrap("abandon", send(ctx, r, control{actionAbandon}))
+func checkResult(done bool, result json.RawMessage) error {
+	switch {
+	case len(result) == 0:
+		return nil
+	case !done:
+		return errors.New("a step that is not done has no result")
+	case len(result) > maxValue:
+		return fmt.Errorf("%w: the result has %d bytes, and the limit is %d", place.ErrStateTooLarge, len(result), maxValue)
+	case !json.Valid(result):
+		return errors.New(`the result is not JSON: write a string as "text", with the quotes`)
+	}
+	return nil
+}
+
+// Delete removes a finished run before it expires, or what is kept for one that has not been started. Its id can then
+// start another. For an unfinished run it returns place.ErrProtected: cancel or abandon that first.
+func (r Ref) Delete(ctx context.Context) error {
+	err := r.check()
+	if err == nil {
+		_, err = banyan.Call(ctx, runs.Of(r.String()), deletion{})
+	}
+	return r.wrap("delete", err)
 }
 
 // Get describes the run, or returns [ErrNotFound].
 func (r Ref) Get(ctx context.Context) (Info, error) {
 	s, found, err := runs.Peek(ctx, r.String())
-	if err != nil || !found || s.Status == "" {
-		return Info{}, r.wrap("get", cmp.Or(err, ErrNotFound))
+	if err != nil {
+		return Info{}, r.wrap("get", err)
+	}
+	if !found || s.phase() == unstarted {
+		return Info{}, r.wrap("get", ErrNotFound)
 	}
 	return s.info(r), nil
 }
@@ -136,7 +143,10 @@ func (r Ref) Watch(ctx context.Context) iter.Seq2[Info, error] {
 				yield(Info{}, r.wrap("watch", err))
 				return
 			}
-			if s != nil && s.Status != "" && (!yield(s.info(r), nil) || s.Status.Finished()) {
+			if s == nil || s.phase() == unstarted {
+				continue
+			}
+			if !yield(s.info(r), nil) || s.phase() == finished {
 				return
 			}
 		}
@@ -145,47 +155,17 @@ func (r Ref) Watch(ctx context.Context) iter.Seq2[Info, error] {
 
 // wait asks the entity while that is awake anyway, which costs less than a watch.
 func (r Ref) wait(ctx context.Context) (outcome, error) {
-	if o, err := banyan.Call(ctx, runs.Of(r.String()), awaitPause{}); err == nil && o.known() {
+	o, err := banyan.Call(ctx, runs.Of(r.String()), awaitPause{})
+	if err == nil && o.known() {
 		return o, nil
 	}
 	for s, err := range runs.Watch(ctx, r.String()) {
 		if err != nil {
 			return outcome{}, err
-		} else if s != nil && s.Status.Finished() {
+		}
+		if s != nil && s.phase() == finished {
 			return s.Outcome, nil
 		}
 	}
 	return outcome{}, context.Cause(ctx)
-}
-
-// List returns up to limit runs with a status, newest first. With "" it returns all, grouped by status. cursor is ""
-// for the first page, and next is "" on the last.
-func List(ctx context.Context, status Status, cursor string, limit int) (list []Info, next string, err error) {
-	var rows []place.Row[*state]
-	if status == "" {
-		rows, next, err = byStatus.Page(ctx, cursor, limit)
-	} else {
-		rows, next, err = byStatus.Page(ctx, cursor, limit, status)
-	}
-	for _, row := range rows {
-		list = append(list, row.State.info(refOf(row.Key)))
-	}
-	return list, next, err
-}
-
-func (s *state) info(r Ref) Info {
-	info := Info{Workflow: r.Workflow, ID: r.ID, Status: s.Status,
-		Started: timeOf(s.Started), Finished: timeOf(s.Finished), Problem: s.Problem,
-		Error: s.Outcome.Failure.text(), Parent: refOf(s.Parent), Steps: []StepInfo{}}
-	entries := s.entries()
-	slices.SortFunc(entries, func(a, b entry) int { return a.Number - b.Number })
-	for _, e := range entries {
-		step := StepInfo{Name: e.Name, Kind: string(e.Kind), State: string(e.State), Started: timeOf(e.Started),
-			Finished: timeOf(e.Finished), Due: timeOf(e.Due), Failures: e.Failures, Error: e.Outcome.Failure.text()}
-		if e.Kind == kindChild {
-			step.Child = refOf(e.To)
-		}
-		info.Steps = append(info.Steps, step)
-	}
-	return info
 }

@@ -77,11 +77,63 @@ func backUpSample(t *testing.T, dir string) {
 			expectStatus(t, c, flow.Of(id), status, "")
 		}
 		must(t, number.Send(ctx, flow.Of("sleeping"), 2))
-		point := backupset.Point{Service: "sample", Time: time.Now(), Chain: "0123abcd"}
-		backUp := func(w io.Writer) error { return c.Service(0).DB.Backup(ctx, w) }
-		_, err := backupset.Put(ctx, backupset.Dir(dir), point, backUp)
-		must(t, err)
+		backUpTo(t, c, dir)
 	}, flow, sum, wallets)
+}
+
+func backUpTo(t *testing.T, c *servicetest.Cluster, dir string) {
+	point := backupset.Point{Service: "sample", Time: time.Now(), Chain: "0123abcd"}
+	backUp := func(w io.Writer) error { return c.Service(0).DB.Backup(c.On(0), w) }
+	_, err := backupset.Put(c.On(0), backupset.Dir(dir), point, backUp)
+	must(t, err)
+}
+
+const repairsDir = "testdata/repairs"
+
+var writeRepairs = flag.String("write-repairs", "", "write a backup like "+repairsDir+" to this directory")
+
+// TestStoredRepairsContinue restores a Select, a wait under WithoutCancel, an early cancellation, a continued
+// run, and a settlement whose job has not run.
+func TestStoredRepairsContinue(t *testing.T) {
+	needs.Time(t)
+	var w world
+	lost := func(context.Context, int) (int, error) { return 0, place.Temporary(errBroke) }
+	flow := workflow.Define("repairs", func(r *workflow.Run, how string) (n int, err error) {
+		switch how {
+		case "continued":
+			return 0, workflow.Continue(r, "select")
+		case "select":
+			_, err = workflow.Select(r, "s", 0, workflow.Signal[bool]("other").Into(nil), number.Into(&n))
+			return n, err
+		case "shielded":
+			return 2, workflow.Sleep(r.WithoutCancel(), "rest", 30*time.Second)
+		}
+		return workflow.Step(r, "s", lost, 0, workflow.MaxAttempts(1), workflow.Undo(func(ctx context.Context, _, _ int) error {
+			return w.undo(ctx, "s", "")
+		}))
+	})
+	if *writeRepairs != "" {
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			ctx := c.On(0)
+			for _, id := range []string{"continued", "shielded", "settled"} {
+				must(t, flow.Start(ctx, id, id))
+			}
+			doInTurn(t, c, func(self *banyan.Self) error { return flow.Of("early").Cancel(self) })
+			c.Pass(time.Second)
+			must(t, place.At("n0@sim").PauseJobs(ctx, "workflow/repairs"))
+			must(t, flow.Of("shielded").Cancel(ctx), flow.Of("settled").Settle(ctx, "s", true, []byte("3")))
+			backUpTo(t, c, *writeRepairs)
+		}, flow, wallets)
+	}
+	servicetest.Rehearse(t, repairsDir, 61*time.Second, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
+		must(t, number.Send(ctx, flow.Of("continued"), 1), flow.Start(ctx, "early", "select"))
+		for i, id := range []string{"continued", "shielded", "settled"} {
+			expectResult(t, ctx, flow, id, i+1, nil)
+		}
+		expectResult(t, ctx, flow, "early", 0, workflow.ErrCanceled)
+		w.expect(t, "")
+	}, []any{flow, wallets})
 }
 
 func TestStoredRunsContinue(t *testing.T) {

@@ -6,17 +6,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"regexp"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
 var (
 	// ErrCanceled is returned by the steps of a canceled run, and by [Workflow.Wait].
 	ErrCanceled = errors.New("the run was canceled")
-	// ErrTimeout is returned by [Await].
+	// ErrTimeout is returned by [Await] and [Select].
 	ErrTimeout = errors.New("no signal arrived in time")
 	// ErrNotFound means that a run has not been started, or has expired.
 	ErrNotFound = errors.New("no such run")
@@ -29,17 +33,22 @@ func init() {
 	banyan.RegisterError("banyan_workflow.timeout", ErrTimeout)
 	banyan.RegisterError("banyan_workflow.not_found", ErrNotFound)
 	banyan.RegisterError("banyan_workflow.finished", ErrFinished)
+	banyan.RegisterError("banyan_workflow.sibling_failed", siblingError{})
 }
+
+var placeHooks = friend.Of[place.Placer]()
 
 const (
 	maxSteps   = 1000
 	maxName    = 200
+	maxID      = 128
 	maxValue   = 256 << 10
 	maxJournal = 4 << 20 // no step begins after that
 	maxSignals = 100     // that wait for their Await
 	maxBatch   = 1 << 20 // of waiting signals, and of the steps in one commit
 
-	defaultKeep = 7 * 24 * time.Hour
+	defaultKeep        = 7 * 24 * time.Hour
+	defaultConcurrency = 256
 )
 
 // Workflow is a function whose runs survive crashes and deploys. Pass it to service.Main or place.Start.
@@ -51,6 +60,21 @@ type Workflow[I, O any] struct {
 
 type declarations = place.Placed
 
+// definition is a workflow without its types.
+type definition struct {
+	name     string
+	input    reflect.Type
+	function func(*Run) ([]byte, error)
+	options  placehook.StepOptions
+	job      *place.Job[ticket]
+}
+
+// definitions has the latest *definition of each name. It serves only to add jobs: a node runs them with the definition
+// that it was started with.
+var definitions sync.Map
+
+func jobName(workflow string) string { return "workflow/" + workflow }
+
 // Option changes a workflow.
 type Option struct {
 	keep time.Duration
@@ -60,8 +84,11 @@ type Option struct {
 // Keep sets how long a finished run is stored, and so how long its id cannot start another. The default is seven days.
 func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 
-// Jobs passes options such as place.Role and place.Limit to the job that runs the function and its steps. Its default
-// place.Concurrency is 256.
+// Jobs applies the options of a job type to each step of a workflow.
+//
+// place.Concurrency, Limit, LimitBy, Rate, Grace, Role and Zone treat a step as they treat a job. The default
+// Concurrency is 256, and the function of LimitBy takes the workflow's input. place.JobTimeout, MaxAttempts and
+// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. [Define] panics on place.OnFailure.
 func Jobs(opts ...place.Option) Option { return Option{jobs: opts} }
 
 var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)
@@ -74,25 +101,54 @@ func Define[I, O any](name string, f func(r *Run, input I) (O, error), opts ...O
 		panic(fmt.Sprintf("workflow: Define %q needs a function, and a name that matches %v", name, validName))
 	}
 	w := &Workflow[I, O]{name: name, keep: defaultKeep}
-	options := []place.Option{place.OnFailure(func(t ticket, err error) jobFailed { return jobFailed{t.Epoch, err.Error()} }),
-		place.Defaults(place.Concurrency(256), place.JobTimeout(365*24*time.Hour))} // steps have their own timeouts
+	var jobOptions []place.Option
 	for _, o := range opts {
-		if options = append(options, o.jobs...); o.keep > 0 {
+		jobOptions = append(jobOptions, o.jobs...)
+		if o.keep > 0 {
 			w.keep = o.keep
 		}
 	}
-	job := place.Jobs(jobName(name), func(ctx context.Context, t ticket) error {
-		return execute(ctx, t, func(r *Run) ([]byte, error) {
-			out, err := f(r, decode[I](r, "the input", r.x.Input))
-			if err != nil || r.x.Compensating {
-				return nil, err
-			}
-			return encode(r, "the result", out), nil
-		})
-	}, options...)
-	jobs.Store(name, job)
-	w.declarations = place.Bundle(runs, job)
+	d := &definition{name: name, input: reflect.TypeFor[I]()}
+	d.function = func(r *Run) ([]byte, error) {
+		out, err := f(r, decode[I](r, "the input", r.x.input))
+		if err != nil || r.searching() {
+			return nil, err
+		}
+		return encode(r, "the result", out), nil
+	}
+	d.declareJob(jobOptions)
+	definitions.Store(name, d)
+	w.declarations = place.Bundle(runs, d.job)
 	return w
+}
+
+// declareJob sets the options and the job.
+func (d *definition) declareJob(opts []place.Option) {
+	forSteps, forJob := placeHooks.SplitStepOptions(opts)
+	if forSteps.OnFailure {
+		panic(fmt.Sprintf("workflow: Define %q: place.OnFailure does not apply: handle the error that the step returns", d.name))
+	}
+	if forSteps.Key != nil && forSteps.KeyArg != d.input {
+		panic(fmt.Sprintf("workflow: Define %q: the function of place.LimitBy takes a %v: use the input, a %v", d.name, forSteps.KeyArg, d.input))
+	}
+	all := []place.Option{
+		place.Defaults(place.Concurrency(defaultConcurrency)),
+		forJob,
+		place.OnFailure(func(t ticket, err error) jobFailed { return jobFailed{t.Epoch, err.Error()} }),
+	}
+	if forSteps.Key != nil {
+		all = append(all, place.Defaults(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
+	}
+	d.options = forSteps
+	d.job = place.Jobs(jobName(d.name), d.execute, all...)
+}
+
+// tenantOf returns the key of place.LimitBy for an encoded input.
+func (d *definition) tenantOf(input []byte) (string, error) {
+	if d.options.Key == nil {
+		return "", nil
+	}
+	return d.options.Key(input)
 }
 
 // Of returns a reference to the run with the given id.
@@ -101,54 +157,34 @@ func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 // Start begins a run, unless one with this id exists; the input is then ignored. With the self of a saved process as
 // ctx, the start commits with the turn. Otherwise Start returns when it is durable. An id has 1 to 128 bytes of UTF-8.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
+	run := w.Of(id)
 	data, err := encodeValue(input)
-	carried, tooLarge := banyan.Carried(ctx)
-	if err = errors.Join(err, tooLarge); err == nil {
-		err = send(ctx, w.Of(id), start{Input: data, Keep: w.keep, Carried: carried, Nonce: place.DeriveID(ctx, w.Of(id).String())})
+	if err != nil {
+		return run.wrap("start", err)
 	}
-	return w.Of(id).wrap("start", err)
+	carried, err := banyan.Carried(ctx)
+	if err != nil {
+		return run.wrap("start", err)
+	}
+	m := start{Input: data, Keep: w.keep, Carried: carried, Nonce: placeHooks.DeriveID(ctx, run.String())}
+	if place.InTurn(ctx) {
+		m.Posted = now()
+	}
+	_, err = send(ctx, run, m, placeHooks.UrgentPost())
+	return run.wrap("start", err)
 }
 
 // Wait returns the result of a run, or its error once its steps are undone. It waits until ctx is done, also for a run
 // that is parked or has not been started. errors.Is recognizes the errors of banyan.RegisterError and service.Error.
 func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
-	o, err := w.Of(id).wait(ctx)
-	if err == nil && o.Failure != nil {
+	run := w.Of(id)
+	o, err := run.wait(ctx)
+	if err != nil {
+		return out, run.wrap("wait for", err)
+	}
+	if o.Failure != nil {
 		return out, o.Failure.err()
-	} else if err == nil {
-		out, err = place.Decode[O](o.Value)
 	}
-	return out, w.Of(id).wrap("wait for", err)
-}
-
-// Signal is the name of a signal with values of type T:
-//
-//	const approval workflow.Signal[Approval] = "approval"
-type Signal[T any] string
-
-// Send passes a value to [Await] in a run. It is kept until then, also if the run has not been started. With the self
-// of a saved process as ctx, it commits with the turn. Otherwise Send returns when it is durable, or [ErrFinished], and
-// opts may have an idempotency key.
-func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
-	data, err := encodeValue(value)
-	if err == nil {
-		ctx = place.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
-		err = send(ctx, to, signal{string(s), data}, opts...)
-	}
-	return to.wrap("signal", err)
-}
-
-// sentSignal is what a repeat of a signal must have in common with it.
-type sentSignal[T any] struct {
-	Name string
-	Arg  T
-}
-
-func encodeValue[T any](v T) ([]byte, error) {
-	data, err := place.Encode(v)
-	if len(data) > maxValue {
-		return nil, fmt.Errorf("%w: a %T has %d bytes, and the limit is %d: store it elsewhere, and pass a reference",
-			place.ErrStateTooLarge, v, len(data), maxValue)
-	}
-	return data, err
+	out, err = place.Decode[O](o.Value)
+	return out, run.wrap("wait for", err)
 }

@@ -274,15 +274,15 @@ func TestRetries(t *testing.T) {
 		expectStatus(t, c, throttled, workflow.Waiting, "")
 		must(t, throttled.Cancel(ctx))
 		expectStatus(t, c, throttled, workflow.Waiting, "")
-		w.expect(t, "1 1")
+		w.expect(t, "1")
 		run := flow.Of(start("hangs"))
 		expectStatus(t, c, run, workflow.Parked, "without its outcome")
-		must(t, run.Cancel(ctx))
+		must(t, run.Cancel(ctx)) // it tries again to learn the outcome
 		expectStatus(t, c, run, workflow.Parked, "without its outcome")
 		fixed.Store(true)
 		must(t, run.Retry(ctx))
 		expectResult(t, ctx, flow, "hangs", "", workflow.ErrCanceled)
-		w.expect(t, "1 2 3 1 -hangs1")
+		w.expect(t, "1 2 3 1 2 3 1 -hangs1")
 		must(t, throttled.Retry(ctx))
 		expectResult(t, ctx, flow, "throttled", "", workflow.ErrCanceled)
 		w.expect(t, "1 -throttled1")
@@ -342,6 +342,12 @@ func TestDeploys(t *testing.T) {
 	}{
 		{"added, removed and reordered", steps("b", "new"), false, "", "a b new"},
 		{"added before a canceled step", steps("new", "b", "a"), true, "", "a b -bB -aA"},
+		{"added step that fails", build(func(r *workflow.Run) error {
+			if _, err := workflow.Step(r, "new", func(context.Context, int) (int, error) { return 0, place.Permanent(errBroke) }, 0); err != nil {
+				return err
+			}
+			return w.steps(r, "a", "b")
+		}), false, "", "a b -bB -aA"},
 		{"removed undo", steps("b"), true, `step "a" must be undone`, "a b -bB -aA"},
 		{"name twice", steps("a", "a"), false, `two steps have the name "a"`, "a b"},
 		{"no workflow", sum, false, `no workflow "flow"`, "a b"},
@@ -358,7 +364,7 @@ func TestDeploys(t *testing.T) {
 			must(t, first.Start(c.On(0), run.ID, 0))
 			expectStatus(t, c, run, workflow.Waiting, "")
 			must(t, c.Update(0, test.next))
-			var want error
+			want := map[string]error{"added step that fails": errBroke}[test.name]
 			if test.cancel {
 				want = workflow.ErrCanceled
 				must(t, run.Cancel(c.On(0)))

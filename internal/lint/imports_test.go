@@ -52,7 +52,7 @@ var rooms = []room{
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"route", []string{"", "etf", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/failure", leaves}, middle},
-	{"workflow", []string{"", "place"}, "workflows use only what users can"},
+	{"workflow", []string{"", "place"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},

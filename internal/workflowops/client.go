@@ -51,6 +51,12 @@ func (c Client) Act(ctx context.Context, run string, do Action) error {
 	return err
 }
 
+// Settle returns when the settlement is durable.
+func (c Client) Settle(ctx context.Context, s Settlement) error {
+	_, err := ask[bool](ctx, c, settleQuery(s))
+	return err
+}
+
 func ask[R any, Q banyan.Query[*server, R]](ctx context.Context, c Client, q Q) (none R, _ error) {
 	var skipped error // of a node that may have workflows
 	for _, node := range c.Nodes {

@@ -42,7 +42,15 @@ const (
 	Retry   Action = "retry"
 	Cancel  Action = "cancel"
 	Abandon Action = "abandon"
+	Delete  Action = "delete"
 )
+
+// Settlement has the arguments of workflow.Ref.Settle.
+type Settlement struct {
+	Run, Step string
+	Done      bool
+	Result    string // JSON, or ""
+}
 
 // ValidName reports whether name has the form WORKFLOW/ID.
 func ValidName(name string) bool {
@@ -56,6 +64,7 @@ type Run struct {
 	Status   string    `json:"status"`
 	Started  time.Time `json:"started"`
 	Finished time.Time `json:"finished,omitzero"`
+	Canceled bool      `json:"canceled"`
 	Error    string    `json:"error"`
 	Problem  string    `json:"problem"`
 	Parent   string    `json:"parent"`
@@ -83,6 +92,7 @@ type Step struct {
 	Due      time.Time `json:"due,omitzero"`
 	Failures int       `json:"failures"`
 	Error    string    `json:"error"`
+	InDoubt  bool      `json:"in_doubt"`
 	Child    string    `json:"child"`
 }
 

@@ -27,6 +27,7 @@ type Backend interface {
 	List(ctx context.Context, status, cursor string, limit int) (Page, error)
 	Get(ctx context.Context, run string) (Run, error)
 	Act(ctx context.Context, run string, do Action) error
+	Settle(ctx context.Context, s Settlement) error
 }
 
 type server struct {
@@ -77,6 +78,7 @@ func init() {
 	banyan.RegisterCall[listQuery]("%banyan_workflows_list")
 	banyan.RegisterCall[getQuery]("%banyan_workflows_get")
 	banyan.RegisterCall[actQuery]("%banyan_workflows_act")
+	banyan.RegisterCall[settleQuery]("%banyan_workflows_settle")
 }
 
 // auditedErrors cannot quote stored data.
@@ -118,4 +120,20 @@ func (q actQuery) Call(s *server, self *banyan.Self) (bool, error) {
 
 func (q actQuery) Audit() audit.Action {
 	return audit.Action{Name: fmt.Sprintf("workflow %.20s", q.Do), Object: q.Run, Causes: auditedErrors}
+}
+
+type settleQuery Settlement
+
+func (q settleQuery) Call(s *server, self *banyan.Self) (bool, error) {
+	return answer(s, self, func(ctx context.Context) (bool, error) { return true, s.backend.Settle(ctx, Settlement(q)) })
+}
+
+// Audit omits the result, which is data of the program.
+func (q settleQuery) Audit() audit.Action {
+	verdict := "not done"
+	if q.Done {
+		verdict = "done"
+	}
+	detail := fmt.Sprintf("%.200q is %s", q.Step, verdict)
+	return audit.Action{Name: "workflow settle", Object: q.Run, Detail: detail, Causes: auditedErrors}
 }

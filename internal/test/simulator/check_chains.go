@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -176,7 +177,8 @@ func (a *analysis) checkSeats() {
 		}
 	}
 	for _, e := range a.effects {
-		if !errors.Is(e.err, place.ErrTaken) || len(a.restores) > 0 {
+		_, crashed := errors.AsType[*banyan.ProcessError](e.err) // of the error of another message
+		if !errors.Is(e.err, place.ErrTaken) || crashed || len(a.restores) > 0 {
 			continue
 		}
 		explained := false

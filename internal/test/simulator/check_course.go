@@ -16,9 +16,8 @@ func (a *analysis) checkCourse(r *run, start *Op) {
 		a.report(failedWithoutFault, a.runFacts(r), "%v has %s: %s", r.ref, r.info.Status, r.info.Error)
 	}
 	for _, step := range r.info.Steps {
-		scope := strings.Split(step.Name, "/")
-		op := a.plan.op(token(scope[len(scope)-2]))
-		waited := step.Kind == "sleep" && step.Error == "" || step.Kind == "signal" && step.Error == workflow.ErrTimeout.Error()
+		op := a.plan.op(stepToken(step))
+		waited := step.Kind == "sleep" && step.Error == "" || step.Kind != "child" && step.Error == workflow.ErrTimeout.Error()
 		if length := Duration(step.Finished.Sub(step.Started)); waited && length < op.Wait-millisecond && !a.scenario.shiftsClocks() {
 			a.report(ranEarly, a.runFacts(r), "%s of %v has waited %v, and not %v", step.Name, r.ref, length, op.Wait)
 		}

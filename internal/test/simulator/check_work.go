@@ -28,7 +28,7 @@ func (a *analysis) checkRuns() {
 		case !r.info.Status.Finished():
 			a.report(runStuck, a.runFacts(r), "%v is %s: %s%s", r.ref, r.info.Status, r.info.Problem, openSteps(r.info))
 		case !r.abandoned && !a.restoredCluster(): // a restored run may take another path than the first time
-			a.checkBooks(r, op.Body)
+			a.checkBooks(r, op.Body, false)
 			a.checkCourse(r, op)
 		}
 	}
@@ -50,21 +50,49 @@ func openSteps(info workflow.Info) string {
 	return strings.Join(w, ";")
 }
 
-func (a *analysis) checkBooks(r *run, ops []*Op) {
+// checkBooks checks the steps of a function or a branch. continued means that the function has ended in Continue.
+func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
+	continued = continued || slices.ContainsFunc(ops, func(op *Op) bool { return op.Do == Continue && a.continued[op.ID] })
 	for _, op := range ops {
 		switch op.Do {
+		case Continue:
+			a.checkBooks(r, op.Body, false)
+		case Cleanup:
+			a.checkCleanup(r, op)
+			a.checkBooks(r, op.Body, continued)
 		case Parallel, Branch:
-			a.checkBooks(r, op.Body)
+			a.checkBooks(r, op.Body, continued)
 		case Activity, Call, Child:
 			for i := range op.times() {
-				a.checkStep(r, op, r.token.below(op, i))
+				a.checkStep(r, op, r.token.below(op, i), continued || r.info.Status == workflow.Completed)
 			}
 		}
 	}
 }
 
-func (a *analysis) checkStep(r *run, op *Op, t token) {
-	completed := r.info.Status == workflow.Completed
+// checkCleanup checks that a function has begun its cleanup, however it has ended.
+func (a *analysis) checkCleanup(r *run, op *Op) {
+	function := a.plan.parents[op.ID]
+	for below := range function.all() {
+		if below.Do == Crash || slices.Contains(below.Outcomes, Death) {
+			return
+		}
+	}
+	if !a.continued[function.ID] || len(op.Body) == 0 || op.Body[0].Do != Activity {
+		return
+	}
+	if t := r.token.below(op.Body[0], 0); len(a.byToken[t]) == 0 && a.unharmed(0, now()) {
+		a.report(booksDiffer, a.runFacts(r), "%v has %s without its cleanup %s", r.ref, r.info.Status, t)
+	}
+}
+
+// deniedTooEarly reports whether the operator has settled a step as not done while another attempt took effect.
+func (a *analysis) deniedTooEarly(t token) bool {
+	denial := a.denied[t]
+	return denial != nil && slices.ContainsFunc(a.charges[t], func(c providerCharge) bool { return denial.overlaps(c.at, c.at) })
+}
+
+func (a *analysis) checkStep(r *run, op *Op, t token, completed bool) {
 	facts := func() []string { return append(a.runFacts(r), a.factsOf(t)...) }
 	if completed && !op.has(Revised) && !a.mayHaveEffect(t) {
 		a.report(booksDiffer, facts(), "%v has completed without %s", r.ref, t)
@@ -77,7 +105,7 @@ func (a *analysis) checkStep(r *run, op *Op, t token) {
 	if completed && a.hasEffect(undo) {
 		a.report(booksDiffer, facts(), "%v has completed, and %s was undone", r.ref, t)
 	}
-	if !completed && a.hasEffect(t) && !a.mayHaveEffect(undo) {
+	if !completed && a.hasEffect(t) && !a.mayHaveEffect(undo) && !a.deniedTooEarly(t) {
 		facts := facts()
 		if !a.happened(t) {
 			facts = append(facts, "in doubt")
@@ -117,7 +145,7 @@ func (w *world) checkNotPaused(e *execution) {
 
 // checkLimits checks the limits of a job type when an attempt begins. mu must be held.
 func (w *world) checkLimits(e *execution) {
-	name := e.op.To
+	name := w.plan.workOf(e.op)
 	if e.attempt < 1 {
 		w.fail(stateDiffers, nil, "%v is attempt %d", e, e.attempt)
 	}
@@ -132,7 +160,10 @@ func (w *world) checkLimits(e *execution) {
 	running := map[string]int{}
 	oldest := now()
 	for _, other := range w.executions {
-		if other.role != jobRole || other.op.To != name || other.period.to != never || other.node.state == nodeGone {
+		if other.period.to != never || !w.plan.attempts(other, name) || other.node.state == nodeGone {
+			continue
+		}
+		if other.outcome == Hang && other.node.state == nodeStopping { // its node does not wait for it
 			continue
 		}
 		oldest = min(oldest, other.period.from)
@@ -140,7 +171,7 @@ func (w *world) checkLimits(e *execution) {
 		if other.node == e.node {
 			running["Concurrency"]++
 		}
-		if other.token.tenant() == e.token.tenant() {
+		if w.plan.tenantOf(other) == w.plan.tenantOf(e) {
 			running["LimitBy"]++
 		}
 	}
@@ -182,12 +213,12 @@ func (w *world) maybeCutOff(since Duration) bool {
 }
 
 func (a *analysis) checkRates() {
-	for _, name := range []string{mail, charge} {
+	for _, name := range []string{mail, charge, order, parcel} {
 		rate, limited := a.scenario.setting(name, "Rate")
 		if !limited {
 			continue
 		}
-		starts := slices.DeleteFunc(slices.Clone(a.executions), func(e *execution) bool { return e.role != jobRole || e.op.To != name })
+		starts := slices.DeleteFunc(slices.Clone(a.executions), func(e *execution) bool { return !a.plan.attempts(e, name) })
 		for i := rate.N; i < len(starts); i++ {
 			// A permit travels to its job, so starts may be closer together than their grants.
 			const jitter = 100 * millisecond

@@ -133,6 +133,10 @@ func (a actor) perform(op *Op, t token) *effect {
 	if errors.Is(err, errRefused) && err.Error() == errRefused.Error() && place.Classify(err).Temporary {
 		w.fail(wrongReply, w.factsOf(t), "%v has got a refusal with the class %+v", e, place.Classify(err))
 	}
+	if op.Do == Cancel && !e.bound && err == nil && w.runs[runToken(op.To)] != nil {
+		r := w.runs[runToken(op.To)]
+		r.canceledAt = min(r.canceledAt, now())
+	}
 	if err != nil && op.resolves() && !isFinal(err) { // the error spreads to the callers
 		w.noises = append(w.noises, &period{now(), now(), "stale reference"})
 	}

@@ -148,7 +148,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	case Hang:
 		defer w.during(&w.noises, string(Hang))()
 		length := never
-		if w.scenario.sets(e.op.To, "Limit", "LimitBy", "Concurrency") {
+		if w.scenario.sets(w.plan.workOf(e.op), "Limit", "LimitBy", "Concurrency") {
 			length = shortHang
 		}
 		_ = sleepFor(n.ctx, length) // either way the attempt has failed

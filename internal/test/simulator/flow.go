@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/banyan-go/banyan/workflow"
@@ -23,6 +24,8 @@ type run struct {
 	canceled, abandoned, deleted bool
 	// controlled means that the operator has tried to cancel or abandon it.
 	controlled bool
+	// canceledAt is when a cancellation from outside a turn was first acknowledged, or never.
+	canceledAt Duration
 }
 
 // runToken returns the token of the run with an address such as "order/17".
@@ -35,14 +38,28 @@ func refOf(address string) workflow.Ref {
 	return workflow.Ref{Workflow: declarationOf(address), ID: string(runToken(address))}
 }
 
-func signalOf(op *Op) workflow.Signal[Message] {
-	return workflow.Signal[Message](fmt.Sprint("s", op.Value))
+func signalOf(op *Op) workflow.Signal[Message] { return signalNumber(op.Value) }
+
+func signalNumber(n int) workflow.Signal[Message] {
+	return workflow.Signal[Message](fmt.Sprint("s", n%names))
+}
+
+// runOf returns the token of the run that performs an op of a workflow.
+func (p *plan) runOf(op *Op) token {
+	below := op
+	for _, above := range p.lineage(op)[1:] {
+		if above.Do == Start || above.Do == Child && above.Undo != below {
+			return newToken(above.ID, 0)
+		}
+		below = above
+	}
+	return ""
 }
 
 // noteRun is called with mu held.
 func (w *world) noteRun(t token, ref workflow.Ref) *run {
 	if w.runs[t] == nil {
-		w.runs[t] = &run{token: t, runningSince: never}
+		w.runs[t] = &run{token: t, runningSince: never, canceledAt: never}
 	}
 	w.runs[t].ref = ref // the id of a child changes if a restore has undone its parent
 	return w.runs[t]
@@ -52,13 +69,25 @@ func (w *world) noteRun(t token, ref workflow.Ref) *run {
 type flow struct {
 	w     *world
 	build *build
-	token token
+	token token // of the Start, the Child or the Continue
 }
 
 func (f *flow) run(r *workflow.Run) (Reply, error) {
 	op := f.w.plan.op(f.token)
-	f.w.locked(func() { f.w.noteRun(f.token, f.build.workflows[op.To].Of(r.ID())) })
-	return Reply{Fence: uint64(op.ID)}, f.sequence(r, op.Body)
+	run := f.token
+	if op.Do == Continue {
+		run = f.w.plan.runOf(op)
+	}
+	start := f.w.plan.op(run)
+	f.w.locked(func() {
+		f.w.noteRun(run, f.build.workflows[start.To].Of(r.ID()))
+		f.w.continued[op.ID] = true
+	})
+	err := f.sequence(r, op.Body)
+	if i := slices.IndexFunc(op.Body, func(op *Op) bool { return op.Do == Cleanup }); i >= 0 {
+		err = errors.Join(err, f.sequence(r.WithoutCancel(), op.Body[i].Body))
+	}
+	return Reply{Fence: uint64(start.ID)}, err
 }
 
 func (f *flow) sequence(r *workflow.Run, ops []*Op) error {
@@ -93,8 +122,10 @@ func (f *flow) perform(r *workflow.Run, op *Op, t token) (err error) {
 		_, err = workflow.Child(r, stepName, f.build.workflows[op.To], m, f.options(op, t)...)
 	case Sleep:
 		err = workflow.Sleep(r, stepName, op.Wait.std())
-	case Await:
+	case Await, Select:
 		err = f.await(r, op, t)
+	case Continue:
+		err = workflow.Continue(r, m)
 	case Parallel:
 		var branches []func(*workflow.Run) error
 		for _, branch := range op.Body {
@@ -110,7 +141,7 @@ func (f *flow) perform(r *workflow.Run, op *Op, t token) (err error) {
 }
 
 func (f *flow) await(r *workflow.Run, op *Op, t token) error {
-	signal, err := workflow.Await(r, signalOf(op), op.Wait.std())
+	signal, err := receive(r, op)
 	if errors.Is(err, workflow.ErrTimeout) {
 		return nil
 	}
@@ -125,6 +156,15 @@ func (f *flow) await(r *workflow.Run, op *Op, t token) error {
 	}
 	w.received[t] = signal.Token
 	return err
+}
+
+func receive(r *workflow.Run, op *Op) (Message, error) {
+	if op.Do == Await {
+		return workflow.Await(r, signalOf(op), op.Wait.std())
+	}
+	var values [2]Message
+	i, err := workflow.Select(r, stepName, op.Wait.std(), signalOf(op).Into(&values[0]), signalNumber(op.Value+1).Into(&values[1]))
+	return values[max(i, 0)], err
 }
 
 func (f *flow) options(op *Op, t token) []workflow.StepOption {

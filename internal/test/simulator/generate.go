@@ -180,19 +180,19 @@ func (g *generator) addSettings() {
 		setRetries(job)
 		set(job, "Concurrency", pick(g, 2, 4), 0)
 		set(job, "Limit", pick(g, 1, 3), 0)
+		set(job, "LimitBy", pick(g, 0, 1, 2), 0)
 		set(job, "Rate", pick(g, 5, 20), second)
 		set(job, "Grace", 0, pick(g, second, 10*second))
 		set(job, pick(g, "Role", "Zone"), 0, 0)
 	}
 	for _, job := range []string{mail, charge} {
-		set(job, "LimitBy", pick(g, 0, 1, 2), 0)
 		// Without it, each attempt that times out costs a minute.
 		if uses[job] && !g.oneIn(8) {
 			g.scenario.Settings = append(g.scenario.Settings, Setting{On: job, Option: "JobTimeout", D: 8 * second})
 		}
 	}
 	if g.oneIn(3) {
-		set(order, "JobTimeout", 0, 2*second)
+		set(order, "JobTimeout", 0, 20*second)
 	}
 	for _, name := range []string{journal, order, parcel} {
 		set(name, keepOption, 0, 90*minute)

@@ -128,7 +128,7 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 	case restoreKeysCommand, restoreClusterCommand:
 		a.N = pick(g, 0, 0, 1)
 		a.For = pick(g, 3*second, 12*second, 25*second)
-	case "retry-run", "cancel-run", "abandon-run", "inspect":
+	case "retry-run", "cancel-run", "abandon-run", "settle-run", "delete-run", "inspect":
 		a.N = g.random.IntN(100)
 	}
 	return true

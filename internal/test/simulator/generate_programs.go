@@ -365,14 +365,31 @@ func (g *generator) run(op *Op, at site) {
 	if at.client() && !g.oneIn(3) {
 		op.Flags = append(op.Flags, Once)
 	}
-	op.Body = g.steps(at.depth + 1)
+	op.Body = g.function(at.depth + 1)
 	g.runs = append(g.runs, op)
 }
 
-// steps returns the function of a workflow, or of a branch.
+// function returns the function of a workflow.
+func (g *generator) function(depth int) []*Op {
+	ops := g.steps(depth)
+	switch last := ops[len(ops)-1].Do; {
+	case last != Crash && last != Fail && depth < maxDepth && g.sometimes(string(Continue), 4):
+		next := g.newOp(Continue)
+		next.Body = g.function(depth + 1)
+		return append(ops, next)
+	case g.sometimes(string(Cleanup), 4):
+		cleanup := g.newOp(Cleanup)
+		cleanup.Body = []*Op{g.step(Activity, depth), g.step(pick(g, Activity, Sleep), depth)}
+		cleanup.Body[0].Flags = slices.DeleteFunc(cleanup.Body[0].Flags, func(f Flag) bool { return f == Revised })
+		return append(ops, cleanup)
+	}
+	return ops
+}
+
+// steps returns the steps of a function or a branch.
 func (g *generator) steps(depth int) (ops []*Op) {
 	for range 1 + g.random.IntN(3) {
-		verb := pickAllowed(g, Activity, Activity, Activity, Activity, Call, Sleep, Await, Child, Parallel)
+		verb := pickAllowed(g, Activity, Activity, Activity, Activity, Call, Sleep, Await, Select, Child, Parallel, Parallel)
 		if depth >= maxDepth && (verb == Child || verb == Parallel) {
 			verb = Activity
 		}
@@ -397,7 +414,7 @@ func (g *generator) step(verb Verb, depth int) *Op {
 		if g.rarely("long wait", 4) {
 			op.Wait = 12 * minute
 		}
-	case Await:
+	case Await, Select:
 		op.Value = g.random.IntN(names)
 		op.Wait = pick(g, 0, 0, 5*second, 20*second)
 		if op.Wait == 0 && g.sometimes("backlog", 4) {
@@ -405,7 +422,7 @@ func (g *generator) step(verb Verb, depth int) *Op {
 		}
 	case Child:
 		op.To = parcel
-		op.Body = g.steps(depth + 1)
+		op.Body = g.function(depth + 1)
 	case Parallel:
 		for range 2 {
 			branch := g.newOp(Branch)

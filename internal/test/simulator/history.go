@@ -27,6 +27,10 @@ type history struct {
 	cursors  map[entryID]string // of the consumed entries
 	followed map[string][]entry // by key
 	watched  map[string]view    // by address: the last one
+	// continued has the ids of the ops with which the function of a workflow has been called.
+	continued map[int]bool
+	// denied has the steps that the operator has tried to settle as not done, and the time that this took.
+	denied map[token]*period
 	// received has the signal that each await has returned.
 	received map[token]token
 
@@ -55,6 +59,8 @@ func newHistory() history {
 		charges:     map[token][]providerCharge{},
 		followed:    map[string][]entry{},
 		watched:     map[string]view{},
+		continued:   map[int]bool{},
+		denied:      map[token]*period{},
 		received:    map[token]token{},
 		deadLetters: map[string]deadLetter{},
 		reported:    map[string]int{},

@@ -60,13 +60,16 @@ var commands = map[string]func(o operator, a *Action) error{
 	"retry-run":           func(o operator, a *Action) error { return o.control(a, workflowops.Retry) },
 	"cancel-run":          func(o operator, a *Action) error { return o.control(a, workflowops.Cancel) },
 	"abandon-run":         func(o operator, a *Action) error { return o.control(a, workflowops.Abandon) },
+	"settle-run":          withRun(operator.settleRun),
+	"delete-run":          withRun(operator.deleteRun),
 	restoreKeysCommand:    operator.restoreKeys,
 	restoreClusterCommand: operator.restoreCluster,
 	"inspect":             operator.inspect,
 }
 
 // harmless are the commands that move nothing, and so excuse no delay.
-var harmless = []string{"inspect", "retry-run", "cancel-run", "abandon-run", "retry-dead", discardCommand, "set", deleteCommand}
+var harmless = []string{"inspect", "retry-run", "cancel-run", "abandon-run", "settle-run", "delete-run",
+	"retry-dead", discardCommand, "set", deleteCommand}
 
 // operate calls f with an operator on a ready node.
 func (w *world) operate(number int, f func(operator) error) error {
@@ -414,6 +417,11 @@ func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err
 		err = ref.Abandon(o.ctx)
 	}
 	o.tracef("%s of %v: %v", do, ref, err)
-	o.locked(func() { r.canceled = r.canceled || do == workflowops.Cancel && err == nil })
+	if do == workflowops.Cancel && err == nil {
+		o.locked(func() {
+			r.canceled = true
+			r.canceledAt = min(r.canceledAt, now())
+		})
+	}
 	return err
 }

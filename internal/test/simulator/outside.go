@@ -72,7 +72,14 @@ func runStep(ctx context.Context, m Message) (Reply, error) {
 	if err != nil {
 		return Reply{}, err
 	}
-	n.w.locked(func() { e.attempt = workflow.Attempt(ctx) })
+	n.w.locked(func() {
+		e.attempt = workflow.Attempt(ctx)
+		if place.JobID(ctx) != workflow.StepID(ctx) || place.Attempt(ctx) != e.attempt {
+			n.w.fail(stateDiffers, nil, "%v has the JobID %s, and is attempt %d of its job", e, place.JobID(ctx), place.Attempt(ctx))
+		}
+		n.w.checkLimits(e)
+		n.w.checkNotCanceled(e)
+	})
 	return Reply{Execution: e.id}, n.work(ctx, e, workflow.StepID(ctx))
 }
 

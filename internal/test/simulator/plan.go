@@ -175,9 +175,26 @@ func (p *plan) workOf(op *Op) string {
 	if op.Do == Enqueue {
 		return op.To
 	}
-	for _, above := range p.lineage(op)[1:] {
-		if above.Do == Start || above.Do == Child && above.Undo != op {
-			return above.To
+	if run := p.runOf(op); run != "" {
+		return p.op(run).To
+	}
+	return ""
+}
+
+// attempts reports whether an execution is a job of a type, or a step of a workflow.
+func (p *plan) attempts(e *execution, name string) bool {
+	return (e.role == jobRole || e.role == stepRole) && p.workOf(e.op) == name
+}
+
+// tenantOf returns the key of LimitBy for a job or a step. That of a step follows from the input of its function.
+func (p *plan) tenantOf(e *execution) string {
+	if e.role == jobRole {
+		return e.token.tenant()
+	}
+	run := p.op(p.runOf(e.op))
+	for _, above := range p.lineage(e.op) {
+		if above == run || above.Do == Continue {
+			return newToken(above.ID, 0).tenant()
 		}
 	}
 	return ""

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 
@@ -53,8 +52,8 @@ func (o operator) refresh(r *run) error {
 	news := r.info.Status != info.Status
 	r.info = info
 	for _, step := range info.Steps { // a child may be parked before its function has run
-		if scope := strings.Split(step.Name, "/"); step.Kind == "child" {
-			o.noteRun(token(scope[len(scope)-2]), step.Child)
+		if step.Kind == "child" && step.Child.ID != "" {
+			o.noteRun(stepToken(step), step.Child)
 		}
 	}
 	o.checkRunIsBusy(r)
@@ -63,6 +62,102 @@ func (o operator) refresh(r *run) error {
 		o.checkResult(r, ref, info.Status)
 	}
 	return nil
+}
+
+// stepToken returns the token of a step, or of the step that an undo reverses.
+func stepToken(step workflow.StepInfo) token {
+	scope := strings.Split(step.Name, "/")
+	return token(scope[len(scope)-2])
+}
+
+// settleRun asks the provider about a step that has parked a run, and settles it accordingly.
+func (o operator) settleRun(r *run, byCommand bool) error {
+	if err := o.refresh(r); err != nil {
+		return err
+	}
+	o.mu.Lock()
+	i := slices.IndexFunc(r.info.Steps, func(s workflow.StepInfo) bool { return s.State == "blocked" && s.Kind != "call" })
+	if i < 0 {
+		o.mu.Unlock()
+		return nil
+	}
+	ref, step := r.ref, r.info.Steps[i]
+	t := stepToken(step)
+	if strings.HasSuffix(step.Name, "(undo)") {
+		_, n := t.parts()
+		t = newToken(o.plan.op(t).Undo.ID, n)
+	}
+	s := workflowops.Settlement{Run: ref.String(), Step: step.Name, Done: len(o.charges[t]) > 0}
+	denial := &period{from: now(), to: never}
+	if s.Done {
+		s.Result = `{"Execution": 0}`
+	} else if o.denied[t] == nil {
+		o.denied[t] = denial
+	}
+	r.controlled = true
+	o.mu.Unlock()
+
+	var err error
+	if byCommand {
+		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Settle(o.ctx, s)
+	} else {
+		err = ref.Settle(o.ctx, s.Step, s.Done, []byte(s.Result))
+	}
+	o.tracef("settlement %+v: %v", s, err)
+	if err == nil {
+		o.locked(func() { denial.to = now() })
+	}
+	return nil // the step may have moved on meanwhile
+}
+
+// deleteRun deletes a run, which must be refused unless that has finished.
+func (o operator) deleteRun(r *run, byCommand bool) error {
+	o.mu.Lock()
+	ref, already := r.ref, r.deleted
+	r.deleted = true
+	o.mu.Unlock()
+	var err error
+	if byCommand {
+		err = workflowops.Client{Nodes: []string{nodeName(o.node.number)}}.Act(o.ctx, ref.String(), workflowops.Delete)
+	} else {
+		err = ref.Delete(o.ctx)
+	}
+	o.tracef("deletion of %v: %v", ref, err)
+	if err != nil && strings.Contains(err.Error(), "cancel or abandon it first") {
+		o.locked(func() { r.deleted = already })
+	}
+	return nil
+}
+
+// withRun calls f with the Nth run, which acts from the command if N is even and otherwise from Go.
+func withRun(f func(o operator, r *run, byCommand bool) error) func(operator, *Action) error {
+	return func(o operator, a *Action) error {
+		runs := o.knownRuns()
+		if len(runs) == 0 {
+			return nil
+		}
+		return f(o, runs[a.N%len(runs)], a.N%2 == 0)
+	}
+}
+
+// checkNotCanceled checks that a canceled run attempts a step only if an earlier attempt may have taken effect. mu
+// must be held.
+func (w *world) checkNotCanceled(e *execution) {
+	r := w.runs[w.plan.runOf(e.op)]
+	if r == nil || r.canceledAt > now()-second || r.deleted || w.restoredCluster() || !w.unharmed(0, now()) {
+		return
+	}
+	cleansUp := slices.ContainsFunc(w.plan.lineage(e.op), func(op *Op) bool { return op.Do == Cleanup })
+	if isUndo := w.plan.parents[e.op.ID].Undo == e.op; isUndo || cleansUp {
+		return
+	}
+	inDoubt := func(earlier *execution) bool {
+		refused := earlier.outcome == Refusal && errors.Is(earlier.err, errRefused)
+		return earlier != e && (!refused || e.op.Undo != nil)
+	}
+	if !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
+		w.fail(ranAfterCancel, w.runFacts(r), "%v began, but %v was canceled at %v", e, r.ref, r.canceledAt)
+	}
 }
 
 func (w *world) pollRuns(number int) {
@@ -109,7 +204,7 @@ func (w *world) checkRunIsBusy(r *run) {
 	}
 	r.runningSince = min(r.runningSince, now())
 	from, op := now()-idleRun, w.plan.op(r.token)
-	if r.runningSince > from || !w.idle(from, now()) || w.scenario.sets(op.To, "Limit", "Concurrency", "Rate") {
+	if r.runningSince > from || !w.idle(from, now()) || w.scenario.sets(op.To, "Limit", "LimitBy", "Concurrency", "Rate") {
 		return
 	}
 	busy := slices.ContainsFunc(w.executions, func(e *execution) bool {
@@ -129,8 +224,12 @@ func (o operator) remedyRuns() {
 	for i, r := range o.knownRuns() {
 		o.mu.Lock()
 		do := o.remedyFor(r)
+		childInDoubt := slices.ContainsFunc(r.info.Steps, func(s workflow.StepInfo) bool { return s.Kind == "child" && s.InDoubt })
 		o.mu.Unlock()
 		if do != "" {
+			if do == workflowops.Retry && (i%3 == 0 || childInDoubt) {
+				_ = o.settleRun(r, i%2 == 0) // it is repeated
+			}
 			_ = o.controlRun(r, do, i%2 == 0) // it is repeated
 		}
 	}
@@ -150,7 +249,7 @@ func (w *world) remedyFor(r *run) workflowops.Action {
 		return workflowops.Cancel
 	}
 	for _, step := range r.info.Steps {
-		endless := step.Kind == "signal" && step.State == "waiting" && step.Due.IsZero()
+		endless := (step.Kind == "signal" || step.Kind == "select") && step.State == "waiting" && step.Due.IsZero()
 		if endless && r.info.Status == workflow.Waiting && now()-Duration(step.Started.Sub(firstStep)) > settled {
 			w.checkSignalsArrived(r, step)
 			return workflowops.Cancel
@@ -161,10 +260,12 @@ func (w *world) remedyFor(r *run) workflowops.Action {
 
 // checkSignalsArrived checks that a run does not wait for a signal which a client has already sent it.
 func (w *world) checkSignalsArrived(r *run, waiting workflow.StepInfo) {
+	op := w.plan.op(stepToken(waiting))
 	unread := map[token]bool{}
 	for _, e := range w.effects {
 		sent := e.op.Do == Signal && !e.bound && e.succeeded() && e.period.to < now()-second
-		if sent && runToken(e.op.To) == r.token && strings.HasSuffix(waiting.Name, "/"+string(signalOf(e.op))) {
+		awaited := signalOf(e.op) == signalOf(op) || op.Do == Select && signalOf(e.op) == signalNumber(op.Value+1)
+		if sent && runToken(e.op.To) == r.token && awaited {
 			unread[e.token] = true
 		}
 	}
@@ -226,20 +327,6 @@ func (w *world) runFacts(r *run) []string {
 		if other := w.runs[newToken(below.ID, 0)]; other != nil && strings.Contains(other.info.Problem, "panic in a workflow") {
 			facts = append(facts, "function panics")
 		}
-		if w.scenario.sets(below.To, "JobTimeout") {
-			facts = append(facts, "JobTimeout")
-		}
-	}
-	hung := 0
-	for _, e := range w.executions {
-		if e.role != stepRole || e.outcome != Hang || e.period.to != never || e.node.state == nodeGone {
-			continue
-		}
-		hung++
-		// After two deaths, the runs that were under way execute one at a time.
-		if slices.Contains(w.plan.lineage(e.op), op) || hung >= w.runLimit() || len(w.deaths) >= 2 {
-			facts = append(facts, "step hangs")
-		}
 	}
 	for _, l := range w.deadLetters {
 		if l.discarded && strings.HasPrefix(l.name, "workflow/") {
@@ -252,15 +339,4 @@ func (w *world) runFacts(r *run) []string {
 		facts = append(facts, "two deaths")
 	}
 	return facts
-}
-
-// runLimit returns the lowest limit on the runs of a workflow that execute at a time.
-func (w *world) runLimit() int {
-	limit := math.MaxInt
-	for _, s := range w.scenario.Settings {
-		if (s.On == order || s.On == parcel) && (s.Option == "Limit" || s.Option == "Concurrency") {
-			limit = min(limit, s.N)
-		}
-	}
-	return limit
 }

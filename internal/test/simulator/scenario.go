@@ -127,11 +127,14 @@ const (
 	Activity Verb = "step"
 	Sleep    Verb = "sleep"
 	Await    Verb = "await"
+	Select   Verb = "select" // waits for the signal Value and the next one
 	Child    Verb = "child"
 	Parallel Verb = "parallel" // its body has branches
 	Branch   Verb = "branch"
-	Fail     Verb = "fail"  // the function returns an error
-	Crash    Verb = "crash" // the function panics, in every build
+	Continue Verb = "continue" // ends a function; its body is the next call
+	Cleanup  Verb = "cleanup"  // ends a function; its body runs under WithoutCancel, also after an error
+	Fail     Verb = "fail"     // the function returns an error
+	Crash    Verb = "crash"    // the function panics, in every build
 )
 
 // Via is the context with which a handler causes an effect.

@@ -27,7 +27,7 @@ var (
 	shrinkTime   = flag.Duration("shrink", 3*time.Minute, "the time for shrinking each failure")
 	symptom      = flag.String("symptom", "", "a regular expression for the violation that TestShrink keeps, or for the name of a known one")
 	outputDir    = flag.String("out", os.TempDir(), "the directory for the scenarios that fail")
-	onlyActions  = flag.String("doing", "", "TestSearch skips the seeds that have none of these actions, separated by commas")
+	onlyActions  = flag.String("doing", "", "TestSearch skips the seeds that have none of these actions or verbs, separated by commas")
 	workers      = flag.Int("workers", runtime.GOMAXPROCS(0), "the number of scenarios that run at a time")
 )
 
@@ -76,8 +76,8 @@ func TestSearch(t *testing.T) {
 	}
 	applyReplayFlag(t)
 	for name := range strings.SplitSeq(*onlyActions, ",") {
-		if name != "" && commands[name] == nil && faults[name] == nil {
-			t.Fatalf("-doing: unknown action %q", name)
+		if name != "" && commands[name] == nil && faults[name] == nil && !slices.Contains(slices.Concat(turnVerbs, flowVerbs), Verb(name)) {
+			t.Fatalf("-doing: unknown action or verb %q", name)
 		}
 	}
 	var next atomic.Uint64
@@ -120,7 +120,10 @@ type search struct {
 
 func (s *search) try(seed uint64) {
 	scenario := Generate(seed)
-	if *onlyActions != "" && !slices.ContainsFunc(strings.Split(*onlyActions, ","), scenario.does) {
+	has := func(name string) bool {
+		return scenario.does(name) || having(1, func(_ *plan, op *Op) bool { return op.Do == Verb(name) })(scenario)
+	}
+	if *onlyActions != "" && !slices.ContainsFunc(strings.Split(*onlyActions, ","), has) {
 		return
 	}
 	report := mustRun(s.t, self, scenario)

@@ -51,7 +51,7 @@ func (w *world) settle() []Violation {
 		}
 		count, due := w.progress(found)
 		if !counts[count] || due > now() {
-			lastProgress = now()
+			lastProgress = max(now(), min(due, now()+5*minute)) // what is due may only begin another wait
 		}
 		counts[count] = true
 		limit := stuck
@@ -171,7 +171,7 @@ func (w *world) progress(found []Violation) (count int, due Duration) {
 	}
 	for _, r := range w.runs {
 		for _, step := range r.info.Steps {
-			if (step.Kind == "sleep" || step.Kind == "signal") && step.Finished.IsZero() && !step.Due.IsZero() {
+			if slices.Contains([]string{"sleep", "signal", "select"}, step.Kind) && step.Finished.IsZero() && !step.Due.IsZero() {
 				due = max(due, Duration(step.Due.Sub(firstStep)))
 			}
 		}

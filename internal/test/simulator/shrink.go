@@ -183,7 +183,7 @@ func simplifications(s *Scenario) (edits []edit) {
 		add(len(op.Outcomes) > 1, func(op *Op) { op.Outcomes = op.Outcomes[min(1, len(op.Outcomes)):] })
 		add(op.Times > 1, func(op *Op) { op.Times = 0 })
 		add(op.Takes > 0, func(op *Op) { op.Takes = 0 })
-		add(op.Wait > 0 && op.Do != Await, func(op *Op) { op.Wait = 0 })
+		add(op.Wait > 0 && op.Do != Await && op.Do != Select, func(op *Op) { op.Wait = 0 })
 		add(op.Via != ViaSelf && !slices.Contains([]Verb{Enqueue, Post}, op.Do), func(op *Op) { op.Via = ViaSelf })
 	}
 	for _, step := range s.Steps {

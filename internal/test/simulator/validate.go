@@ -15,7 +15,7 @@ var (
 	clientVerbs = []Verb{Call, Cast, Post, Enqueue, Erase, Revoke, Start, Signal, Cancel}
 	turnVerbs   = slices.Concat(clientVerbs, []Verb{Remind, Append, Claim, Put, Delete})
 	jobVerbs    = slices.Concat(clientVerbs, []Verb{Answer})
-	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Child, Parallel, Fail, Crash}
+	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
 	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Permanent, Panic, Postpone}
@@ -90,7 +90,7 @@ func (o *Op) bodyVerbs() []Verb {
 		return turnVerbs
 	case Enqueue:
 		return jobVerbs
-	case Start, Child, Branch:
+	case Start, Child, Branch, Continue, Cleanup:
 		return flowVerbs
 	case Parallel:
 		return []Verb{Branch}

@@ -33,6 +33,7 @@ const (
 	twoOwners        Symptom = "conservation: unique value has two owners"
 	wronglyTaken     Symptom = "conservation: free value was refused"
 	notUndone        Symptom = "conservation: step was not undone"
+	ranAfterCancel   Symptom = "conservation: step ran after a cancellation"
 	booksDiffer      Symptom = "conservation: books differ from the run"
 	wrongRetry       Symptom = "conservation: retry breaks its policy"
 	limitExceeded    Symptom = "conservation: limit exceeded"

@@ -36,7 +36,7 @@ func (Runs) Get(ctx context.Context, name string) (workflowops.Run, error) {
 	run := summary(info)
 	for _, s := range info.Steps {
 		run.Steps = append(run.Steps, workflowops.Step{Name: s.Name, Kind: s.Kind, State: s.State, Started: s.Started,
-			Finished: s.Finished, Due: s.Due, Failures: s.Failures, Error: s.Error, Child: nameOf(s.Child)})
+			Finished: s.Finished, Due: s.Due, Failures: s.Failures, Error: s.Error, InDoubt: s.InDoubt, Child: nameOf(s.Child)})
 	}
 	return run, translate(err)
 }
@@ -50,13 +50,20 @@ func (Runs) Act(ctx context.Context, name string, do workflowops.Action) error {
 		return translate(ref.Cancel(ctx))
 	case workflowops.Abandon:
 		return translate(ref.Abandon(ctx))
+	case workflowops.Delete:
+		return translate(ref.Delete(ctx))
 	}
 	return fmt.Errorf("this build has no action %.20q: update the node", do)
 }
 
+// Settle implements workflowops.Backend.
+func (Runs) Settle(ctx context.Context, s workflowops.Settlement) error {
+	return translate(refOf(s.Run).Settle(ctx, s.Step, s.Done, []byte(s.Result)))
+}
+
 func summary(info workflow.Info) workflowops.Run {
 	run := workflowops.Run{Name: nameOf(info.Ref()), Status: string(info.Status), Started: info.Started,
-		Finished: info.Finished, Error: info.Error, Problem: info.Problem, Parent: nameOf(info.Parent)}
+		Finished: info.Finished, Canceled: info.Canceled, Error: info.Error, Problem: info.Problem, Parent: nameOf(info.Parent)}
 	for _, s := range info.Steps {
 		if s.Finished.IsZero() && !info.Status.Finished() {
 			run.Step, run.StepError = s.Name, s.Error

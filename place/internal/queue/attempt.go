@@ -87,6 +87,25 @@ func (c *Outbox) Note(p *Parcel, run string, node banyan.Atom) error {
 	return c.Write(q)
 }
 
+// Acquit clears the deaths of a running job, in its row too. If that fails, they count once more.
+func (c *Outbox) Acquit(p *Parcel) {
+	c.mu.Lock()
+	run, running := c.runs[p]
+	if !running || c.phase != phaseRunning {
+		c.mu.Unlock()
+		return
+	}
+	p.Deaths = 0
+	if run.Local != nil { // it was noted only to count a death
+		p.Run, p.RunOn = "", ""
+	}
+	// The write begins with mu held, so that it precedes that of the job's result.
+	written := make(chan error, 1)
+	c.cfg.Shard.Move(nil, []store.Queued{p.Queued}, func(err error) { written <- err })
+	c.mu.Unlock()
+	<-written
+}
+
 // Write stores rows as they are, and waits for the commit.
 func (c *Outbox) Write(to ...store.Queued) error {
 	result := make(chan error, 1)
@@ -95,7 +114,13 @@ func (c *Outbox) Write(to ...store.Queued) error {
 }
 
 // Remove deletes the row of an item that is done, in the background.
-func (c *Outbox) Remove(p *Parcel) {
+func (c *Outbox) Remove(p *Parcel) { c.remove(p, p.To != "") }
+
+// RemoveLater is Remove for a job whose repeat has no effect. Like that of a post, the deletion of its row waits for
+// another commit.
+func (c *Outbox) RemoveLater(p *Parcel) { c.remove(p, true) }
+
+func (c *Outbox) remove(p *Parcel, mayWait bool) {
 	c.Work(1)
 	done := func(err error) {
 		defer c.Work(-1)
@@ -110,7 +135,7 @@ func (c *Outbox) Remove(p *Parcel) {
 	if p.Attempts > 0 {
 		c.cfg.Failing.Forget(p.ID)
 	}
-	if p.To != "" && p.Named == "" {
+	if mayWait && p.Named == "" {
 		c.cfg.Shard.Forget(p.Row, done)
 	} else {
 		c.moveLast(p, nil, done)

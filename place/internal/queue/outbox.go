@@ -76,6 +76,7 @@ type Outbox struct {
 	inMemory volume // posts
 	// What counts toward maxPerSender: in memory, and in the backlog. The latter has only senders with many items.
 	bySender, spilled map[string]int
+	jobsOf            map[string]int // in memory, by sender
 
 	queues    map[store.Queue]*queueState
 	uncounted store.Key // the rows of earlier holders in the backlog have been counted up to here; zero: all
@@ -132,7 +133,7 @@ func New(cfg Config, host Host) *Outbox {
 	cfg.Limits.PerSender = cmp.Or(cfg.Limits.PerSender, maxPerSender)
 	cfg.Limits.Lane = cmp.Or(cfg.Limits.Lane, defaultLane)
 	c := &Outbox{cfg: cfg, host: host, kick: make(chan struct{}, 1), last: uint64(cfg.Clock.Now().UnixNano()),
-		routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{},
+		routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{}, jobsOf: map[string]int{},
 		queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*Parcel]Run{}}
 	c.firstSeq = store.NewSeq(cfg.Token, c.last)
 	c.ctx, c.cancel = context.WithCancel(cfg.Life)
@@ -152,10 +153,10 @@ func (c *Outbox) FirstSeq() store.Seq { return c.firstSeq }
 func (c *Outbox) poke() { pace.Poke(c.kick) }
 
 // Admits returns the reason if a sender may not add an item to the given number that its turn has. A turn that
-// handles a post has twice the limits, because it is what drains an outbox.
+// handles a post has twice the limits, because it is what drains an outbox. So does an urgent post.
 func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
 	factor := 1
-	if handlesPost {
+	if handlesPost || item.To != "" && item.Urgent {
 		factor = 2
 	}
 	c.mu.Lock()
@@ -241,6 +242,8 @@ func (c *Outbox) count(p *Parcel, sign int) {
 	}
 	if p.To != "" {
 		c.inMemory.add(sign, p.size)
+	} else if c.jobsOf[p.From] += sign; c.jobsOf[p.From] == 0 {
+		delete(c.jobsOf, p.From)
 	}
 	if !c.limitsSender(p.Item) {
 		return

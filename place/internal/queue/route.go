@@ -6,7 +6,10 @@ import "time"
 
 const maxDeliveries = 128 // of one shard at a time
 
-type routeID struct{ from, to, key string }
+type routeID struct {
+	from, to, key string
+	urgent        bool // such posts do not wait behind the others
+}
 
 // postRoute is the posts of one sender to one receiver, in order.
 type postRoute struct {
@@ -21,7 +24,7 @@ type Tries struct{ Retries, Timeouts int }
 
 // route returns the route of a post. With mu held.
 func (c *Outbox) route(p *Parcel) *postRoute {
-	id := routeID{p.From, p.To, p.Key}
+	id := routeID{p.From, p.To, p.Key, p.Urgent}
 	r := c.routes[id]
 	if r == nil {
 		r = &postRoute{routeID: id}

@@ -173,7 +173,7 @@ func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
 	s.rows.Commit(writes, done)
 }
 
-// Forget is Move for the row of a post that has been delivered. Its removal can wait, because a resend has no effect.
+// Forget is Move for the row of an item that is done. Its removal can wait, because a repeat has no effect.
 func (s *Shard) Forget(post Key, done func(error)) {
 	s.rows.CommitLater([]Row{{Key: post, Delete: true}}, done)
 }

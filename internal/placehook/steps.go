@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package placehook
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"time"
+)
+
+// ErrYield is returned by a job that has stopped between two steps. It is no failure: the job goes back to its queue.
+var ErrYield = errors.New("the job has yielded")
+
+// Steps applies the rules of the scheduler to each step of one running job. It is safe for concurrent use.
+type Steps interface {
+	// Admit waits until one more step may run. After ErrYield, the job must start no step, and return that error.
+	Admit(ctx context.Context) (Slot, error)
+	// Acquit reports stored progress, which shows that the job has not killed the nodes that died while it ran.
+	Acquit()
+}
+
+// Slot is the place of one step within the limits of its job type.
+type Slot interface {
+	// Release must be called once, when the function of the step has returned.
+	Release()
+	// Detach says that the job no longer waits for the function. The slot counts toward the limits until Release.
+	Detach()
+}
+
+// StepOptions are the options of a job type that package workflow applies itself. Zero means not given.
+type StepOptions struct {
+	Timeout, RetryFor time.Duration
+	Attempts          int
+
+	// These are the arguments of LimitBy. Key takes an encoded KeyArg.
+	Key    func(arg []byte) (string, error)
+	KeyArg reflect.Type
+	PerKey int
+
+	OnFailure bool
+}

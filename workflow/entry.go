@@ -1,0 +1,276 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+type stepKind string
+
+const (
+	kindStep   stepKind = "step"
+	kindCall   stepKind = "call"
+	kindSleep  stepKind = "sleep"
+	kindSignal stepKind = "signal"
+	kindSelect stepKind = "select"
+	kindChild  stepKind = "child"
+)
+
+// hasAttempts reports whether the job does the work of such a step. The entity finishes the other kinds.
+func (k stepKind) hasAttempts() bool { return k == kindStep || k == kindCall }
+
+// stepState is the state of a step. A Step or a Call goes through these:
+//
+//	new, ready -> running    an attempt begins
+//	running    -> done       it has succeeded
+//	           -> failed     the step gives up, and no effect is left to account for
+//	           -> blocked    the step gives up, and the run must know whether it has taken effect
+//	           -> waiting    it will be retried
+//	waiting    -> ready      its time has come
+//	           -> failed     it is interrupted
+//	blocked    -> ready      the run is retried or canceled
+//	           -> done, failed, or ready for an undo: an operator settles it
+//
+// The other kinds go from new to waiting, and from there to done or failed. A child with an undo is blocked instead if
+// it has failed with a step in doubt.
+//
+// The state also says who may change an entry: the entity while it is waiting or blocked, and otherwise the job.
+type stepState string
+
+const (
+	stepNew     stepState = "" // never stored
+	stepReady   stepState = "ready"
+	stepRunning stepState = "running" // if a job loads it so, an attempt was cut off
+	stepWaiting stepState = "waiting"
+	stepBlocked stepState = "blocked"
+	stepDone    stepState = "done"
+	stepFailed  stepState = "failed"
+)
+
+// entry is what a run stores of a step.
+type entry struct {
+	Name  string
+	Kind  stepKind
+	State stepState
+	// Number is the rank of the step by its start. Order is that by its finish, or 0.
+	Number, Order     int
+	Started, Finished int64
+	Due               int64   // while waiting
+	Outcome           outcome // before the step has finished, of the last attempt
+	Shielded          bool    // it has begun under Run.WithoutCancel
+
+	// To is the signal, the signals of a Select, the callee or the child.
+	To string
+	// Input is stored if a repeat or an undo must use the same.
+	Input  []byte
+	Keep   time.Duration // of a child
+	Chosen string        // the signal that a Select has received
+
+	// Failures are counted from Since.
+	Failures int
+	Since    int64
+	// Round counts the changes of the step's id.
+	Round int
+	// Uncertain means that an attempt may have taken effect. Only the callee of a Call or an operator can clear it.
+	Uncertain bool
+	// Decisive means that, when the last attempt began, its outcome decided what a canceled run must undo.
+	Decisive bool
+
+	// Held means that a blocked step must not be attempted again unless an operator asks for just that.
+	Held bool
+	// Settled is the result, as JSON, that an operator has given to a blocked step. Only the function knows its type.
+	Settled []byte
+
+	Undo *undoRecord // nil if the step began without one
+	// Adopted means that an operator has accepted the undo of the current build, although Undo differs.
+	Adopted bool
+}
+
+// undoRecord is empty except for UndoCall.
+type undoRecord struct {
+	To      string
+	Message []byte
+}
+
+// undoSuffix makes the name of a step into that of its undo.
+const undoSuffix = " (undo)"
+
+func (e entry) isUndo() bool { return strings.HasSuffix(e.Name, undoSuffix) }
+
+func (e entry) finished() bool { return e.State == stepDone || e.State == stepFailed }
+
+// inDoubt reports whether an unfinished step may have taken effect. For a Step with an undo, so does any error: it may
+// mean "pending", and finishing the step costs no more than its undo.
+func (e entry) inDoubt() bool {
+	return e.Uncertain || e.Kind == kindStep && e.Undo != nil && e.Failures > 0
+}
+
+// unresolved reports whether the run must not end before it knows the outcome of the step.
+func (e entry) unresolved() bool {
+	return !e.finished() && e.Uncertain && e.needsOutcome() && len(e.Settled) == 0
+}
+
+// hidesDoubt reports whether a step has failed although it may have taken effect.
+func (e entry) hidesDoubt() bool { return e.State == stepFailed && e.Kind == kindStep && e.Uncertain }
+
+// needsOutcome reports whether the run is parked if the step gives up in doubt. Otherwise its error is returned: there
+// is nothing to undo it with, and its function is known to run at least once.
+func (e entry) needsOutcome() bool { return e.Undo != nil || e.Kind == kindCall }
+
+// interruption is a reason to end steps early.
+type interruption uint8
+
+const (
+	byCancel  interruption = iota
+	bySibling              // a branch of its Parallel has failed
+	byFailure              // the function has returned an error, or will not be called for its result again
+	byEnd                  // the run is over, and nothing will be undone
+)
+
+// survives reports whether an unfinished step continues despite an interruption. hasUndo says whether its run, or one
+// above that, has any step to undo.
+func (e entry) survives(why interruption, hasUndo bool) bool {
+	switch {
+	case why == byEnd:
+		return false
+	case e.isUndo(), why == byCancel && e.Shielded:
+		return true
+	case why == byFailure:
+		return e.inDoubt() && e.needsOutcome()
+	}
+	return e.inDoubt() && (e.Decisive || hasUndo)
+}
+
+// siblingError is the error of a wait that is interrupted bySibling.
+type siblingError struct{}
+
+func (siblingError) Error() string { return "another branch has failed" }
+
+func (siblingError) Unwrap() error { return ErrCanceled }
+
+// interrupt ends a step that does not survive.
+func (e *entry) interrupt(why interruption) {
+	e.Input = nil // no attempt or undo needs it, and many steps may end in one commit
+	if why == bySibling {
+		e.finish(failed(siblingError{}))
+	} else {
+		e.finish(failed(ErrCanceled))
+	}
+}
+
+func (e *entry) finish(o outcome) {
+	e.State = stepDone
+	if o.Failure != nil {
+		e.State = stepFailed
+	}
+	e.Outcome = o
+	e.Due = 0
+	e.Finished = now()
+	e.Held = false
+	e.Settled = nil
+}
+
+func (e *entry) waitFor(d time.Duration) {
+	e.State = stepWaiting
+	e.Due = after(d)
+}
+
+// hold blocks a step in doubt for which another attempt would be useless or unsafe.
+func (e *entry) hold(cause error) {
+	e.State = stepBlocked
+	e.Outcome = failed(cause)
+	e.Uncertain = true
+	e.Held = true
+}
+
+// unblock gives a blocked step new attempts.
+func (e *entry) unblock() {
+	// The age of a call in doubt limits its repeats. Only an operator's retry of a held one overrides that.
+	if e.Kind != kindCall || !e.Uncertain || e.Held {
+		e.Since = now()
+	}
+	e.State = stepReady
+	e.Failures = 0
+	e.Held = false
+}
+
+var errResultLost = errors.New("it has run, but its result cannot be stored")
+
+// setback is a failed attempt.
+type setback struct {
+	err error
+	// timedOut means that the attempt has outlasted its timeout, whatever its error says.
+	timedOut bool
+	// unsent means that a call was refused before it left, as by an interceptor.
+	unsent bool
+}
+
+// fail sets the state after a failed attempt.
+func (e *entry) fail(s setback, p policy) {
+	class := place.Classify(s.err)
+	maybe := class.Maybe || s.timedOut
+	e.Outcome = failed(s.err)
+	e.Uncertain = e.Uncertain || maybe
+	if class.RetryAfter > 0 {
+		e.waitFor(class.RetryAfter)
+		return
+	}
+	e.Failures++
+
+	isCall := e.Kind == kindCall
+	replyLost := isCall && (errors.Is(s.err, banyan.ErrReplyLost) || errors.Is(s.err, place.ErrKeyReused))
+	if replyLost || errors.Is(s.err, errResultLost) {
+		e.hold(s.err)
+		return
+	}
+	refused := class.Permanent || isCall && !class.Temporary && !maybe
+	if pause, retry := p.pause(*e); retry && !refused {
+		e.waitFor(pause)
+		return
+	}
+
+	// A callee refuses only after it has looked for the receipt of an earlier attempt. A Step gives no such proof.
+	if isCall && refused && !maybe && !s.unsent {
+		e.Uncertain = false
+		if e.isUndo() {
+			e.Round++ // under the same id, the callee would repeat its refusal
+		}
+	}
+	if e.isUndo() || e.Uncertain && e.needsOutcome() {
+		e.State = stepBlocked
+		return
+	}
+	e.finish(e.Outcome)
+}
+
+// size estimates the bytes of the stored entry.
+func (e entry) size() int {
+	const fixed = 600
+	n := fixed + len(e.To) + len(e.Input) + len(e.Outcome.Value) + len(e.Settled)
+	if f := e.Outcome.Failure; f != nil {
+		n += len(f.Text) + len(f.Encoded)
+	}
+	if e.Undo != nil {
+		n += len(e.Undo.Message)
+	}
+	return n
+}
+
+// commitSize is size with the post that starts a child. That has the carried values of the run twice.
+func (e entry) commitSize() int {
+	const maxCarried = 4 << 10
+	if e.Kind == kindChild && e.State == stepWaiting {
+		return e.size() + len(e.Input) + 2*maxCarried
+	}
+	return e.size()
+}
+
+// about names a part of the step for an error.
+func (e entry) about(part string) string { return fmt.Sprintf("the %s of step %q", part, e.Name) }

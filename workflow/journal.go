@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+)
+
+const (
+	commitTimeout = 30 * time.Second
+	// flushDelay is how long a change waits for a commit that is needed anyway.
+	flushDelay = 100 * time.Millisecond
+)
+
+// journal is a job's copy of the steps of its run. It collects changes, and commits them in order.
+type journal struct {
+	life   context.Context // outlasts the context of the job, so that a draining node still stores results
+	ticket ticket
+	acquit func()
+	// turn is held during a commit. Unlike a mutex, it lets the virtual time of a test advance.
+	turn chan struct{}
+
+	mu       sync.Mutex // a leaf
+	steps    map[string]entry
+	size     int // of steps
+	commits  int
+	canceled bool
+	// These have not been committed. pending is in the order of the last changes.
+	pending    []string
+	interrupts []string
+	flush      *time.Timer // nil unless it is set
+	// cutOff has the steps that an earlier job has left running, until their next attempts are stored.
+	cutOff map[string]bool
+	// err is set once no commit may follow: one has failed, or the job has ended.
+	err error
+}
+
+var errJobEnded = errors.New("the job has ended")
+
+func newJournal(life context.Context, t ticket, s snapshot, acquit func()) *journal {
+	j := &journal{
+		life:     life,
+		ticket:   t,
+		acquit:   acquit,
+		turn:     make(chan struct{}, 1),
+		steps:    make(map[string]entry, len(s.Entries)),
+		commits:  s.Commits,
+		canceled: s.Canceled,
+		cutOff:   map[string]bool{},
+	}
+	for _, e := range s.Entries {
+		if e.State == stepRunning {
+			e.State = stepReady
+			e.Uncertain = true
+			j.cutOff[e.Name] = true
+		}
+		j.set(e)
+	}
+	return j
+}
+
+// set is called with mu held.
+func (j *journal) set(e entry) {
+	if old, known := j.steps[e.Name]; known {
+		j.size -= old.size()
+	}
+	j.steps[e.Name] = e
+	j.size += e.size()
+}
+
+func (j *journal) get(name string) (e entry, begun bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	e, begun = j.steps[name]
+	return e, begun
+}
+
+func (j *journal) entries() []entry {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return slices.Collect(maps.Values(j.steps))
+}
+
+func (j *journal) bytes() int {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.size
+}
+
+// isCanceled is as recent as the last answer of the entity.
+func (j *journal) isCanceled() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.canceled
+}
+
+func (j *journal) failure() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err
+}
+
+// put changes an entry with the next commit, which is at most flushDelay away.
+func (j *journal) put(e entry) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if old, known := j.steps[e.Name]; known {
+		e.Number = old.Number
+		j.pending = slices.DeleteFunc(j.pending, func(name string) bool { return name == e.Name })
+	} else {
+		e.Number = len(j.steps)
+	}
+	j.set(e)
+	j.pending = append(j.pending, e.Name)
+	if j.flush == nil && j.err == nil {
+		j.flush = time.AfterFunc(flushDelay, j.commit)
+	}
+}
+
+// interrupt asks the entity, with the next commit, to end waits.
+func (j *journal) interrupt(names ...string) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.interrupts = append(j.interrupts, names...)
+}
+
+// adopt copies the entries that the entity has changed.
+func (j *journal) adopt(news resumed) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.canceled = j.canceled || news.Canceled
+	for _, e := range news.Entries {
+		j.set(e)
+	}
+}
+
+// commit stores all changes. If it fails, failure says so.
+func (j *journal) commit() {
+	j.turn <- struct{}{}
+	defer func() { <-j.turn }()
+	j.send(commit{})
+}
+
+// end stores all changes together with the end of the job, if last has one.
+func (j *journal) end(last commit) error {
+	j.turn <- struct{}{}
+	defer func() { <-j.turn }()
+	j.send(last)
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	err := j.err
+	j.err = errJobEnded
+	return err
+}
+
+// send commits the changes in batches, and last with the final one. With turn held.
+func (j *journal) send(last commit) {
+	for more := true; more; {
+		var m commit
+		var needed bool
+		m, more, needed = j.nextBatch(last)
+		if !needed {
+			return
+		}
+		canceled, err := banyan.Call(j.life, runs.Of(j.ticket.Key), m, banyan.Timeout(commitTimeout))
+		progress := j.committed(m, canceled, err)
+		if progress && m.End == endNone {
+			j.acquit()
+		}
+	}
+}
+
+// nextBatch takes the oldest changes.
+func (j *journal) nextBatch(last commit) (m commit, more, needed bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.flush != nil {
+		j.flush.Stop()
+		j.flush = nil
+	}
+	var entries []entry
+	for size := 0; len(j.pending) > 0 && size < maxBatch; {
+		e := j.steps[j.pending[0]]
+		j.pending = j.pending[1:]
+		entries = append(entries, e)
+		size += e.commitSize()
+	}
+	more = len(j.pending) > 0
+	if !more {
+		m = last
+		m.Interrupt = j.interrupts // their waits have begun by now
+		j.interrupts = nil
+	}
+	m.Ticket = j.ticket
+	m.Commits = j.commits
+	m.Entries = entries
+	needed = len(entries) > 0 || len(m.Interrupt) > 0 || m.End != endNone
+	return m, more, needed && j.err == nil
+}
+
+// committed records the answer to a commit. It reports whether that has stored the outcome of an attempt, and no step
+// is left that may have killed a node.
+func (j *journal) committed(m commit, canceled bool, err error) (progress bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err != nil {
+		j.err = err
+		return false
+	}
+	j.commits++
+	j.canceled = j.canceled || canceled
+	for _, e := range m.Entries {
+		if e.State != stepRunning && e.State != stepReady {
+			delete(j.cutOff, e.Name)
+			progress = true
+		}
+	}
+	return progress && len(j.cutOff) == 0
+}
+
+// park ends the job without its changes, which the entity has refused. Call end first.
+func (j *journal) park(problem string) error {
+	m := commit{Ticket: j.ticket, Commits: j.commits, End: endPark, Problem: shorten(problem)}
+	_, err := banyan.Call(j.life, runs.Of(j.ticket.Key), m, banyan.Timeout(commitTimeout))
+	return err
+}
+
+// restart ends the job for Continue. Call end first.
+func (j *journal) restart(input []byte) error {
+	m := restart{Ticket: j.ticket, Commits: j.commits, Input: input}
+	_, err := banyan.Call(j.life, runs.Of(j.ticket.Key), m, banyan.Timeout(commitTimeout))
+	return err
+}

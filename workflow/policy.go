@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"cmp"
+	"math/rand/v2"
+	"time"
+)
+
+// StepOption changes a step.
+type StepOption struct{ p policy }
+
+// policy has zero for a default.
+type policy struct {
+	timeout, period time.Duration
+	attempts        int
+	undo            *undo
+}
+
+// These are the defaults of a job.
+const (
+	defaultTimeout  = time.Minute
+	defaultAttempts = 20
+	firstRetry      = 100 * time.Millisecond
+)
+
+// Timeout limits one attempt: its context is canceled then. If the function has not returned a second later, the
+// attempt fails without it, and counts toward the limits of the workflow until it does. The default is a minute.
+func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
+
+// MaxAttempts sets after how many failures a step gives up. The default is 20, which take about ten minutes.
+func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
+
+// RetryFor is like [MaxAttempts], but limits the time since the step began. With both, the first limit applies.
+// Neither ends a step that keeps returning place.RetryAfter.
+func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
+
+// policyOf merges options. Of two of the same sort, the later applies.
+func policyOf(opts []StepOption) (p policy) {
+	for _, o := range opts {
+		p.timeout = cmp.Or(o.p.timeout, p.timeout)
+		p.period = cmp.Or(o.p.period, p.period)
+		p.attempts = cmp.Or(o.p.attempts, p.attempts)
+		p.undo = cmp.Or(o.p.undo, p.undo)
+	}
+	return p
+}
+
+// policy is policyOf with the defaults of the workflow. A step that sets either limit on retries gets neither default.
+func (r *Run) policy(opts []StepOption) policy {
+	p := policyOf(opts)
+	defaults := r.x.def.options
+	p.timeout = cmp.Or(p.timeout, defaults.Timeout, defaultTimeout)
+	if p.attempts == 0 && p.period == 0 {
+		p.attempts = defaults.Attempts
+		p.period = defaults.RetryFor
+	}
+	return p
+}
+
+// pause returns the time until the next attempt, which is that of a job.
+func (p policy) pause(e entry) (d time.Duration, retry bool) {
+	longest := min(max(p.period/100, time.Minute), time.Hour)
+	d = min(firstRetry<<min(e.Failures-1, 20), longest)
+	d = d*3/4 + rand.N(d/2)
+	if p.period == 0 {
+		return d, e.Failures < cmp.Or(p.attempts, defaultAttempts)
+	}
+	left := p.period - since(e.Since)
+	attemptsLeft := p.attempts == 0 || e.Failures < p.attempts
+	return min(d, left), left > 0 && attemptsLeft
+}

@@ -1,0 +1,230 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"fmt"
+	"reflect"
+	"runtime"
+	"strings"
+	"sync/atomic"
+)
+
+// Run is the argument of a workflow's function. It belongs to one goroutine: see [Parallel].
+type Run struct {
+	x    *execution
+	pass *pass
+	// stopped is shared by the Runs of one branch. Once it is set, deferred functions must not begin steps.
+	stopped *atomic.Bool
+	// inStep is shared likewise. It is set while the function of a step runs.
+	inStep   *atomic.Bool
+	prefix   string
+	shielded bool
+	group    *group // nil outside Parallel
+}
+
+// ID returns the id that the run was started with.
+func (r *Run) ID() string { return refOf(r.x.ticket.Key).ID }
+
+// Scope returns a Run that puts name and a slash before the names of its steps. Use one for each round of a loop.
+func (r *Run) Scope(name string) *Run {
+	scoped := *r
+	scoped.prefix += name + "/"
+	return &scoped
+}
+
+// WithoutCancel returns a Run whose steps begin, wait and are retried even if the run is canceled, or a branch of
+// a [Parallel] has failed. Use it to tell the customer, or for steps after a point of no return.
+func (r *Run) WithoutCancel() *Run {
+	shielded := *r
+	shielded.shielded = true
+	return &shielded
+}
+
+// Has reports whether the run has begun a step. Use it to keep a removed step for the runs that have to undo it.
+func (r *Run) Has(name string) (ok bool) {
+	_, ok = r.x.journal.get(r.prefix + name)
+	return ok
+}
+
+// Continue begins the run again with another input, and without its steps. It does not return, except with
+// [ErrCanceled]. Use it for a run that would exceed the limit on steps.
+//
+// The run keeps its id, its parent and the signals that it has not awaited, and [Workflow.Wait] returns the result of
+// the last function call. The steps before Continue are never undone. input must have the type of the workflow's input.
+func Continue[I any](r *Run, input I) error {
+	r.stopIfHalted()
+	if r.pass.mode == searchCanceled || r.pass.mode == forward && r.x.journal.isCanceled() {
+		return ErrCanceled
+	}
+	if r.searching() {
+		r.stop()
+	}
+	if r.group != nil {
+		r.fault("Continue is called in a branch of Parallel: call it after that has returned")
+	}
+	if got := reflect.TypeFor[I](); got != r.x.def.input {
+		r.fault("Continue is called with a %v: want a %v", got, r.x.def.input)
+	}
+	next := encode(r, "the input of Continue", input)
+	r.x.noteHalt(func(h *halt) { h.next = next })
+	r.stop()
+	return nil
+}
+
+// searching reports whether the function runs only to find out how to undo its steps.
+func (r *Run) searching() bool { return r.pass.mode != forward && r.pass.mode != undoing }
+
+// stop ends the branch. Like suspend, park and fault, it does not return.
+func (r *Run) stop() {
+	r.stopped.Store(true)
+	runtime.Goexit()
+}
+
+// suspend ends the branch until the entity has ended a wait.
+func (r *Run) suspend() {
+	r.x.noteHalt(func(h *halt) { h.waiting = true })
+	r.stop()
+}
+
+// park ends all branches for something that only an operator can decide.
+func (r *Run) park(format string, args ...any) { //lint:any as fmt.Sprintf
+	r.x.noteProblem(fmt.Sprintf(format, args...), false)
+	r.stop()
+}
+
+// fault ends all branches for a mistake in the function, or a value that it cannot use.
+func (r *Run) fault(format string, args ...any) { //lint:any as fmt.Sprintf
+	r.noteFault(fmt.Sprintf(format, args...))
+	r.stop()
+}
+
+// noteFault ignores the faults of a search, which matter only if an undo is then missing.
+func (r *Run) noteFault(text string) {
+	if !r.searching() {
+		r.x.noteProblem(text, true)
+	}
+}
+
+func (r *Run) stopIfHalted() {
+	if r.stopped.Load() || r.pass.isOver() || !r.x.mayContinue() {
+		r.stop()
+	}
+}
+
+// needRevision stops the branch if the entity is on a node that would mishandle a step.
+func (r *Run) needRevision() {
+	if r.x.revision >= revision {
+		return
+	}
+	r.x.noteHalt(func(h *halt) {
+		h.retry = fmt.Errorf("run %q needs Select or WithoutCancel, and is on a node of an earlier release", r.x.ticket.Key)
+	})
+	r.stop()
+}
+
+// shieldedSteps is how many steps under WithoutCancel may exceed the limits, so that a full run can still react to its
+// cancellation.
+const shieldedSteps = 10
+
+// enter returns the entry of a step. That of a step which must not begin has the outcome to return, and no Name.
+func (r *Run) enter(name string, kind stepKind) entry {
+	r.stopIfHalted()
+	r.x.entered.Add(1)
+	name = r.prefix + name
+	before, twice := r.pass.see(name)
+	e, begun := r.x.journal.get(name)
+	if begun && !twice {
+		if e.Kind != kind {
+			r.fault("step %q was a %s and is now a %s: give the new one another name", name, e.Kind, kind)
+		}
+		if e.State == stepFailed && r.pass.mode == searchPastFailed {
+			return entry{State: stepDone}
+		}
+		return e
+	}
+
+	switch {
+	case r.refusesSteps():
+		if r.pass.refuse() > maxSteps {
+			r.fault("the function ignores ErrCanceled in a loop: return it")
+		}
+		return entry{State: stepFailed, Outcome: failed(ErrCanceled)}
+	case twice:
+		r.fault("two steps have the name %q: rename one, or use Run.Scope in a loop", name)
+	case r.searching() && before > 2*maxSteps: // a loop does not end on zero values
+		r.stop()
+	case r.searching():
+		return entry{State: stepDone}
+	case r.pass.mode == forward:
+		r.checkNew(name, before)
+	}
+	return entry{Name: name, Kind: kind, Started: now(), Since: now(), Shielded: r.shielded}
+}
+
+func (r *Run) refusesSteps() bool {
+	if r.shielded {
+		return false
+	}
+	return r.pass.mode == searchCanceled || r.pass.mode == forward && r.x.journal.isCanceled()
+}
+
+// checkNew checks a step that is about to begin, after the function has reached the given number of others.
+func (r *Run) checkNew(name string, before int) {
+	if name == "" || len(name) > maxName || strings.HasSuffix(name, undoSuffix) {
+		r.fault("invalid step name %.50q: use 1 to %d bytes that do not end in %q", name, maxName, undoSuffix)
+	}
+	steps := maxSteps
+	if r.shielded {
+		r.needRevision()
+		steps += shieldedSteps
+	}
+	if before >= steps || r.journalIsFull() {
+		r.faultOfLimit(name)
+	}
+}
+
+func (r *Run) journalIsFull() bool {
+	limit := maxJournal
+	if r.shielded {
+		limit += shieldedSteps * maxValue
+	}
+	return r.x.journal.bytes() > limit
+}
+
+func (r *Run) faultOfLimit(name string) {
+	r.fault("step %q exceeds the limit of %d steps or %d MiB: use Continue or a child", name, maxSteps, maxJournal>>20)
+}
+
+// interruptedBy returns the group whose failure ends the waits of r, or nil.
+func (r *Run) interruptedBy() *group {
+	if r.shielded {
+		return nil
+	}
+	return r.group
+}
+
+// awaitEntry returns an entry once it is no longer waiting. If the job has nothing else to do, it suspends the branch.
+func (r *Run) awaitEntry(e entry) entry {
+	if e.State != stepWaiting {
+		return e
+	}
+	if r.group == nil || !r.pass.branches.block(e.Name, r.interruptedBy()) {
+		r.suspend()
+	}
+	r.stopIfHalted()
+	e, _ = r.x.journal.get(e.Name)
+	return e
+}
+
+// resultOf returns the result of a finished step. It always decodes the stored outcome, so that the first call of the
+// function sees what a replay will.
+func resultOf[T any](r *Run, e entry) (v T, _ error) {
+	if e.State == stepFailed {
+		return v, e.Outcome.Failure.err()
+	}
+	if len(e.Outcome.Value) == 0 { // a sleep, a new step in a search, or one that an operator has settled
+		return v, nil
+	}
+	return decode[T](r, e.about("result"), e.Outcome.Value), nil
+}

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+// Signal is the name of a signal with values of type T:
+//
+//	const approval workflow.Signal[Approval] = "approval"
+type Signal[T any] string
+
+// Send passes a value to [Await] or [Select] in a run. It is kept until then, also if the run has not been started.
+//
+// With the self of a saved process as ctx, it commits with the turn, and waits in that process's outbox while the run
+// has too many unread signals. Otherwise Send returns when it is durable, or [ErrFinished], or place.ErrOutboxFull for
+// too many signals, and opts may have an idempotency key.
+func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
+	data, err := encodeValue(value)
+	if err != nil {
+		return to.wrap("signal", err)
+	}
+	ctx = place.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
+	_, err = send(ctx, to, signal{string(s), data}, place.PostOption{}, opts...)
+	return to.wrap("signal", err)
+}
+
+// sentSignal is what a repeat of a signal must have in common with it.
+type sentSignal[T any] struct {
+	Name string
+	Arg  T
+}
+
+// Await takes the oldest value of a signal, or returns [ErrTimeout]. A timeout of 0 means no limit. The step has the
+// name of the signal; use [Run.Scope] to await it again.
+func Await[T any](r *Run, signal Signal[T], timeout time.Duration) (T, error) {
+	e := r.enter(string(signal), kindSignal)
+	if e.State == stepNew {
+		e.To = string(signal)
+		e.Due = deadline(timeout)
+	}
+	return resultOf[T](r, r.wait(e))
+}
+
+func deadline(timeout time.Duration) int64 {
+	if timeout == 0 {
+		return 0
+	}
+	return after(timeout)
+}
+
+// Case is a signal that [Select] waits for.
+type Case struct {
+	signal  string
+	receive func(*Run, entry)
+}
+
+// Into returns the case of [Select] that stores the value of the signal in v. If v is nil, the value is dropped.
+func (s Signal[T]) Into(v *T) Case {
+	return Case{string(s), func(r *Run, e entry) {
+		if v != nil {
+			*v = decode[T](r, e.about("result"), e.Outcome.Value)
+		}
+	}}
+}
+
+const maxCases = 16
+
+// Select takes the oldest value of any of up to 16 signals, and returns the index of its case. The values of the others
+// are kept. If none arrives in time, it returns -1 and [ErrTimeout]. A timeout of 0 means no limit.
+func Select(r *Run, name string, timeout time.Duration, cases ...Case) (int, error) {
+	e := r.enter(name, kindSelect)
+	if e.State == stepNew {
+		r.needRevision()
+		e.To = signalsOf(r, e, cases)
+		e.Due = deadline(timeout)
+	}
+	e = r.wait(e)
+	switch {
+	case e.State == stepFailed:
+		return -1, e.Outcome.Failure.err()
+	case e.Name == "": // a new step in a search
+		return 0, nil
+	case len(e.Outcome.Value) == 0: // a node of an earlier release has ended it like a sleep
+		return -1, ErrTimeout
+	}
+	i := slices.IndexFunc(cases, func(c Case) bool { return c.signal == e.Chosen })
+	if i < 0 {
+		r.fault("step %q has received the signal %q, and now has no case for it: restore that", e.Name, e.Chosen)
+	}
+	cases[i].receive(r, e)
+	return i, nil
+}
+
+func signalsOf(r *Run, e entry, cases []Case) string {
+	if len(cases) == 0 || len(cases) > maxCases {
+		r.fault("step %q has %d cases: use 1 to %d", e.Name, len(cases), maxCases)
+	}
+	var names []string
+	for _, c := range cases {
+		if c.signal == "" || len(c.signal) > maxName || strings.Contains(c.signal, signalSeparator) {
+			r.fault("step %q has a case with the invalid signal %.50q: use 1 to %d bytes, and no zero byte", e.Name, c.signal, maxName)
+		}
+		names = append(names, c.signal)
+	}
+	return strings.Join(names, signalSeparator)
+}

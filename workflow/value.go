@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/place"
+)
+
+// This file has the stored forms of values, errors and times.
+
+const (
+	maxErrorText    = 2000
+	maxEncodedError = 16 << 10
+)
+
+// outcome is an encoded value or an error.
+type outcome struct {
+	Value   []byte
+	Failure *failure
+}
+
+func (o outcome) known() bool { return len(o.Value) > 0 || o.Failure != nil }
+
+type failure struct {
+	Text    string
+	Encoded []byte // empty if that was not possible
+}
+
+func failed(err error) outcome {
+	f := &failure{Text: shorten(guard.ErrorText(err))}
+	data, _ := place.Encode(err) // without it, the text remains
+	if len(data) <= maxEncodedError {
+		f.Encoded = data
+	}
+	return outcome{Failure: f}
+}
+
+// asCanceled returns the outcome of a canceled run. If that is an error, it must match ErrCanceled.
+func (o outcome) asCanceled() outcome {
+	if o.Failure == nil || errors.Is(o.Failure.err(), ErrCanceled) {
+		return o
+	}
+	return failed(fmt.Errorf("%w: %s", ErrCanceled, o.Failure.Text))
+}
+
+func shorten(text string) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
+}
+
+func (f *failure) err() error {
+	stored, err := place.Decode[error](f.Encoded)
+	if err != nil || stored == nil {
+		return errors.New(f.Text)
+	}
+	return stored
+}
+
+func (f *failure) text() string {
+	if f == nil {
+		return ""
+	}
+	return f.Text
+}
+
+func encodeValue[T any](v T) ([]byte, error) {
+	data, err := place.Encode(v)
+	if len(data) > maxValue {
+		return nil, fmt.Errorf("%w: a %T has %d bytes, and the limit is %d: store it elsewhere, and pass a reference",
+			place.ErrStateTooLarge, v, len(data), maxValue)
+	}
+	return data, err
+}
+
+// encode and decode park the run if they fail.
+func encode[T any](r *Run, what string, v T) []byte {
+	data, err := encodeValue(v)
+	if err != nil {
+		r.fault("%s cannot be stored: %v", what, err)
+	}
+	return data
+}
+
+func decode[T any](r *Run, what string, data []byte) T {
+	v, err := place.Decode[T](data)
+	if err != nil {
+		r.fault("%s does not fit its type in this build; restore the type, or use a new name: %v", what, err)
+	}
+	return v
+}
+
+// All stored times are Unix microseconds, or 0 for none.
+
+func now() int64 { return time.Now().UnixMicro() }
+
+// after returns the time at which d has passed. It rounds up, so that no wait ends early.
+func after(d time.Duration) int64 {
+	if d <= 0 {
+		return now()
+	}
+	return time.Now().Add(d).Add(time.Microsecond - 1).UnixMicro()
+}
+
+func since(t int64) time.Duration { return time.Since(time.UnixMicro(t)) }
+
+func timeOf(t int64) time.Time {
+	if t == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(t).UTC()
+}
