@@ -32,8 +32,12 @@ func printRun(r workflowops.Run, out io.Writer, f format) error {
 	case "jsonl", "name":
 		return printRuns([]workflowops.Run{r}, out, f)
 	}
+	status := r.Status
+	if r.Canceled && status != "canceled" {
+		status += " (canceled)"
+	}
 	var head strings.Builder
-	for _, field := range [][2]string{{"Run", r.Name}, {"Status", r.Status}, {"Started", timeColumn(r.Started)},
+	for _, field := range [][2]string{{"Run", r.Name}, {"Status", status}, {"Started", timeColumn(r.Started)},
 		{"Finished", timeColumn(r.Finished)}, {"Parent", r.Parent}, {"Error", r.Error}, {"Problem", r.Problem}} {
 		if field[1] != "" {
 			fmt.Fprintf(&head, "%-10s%s\n", field[0]+":", printable(field[1]))
@@ -45,7 +49,11 @@ func printRun(r workflowops.Run, out io.Writer, f format) error {
 	return rows[workflowops.Step]{list: r.Steps, narrow: 8,
 		head: []string{"STEP", "KIND", "STATE", "STARTED", "TOOK", "DUE", "FAILURES", "ERROR", "CHILD"},
 		cols: func(s workflowops.Step) []string {
-			return []string{s.Name, s.Kind, s.State, timeColumn(s.Started), timeTaken(s.Started, s.Finished),
+			state := s.State
+			if s.InDoubt {
+				state += " (in doubt)"
+			}
+			return []string{s.Name, s.Kind, state, timeColumn(s.Started), timeTaken(s.Started, s.Finished),
 				timeColumn(s.Due), fmt.Sprint(s.Failures), errorColumn(s.Error, f), s.Child}
 		}}.print(out, f)
 }
@@ -67,7 +75,7 @@ func timeTaken(started, finished time.Time) string {
 	return age(started, finished)
 }
 
-// runResultJSON is the output of retry, cancel and abandon. Its fields are a contract.
+// runResultJSON is the output of the commands that change a run. Its fields are a contract.
 type runResultJSON struct {
 	Name   string `json:"name"`
 	Result string `json:"result"`

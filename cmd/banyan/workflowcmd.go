@@ -5,6 +5,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,14 +21,14 @@ import (
 
 func workflowCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "workflow", Aliases: []string{"workflows"}, Short: "List, inspect, retry and cancel workflow runs",
+		Use: "workflow", Aliases: []string{"workflows"}, Short: "List, inspect, cancel and repair workflow runs",
 		Long: `The workflow commands cover the whole cluster. A run is named WORKFLOW/ID.
 
 Exit codes: 0 success, 1 failed or already finished, 2 invalid usage, 3 no such run or no workflows,
 4 unreachable or timed out, 5 denied.`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return usage("workflow needs a subcommand: ls, get, retry, cancel or abandon")
+			return usage("workflow needs a subcommand: ls, get, retry, cancel, settle, abandon or delete")
 		},
 	}
 	c.AddCommand(runListCommand(), runGetCommand(), runActionCommand(workflowops.Retry, "retrying", &cobra.Command{
@@ -35,13 +36,20 @@ Exit codes: 0 success, 1 failed or already finished, 2 invalid usage, 3 no such 
 		Long: `Retry calls the function of an unfinished run now, and does not wait for the outcome. A step that waits for a
 retry runs at once, and one that has parked the run gets new attempts. Finished steps are not repeated.`,
 	}), runActionCommand(workflowops.Cancel, "canceling", &cobra.Command{
-		Short: "Cancel runs, and undo their steps",
+		Aliases: []string{"compensate"}, Short: "Cancel runs, and undo their steps",
 		Long: `Cancel ends the waits of a run and cancels its children. The run then undoes its steps; the command does not
-wait for that. An attempt that is under way is not interrupted, so the run may still complete.`,
-	}), runActionCommand(workflowops.Abandon, "abandoned", &cobra.Command{
+wait for that. An attempt that is under way is not interrupted, so the run may still complete.
+
+A parked run compensates too. If it must first know whether a step has taken effect, it attempts that step again.
+If it is then still parked, use "banyan workflow settle".`,
+	}), runSettleCommand(), runActionCommand(workflowops.Abandon, "abandoned", &cobra.Command{
 		Short: "Finish runs without undoing their steps",
 		Long: `Abandon finishes a run at once as canceled, cancels its children, and undoes none of its own steps. Use it for
-a parked run that you have settled by other means. It cannot be reversed, and needs --confirm.`,
+a parked run that you have dealt with by other means. It cannot be reversed, and needs --confirm.`,
+	}), runActionCommand(workflowops.Delete, "deleted", &cobra.Command{
+		Short: "Delete finished runs",
+		Long: `Delete removes a finished run before it expires, so that its id can start another. Cancel or abandon an unfinished
+run first. It cannot be reversed, and needs --confirm.`,
 	}))
 	return strict(c)
 }
@@ -131,6 +139,57 @@ or the next attempt. -o wide adds whole errors and child runs.`,
 	return strict(c)
 }
 
+func runSettleCommand() *cobra.Command {
+	var k connection
+	var f format
+	var s workflowops.Settlement
+	var notDone bool
+	c := &cobra.Command{
+		Use: "settle WORKFLOW/ID STEP {--done [--result JSON] | --not-done}", Short: "State whether a step in doubt has taken effect",
+		Args: cobra.ExactArgs(2), ValidArgsFunction: cobra.NoFileCompletions,
+		Long: `Settle continues a run that cannot tell whether a step has taken effect. Ask the other system first.
+
+With --done, the step returns the value of --result, or else a zero value. A step with an undo function needs
+--result. With --not-done, it returns an error.
+
+The undo of a step is named "STEP (undo)": --done skips it, and --not-done runs it.`,
+		Example: `  banyan workflow settle order/1042 charge --done --result '"pay_81"' --node a@127.0.0.1
+  banyan workflow settle order/1042 'charge (undo)' --done --node a@127.0.0.1`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := runNames(c, args[:1]); err != nil {
+				return coded{exitUsage, err}
+			}
+			s.Run, s.Step = args[0], args[1]
+			switch hasResult := c.Flags().Changed("result"); {
+			case s.Done == notDone:
+				return usage("settle needs exactly one of --done and --not-done")
+			case hasResult && notDone:
+				return usage("--result needs --done")
+			case hasResult && !json.Valid([]byte(s.Result)):
+				return usage(`invalid --result %.50q: want JSON, such as '"text"', 42 or '{"ID": "p1"}'`, s.Result)
+			}
+			return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
+				if err := client.Settle(ctx, s); err != nil {
+					return fmt.Errorf("settle %q: %w", s.Run, err)
+				}
+				return printRunResults([]runResultJSON{{s.Run, "settled"}}, c.OutOrStdout(), f)
+			})
+		},
+	}
+	k.flags(c, time.Minute)
+	f.flags(c)
+	c.Flags().BoolVar(&s.Done, "done", false, "the step has taken effect")
+	c.Flags().BoolVar(&notDone, "not-done", false, "no attempt at the step has taken effect")
+	c.Flags().StringVar(&s.Result, "result", "", "what the step returns, as `JSON`")
+	return strict(c)
+}
+
+// runRisks has the actions that need --confirm.
+var runRisks = map[workflowops.Action]string{
+	workflowops.Abandon: "does not undo the steps of a run",
+	workflowops.Delete:  "lets a repeated start run the workflow again",
+}
+
 // runActionCommand completes c. It continues after a run that is missing or has finished, as runs of a list may have.
 func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *cobra.Command {
 	var k connection
@@ -138,13 +197,14 @@ func runActionCommand(do workflowops.Action, result string, c *cobra.Command) *c
 	c.Use, c.Example = string(do)+" WORKFLOW/ID...", "  banyan workflow "+string(do)+" order/1042 --node a@127.0.0.1"
 	c.Args, c.ValidArgsFunction = cobra.MatchAll(cobra.MinimumNArgs(1), runNames), cobra.NoFileCompletions
 	confirmed := true
-	if do == workflowops.Abandon {
-		c.Flags().BoolVar(&confirmed, "confirm", false, "accept that the steps are not undone")
+	risk, risky := runRisks[do]
+	if risky {
+		c.Flags().BoolVar(&confirmed, "confirm", false, "accept that it "+risk)
 		c.Example += " --confirm"
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if !confirmed {
-			return usage(`abandon does not undo the steps of a run: check them with "banyan workflow get", then add --confirm`)
+			return usage(`%s %s: check with "banyan workflow get", then add --confirm`, do, risk)
 		}
 		return k.askRuns(c.Context(), &f, func(ctx context.Context, client workflowops.Client) error {
 			var done []runResultJSON

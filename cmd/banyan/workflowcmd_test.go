@@ -101,11 +101,23 @@ func TestWorkflowCommands(t *testing.T) {
 	want(exitNotFound, "no such run", "get", "order/none")
 	want(0, "abandoned", "abandon", "order/2/x", "--confirm")
 	await("2/x", workflow.Canceled)
+	want(exitFailed, "cancel or abandon it first", "delete", "order/3", "--confirm")
+	want(0, "canceling", "compensate", "order/3")
+	await("3", workflow.Parked)
+	want(0, "parked (canceled)", "get", "order/3")
+	want(exitFailed, `no step "chrage"`, "settle", "order/3", "chrage", "--done")
+	want(exitFailed, "that is done", "settle", "order/3", "charge", "--not-done")
+	want(0, "settled", "settle", "order/3", "charge (undo)", "--done")
+	await("3", workflow.Canceled)
+	want(0, "deleted", "delete", "order/3", "--confirm")
+	want(exitNotFound, "no such run", "delete", "order/3", "--confirm")
 	fixed.Store(true)
 	want(0, "retrying", "retry", "order/1")
 	await("1", workflow.Canceled)
 	want(exitFailed, "already finished", "retry", "order/2/x")
-	for _, args := range [][]string{{}, {"get"}, {"get", "order"}, {"cancel", "order/3", "/"}, {"abandon", "order/3"}, {"ls", "--status="}, {"ls", "-n=-1"}} {
+	for _, args := range [][]string{{}, {"get"}, {"get", "order"}, {"cancel", "order/3", "/"}, {"abandon", "order/3"}, {"ls", "--status="}, {"ls", "-n=-1"},
+		{"delete", "order/1"}, {"settle", "order/1", "charge"}, {"settle", "order", "charge", "--done"},
+		{"settle", "order/1", "charge", "--done", "--result", "text"}, {"settle", "order/1", "charge", "--not-done", "--result", "1"}} {
 		want(exitUsage, "", args...)
 	}
 	for action, run := range map[string]string{"get": "order/3", "cancel": "order/1", "retry": "order/1", "abandon": "order/2/x"} {
