@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan/contrib/postgres"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
-	"github.com/banyan-go/banyan/examples/17-orders/orders"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/internal/test/ordersoak"
 	"github.com/banyan-go/banyan/service"
@@ -18,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if ordersoak.IsNode() {
-		service.Main("orders", append(orders.Parts, postgres.Backend())...)
+		service.Main("orders", append(ordersoak.Parts, postgres.Backend())...)
 		return
 	}
 	os.Exit(m.Run())
@@ -26,6 +25,9 @@ func TestMain(m *testing.M) {
 
 func TestOrderSoak(t *testing.T) {
 	needs.Nightly(t)
+	if !ordersoak.Isolate(t) {
+		return
+	}
 	server := pgtest.New(t, "fsync=on")
 	ordersoak.Run(t, "BANYAN_POSTGRES="+server.URL)
 	if used, err := server.Query("select sum(n_tup_ins) > 0 from pg_stat_user_tables"); err != nil || used != "t" {

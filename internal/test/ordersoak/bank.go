@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package ordersoak
 
 import (
@@ -12,6 +14,9 @@ import (
 	"testing"
 	"time"
 )
+
+// bankVariable has the URL of the bank in the environment of a node.
+const bankVariable = "ORDERS_SOAK_BANK"
 
 type request struct {
 	Action, Order, Reverses string
@@ -30,7 +35,7 @@ type bank struct {
 	repeats int
 }
 
-// ServeHTTP fails some requests before they are applied and some after, and is slow, so that kills interrupt steps.
+// ServeHTTP fails some requests before they are applied and some after, and is slow, so that faults interrupt steps.
 func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var m request
 	if json.NewDecoder(r.Body).Decode(&m) != nil || rand.N(20) == 0 {

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package ordersoak runs examples/17-orders as three processes, kills them in turn, and audits each order against the
-// ledger of a mock bank:
+// Package ordersoak runs a workflow with calls, a child and branches on three processes. It cancels orders, and kills,
+// pauses, partitions and drains the processes in turn. It then audits each order against the wallets and the ledger of
+// a mock bank. It needs Linux, root, ip and nft:
 //
-//	go test ./examples/17-orders/orders -v -run OrderSoak -timeout 20m -orders.for 10m
+//	go test ./internal/test/ordersoak -v -run OrderSoak -timeout 20m -orders.for 10m
 //	go test -C contrib/postgres . -v -run OrderSoak -timeout 20m -orders.for 10m
 package ordersoak

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
+//go:build linux
+
 package ordersoak
 
 import (
@@ -9,6 +11,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,25 +20,23 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"github.com/banyan-go/banyan/internal/test/threenodes"
 )
 
-var duration = flag.Duration("orders.for", time.Minute, "how long the order soak starts orders and kills nodes")
+var duration = flag.Duration("orders.for", time.Minute, "how long the order soak starts orders and causes faults")
 
 const (
 	orderEvery = 200 * time.Millisecond
-	killEvery  = 15 * time.Second
+	faultPause = 4 * time.Second
 	stuckAfter = 3 * time.Minute
 )
 
 // An outcome is the status of a run, and the actions that the bank has applied for it.
 const (
-	shipped  = "completed [charge ship]"
-	declined = "failed []"
-	refunded = "failed [charge refund]"
-	canceled = "canceled [charge refund]"
-	unpaid   = "canceled []"
+	shipped   = "completed [charge ship]"
+	uncharged = "failed []"
+	refunded  = "failed [charge refund]"
+	canceled  = "canceled [charge refund]"
+	unpaid    = "canceled []"
 )
 
 // A plan is what a customer does after ordering, and the outcomes that are correct for it.
@@ -47,11 +48,11 @@ type plan struct {
 
 var plans = []plan{
 	{"approve", "1h", "approve", false, []string{shipped}},
-	{"reject", "1h", "reject", false, []string{refunded}},
-	{"no-charge", "1h", "approve", false, []string{declined}},
+	{"reject", "1h", "reject", false, []string{refunded, uncharged}},
+	{"no-charge", "1h", "approve", false, []string{uncharged}},
 	{"no-ship", "1h", "approve", false, []string{refunded}},
-	{"timeout", "12s", "", false, []string{refunded}},
-	{"approve-late", "500ms", "approve", false, []string{shipped, refunded}},
+	{"timeout", "12s", "", false, []string{refunded, uncharged}},
+	{"approve-late", "500ms", "approve", false, []string{shipped, refunded, uncharged}},
 	{"cancel", "1h", "", true, []string{canceled, unpaid}},
 	{"cancel-late", "1h", "approve", true, []string{shipped, canceled, unpaid}},
 }
@@ -61,17 +62,19 @@ type order struct {
 	id     string
 	cents  int64
 	status string
+	points int64 // in the customer's wallet at the end
 }
 
 // IsNode reports whether Run has started this process. TestMain must then run the service.
 func IsNode() bool { return os.Getenv("ORDERS_SOAK_NODE") != "" }
 
-// Run runs the soak, with the test binary as the nodes. env is added to their environment.
+// Run runs the soak, with the test binary as the nodes. env is added to their environment. Call Isolate first.
 func Run(t *testing.T, env ...string) {
 	b := &bank{t: t, byKey: map[string]request{}, actions: map[string][]string{}}
 	server := httptest.NewServer(b)
 	t.Cleanup(server.Close)
-	nodes := threenodes.Start(t, os.Args[0], append(env, "ORDERS_SOAK_NODE=1", "ORDERS_PARTNER="+server.URL)...)
+	env = append(env, "ORDERS_SOAK_NODE=1", bankVariable+"="+server.URL)
+	nodes := startNodes(t, server.Listener.Addr().(*net.TCPAddr).Port, env)
 
 	load, stop := context.WithTimeout(t.Context(), *duration)
 	defer stop()
@@ -90,18 +93,19 @@ func Run(t *testing.T, env ...string) {
 			})
 		}
 	})
-	kills := 0
-	for next := time.Now().Add(killEvery); pause(load, time.Until(next)); next = next.Add(killEvery) {
-		victim := kills % threenodes.Count
-		nodes.Kill(victim)
-		kills++
-		pause(load, rand.N(6*time.Second)) // it returns before or after the failover
-		nodes.Run(victim)
-		nodes.Ready()
+	injected := map[string]int{}
+	for i := 0; pause(load, faultPause); i++ {
+		fault := faults[i%len(faults)]
+		nodes.inject(load, fault, i%nodeCount)
+		injected[fault]++
 	}
 	customers.Wait()
-	t.Logf("%d orders and %d kills in %v", len(orders), kills, *duration)
-	audit(t, b, orders)
+	t.Logf("%d orders in %v, with the faults %v", len(orders), *duration, injected)
+	shopPoints, err := nodes.points(t.Context(), shopWallet)
+	if err != nil {
+		t.Fatal(err)
+	}
+	audit(t, b, orders, shopPoints)
 }
 
 // pause waits for d, and reports whether ctx is still live.
@@ -114,7 +118,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 }
 
 // follow acts as the customer, and polls the run until it has finished.
-func (o *order) follow(ctx context.Context, nodes *threenodes.Nodes) error {
+func (o *order) follow(ctx context.Context, nodes nodes) error {
 	ctx, cancel := context.WithTimeout(ctx, stuckAfter)
 	defer cancel()
 	requests := []string{fmt.Sprintf("PUT ?cents=%d&approve_in=%s", o.cents, o.approveIn)}
@@ -125,13 +129,13 @@ func (o *order) follow(ctx context.Context, nodes *threenodes.Nodes) error {
 		requests = append(requests, "DELETE")
 	}
 	for _, r := range requests {
-		if _, err := o.send(ctx, nodes, r); err != nil {
+		if _, err := nodes.send(ctx, "/orders/"+o.id, r); err != nil {
 			return err
 		}
 		pause(ctx, rand.N(2*time.Second))
 	}
 	for {
-		body, err := o.send(ctx, nodes, "GET")
+		body, err := nodes.send(ctx, "/orders/"+o.id, "GET")
 		if err != nil {
 			return err
 		}
@@ -141,7 +145,8 @@ func (o *order) follow(ctx context.Context, nodes *threenodes.Nodes) error {
 		}
 		o.status = info.Status
 		if slices.Contains([]string{"completed", "failed", "canceled"}, o.status) {
-			return nil
+			o.points, err = nodes.points(ctx, o.id)
+			return err
 		}
 		if o.status == "parked" || !pause(ctx, 2*time.Second) {
 			return fmt.Errorf("the run has not finished: %s", body)
@@ -149,12 +154,21 @@ func (o *order) follow(ctx context.Context, nodes *threenodes.Nodes) error {
 	}
 }
 
+func (n nodes) points(ctx context.Context, owner string) (points int64, _ error) {
+	body, err := n.send(ctx, "/wallets/"+owner, "GET")
+	if err != nil {
+		return 0, err
+	}
+	err = json.Unmarshal(body, &points)
+	return points, err
+}
+
 // send repeats a request such as "POST /approve" on random nodes until one answers it.
-func (o *order) send(ctx context.Context, nodes *threenodes.Nodes, request string) (json.RawMessage, error) {
+func (n nodes) send(ctx context.Context, path, request string) (json.RawMessage, error) {
 	method, suffix, _ := strings.Cut(request, " ")
 	for {
 		var body json.RawMessage
-		status := nodes.Do(rand.N(threenodes.Count), method, "/orders/"+o.id+suffix, &body)
+		status, _ := n.Nodes[rand.N(nodeCount)].Do(method, path+suffix, &body)
 		switch status {
 		case http.StatusConflict, http.StatusUnprocessableEntity:
 			if strings.Contains(string(body), "the run has finished") {
@@ -171,7 +185,7 @@ func (o *order) send(ctx context.Context, nodes *threenodes.Nodes, request strin
 	}
 }
 
-func audit(t *testing.T, b *bank, orders []*order) {
+func audit(t *testing.T, b *bank, orders []*order, shopPoints int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var earned int64
@@ -181,16 +195,21 @@ func audit(t *testing.T, b *bank, orders []*order) {
 		if !slices.Contains(o.outcomes, outcome) {
 			t.Errorf("order %s: %s, want one of %q", o.id, outcome, o.outcomes)
 		}
+		var paid int64
 		if o.status == "completed" {
-			earned += o.cents
+			paid = o.cents
 		}
+		if o.points != -paid {
+			t.Errorf("order %s is %s, and its wallet has %d points, want %d", o.id, o.status, o.points, -paid)
+		}
+		earned += paid
 		counts[o.name+": "+outcome]++
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d %s", counts[outcome], outcome)
 	}
 	t.Logf("the bank applied %d requests, ignored %d repeats, and holds %d cents", len(b.byKey), b.repeats, b.balance)
-	if b.balance != earned {
-		t.Errorf("the bank holds %d cents, but completed orders cost %d", b.balance, earned)
+	if b.balance != earned || shopPoints != earned {
+		t.Errorf("the bank holds %d cents and the shop %d points, but completed orders cost %d", b.balance, shopPoints, earned)
 	}
 }

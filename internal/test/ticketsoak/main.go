@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/firewall"
 	"github.com/banyan-go/banyan/internal/test/harness"
 )
 
@@ -74,8 +75,8 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
-	if c.needsFirewall() && !isolated() {
-		err = runIsolated(ctx)
+	if c.needsFirewall() && !firewall.Isolated() {
+		err = firewall.RunIsolated(ctx, os.Args[1:])
 	} else {
 		err = run(ctx, c)
 	}

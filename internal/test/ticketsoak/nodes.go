@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/firewall"
 	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
@@ -36,7 +37,7 @@ type nodes struct {
 func newNodes(g *harness.Group, program string, c config) (*nodes, error) {
 	command := harness.Cmd(program).WithEnv("TICKETS_HOLD=" + c.hold.String())
 	if c.needsFirewall() {
-		if err := setUpNetwork(); err != nil {
+		if err := firewall.SetUp(); err != nil {
 			return nil, err
 		}
 	}
@@ -57,7 +58,7 @@ func (n *nodes) start(i int) error {
 		command = command.WithEnv("BANYAN_POSTGRES=" + sqlserver.URL("postgres", n.store.ports...))
 	}
 	if n.partitions {
-		command.User = &harness.User{GID: firstGroup + i}
+		command.User = &harness.User{GID: firewall.FirstGroup + i}
 	}
 	return n.Nodes[i].Start(command)
 }
@@ -74,7 +75,7 @@ func (n *nodes) inject(fault string, i int) error {
 	case "pause":
 		n.Nodes[i].Signal(syscall.SIGSTOP)
 	case "partition":
-		return partition(i, n.Nodes[i].Port)
+		return firewall.Partition(i, n.Nodes[i].Port)
 	case "drain":
 		return n.Nodes[i].Stop(syscall.SIGTERM, time.Minute)
 	case "grow":
@@ -117,7 +118,7 @@ func (n *nodes) awaitShards(ctx context.Context, limit time.Duration) (report st
 func (n *nodes) restore(ctx context.Context) error {
 	err := n.Crashed()
 	if err == nil && n.partitions {
-		err = heal()
+		err = firewall.Heal()
 	}
 	if err == nil && n.store != nil {
 		err = n.store.restore()

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/test/firewall"
 	"github.com/banyan-go/banyan/internal/test/sqlserver"
 )
 
@@ -82,7 +83,7 @@ func (s *store) inject(fault string, victim int) error {
 		s.cockroach.Kill(victim)
 		s.undo = func() error { return s.cockroach.Start(victim) }
 	case "loss":
-		return losePackets(victim, s.ports)
+		return firewall.LosePackets(victim, s.ports)
 	}
 	return nil
 }

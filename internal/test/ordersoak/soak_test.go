@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package orders
+//go:build linux
+
+package ordersoak
 
 import (
 	"os"
 	"testing"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
-	"github.com/banyan-go/banyan/internal/test/ordersoak"
 	"github.com/banyan-go/banyan/service"
 )
 
 func TestMain(m *testing.M) {
-	if ordersoak.IsNode() {
+	if IsNode() {
 		service.Main("orders", Parts...)
 		return
 	}
@@ -21,5 +22,7 @@ func TestMain(m *testing.M) {
 
 func TestOrderSoak(t *testing.T) {
 	needs.Nightly(t)
-	ordersoak.Run(t)
+	if Isolate(t) {
+		Run(t)
+	}
 }
