@@ -469,7 +469,7 @@ func (g *generator) command(op *Op, at site) *Op {
 	if op.Do == Signal {
 		op.Value = g.random.IntN(names)
 		g.repeat(op, at)
-		if at.bound && g.scenario.Limits.PerSender == 0 && g.sometimes("backlog", 6) {
+		if at.bound && !op.has(Large) && g.scenario.Limits.PerSender == 0 && g.sometimes("backlog", 6) {
 			op.Times = 110
 		}
 	}
