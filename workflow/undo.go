@@ -133,6 +133,9 @@ func (r *Run) reverse(e entry) {
 	switch {
 	case e.Kind == kindChild && e.State == stepWaiting:
 		r.suspend()
+	case !e.finished() && e.inDoubt() && e.Undo != nil && !found:
+		r.park("step %q may have taken effect and must be undone, but this build does not reach it with its Undo: "+
+			"keep it under Run.Has, or reverse any effect by other means and settle the step as not done", e.Name)
 	case !e.finished() && e.inDoubt() && (hasUndo || e.needsOutcome()), e.hidesDoubt() && hasUndo:
 		r.park("step %q may have taken effect, and this build cannot find out: reverse any effect by other means, "+
 			"and settle the step as not done", e.Name)
