@@ -253,5 +253,6 @@ func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 
 // ownFailure reports whether a text is about a failure that a program has asked for.
 func ownFailure(text string) bool {
-	return strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
+	hung := strings.Contains(text, "the step did not return after its timeout") // only the outcome Hang causes it
+	return hung || strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
 }
