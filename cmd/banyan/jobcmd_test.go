@@ -95,7 +95,8 @@ func TestJobCommands(t *testing.T) {
 	}
 	want(0, "paused", "pause", "--all")
 	want(0, `"result": "resumed"`, "resume", "mail", "--json")
-	awaitType(jobTypeJSON{Name: "mail", Waiting: 3, Paused: true})
+	awaitType(jobTypeJSON{Name: place.AllWork, Paused: true})
+	awaitType(jobTypeJSON{Name: "mail", Waiting: 3})
 	want(0, "resumed", "resume", "--all")
 	awaitType(jobTypeJSON{Name: "mail", Waiting: 2, Running: 1})
 
