@@ -88,7 +88,7 @@ type auditPage struct {
 
 // Call implements banyan.Query.
 func (q auditCall) Call(d *rpcServer, self *banyan.Self) (auditPage, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (page auditPage, err error) {
+	return answerLater(d, self, func(ctx context.Context) (page auditPage, err error) {
 		if q.Stale {
 			tx := &Tx{db: d.m.db, ctx: ctx, readOnly: true, stale: true}
 			defer tx.end()

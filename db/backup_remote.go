@@ -99,7 +99,7 @@ type pieceAnswer struct {
 
 // Call implements banyan.Query.
 func (q backupCall) Call(d *rpcServer, self *banyan.Self) (pieceAnswer, error) {
-	return answerLater(d, self, d.m.cluster, func(context.Context) (a pieceAnswer, err error) {
+	return answerLater(d, self, func(context.Context) (a pieceAnswer, err error) {
 		m := d.m
 		id, x, err := m.transfers.get(m, q.ID, func(ctx context.Context, x *transfer) error {
 			return x.out.CloseWithError(m.db.Backup(ctx, x.out))
@@ -129,7 +129,7 @@ type restoreCall struct {
 
 // Call implements banyan.Query.
 func (q restoreCall) Call(d *rpcServer, self *banyan.Self) (pieceAnswer, error) {
-	return answerLater(d, self, d.m.cluster, func(context.Context) (a pieceAnswer, err error) {
+	return answerLater(d, self, func(context.Context) (a pieceAnswer, err error) {
 		m := d.m
 		id, x, err := m.transfers.get(m, q.ID, func(ctx context.Context, x *transfer) error {
 			err := m.db.Restore(ctx, x.in)

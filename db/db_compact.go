@@ -304,7 +304,7 @@ type compactCall struct{ Timeout time.Duration }
 
 // Call implements banyan.Query.
 func (q compactCall) Call(d *rpcServer, self *banyan.Self) ([]compactResult, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) ([]compactResult, error) {
+	return answerLater(d, self, func(ctx context.Context) ([]compactResult, error) {
 		if d.m.db.server != nil {
 			return nil, d.m.db.Compact(ctx)
 		}
@@ -322,7 +322,7 @@ type compactNodeCall struct {
 
 // Call implements banyan.Query.
 func (q compactNodeCall) Call(d *rpcServer, self *banyan.Self) (compactResult, error) {
-	return answerLater(d, self, q.Cluster, func(ctx context.Context) (compactResult, error) {
+	return answerMember(d, self, q.Cluster, func(ctx context.Context) (compactResult, error) {
 		if q.Node != d.m.number { // another node has taken over the name
 			return compactResult{}, errNotReady
 		}

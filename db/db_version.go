@@ -242,7 +242,7 @@ type upgradeCall struct{}
 
 // Call implements banyan.Query.
 func (upgradeCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) { return true, d.m.db.Upgrade(ctx) })
+	return answerLater(d, self, func(ctx context.Context) (bool, error) { return true, d.m.db.Upgrade(ctx) })
 }
 
 // Upgrade is DB.Upgrade, by way of the node.

@@ -24,7 +24,7 @@ type presentAnswer struct {
 
 // Call implements banyan.Query.
 func (q presentCall) Call(d *rpcServer, self *banyan.Self) (presentAnswer, error) {
-	return answerLater(d, self, q.Cluster, func(context.Context) (presentAnswer, error) { return d.m.led(), nil })
+	return answerMember(d, self, q.Cluster, func(context.Context) (presentAnswer, error) { return d.m.led(), nil })
 }
 
 // led are the groups that are led here.

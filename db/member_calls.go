@@ -176,9 +176,20 @@ func (d *rpcServer) later(self *banyan.Self, cluster, group uint64, f func(c *ho
 	return answer{}, nil
 }
 
-// answerLater answers a call with what f gives, which takes a while.
-func answerLater[A any](d *rpcServer, self *banyan.Self, cluster uint64, f func(ctx context.Context) (A, error)) (none A, err error) {
+// answerMember is answerLater for a call from a member of a database, which must be this one.
+func answerMember[A any](d *rpcServer, self *banyan.Self, cluster uint64, f func(ctx context.Context) (A, error)) (none A, err error) {
 	if a := d.serves(cluster); a != nil {
+		return none, errNotReady
+	}
+	return answerLater(d, self, f)
+}
+
+// answerLater answers a call with the result of f, which may take a while. Calls can arrive while the member starts, so
+// only f may read its fields.
+func answerLater[A any](d *rpcServer, self *banyan.Self, f func(ctx context.Context) (A, error)) (none A, err error) {
+	select {
+	case <-d.m.ready:
+	default:
 		return none, errNotReady
 	}
 	l := banyan.Defer[A](self)
@@ -301,7 +312,7 @@ type readingJoinCall struct {
 
 // Call implements banyan.Query.
 func (m readingJoinCall) Call(d *rpcServer, self *banyan.Self) (joinAnswer, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (a joinAnswer, err error) {
+	return answerLater(d, self, func(ctx context.Context) (a joinAnswer, err error) {
 		if d.m.db.server != nil {
 			return a, ErrOtherDatabase
 		}

@@ -151,7 +151,7 @@ type statusCall struct{}
 // Call implements banyan.Query.
 func (statusCall) Call(d *rpcServer, self *banyan.Self) (Status, error) {
 	m := d.m
-	return answerLater(d, self, m.cluster, func(context.Context) (Status, error) {
+	return answerLater(d, self, func(context.Context) (Status, error) {
 		if s := m.db.server; s != nil {
 			return s.status(), nil
 		}
@@ -237,7 +237,7 @@ type tablesCall struct{}
 
 // Call implements banyan.Query.
 func (tablesCall) Call(d *rpcServer, self *banyan.Self) ([]TableInfo, error) {
-	return answerLater(d, self, d.m.cluster, d.m.db.Tables)
+	return answerLater(d, self, d.m.db.Tables)
 }
 
 // textCall asks for rows: of one key, or from a key on. Next, of a further page, is where it begins, as the answer before said.
@@ -256,7 +256,7 @@ type textAnswer struct {
 
 // Call implements banyan.Query.
 func (q textCall) Call(d *rpcServer, self *banyan.Self) (textAnswer, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (a textAnswer, err error) {
+	return answerLater(d, self, func(ctx context.Context) (a textAnswer, err error) {
 		err = d.m.db.View(ctx, func(tx *Tx) (err error) {
 			a, err = q.read(tx)
 			return err
@@ -270,7 +270,7 @@ type staleTextCall textCall
 
 // Call implements banyan.Query.
 func (q staleTextCall) Call(d *rpcServer, self *banyan.Self) (textAnswer, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (textAnswer, error) {
+	return answerLater(d, self, func(ctx context.Context) (textAnswer, error) {
 		tx := &Tx{db: d.m.db, ctx: ctx, readOnly: true, stale: true}
 		defer tx.end()
 		return textCall(q).read(tx)

@@ -141,7 +141,7 @@ type removeCall struct{ Node banyan.Atom }
 
 // Call implements banyan.Query.
 func (q removeCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
+	return answerLater(d, self, func(ctx context.Context) (bool, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Hour)
 		defer cancel()
 		return true, d.m.db.Remove(ctx, q.Node)
@@ -158,7 +158,7 @@ type checkRemoveCall struct{ Node banyan.Atom }
 
 // Call implements banyan.Query.
 func (q checkRemoveCall) Call(d *rpcServer, self *banyan.Self) (bool, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (bool, error) {
+	return answerLater(d, self, func(ctx context.Context) (bool, error) {
 		if d.m.db.server != nil {
 			return true, nil
 		}

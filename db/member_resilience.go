@@ -65,7 +65,7 @@ func (resilienceCall) Call(d *rpcServer, self *banyan.Self) (Resilience, error) 
 	if s := d.m.db.server; s != nil {
 		return Resilience{}, s.unsupported("fault tolerance", "it is that of the server")
 	}
-	return answerLater(d, self, d.m.cluster, d.m.resilience)
+	return answerLater(d, self, d.m.resilience)
 }
 
 // ledGroup is a group as its leader sees it.
@@ -85,7 +85,7 @@ type leadsCall struct{ Cluster uint64 }
 
 // Call implements banyan.Query.
 func (q leadsCall) Call(d *rpcServer, self *banyan.Self) ([]ledGroup, error) {
-	return answerLater(d, self, q.Cluster, func(context.Context) ([]ledGroup, error) { return d.m.leads(), nil })
+	return answerMember(d, self, q.Cluster, func(context.Context) ([]ledGroup, error) { return d.m.leads(), nil })
 }
 
 func (m *member) leads() (list []ledGroup) {

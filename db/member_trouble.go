@@ -27,7 +27,7 @@ type troubleCall struct{ All bool }
 
 // Call implements banyan.Query.
 func (q troubleCall) Call(d *rpcServer, self *banyan.Self) ([]Trouble, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) ([]Trouble, error) {
+	return answerLater(d, self, func(ctx context.Context) ([]Trouble, error) {
 		if s := d.m.db.server; s != nil {
 			if err := s.leases.trouble(); err != nil {
 				return []Trouble{{d.m.node.Name(), err.Error()}}, nil

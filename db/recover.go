@@ -340,7 +340,7 @@ func (q recoverCall) Call(d *rpcServer, self *banyan.Self) (Recovery, error) {
 
 // recovers answers with what do says, which may take a minute.
 func (d *rpcServer) recovers(self *banyan.Self, do func(ctx context.Context) (Recovery, error)) (Recovery, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (Recovery, error) {
+	return answerLater(d, self, func(ctx context.Context) (Recovery, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
 		return do(ctx)

@@ -62,7 +62,7 @@ type repairCall struct {
 
 // Call implements banyan.Query.
 func (q repairCall) Call(d *rpcServer, self *banyan.Self) (string, error) {
-	return answerLater(d, self, d.m.cluster, func(ctx context.Context) (string, error) {
+	return answerLater(d, self, func(ctx context.Context) (string, error) {
 		if d.m.db.server != nil || q.Cluster != 0 && q.Cluster != d.m.cluster || !d.m.watch.has(txn.MetaGroup) {
 			return "", errNotReady
 		}
@@ -170,7 +170,7 @@ type verifyCall struct{ Cluster, Node uint64 }
 
 // Call implements banyan.Query.
 func (q verifyCall) Call(d *rpcServer, self *banyan.Self) ([]uint64, error) {
-	return answerLater(d, self, q.Cluster, func(ctx context.Context) ([]uint64, error) {
+	return answerMember(d, self, q.Cluster, func(ctx context.Context) ([]uint64, error) {
 		if d.m.db.server != nil || q.Node != d.m.number {
 			return nil, errNotReady
 		}
