@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
 )
@@ -151,7 +150,6 @@ type TermError struct {
 	// Answer says that a process which ends with it did not crash: this is what it was started to find out, for who
 	// monitors it. It is not logged. It does not travel.
 	Answer bool
-	classSlot
 }
 
 // Error prints the term.
@@ -159,13 +157,7 @@ func (e *TermError) Error() string { return plaintext.Of(fmt.Sprintf("%v", e.Ter
 
 // RemoteError is an error of another Go node whose type is not registered. Only its text has crossed the wire, and
 // for a reply what place.Classify says of it.
-type RemoteError struct {
-	Text string
-	classSlot
-}
-
-//lint:ignore U1000 package errclass uses it
-type classSlot = errclass.Slot
+type RemoteError struct{ Text string }
 
 // Error is the text.
 func (e *RemoteError) Error() string { return e.Text }

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/backup"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/place"
@@ -31,4 +32,8 @@ func main() {
 	_ = equal[workflow.Signal[int]]
 	_ = equal[workflow.Status]
 	_ = equal[workflow.StepInfo]
+
+	// Tests of users build these errors without field names, and compare them.
+	_ = equal(banyan.RemoteError{"text"}, banyan.RemoteError{Text: "text"})
+	_ = equal(banyan.TermError{"term", false}, banyan.TermError{Term: "term"})
 }
