@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
@@ -254,7 +255,7 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 	if readOnly { // a rerun may read more or less often
 		message += " read"
 	} else if to.Saved {
-		content = comparedValue(ctx, query)
+		content = placehook.ComparedValue(ctx, query)
 	} else {
 		c.builtOnLast() // the callee may call a saved process
 	}

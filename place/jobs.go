@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -129,7 +130,7 @@ func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o 
 	if err == nil && (len(key) == 0 || usersql.TxOf(ctx) != nil) { // else the key is the cause of the desk's turn
 		failed = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
 	}
-	ctx = CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
+	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
 	if err = j.sendToDesk(ctx, item, o, err, key...); err != nil {
 		failed()
 	}

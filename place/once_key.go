@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -26,23 +27,6 @@ import (
 //
 // The destination must be [Transactional] or [Saved], with the database as its store.
 func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
-
-// CompareAs returns a context in which a call with a message of type M is recognized as a repeat by value, and not by
-// the message. It is for a package whose message holds the result of [Encode], which differs between builds. value must
-// be a type that Encode accepts.
-func CompareAs[M, T any](ctx context.Context, value T) context.Context {
-	return context.WithValue(ctx, comparedKey{reflect.TypeFor[M]()}, reflect.ValueOf(&value).Elem())
-}
-
-type comparedKey struct{ message reflect.Type }
-
-// comparedValue returns what tells a repeat of a call from another call.
-func comparedValue(ctx context.Context, query any) reflect.Value { //lint:any the message
-	if v, ok := ctx.Value(comparedKey{reflect.TypeOf(query)}).(reflect.Value); ok {
-		return v
-	}
-	return reflect.ValueOf(query)
-}
 
 type sentKey struct{}
 
@@ -63,7 +47,7 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 	if err != nil {
 		return nil, codecError{fmt.Errorf("place: Once cannot compare messages of type %T: %w", query, err)}
 	}
-	compared := comparedValue(ctx, query)
+	compared := placehook.ComparedValue(ctx, query)
 	if compared.Type() != reflect.TypeOf(query) {
 		// The digest stays, and is all that matches a receipt of an earlier release: its columns have another name.
 		d.columns = columnsOf(compared, messageName(reflect.TypeOf(query))+" by value", true)

@@ -121,7 +121,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 		}
 		return wait
 	case fromRuntime && errors.Is(err, banyan.ErrTimeout) && !errors.Is(err, ErrNowhere):
-		// It has waited behind the receiver's other messages, which is no failure of the post.
+		// It has waited behind the receiver's other messages, which does not count as a failure of the post.
 		r.Timeouts++
 		return again()
 	case unreached && !p.Uncertain.IsZero(): // a dead letter is sent under a new number, so it must not have taken effect

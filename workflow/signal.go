@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -27,7 +28,7 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 	if err != nil {
 		return to.wrap("signal", err)
 	}
-	ctx = place.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
+	ctx = placehook.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
 	_, err = send(ctx, to, signal{string(s), data}, place.PostOption{}, opts...)
 	return to.wrap("signal", err)
 }
