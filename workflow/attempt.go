@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -101,7 +102,7 @@ func resolve[O any](r *Run, e entry) entry {
 			return e
 		}
 		e.Settled = nil
-		e.hold(fmt.Errorf("the result that it was settled with is no %T: %w", *new(O), err))
+		e.hold(fmt.Errorf("the result that it was settled with is not a valid %T: %w", *new(O), err))
 		r.x.journal.put(e)
 	}
 	if why, ok := r.interruption(); ok && !e.needsOutcome() && !e.isUndo() && !e.Shielded {
@@ -132,13 +133,16 @@ func (a activity[I, O]) bind(r *Run, e entry, input I) work {
 	step := banyan.Step{Handling: true, Kind: "step", To: r.x.def.name + "/" + e.Name, Message: input}
 	return func(ctx context.Context) ([]byte, setback) {
 		var out O
-		ctx, sent := placeHooks.WatchOnce(ctx)
+		var sent *atomic.Bool // nil for a Step
+		if a.to != "" {
+			ctx, sent = placeHooks.WatchOnce(ctx)
+		}
 		err := banyan.Intercept(ctx, step, func(ctx context.Context) (err error) {
 			out, err = a.f(ctx, input)
 			return err
 		})
 		if err != nil {
-			return nil, setback{err: err, unsent: !sent.Load()}
+			return nil, setback{err: err, unsent: sent != nil && !sent.Load()}
 		}
 		value, err := encodeValue(out)
 		if err != nil {

@@ -54,7 +54,7 @@ func TestRefusalKeepsDoubtUntilSettled(t *testing.T) {
 			}
 		}
 		must(t, run.Settle(ctx, "charge", true, json.RawMessage("1")))
-		expectStatus(t, c, run, workflow.Parked, "is no string")
+		expectStatus(t, c, run, workflow.Parked, "is not a valid string")
 		must(t, run.Settle(ctx, "charge", true, json.RawMessage(`"p1"`)))
 		expectResult(t, ctx, flow, "done", "p1", nil)
 

@@ -144,12 +144,11 @@ func (x *execution) end(complete commit) error {
 
 // leftInDoubt returns a problem if the function has succeeded without a step that may have taken effect.
 func (x *execution) leftInDoubt() string {
-	for _, e := range x.journal.entries() {
-		if e.unresolved() {
-			return fmt.Sprintf("step %q may have taken effect, and this build does not reach it: keep it under Run.Has, or settle it", e.Name)
-		}
+	name, found := x.journal.unresolved()
+	if !found {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("step %q may have taken effect, and this build does not reach it: keep it under Run.Has, or settle it", name)
 }
 
 func (x *execution) conclusion(h halt, complete commit) commit {

@@ -88,6 +88,18 @@ func (j *journal) entries() []entry {
 	return slices.Collect(maps.Values(j.steps))
 }
 
+// unresolved returns the name of a step whose outcome is needed, and is not known.
+func (j *journal) unresolved() (name string, found bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for name, e := range j.steps {
+		if e.unresolved() {
+			return name, true
+		}
+	}
+	return "", false
+}
+
 func (j *journal) bytes() int {
 	j.mu.Lock()
 	defer j.mu.Unlock()

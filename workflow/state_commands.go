@@ -174,7 +174,7 @@ func (m control) Call(s *state, self *banyan.Self) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	// Whoever intervenes may do so because the run has stalled.
+	// An operator may intervene because the run has stalled.
 	s.distrustReminders()
 	if s.phase() == executing {
 		s.checkJob(self)
