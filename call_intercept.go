@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // An Interceptor runs around the sending and around the handling of each of the program's calls, casts, posts,
@@ -170,7 +171,7 @@ func observeCast[S any, M Note[S]](p *Self, m M, a annotation) (result error) {
 	})
 	if !ran {
 		p.node.deadLetters.Add(1)
-		p.node.logger.Warn("interceptor refused a cast", "process", p.title(), "message", reflect.TypeOf(m).String(), "error", err)
+		logqueue.Of(p.node).Warn("interceptor refused a cast", "process", p.title(), "message", reflect.TypeOf(m).String(), "error", err)
 	}
 	return result
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
 )
 
@@ -27,7 +28,7 @@ func (n *Node) miss(from PID, f *UndefinedError) {
 	times, say := t.missing.Count(name, time.Now())
 	t.missingMu.Unlock()
 	if say {
-		n.logger.Warn("spawn refused: function is not registered", "function", name, "from", from.String(), "times", times)
+		logqueue.Of(n).Warn("spawn refused: function is not registered", "function", name, "from", from.String(), "times", times)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/term"
 )
@@ -46,7 +47,7 @@ func (p *Self) notTaken(as string, message any) {
 		args = append([]any{"name", string(p.ext.names[0])}, args...)
 	}
 	p.mu.Unlock()
-	p.node.logger.Warn(as+" not understood", args...)
+	logqueue.Of(p.node).Warn(as+" not understood", args...)
 }
 
 // messageName is what people call a message: its atom, or of a tuple the first one and how many elements follow.

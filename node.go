@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/sched"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -133,6 +134,7 @@ func Start(name string, opts ...Option) (*Node, error) {
 		n.logger = slog.Default()
 	}
 	n.logger = guardedLogger(n.logger)
+	nodelocal.Set(n, logqueue.New(n.logger.Handler(), logqueue.NodeWait))
 	nodelocal.Set(n, &n.latency)
 	n.trail = audit.NewTrail(n.logger)
 	if c.interceptor != nil {
@@ -216,7 +218,7 @@ func (n *Node) newRef() Reference {
 // overflow notes a message that did not fit.
 func (n *Node) overflow(p *Self) {
 	if n.overflows.Add(1)&(1<<12-1) == 1 { // the first, then rarely: an alarm must not become the load
-		n.logger.Warn("mailbox full: messages are refused", "pid", p.pid.String(), "kind", p.kind.name,
+		logqueue.Of(n).Warn("mailbox full: messages are refused", "pid", p.pid.String(), "kind", p.kind.name,
 			"refused", n.overflows.Load())
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Stop ends the node: every process gets the exit signal ErrShutdown and may clean up; what is left when ctx or the
@@ -84,7 +85,7 @@ func (n *Node) stop(ctx context.Context) error {
 		if err := n.patiently(ctx, func() error { hooks[i].f(ctx); return nil }); errors.Is(err, ErrStuck) {
 			stuck = append(stuck, "a function given to AtStop")
 		} else if err != nil {
-			n.logger.Error("AtStop function failed", "error", err.Error())
+			logqueue.Of(n).Error("AtStop function failed", "error", err.Error())
 		}
 	}
 	n.residents.close()

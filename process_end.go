@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/sched"
 )
@@ -326,7 +327,7 @@ func (p *Self) reportCrash(rel *relations, reason error) {
 // guarded does a part of what the end of a process needs: a panic in it must not keep the other parts from being done.
 func (p *Self) guarded(what string, f func()) {
 	if e := guard.Call(f); e != nil {
-		p.node.logger.Error(what+" failed", "pid", p.pid.String(), "kind", p.kind.name, "panic", e.Value, "stack", e.Stack)
+		logqueue.Of(p.node).Error(what+" failed", "pid", p.pid.String(), "kind", p.kind.name, "panic", e.Value, "stack", e.Stack)
 	}
 }
 
@@ -351,7 +352,7 @@ func (p *Self) crashReport(rel *relations, reason error) {
 		rel.onCrash(r)
 		return
 	}
-	r.Log(p.node.logger, "not supervised")
+	r.Log(logqueue.Of(p.node), "not supervised")
 }
 
 // noteLast keeps the type of the message whose handler ended the process, if that is a crash.

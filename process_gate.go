@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/usercode"
 )
 
 // This file is the runtime's side of package turn. A server without a gate pays one test of Self.hooks per message.
@@ -183,6 +184,11 @@ func (r *heldReply) Send() {
 		return
 	}
 	r.p.guarded("answer to a caller", func() { r.c.answer(r.gen, r.reply, r.err, nil) })
+}
+
+// Plain is for turn.Plain.
+func (r *heldReply) Plain() bool {
+	return r.c == nil || r.c.remote == nil || r.err == nil && usercode.In(r.c.rec.reply.typ) == usercode.Never
 }
 
 func (r *heldReply) Replace(err error) {

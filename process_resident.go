@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A resident is one of Banyan's own processes that has no supervisor above it: a top supervisor, or a server of a
@@ -63,7 +65,7 @@ func (r *resident) run(ctx context.Context, pid PID) {
 		if ctx.Err() != nil {
 			return
 		}
-		r.node.logger.Warn("internal process exited, restarting", "name", r.name, "reason", reason)
+		logqueue.Of(r.node).Warn("internal process exited, restarting", "name", r.name, "reason", reason)
 		if time.Since(began) > lastRestartDelay {
 			delay = firstRestartDelay
 		}
@@ -76,7 +78,7 @@ func (r *resident) run(ctx context.Context, pid PID) {
 			pid, err = r.start()
 			started = err == nil
 			if first := r.node.residents.setFailure(r, err); first && ctx.Err() == nil {
-				r.node.logger.Error("internal process failed to restart, retrying", "name", r.name, "error", err)
+				logqueue.Of(r.node).Error("internal process failed to restart, retrying", "name", r.name, "error", err)
 			}
 		}
 	}

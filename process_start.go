@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/sched"
 )
@@ -274,7 +275,7 @@ func (n *Node) startAndWait(p *Self, parent *Self, run func(*Self) error, opts [
 				if c.onCrash != nil {
 					p.guarded("crash report", func() { c.onCrash(r) })
 				} else {
-					r.Log(n.logger, "not supervised")
+					r.Log(logqueue.Of(n), "not supervised")
 				}
 			}
 			st.done.wake(nil)

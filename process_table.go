@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -127,16 +128,16 @@ func (t *processTable) each(f func(*Self) bool) {
 // zombieList holds processes that were killed inside a handler which has not returned.
 type zombieList struct {
 	mu sync.Mutex
-	m  map[*Self]struct{}
+	m  map[*Self]time.Time // when each was added
 }
 
 func (z *zombieList) add(p *Self) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	if z.m == nil {
-		z.m = map[*Self]struct{}{}
+		z.m = map[*Self]time.Time{}
 	}
-	z.m[p] = struct{}{}
+	z.m[p] = time.Now()
 }
 
 func (z *zombieList) remove(p *Self) {
@@ -174,6 +175,18 @@ func (n *Node) Stuck() []Stuck {
 	list := make([]Stuck, 0, len(procs))
 	for _, p := range procs {
 		list = append(list, Stuck{p.pid, p.kind.name, stackOf(stacks, p)})
+	}
+	return list
+}
+
+// KilledBefore is Node.Stuck for the processes that were killed before a time. It takes no stacks.
+func (internals) KilledBefore(n *Node, t time.Time) (list []Stuck) {
+	n.zombies.mu.Lock()
+	defer n.zombies.mu.Unlock()
+	for p, killed := range n.zombies.m {
+		if killed.Before(t) {
+			list = append(list, Stuck{PID: p.pid, Kind: p.kind.name})
+		}
 	}
 	return list
 }

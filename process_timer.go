@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -80,7 +81,7 @@ func (t *Timer) cast() {
 	e, err := t.typed(p)
 	if err != nil {
 		p.node.deadLetters.Add(1)
-		p.node.logger.Error("timer cast cannot be sent", "pid", p.pid.String(), "kind", p.kind.name, "note", t.rec.name,
+		logqueue.Of(p.node).Error("timer cast cannot be sent", "pid", p.pid.String(), "kind", p.kind.name, "note", t.rec.name,
 			"error", guard.ErrorText(err))
 		return
 	}

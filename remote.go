@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -100,7 +101,7 @@ func (t *remoteTable) up(n *Node, peer Peer) {
 	if old := t.get(peer.Node()); old != nil {
 		t.down(n, old.Peer)
 	}
-	n.newLinks.call(n.logger)
+	n.newLinks.call(logqueue.Of(n))
 	l.greet() // first of all
 	t.mu.Lock()
 	t.fulfil(l)

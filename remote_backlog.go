@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -71,7 +72,7 @@ func (l *remoteNode) controlLocked(s *Signal) {
 func (l *remoteNode) post(s *Signal) (left *Signal) {
 	err := l.Peer.Send(s)
 	if err != nil && err != ErrLinkFull && err != ErrNoConnection {
-		l.n.logger.Error("signal cannot be sent", "to", string(l.Node()), "op", s.Op, "error", guard.ErrorText(err))
+		logqueue.Of(l.n).Error("signal cannot be sent", "to", string(l.Node()), "op", s.Op, "error", guard.ErrorText(err))
 		if s = s.unsendable(err); s == nil {
 			return nil
 		}

@@ -23,16 +23,10 @@ type (
 // MonitorNodes lets this process hear of links that come and go, as NodeUp and NodeDown messages, and of linked nodes that are
 // about to leave, as NodeDraining.
 func (p *Self) MonitorNodes(on bool) {
-	n := p.node
-	n.watchers.mu.Lock()
-	defer n.watchers.mu.Unlock()
-	if n.watchers.m == nil {
-		n.watchers.m = map[*Self]struct{}{}
-	}
 	if on {
-		n.watchers.m[p] = struct{}{}
+		p.node.watchers.add(p)
 	} else {
-		delete(n.watchers.m, p)
+		p.node.watchers.remove(p)
 	}
 }
 

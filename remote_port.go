@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/sched"
 )
 
@@ -38,7 +39,7 @@ func (p *Port) Creation() uint32 { return p.n.creation }
 func (p *Port) Node() *Node { return p.n }
 
 // Logger is where the node logs.
-func (p *Port) Logger() *slog.Logger { return p.n.logger }
+func (p *Port) Logger() *slog.Logger { return logqueue.Of(p.n) }
 
 // Go starts a goroutine that the node waits for when it stops; false if it has stopped.
 func (p *Port) Go(f func()) bool { return p.n.goroutines.start(f) }

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
 )
 
@@ -35,10 +36,10 @@ type Cluster struct {
 	ctx    context.Context // ends with everything
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	begun  chan struct{} // closed when Start has ended, well or not
-	failed bool          // it was not well; written before begun is closed
-	done   chan struct{} // closed when all has ended
-	logs   *logQueue     // what log writes to
+	begun  chan struct{}   // closed when Start has ended, well or not
+	failed bool            // it was not well; written before begun is closed
+	done   chan struct{}   // closed when all has ended
+	logs   *logqueue.Queue // what log writes to
 
 	// telling has one slot, which is filled while this node says something new of itself, so that it is said in that order. It is no
 	// mutex because saying the last word waits for the network.
@@ -135,7 +136,8 @@ func newCluster(node *banyan.Node, cfg Config) *Cluster {
 		recheck: make(chan struct{}, 1), doze: doze.Of(node),
 		drains: make(chan struct{}, 1), forgotten: map[banyan.Atom]declared{}, disputed: map[gossip.ID]time.Time{}}
 	c.inService, c.undrained = context.WithCancel(context.Background())
-	c.log, c.logs = queuedLogger(node.Logger())
+	c.logs = logqueue.New(node.Logger().Handler(), 0) // it logs under its own locks and memberlist's
+	c.log = c.logs.Logger()
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.me = cfg.record()
 	c.attachDirectory()
@@ -268,7 +270,7 @@ func (c *Cluster) end(why error) {
 		c.node.Unregister(serverName)
 	}
 	c.undrained()
-	c.logs.flush(userTime)
+	c.logs.Flush(userTime)
 	close(c.done)
 }
 

@@ -135,7 +135,9 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	if len(r.behind) > 0 && r.holds(s, atoms, data) {
 		return nil
 	}
-	if len(data) >= slowFrom && r.mayLast != nil {
+	if len(data) >= slowFrom && len(r.behind) >= maxLarge {
+		r.handOver() // what came before does not wait for this
+	} else if len(data) >= slowFrom && r.mayLast != nil {
 		r.mayLast()
 	}
 	r.l.t.stats.received.Add(1)

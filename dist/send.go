@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
+	"github.com/banyan-go/banyan/internal/usercode"
 )
 
 // Send encodes s and puts it into the link's buffer; if the link lies idle it puts it onto the socket too. It never blocks
@@ -32,6 +33,9 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		}
 	}
 	friend := l.friend.Load()
+	if friend && s.From.ID == outsider && usercode.In(reflect.TypeOf(s.Body.Value)) == usercode.Declared {
+		l.bulkAt.Store(max(l.now(), 1)) // its decoding may last, and other goroutines' messages must be able to pass it
+	}
 	if friend && s.From.ID == outsider && l.bulkAt.Load() != 0 {
 		ownLane(s)
 	}

@@ -23,7 +23,9 @@ const (
 	slowAfter = 5 * time.Millisecond
 	// maxSlow is how many may last at a time on one link; maxHeld how many messages, and bytes in MaxMessages, may wait
 	// behind one. Beyond that the reader waits.
-	maxSlow, maxHeld = 8, 10_000
+	maxSlow, maxHeld = 256, 10_000
+	// maxLarge is maxSlow for a message of slowFrom bytes or more.
+	maxLarge = 8
 )
 
 // slowMessage is one that may last, and what waits behind it.
@@ -235,7 +237,7 @@ func (m *slowMessage) mayBeOf(s *banyan.Signal) bool {
 func (m *slowMessage) ofOutsider() bool { return m.from.ID == outsider }
 
 // outsider is the ID in whose name goroutines send that are no process. To them order matters for each goroutine:
-// once one has sent something large, each has a lane of its own in the link.
+// once one has sent something large, or a type with methods for decoding, each has a lane of its own in the link.
 const outsider = 1
 
 // apart is how long after a large message that is so.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // ID names a lock: what is locked, and by whom. Who asks with the same Requester, on whatever node, gets the lock too; nobody
@@ -251,7 +252,7 @@ func (h *holder) connect(self *banyan.Self) {
 			cctx, cancel := context.WithTimeout(n.Context(ctx), connectWithin)
 			defer cancel()
 			if err := n.Connect(cctx, node); err != nil {
-				n.Logger().Debug("global: a lock is not asked for on a node that cannot be reached", "node", string(node), "error", err)
+				logqueue.Of(n).Debug("global: a lock is not asked for on a node that cannot be reached", "node", string(node), "error", err)
 			}
 			_ = banyan.Send(n.Context(ctx), pid, arrived{node: node}) // else the time is waited for
 			return nil

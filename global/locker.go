@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // lockerMsg is what the name server tells its locker: one of the fields is set.
@@ -241,7 +242,7 @@ func (l *locker) say(ok bool, to banyan.PID, vsn int, tag any) {
 			return
 		}
 		if !noRoom(err) { // the link is gone: the session then is over soon
-			l.self.Node().Logger().Debug("global: a locker cannot be told", "node", string(to.Node), "error", err)
+			logqueue.Of(l.self.Node()).Debug("global: a locker cannot be told", "node", string(to.Node), "error", err)
 			return
 		}
 		if pause(l.self, again(times)) != nil { // the other one waits for this, with the lock

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // outbox sends the core's messages in order, and keeps those for which a link, or the name server there, has no room.
@@ -46,7 +47,7 @@ func (o *outbox) send(self *banyan.Self, e effect) {
 		return
 	}
 	if n := len(o.queues[e.node]); n >= maxQueued || n > 0 && o.weights[e.node]+e.weight() > maxWeight {
-		self.Node().Logger().Warn("global: a node does not take its messages and is disconnected", "node", string(e.node))
+		logqueue.Of(self.Node()).Warn("global: a node does not take its messages and is disconnected", "node", string(e.node))
 		self.Node().Disconnect(e.node)
 		o.forget(e.node)
 		return
@@ -70,7 +71,7 @@ func trySend(self *banyan.Self, e effect) bool {
 	case noRoom(err):
 		return false
 	default:
-		self.Node().Logger().Error("global: a node cannot be told", "node", string(e.node), "error", err)
+		logqueue.Of(self.Node()).Error("global: a node cannot be told", "node", string(e.node), "error", err)
 	}
 	return true
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Method decides who keeps a name that two processes have, when the parts of a cluster in which they have it are joined. It
@@ -90,7 +91,7 @@ func callMethod(ctx context.Context, f func(context.Context, any, banyan.PID, ba
 		}
 	}
 	if err != nil {
-		n.Logger().Error("global: a method fails, nobody keeps the name", "name", etf.Format(name), "error", err)
+		logqueue.Of(n).Error("global: a method fails, nobody keeps the name", "name", etf.Format(name), "error", err)
 	}
 	return atom("none")
 }
@@ -145,7 +146,7 @@ func resolveAll(self *banyan.Self, e effect) error {
 		case pid == c.his.pid:
 			c.keep = keepHis
 		}
-		self.Node().Logger().Info("global: a name that two processes had", "name", etf.Format(c.mine.name), "pid", c.mine.pid.String(), "other", c.his.pid.String(),
+		logqueue.Of(self.Node()).Info("global: a name that two processes had", "name", etf.Format(c.mine.name), "pid", c.mine.pid.String(), "other", c.his.pid.String(),
 			"keeps", pid.String(), "error", err)
 	}
 	return tellServer(self, resolvedNote{e.node, e.tag, e.clashes})

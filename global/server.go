@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -196,7 +197,7 @@ func (s *server) do(self *banyan.Self, e effect) {
 		delete(s.refs, e.pid)
 	case doResolve:
 		if _, err := banyan.Go(self, func(self *banyan.Self) error { return resolveAll(self, e) }, banyan.Linked()); err != nil {
-			n.Logger().Error("global: clashes cannot be resolved now", "node", string(e.node), "error", err)
+			logqueue.Of(n).Error("global: clashes cannot be resolved now", "node", string(e.node), "error", err)
 			self.SendAfter(time.Second, e) // the other side waits, with the global lock
 		}
 	case doSynced:
@@ -205,7 +206,7 @@ func (s *server) do(self *banyan.Self, e effect) {
 		delete(s.waits, e.id)
 		delete(s.foreign, e.id)
 	case doLog:
-		n.Logger().Warn("global: "+e.text, "peer", string(e.node))
+		logqueue.Of(n).Warn("global: "+e.text, "peer", string(e.node))
 	}
 }
 
@@ -273,7 +274,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	switch m := m.(type) {
 	case banyan.NodeUp:
 		if m.Hidden {
-			self.Node().Logger().Debug("global: a hidden link, names are not shared over it", "node", string(m.Node))
+			logqueue.Of(self.Node()).Debug("global: a hidden link, names are not shared over it", "node", string(m.Node))
 			return nil
 		}
 		s.step(self, func() {
@@ -377,7 +378,7 @@ func (m syncCall) Call(s *server, self *banyan.Self) (struct{}, error) {
 
 // Cast parts from a node that does not answer the processes that work for the server.
 func (m anewNote) Cast(s *server, self *banyan.Self) error {
-	self.Node().Logger().Warn("global: disconnects from a node that does not answer", "peer", string(m.node))
+	logqueue.Of(self.Node()).Warn("global: disconnects from a node that does not answer", "peer", string(m.node))
 	s.anew(self, m.node)
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // TermCall serves the name servers, lockers and registrars of other nodes, and our own: locks and names.
@@ -128,7 +129,7 @@ func (s *server) TermCast(self *banyan.Self, note any) error { //lint:any terms
 
 func (s *server) dropped(self *banyan.Self, m any) {
 	tag, _, _ := split(m)
-	self.Node().Logger().Debug("global: a message that is none of its own is dropped", "tag", string(tag))
+	logqueue.Of(self.Node()).Debug("global: a message that is none of its own is dropped", "tag", string(tag))
 }
 
 // info takes what other name servers send as plain messages.
@@ -188,7 +189,7 @@ func (s *server) whereis(self *banyan.Self, m any, args etf.Tuple) {
 			s.putOff++
 			self.SendAfter(time.Duration(rand.IntN(1000)+1)*time.Millisecond, askAgain{m})
 		} else {
-			self.Node().Logger().Warn("global: too many questions wait for a change of names; one is not answered", "peer", string(to.Node))
+			logqueue.Of(self.Node()).Warn("global: too many questions wait for a change of names; one is not answered", "peer", string(to.Node))
 		}
 		return
 	}
@@ -197,7 +198,7 @@ func (s *server) whereis(self *banyan.Self, m any, args etf.Tuple) {
 		answer = s.core.names[k].pid
 	}
 	if err := banyan.Send(banyan.NoWait(self), to, etf.Tuple{from[1], answer}); err != nil {
-		self.Node().Logger().Debug("global: a question cannot be answered", "pid", to.String(), "error", err)
+		logqueue.Of(self.Node()).Debug("global: a question cannot be answered", "pid", to.String(), "error", err)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -178,7 +179,7 @@ func (s *server) do(self *banyan.Self, e effect) {
 	case doAnnounce:
 		s.watchers.announce(self, e)
 	case doWarn:
-		self.Node().Logger().Warn("pg: "+e.text, "scope", string(s.scope), "peer", e.pid.String())
+		logqueue.Of(self.Node()).Warn("pg: "+e.text, "scope", string(s.scope), "peer", e.pid.String())
 	}
 	switch {
 	case err == nil:
@@ -187,7 +188,7 @@ func (s *server) do(self *banyan.Self, e effect) {
 	case errors.Is(err, banyan.ErrNoConnection): // its end is on its way to us
 	default:
 		s.core.failed(e)
-		self.Node().Logger().Error("pg: another scope cannot be told", "scope", string(s.scope), "peer", e.pid.String(), "error", err)
+		logqueue.Of(self.Node()).Error("pg: another scope cannot be told", "scope", string(s.scope), "peer", e.pid.String(), "error", err)
 	}
 }
 
@@ -250,7 +251,7 @@ func (s *server) TermCast(self *banyan.Self, note any) error {
 
 func (s *server) heard(self *banyan.Self, h heard, ok bool) {
 	if !ok {
-		self.Node().Logger().Debug("pg: a message that is none of a scope is dropped", "scope", string(s.scope))
+		logqueue.Of(self.Node()).Debug("pg: a message that is none of a scope is dropped", "scope", string(s.scope))
 		return
 	}
 	s.step(self, func() { s.core.hear(h) })

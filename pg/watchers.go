@@ -2,7 +2,10 @@
 
 package pg
 
-import "github.com/banyan-go/banyan"
+import (
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
+)
 
 // Event is the message that those get who asked by Monitor or MonitorAll: processes that joined a group, or left it.
 type Event struct {
@@ -105,7 +108,7 @@ func (w *watchers) send(self *banyan.Self, ref banyan.Reference, one *watcher, e
 	if err := banyan.Send(banyan.NoWait(self), one.who, ev); err != nil {
 		if w.behind[ref] == nil {
 			w.behind[ref] = one
-			self.Node().Logger().Warn("pg: an event does not fit into the mailbox of its watcher", "pid", one.who.String(), "error", err)
+			logqueue.Of(self.Node()).Warn("pg: an event does not fit into the mailbox of its watcher", "pid", one.who.String(), "error", err)
 		}
 		return false
 	}

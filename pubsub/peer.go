@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 func init() { banyan.RegisterCall[batch]("%banyan_pubsub_batch") }
@@ -223,7 +224,7 @@ func (b *broker) send(ctx context.Context, from banyan.PID, p *peer) {
 			continue
 		}
 		if backoff == maxBackoff && ctx.Err() == nil {
-			b.node.Logger().Warn("pubsub send failed", "peer", string(p.node), "error", err)
+			logqueue.Of(b.node).Warn("pubsub send failed", "peer", string(p.node), "error", err)
 		}
 		pause()
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/pg"
 )
 
@@ -209,7 +210,7 @@ func (br *bridge) receive(k key, message any) { //lint:any a term
 	data, err := encode("message", message, maxMessage)
 	if err != nil {
 		data = nil // a gap, which subscribers are told of
-		b.node.Logger().Warn("Phoenix.PubSub message dropped", "topic", k.Topic, "error", err)
+		logqueue.Of(b.node).Warn("Phoenix.PubSub message dropped", "topic", k.Topic, "error", err)
 	}
 	t.append(payload{data: data})
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
@@ -110,7 +111,7 @@ func (r *Router[S]) tellChange() bool {
 		r.mu.Unlock()
 	}()
 	if p := guard.Call(func() { r.cfg.onChange(c) }); p != nil {
-		r.node.Logger().Error("OnChange function panicked", "panic", p.Value, "stack", p.Stack)
+		logqueue.Of(r.node).Error("OnChange function panicked", "panic", p.Value, "stack", p.Stack)
 	}
 	return true
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Follow lets a process hear of each worker of a pool that is started, restarted or moved, as Moved messages, until it
@@ -65,7 +66,7 @@ func (p *PoolServer) toldUser(self *banyan.Self, m Moved) {
 	}
 	defer func() {
 		if v := recover(); v != nil {
-			self.Node().Logger().Error("OnMove function panicked", "pool", p.cfg.name, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
+			logqueue.Of(self.Node()).Error("OnMove function panicked", "pool", p.cfg.name, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))
 		}
 	}()
 	p.cfg.onMove(m)
@@ -79,7 +80,7 @@ func (p *PoolServer) send(self *banyan.Self, f *follower, m Moved) {
 		f.owe(m)
 		p.remindSoon(self)
 	default: // its end is on its way to us, or it is of no kind that understands
-		self.Node().Logger().Warn("notifying a pool follower failed", "pool", p.cfg.name, "follower", f.pid.String(), "error", err.Error())
+		logqueue.Of(self.Node()).Warn("notifying a pool follower failed", "pool", p.cfg.name, "follower", f.pid.String(), "error", err.Error())
 	}
 }
 

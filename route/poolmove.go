@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // stopTimeout is how long a worker that was moved away may take for what it has queued, before it is told to end anyway.
@@ -30,7 +31,7 @@ func (p *PoolServer) balance(self *banyan.Self) {
 	if err := p.startAt(self, i, to, why); err == nil {
 		p.leaving[old] = true
 		self.SendAfter(p.cfg.grace, retiring{pid: old})
-		self.Node().Logger().Info("worker moved", "pool", p.cfg.name, "slot", i, "from", old.String(), "to", p.slots[i].pid.String(), "why", why)
+		logqueue.Of(self.Node()).Info("worker moved", "pool", p.cfg.name, "slot", i, "from", old.String(), "to", p.slots[i].pid.String(), "why", why)
 	}
 	p.soon(self, p.cfg.pace)
 }
@@ -53,12 +54,12 @@ func (p *PoolServer) retire(self *banyan.Self, m retiring) {
 	case retireNow:
 		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrShutdown)
 	default:
-		self.Node().Logger().Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", m.pid.String())
+		logqueue.Of(self.Node()).Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", m.pid.String())
 		err = banyan.SendExit(banyan.NoWait(self), m.pid, banyan.ErrKill)
 	}
 	switch {
 	case err != nil && m.step == retireQueued && !full(err):
-		self.Node().Logger().Warn("worker cannot be retired", "pool", p.cfg.name, "pid", m.pid.String(), "error", err.Error())
+		logqueue.Of(self.Node()).Warn("worker cannot be retired", "pool", p.cfg.name, "pid", m.pid.String(), "error", err.Error())
 		m.step++
 		self.SendAfter(0, m)
 	case err != nil:

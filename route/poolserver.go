@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/restart"
@@ -265,7 +266,7 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 		p.core.Terminated(i)
 		p.slots[i] = slot{pid: pid, why: why}
 		p.bad[pid.Node] = failure{why + " a moment ago", time.Now().Add(badFor)}
-		self.Node().Logger().Warn("worker lost with its node", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "why", why)
+		logqueue.Of(self.Node()).Warn("worker lost with its node", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "why", why)
 		if err := p.start(self, i, why+": "+string(pid.Node)); err != nil {
 			return p.failed(self, i, err)
 		}
@@ -280,7 +281,7 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 	if banyan.Abnormal(reason) {
 		class = restart.Crash
 		if times, say := p.crashes.Count(guard.ErrorText(reason), time.Now()); say {
-			self.Node().Logger().Error("worker crashed", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "reason", guard.ErrorText(reason), "times", times)
+			logqueue.Of(self.Node()).Error("worker crashed", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "reason", guard.ErrorText(reason), "times", times)
 		}
 	}
 	p.slots[i] = slot{pid: pid, why: why}
@@ -311,7 +312,7 @@ func (p *PoolServer) follow(self *banyan.Self, i int, d restart.Decision[int], w
 			return p.failed(self, i, err)
 		}
 	case restart.GiveUp:
-		self.Node().Logger().Error("restart intensity reached", "pool", p.cfg.name, "slot", i,
+		logqueue.Of(self.Node()).Error("restart intensity reached", "pool", p.cfg.name, "slot", i,
 			"restarts", p.cfg.options.Intensity, "period", p.cfg.options.Period, "outcome", "the pool ends")
 		return banyan.Shutdown(fmt.Errorf("pool %q: %w", p.cfg.name, supervisor.ErrIntensity))
 	}
@@ -328,13 +329,13 @@ func (p *PoolServer) failed(self *banyan.Self, i int, err error) error {
 	var none *noStart
 	if errors.As(err, &none) && !none.failed {
 		if !p.slots[i].waiting {
-			self.Node().Logger().Warn("worker waits for a node", "pool", p.cfg.name, "slot", i, "why", err.Error())
+			logqueue.Of(self.Node()).Warn("worker waits for a node", "pool", p.cfg.name, "slot", i, "why", err.Error())
 		}
 		p.core.Terminated(i)
 		p.slots[i] = slot{why: err.Error(), waiting: true}
 		return nil
 	}
-	self.Node().Logger().Error("worker not started", "pool", p.cfg.name, "slot", i, "error", err.Error())
+	logqueue.Of(self.Node()).Error("worker not started", "pool", p.cfg.name, "slot", i, "error", err.Error())
 	p.core.StartFailed(i)
 	p.slots[i] = slot{why: err.Error()}
 	self.SendAfter(badFor, retry{i})

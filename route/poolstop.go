@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // killTimeout is how long to wait for the end of workers that were killed. Their nodes may not answer.
@@ -56,7 +57,7 @@ func (p *PoolServer) Terminate(self *banyan.Self, _ error) {
 		return
 	}
 	for _, pid := range late {
-		self.Node().Logger().Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", pid.String(), "patience", p.cfg.patience)
+		logqueue.Of(self.Node()).Error("worker killed: it did not stop in time", "pool", p.cfg.name, "pid", pid.String(), "patience", p.cfg.patience)
 	}
 	awaitEnds(self, watch, late, banyan.ErrKill, killTimeout) // one on a node that does not answer ends with the link
 }

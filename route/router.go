@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
 
@@ -277,7 +278,7 @@ func (r *Router[S]) look(ctx context.Context, have bool) (refs []banyan.Ref[S], 
 // ask asks the user's code, without mu.
 func (r *Router[S]) ask(ctx context.Context) (refs []banyan.Ref[S], v uint64, nodes []NodeInfo, err error) {
 	if p := guard.Call(func() { refs, err = r.of.ResolveAll(ctx) }); p != nil {
-		r.node.Logger().Error("the router's targets cannot be looked up: ResolveAll panics", "panic", p.Value, "stack", p.Stack)
+		logqueue.Of(r.node).Error("the router's targets cannot be looked up: ResolveAll panics", "panic", p.Value, "stack", p.Stack)
 		return nil, 0, nil, (*banyan.PanicError)(p)
 	}
 	if err == nil {

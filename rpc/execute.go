@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // executeCall is erpc:execute_call(Res, M, F, Args): the process answers by its end.
@@ -26,7 +27,7 @@ func (s *Server) executeCall(self *banyan.Self, args []any) error {
 func (s *Server) executeCast(self *banyan.Self, args []any) error {
 	req, ok := requestOf(self, args)
 	if !ok {
-		self.Node().Logger().Warn("rpc cast is no module, function and list", "from", self.Parent().String())
+		logqueue.Of(self.Node()).Warn("rpc cast is no module, function and list", "from", self.Parent().String())
 		return nil
 	}
 	s.cast(req)
@@ -38,7 +39,7 @@ func (s *Server) cast(req Request) {
 	if o.class == returned {
 		return
 	}
-	req.Self.Node().Logger().Error("rpc cast failed", "function", req.key().String(), "from", req.Caller.String(),
+	logqueue.Of(req.Self.Node()).Error("rpc cast failed", "function", req.key().String(), "from", req.Caller.String(),
 		"class", string(o.class), "reason", brief(o.value))
 }
 
@@ -77,7 +78,7 @@ func invoke(f Function, req Request) (o outcome) {
 		}
 		err, _ := v.(error)
 		p := &banyan.PanicError{Value: fmt.Sprint(v), Stack: string(debug.Stack()), Err: err}
-		req.Self.Node().Logger().Error("rpc function panicked", "function", f.String(), "from", req.Caller.String(),
+		logqueue.Of(req.Self.Node()).Error("rpc function panicked", "function", f.String(), "from", req.Caller.String(),
 			"panic", p.Value, "stack", p.Stack)
 		o = outcomeOf(f.key, req.Args, nil, p)
 		o.stack = etf.List{etf.Tuple{f.key.module, f.key.function, f.key.arity, panickedAt()}}

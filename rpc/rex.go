@@ -8,6 +8,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 const rexName banyan.Atom = "rex"
@@ -91,7 +92,7 @@ func (r *rex) finish(self *banyan.Self, j job, reply any) {
 func (r *rex) TermCast(self *banyan.Self, note any) error {
 	op, req, ok := rexRequest(self, note)
 	if !ok || op != "cast" {
-		self.Node().Logger().Warn("rex cast not understood", "cast", brief(note))
+		logqueue.Of(self.Node()).Warn("rex cast not understood", "cast", brief(note))
 		return nil
 	}
 	_, err := banyan.Go(self.Node(), func(p *banyan.Self) error {
@@ -100,7 +101,7 @@ func (r *rex) TermCast(self *banyan.Self, note any) error {
 		return nil
 	})
 	if err != nil {
-		self.Node().Logger().Error("rpc cast failed", "function", req.key().String(), "error", err)
+		logqueue.Of(self.Node()).Error("rpc cast failed", "function", req.key().String(), "error", err)
 	}
 	return nil
 }
@@ -137,7 +138,7 @@ func (r *rex) serve(self *banyan.Self, from banyan.PID, request any) {
 	node := self.Node()
 	tell := func(m any) {
 		if err := banyan.Send(self, from, m); err != nil {
-			node.Logger().Warn("rex cannot answer", "to", from.String(), "error", err)
+			logqueue.Of(node).Warn("rex cannot answer", "to", from.String(), "error", err)
 		}
 	}
 	if request == etf.Atom("features_request") {

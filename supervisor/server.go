@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/restart"
 )
@@ -68,7 +69,7 @@ func start(self *banyan.Self, t *Tree, parent banyan.PID) (*Server, error) {
 	s := &Server{
 		name: t.name, core: core, parent: parent, began: time.Now(),
 		byID: make(map[string]*child), byPID: make(map[banyan.PID]*child),
-		log: self.Node().Logger().With("supervisor", t.name),
+		log: logqueue.Of(self.Node()).With("supervisor", t.name),
 	}
 	for _, spec := range t.children {
 		if _, _, err := s.add(self, spec); err != nil {

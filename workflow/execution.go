@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -174,7 +175,7 @@ func (x *execution) conclusion(h halt, complete commit) commit {
 	return complete
 }
 
-func (x *execution) logger() *slog.Logger { return banyan.NodeOf(x.ctx).Logger() }
+func (x *execution) logger() *slog.Logger { return logqueue.Of(banyan.NodeOf(x.ctx)) }
 
 func (x *execution) halted() halt {
 	x.mu.Lock()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
@@ -195,7 +196,7 @@ func (g *Guard) log(was, next *wallclock.Setting) {
 	if was == nil {
 		was = &wallclock.Setting{}
 	}
-	switch log := g.node.Logger(); {
+	switch log := logqueue.Of(g.node); {
 	case (was.Problem == "") == (next.Problem == "") && was.Excluded == next.Excluded:
 	case next.Excluded:
 		log.Error("wall clock is wrong, handing over placed processes", "cause", next.Problem)

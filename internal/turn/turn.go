@@ -85,13 +85,20 @@ type Outcome struct {
 	Crash error
 }
 
-// Reply is a reply that has not been sent. Exactly one method must be called, once. None of them blocks.
+// Reply is a reply that has not been sent. Exactly one method must be called, once. None of them blocks, but
+// they may run the user's code, unless the reply is [Plain].
 type Reply interface {
 	Send()
 	// Replace answers with err, as if the handler had returned it.
 	Replace(err error)
 	// Fail tells the caller that the server exited during the call.
 	Fail(reason error)
+}
+
+// Plain reports whether a reply is certain to call no marshaler and no method of a user's error when it is sent.
+func Plain(r Reply) bool {
+	p, ok := r.(interface{ Plain() bool })
+	return ok && p.Plain()
 }
 
 // Cast sends a held message. It may block as banyan.Cast does.
