@@ -94,4 +94,6 @@ type Reading struct {
 	// Over tells that an alarm is to be set. One that is set already stays as long as there is a reading of it.
 	Over     bool
 	evidence func() string
+	// processType is set if it is about one process.
+	processType string
 }

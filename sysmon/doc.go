@@ -27,5 +27,5 @@
 // Only the last 64 crashes between two polls are seen, and a condition that lasts less than a second may be missed.
 //
 // When 200 alarms are active, only the first alarm of a new kind is added; the others are deferred. If the log handler
-// blocks, 1,000 records are buffered and further ones are dropped.
+// blocks, 1,024 records are buffered and further ones are dropped.
 package sysmon

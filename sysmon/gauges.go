@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/cpu"
 )
 
 // gauges read a node. What they remember is from the look before.
@@ -34,6 +35,8 @@ type gauges struct {
 	pauses  []uint64 // that of the garbage collector's pauses
 	plain   int      // processes that have a goroutine
 	slow    int      // looks in a row at which they waited too long
+
+	throttling cpu.Throttling
 
 	links map[banyan.Atom]*peer
 
@@ -64,7 +67,14 @@ func since(old, now uint64, took float64) float64 {
 type peer struct {
 	began  time.Time
 	up     bool
+	drains bool // as of the last look at which it was up: its connection is about to close
 	losses []time.Time
+}
+
+func (p *peer) noteLoss(now time.Time) {
+	if !p.drains {
+		p.losses = append(p.losses, now)
+	}
 }
 
 func newGauges(n *banyan.Node) *gauges {
@@ -86,7 +96,9 @@ func (g *gauges) read(now time.Time, l *Limits) (list []Reading, events []Event)
 	more, moreEvents := g.peers(now, l)
 	list = append(list, g.trends.step(now, g.vitals(now), l, string(g.node.Name()))...)
 	g.at = now
-	return append(list, more...), append(events, moreEvents...)
+	list = groupAlike(append(list, more...))
+	deferToSlowNode(list)
+	return list, append(events, moreEvents...)
 }
 
 // The time within which crashes and losses count, and for how long the last one keeps an alarm.
@@ -120,9 +132,12 @@ func (g *gauges) goRuntime(now time.Time, l *Limits) (list []Reading) {
 			if g.backlog.overloaded() {
 				text = fmt.Sprintf("%d processes are waiting to be scheduled, many for a second or more", g.backlog.ready)
 			}
-			list = append(list, Reading{Kind: SlowNode, On: string(g.node.Name()), Over: g.slow >= slowLooks,
-				Text:   text,
-				Advice: "The node is short of CPU. Check its busiest processes, and what else runs on the machine."})
+			advice := "The node is short of CPU. Check its busiest processes, and what else runs on the machine."
+			if throttled := g.throttling.Describe(); throttled != "" {
+				text += ": " + throttled
+				advice = "Raise the CPU limit of the container, add nodes, or reduce the load."
+			}
+			list = append(list, Reading{Kind: SlowNode, On: string(g.node.Name()), Over: g.slow >= slowLooks, Text: text, Advice: advice})
 		}
 	}
 	limit := debug.SetMemoryLimit(-1)
@@ -149,7 +164,7 @@ func (g *gauges) processors(took float64) {
 	}
 	g.moment.set(Heap, value(1))
 	g.moment.set(Goroutines, value(4))
-	if t, known := used(); known {
+	if t, known := cpu.Used(); known {
 		if g.sums.used > 0 {
 			g.moment.set(Busy, min((t-g.sums.used).Seconds()/took/float64(runtime.GOMAXPROCS(0)), 1))
 		}
@@ -212,25 +227,25 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 			g.links[k.Node] = p
 		}
 		if p.up && !p.began.Equal(k.Began) {
-			p.losses = append(p.losses, now)
+			p.noteLoss(now)
 			events = append(events, g.event(now, LinkDown, k.Node, "the connection to %s was lost and re-established"))
 		} else if !p.up {
 			events = append(events, g.event(now, LinkUp, k.Node, "the connection to %s was established"))
 		}
-		p.up, p.began = true, k.Began
+		p.up, p.began, p.drains = true, k.Began, g.node.Draining(k.Node)
 		if l.LinkQueue > 0 && k.Queued >= l.LinkQueue/2 {
 			list = append(list, Reading{Kind: BusyLink, On: string(k.Node), Over: k.Queued >= l.LinkQueue, Text: fmt.Sprintf("%d kB are queued for writing to %s", k.Queued>>10, k.Node),
 				Advice: "Data is sent faster than the network or the peer can accept it."})
 		}
 		if k.Beat > 0 && k.Silent > 3*k.Beat+3*every {
 			list = append(list, Reading{Kind: SilentLink, On: string(k.Node), Over: true, Text: fmt.Sprintf("nothing received from %s for %s", k.Node, k.Silent.Round(time.Second/10)),
-				Advice: "The peer is unresponsive, or the network between the nodes has failed."})
+				Advice: "The peer is paused or short of CPU, or the network between the nodes has failed. Check its alarms first."})
 		}
 	}
 	for name, p := range g.links {
 		if p.up && !up[name] {
 			p.up = false
-			p.losses = append(p.losses, now)
+			p.noteLoss(now)
 			events = append(events, g.event(now, LinkDown, name, "the connection to %s was lost"))
 		}
 		for len(p.losses) > 0 && now.Sub(p.losses[0]) > lossTime {
@@ -240,7 +255,7 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 			delete(g.links, name)
 		} else if l.Losses > 0 && n >= l.Losses && now.Sub(p.losses[n-1]) < lastTime {
 			list = append(list, Reading{Kind: Flapping, On: string(name), Over: true, Text: fmt.Sprintf("the connection to %s was lost %d times in 30 seconds", name, n),
-				Advice: "Check the network between the two nodes, and the log of " + string(name) + "."})
+				Advice: "Check whether " + string(name) + " has restarted or is short of CPU, and then the network between the nodes."})
 		}
 	}
 	return list, slices.DeleteFunc(events, func(e Event) bool { // then the alarm says it all

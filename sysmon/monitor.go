@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Monitor watches one node.
@@ -23,7 +23,6 @@ type Monitor struct {
 	untold atomic.Uint64 // events that subscribers had no room for
 	cancel context.CancelFunc
 	done   chan struct{}
-	log    logQueue
 
 	mu      sync.Mutex
 	core    core
@@ -52,7 +51,7 @@ var monitors sync.Map
 func Start(node *banyan.Node, limits ...Limits) *Monitor {
 	ctx, cancel := context.WithCancel(context.Background())
 	m := &Monitor{node: node, cancel: cancel, done: make(chan struct{}), news: make(chan struct{}), tell: map[banyan.PID]struct{}{},
-		log: logQueue{to: node.Logger().Handler()}, core: core{node: node.Name(), active: map[subject]*active{}}}
+		core: core{node: node.Name(), active: map[subject]*active{}}}
 	m.SetLimits(Limits{})
 	if old, there := monitors.LoadOrStore(node, m); there {
 		cancel()
@@ -179,7 +178,7 @@ func (m *Monitor) subscribers() (list []banyan.PID) {
 // Note adds an event, as of an action by hand. It is logged.
 func (m *Monitor) Note(e Event) {
 	e.At, e.Node = time.Now(), m.node.Name()
-	m.log.write(record(slog.LevelInfo, "event recorded", "text", e.Text, "event", string(e.What), "on", e.On))
+	logqueue.Of(m.node).Info("event recorded", "text", e.Text, "event", string(e.What), "on", e.On)
 	m.add(e)
 }
 
@@ -237,18 +236,15 @@ func (m *Monitor) look(g *gauges, now time.Time) {
 	m.past.add(g.moment)
 	set, cleared := m.core.step(now, readings)
 	m.mu.Unlock()
-	var records []slog.Record
+	log := logqueue.Of(m.node)
 	for _, a := range set {
-		records = append(records, record(slog.LevelWarn, "alarm: "+string(a.Kind),
-			"on", a.On, "text", a.Text, "advice", a.Advice, "evidence", a.Evidence))
+		log.Warn("alarm: "+string(a.Kind), "on", a.On, "text", a.Text, "advice", a.Advice, "evidence", a.Evidence)
 		events = append(events, Event{At: now, Node: a.Node, What: Set, On: a.On, PID: a.PID, Text: string(a.Kind) + ": " + a.Text, Evidence: a.Evidence})
 	}
 	for _, a := range cleared {
-		records = append(records, record(slog.LevelInfo, "alarm cleared: "+string(a.Kind),
-			"on", a.On, "lasted", now.Sub(a.Since).Round(time.Second).String()))
+		log.Info("alarm cleared: "+string(a.Kind), "on", a.On, "lasted", now.Sub(a.Since).Round(time.Second).String())
 		events = append(events, Event{At: now, Node: a.Node, What: Cleared, On: a.On, PID: a.PID,
 			Text: string(a.Kind) + ": over for " + a.On + ", after " + now.Sub(a.Since).Round(time.Second).String()})
 	}
-	m.log.write(records...)
 	m.add(events...)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // received is what a process had received.
@@ -93,7 +94,7 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 	g.backlog.end(now)
 	g.supervisors.watch(g.node, fresh)
 	st := g.node.Stats()
-	list = slices.Concat(list, g.hot(loads, took, l), g.killed(now, st.Stuck), g.supervisors.readings(now))
+	list = slices.Concat(list, g.hot(loads, took, l), g.killed(now), g.supervisors.readings(now))
 	lost := st.DeadLetters + st.Overflows + st.Unhandled
 	if g.sums.in > 0 {
 		g.moment.set(Received, since(g.sums.in, in, took))
@@ -147,7 +148,7 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 	if late {
 		text += fmt.Sprintf(", the oldest for %s or more", waited.Round(time.Second))
 	}
-	return append(list, Reading{Kind: LongQueue, On: name(s), PID: s.PID, Text: text,
+	return append(list, Reading{Kind: LongQueue, On: name(s), PID: s.PID, Text: text, processType: s.Kind,
 		Over:   long && s.Queue >= l.Queue || late && waited >= patience*l.Delay,
 		Advice: "Messages arrive faster than the process handles them. Check what it is doing, and which processes send to it."})
 }
@@ -198,43 +199,55 @@ func (b *backlog) end(now time.Time) {
 
 func (b *backlog) lasts(now time.Time) bool { return now.Sub(b.seen) < calm }
 
-// zombies are the processes that ran though they were killed, when they were last listed.
-type zombies struct {
-	list []banyan.Stuck
-	at   time.Time
-}
-
 // To take a stack Go stops the world, and prints those of all goroutines.
 const (
 	stackPause      = 5 * time.Second // at least, between two
 	stackGoroutines = 10_000          // with more none is taken unasked
 )
 
-// killed tells of n processes that run though they were killed. They may stay for months, so their stacks are taken
-// only when their number has changed.
-func (g *gauges) killed(now time.Time, n int) (list []Reading) {
-	switch z := &g.zombies; {
-	case n == 0:
-		z.list = nil
-	case n == len(z.list):
-	case runtime.NumGoroutine() > stackGoroutines:
-		return []Reading{{Kind: Unkillable, On: string(g.node.Name()), Over: true,
-			Text:   fmt.Sprintf("killed processes whose handlers have not returned: %d", n),
-			Advice: "Node.Stuck returns their stacks. Only restarting the program stops them."}}
-	case now.Sub(z.at) >= stackPause:
-		*z = zombies{g.node.Stuck(), now}
+// killedTime is how long the handler of a killed process may take to return. Most return at their next call, or when
+// the one that they are in times out.
+const killedTime = 10 * time.Second
+
+// killed reports the processes that have run for long since they were killed.
+func (g *gauges) killed(now time.Time) (list []Reading) {
+	age := killedTime
+	if g.slow > 0 {
+		age *= slowFactor
 	}
-	for _, s := range g.zombies.list {
-		list = append(list, Reading{Kind: Unkillable, On: s.PID.String(), Over: true, evidence: func() string { return s.Stack },
-			Text:   fmt.Sprintf("%s (%s) was killed, but its handler has not returned", s.PID, s.Kind),
-			Advice: "Its stack shows where it is blocked. Only restarting the program stops it."})
+	for _, s := range nodeHooks.KilledBefore(g.node, now.Add(-age)) {
+		list = append(list, Reading{Kind: Unkillable, On: s.PID.String(), Over: true, processType: s.Kind,
+			evidence: func() string { return g.stackOfKilled(s.PID, now) },
+			Text:     fmt.Sprintf("%s (%s) was killed, but its handler has not returned for %v", s.PID, s.Kind, killedTime),
+			Advice: "Its stack shows where it is blocked. It can no longer send or commit, and the alarm clears when it returns. " +
+				"If such handlers accumulate, restart the nodes one at a time."})
 	}
 	return list
 }
 
+func (g *gauges) stackOfKilled(pid banyan.PID, now time.Time) string {
+	if now.Sub(g.zombies.at) >= stackPause && runtime.NumGoroutine() <= stackGoroutines {
+		g.zombies = zombies{g.node.Stuck(), now}
+	}
+	for _, s := range g.zombies.list {
+		if s.PID == pid {
+			return s.Stack
+		}
+	}
+	return ""
+}
+
+// zombies are the stacks of the killed processes, as they were last taken.
+type zombies struct {
+	list []banyan.Stuck
+	at   time.Time
+}
+
+var nodeHooks = friend.Of[banyan.Node]()
+
 func (g *gauges) stuck(s *banyan.Sample, d time.Duration, now time.Time, over bool) Reading {
 	g.node.Complete(s)
-	r := Reading{Kind: LongHandler, On: name(s), PID: s.PID, Over: over}
+	r := Reading{Kind: LongHandler, On: name(s), PID: s.PID, Over: over, processType: s.Kind}
 	how := "in one handler"
 	if s.Suspended {
 		how, r.Advice = "suspended", `It handles no messages until it is resumed: see "banyan proc resume".`

@@ -50,14 +50,6 @@ func TestTrends(t *testing.T) {
 	}
 }
 
-// A killed process that hangs for good does not stop the world again and again.
-func TestStacksOfTheKilledAreKept(t *testing.T) {
-	g := gauges{node: banyantest.Node(t), zombies: zombies{list: []banyan.Stuck{{Stack: "as it was"}}}}
-	if list := g.killed(time.Now(), 1); len(list) != 1 || list[0].evidence() != "as it was" {
-		t.Errorf("%+v", list)
-	}
-}
-
 // Servers that wait for their turn on an overloaded node are not stuck: the node is slow. As many that hang are stuck.
 func TestBacklog(t *testing.T) {
 	for goroutines, want := range map[int]Kind{20: SlowNode, 3020: LongHandler} {

@@ -2,15 +2,15 @@
 
 //go:build unix
 
-package sysmon
+package cpu
 
 import (
 	"syscall"
 	"time"
 )
 
-// used is the time that this program has had of all processors.
-func used() (t time.Duration, known bool) {
+// Used returns the CPU time of the program so far.
+func Used() (t time.Duration, known bool) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		return 0, false
