@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // The trail is in system tables, so a database with records still counts as empty for a restore.
@@ -76,7 +77,7 @@ func (m *member) storeAuditBatch(ctx context.Context, trail *audit.Trail, rows [
 			return
 		}
 		if attempt == 0 {
-			m.node.Logger().Warn("audit records are not stored yet", "records", len(rows), "error", err)
+			logqueue.Of(m.node).Warn("audit records are not stored yet", "records", len(rows), "error", err)
 		}
 		if m.db.rest(ctx, auditPause<<min(attempt, 4)) != nil {
 			return

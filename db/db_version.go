@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 func init() {
@@ -140,7 +141,7 @@ const upgradeWork = ^uint64(0) - 2
 func (m *member) upgrade(rows []nodeRow) {
 	now := m.db.versionHere()
 	if err := m.db.markFormat(now.Now); err != nil {
-		m.node.Logger().Warn("db: writing the directory's format file failed, retrying", "error", err)
+		logqueue.Of(m.node).Warn("db: writing the directory's format file failed, retrying", "error", err)
 	}
 	if !slices.Contains(m.watch.leads(), uint64(txn.MetaGroup)) {
 		return
@@ -157,7 +158,7 @@ func (m *member) upgrade(rows []nodeRow) {
 			if now.Founders > 0 { // a new database
 				level = slog.LevelDebug
 			}
-			m.node.Logger().Log(ctx, level, "database upgraded: older builds can no longer open it", "version", v)
+			logqueue.Of(m.node).Log(ctx, level, "database upgraded: older builds can no longer open it", "version", v)
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -130,7 +131,7 @@ func (s *server) prepare(ctx context.Context) (id uint64, err error) {
 			return 0, fmt.Errorf("%s: %w", s.engine.Name(), err)
 		case ctx.Err() == nil && attempt > 2 && time.Since(warned) > time.Minute:
 			warned = time.Now()
-			s.rpc.node.Logger().Warn("database is unavailable, waiting", "database", s.engine.Name(), "error", err)
+			logqueue.Of(s.rpc.node).Warn("database is unavailable, waiting", "database", s.engine.Name(), "error", err)
 		}
 		if err := s.backOff(ctx, attempt, err); err != nil {
 			return 0, err

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/wallclock"
 )
 
@@ -311,7 +312,7 @@ func (l *serverLeases) revoke(leases []external.Lease) (next time.Duration) {
 	if err := l.s.engine.Revoke(ctx, 0); err != nil {
 		if errors.Is(err, external.ErrRefused) && time.Since(l.warned) > time.Minute {
 			l.warned = time.Now()
-			l.s.rpc.node.Logger().Error("cannot revoke expired leases, so nothing fails over", "error", l.s.failure(err))
+			logqueue.Of(l.s.rpc.node).Error("cannot revoke expired leases, so nothing fails over", "error", l.s.failure(err))
 		}
 		return l.every
 	}
@@ -320,7 +321,7 @@ func (l *serverLeases) revoke(leases []external.Lease) (next time.Duration) {
 
 // expire drops the node's names when its lease runs out, also while keep is waiting for the server.
 func (l *serverLeases) expire() {
-	log, name := l.s.rpc.node.Logger(), l.s.engine.Name()
+	log, name := logqueue.Of(l.s.rpc.node), l.s.engine.Name()
 	timer := time.NewTimer(l.every)
 	defer timer.Stop()
 	for lapsed := false; ; {
@@ -349,7 +350,7 @@ func (l *serverLeases) expire() {
 // historyLost ends the life, so that every process here restarts from what the server has.
 func (l *serverLeases) historyLost() {
 	if !l.lost.Swap(true) {
-		l.s.rpc.node.Logger().Error("database has lost acknowledged commits, restarting placed processes", "database", l.s.engine.Name(),
+		logqueue.Of(l.s.rpc.node).Error("database has lost acknowledged commits, restarting placed processes", "database", l.s.engine.Name(),
 			"cause", "a failover with asynchronous replication, or a restore")
 	}
 	if h := l.life.Load(); h != nil {

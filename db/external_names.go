@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Each node keeps a copy of the names and lives on an external engine. It reads them again when it has changed them,
@@ -188,7 +189,7 @@ func (l *serverLeases) forgetSessions() {
 				more, err = l.s.engine.Sweep(ctx)
 				return err
 			}); err != nil && l.ctx.Err() == nil {
-				l.s.rpc.node.Logger().Warn("cannot delete old sessions", "error", err)
+				logqueue.Of(l.s.rpc.node).Warn("cannot delete old sessions", "error", err)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A server's tools can copy or rewind a database without leaving a trace. So every node assumes that they have:
@@ -51,7 +52,7 @@ func (l *serverLeases) awaitOwnLeases(ctx context.Context) error {
 		}
 		if time.Now().After(warnAt) {
 			warnAt = time.Now().Add(time.Minute)
-			l.s.rpc.node.Logger().Warn("no node renews its lease, waiting for expiry", "holder", last.Node, "left", last.Left)
+			logqueue.Of(l.s.rpc.node).Warn("no node renews its lease, waiting for expiry", "holder", last.Node, "left", last.Left)
 		}
 		if err := l.s.db.rest(ctx, leasePoll); err != nil {
 			return fmt.Errorf("%s: the lease of %s is not being renewed: start again when it has expired, in %v: %w",

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // The groups of the default class split as nodes join. The leader of the meta group records the next level as its
@@ -97,6 +98,9 @@ func levelFor(nodes int) (level uint8) {
 // splitAfter is how long no node must have joined before groups split. New nodes create their tables first.
 const splitAfter = 10 * time.Second
 
+// busySplitPause is the pause between two groups while the node is short of CPU.
+const busySplitPause = 500 * time.Millisecond
+
 // splitWork is the number under which groups are split once at a time; see member.once.
 const splitWork = ^uint64(0) - 3
 
@@ -109,9 +113,9 @@ func (m *member) grow(r *roster) {
 	m.once(splitWork, func(ctx context.Context) {
 		began, level := time.Now(), r.layout.Level+1
 		if err := m.db.splitAll(ctx, level); err == nil {
-			m.node.Logger().Info("db: groups split", "groups", txn.Groups<<level, "took", time.Since(began))
+			logqueue.Of(m.node).Info("db: groups split", "groups", txn.Groups<<level, "took", time.Since(began))
 		} else if m.ctx.Err() == nil {
-			m.node.Logger().Warn("db: splitting groups failed, retrying", "groups", txn.Groups<<level, "error", err)
+			logqueue.Of(m.node).Warn("db: splitting groups failed, retrying", "groups", txn.Groups<<level, "error", err)
 			_ = m.db.rest(m.ctx, time.Second) // an error ends the wait
 		}
 	})
@@ -134,6 +138,11 @@ func (d *DB) splitAll(ctx context.Context, level uint8) error {
 	for _, g := range txn.Uniform(level - 1).Groups(txn.Disk) {
 		if err := d.split(ctx, g, level); err != nil {
 			return fmt.Errorf("group %d: %w", g, err)
+		}
+		if d.member != nil && d.member.pressure.High() { // each split causes an election
+			if err := d.rest(ctx, busySplitPause); err != nil {
+				return err
+			}
 		}
 	}
 	return record(layoutRow{level, level})

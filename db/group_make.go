@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // giveUpAfter is how long a replica in memory has known of no leader when it looks whether there can ever be one again.
@@ -38,7 +39,7 @@ const homeWork = ^uint64(0)
 func (m *member) homes() map[uint64]homeRow {
 	homes, err := localTable(m.db, homesTable)
 	if err != nil {
-		m.node.Logger().Error("db: the table of groups", "error", err)
+		logqueue.Of(m.node).Error("db: the table of groups", "error", err)
 		return nil
 	}
 	return homes
@@ -70,7 +71,7 @@ func (k *keeper) look(rows []nodeRow, homes map[uint64]homeRow) {
 					err = m.db.found(ctx)
 				}
 				if err != nil && ctx.Err() == nil {
-					m.node.Logger().Warn("db: creating groups failed, retrying", "error", err)
+					logqueue.Of(m.node).Warn("db: creating groups failed, retrying", "error", err)
 				}
 			})
 			break
@@ -91,7 +92,7 @@ func (k *keeper) tell(homes map[uint64]homeRow) {
 	}
 	for c, since := range lost {
 		l := Lost{At: time.Unix(since, 0), Tables: k.m.tablesOf(c)}
-		k.m.node.Logger().Error("db: rows of RAM tables lost: too many of their replicas stopped at once", "tables", l.Tables)
+		logqueue.Of(k.m.node).Error("db: rows of RAM tables lost: too many of their replicas stopped at once", "tables", l.Tables)
 		k.m.db.losses.tell(l)
 	}
 }
@@ -144,7 +145,7 @@ func (k *keeper) giveUp(homes map[uint64]homeRow, alive map[uint64]bool) {
 				k.mu.Lock()
 				k.forsaken[g] = home.Epoch
 				k.mu.Unlock()
-				m.node.Logger().Warn("db: discarding an in-memory replica: its group cannot regain a quorum", "group", g, "replica", st.Replica, "refused", st.Refused)
+				logqueue.Of(m.node).Warn("db: discarding an in-memory replica: its group cannot regain a quorum", "group", g, "replica", st.Replica, "refused", st.Refused)
 			}
 		})
 	}

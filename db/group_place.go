@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 const (
@@ -61,7 +62,7 @@ func (m *member) tend(ctx context.Context) {
 		m.publishProfile(r)
 		was := stalled
 		if stalled = m.db.host().Stalled(); stalled && !was {
-			m.node.Logger().Error("db: disk write stalled, other nodes take over until it completes", "folder", m.db.dir)
+			logqueue.Of(m.node).Error("db: disk write stalled, other nodes take over until it completes", "folder", m.db.dir)
 		}
 		if n%placeEvery == 0 || awake != nil {
 			homes := m.place(r, leads, lost)
@@ -119,6 +120,9 @@ func (m *member) place(r *roster, known map[uint64]*leadership, lost strays) map
 		}
 	}
 	steps := stepsAtOnce
+	if m.pressure.High() {
+		steps = 1
+	}
 	for _, st := range leads {
 		l := known[st.Group]
 		if l == nil {
@@ -223,7 +227,7 @@ func (m *member) placeGroup(st host.Status, home homeRow, r *roster, l *leadersh
 		if err == nil {
 			err = e.host().Change(ctx, group, ch)
 		}
-		log := m.node.Logger().With("group", group, "new", step.Add.ID, "promote", step.Promote, "demote", step.Demote, "remove", step.Remove)
+		log := logqueue.Of(m.node).With("group", group, "new", step.Add.ID, "promote", step.Promote, "demote", step.Demote, "remove", step.Remove)
 		switch {
 		case err == nil:
 			log.Debug("db: replicas of a group changed")
@@ -308,7 +312,7 @@ func (m *member) judge(rows []nodeRow) {
 				return setState(tx, r.number, to)
 			})
 			if err == nil {
-				m.node.Logger().Warn("db: a node is "+to.String(), "peer", r.name, "missing", missing)
+				logqueue.Of(m.node).Warn("db: a node is "+to.String(), "peer", r.name, "missing", missing)
 			} // after an error it is judged again
 		})
 	}
@@ -331,7 +335,7 @@ func (m *member) sayHowMany(rows []nodeRow) {
 	m.said = text
 	m.mu.Unlock()
 	if news && text != "" {
-		m.node.Logger().Warn(text)
+		logqueue.Of(m.node).Warn(text)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A replica that was removed while its node was away learns that from the members that it knows. If none of them has
@@ -48,7 +49,7 @@ func (m *member) dropRemoved(ctx context.Context, replicas []host.Status) {
 		if g := groups[st.Group]; st.Replica == 0 || st.Replica >= g.Next || slices.Contains(g.Replicas, st.Replica) {
 			continue
 		}
-		m.node.Logger().Info("db: deleting a replica that its group has removed", "group", st.Group, "replica", st.Replica)
+		logqueue.Of(m.node).Info("db: deleting a replica that its group has removed", "group", st.Group, "replica", st.Replica)
 		m.db.engineOf(st.Group).host().Do(func(c *host.Core) {
 			if now, ok := c.Status(st.Group); ok && now.Replica == st.Replica {
 				c.Abandon(st.Group, func() {})

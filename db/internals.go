@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/dbhook"
 	"github.com/banyan-go/banyan/internal/external"
@@ -90,6 +91,20 @@ func (internals) DiskSize(d *DB) uint64 {
 		}
 	}
 	return 0
+}
+
+// IsAlive reports whether a node's incarnation is up, as far as this node knows. It is false on an external engine.
+func (internals) IsAlive(d *DB, node string) bool {
+	k := d.keeper.Load()
+	if k == nil || k.Page() == nil {
+		return false
+	}
+	for _, row := range k.Page().Rows {
+		if row.Name == node && row.State == liveness.Up {
+			return true
+		}
+	}
+	return false
 }
 
 // Unavailable returns why a node on an external engine has no lease. Otherwise it returns nil.

@@ -13,11 +13,16 @@ import (
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 // member is the part of a database that only those have that live on several nodes.
 type member struct {
+	pressure *pressure.Gauge // nil on an external engine
+	syncs    syncTimes
+
 	db      *DB
 	node    *banyan.Node
 	options Options
@@ -71,7 +76,7 @@ func (m *member) stranger(name banyan.Atom, cluster uint64) {
 	}
 	m.mu.Unlock()
 	if !known {
-		m.node.Logger().Error("db: ignoring a connected node that serves another database",
+		logqueue.Of(m.node).Error("db: ignoring a connected node that serves another database",
 			"peer", name, "its", databaseName(cluster), "ours", databaseName(m.cluster))
 	}
 }
@@ -88,7 +93,7 @@ func (m *member) twin(one, other banyan.Atom) {
 	}
 	m.mu.Unlock()
 	if !known {
-		m.node.Logger().Error("db: two nodes run on copies of one data directory, ignoring the second: stop it, and empty its directory", "first", one, "second", other)
+		logqueue.Of(m.node).Error("db: two nodes run on copies of one data directory, ignoring the second: stop it, and empty its directory", "first", one, "second", other)
 	}
 }
 

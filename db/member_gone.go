@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 const (
@@ -69,7 +70,7 @@ func (b *cleanup) look(rows []nodeRow) {
 			err = b.m.db.Update(ctx, func(tx *Tx) error { return forgetNodes(tx, old) })
 		}
 		if err != nil && ctx.Err() == nil {
-			b.m.node.Logger().Debug("db: cleaning up after departed nodes failed, retrying", "error", err)
+			logqueue.Of(b.m.node).Debug("db: cleaning up after departed nodes failed, retrying", "error", err)
 		}
 	})
 }

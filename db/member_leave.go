@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // ErrLeft: the node has left the database, or was taken for lost and replaced. Its folder is of no use any more: empty it, and the node may join again.
@@ -55,7 +56,7 @@ func (d *DB) Leave(ctx context.Context) error {
 	m.left.Store(true)
 	if k := d.keeper.Load(); k != nil {
 		if err := k.Resign(ctx); err != nil {
-			m.node.Logger().Debug("db: releasing the lease failed; it will expire", "error", err)
+			logqueue.Of(m.node).Debug("db: releasing the lease failed; it will expire", "error", err)
 		}
 	}
 	if err := m.emptied(ctx, 0); err != nil {
@@ -81,7 +82,7 @@ func (m *member) farewell() {
 		return r.put(tx)
 	})
 	if err != nil {
-		m.node.Logger().Debug("db: recording this process's exit failed; other nodes will detect it within an hour", "error", err)
+		logqueue.Of(m.node).Debug("db: recording this process's exit failed; other nodes will detect it within an hour", "error", err)
 	}
 }
 

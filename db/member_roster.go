@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 func init() { banyan.RegisterType[profileRow]("#{}") }
@@ -87,7 +88,7 @@ func (m *member) roster() *roster {
 			layoutTable.inView(m.ctx, v, func(p Row[string, layoutRow], _ uint64) { r.layout = p.Value }))
 	})
 	if err != nil {
-		m.node.Logger().Error("db: the table of nodes", "error", err)
+		logqueue.Of(m.node).Error("db: the table of nodes", "error", err)
 		return newRoster(0)
 	}
 	for _, n := range r.rows {

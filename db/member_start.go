@@ -15,10 +15,13 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -47,7 +50,13 @@ type Options struct {
 	// OnDamage, if set, is called when a damaged file is found, and at each step of the repair, also during Start. It
 	// must not block or close the database. See [ErrDamaged].
 	OnDamage func(Damage)
+	// Lease is for how long a node may be silent before its names and placed processes go to other nodes: from 1.5
+	// seconds, which is the default, to a minute. A longer lease rides out longer pauses, and delays each failover.
+	// It applies once a majority of the nodes that vote has it, so a rolling restart can change it.
+	Lease time.Duration
 }
+
+const maxLease = time.Minute
 
 func (o *Options) defaults() error {
 	if o.OnDamage == nil {
@@ -64,6 +73,9 @@ func (o *Options) defaults() error {
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, o.Copies) {
 		return fmt.Errorf("db: invalid Copies %d: use 3, 5 or 7", o.Copies)
+	}
+	if o.Lease != 0 && (o.Lease < lease.DefaultTTL || o.Lease > maxLease) {
+		return fmt.Errorf("db: invalid Lease %v: use %v to %v", o.Lease, lease.DefaultTTL, maxLease)
 	}
 	if o.SnapshotBytes < 64<<10 {
 		return fmt.Errorf("db: invalid SnapshotBytes %d: use 64 KiB per second or more", o.SnapshotBytes)
@@ -99,6 +111,7 @@ func startMember(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options) (
 	}
 	m := &member{db: d, node: node, options: o, began: time.Now(), ready: make(chan struct{}), watch: newWatch(d.tellLeases), strangers: map[banyan.Atom]uint64{},
 		views: map[uint64]*servedView{}, moving: map[uint64]bool{}, awake: make(chan struct{}, 1)}
+	m.pressure = pressure.Of(node)
 	d.member, d.doze = m, doze.Of(node)
 	m.leaving, m.beginLeaving = context.WithCancel(context.Background())
 	m.ctx, m.cancel = context.WithCancel(node.Context(context.Background()))
@@ -164,7 +177,7 @@ func (m *member) copied(ctx context.Context) {
 		}
 		if time.Since(said) >= copiedSay {
 			said = time.Now()
-			m.node.Logger().Warn("db: waiting for all groups to have their voters", "missing", missing, "since", time.Since(began))
+			logqueue.Of(m.node).Warn("db: waiting for all groups to have their voters", "missing", missing, "since", time.Since(began))
 		}
 		t := time.NewTimer(tick / 2)
 		select {
@@ -174,7 +187,7 @@ func (m *member) copied(ctx context.Context) {
 			return
 		case <-ctx.Done():
 			t.Stop()
-			m.node.Logger().Warn("db: starting with too few voters; they are added when nodes are available",
+			logqueue.Of(m.node).Warn("db: starting with too few voters; they are added when nodes are available",
 				"missing", missing)
 			return
 		}
@@ -364,7 +377,8 @@ func (m *member) join(ctx context.Context, name banyan.Atom) error {
 // config is what both hosts have in common.
 func (m *member) config(number uint64) host.Config {
 	return host.Config{Node: number, Events: m.watch, Prompt: txn.MetaGroup, SnapshotBytes: m.options.SnapshotBytes / int(time.Second/tick), ChunkBytes: 48 << 10,
-		RetainBytes: 1 << 30, Awake: m.wakeTend, Lazy: txn.IsLazy, Zone: m.zoneOf}
+		RetainBytes: 1 << 30, Awake: m.wakeTend, Lazy: txn.IsLazy, Zone: m.zoneOf,
+		Synced: m.noteSync, Busy: m.pressure.High}
 }
 
 // serve starts the hosts, and what carries their frames.
@@ -411,7 +425,7 @@ func (m *member) serve(create bool) error {
 		return err
 	}
 	m.run(m.tend)
-	d.keepAlive(m.config(m.number), c, m.node.Logger())
+	d.keepAlive(m.config(m.number), c, logqueue.Of(m.node))
 	m.run(m.storeAudit)
 	return nil
 }

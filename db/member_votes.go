@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/state"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A node stops gracefully in two phases. While it is stopping, the leaders of its groups give its votes to other nodes
@@ -116,7 +117,7 @@ func (m *member) linger() {
 	defer cancel()
 	for m.holdsUpOthers() {
 		if m.db.rest(ctx, tick/2) != nil {
-			m.node.Logger().Warn("db: other nodes lose their quorum while this node is stopped", "waited", lingerTime)
+			logqueue.Of(m.node).Warn("db: other nodes lose their quorum while this node is stopped", "waited", lingerTime)
 			return
 		}
 	}

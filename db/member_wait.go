@@ -8,6 +8,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // wordless is how long a start waits for other nodes without a word.
@@ -22,7 +23,7 @@ func (m *member) sayWait(text string, wanted func() []banyan.Atom) (stop func() 
 				others = append(others, string(name))
 			}
 		}
-		m.node.Logger().Info("db: "+text, "others", strings.Join(others, ", "))
+		logqueue.Of(m.node).Info("db: "+text, "others", strings.Join(others, ", "))
 	}).Stop
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -33,7 +34,7 @@ func (d *DB) leaseOf(node *banyan.Node) (leaseHolder, error) {
 	if d.server != nil {
 		return d.server.leases, nil
 	}
-	return d.lease(string(node.Name()), node.Logger())
+	return d.lease(string(node.Name()), logqueue.Of(node))
 }
 
 // sweepsNames reports whether this node is the one that deletes the names of ended lives.
@@ -64,6 +65,8 @@ func (d *DB) lease(name string, log *slog.Logger) (*liveness.Keeper, error) {
 	}
 	if d.member != nil {
 		cfg.Node, cfg.Send, cfg.Tick = d.member.number, d.member.sendLease, d.member.vouch
+		cfg.Support = d.member.options.Lease
+		cfg.Extended = d.member.pressure.NoteRoundTrip
 	}
 	l, err := liveness.New(cfg)
 	if err != nil {
@@ -85,7 +88,7 @@ func (d *DB) endLease() {
 
 // startLease starts a member's lease, and what takes in messages about it.
 func (m *member) startLease() error {
-	l, err := m.db.lease(string(m.node.Name()), m.node.Logger())
+	l, err := m.db.lease(string(m.node.Name()), logqueue.Of(m.node))
 	if err != nil {
 		return err
 	}

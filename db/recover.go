@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/host"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 func init() {
@@ -132,7 +133,7 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 				return r, fmt.Errorf("db: group %d: %w", g.Group, bad)
 			}
 		}
-		m.node.Logger().Warn("db: recovering a group from this node's replica", "group", g.Group, "last", g.Last, "lost", r.Lost)
+		logqueue.Of(m.node).Warn("db: recovering a group from this node's replica", "group", g.Group, "last", g.Last, "lost", r.Lost)
 	}
 	for attempt := 0; ; attempt++ { // until the groups have leaders
 		err := d.Update(ctx, func(tx *Tx) error {
@@ -300,7 +301,7 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 		err = d.found(ctx)
 	}
 	for _, g := range r.Empty {
-		m.node.Logger().Warn("db: recreating a group empty: no remaining node has a replica", "group", g.Group, "tables", g.Tables, "error", err)
+		logqueue.Of(m.node).Warn("db: recreating a group empty: no remaining node has a replica", "group", g.Group, "tables", g.Tables, "error", err)
 	}
 	r.Done = err == nil
 	return r, err

@@ -22,6 +22,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/disk"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // ErrDamaged means that a file in the node's directory is corrupt, truncated or missing. A running database then stops
@@ -126,7 +127,7 @@ func repair(ctx context.Context, node *banyan.Node, fs vfs.FS, o Options, damage
 		defer lock.Unlock()
 	}
 	report := Damage{Cause: disk.Cause(damage), Advice: "the other nodes are checking their copies"}
-	log := node.Logger().With("folder", o.Dir, "error", report.Cause)
+	log := logqueue.Of(node).With("folder", o.Dir, "error", report.Cause)
 	log.Error("db: damaged file, checking the copies on other nodes")
 	o.OnDamage(report)
 	for wait := firstRevival; ; wait = min(2*wait, lastRevival) {

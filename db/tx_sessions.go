@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/twophase"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // txns carries out the transactions of the session that this process has now.
@@ -23,7 +24,7 @@ func (d *DB) txns() *twophase.Coordinator { return d.coordinator.Load() }
 func (d *DB) beginSession(old *twophase.Coordinator) error {
 	log := slog.Default()
 	if m := d.member; m != nil {
-		log = m.node.Logger()
+		log = logqueue.Of(m.node)
 		if !slices.ContainsFunc(m.localNodes(), func(r nodeRow) bool { return r.number == m.number && r.state != placement.Gone }) {
 			return fmt.Errorf("db: node %d of database %s: %w", m.number, databaseName(m.cluster), ErrLeft)
 		}

@@ -14,6 +14,7 @@ var latencies = map[latency.Operation]*prometheus.Desc{
 	latency.Commit: desc("commit_duration_seconds", "Duration of saving the state of an entity or singleton.", "kind"),
 	latency.WakeUp: desc("entity_wakeup_duration_seconds", "Duration of loading and starting an entity.", "kind"),
 	latency.HTTP:   desc("http_request_duration_seconds", "Duration of HTTP requests, except streams.", "route"),
+	latency.Sync:   desc("db_sync_duration_seconds", "Duration of writing and syncing a batch of the Raft log."),
 }
 
 func (c *collector) latencies(out sink) {
@@ -24,8 +25,11 @@ func (c *collector) latencies(out sink) {
 			buckets[bound.Seconds()] = below
 		}
 		labels := []string{s.Labels.Name}
-		if s.Labels.Operation == latency.Call {
+		switch s.Labels.Operation {
+		case latency.Call:
 			labels = append(labels, s.Labels.Detail)
+		case latency.Sync:
+			labels = nil
 		}
 		out <- prometheus.MustNewConstHistogram(latencies[s.Labels.Operation], s.Count(), s.Sum.Seconds(), buckets, labels...)
 	}

@@ -23,6 +23,7 @@ const (
 	Commit Operation = "commit"  // Name is a kind or a singleton
 	WakeUp Operation = "wake-up" // Name is a kind
 	HTTP   Operation = "http"    // Name is the pattern of a route
+	Sync   Operation = "sync"    // of the Raft log; it has no labels
 )
 
 // Labels identify a histogram.

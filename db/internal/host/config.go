@@ -4,6 +4,7 @@ package host
 
 import (
 	"math/rand/v2"
+	"time"
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
@@ -26,6 +27,10 @@ type Config struct {
 	Level func(group uint64, level uint8)
 	// Awake is called when a Host is no longer idle. It must not block, and may be nil.
 	Awake func()
+	// Synced is called after each sync of a Host's log. It must not block, and may be nil.
+	Synced func(began time.Time)
+	// Busy reports whether the node is short of CPU, which slows snapshots. It may be nil.
+	Busy func() bool
 	// Doze is held while a Host is not idle. It is nil outside a simulation.
 	Doze *doze.Clock
 

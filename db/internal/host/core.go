@@ -27,6 +27,7 @@ type Core struct {
 	pending  []*item    // to be made durable
 	urgent   bool       // somebody waits for pending
 	writing  bool       // an Append is under way
+	probing  bool       // see ProbeSync
 	applies  []*Apply   // to be handed out
 	applying []*Apply   // of entries, that have not come back, in order
 	frames   map[uint64]*Frame

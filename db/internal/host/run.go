@@ -313,7 +313,11 @@ func (h *Host) end() {
 func (h *Host) write() {
 	defer h.lanes.Done()
 	for a := range h.appends {
+		began := time.Now()
 		a.Run()
+		if synced := h.core.cfg.Synced; synced != nil && a.synced {
+			synced(began)
+		}
 		h.syncs.Add(1)
 		h.Run(a.entries() == 1, func(c *Core) {
 			h.writeTicks.Store(0)

@@ -16,8 +16,9 @@ func (c *Core) Tick() {
 		return
 	}
 	c.ticks++
-	c.ranking++                                                                         // a zone may have changed, or a node may be back
-	c.campaigns, c.allowance = c.cfg.Campaigns, min(c.allowance, 0)+c.cfg.SnapshotBytes // a large row is paid off
+	c.ranking++ // a zone may have changed, or a node may be back
+	c.campaigns = c.cfg.Campaigns
+	c.allowance = min(c.allowance, 0) + c.snapshotRate() // a large row is paid off
 	for _, r := range c.order {
 		if r.rn != nil && !r.quiet {
 			c.tickLazy(r)
@@ -29,6 +30,16 @@ func (c *Core) Tick() {
 	c.lingered = len(c.pending) > 0
 	c.tickStreams()
 	c.maintain()
+}
+
+// busySnapshotBytes is how much of snapshots a node sends per tick while it is short of CPU.
+const busySnapshotBytes = 256 << 10
+
+func (c *Core) snapshotRate() int {
+	if c.cfg.Busy != nil && c.cfg.Busy() {
+		return min(c.cfg.SnapshotBytes, busySnapshotBytes)
+	}
+	return c.cfg.SnapshotBytes
 }
 
 func (c *Core) tick(r *replica) {

@@ -39,7 +39,10 @@ type Append struct {
 	store *raftlog.Store
 	items []*item
 	sync  bool
-	err   error
+	probe bool // it syncs even if it has nothing to write
+	// These are set by Run.
+	synced bool
+	err    error
 }
 
 // Run makes the batch durable. It blocks for as long as the disk takes.
@@ -48,8 +51,16 @@ func (a *Append) Run() {
 	for i, it := range a.items {
 		batch[i] = &it.write
 	}
+	before := a.store.Syncs()
 	a.err = a.store.Commit(batch, a.sync)
+	if a.err == nil && a.probe && a.store.Syncs() == before {
+		a.err = a.store.Probe()
+	}
+	a.synced = a.store.Syncs() != before
 }
+
+// ProbeSync has the log synced once, to measure how long that takes.
+func (c *Core) ProbeSync() { c.probing = !c.writing }
 
 func (a *Append) entries() (n int) {
 	for _, it := range a.items {
@@ -78,7 +89,7 @@ func (c *Core) Work() Work {
 	}
 	c.pump()
 	var w Work
-	if !c.writing && c.urgent && len(c.pending) > 0 {
+	if !c.writing && (c.urgent && len(c.pending) > 0 || c.probing) {
 		w.Append = c.takePending()
 	}
 	w.Apply, c.applies = c.applies, nil
@@ -91,7 +102,8 @@ func (c *Core) Work() Work {
 }
 
 func (c *Core) takePending() *Append {
-	a := &Append{store: c.cfg.Log, items: c.pending, sync: c.urgent}
+	a := &Append{store: c.cfg.Log, items: c.pending, sync: c.urgent || c.probing, probe: c.probing}
+	c.probing = false
 	for _, it := range c.pending {
 		it.taken = true
 	}

@@ -29,15 +29,21 @@ type Core struct {
 func New(cfg Config, now Time, saved []byte) (*Core, error) {
 	cfg.defaults()
 	c := &Core{cfg: cfg, downVotes: map[Life]*downVote{}}
-	c.voter = voter{began: now, ticked: now, supports: map[Life]support{}, grants: map[Life]uint64{}}
-	return c, c.voter.load(saved)
+	c.voter = voter{ticked: now, supports: map[Life]support{}, grants: map[Life]uint64{}}
+	if err := c.voter.load(saved); err != nil {
+		return c, err
+	}
+	c.voter.floorSince = now // an earlier process may have raised it just now
+	c.voter.forgets = now + cfg.forgotten(max(c.voter.longest, cfg.TTL))
+	c.recordSupport(now)
+	return c, nil
 }
 
 // Learn takes what was applied of the log by now.
 func (c *Core) Learn(now Time, v View) {
 	wasVoter := c.view.Conf.Has(c.cfg.Node)
 	c.view = v
-	c.voter.floor = max(c.voter.floor, v.Conf.Version)
+	c.raiseFloor(now, v.Conf.Version)
 	c.voter.forget(now, &c.view)
 	c.expect(now, wasVoter)
 	for _, l := range sortedLives(c.downVotes) {
@@ -64,6 +70,7 @@ func (c *Core) Tick(now Time) {
 	c.voter.ticked = now
 	c.heartbeat(now)
 	c.linger(now)
+	c.recordSupport(now)
 	if c.leading {
 		for _, m := range c.view.Members {
 			c.declareDown(now, m)
@@ -115,7 +122,7 @@ func (c *Core) handle(now Time, m Message) {
 	case KindClaim:
 		c.claimed(now, m)
 	case KindKnow:
-		c.know(m)
+		c.know(now, m)
 	case KindKnown:
 		c.known(m)
 	}

@@ -37,6 +37,12 @@
 // hold and to declare down. The old list goes when a majority of it has written down that it takes no more heartbeats of an older version, or is gone for ever, and one
 // TTL*(1+2*Drift) has passed: whoever knows of the old list only has lost its lease by then.
 //
+// # Longer leases
+//
+// A voter may support for longer than the TTL, and says so in its acknowledgements. So each node has a setting of its own, and a lease lasts as long as a
+// majority allows. The voter writes the length down first, so that it waits long enough after a restart with a shorter one. In a change of the voters it
+// answers only when a TTL covers the rest of its supports.
+//
 // # Clocks
 //
 // Clocks may differ by any amount, and may go wrong by Drift (1 %) in rate. They must go on while the machine sleeps.

@@ -2,7 +2,10 @@
 
 package lease
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // window is how many heartbeats may be unanswered; older ones are not counted any more.
 const window = 64
@@ -24,11 +27,15 @@ type holder struct {
 	until Time
 	// terms counts how often the lease was gained: while it was never lost, it is the same.
 	terms uint64
+	// longest is the longest support that a voter has given.
+	longest time.Duration
+	// roundTrip is how long the heartbeat took that has last extended the lease.
+	roundTrip time.Duration
 }
 
 // Hold begins to hold a lease for a life that the log has admitted.
 func (c *Core) Hold(now Time, l Life) {
-	c.holder = holder{life: l, seq: c.holder.seq, terms: c.holder.terms, due: now}
+	c.holder = holder{life: l, seq: c.holder.seq, terms: c.holder.terms, longest: c.holder.longest, due: now}
 	c.heartbeat(now)
 	c.settle(now)
 }
@@ -37,6 +44,9 @@ func (c *Core) Hold(now Time, l Life) {
 func (c *Core) Lease() (l Life, until Time, term uint64) {
 	return c.holder.life, c.holder.until, c.holder.terms
 }
+
+// RoundTrip returns how long the heartbeat took that has last extended the lease.
+func (c *Core) RoundTrip() time.Duration { return c.holder.roundTrip }
 
 // heartbeat sends a heartbeat if it is due.
 func (c *Core) heartbeat(now Time) {
@@ -69,7 +79,8 @@ func (c *Core) acked(now Time, m Message) {
 	if over, ok := c.view.member(h.life); ok && over.Over {
 		return
 	}
-	h.ends[m.From] = max(h.ends[m.From], s.at+c.cfg.held())
+	h.longest = max(h.longest, m.TTL)
+	h.ends[m.From] = max(h.ends[m.From], s.at+c.cfg.held(max(m.TTL, c.cfg.TTL)))
 	if h.conf != c.view.Conf.Version {
 		return
 	}
@@ -78,6 +89,7 @@ func (c *Core) acked(now Time, m Message) {
 			h.terms++
 		}
 		h.until = end
+		h.roundTrip = now - s.at
 	}
 }
 

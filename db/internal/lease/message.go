@@ -14,7 +14,7 @@ type Kind byte
 // The kinds. Heartbeats go from holders to voters, and Acks back; the others are between the leader and voters.
 const (
 	KindHeartbeat Kind = iota + 1 // Life, Num: which heartbeat, TTL, Conf: the version of the voters that the holder counts by
-	KindAck                       // Life, Num
+	KindAck                       // Life, Num, TTL: how long the support lasts, if that is longer than was asked
 	KindAsk                       // Life: has your support ended?
 	KindSilent                    // Life: it has
 	KindAlive                     // Life: it has not

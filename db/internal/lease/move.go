@@ -54,7 +54,11 @@ func (c *Core) leave(now Time, conf Conf) {
 	if c.move.since == 0 {
 		c.move.since = now
 	}
-	if now < c.move.since+c.cfg.forgotten() {
+	support := c.cfg.TTL
+	if count(conf.Lists[0], func(v uint64) bool { return c.move.known[v] }) <= len(conf.Lists[0])/2 {
+		support = max(c.cfg.Support, c.holder.longest) // one that is gone has not waited for its supports to end
+	}
+	if now < c.move.since+c.cfg.forgotten(support) {
 		return
 	}
 	c.propose(Proposal{Kind: ProposeVoters, Base: conf.Version, Lists: conf.Lists[1:]})

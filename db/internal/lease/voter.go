@@ -8,11 +8,16 @@ import (
 	"hash/crc32"
 	"maps"
 	"slices"
+	"time"
 )
 
 // voter is the side of a node that supports others, or lets them be declared down.
 type voter struct {
-	began Time // when this process began: supports of before are forgotten
+	forgets Time // when the supports of earlier processes have ended
+	// longest is the longest support that may still count, or 0 if that is the TTL. It is durable before one is given.
+	longest time.Duration
+	// floorSince is when the floor has last risen in this process.
+	floorSince Time
 	// supports are in memory only.
 	supports map[Life]support
 	// grants: the round in which a life was granted away. Durable before anybody hears of it.
@@ -54,14 +59,46 @@ func (c *Core) supported(now Time, m Message) {
 	if m.Num <= v.supports[m.Life].num {
 		return // it was late, and says nothing of now
 	}
-	v.supports[m.Life] = support{m.Num, now + m.TTL}
-	c.send(Message{Kind: KindAck, To: m.From, Life: m.Life, Num: m.Num})
+	v.supports[m.Life] = support{m.Num, now + c.cfg.Support}
+	c.sendSaved(Message{Kind: KindAck, To: m.From, Life: m.Life, Num: m.Num, TTL: c.longSupport()})
+}
+
+// longSupport returns the length of this voter's supports, or 0 if that is the TTL.
+func (c *Core) longSupport() time.Duration {
+	if c.cfg.Support == c.cfg.TTL {
+		return 0
+	}
+	return c.cfg.Support
+}
+
+// recordSupport raises longest at once, and lowers it when the longer supports have ended.
+func (c *Core) recordSupport(now Time) {
+	v, own := &c.voter, c.longSupport()
+	if own > v.longest || own < v.longest && now >= v.forgets {
+		v.longest = own
+		c.dirty = true
+	}
+}
+
+func (c *Core) raiseFloor(now Time, version uint64) {
+	if v := &c.voter; version > v.floor {
+		v.floor = version
+		v.floorSince = now
+	}
+}
+
+// outlastsTTL reports whether a support that was given below the floor may last for more than another TTL. That is all
+// that a leader waits for before it drops the old voters.
+func (c *Core) outlastsTTL(now Time) bool {
+	v := &c.voter
+	ends := max(v.forgets, v.floorSince+c.cfg.forgotten(c.cfg.Support))
+	return ends > now+c.cfg.forgotten(c.cfg.TTL)
 }
 
 // ended reports whether this voter supports a life no more, as far as it can judge. It cannot judge one that it does not know.
 func (c *Core) ended(now Time, l Life) bool {
 	v := &c.voter
-	if now < v.began+c.cfg.forgotten() {
+	if now < v.forgets {
 		return false
 	}
 	s, known := v.supports[l]
@@ -72,7 +109,7 @@ func (c *Core) ended(now Time, l Life) bool {
 // has just become a voter, whom nobody has sent heartbeats to before.
 func (c *Core) expect(now Time, wasVoter bool) {
 	v := &c.voter
-	until := now + c.cfg.TTL
+	until := now + c.cfg.Support
 	anew := !wasVoter && c.view.Conf.Has(c.cfg.Node)
 	for _, m := range c.view.Members {
 		if s, known := v.supports[m.Life]; !m.Over && (!known || anew) {
@@ -115,10 +152,13 @@ func (c *Core) claimed(now Time, m Message) {
 }
 
 // know promises to take no heartbeats of voters of the past.
-func (c *Core) know(m Message) {
+func (c *Core) know(now Time, m Message) {
 	v := &c.voter
 	if m.Conf > v.floor {
 		return // not heard of in the log yet; the leader asks again
+	}
+	if c.outlastsTTL(now) {
+		return // likewise
 	}
 	if v.durable < v.floor {
 		c.dirty = true
@@ -176,6 +216,9 @@ func (v *voter) save() []byte {
 			b = binary.AppendUvarint(b, n)
 		}
 	}
+	if v.longest != 0 { // released builds ignore it
+		b = binary.AppendUvarint(b, uint64(v.longest))
+	}
 	return binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b))
 }
 
@@ -205,5 +248,6 @@ func (v *voter) load(b []byte) error {
 		l := Life{next(), next()}
 		v.grants[l] = next()
 	}
+	v.longest = time.Duration(next())
 	return nil
 }

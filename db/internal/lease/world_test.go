@@ -40,6 +40,9 @@ type world struct {
 	text                          *strings.Builder // of a run that is looked at
 }
 
+// longerFrom is the first seed with which each start of a voter may have another Support.
+const longerFrom = 1 << 32
+
 // machine is one node.
 type machine struct {
 	id      uint64
@@ -129,7 +132,11 @@ func (w *world) machine(id uint64) *machine { return w.nodes[id-1] }
 func (w *world) head() *View { return &w.views[len(w.views)-1] }
 
 func (w *world) start(m *machine) {
-	core, err := New(Config{Node: m.id, TTL: w.ttl}, m.clock(w.now), m.saved)
+	config := Config{Node: m.id, TTL: w.ttl}
+	if w.seed >= longerFrom {
+		config.Support = w.ttl * time.Duration(1+w.rng.IntN(3))
+	}
+	core, err := New(config, m.clock(w.now), m.saved)
 	if err != nil {
 		w.broken = err.Error()
 		return

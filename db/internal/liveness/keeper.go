@@ -41,6 +41,8 @@ type Config struct {
 	Book Book
 	FS   vfs.FS // of Dir; what is not vfs.Default has no proofs of death
 	Dir  string // the node's folder
+	// Support is that of lease.Config.
+	Support time.Duration
 	// Send sends a message to another node's Receive, or drops it: all of them are sent again as long as they matter. It must not block.
 	// Nil: there is nobody else.
 	Send func(to uint64, data []byte)
@@ -49,6 +51,8 @@ type Config struct {
 	// Tick is called at least as often as heartbeats are sent, and after each new page. It must not block, and may
 	// be nil.
 	Tick func(*Keeper)
+	// Extended gets the round trip time of each heartbeat that extends the lease. It must not block, and may be nil.
+	Extended func(roundTrip time.Duration)
 	// Changed has something when the book, or who leads its group, may have changed, or a process may have ended. Nil: nobody says so, and the node looks all the time.
 	Changed <-chan struct{}
 	Log     *slog.Logger
@@ -99,7 +103,7 @@ func New(cfg Config) (*Keeper, error) {
 	if err != nil {
 		return nil, err
 	}
-	if k.core, err = lease.New(lease.Config{Node: cfg.Node, Phase: time.Duration(cfg.Doze.Now().UnixNano()) - k.cfg.Clock()}, k.cfg.Clock(), saved); err != nil {
+	if k.core, err = lease.New(lease.Config{Node: cfg.Node, Support: cfg.Support, Phase: time.Duration(cfg.Doze.Now().UnixNano()) - k.cfg.Clock()}, k.cfg.Clock(), saved); err != nil {
 		return nil, err
 	}
 	if cfg.FS == vfs.Default {
@@ -217,7 +221,9 @@ func (k *Keeper) publish() {
 		k.term.Store(term)
 		go k.lapse()
 	}
-	k.until.Store(int64(until))
+	if extended := k.until.Swap(int64(until)) < int64(until); extended && k.cfg.Extended != nil {
+		k.cfg.Extended(k.core.RoundTrip())
+	}
 }
 
 func (k *Keeper) lapse() {

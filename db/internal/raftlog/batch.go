@@ -65,8 +65,24 @@ func (s *Store) Commit(batch Batch, sync bool) (err error) {
 	if err := b.Commit(o); err != nil {
 		return s.guard.Fail("commit", err)
 	}
+	if sync {
+		s.syncs.Add(1)
+	}
 	return s.guard.Err()
 }
+
+// Probe syncs the store without changing it. Errors are those of Commit.
+func (s *Store) Probe() (err error) {
+	defer s.guard.Recover(&err)
+	if err := s.db.LogData(nil, s.durable); err != nil {
+		return s.guard.Fail("probe", err)
+	}
+	s.syncs.Add(1)
+	return s.guard.Err()
+}
+
+// Syncs counts the calls of Commit and Probe that have waited for the disk.
+func (s *Store) Syncs() uint64 { return s.syncs.Load() }
 
 // encode adds the write to a batch of pebble's. All of its errors are of the kind "batch closed".
 func (w *Write) encode(b *pebble.Batch) (err error) {

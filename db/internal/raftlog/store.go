@@ -14,6 +14,7 @@ import (
 
 // Store holds the logs of a node's replicas.
 type Store struct {
+	syncs atomic.Uint64
 	disk.Life
 	db      *pebble.DB
 	guard   *disk.Guard
