@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
@@ -158,9 +159,9 @@ func (a *activation) Enter() error {
 	a.mu.Unlock()
 	switch {
 	case err != nil:
-		return err
+		return withoutCrash(err)
 	case !a.tenure.valid():
-		return ErrStale
+		return withoutCrash(ErrStale)
 	case a.key != "" || a.d.saving == unsaved && len(a.sources) == 0: // an entity is loaded before it has a process
 		return nil
 	}
@@ -172,6 +173,15 @@ func (a *activation) Enter() error {
 		a.mu.Unlock()
 		return a.load(ctx)
 	})
+}
+
+// withoutCrash returns the exit reason for a start that cannot continue. If a move or a lost lease has ended it, the
+// process has not failed, and must not be reported as a crash.
+func withoutCrash(reason error) error {
+	if reason == errStartAborted || reason == banyan.ErrKilled || reason == ErrStale {
+		return banyan.Shutdown(reason)
+	}
+	return reason
 }
 
 // Ready implements turn.Gate.
@@ -192,7 +202,7 @@ func (a *activation) Ready(state any) error { //lint:any the user's state
 	}
 	a.mu.Unlock()
 	if err != nil {
-		return err
+		return withoutCrash(err)
 	}
 	a.self.Inherit(left)
 	if err := a.End(turn.Outcome{}); err != nil {
@@ -312,7 +322,7 @@ func (a *activation) overdue() {
 	live, pid := a.phase < flushing, a.pid
 	a.mu.Unlock()
 	if live {
-		a.tenure.p.node.Logger().Error("placed process did not stop in time and is killed", "name", a.name, "pid", pid.String())
+		logqueue.Of(a.tenure.p.node).Error("placed process did not stop in time and is killed", "name", a.name, "pid", pid.String())
 		a.kill()
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
@@ -97,6 +98,9 @@ type output struct {
 
 	contained bool // see markContained
 }
+
+// mayBlock reports whether sending the output may wait for a mailbox, or run the user's code.
+func (o output) mayBlock() bool { return o.cast != nil || !turn.Plain(o.reply) }
 
 func (o output) fail(reason error) {
 	if o.reply != nil {
@@ -427,8 +431,8 @@ func (a *activation) advance() {
 		})
 	}
 	switch {
-	case slices.ContainsFunc(ready, func(o output) bool { return o.cast != nil }):
-		go a.release(ready) // a cast may block; the activation is not stopped before this returns
+	case slices.ContainsFunc(ready, output.mayBlock):
+		go a.release(ready) // this goroutine may commit for the whole node; the activation is not stopped before that returns
 	case len(ready) > 0:
 		a.release(ready)
 	case finish:
@@ -488,7 +492,7 @@ func (a *activation) sendCast(c turn.Cast) {
 		err = &banyan.PanicError{Value: p.Value, Stack: p.Stack}
 	}
 	if err != nil {
-		a.tenure.p.node.Logger().Warn("cast of a committed turn was not delivered", "name", a.name, "error", err)
+		logqueue.Of(a.tenure.p.node).Warn("cast of a committed turn was not delivered", "name", a.name, "error", err)
 	}
 }
 
@@ -528,10 +532,13 @@ func (a *activation) committed(r batch, err error) {
 	if err == nil && len(r.Items) > 0 {
 		a.tenure.outbox.Committed(r.Items, r.parcels, nil)
 	}
-	if failed != nil && self != nil && !rejected {
+	switch restarts := failed != nil && self != nil && !rejected; {
+	case restarts && !a.tenure.valid():
+		a.kill() // like all others of a node that has lost its lease, and without a crash report
+	case restarts:
 		a.interrupt(failed)
-	} else if failures%60 == 1 {
-		a.tenure.p.node.Logger().Warn("saving a state failed, retrying", "name", a.name, "attempts", failures, "error", err)
+	case failures%60 == 1:
+		logqueue.Of(a.tenure.p.node).Warn("saving a state failed, retrying", "name", a.name, "attempts", failures, "error", err)
 	}
 	a.advance()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
@@ -69,7 +70,7 @@ type agentServer struct{ *agent }
 func (a *agent) worker() supervisor.Item {
 	return supervisor.Worker(string(agentName), func(_ context.Context, self *banyan.Self) (*agentServer, error) {
 		a.mu.Lock()
-		a.keepers, a.turns = map[*localChild]*keeper{}, new(turns)
+		a.keepers, a.turns = map[*localChild]*keeper{}, &turns{pressure: a.p.pressure}
 		a.mu.Unlock()
 		a.parents.Clear()
 		a.held.Store(nil) // the previous agent's token may look valid for a moment, and nothing watches it
@@ -88,7 +89,7 @@ func (a *agent) hold(ctx context.Context, pid banyan.PID) error {
 		token, err := a.p.names.Register(a.p.node.Context(ctx), agentKey(a.p.node.Name()), pid)
 		if err != nil {
 			if !told {
-				a.p.node.Logger().Info("place: node cannot run children of trees yet", "error", err)
+				logqueue.Of(a.p.node).Info("place: node cannot run children of trees yet", "error", err)
 			}
 			told = true
 			pace.Sleep(ctx, turnTime)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -254,7 +256,7 @@ func (k *keeper) begin(self *banyan.Self) {
 	default:
 		c.waiting = time.Time{}
 		c.failure.set(a.reason)
-		k.a.p.node.Logger().Error("place: process failed to start", "name", c.d.name, "error", a.reason)
+		logqueue.Of(k.a.p.node).Error("place: process failed to start", "name", c.d.name, "error", a.reason)
 		k.again(self, a.reason)
 	}
 }
@@ -342,11 +344,14 @@ func (k *keeper) say(state int, why error) {
 
 const (
 	mostStarts = 32                     // children of a node whose constructors run at one time
+	fewStarts  = 4                      // likewise, while the node is short of CPU
 	longStart  = 200 * time.Millisecond // for which a constructor counts as one of them: it may hang
 )
 
 // turns bounds how many constructors run at one time, when a node gets thousands of children.
 type turns struct {
+	pressure *pressure.Gauge
+
 	mu      sync.Mutex
 	running int
 	waiting []func() bool
@@ -357,7 +362,7 @@ type turns struct {
 func (t *turns) enter(next func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.running < mostStarts {
+	if t.running < fewStarts || t.running < mostStarts && !t.pressure.High() {
 		t.running++
 		return true
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // askTime is how long a node that drains waits for others to take what it has before it asks whether any of them would,
@@ -28,9 +29,9 @@ func (p *Placer) drainIfRemoved(ctx context.Context) {
 	select {
 	case <-ctx.Done():
 	case <-p.store.Removed():
-		p.node.Logger().Warn("node is being removed from the database, draining")
+		logqueue.Of(p.node).Warn("node is being removed from the database, draining")
 		if err := p.cluster.Quiesce(p.node.Context(ctx)); err != nil && ctx.Err() == nil {
-			p.node.Logger().Error("drained in part", "error", err)
+			logqueue.Of(p.node).Error("drained in part", "error", err)
 		}
 	}
 }
@@ -86,7 +87,7 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 	votes, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
 	if err := p.db.HandOverVotes(votes); err != nil {
-		p.node.Logger().Warn("votes were not handed over in time", "error", err)
+		logqueue.Of(p.node).Warn("votes were not handed over in time", "error", err)
 	}
 	finishJobs()
 	return nil
@@ -180,7 +181,7 @@ func (a *agent) handOver(ctx context.Context) error {
 		}
 		if here := a.tenures(); !slices.ContainsFunc(here, others.move) {
 			if len(here) > 0 {
-				a.p.node.Logger().Info("place: stopping children of trees: no other node can run them", "children", len(here))
+				logqueue.Of(a.p.node).Info("place: stopping children of trees: no other node can run them", "children", len(here))
 			}
 			return nil
 		}

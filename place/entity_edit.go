@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -286,7 +287,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if r.Index, err = a.d.indexEntries(state.value); err != nil {
 		return err
 	}
-	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
+	log := logqueue.Of(a.tenure.p.node).With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
 	changes := func() (store.Changes, error) { return store.Changes{Elements: c.Rows, Receipts: receipts}, nil }
 	if err = a.commitReplacement(ctx, r, log, changes); errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)

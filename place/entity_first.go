@@ -97,12 +97,13 @@ func (w *waker) Wake(name banyan.Atom, c turn.HeldCall) {
 	}
 	w.waiting.Add(1)
 	v, s := &visit{w: w, call: c}, running.(*shard)
+	deadline := time.Now().Add(visitWait)
 	v.timer = time.AfterFunc(visitWait, func() { // also if the shard is killed
 		w.waiting.Add(-1)
 		c.Return()
 	})
 	s.do(func() {
-		pid, err := s.wake(wakeForProcess{Key: key, Visit: true}, func() pidReply { return v })
+		pid, err := s.wake(wakeForProcess{Key: key, Visit: true}, deadline, func() pidReply { return v })
 		if err != nil {
 			_ = v.Fail(err) // it cannot fail
 		} else if !pid.IsZero() {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 	"github.com/banyan-go/banyan/place/internal/pace"
@@ -96,7 +97,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 			continue
 		}
 		if time.Since(logged) > pressureLogEvery {
-			p.node.Logger().Warn("place: memory pressure, stopping idle entities", "now", n, "of", len(list), "used", u.Used, "limit", u.Budget)
+			logqueue.Of(p.node).Warn("place: memory pressure, stopping idle entities", "now", n, "of", len(list), "used", u.Used, "limit", u.Budget)
 			logged = time.Now()
 		}
 		evict(ctx, list[:n])

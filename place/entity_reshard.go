@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -112,7 +113,7 @@ func (pl *treePlanner) split(self *banyan.Self, c *planner.Child, into int, then
 			if ctx.Err() != nil || errors.Is(err, ErrStale) { // there is another planner
 				return err
 			}
-			pl.p.node.Logger().Warn("splitting a shard failed, retrying", "name", pl.store.tree+"/"+c.ID, "error", err)
+			logqueue.Of(pl.p.node).Warn("splitting a shard failed, retrying", "name", pl.store.tree+"/"+c.ID, "error", err)
 			hooks.Do(self, func() { pl.splitFailure = err.Error() })
 			if !pace.Sleep(ctx, backoff(failures, 100*time.Millisecond, 5*time.Second)) {
 				return nil

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -113,6 +114,9 @@ func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, er
 		}
 		if err == nil && !m.DryRun && (reply.Differed || l.kind.d.saving.lazy()) { // it may have unsaved changes
 			_, err = callShard(ctx, l.shardOf(key), m.Restore, banyan.Timeout(leaveTime))
+			if err == nil && !reply.LogMissing {
+				reply.LogMissing, err = l.lostLogMeanwhile(ctx, key, m.Restore.Backup.LogEnds)
+			}
 		}
 		return reply, olderHolder(err)
 	})
@@ -287,7 +291,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 		return errors.New("the state is too large together with the entity's reminders: restore the reminders too")
 	}
 	was, _ := a.kind.show(ctx, a.record, a.elements)
-	log := a.tenure.p.node.Logger().With("name", a.name, "by", m.By, "old_version", was.Version,
+	log := logqueue.Of(a.tenure.p.node).With("name", a.name, "by", m.By, "old_version", was.Version,
 		"new_version", m.Backup.show(ctx, a.kind).Version, "from", "backup")
 	if m.Reminders { // a pause for this restore must apply before they fire
 		if err := a.tenure.p.office.pauses.confirm(ctx, placehook.RemindersOf+a.d.name); err != nil {

@@ -59,6 +59,20 @@ func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.Lo
 	return missing, later, nil
 }
 
+// lostLogMeanwhile reports whether a deletion has come between the comparison of the logs and the restore of the state.
+// After a deletion that follows the restore, the log must stay deleted.
+func (l *localKind) lostLogMeanwhile(ctx context.Context, key string, ends []store.LogEntry) (bool, error) {
+	if len(ends) == 0 {
+		return false, nil
+	}
+	missing, _, err := l.compareLogs(ctx, key, ends)
+	if err != nil || !missing {
+		return false, err
+	}
+	live, _, err := l.record(ctx, key)
+	return live.Exists, err
+}
+
 // restoreLog sends the log entries of e, and returns a caveat or "".
 func (r Remote) restoreLog(ctx context.Context, e BackupEntity) (caveat string, _ error) {
 	for rest := e.log; len(rest) > 0; {

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -262,7 +263,7 @@ func cutRetryMark(text string) (v failure.Verdict, rest string, found bool) {
 // warnOfFlattened logs the first error of a handler on this node that only its text shows to be one of I/O.
 func (p *Placer) warnOfFlattened(name string, err error) {
 	if !p.flattenedLogged.Load() && classify(err).Flattened && !p.flattenedLogged.Swap(true) {
-		p.node.Logger().Warn("I/O error was recognized only by its text", "name", name, "error", err,
+		logqueue.Of(p.node).Warn("I/O error was recognized only by its text", "name", name, "error", err,
 			"remedy", "wrap it with %w instead of %v, or mark it with place.Temporary")
 	}
 }

@@ -5,6 +5,7 @@ package place
 import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A node that was paused for longer than its lease goes on for a moment as if it had its places still. Two things keep
@@ -38,7 +39,7 @@ func (p *Placer) lookAtAgents() {
 func (p *Placer) shutOut(downs []db.Down) {
 	for _, d := range downs {
 		if holder, ok := p.holders.LoadAndDelete(d.Node); ok && !d.Left && p.node.DisconnectFrom(holder.(banyan.PID)) {
-			p.node.Logger().Warn("place: closing the connection to a node that was declared down", "peer", d.Node, "why", d.Why)
+			logqueue.Of(p.node).Warn("place: closing the connection to a node that was declared down", "peer", d.Node, "why", d.Why)
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -58,7 +59,7 @@ func (p *Placer) addFormat(ctx context.Context, d *declaration, name string, ent
 	if err := d.checkSaving(); err != nil || d.saving == unsaved {
 		return nil, err
 	}
-	f, err := newFormat(d, name, entities, p.store, p.node.Logger(), warnLossy(p.node.Logger(), name))
+	f, err := newFormat(d, name, entities, p.store, logqueue.Of(p.node), warnLossy(logqueue.Of(p.node), name))
 	if err != nil {
 		return nil, err
 	}

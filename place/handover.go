@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 func init() { banyan.RegisterCall[passOn]("") } // it may get fields
@@ -99,7 +100,7 @@ func (s *slot) heir() banyan.Atom {
 
 // letGo gives the place to the next node, or back if there is none.
 func (s *slot) letGo(self *banyan.Self, t *tenure) {
-	log, to := s.p.node.Logger(), s.heir()
+	log, to := logqueue.Of(s.p.node), s.heir()
 	if to == "" || s.barred.After(time.Now()) { // whoever is next may have the same trouble: they are to compete
 		if err := s.p.names.Unregister(self, s.d.key()); err != nil && !errors.Is(err, db.ErrNoName) {
 			log.Warn("place: releasing a name failed", "name", s.d.name, "error", err)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -244,7 +245,7 @@ func (a *activation) completeIndexes(ctx context.Context) error {
 		r.Index, err = a.d.indexEntries(decoded.value)
 	}
 	if err != nil {
-		a.tenure.p.node.Logger().Error("entity cannot be indexed", "name", a.name, "error", err,
+		logqueue.Of(a.tenure.p.node).Error("entity cannot be indexed", "name", a.name, "error", err,
 			"remedy", `the index stays incomplete: fix its function, or use "banyan entity set" or "banyan entity delete"`)
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -166,6 +167,9 @@ func (r *jobRunner) outwait(run queue.Run, result jobResult) {
 func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 	o := r.o
 	poll.Run, poll.Wait = run.ID, pollWait
+	if poll.Returned && r.running != nil {
+		poll.Wait = stuckPoll / 2
+	}
 	for failures := 0; ; {
 		result, err := banyan.Call(o.context, At(run.Node).at, poll, banyan.Timeout(pollWait+store.Timeout))
 		if err == nil && (result.State != runRunning || result.Acquitted) {
@@ -194,7 +198,7 @@ func (r *jobRunner) finish(p dueJob, run queue.Run, result jobResult) bool {
 	}
 	defer p.c.Work(-1)
 	if result.State == runUnknown {
-		r.o.p.node.Logger().Warn("node died while it ran a job", append(attrsOf(p.Item), "ran_on", run.Node, "deaths", p.Deaths+1)...)
+		logqueue.Of(r.o.p.node).Warn("node died while it ran a job", append(attrsOf(p.Item), "ran_on", run.Node, "deaths", p.Deaths+1)...)
 	}
 	r.record(p, result)
 	return true
@@ -241,7 +245,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	if report := r.d.job.onFailure; report != nil && c.answerable() {
 		m, err := report(carry.Set(item.Carried).Into(context.Background()), item.Data, errors.New(item.Error))
 		if err == nil {
-			c.p.node.Logger().Warn("job failed for good, reporting to its sender", append(attrsOf(item), "error", item.Error)...)
+			logqueue.Of(c.p.node).Warn("job failed for good, reporting to its sender", append(attrsOf(item), "error", item.Error)...)
 			c.Replace(p.Parcel, c.toSender(item, m), queue.AsNew)
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
@@ -131,7 +132,7 @@ func (o *office) announceCron(t *jobType) {
 			return
 		}
 		if tries%60 == 10 {
-			o.p.node.Logger().Warn("cron schedule is not set, retrying", "job", t.d.name, "error", err)
+			logqueue.Of(o.p.node).Warn("cron schedule is not set, retrying", "job", t.d.name, "error", err)
 		}
 	}
 }
@@ -155,7 +156,7 @@ func (m cronTime) Cast(_ *desk, self *banyan.Self) error {
 	a := activationOf(self)
 	t := a.tenure.p.office.jobs[m.Job]
 	if t == nil || t.cron == "" { // the reminder stays, since this may be the old build of a deploy
-		a.tenure.p.node.Logger().Info("cron job skipped: this build does not declare it", "job", m.Job)
+		logqueue.Of(a.tenure.p.node).Info("cron job skipped: this build does not declare it", "job", m.Job)
 		return nil
 	}
 	job := &Job[time.Time]{t}

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
@@ -45,6 +46,7 @@ type execution struct {
 	result   jobResult     // set before done is closed
 	returned chan struct{} // closed when the function has; it stays in runs until then
 	fetched  bool          // guarded by executor.mu
+	polled   atomic.Bool   // a holder has asked for it since outlast last checked
 
 	// acquitted is closed once earlier deaths no longer count against the job.
 	// onAcquit, if it is set before run, is called then.
@@ -213,10 +215,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	close(e.done)
 	x.changed.Tell()
 	if finished(); stuck != nil {
-		select { // it still counts toward the limits
-		case <-stuck:
-		case <-x.o.life.Done():
-		}
+		x.o.runner(item.Name).outlast(e, item, stuck)
 		release()
 		x.forget(e, keepResult)
 	}
@@ -242,7 +241,7 @@ func (x *executor) call(e *execution, job *runningJob, item store.Item) (stuck <
 		}
 	}
 	if panicked != nil {
-		x.o.p.node.Logger().Error("job panicked", "job", item.Name, "id", item.ID, "panic", panicked.Value, "stack", panicked.Stack)
+		logqueue.Of(x.o.p.node).Error("job panicked", "job", item.Name, "id", item.ID, "panic", panicked.Value, "stack", panicked.Stack)
 		return nil, &banyan.PanicError{Value: panicked.Value}
 	}
 	return nil, err
@@ -350,6 +349,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 		}
 		o.spawn(func() { x.run(e, *m.Item, m.Answerable, func() { x.forget(e, keepResult) }) })
 	}
+	e.polled.Store(true)
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
 		defer cancel()

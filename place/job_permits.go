@@ -9,10 +9,13 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
 	"github.com/banyan-go/banyan/place/internal/queue"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // A runner whose type has Limit, LimitBy or Rate starts jobs only as the desk of the type grants permits. Package
@@ -68,6 +71,50 @@ func (r *jobRunner) permitKey(lane string) string {
 	return lane
 }
 
+// stuckPoll is how often a worker checks that a holder still counts its stuck job. Two checks must fit into the time
+// for which the permits of a holder outlast it.
+const stuckPoll = time.Second
+
+// outlast waits for a function that has not returned after its timeout. Such a job still counts toward the limits, but
+// its row no longer names the attempt. So if its holder stops, no other can take over the permit, and the worker does.
+func (r *jobRunner) outlast(e *execution, item store.Item, returned <-chan *guard.Panic) {
+	var checks <-chan time.Time
+	if r.remote() && r.running != nil {
+		ticker := time.NewTicker(stuckPoll)
+		defer ticker.Stop()
+		checks = ticker.C
+	}
+	for {
+		select {
+		case <-returned:
+			return
+		case <-r.o.life.Done():
+			return
+		case <-checks:
+		}
+		if !e.polled.Swap(false) {
+			checks = nil
+			key := r.permitKey(item.Lane())
+			r.count(key, 1)
+			defer r.count(key, -1)
+		}
+	}
+}
+
+// count changes the number of attempts under way with a key.
+func (r *jobRunner) count(key string, change int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.active += change
+	if r.running != nil {
+		r.running[key] += change
+		if r.running[key] == 0 {
+			delete(r.running, key)
+		}
+	}
+	r.dispatch(true)
+}
+
 // nextReport returns what the runner has and wants. With mu held.
 func (r *jobRunner) nextReport() permit.Report {
 	r.reports++
@@ -109,7 +156,7 @@ func (r *jobRunner) askForPermits() {
 		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report, r.remote()}, banyan.Timeout(permitTime))
 		if settled = idle; err != nil {
 			if failures++; failures%60 == 10 {
-				o.p.node.Logger().Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
+				logqueue.Of(o.p.node).Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
 			}
 			pace.Sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))
 			continue

@@ -195,14 +195,7 @@ func (r *jobRunner) start(p dueJob) {
 	r.o.spawn(func() {
 		r.attempt(p, func() { settle(0) })
 		settle(1)
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if r.active--; r.running != nil {
-			if r.running[key]--; r.running[key] == 0 {
-				delete(r.running, key)
-			}
-		}
-		r.dispatch(true)
+		r.count(key, -1)
 	})
 }
 

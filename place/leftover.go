@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
@@ -116,7 +117,7 @@ func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]banyan.
 		}
 	}
 	if lost > 0 {
-		p.node.Logger().Error("casts lost: they cannot be sent to another node", "name", t.name, "messages", lost, "error", why)
+		logqueue.Of(p.node).Error("casts lost: they cannot be sent to another node", "name", t.name, "messages", lost, "error", why)
 	}
 	if len(b.parts) == 0 {
 		return
@@ -238,7 +239,7 @@ func (p *Placer) collect(t *tenure, from []banyan.Atom, newLeftover leftoverFunc
 			from = append(from, next)
 		}
 		if !done {
-			p.node.Logger().Warn("previous holder does not answer: starting without its queued casts", "name", t.name, "holder", node)
+			logqueue.Of(p.node).Warn("previous holder does not answer: starting without its queued casts", "name", t.name, "holder", node)
 			if late != nil {
 				p.work.Go(func() { p.fetch(ctx, node, q, keepLeft, func(notes []leftNote) { late(ctx, notes) }) })
 			}
@@ -299,7 +300,7 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (ba
 		}
 	}
 	if err != nil {
-		p.node.Logger().Error("cast lost: it cannot be decoded", "name", name, "key", n.Key, "message", n.Name, "error", err)
+		logqueue.Of(p.node).Error("cast lost: it cannot be decoded", "name", name, "key", n.Key, "message", n.Name, "error", err)
 	}
 	*hooks.Carried(&l) = carry.Set(n.Carried)
 	if n.Timer {

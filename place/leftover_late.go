@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/hint"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -98,7 +99,7 @@ func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) { //lint:a
 }
 
 func (p *Placer) lostLate(id entityID, n int, err error) {
-	p.node.Logger().Error("place: messages lost: they arrived after their entity had moved", "name", id.kind.entityName(id.key), "messages", n, "error", err)
+	logqueue.Of(p.node).Error("place: messages lost: they arrived after their entity had moved", "name", id.kind.entityName(id.key), "messages", n, "error", err)
 }
 
 // sendAfter sends late notes after their entities. Those of a shard stay in order.
@@ -113,7 +114,7 @@ func (p *Placer) sendAfter(life context.Context) {
 			tick.Reset(formerTime)
 			p.former.age()
 			if _, dropped := p.left.sweep(); dropped > 0 {
-				p.node.Logger().Error("casts lost: the next holder did not fetch them", "messages", dropped)
+				logqueue.Of(p.node).Error("casts lost: the next holder did not fetch them", "messages", dropped)
 			}
 		case first := <-p.late:
 			shards := map[*localChild][]lateNote{}

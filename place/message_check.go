@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/readmostly"
 	"github.com/banyan-go/banyan/internal/turn"
 )
@@ -44,7 +45,7 @@ func (a *activation) reportLocalMessage(m turn.Message) {
 	if a.d.isShard || !p.localMessages.add(localMessage{m.WireError.Error(), failsTest}) {
 		return
 	}
-	p.node.Logger().Warn("message cannot be sent between nodes", "name", a.name, "message", m.Type, "error", m.WireError)
+	logqueue.Of(p.node).Warn("message cannot be sent between nodes", "name", a.name, "message", m.Type, "error", m.WireError)
 	if failsTest {
 		p.strict(fmt.Errorf("place: %s: a message would fail between nodes: %w", a.name, m.WireError))
 	}

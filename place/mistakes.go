@@ -8,6 +8,7 @@ import (
 	"reflect"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Some mistakes fail nothing, and show only when data is missing. A node logs each of them once.
@@ -34,7 +35,7 @@ func noteRemind(self *banyan.Self, name string, message reflect.Type, err error)
 // warnOfFailedReminder is called for a turn that has succeeded.
 func (a *activation) warnOfFailedReminder() {
 	if f := a.failedReminder; f != nil && a.firstWarning("remind", f.message) {
-		a.tenure.p.node.Logger().Warn("turn completed although Remind failed", "name", a.name, "reminder", f.name, "error", f.err,
+		logqueue.Of(a.tenure.p.node).Warn("turn completed although Remind failed", "name", a.name, "reminder", f.name, "error", f.err,
 			"remedy", "return the error of Remind from the handler")
 	}
 }
@@ -42,7 +43,7 @@ func (a *activation) warnOfFailedReminder() {
 // warnOfDetachedPost is called for a post that is not part of a turn.
 func warnOfDetachedPost(ctx context.Context, message reflect.Type) {
 	if a, _ := hooks.Bypassed(ctx).(*activation); a != nil && a.d.inRows() && a.firstWarning("post", message) {
-		a.tenure.p.node.Logger().Warn("post with self.Context() does not commit with its turn", "name", a.name,
+		logqueue.Of(a.tenure.p.node).Warn("post with self.Context() does not commit with its turn", "name", a.name,
 			"message", fmt.Sprint(message), "remedy", "pass self to Post")
 	}
 }

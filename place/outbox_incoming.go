@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -77,7 +78,7 @@ func (o *office) moveIncoming() bool {
 	// The item of a long transaction must not make its shard look stalled.
 	moved, found, err := o.p.store.MoveIncoming(ctx, func() int64 { return o.nextTime() - maxPostedAge.Microseconds()/2 })
 	if failing := err != nil && ctx.Err() == nil; !o.incomingFails.Swap(failing) && failing {
-		o.p.node.Logger().Warn("posts and jobs of SQL transactions are delayed", "error", err)
+		logqueue.Of(o.p.node).Warn("posts and jobs of SQL transactions are delayed", "error", err)
 	}
 	for at, item := range moved {
 		if d := o.receivers[cmp.Or(item.To, deskKind)]; d != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -174,7 +175,7 @@ func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait t
 // logRetry logs the attempts whose number is a power of two.
 func (c *courier) logRetry(i store.Item, attempts int, cause string) {
 	if attempts&(attempts-1) == 0 && c.Running().Err() == nil {
-		c.p.node.Logger().Warn("post or job failed, retrying", append(attrsOf(i), "attempts", attempts, "error", cause)...)
+		logqueue.Of(c.p.node).Warn("post or job failed, retrying", append(attrsOf(i), "attempts", attempts, "error", cause)...)
 	}
 }
 
@@ -188,7 +189,7 @@ func attrsOf(i store.Item) []any { //lint:any as slog takes them
 // bury replaces a parcel with a dead letter.
 func (c *courier) bury(p *queue.Parcel, item store.Item) {
 	c.keepOtherLetter(&item)
-	c.p.node.Logger().Error("post or job became a dead letter", append(attrsOf(item), "attempts", item.Attempts, "error", item.Error)...)
+	logqueue.Of(c.p.node).Error("post or job became a dead letter", append(attrsOf(item), "attempts", item.Attempts, "error", item.Error)...)
 	c.Replace(p, item, queue.AsDead)
 	c.p.office.poke()
 }

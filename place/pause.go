@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -60,7 +61,7 @@ func (m pauseJobs) Call(s *remoteServer, self *banyan.Self) (bool, error) {
 		if err != nil {
 			return false, fmt.Errorf("place: job %q: %w", m.Job, err)
 		}
-		p.node.Logger().Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
+		logqueue.Of(p.node).Info("job type paused or resumed", "job", m.Job, "paused", m.Paused)
 		o.pauses.changed()
 		for member := range p.cluster.Members() {
 			if !member.State.Over() && member.Name != p.node.Name() {

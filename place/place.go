@@ -19,7 +19,9 @@ import (
 	"github.com/banyan-go/banyan/internal/clockguard"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -42,6 +44,7 @@ type Placer struct {
 	formats  []*format
 	office   *office
 	latency  *latency.Recorder
+	pressure *pressure.Gauge
 	caller   caller
 	exports  exports
 	watching subscriptions
@@ -94,6 +97,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	p.cluster = membership{c, clockguard.New(p.node, clockHost{p, time.Now()})}
 	p.store = store.Open(ctx, d, p.clock)
 	p.office, p.caller.id, p.latency = newOffice(p), rand.Uint64(), latency.Of(p.node)
+	p.pressure = pressure.Of(p.node)
 	fail := func(err error) (*Placer, error) {
 		p.office.close()
 		p.store.Close()
@@ -149,7 +153,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	}
 	for _, x := range given {
 		for _, w := range warnings(x) {
-			p.node.Logger().Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
+			logqueue.Of(p.node).Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
 		}
 	}
 	if p.names, err = db.StartNames(d, p.node); err != nil {
@@ -241,7 +245,7 @@ func (p *Placer) closeBy(jobs context.Context) {
 	p.store.Close() // first: it ends the commits that couriers wait for
 	p.office.close()
 	if n, dropped := p.left.sweep(); n+dropped > 0 {
-		p.node.Logger().Error("place: queued entity messages lost: drain the node before stopping it", "messages", n+dropped)
+		logqueue.Of(p.node).Error("place: queued entity messages lost: drain the node before stopping it", "messages", n+dropped)
 	}
 	for _, end := range p.fences {
 		end()

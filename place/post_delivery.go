@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -128,7 +129,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	a.causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
-		a.tenure.p.node.Logger().Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
+		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
 		a.restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {

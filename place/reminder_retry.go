@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -46,7 +47,7 @@ func (a *activation) backOff(r store.Reminder, cause error, message string) {
 	o.failures.Add(1)
 	o.failing.Note(key, b.Count, wait)
 	if name, _ := splitReminder(r); b.Count&(b.Count-1) == 0 {
-		o.p.node.Logger().Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.Count, "error", s.Text)
+		logqueue.Of(o.p.node).Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.Count, "error", s.Text)
 	}
 }
 
@@ -136,7 +137,7 @@ func (a *activation) bury(r store.Reminder, next time.Time, history retry) {
 	letter.Direct = true
 	a.changes.Items, a.itemsSize = append(a.changes.Items, letter), a.itemsSize+letter.Size()
 	name, _ := splitReminder(r)
-	o.p.node.Logger().Error("reminder became a dead letter", "name", a.name, "reminder", name, "id", letter.ID,
+	logqueue.Of(o.p.node).Error("reminder became a dead letter", "name", a.name, "reminder", name, "id", letter.ID,
 		"attempts", letter.Attempts, "error", letter.Error)
 }
 

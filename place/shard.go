@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -45,6 +46,7 @@ type entity struct {
 	ready bool
 	began time.Time // of a
 
+	queuedAt  time.Time // since when it has waited for the budget of starts, or zero
 	waiting   []waiter
 	deletions []deletion
 	left      []banyan.Leftover // casts that follow those of a
@@ -64,7 +66,8 @@ type entity struct {
 
 // waiter is a caller that needs the entity's process.
 type waiter struct {
-	reply pidReply
+	reply    pidReply
+	deadline time.Time // zero if it has none
 	wakeForProcess
 }
 
@@ -116,11 +119,12 @@ func (m wakeEntity) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
 }
 
 func (m wakeForProcess) Call(s *shard, self *banyan.Self) (banyan.PID, error) {
-	return s.wake(m, func() pidReply { return banyan.Defer[banyan.PID](self) })
+	deadline, _ := self.Deadline()
+	return s.wake(m, deadline, func() pidReply { return banyan.Defer[banyan.PID](self) })
 }
 
 // wake returns the process of a key, or calls later and answers when there is one.
-func (s *shard) wake(m wakeForProcess, later func() pidReply) (banyan.PID, error) {
+func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply) (banyan.PID, error) {
 	e, err := s.requested(m.Key)
 	if err != nil {
 		return banyan.PID{}, err
@@ -138,7 +142,7 @@ func (s *shard) wake(m wakeForProcess, later func() pidReply) (banyan.PID, error
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
 		return pid, nil
 	}
-	e.waiting = append(e.waiting, waiter{later(), m})
+	e.waiting = append(e.waiting, waiter{later(), deadline, m})
 	s.advance(e)
 	return banyan.PID{}, nil
 }
@@ -254,7 +258,7 @@ func (s *shard) advance(e *entity) {
 	case len(e.deletions) > 0:
 		s.start(e, e.deletions[0].purpose)
 	case len(e.waiting) > 0:
-		s.start(e, forMessage)
+		s.startForCallers(e)
 	default:
 		s.rest(e)
 	}
@@ -430,7 +434,7 @@ func (s *shard) deleted(e *entity, a *activation) {
 
 func (s *shard) failedToStart(e *entity, err error) {
 	s.local.figures.failed.Add(1)
-	s.p.node.Logger().Error("entity failed to start", "name", s.kind.entityName(e.key), "error", err)
+	logqueue.Of(s.p.node).Error("entity failed to start", "name", s.kind.entityName(e.key), "error", err)
 	e.err, e.failedAt = err, time.Now()
 	if e.failures++; e.failures >= maxFailedStarts && len(e.left) > 0 {
 		s.dropCasts(e, err)
@@ -442,7 +446,7 @@ func (s *shard) failedToStart(e *entity, err error) {
 }
 
 func (s *shard) dropCasts(e *entity, cause error) {
-	s.p.node.Logger().Error("casts dropped: their entity keeps failing", "name", s.kind.entityName(e.key), "messages", len(e.left), "error", cause)
+	logqueue.Of(s.p.node).Error("casts dropped: their entity keeps failing", "name", s.kind.entityName(e.key), "messages", len(e.left), "error", cause)
 	e.left, e.crashes = nil, 0
 }
 

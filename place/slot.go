@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -179,7 +180,7 @@ func (s *slot) compete(self *banyan.Self) (token db.Token, wait time.Duration, e
 		s.told = false
 		return token, turnTime, nil // this node has not heard of it yet
 	case !s.told:
-		s.p.node.Logger().Warn("place: cannot acquire a name from the database", "name", s.d.name, "error", err)
+		logqueue.Of(s.p.node).Warn("place: cannot acquire a name from the database", "name", s.d.name, "error", err)
 	}
 	s.told = true
 	return token, idleTime, nil
@@ -234,7 +235,7 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 		t.kill() // if the slot's process ends by a panic
 		s.holds.Store(false)
 	}()
-	s.p.node.Logger().Debug("singleton started", "name", s.d.name, "token", token.Value())
+	logqueue.Of(s.p.node).Debug("singleton started", "name", s.d.name, "token", token.Value())
 	left, err := s.keep(self, t)
 	if t.outbox != nil {
 		t.outbox.Finish(context.WithoutCancel(self))
@@ -273,7 +274,7 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 			moveErr = nil
 		} else if a.Exit(startErr); t.valid() && a.reason != errStartAborted {
 			s.failure.set(a.reason)
-			s.p.node.Logger().Error("place: process failed to start", "name", s.d.name, "error", a.reason)
+			logqueue.Of(s.p.node).Error("place: process failed to start", "name", s.d.name, "error", a.reason)
 		}
 		err = s.watch(self, a)
 		if errors.Is(a.reason, errRestart) {
@@ -323,7 +324,7 @@ func (s *slot) bar(took time.Duration) {
 	others := time.Duration(len(s.p.candidates(s.d)) - 1)
 	s.penalty = min(max(2*s.penalty, firstPenalty, others*took), lastPenalty)
 	s.barred = now.Add(s.penalty)
-	s.p.node.Logger().Error("place: process keeps exiting, another node may take over", "name", s.d.name, "for", s.penalty)
+	logqueue.Of(s.p.node).Error("place: process keeps exiting, another node may take over", "name", s.d.name, "for", s.penalty)
 }
 
 // able reports whether the node is one that may run it.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // A strict node warns about a turn that changes an unexported field of a saved state. Such fields also hold
@@ -48,7 +49,7 @@ func (a *activation) checkUnsaved() {
 		}
 		state := reflect.TypeOf(a.state)
 		if _, warned := p.formats[0].unsaved.warned.LoadOrStore(unsavedField{state, fields[i].Name}, true); !warned {
-			p.node.Logger().Warn("unexported field is changed but not saved", "name", a.name, "state", state.String(),
+			logqueue.Of(p.node).Warn("unexported field is changed but not saved", "name", a.name, "state", state.String(),
 				"field", fields[i].Name, "message", a.message,
 				"remedy", "export the field, or tag it `place:\"-\"` if it need not survive a restart")
 		}

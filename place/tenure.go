@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/logs"
 	"github.com/banyan-go/banyan/place/internal/pace"
@@ -117,7 +118,7 @@ func (t *tenure) await(ctx context.Context, n int) error {
 
 // reportLoss logs changes that were acknowledged and could not be saved, and keeps the error for Move and Drain.
 func (t *tenure) reportLoss(name string, cause error) {
-	t.p.node.Logger().Error("state changes lost: the last save failed", "name", name, "error", cause)
+	logqueue.Of(t.p.node).Error("state changes lost: the last save failed", "name", name, "error", cause)
 	err := fmt.Errorf("%q: %w: %w", name, ErrNotSaved, cause)
 	if t.p.cluster.Self().State == cluster.Draining {
 		t.p.losses.add(err)

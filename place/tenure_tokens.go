@@ -2,7 +2,11 @@
 
 package place
 
-import "context"
+import (
+	"context"
+
+	"github.com/banyan-go/banyan/internal/logqueue"
+)
 
 // renewTokens is called when a Store refuses a valid token, because it has higher ones of an earlier database. It
 // raises the tokens to the clock, and gives up the node's name to get a new token. It does so once for each name,
@@ -15,7 +19,7 @@ func (t *tenure) renewTokens(d *declaration) {
 	if _, done := p.renewed.LoadOrStore(name, true); done {
 		return
 	}
-	p.node.Logger().Warn("a store has the tokens of an earlier database, raising tokens", "name", t.name)
+	logqueue.Of(p.node).Warn("a store has the tokens of an earlier database, raising tokens", "name", t.name)
 	p.work.Go(func() {
 		ctx, cancel := context.WithTimeout(p.node.Context(p.life), patience)
 		defer cancel()

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/internal/clockguard"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
@@ -34,8 +36,9 @@ type treePlanner struct {
 	lines        map[banyan.Atom]*line
 	orders       atomic.Uint64 // the number of the last message with orders
 	heard        map[banyan.Atom]reported
-	pause        time.Duration // the last one after too many restarts
-	failed       time.Time     // when that was
+	lapsed       map[banyan.Atom]time.Time // since when a node that is alive has had no agent
+	pause        time.Duration             // the last one after too many restarts
+	failed       time.Time                 // when that was
 	asked        []asked
 	splitFailure string // see ShardCount
 	// homeless is how many children had no node when that was logged last.
@@ -69,7 +72,8 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	}
 	p := v.(*Placer)
 	pl := &treePlanner{p: p, local: p.trees[t], began: time.Now(), lines: map[banyan.Atom]*line{},
-		heard: map[banyan.Atom]reported{}, store: treeStore{p.db, p.treeRows, t.Name(), Token(self).Value()}}
+		lapsed: map[banyan.Atom]time.Time{},
+		heard:  map[banyan.Atom]reported{}, store: treeStore{p.db, p.treeRows, t.Name(), Token(self).Value()}}
 	pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner)
 	err := aside(self, func(ctx context.Context) error {
 		head, rows, err := pl.store.claim(ctx)
@@ -91,7 +95,7 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	}
 	if k := p.kindWith(t); k != nil && p.kinds[k].space != nil {
 		self.Go(func(ctx context.Context) error {
-			p.kinds[k].space.Migrate(ctx, p.node.Logger())
+			p.kinds[k].space.Migrate(ctx, logqueue.Of(p.node))
 			return nil
 		})
 	}
@@ -145,13 +149,13 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 		pl.tell(orders)
 		if len(changes) == 0 && pl.local.t.wave > 0 {
 			var busy bool
-			if changes, busy = pl.state.Reshard(func(c *planner.Child, into int, step planner.SplitStep) { pl.split(self, c, into, step) }); !busy {
+			if changes, busy = pl.state.Reshard(see, func(c *planner.Child, into int, step planner.SplitStep) { pl.split(self, c, into, step) }); !busy {
 				changes = pl.state.Balance(see, time.Now())
 			}
 		}
 		if all += len(changes); len(changes) == 0 {
 			if all > 0 {
-				pl.p.node.Logger().Debug("placement plan changed", "tree", pl.store.tree, "changes", all)
+				logqueue.Of(pl.p.node).Debug("placement plan changed", "tree", pl.store.tree, "changes", all)
 			}
 			pl.warn(self)
 			pl.answer()
@@ -174,7 +178,7 @@ func (pl *treePlanner) warn(self *banyan.Self) {
 				why = fmt.Sprintf("%s: %s", node.Node, node.Why)
 			}
 		}
-		pl.p.node.Logger().Warn("place: no eligible node for some children of a tree", "tree", pl.store.tree, "children", n, "first", c.ID, "why", why)
+		logqueue.Of(pl.p.node).Warn("place: no eligible node for some children of a tree", "tree", pl.store.tree, "children", n, "first", c.ID, "why", why)
 	}
 	pl.homeless = n
 }
@@ -202,7 +206,12 @@ func (pl *treePlanner) write(self *banyan.Self, changes []planner.Change) error 
 
 // look finds out which nodes take part, and keeps a line to each.
 func (pl *treePlanner) look(self *banyan.Self) *planner.View {
-	see := &planner.View{Members: slices.Collect(pl.p.cluster.Members()), Agents: map[banyan.Atom]uint64{}}
+	see := &planner.View{Members: slices.Collect(pl.p.cluster.Members()), Agents: map[banyan.Atom]uint64{}, Returning: map[banyan.Atom]bool{}}
+	maps.DeleteFunc(pl.lapsed, func(node banyan.Atom, _ time.Time) bool {
+		_, known := pl.p.cluster.Member(node)
+		return !known
+	})
+	see.Busy = pl.p.pressure.High()
 	if pl.local.t.wave > 0 {
 		see.Updated = planner.Updated(see.Members, pl.p.clock.Now())
 	}
@@ -215,8 +224,10 @@ func (pl *treePlanner) look(self *banyan.Self) *planner.View {
 		h, ok := pl.p.names.WhereIs(agentKey(m.Name))
 		if !ok {
 			see.Early = see.Early || m.Usable() && time.Since(pl.local.began) < shyTime
+			see.Returning[m.Name] = pl.awaitsReturn(self, m)
 			continue
 		}
+		delete(pl.lapsed, m.Name)
 		held[m.Name] = h.Token
 		l := pl.lines[m.Name]
 		if l == nil || l.agent != h.Token {
@@ -259,6 +270,25 @@ func (pl *treePlanner) look(self *banyan.Self) *planner.View {
 	}
 	see.Rows = pl.locality(see)
 	return see
+}
+
+// returnTime is how long the shards of a node wait for it after its lease has lapsed.
+const returnTime = time.Second
+
+// awaitsReturn reports whether a member without an agent is about to have one again. That is so if the database has not
+// declared it down: its lease has only lapsed, as the leases of all nodes do after a common stall. Otherwise the first
+// node to return would get all shards, and most of them would have to move a second time.
+func (pl *treePlanner) awaitsReturn(self *banyan.Self, m cluster.Member) bool {
+	if m.State != cluster.Up || !pl.p.store.IsAlive(string(m.Name)) {
+		return false
+	}
+	since, known := pl.lapsed[m.Name]
+	if !known {
+		since = time.Now()
+		pl.lapsed[m.Name] = since
+		self.SendAfter(returnTime, wakeUp{})
+	}
+	return time.Since(since) < returnTime
 }
 
 var errStillThere = errors.New("it may still hold its name")
@@ -316,10 +346,10 @@ func (r report) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, error) {
 	switch rest {
 	case planner.RestFailed:
 		wait := pl.resumeLater(self)
-		pl.p.node.Logger().Error("place: restarting tree: restart intensity reached", "tree", pl.store.tree,
+		logqueue.Of(pl.p.node).Error("place: restarting tree: restart intensity reached", "tree", pl.store.tree,
 			"last", why, "pause", wait)
 	case planner.RestEnded:
-		pl.p.node.Logger().Info("place: stopping tree: its significant children have exited", "tree", pl.store.tree)
+		logqueue.Of(pl.p.node).Info("place: stopping tree: its significant children have exited", "tree", pl.store.tree)
 	}
 	pl.local.wake()
 	return "ok", nil

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -77,7 +78,7 @@ func (l *localKind) uniqueBuilds(ctx context.Context) (builds []store.Build, _ e
 		case slices.ContainsFunc(earlier, func(s store.Schema) bool { return bytes.Equal(s.Data, id) }):
 		case changes()[x] == nil:
 		case len(earlier) == 0: // an earlier release recorded nothing, and may have run this very function
-			l.p.node.Logger().Error("unique index does not match the stored states", "name", l.kind.d.name, "error", changes()[x])
+			logqueue.Of(l.p.node).Error("unique index does not match the stored states", "name", l.kind.d.name, "error", changes()[x])
 		default:
 			refusal = fmt.Errorf("%q: %w", l.kind.d.name, changes()[x])
 		}
@@ -109,7 +110,7 @@ func (l *localKind) changedFunctions(ctx context.Context) map[*index]error {
 		}
 	})
 	if err != nil {
-		l.p.node.Logger().Warn("unique indexes were not compared with the stored states", "name", l.kind.d.name, "error", err)
+		logqueue.Of(l.p.node).Warn("unique indexes were not compared with the stored states", "name", l.kind.d.name, "error", err)
 	}
 	return changed
 }

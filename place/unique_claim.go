@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -182,7 +183,7 @@ func (a *activation) claim(ctx context.Context, x store.IndexEntry, share bool) 
 			return next, c.Nonce == checked.Nonce || len(owners) == 1 && (len(c.Owners) == 0 || len(c.Owners) == 1 && isMe(c.Owners[0]))
 		})
 		if set && err == nil && len(next) > 1 {
-			l.p.node.Logger().Error("unique value is a duplicate", "name", a.name, "index", a.d.indexByID(x.Index).name,
+			logqueue.Of(l.p.node).Error("unique value is a duplicate", "name", a.name, "index", a.d.indexByID(x.Index).name,
 				"other", next[0].Key, "remedy", `change or delete all entities but one; "banyan entity duplicates" lists them`)
 		}
 		if set || err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -291,7 +292,7 @@ func (p *cleaning) free(e store.LogEntry) bool {
 			p.waits = true
 			return false
 		}
-		p.kind.Node.Logger().Warn("log entries are deleted although a consumer has not had them", "kind", p.kind.Name, "log", c.Log,
+		logqueue.Of(p.kind.Node).Warn("log entries are deleted although a consumer has not had them", "kind", p.kind.Name, "log", c.Log,
 			"consumer", c.Name, "reason", "this build does not declare the consumer, and the entries are more than 7 days old")
 		delete(p.positions, c)
 		p.forgotten = append(p.forgotten, c)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -87,7 +88,7 @@ func (f *Feeder) Run(ctx context.Context) {
 		}
 		f.setFailure(failure)
 		if err != nil && failures&(failures-1) == 0 && ctx.Err() == nil {
-			f.kind.Node.Logger().Warn("consumer failed, retrying", "log", f.ID.Log, "consumer", f.ID.Name, "attempts", failures, "error", guard.ErrorText(err))
+			logqueue.Of(f.kind.Node).Warn("consumer failed, retrying", "log", f.ID.Log, "consumer", f.ID.Name, "attempts", failures, "error", guard.ErrorText(err))
 		}
 		if (err != nil || !full && len(shares) < batchShards) && !pace.Sleep(ctx, pause) || ctx.Err() != nil {
 			return
@@ -189,14 +190,14 @@ func (f *Feeder) call(life context.Context, batch []store.LogEntry, shares []sha
 		}
 	}
 	defer time.AfterFunc(batchTime+cancelTime, func() {
-		f.kind.Node.Logger().Error("consumer did not return after its timeout", "log", f.ID.Log, "consumer", f.ID.Name)
+		logqueue.Of(f.kind.Node).Error("consumer did not return after its timeout", "log", f.ID.Log, "consumer", f.ID.Name)
 		f.setFailure("it did not return after its timeout")
 	}).Stop()
 	var err error
 	select {
 	case p := <-guard.Go(func() { err = f.run(ctx, batch) }):
 		if p != nil {
-			f.kind.Node.Logger().Error("consumer panicked", "log", f.ID.Log, "consumer", f.ID.Name, "panic", p.Value, "stack", p.Stack)
+			logqueue.Of(f.kind.Node).Error("consumer panicked", "log", f.ID.Log, "consumer", f.ID.Name, "panic", p.Value, "stack", p.Stack)
 			return &banyan.PanicError{Value: p.Value}
 		}
 		return err

@@ -16,6 +16,7 @@ const (
 	balanceAfter = 3 * time.Second // without a change among the nodes: in a rolling update nothing moves back and forth
 	balanceEvery = time.Second
 	balanceMoves = 4 // shards at one time
+	busyMoves    = 2 // likewise under pressure, with balanceEvery in between; a swap needs two
 )
 
 // balancer is the part of a kind's planner that gives a node its share of the shards after it has joined, and
@@ -67,7 +68,10 @@ func (s *Tree) Balance(see *View, now time.Time) (changes []Change) {
 			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.Rows)
 		}
 	}
-	b.moving = len(moves) > 0
+	if see.Busy {
+		moves = moves[:min(len(moves), busyMoves)]
+	}
+	b.moving = len(moves) > 0 && !see.Busy
 	for _, m := range moves {
 		changes = append(changes, s.Children[m.shard].with(func(r *TreeRow) { r.To = m.to }))
 	}

@@ -19,12 +19,15 @@ const splitsAtOnce = 2
 
 // Reshard calls start for the steps of splits that are due, and returns the rows to store. busy says that work is
 // left. The caller sets Child.Step to the step when that has succeeded.
-func (s *Tree) Reshard(start func(c *Child, into int, step SplitStep)) (changes []Change, busy bool) {
+func (s *Tree) Reshard(see *View, start func(c *Child, into int, step SplitStep)) (changes []Change, busy bool) {
 	into := s.Head.Into
 	if into == 0 {
 		return nil, false
 	}
 	free := splitsAtOnce
+	if see.Busy {
+		free = 1
+	}
 	for _, c := range s.Children {
 		if c.Step != splitIdle && c.Step != SplitDropped && (c.Step != SplitFinished || c.Row.Rest != RestSplit) {
 			free--

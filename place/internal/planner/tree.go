@@ -116,6 +116,10 @@ type View struct {
 	// Updated are the nodes that shards of entities go to in a rolling update; nil: there is none.
 	Updated []banyan.Atom
 	Rows    Locality
+	// Busy says that the planner's node is short of CPU. Fewer shards then move or split at a time.
+	Busy bool
+	// Returning has the nodes whose lease has lapsed, and that are about to renew it. Their shards wait for them.
+	Returning map[banyan.Atom]bool
 }
 
 // NewTree returns the state that the stored rows describe.
@@ -259,6 +263,9 @@ func (s *Tree) place(see *View, lost map[*Child]bool, stopping bool) (changes []
 		if (!ready || c.process != started) && !(c.nowhere && s.t.Rules.Strategy == supervisor.OneForOne) {
 			open = min(open, c.number)
 		}
+		if s.t.Wave > 0 && lost[c] && see.Returning[c.Row.Node] {
+			continue
+		}
 		if !ready && !c.MayRun() && !(see.Early && (c.Row.Node == "" || c.Row.Round != s.Head.Round)) {
 			list = append(list, c)
 		}
@@ -357,7 +364,8 @@ func (s *Tree) question(see *View, lost map[*Child]bool, also *Child) (
 		if c.Row.To != "" {
 			p.Prefer = append([][]banyan.Atom{{c.Row.To}}, p.Prefer...)
 		}
-		if c.wanted() && !lost[c] && (c.Row.To == "" || c.Row.To == c.Row.Node) && !slices.Contains(p.Avoid, c.Row.Node) {
+		stays := !lost[c] || s.t.Wave > 0 // a shard returns to its node, if that has an agent again
+		if c.wanted() && stays && (c.Row.To == "" || c.Row.To == c.Row.Node) && !slices.Contains(p.Avoid, c.Row.Node) {
 			p.On = c.Row.Node // it is started again where it was
 		}
 		numbers[c] = len(processes)

@@ -214,6 +214,9 @@ func (d *DB) poll(e event, check func() bool) {
 // SetStopping begins to hand this node's votes over, or takes that back.
 func (d *DB) SetStopping(on bool) { hooks.SetStopping(d.db, on) }
 
+// IsAlive reports whether the built-in database has not declared a node down, as far as this node knows.
+func (d *DB) IsAlive(node string) bool { return hooks.IsAlive(d.db, node) }
+
 // Removed is closed when this node begins to leave the database.
 func (d *DB) Removed() <-chan struct{} { return hooks.Removed(d.db) }
 

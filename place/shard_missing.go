@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"slices"
+
+	"github.com/banyan-go/banyan/place/internal/planner"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// MissingShards returns the names of the shards that run nowhere, as far as this node can tell without asking. It does
+// not rely on a planner, which may be the fault. A node without a lease cannot tell, and returns none.
+func (internals) MissingShards(p *Placer) (names []string) {
+	if p.agent == nil || !p.names.Held() {
+		return nil
+	}
+	for _, l := range p.kinds {
+		for _, c := range l.tree.current() {
+			if p.isMissing(l, c.at.Load(), c.part) {
+				names = append(names, c.d.name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// isMissing judges a shard by the last order for it, which may be nil.
+func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part) bool {
+	switch {
+	case o == nil:
+		return true
+	case o.Rest == planner.RestStopped: // by an operator
+		return false
+	case o.Node == p.node.Name():
+		_, running := l.running.Load(part)
+		return !running
+	}
+	agent, held := p.names.WhereIs(agentKey(o.Node))
+	return !held || agent.Token != o.Agent // the node of a valid order reports its own shards
+}
