@@ -5,89 +5,92 @@ package service
 import (
 	"container/list"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/sysmon"
+	"github.com/banyan-go/banyan/internal/pressure"
 )
 
-// A node that is short of CPU answers its lease's heartbeats late, because they wait behind the requests. So while many
-// requests are in progress, the service measures how long a new process waits for its first turn. If that approaches
-// what a lease can bear, it limits the number of requests in progress.
+// A node that is short of CPU answers its lease's heartbeats late, because they wait behind the requests. So the
+// requests in progress are always limited, and the limit follows the delay that package pressure measures.
 //
 // The other requests wait in a queue, in order of arrival. They use no CPU there, so a fixed number of clients only
 // sees longer response times. If requests keep arriving faster than they finish, the queue fills, and a request that
 // would wait for half of the queue timeout is refused on arrival. The other half absorbs stalls.
+//
+// A refusal needs CPU time as well: see refusal_pace.go.
 
 const (
-	// minAdmitted requests are always admitted, and need no measurements.
-	minAdmitted = 8
-	// A delay above maxDelay halves the limit, and one below half of that raises it by an eighth. A lease survives
-	// about a second, which four such delays in a row must not add up to.
-	maxDelay      = 100 * time.Millisecond
-	probeInterval = 10 * time.Millisecond
-
 	// defaultQueueTimeout is the default timeout of a call.
 	defaultQueueTimeout = 5 * time.Second
+	// rampTime is how long a request may wait for the limit to rise on a node that has CPU to spare, however short the
+	// queue timeout is.
+	rampTime = time.Second
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
 	rateWindow  = 250 * time.Millisecond
 	rateSamples = 20
-
-	overloaded sysmon.Kind = "overloaded"
 )
-
-// errOverloaded: the request was not handled, and may be sent again.
-var errOverloaded = fmt.Errorf("the node is overloaded: %w", banyan.ErrNotDelivered)
 
 // admission limits the requests in progress. The zero value admits all.
 type admission struct {
-	timeout time.Duration // in the queue; 0: there is no queue
-	busy    chan struct{} // more than minAdmitted are active; has capacity 1
-	active  atomic.Int64  // written with mu held
+	gauge   *pressure.Gauge
+	timeout time.Duration // in the queue, under pressure
 	refused atomic.Uint64
 
-	mu    sync.Mutex
-	limit int64 // 0: none
+	mu     sync.Mutex
+	active int
+	limit  pressure.Limit
 	// queue has a chan struct{} for each waiting request, which is closed to admit it. It is empty below the limit.
 	queue       list.List
 	queuedSince time.Time // when the queue was last empty
-	rate        throughput
+	// finished counts the requests that have left in this round, and peak is the highest value of active.
+	finished, peak int
+	rate           throughput
+}
+
+// start begins to limit the requests. Call it before any is served.
+func (a *admission) start(gauge *pressure.Gauge, queueTimeout time.Duration) {
+	a.gauge = gauge
+	a.timeout = queueTimeout
+	a.limit = pressure.Burst
+	gauge.OnRound(a.adjust)
 }
 
 // enter reports whether a request may begin, and waits in the queue if necessary. If so, call leave afterwards.
 func (a *admission) enter(ctx context.Context) bool {
 	a.mu.Lock()
-	if a.hasCapacity() {
-		active := a.active.Add(1)
+	if a.gauge == nil || a.active < int(a.limit) {
+		a.admit()
+		busy := a.gauge != nil && a.active > pressure.Least
 		a.mu.Unlock()
-		if active > minAdmitted {
-			select {
-			case a.busy <- struct{}{}:
-			default:
-			}
+		if busy {
+			a.gauge.Measure()
 		}
 		return true
 	}
-	now := time.Now()
-	if a.queueFull(now) {
+	high := a.gauge.High()
+	if high && a.queueFull() {
 		a.mu.Unlock()
 		a.refused.Add(1)
 		return false
 	}
 	if a.queue.Len() == 0 {
-		a.queuedSince = now
+		a.queuedSince = time.Now()
 	}
 	admitted := make(chan struct{})
 	position := a.queue.PushBack(admitted)
 	a.mu.Unlock()
+	a.gauge.Measure()
 
-	timer := time.NewTimer(a.timeout)
+	timeout := a.timeout
+	if !high {
+		timeout = max(timeout, rampTime)
+	}
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-admitted:
@@ -103,137 +106,86 @@ func (a *admission) enter(ctx context.Context) bool {
 	default:
 	}
 	a.queue.Remove(position)
-	if ctx.Err() == nil {
-		a.refused.Add(1)
-	}
+	a.refused.Add(1)
 	return false
+}
+
+// admit is called with mu held.
+func (a *admission) admit() {
+	a.active++
+	a.peak = max(a.peak, a.active)
 }
 
 func (a *admission) leave() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active.Add(-1)
-	a.rate.finished++
+	a.active--
+	a.finished++
 	a.admitQueued()
 }
 
-// hasCapacity reports whether another request may be in progress. With mu held.
-func (a *admission) hasCapacity() bool { return a.limit == 0 || a.active.Load() < a.limit }
-
 // admitQueued starts waiting requests up to the limit. With mu held.
 func (a *admission) admitQueued() {
-	for a.queue.Len() > 0 && a.hasCapacity() {
-		a.active.Add(1)
-		close(a.queue.Remove(a.queue.Front()).(chan struct{}))
+	for a.queue.Len() > 0 && a.active < int(a.limit) {
+		a.admitFirst()
 	}
 }
 
-// queueFull reports whether a new request is unlikely to start in time. Until a queue has lasted for a while, the
+// admitFirst is called with mu held.
+func (a *admission) admitFirst() {
+	a.admit()
+	close(a.queue.Remove(a.queue.Front()).(chan struct{}))
+}
+
+// queueFull reports whether a new request is unlikely to start in time. Until a queue has lasted for a whole sample, the
 // throughput shows the earlier load and not what the node can do. With mu held.
-func (a *admission) queueFull(now time.Time) bool {
+func (a *admission) queueFull() bool {
 	n := a.queue.Len()
 	switch {
 	case a.timeout == 0 || n >= maxQueued:
 		return true
-	case n == 0 || now.Sub(a.queuedSince) < min(a.timeout/4, 2*rateWindow):
+	case n == 0 || a.rate.sampledFrom.Before(a.queuedSince):
 		return false
 	}
 	return float64(n) >= a.rate.perSecond()*a.timeout.Seconds()/2
 }
 
-// throughput measures how many requests finish per second.
-type throughput struct {
-	since    time.Time // of the open window
-	finished int       // in it
-	samples  [rateSamples]float64
+// adjust sets the limit after a round.
+func (a *admission) adjust(r pressure.Round) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.rate.add(time.Now(), a.finished)
+	a.limit.Adjust(r, a.peak, a.finished)
+	a.admitQueued()
+	if a.finished == 0 && a.queue.Len() > 0 { // handlers that wait, such as long polls, must not block all others
+		a.admitFirst()
+	}
+	a.finished = 0
+	a.peak = a.active
+	if a.queue.Len() > 0 {
+		a.gauge.Measure()
+	}
 }
 
-func (t *throughput) sample(now time.Time) {
-	if took := now.Sub(t.since); took >= rateWindow {
-		copy(t.samples[1:], t.samples[:])
-		t.samples[0] = float64(t.finished) / took.Seconds()
-		t.since, t.finished = now, 0
+// throughput measures how many requests finish per second.
+type throughput struct {
+	since       time.Time // of the open window
+	finished    int       // in it
+	samples     [rateSamples]float64
+	sampledFrom time.Time // when the window of the newest sample began
+}
+
+func (t *throughput) add(now time.Time, finished int) {
+	t.finished += finished
+	took := now.Sub(t.since)
+	if took < rateWindow {
+		return
 	}
+	copy(t.samples[1:], t.samples[:])
+	t.samples[0] = float64(t.finished) / took.Seconds()
+	t.sampledFrom = t.since
+	t.since = now
+	t.finished = 0
 }
 
 func (t *throughput) perSecond() float64 { return slices.Max(t.samples[:]) }
-
-// nextLimit returns the limit after a delay was measured.
-func nextLimit(limit, active int64, delay time.Duration) int64 {
-	switch {
-	case delay > maxDelay && limit == 0:
-		return max(active/2, minAdmitted)
-	case delay > maxDelay:
-		return max(min(limit, active)/2, minAdmitted)
-	case limit == 0 || delay > maxDelay/2:
-		return limit
-	case limit > 4*active: // the load has gone
-		return 0
-	}
-	return limit + limit/8
-}
-
-// regulate sets the limit until ctx is done. probe returns when new work has had its turn.
-func (a *admission) regulate(ctx context.Context, probe func()) {
-	timer := time.NewTimer(probeInterval)
-	defer timer.Stop()
-	for limited := false; ; {
-		if !limited {
-			select {
-			case <-a.busy:
-			case <-ctx.Done():
-				return
-			}
-			a.mu.Lock()
-			a.rate.sample(time.Now()) // the next sample must not include the idle time
-			a.mu.Unlock()
-		}
-		began := time.Now()
-		timer.Reset(probeInterval)
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return
-		}
-		probe()
-		limited = a.adjust(time.Since(began) - probeInterval)
-	}
-}
-
-// adjust takes in a measured delay, and reports whether there is a limit now.
-func (a *admission) adjust(delay time.Duration) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.rate.sample(time.Now())
-	a.limit = nextLimit(a.limit, a.active.Load(), delay)
-	a.admitQueued()
-	return a.limit != 0
-}
-
-// watchLoad starts admission control, and an alarm for refused requests. Call it before requests are served.
-func (s *Service) watchLoad(ctx context.Context, m *sysmon.Monitor, queueTimeout time.Duration) {
-	a := &s.admission
-	a.busy, a.timeout = make(chan struct{}, 1), queueTimeout
-	go a.regulate(ctx, func() { // exits with ctx
-		ran := make(chan struct{})
-		if _, err := banyan.Go(s.Node, func(*banyan.Self) error { close(ran); return nil }); err == nil {
-			select {
-			case <-ran:
-			case <-ctx.Done():
-			}
-		}
-	})
-	var before uint64
-	var last time.Time
-	m.AddSource(func(now time.Time) []sysmon.Reading {
-		if refused := a.refused.Load(); refused != before {
-			before, last = refused, now
-		}
-		if now.Sub(last) > 10*time.Second {
-			return nil
-		}
-		return []sysmon.Reading{{Kind: overloaded, On: "http", Over: true,
-			Text:   fmt.Sprintf("the node is short of CPU, and has refused %d requests with status 503 since it started", before),
-			Advice: "Add nodes or CPU, or reduce the load."}}
-	})
-}

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/pressure"
 )
 
 // busyNode simulates one CPU that runs requests and probes in order of arrival.
@@ -27,14 +29,14 @@ type busyNode struct {
 
 func newBusyNode(t *testing.T, cost, queueTimeout time.Duration) *busyNode {
 	n := &busyNode{cpu: make(chan struct{}, 1)}
-	n.busy, n.timeout = make(chan struct{}, 1), queueTimeout
 	n.cost.Store(int64(cost))
-	go n.regulate(t.Context(), func() {
+	gauge := pressure.New(t.Context().Done(), func() {
 		began := time.Now()
 		n.cpu <- struct{}{}
 		<-n.cpu
 		n.record(&n.delays, began)
 	})
+	n.start(gauge, queueTimeout)
 	return n
 }
 
@@ -79,7 +81,7 @@ func (n *busyNode) checkDelays(t *testing.T) {
 	t.Helper()
 	n.results.Lock()
 	defer n.results.Unlock()
-	if worst := slices.Max(n.delays); worst > 2*maxDelay {
+	if worst := slices.Max(n.delays); worst > 2*pressure.MaxDelay {
 		t.Errorf("a heartbeat would have waited %v", worst)
 	}
 }
@@ -119,7 +121,7 @@ func TestAdmissionShedsOpenLoopOverload(t *testing.T) {
 				n.offer(&work, random, perSecond, 5*time.Second)
 				work.Wait()
 				n.checkDelays(t)
-				if len(n.served) < 950 || slices.Max(n.served) > timeout+2*maxDelay {
+				if len(n.served) < 950 || slices.Max(n.served) > timeout+2*pressure.MaxDelay {
 					t.Errorf("timeout %v, %v/s: %d were served, in up to %v", timeout, perSecond, len(n.served), slices.Max(n.served))
 				}
 				if len(n.refusals) == 0 || slices.Max(n.refusals) != 0 {
@@ -127,12 +129,12 @@ func TestAdmissionShedsOpenLoopOverload(t *testing.T) {
 				}
 
 				n.cost.Store(int64(time.Microsecond))
-				n.offer(&work, random, 100, time.Second)
+				n.offer(&work, random, 100, 7*time.Second)
+				work.Wait()
 				n.mu.Lock()
-				limit := n.limit
-				n.mu.Unlock()
-				if work.Wait(); limit != 0 || n.active.Load() != 0 {
-					t.Errorf("after the overload, the limit is %d and %d are active", limit, n.active.Load())
+				defer n.mu.Unlock()
+				if n.limit < pressure.Burst || n.active != 0 {
+					t.Errorf("after the overload, the limit is %v and %d are active", n.limit, n.active)
 				}
 			})
 		}
@@ -141,7 +143,10 @@ func TestAdmissionShedsOpenLoopOverload(t *testing.T) {
 
 func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &admission{timeout: time.Second, limit: 1}
+		gauge := pressure.New(t.Context().Done(), func() {})
+		gauge.Inject(time.Second)
+		<-time.After(2 * time.Second)
+		a := &admission{gauge: gauge, timeout: time.Second, limit: 1} // which no round changes
 		a.enter(t.Context())
 		results := make([]chan bool, maxQueued)
 		gone, cancel := context.WithCancel(t.Context())
@@ -167,8 +172,42 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 				t.Fatalf("request %d: admitted = %v", i+1, admitted)
 			}
 		}
-		if a.active.Load() != 1 || a.queue.Len() != 0 || a.refused.Load() != maxQueued-1 {
-			t.Errorf("%d active, %d queued, %d refused", a.active.Load(), a.queue.Len(), a.refused.Load())
+		if a.active != 1 || a.queue.Len() != 0 || a.refused.Load() != maxQueued {
+			t.Errorf("%d active, %d queued, %d refused", a.active, a.queue.Len(), a.refused.Load())
 		}
 	})
+}
+
+// The first requests of a burst must not all start before anything has been measured.
+func TestAdmissionLimitsSuddenBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newBusyNode(t, time.Millisecond, defaultQueueTimeout)
+		var work sync.WaitGroup
+		for range 2000 {
+			work.Go(n.request)
+		}
+		work.Wait()
+		n.checkDelays(t)
+		if len(n.served) != 2000 {
+			t.Errorf("%d of 2000 were served", len(n.served))
+		}
+	})
+}
+
+// Handlers that wait for another system need no CPU, and so are not limited.
+func TestAdmissionLetsWaitingHandlersIn(t *testing.T) {
+	for _, timeout := range []time.Duration{0, defaultQueueTimeout} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newBusyNode(t, 0, timeout)
+			began := time.Now()
+			var work sync.WaitGroup
+			for range 10_000 {
+				work.Go(func() { n.enter(t.Context()) })
+			}
+			work.Wait()
+			if refused, took := n.refused.Load(), time.Since(began); refused > 0 || took > 100*time.Millisecond {
+				t.Errorf("timeout %v: %d were refused, and the last began after %v", timeout, refused, took)
+			}
+		})
+	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan/backup"
 	"github.com/banyan-go/banyan/internal/backupset"
 	"github.com/banyan-go/banyan/internal/dbhook"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -78,7 +79,7 @@ func (s *Service) scheduleBackups(ctx context.Context, service string, c *config
 	b := &backupSchedule{store: c.backupStore, location: c.backupDir, cluster: serviceCluster{s},
 		service: service, every: c.backupEvery, increments: c.backupIncrements,
 		keep: c.backupKeep, compress: backupset.Scheme(c.backupDir) != "", chain: fullBackups(s.DB.Backup),
-		log: s.Node.Logger().With("dir", c.backupDir), now: wallclock.Of(s.Node).Now,
+		log: logqueue.Of(s.Node).With("dir", c.backupDir), now: wallclock.Of(s.Node).Now,
 		found: func(t time.Time) { s.stats.NewestBackup.Store(&t) }}
 	if b.increments > 0 {
 		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)

@@ -35,7 +35,7 @@ type config struct {
 	advertise, zone, roles, version string
 	noReplicas                      bool
 	copies, transferRate            int
-	replaceAfter                    time.Duration
+	replaceAfter, embeddedLease     time.Duration
 
 	admin, adminAuth string
 	limits           httpLimits
@@ -60,7 +60,10 @@ type config struct {
 	sources map[string]string // of settings that are not the default
 }
 
-const defaultMaxBody = 32 << 20
+const (
+	defaultMaxBody = 32 << 20
+	minLease       = 1500 * time.Millisecond
+)
 
 func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	c := &config{flags: flag.NewFlagSet(name, flag.ContinueOnError), sources: map[string]string{}, stderr: out}
@@ -92,6 +95,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.BoolVar(&c.noReplicas, "no-replicas", false, "store no rows and do not vote, as a worker for jobs should")
 	f.IntVar(&c.copies, "copies", servicehook.Copies, "the replication factor: how many `nodes` store each row (3, 5 or 7), at most the size of the cluster")
 	f.DurationVar(&c.replaceAfter, "replace-after", 5*time.Minute, "the `time` after which the replicas of an absent node are rebuilt elsewhere")
+	f.DurationVar(&c.embeddedLease, "lease", minLease, "the `time` for which a node may be silent before its work fails over")
 	f.IntVar(&c.transferRate, "transfer-rate", 64, "how many `MiB` per second this node sends to fill new replicas")
 	c.addBackupFlags()
 
@@ -276,6 +280,8 @@ func (c *config) checkOperations() (errs []error) {
 	require(c.limits.maxBody >= 0, "http-max-body", "0 or more")
 	require(c.limits.stallTimeout >= 0, "http-stall-timeout", "0 or more")
 	require(c.limits.idleTimeout >= 0, "http-idle-timeout", "0 or more")
+	require(c.embeddedLease >= minLease && c.embeddedLease <= time.Minute, "lease", "1.5s to 1m")
+	require(c.embeddedLease == minLease || c.postgres == "", "lease", "-postgres-lease with -postgres")
 	require(c.queueTimeout >= 0, "http-queue-timeout", "0 or more")
 	require(c.stopTimeout >= 0, "http-stop-timeout", "0 or more")
 	require(c.backupEvery >= time.Second, "backup-every", "1s or more")

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -57,7 +58,7 @@ const diskDrainTime = 30 * time.Second
 // resumes with diskEnough, which is what a failed database needs to open again.
 const diskLow, diskEnough = 16 << 20, 32 << 20
 
-// drainWhileDiskFails takes the node out of service while its disk is full or broken, and back in afterwards. It leaves
+// drainWhileDiskFails takes the node out of service while its disk is full, broken or slow, and back in afterwards. It leaves
 // a drain alone that an operator or a signal has begun.
 func (s *Service) drainWhileDiskFails(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -73,6 +74,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 	var drains atomic.Int64
 	s.Cluster.OnDrain(func(context.Context) error { drains.Add(1); return nil })
 	own := int64(0) // the number of this function's drain, while that lasts
+	var speed diskSpeed
 	for {
 		select {
 		case <-ctx.Done():
@@ -80,17 +82,23 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 		case <-align.After(time.Second):
 		}
 		dead, free := errors.Is(s.DB.Err(), db.ErrDead), dbHooks.FreeSpace(s.DB)
+		slow := s.checkDiskSpeed(&speed)
+		mayDrain := own == 0 && s.Cluster.Self().State == cluster.Up && !s.alone()
 		switch {
-		case own == 0 && (dead || free < diskLow) && s.Cluster.Self().State == cluster.Up && !s.alone():
+		case mayDrain && (dead || free < diskLow):
 			own = drains.Load() + 1
-			s.Node.Logger().Warn("disk is full or has failed, draining", "free_bytes", free)
+			logqueue.Of(s.Node).Warn("disk is full or has failed, draining", "free_bytes", free)
+			s.quiesce(ctx)
+		case mayDrain && slow && s.hasFasterPeers(ctx):
+			own = drains.Load() + 1
+			logqueue.Of(s.Node).Warn("disk is slow, draining")
 			s.quiesce(ctx)
 		case own != 0 && drains.Load() > own:
 			own = 0
-		case own != 0 && !dead && (free >= diskEnough || s.alone()) && !s.stopping(): // all disks may fill at once
+		case own != 0 && !dead && (free >= diskEnough && !slow || s.alone()) && !s.stopping(): // all disks may fail at once
 			own = 0
 			if s.Cluster.Undrain(ctx) == nil { // otherwise it has left
-				s.Node.Logger().Info("back in service", "free_bytes", free)
+				logqueue.Of(s.Node).Info("back in service", "free_bytes", free)
 			}
 		}
 	}
@@ -101,7 +109,7 @@ func (s *Service) quiesce(ctx context.Context) {
 	bound, cancel := context.WithTimeout(ctx, diskDrainTime)
 	defer cancel()
 	if err := s.Cluster.Quiesce(bound); err != nil && ctx.Err() == nil {
-		s.Node.Logger().Error("drained in part", "error", err)
+		logqueue.Of(s.Node).Error("drained in part", "error", err)
 	}
 }
 

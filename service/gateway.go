@@ -71,6 +71,8 @@ func (s *Service) startGateway(placed []place.Placed) error {
 	})
 }
 
+const overloadedText = "the node is overloaded: not delivered"
+
 // TermCall implements banyan.TermCaller. Each request waits in a goroutine of its own.
 func (g *gateway) TermCall(self *banyan.Self, request any) (any, error) { //lint:any terms
 	r, err := g.parse(request)
@@ -80,12 +82,19 @@ func (g *gateway) TermCall(self *banyan.Self, request any) (any, error) { //lint
 	case !g.s.ready.Load():
 		return gatewayFailure(classUnavailable, errStarting.Error()), nil
 	case g.running.Load() >= maxGatewayCalls:
-		return gatewayFailure(classUnavailable, errOverloaded.Error()), nil
+		return gatewayFailure(classUnavailable, overloadedText), nil
 	}
 	g.running.Add(1)
 	reply := banyan.Defer[any](self) //lint:any a term
 	self.Go(func(ctx context.Context) error {
 		defer g.running.Add(-1)
+		ctx, cancel := context.WithTimeout(ctx, r.timeout) // the wait in the queue counts
+		defer cancel()
+		if !g.s.admission.enter(ctx) {
+			_ = reply.Reply(gatewayFailure(classUnavailable, overloadedText)) // the caller may have gone
+			return nil
+		}
+		defer g.s.admission.leave()
 		if p := guard.Call(func() { _ = reply.Reply(r.run(ctx)) }); p != nil { // the caller may have gone
 			_ = reply.Reply(gatewayResult(nil, (*banyan.PanicError)(p)))
 		}

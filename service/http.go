@@ -17,6 +17,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/introspect/storage"
 )
 
@@ -33,16 +35,20 @@ type server struct {
 }
 
 // serve serves HTTP from the first moment on, so that probes are answered while the node starts. If the server fails,
-// its error is sent to failed.
-func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, failed chan<- error) (server, error) {
+// its error is sent to failed. A paced server accepts connections slowly under pressure.
+func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, paced bool, failed chan<- error) (server, error) {
 	listener, err := net.Listen("tcp", addr)
 	if err != nil {
 		return server{}, inUse(err, flag)
 	}
 	base, cancel := context.WithCancel(context.Background())
+	if paced {
+		listener = &pacedListener{Listener: listener, life: base, budget: &pressure.Of(s.Node).Accepts, pace: &s.refusals}
+	}
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
-		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(s.Node.Logger().Handler(), slog.LevelError),
-		BaseContext: func(net.Listener) context.Context { return s.requestContext(base) }}
+		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(logqueue.Of(s.Node).Handler(), slog.LevelError),
+		BaseContext: func(net.Listener) context.Context { return s.requestContext(base) },
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) }}
 	go func() { // exits when the server is closed
 		if err := srv.Serve(listener); !errors.Is(err, http.ErrServerClosed) {
 			failed <- fmt.Errorf("%s: %w", flag, err)
@@ -63,10 +69,10 @@ func (s *Service) stopper(srv server, timeout time.Duration) func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		if srv.Shutdown(ctx) != nil {
-			s.Node.Logger().Warn("closing connections that have not finished", "requests", s.admission.active.Load(), "after", timeout)
+			logqueue.Of(s.Node).Warn("closing connections that have not finished", "requests", s.handlers.Load(), "after", timeout)
 		}
 		err := srv.close()
-		for began := time.Now(); s.admission.active.Load() > 0 && time.Since(began) < handlerExitTime; {
+		for began := time.Now(); s.handlers.Load() > 0 && time.Since(began) < handlerExitTime; {
 			<-time.After(10 * time.Millisecond)
 		}
 		return err
@@ -83,11 +89,13 @@ func (s *Service) handler(l httpLimits) http.Handler {
 			return
 		}
 		began := recorder.Start() // the wait in the queue is part of the latency
-		if !s.admission.enter(r.Context()) {
-			Answer(w, nil, errOverloaded)
+		x := w.(*exchange)
+		if !s.admit(x, r) {
 			return
 		}
-		defer s.admission.leave()
+		defer x.leave()
+		s.handlers.Add(1)
+		defer s.handlers.Add(-1)
 		r.Pattern = "" // the program's mux sets its own
 		s.routes.ServeHTTP(w, r)
 		if r.Header.Get("Upgrade") == "" && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/event-stream") {

@@ -54,6 +54,8 @@ type exchange struct {
 	http.ResponseWriter
 	conn   *http.ResponseController
 	status atomic.Int32 // 0 until the header is written
+	// admitted is nil unless the request counts as in progress.
+	admitted atomic.Pointer[admission]
 
 	mu      sync.Mutex // a handler may leave a goroutine behind, as http.TimeoutHandler does
 	maxBody int64
@@ -147,7 +149,16 @@ func (x *exchange) afterWrite() {
 	}
 }
 
+// leave ends the request for admission control. A stream or socket does that with its first response: it may stay open
+// for days, and uses hardly any CPU.
+func (x *exchange) leave() {
+	if a := x.admitted.Swap(nil); a != nil {
+		a.leave()
+	}
+}
+
 func (x *exchange) FlushError() error {
+	x.leave()
 	x.status.CompareAndSwap(0, http.StatusOK)
 	x.beforeWrite()
 	defer x.afterWrite()
@@ -157,6 +168,7 @@ func (x *exchange) FlushError() error {
 func (x *exchange) Flush() { _ = x.FlushError() }
 
 func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	x.leave()
 	x.lift()
 	x.status.CompareAndSwap(0, http.StatusSwitchingProtocols)
 	return x.conn.Hijack()

@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -140,7 +141,7 @@ func (s *Service) join(ctx context.Context, m cluster.Config) (err error) {
 		case time.Since(began) > dnsTime:
 			return fmt.Errorf("resolve this node's address: %w: correct -node, or set -advertise to its IP address", lookup)
 		case first:
-			s.Node.Logger().Warn("own name is not in DNS, waiting", "name", lookup.Name, "timeout", dnsTime,
+			logqueue.Of(s.Node).Warn("own name is not in DNS, waiting", "name", lookup.Name, "timeout", dnsTime,
 				"remedy", "set -advertise to this node's IP address")
 		}
 		select {

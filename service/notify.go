@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // notifier sends states to systemd, as sd_notify(3) does. Its value is NOTIFY_SOCKET; "" sends nothing.
@@ -44,7 +46,7 @@ func (s *Service) notifyWhenReady(ctx context.Context, n notifier) {
 			state = "STATUS=not ready: " + oneLine(why.Error())
 		}
 		if err := n.send(state); err != nil && why == nil {
-			s.Node.Logger().Warn("systemd was not notified", "error", err)
+			logqueue.Of(s.Node).Warn("systemd was not notified", "error", err)
 		}
 		if why == nil {
 			return

@@ -66,9 +66,6 @@ func failureOutcome(err error, v failure.Verdict) outcome {
 	case errors.Is(err, errStarting):
 		busy.text = "the service is starting"
 		return busy
-	case errors.Is(err, errOverloaded):
-		busy.text = "the node is overloaded"
-		return busy
 	case v.Class == failure.Unavailable:
 		return outcome{status: http.StatusServiceUnavailable, maybe: v.Maybe, text: v.Text, throttled: v.Throttled}
 	case v.Class == failure.Internal:

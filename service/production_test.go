@@ -294,7 +294,7 @@ func TestStalledClientDoesNotSpoilShutdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, func() error {
-		if n.admission.active.Load() == 0 {
+		if n.handlers.Load() == 0 {
 			return errors.New("the request has not begun")
 		}
 		return nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -79,7 +80,7 @@ func (s *Service) stopForRepair(ctx context.Context, w *damageWatch, stop func()
 		if !w.needsRestart() || s.stopping() {
 			return nil
 		}
-		s.Node.Logger().Warn("stopping to repair the database at the next start")
+		logqueue.Of(s.Node).Warn("stopping to repair the database at the next start")
 		return errRepair
 	}
 }

@@ -82,7 +82,7 @@ func (w *replicaWatch) readings(now time.Time, unusable, groups int, behind uint
 	if unusable > 0 {
 		list = append(list, sysmon.Reading{Kind: noMajority, On: "database", Over: now.Sub(w.well) >= majorityTime,
 			Text:   fmt.Sprintf("%d of %d database groups are unavailable on this node", unusable, groups),
-			Advice: "Start the missing nodes, or fix the network. \"banyan db status\" lists them."})
+			Advice: "\"banyan db status\" lists the missing nodes. Start them, or check their CPU and then the network."})
 	}
 	if behind > maxBehind/10 {
 		list = append(list, sysmon.Reading{Kind: replicaBehind, On: "database", Over: behind >= maxBehind,

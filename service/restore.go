@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // restoreLook is how often a node looks whether another one has restored the backup.
@@ -20,7 +21,7 @@ const restoreLook = 200 * time.Millisecond
 // restore makes the tables of a backup in a database that has none, before place makes its own. The first node of
 // -nodes does it, and the others wait: two would be in each other's way. With -restore -, all wait for the command.
 func (s *Service) restore(ctx context.Context, c *config) error {
-	log, first := s.Node.Logger(), c.members()[0]
+	log, first := logqueue.Of(s.Node), c.members()[0]
 	for told := false; ; told = true {
 		if c.postgres != "" { // there are no founders
 			first = banyan.Atom(dbHooks.Oldest(s.DB))
@@ -70,7 +71,7 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 		return fmt.Errorf("-restore %s: %w", name, err)
 	}
 	if !point.Time.IsZero() {
-		s.Node.Logger().Info("restoring backup", "name", point.Name(), "taken", point.Time)
+		logqueue.Of(s.Node).Info("restoring backup", "name", point.Name(), "taken", point.Time)
 	}
 	defer f.Close()
 	began := time.Now()
@@ -91,6 +92,6 @@ func (s *Service) restoreFrom(ctx context.Context, source backupset.Source, paus
 	if there, err := s.hasTables(ctx); err != nil || !there { // others would wait for ever
 		return errors.Join(fmt.Errorf("-restore %s: it has no tables: start without -restore", name), err)
 	}
-	s.Node.Logger().Info("backup restored", "file", name, "took", time.Since(began), "paused", paused)
+	logqueue.Of(s.Node).Info("backup restored", "file", name, "took", time.Since(began), "paused", paused)
 	return nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan/dist/epmd"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
@@ -49,31 +50,31 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	defer dependencies.Delete(s.Node)
 	nodelocal.Set(s.Node, directory)
-	defer failures.logger.CompareAndSwap(s.Node.Logger(), nil)
+	defer failures.logger.CompareAndSwap(logqueue.Of(s.Node), nil)
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
-	if c.postgres == "" && c.warnOfOtherData(s.Node.Logger()) {
+	if c.postgres == "" && c.warnOfOtherData(logqueue.Of(s.Node)) {
 		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
 	s.stats.Name, s.stats.Shed = name, &s.admission.refused
 	nodelocal.Set(s.Node, &s.stats)
 	defer nodelocal.Set[*servicehook.Stats](s.Node, nil)
-	setting.WarnIfExposed(s.Node.Logger(), c.adminAuth, c.cookieGroup)
+	setting.WarnIfExposed(logqueue.Of(s.Node), c.adminAuth, c.cookieGroup)
 	s.watchCertificate(monitor) // before the join, which an expired one blocks
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
 	if c.admin != "" {
 		limits := httpLimits{maxBody: 1 << 20, stallTimeout: headerTimeout, idleTimeout: time.Minute}
-		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, failed)
+		server, err := s.serve("admin", c.admin, withLimits(s.adminHandler(view), limits), limits, false, failed)
 		if err != nil {
 			return err
 		}
 		defer end(server.close)
 	}
 	if p.http != nil {
-		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, failed)
+		server, err := s.serve("http", c.http, s.handler(c.limits), c.limits, true, failed)
 		if err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return s.brokenOff(ctx, err)
 	}
 	s.watchProcesses(monitor)
-	s.watchLoad(ctx, monitor, c.queueTimeout)
+	s.watchLoad(monitor, c.queueTimeout)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, view)
 		if errors.Is(err, observer.ErrOpen) {
@@ -138,14 +139,14 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if c.backupDir != "" {
 		go s.scheduleBackups(tasks, name, c, monitor) // exits with tasks, unless its volume hangs
 	}
-	s.Node.Logger().LogAttrs(ctx, slog.LevelInfo, "service started", p.describe(name, c)...)
+	logqueue.Of(s.Node).LogAttrs(ctx, slog.LevelInfo, "service started", p.describe(name, c)...)
 	if p.running != nil {
 		p.running <- s
 	}
 	select {
 	case <-ctx.Done():
 	case <-s.decommissioned(ctx):
-		s.Node.Logger().Info("node is decommissioned, exiting")
+		logqueue.Of(s.Node).Info("node is decommissioned, exiting")
 	case <-in.exited:
 		return nil // Wait returns its error
 	case err := <-failed:
@@ -157,14 +158,15 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 
 func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n notifier, w *damageWatch) (err error) {
 	if c.driver == nil && os.Getenv(variable("postgres")) != "" {
-		s.Node.Logger().Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
+		logqueue.Of(s.Node).Warn("BANYAN_POSTGRES is ignored, using the embedded database", "remedy", "pass postgres.Backend() to service.Main")
 	}
 	s.waitsFor("the other nodes", n)
 	if err := s.join(ctx, c.membership(name)); err != nil {
 		return err
 	}
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
-		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report})
+		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report,
+		Lease: c.embeddedLease})
 	return err
 }
 
@@ -198,7 +200,7 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 		return nil, inUse(err, "node")
 	}
 	latency.Of(node).Enable()
-	failures.logger.Store(node.Logger())
+	failures.logger.Store(logqueue.Of(node))
 	return node, nil
 }
 
@@ -266,19 +268,19 @@ func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan o
 	if grace == 0 || s.alone() {
 		return
 	}
-	s.Node.Logger().Info("draining", "grace", grace)
+	logqueue.Of(s.Node).Info("draining", "grace", grace)
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	go func() {
 		select {
 		case <-abort:
-			s.Node.Logger().Warn("second signal received, stopping without a complete drain")
+			logqueue.Of(s.Node).Warn("second signal received, stopping without a complete drain")
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
 	if err := s.Cluster.Drain(ctx); err != nil {
-		s.Node.Logger().Error("drained in part", "error", err)
+		logqueue.Of(s.Node).Error("drained in part", "error", err)
 	}
 }
 
@@ -297,6 +299,6 @@ func (s *Service) brokenOff(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		return err
 	}
-	s.Node.Logger().Info("stopped during startup", "error", err)
+	logqueue.Of(s.Node).Info("stopped during startup", "error", err)
 	return nil
 }

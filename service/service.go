@@ -36,6 +36,9 @@ type Service struct {
 	RPC *rpc.Server
 
 	admission admission
+	refusals  refusalPace
+	handlers  atomic.Int64 // of HTTP that have not returned
+	slowDisk  atomic.Bool
 	stats     servicehook.Stats
 	ready     atomic.Bool
 	waiting   atomic.Pointer[string] // what the start is waiting for

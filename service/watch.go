@@ -13,6 +13,7 @@ import (
 func (s *Service) watchDatabase(m *sysmon.Monitor) {
 	s.watchDisk(m)
 	s.watchDiskSpace(m)
+	s.watchDiskSpeed(m)
 	s.watchServer(m)
 	s.watchReplicas(m)
 	s.watchConflicts(m)
@@ -21,6 +22,7 @@ func (s *Service) watchDatabase(m *sysmon.Monitor) {
 
 // watchProcesses adds the alarms that need the placed processes.
 func (s *Service) watchProcesses(m *sysmon.Monitor) {
+	s.watchShards(m)
 	s.watchOutbox(m)
 	s.watchUnique(m)
 	s.watchCommits(m)

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/cpu"
+	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+const overloaded sysmon.Kind = "overloaded"
+
+const overloadedBody = `{"error":"the node is overloaded","maybe":false}` + "\n"
+
+// connKey is the context key of a request's net.Conn.
+type connKey struct{}
+
+// admit reports whether a request is to be handled. If so, it counts as in progress until x.leave is called. If not, it
+// has been refused.
+func (s *Service) admit(x *exchange, r *http.Request) bool {
+	if !s.admission.enter(r.Context()) {
+		s.refuse(x, r)
+		return false
+	}
+	x.admitted.Store(&s.admission)
+	if conn, _ := r.Context().Value(connKey{}).(net.Conn); s.admission.gauge.High() && hungUp(conn) {
+		x.leave()
+		s.admission.refused.Add(1)
+		s.refuse(x, r)
+		return false
+	}
+	return true
+}
+
+// refuse sends the response at once, and may then keep the server from reading the connection: see refusalPace.
+func (s *Service) refuse(x *exchange, r *http.Request) {
+	header := x.Header()
+	header.Set("Content-Type", "application/json")
+	header.Set("Content-Length", strconv.Itoa(len(overloadedBody))) // the response is complete before the handler returns
+	header.Set("Retry-After", "1")
+	x.WriteHeader(http.StatusServiceUnavailable)
+	_, _ = io.WriteString(x, overloadedBody) // the client may have gone
+	hold := s.refusals.refused(time.Now())
+	if hold > 0 && r.Context().Err() == nil { // otherwise even the response can wait
+		x.Flush()
+	}
+	sleep(s.ending, hold)
+}
+
+// watchLoad starts admission control, and an alarm for refused requests. Call it before requests are served.
+func (s *Service) watchLoad(m *sysmon.Monitor, queueTimeout time.Duration) {
+	s.admission.start(pressure.Of(s.Node), queueTimeout)
+	var before uint64
+	var last time.Time
+	var throttling cpu.Throttling
+	m.AddSource(func(now time.Time) []sysmon.Reading {
+		if refused := s.admission.refused.Load(); refused != before {
+			before = refused
+			last = now
+		}
+		high, cause := s.admission.gauge.High(), ""
+		if high {
+			cause = throttling.Describe()
+		}
+		if now.Sub(last) > 10*time.Second {
+			return nil
+		}
+		text := fmt.Sprintf("the node is short of CPU, and has refused %d requests with status 503 since it started", before)
+		if cause != "" {
+			text += ": " + cause
+		}
+		return []sysmon.Reading{{Kind: overloaded, On: "http", Over: high, Text: text, Advice: "Add nodes or CPU, or reduce the load."}}
+	})
+}
