@@ -8,8 +8,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/simnet"
 )
 
@@ -36,6 +38,7 @@ var faults = map[string]func(w *world, m *machine, a *Action){
 	"reset":         (*world).resetConnections,
 	"slow-network":  (*world).slowNetwork,
 	diskFault:       (*world).slowDisk,
+	"short-of-cpu":  (*world).raisePressure,
 	fullDiskFault:   (*world).fillDisk,
 	"slow-store":    (*world).slowStore,
 	allClocksFault:  (*world).stepAllClocks,
@@ -200,6 +203,14 @@ func (w *world) slowDisk(m *machine, a *Action) {
 	d.change(func() { d.slow = []Duration{600, 50, 600, 200}[a.N%4] * millisecond })
 	sleep(a.For)
 	d.change(func() { d.slow = 0 })
+}
+
+// raisePressure makes a node measure a shortage of CPU, so that it paces its work. Virtual time has no real one.
+func (w *world) raisePressure(m *machine, a *Action) {
+	gauge := pressure.Of(w.nodeOn(m).service.Node)
+	gauge.Inject([]time.Duration{50, 300, 1000}[a.N%3] * time.Millisecond)
+	sleep(a.For)
+	gauge.Inject(0)
 }
 
 func (w *world) fillDisk(m *machine, a *Action) {

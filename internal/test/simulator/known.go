@@ -30,28 +30,10 @@ var KnownFailures = []Known{
 		Facts:    []string{string(Append)},
 	},
 	{
-		Name:     "slow-reply-stalls-commits",
-		Cause:    "replies are encoded on the goroutine that commits for the whole node",
-		Symptoms: []Symptom{bystanderDelayed, startedLate},
-		Facts:    []string{string(SlowReply)},
-	},
-	{
-		Name:     "slow-disk-is-silent",
-		Cause:    "nothing measures the time of a sync",
-		Symptoms: []Symptom{missingAlarm},
-		Facts:    []string{diskFault},
-	},
-	{
 		Name:     "consumer-batch-too-slow",
 		Cause:    "a batch always has up to 1,000 entries and a minute, and no progress within it is kept",
 		Symptoms: []Symptom{consumerStuck},
 		Facts:    []string{"batch times out"},
-	},
-	{
-		Name:     "move-reported-as-crash",
-		Cause:    "an entity whose shard stops while it starts is reported as a process that failed to start",
-		Symptoms: []Symptom{errorLogged},
-		Facts:    []string{"stopped while starting"},
 	},
 }
 

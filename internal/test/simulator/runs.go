@@ -239,7 +239,8 @@ func (o operator) remedyRuns() {
 func (w *world) remedyFor(r *run) workflowops.Action {
 	const settled = 20 * second
 	parked := r.info.Status == workflow.Parked
-	if parked && !strings.Contains(r.info.Problem, "panic in a workflow") {
+	ownPanic := strings.Contains(r.info.Problem, "panic in a workflow") && !strings.Contains(r.info.Problem, "the child has a step in doubt")
+	if parked && !ownPanic {
 		return workflowops.Retry
 	}
 	if w.cancellation(r) != "" { // one must be enough
@@ -280,10 +281,10 @@ func (w *world) checkSignalsArrived(r *run, waiting workflow.StepInfo) {
 // cancellation says how a run, or one above it, has been canceled. It returns "" if none has. mu must be held.
 func (w *world) cancellation(r *run) string {
 	for _, op := range w.plan.lineage(w.plan.op(r.token)) {
-		t := newToken(op.ID, 0)
 		if op.Do != Start && op.Do != Child {
 			continue
 		}
+		t := w.tokenAbove(r, op)
 		if above := w.runs[t]; above != nil && above.canceled {
 			return "canceled by the operator"
 		}
@@ -303,6 +304,19 @@ func (w *world) cancellation(r *run) string {
 		}
 	}
 	return ""
+}
+
+// tokenAbove returns the token with which an op has started a run, or one above it. An op that repeats starts several.
+func (w *world) tokenAbove(r *run, op *Op) token {
+	if w.plan.op(r.token) == op {
+		return r.token
+	}
+	for _, parent := range w.runs {
+		if parent != r && parent.ref == r.info.Parent {
+			return w.tokenAbove(parent, op)
+		}
+	}
+	return newToken(op.ID, 0)
 }
 
 // postedCancellation says whether a cancellation that has committed with a turn may have arrived before its run.

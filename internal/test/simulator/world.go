@@ -130,6 +130,9 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 }
 
 func (w *world) startDB(ctx context.Context, number int, node *banyan.Node, o db.Options) (*db.DB, error) {
+	if w.scenario.Seed%4 == 0 && number != 1 { // as in a rolling change
+		o.Lease = 2 * time.Second
+	}
 	return friend.Of[db.DB]().StartOn(ctx, node, w.machine(number).disk.mount(), o)
 }
 
