@@ -41,8 +41,8 @@ func (s *shard) dequeued(e *entity) {
 	s.advance(e)
 }
 
-// refuseLateCallers drops the callers that have given up, and those that have less time left than the entity has waited.
-// Otherwise a long queue would serve each caller just before its deadline, and none in time.
+// refuseLateCallers drops the callers that have given up, and those that have less time left than the entity has
+// waited. Otherwise a long queue would serve each caller just before its deadline, and none in time.
 func (e *entity) refuseLateCallers(waited time.Duration) {
 	e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {
 		late := !w.deadline.IsZero() && time.Until(w.deadline) < waited

@@ -137,8 +137,8 @@ func (a *admission) admitFirst() {
 	close(a.queue.Remove(a.queue.Front()).(chan struct{}))
 }
 
-// queueFull reports whether a new request is unlikely to start in time. Until a queue has lasted for a whole sample, the
-// throughput shows the earlier load and not what the node can do. With mu held.
+// queueFull reports whether a new request is unlikely to start in time. Until a queue has lasted for a whole sample,
+// the throughput shows the earlier load and not what the node can do. With mu held.
 func (a *admission) queueFull() bool {
 	n := a.queue.Len()
 	switch {

@@ -58,8 +58,8 @@ const diskDrainTime = 30 * time.Second
 // resumes with diskEnough, which is what a failed database needs to open again.
 const diskLow, diskEnough = 16 << 20, 32 << 20
 
-// drainWhileDiskFails takes the node out of service while its disk is full, broken or slow, and back in afterwards. It leaves
-// a drain alone that an operator or a signal has begun.
+// drainWhileDiskFails takes the node out of service while its disk is full, broken or slow, and back in afterwards. It
+// leaves a drain alone that an operator or a signal has begun.
 func (s *Service) drainWhileDiskFails(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

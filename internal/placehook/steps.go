@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// ErrYield is returned by a job that has stopped between two steps. It is not a failure: the job goes back to its queue.
+// ErrYield is returned by a job that has stopped between two steps. It is not a failure: the job goes back to its
+// queue.
 var ErrYield = errors.New("the job has yielded")
 
 // Steps applies the rules of the scheduler to each step of one running job. It is safe for concurrent use.

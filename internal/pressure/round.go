@@ -9,8 +9,8 @@ import (
 
 const (
 	// MaxDelay is the delay above which less work is started. A lease survives about a second, and a heartbeat and its
-	// acknowledgement wait up to four times. Half of MaxDelay must exceed the 100 ms for which a CPU quota stalls a node
-	// that has little to do.
+	// acknowledgement wait up to four times. Half of MaxDelay must exceed the 100 ms for which a CPU quota stalls a
+	// node that has little to do.
 	MaxDelay = 240 * time.Millisecond
 
 	// Burst is how much work a node starts before it has measured anything.
@@ -22,8 +22,8 @@ const (
 	// averageTime.
 	saturatedShare = 0.5
 	averageTime    = 300 * time.Millisecond
-	// The pressure stays high for lingerFactor times as long as the node was saturated, up to maxLinger. That bridges the
-	// moments in which it is idle only because it waits for another node.
+	// The pressure stays high for lingerFactor times as long as the node was saturated, up to maxLinger. That bridges
+	// the moments in which it is idle only because it waits for another node.
 	lingerFactor = 3
 	maxLinger    = 5 * time.Second
 )

@@ -71,7 +71,7 @@ func (l *load) connect(ctx context.Context, address string, key func() string) {
 	conn, err := (&net.Dialer{Timeout: l.timeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		l.record(ctx, began, noResponse)
-		time.Sleep(10 * time.Millisecond) // a node that is down refuses at once
+		pass(10 * time.Millisecond) // a node that is down refuses at once
 		return
 	}
 	defer conn.Close()

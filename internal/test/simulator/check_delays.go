@@ -52,7 +52,11 @@ func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
 		if other.role == turnRole && other.op.Do != Call && !a.committed[other] {
 			return true
 		}
-		busy += max(other.period.to-max(other.period.from, due), 0)
+		end := other.period.to
+		if other.op.has(SlowReply) && end != never { // it encodes its own reply after the handler, to store and to send it
+			end += 3 * other.op.Takes
+		}
+		busy += max(end-max(other.period.from, due), 0)
 	}
 	return turn.period.from-due-busy < lateStart
 }
