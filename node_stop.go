@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // Stop ends the node: every process gets the exit signal ErrShutdown and may clean up; what is left when ctx or the
@@ -21,6 +22,7 @@ import (
 func (n *Node) Stop(ctx context.Context) error {
 	if n.stopBegun.CompareAndSwap(false, true) {
 		n.stopErr = n.stop(ctx)
+		nodelocal.Get[*logqueue.Queue](n).Flush(time.Second) // the program may exit next
 		close(n.stopped)
 	}
 	<-n.stopped

@@ -233,7 +233,7 @@ func senderOf(ctx context.Context) gate {
 
 // releaseContext is the context under which a held message is sent after the turn of ctx is over.
 func releaseContext(ctx context.Context, from caller, g gate) context.Context {
-	later := from.node.Context(context.WithValue(context.Background(), senderKey{}, g))
+	later := from.node.Context(onBehalfOf(context.WithValue(context.Background(), senderKey{}, g), from.self.pid))
 	switch {
 	case noWait(ctx):
 		return NoWait(later)

@@ -320,7 +320,7 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 			s.From = from.self.pid
 		}
 	} else if s.From.IsZero() {
-		s.From = n.outsider()
+		s.From = n.senderPID(ctx)
 	}
 	l, err := n.link(ctx, from, s.To.Node, 0)
 	if err == nil && !l.greeting.known.Load() && s.Op <= OpSendAlias {

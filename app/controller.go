@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // controller is the process that all applications belong to. It starts a master for each, one after the other.
@@ -224,7 +225,7 @@ func orNormal(reason error) error {
 
 // say logs. A log handler that panics is no reason to stop, or not to stop, an application.
 func say(n *banyan.Node, level slog.Level, text string, args ...any) {
-	_ = guard.Call(func() { n.Logger().Log(context.Background(), level, text, args...) }) // there is nowhere to tell it
+	_ = guard.Call(func() { logqueue.Of(n).Log(context.Background(), level, text, args...) }) // there is nowhere to tell it
 }
 
 // textOf is the text of an application's exit reason, whose method may panic.

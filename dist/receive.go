@@ -34,6 +34,7 @@ type receiver struct {
 	untyped any // where one is read into; empty between
 
 	mayLast  func()         // is called before something that may take long; nil: nobody would mind
+	large    bool           // the message that is being decoded has slowFrom bytes or more
 	slow     *slowMessage   // what is being decoded, if that may take long
 	behind   []*slowMessage // those that others decode, by age
 	relieved bool           // another goroutine reads on
@@ -135,9 +136,8 @@ func (r *receiver) message(atoms []etf.Atom, data []byte) error {
 	if len(r.behind) > 0 && r.holds(s, atoms, data) {
 		return nil
 	}
-	if len(data) >= slowFrom && len(r.behind) >= maxLarge {
-		r.handOver() // what came before does not wait for this
-	} else if len(data) >= slowFrom && r.mayLast != nil {
+	r.large = len(data) >= slowFrom
+	if r.large && r.mayLast != nil {
 		r.mayLast()
 	}
 	r.l.t.stats.received.Add(1)

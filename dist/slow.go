@@ -62,7 +62,7 @@ func (rd *reader) lasts() {
 		return
 	}
 	rd.handOver() // what came before does not wait for this
-	if len(rd.behind) >= maxSlow {
+	if len(rd.behind) >= maxSlow || rd.large && len(rd.behind) >= maxLarge {
 		return
 	}
 	m := &slowMessage{from: rd.msg.Signal.From, over: make(chan struct{})}
@@ -194,7 +194,11 @@ func (r *receiver) holds(s *banyan.Signal, atoms []etf.Atom, data []byte) bool {
 			lacksLane(s) && m.ofOutsider() && slices.ContainsFunc(later, (*slowMessage).ofOutsider) {
 			<-m.over
 		}
-		switch m.hold(s, atoms, data, r.l.t.cfg.MaxMessage) {
+		most := r.l.t.cfg.MaxMessage
+		if i >= maxLarge { // the memory of a link must not grow with maxSlow
+			most = min(most, slowFrom)
+		}
+		switch m.hold(s, atoms, data, most) {
 		case delivered:
 			r.behind = slices.Delete(r.behind, i, i+1)
 		case leftBehind:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -19,7 +20,7 @@ func (m *Manager[E]) foreign(self *banyan.Self, v any) bool {
 	}
 	if len(t) == 2 && t[0] == banyan.Atom("notify") {
 		if err := m.notifyTerm(self, t[1]); err != nil {
-			self.Node().Logger().Warn("event not understood", "pid", self.PID().String(), "error", err.Error())
+			logqueue.Of(self.Node()).Warn("event not understood", "pid", self.PID().String(), "error", err.Error())
 		}
 		return true
 	}
@@ -140,6 +141,6 @@ func reply(self *banyan.Self, to banyan.PID, tag, v any) {
 		err = banyan.Send(self, to, answer)
 	}
 	if err != nil { // the caller has a monitor for the case that the link is gone
-		self.Node().Logger().Warn("reply of an event manager not sent", "pid", self.PID().String(), "to", to.String(), "error", err.Error())
+		logqueue.Of(self.Node()).Warn("reply of an event manager not sent", "pid", self.PID().String(), "to", to.String(), "error", err.Error())
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // Config changes a manager; its New is the constructor.
@@ -91,7 +92,7 @@ func (m *Manager[E]) outcome(self *banyan.Self, e *entry[E], what string, err er
 		m.remove(self, e, Remove, banyan.ErrNormal)
 	case errors.As(err, &sw):
 		if err := m.swap(self, e, sw.id, sw.start); err != nil {
-			self.Node().Logger().Error("event handler could not be swapped", "pid", self.PID().String(), "handler", string(e.id),
+			logqueue.Of(self.Node()).Error("event handler could not be swapped", "pid", self.PID().String(), "handler", string(e.id),
 				"for", string(sw.id), "reason", err.Error())
 		}
 	default:
@@ -106,7 +107,7 @@ func (m *Manager[E]) crash(self *banyan.Self, e *entry[E], what string, reason e
 	if errors.As(reason, &pe) {
 		stack = pe.Stack
 	}
-	self.Node().Logger().Error("event handler crashed", "pid", self.PID().String(), "handler", string(e.id),
+	logqueue.Of(self.Node()).Error("event handler crashed", "pid", self.PID().String(), "handler", string(e.id),
 		"kind", fmt.Sprintf("%T", e.h), "reason", reason.Error(), "last_message", what, "outcome", "removed", "stack", stack)
 	m.remove(self, e, reason, reason)
 }
@@ -120,7 +121,7 @@ func (m *Manager[E]) remove(self *banyan.Self, e *entry[E], why, told error) {
 	m.handlers = slices.DeleteFunc(slices.Clone(m.handlers), func(o *entry[E]) bool { return o == e })
 	if t, ok := e.h.(banyan.Terminator); ok {
 		if err := attempt(func() error { t.Terminate(self, why); return nil }); err != nil {
-			self.Node().Logger().Error("event handler crashed while it was removed", "pid", self.PID().String(),
+			logqueue.Of(self.Node()).Error("event handler crashed while it was removed", "pid", self.PID().String(),
 				"handler", string(e.id), "reason", err.Error())
 		}
 	}

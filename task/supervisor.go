@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
 // ErrTooManyTasks is the answer of a Supervisor that has as many tasks as MaxTasks allows.
@@ -96,7 +97,7 @@ func (m launch) Call(s *Supervisor, self *banyan.Self) (banyan.PID, error) {
 
 // logged has the one record of a crash say what becomes of it.
 func logged(n *banyan.Node, outcome string) banyan.SpawnOption {
-	return banyan.OnCrash(func(r banyan.CrashReport) { r.Log(n.Logger(), outcome) })
+	return banyan.OnCrash(func(r banyan.CrashReport) { r.Log(logqueue.Of(n), outcome) })
 }
 
 // list asks for the tasks that run.

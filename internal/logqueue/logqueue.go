@@ -20,6 +20,9 @@ const maxWaiting = 1024
 // returns, as a program that exits next needs it.
 const NodeWait = 100 * time.Millisecond
 
+// waitWindow is the period for which the wait of a queue is the budget of all records together.
+const waitWindow = time.Second
+
 // Of returns the logger for Banyan's own records about a node.
 func Of(node nodelocal.Node) *slog.Logger { return nodelocal.Get[*Queue](node).Logger() }
 
@@ -36,6 +39,9 @@ type Queue struct {
 	idle chan struct{}
 	// overdue means that a wait has timed out. Nobody else waits until the queue is empty.
 	overdue bool
+	// waited is the sum of the waits since windowBegan. Beyond wait, nobody waits for the rest of the window.
+	waited      time.Duration
+	windowBegan time.Time
 }
 
 type entry struct {
@@ -89,13 +95,23 @@ func (q *Queue) put(e entry) {
 		q.idle = make(chan struct{})
 		go q.drain() // exits when the queue is empty
 	}
-	waits := q.wait > 0 && !q.overdue
+	began := time.Now()
+	if began.Sub(q.windowBegan) >= waitWindow {
+		q.windowBegan = began
+		q.waited = 0
+	}
+	waits := q.waited < q.wait && !q.overdue
 	q.mu.Unlock()
+	if !waits {
+		return
+	}
 
-	if waits && !await(e.handled, q.wait) {
-		q.mu.Lock()
+	handled := await(e.handled, q.wait)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waited += time.Since(began)
+	if !handled {
 		q.overdue = q.idle != nil
-		q.mu.Unlock()
 	}
 }
 

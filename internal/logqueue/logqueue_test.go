@@ -52,6 +52,20 @@ func TestRecordsAreHandledBeforeTheCallReturns(t *testing.T) {
 	})
 }
 
+func TestWaitsShareABudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := New(&userLog{delay: NodeWait / 2}, NodeWait)
+		began := time.Now()
+		for range 200 {
+			q.Logger().Warn("saving failed")
+		}
+		if took := time.Since(began); took != NodeWait {
+			t.Errorf("logging took %v", took)
+		}
+		q.Flush(time.Minute)
+	})
+}
+
 func TestSlowHandlerDelaysOnlyOneRecord(t *testing.T) {
 	for _, wait := range []time.Duration{0, NodeWait} {
 		synctest.Test(t, func(t *testing.T) {

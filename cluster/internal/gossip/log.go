@@ -73,7 +73,7 @@ func (b *bridge) tellNoPackets(line string) {
 	times, say := s.Count("", time.Now())
 	b.mu.Unlock()
 	if say && times > 2 { // packets may be lost
-		b.to.Warn("member accepts gossip connections but does not answer packets: check that UDP to its port is allowed", "member", id.Name, "times", times)
+		b.to.Warn("member accepts gossip connections but does not answer packets: check its CPU, and that UDP to its port is allowed", "member", id.Name, "times", times)
 	}
 }
 
