@@ -20,8 +20,9 @@ import (
 
 // member is the part of a database that only those have that live on several nodes.
 type member struct {
-	pressure *pressure.Gauge // nil on an external engine
-	syncs    syncTimes
+	pressure    *pressure.Gauge // nil on an external engine
+	syncs       syncTimes
+	leaseSender atomic.Pointer[banyan.PID] // of the leaseServer; nil until that has started
 
 	db      *DB
 	node    *banyan.Node

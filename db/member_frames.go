@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/host"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -114,6 +115,8 @@ type sender struct {
 	busy   bool      // the process sends what it has taken from the queue
 	large  time.Time // when it last sent a frame that a link may let others pass
 	direct []byte    // buffer for frames that do not go by way of the process
+	// asProcess is the context for those, so that they do not wait behind the messages of users' goroutines.
+	asProcess context.Context
 }
 
 const (
@@ -147,8 +150,11 @@ type sending struct {
 
 // spec is the process. One that starts again begins with nothing: raft sends again.
 func (s *sender) spec() supervisor.Spec {
-	return supervisor.Worker(string(s.name), func(context.Context, *banyan.Self) (*sending, error) {
+	return supervisor.Worker(string(s.name), func(_ context.Context, self *banyan.Self) (*sending, error) {
 		s.drop()
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.asProcess = friend.Of[banyan.Node]().OnBehalfOf(s.m.ctx, self.PID())
 		return &sending{sender: s}, nil
 	}, supervisor.With(banyan.Name(s.name)))
 }
@@ -165,7 +171,7 @@ func (s *sender) put(p packet) {
 	n := len(s.queue)
 	if n == 0 && !s.busy && isSingle(p.Frame) && time.Since(s.large) > largeFor {
 		defer s.mu.Unlock()
-		s.direct = s.m.sendFrame(s.m.ctx, s.direct, p)
+		s.direct = s.m.sendFrame(s.asProcess, s.direct, p)
 		return
 	}
 	if n < s.limit {

@@ -16,41 +16,79 @@ import (
 
 func init() { banyan.RegisterCall[syncTimeCall]("banyan_db_sync_time") }
 
-// recentSyncs is how many syncs of the Raft log make the typical time. One stall does not change it.
-const recentSyncs = 9
+const (
+	// recentSyncs is how many syncs of the Raft log make the median. One stall does not change it.
+	recentSyncs = 9
+	// A disk also counts as slow if most syncs are fast, but at least minStalls that each last for minStall have taken
+	// a quarter of stallWindow.
+	minStall    = 100 * time.Millisecond
+	minStalls   = 3
+	stallWindow = 10 * time.Second
+)
 
 // syncTimes are the durations of the latest syncs. It is safe for concurrent use.
 type syncTimes struct {
-	mu   sync.Mutex
-	took [recentSyncs]time.Duration // the newest first
+	mu     sync.Mutex
+	took   [recentSyncs]time.Duration // the newest first
+	stalls []syncStall                // within stallWindow, the oldest first
+}
+
+type syncStall struct {
+	ended time.Time
+	took  time.Duration
 }
 
 func (m *member) noteSync(began time.Time) {
 	if recorder := latency.Of(m.node); recorder.Enabled() {
 		recorder.Observe(latency.Labels{Operation: latency.Sync}, began)
 	}
-	s := &m.syncs
+	now := time.Now()
+	m.syncs.add(now, now.Sub(began))
+}
+
+func (s *syncTimes) add(now time.Time, took time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	copy(s.took[1:], s.took[:])
-	s.took[0] = time.Since(began)
-}
-
-func (s *syncTimes) read() (typical, last time.Duration) {
-	s.mu.Lock()
-	took := s.took
-	s.mu.Unlock()
-	last = took[0]
-	slices.Sort(took[:])
-	return took[recentSyncs/2], last
-}
-
-// SyncTime returns the median and the last of the recent syncs of the Raft log. Both are 0 on an external engine.
-func (internals) SyncTime(d *DB) (typical, last time.Duration) {
-	if d.member == nil || d.server != nil {
-		return 0, 0
+	s.took[0] = took
+	if took >= minStall {
+		s.forgetStalls(now)
+		s.stalls = append(s.stalls, syncStall{now, took})
 	}
-	return d.member.syncs.read()
+}
+
+// forgetStalls is called with mu held.
+func (s *syncTimes) forgetStalls(now time.Time) {
+	s.stalls = slices.DeleteFunc(s.stalls, func(x syncStall) bool { return now.Sub(x.ended) > stallWindow })
+}
+
+// read returns the time that a write has to expect, and that of the last sync.
+func (s *syncTimes) read(now time.Time) (typical, last time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sorted := s.took
+	slices.Sort(sorted[:])
+	typical = sorted[recentSyncs/2]
+
+	s.forgetStalls(now)
+	var stalled time.Duration
+	for _, x := range s.stalls {
+		stalled += x.took
+	}
+	if len(s.stalls) >= minStalls && stalled >= stallWindow/4 {
+		typical = max(typical, stalled/time.Duration(len(s.stalls)))
+	}
+	return typical, s.took[0]
+}
+
+// SyncTime returns the typical and the last time of a sync of the Raft log, and the age of the one in progress. All are
+// 0 on an external engine.
+func (internals) SyncTime(d *DB) (typical, last, pending time.Duration) {
+	if d.member == nil || d.server != nil {
+		return 0, 0, 0
+	}
+	typical, last = d.member.syncs.read(time.Now())
+	return typical, last, time.Duration(max(d.host().WriteTicks()-1, 0)) * tick // the first tick may come at once
 }
 
 // ProbeSync causes a sync soon, so that SyncTime is current also while nothing is written.
@@ -91,6 +129,6 @@ type syncTimeCall struct{}
 
 // Call implements banyan.Query.
 func (syncTimeCall) Call(d *rpcServer, _ *banyan.Self) (int64, error) {
-	typical, _ := d.m.syncs.read()
+	typical, _ := d.m.syncs.read(time.Now())
 	return typical.Microseconds(), nil
 }

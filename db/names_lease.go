@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan/db/internal/lease"
 	"github.com/banyan-go/banyan/db/internal/liveness"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -92,7 +93,11 @@ func (m *member) startLease() error {
 	if err != nil {
 		return err
 	}
-	return m.supervise("banyan_db_leases", supervisor.Worker(leaseServerName, func(context.Context, *banyan.Self) (*leaseServer, error) { return &leaseServer{m, l}, nil },
+	return m.supervise("banyan_db_leases", supervisor.Worker(leaseServerName, func(_ context.Context, self *banyan.Self) (*leaseServer, error) {
+		pid := self.PID()
+		m.leaseSender.Store(&pid)
+		return &leaseServer{m, l}, nil
+	},
 		supervisor.With(banyan.Name(leaseServerName))))
 }
 
@@ -103,6 +108,9 @@ func (m *member) sendLease(to uint64, data []byte) {
 		return
 	}
 	ctx := banyan.NoWait(m.node.Context(m.ctx))
+	if pid := m.leaseSender.Load(); pid != nil { // it must not wait behind the messages of users' goroutines
+		ctx = friend.Of[banyan.Node]().OnBehalfOf(ctx, *pid)
+	}
 	_ = banyan.Cast(ctx, banyan.At[*leaseServer](leaseServerName, name), leaseNote{m.cluster, m.number, data})
 }
 

@@ -5,6 +5,7 @@ package service
 import (
 	"container/list"
 	"context"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,11 @@ const (
 	// rampTime is how long a request may wait for the limit to rise on a node that has CPU to spare, however short the
 	// queue timeout is.
 	rampTime = time.Second
+	// A request counts for the rest of its countPeriod and the next. One that takes longer is waiting for something,
+	// as a long poll or a slow upload does, and must not keep the others out.
+	countPeriod = time.Second
+	// measureEvery applies while only a few requests are in progress.
+	measureEvery = 100 * time.Millisecond
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
@@ -41,16 +47,23 @@ type admission struct {
 	timeout time.Duration // in the queue, under pressure
 	refused atomic.Uint64
 
-	mu     sync.Mutex
-	active int
-	limit  pressure.Limit
-	// queue has a chan struct{} for each waiting request, which is closed to admit it. It is empty below the limit.
+	mu sync.Mutex
+	// active counts the requests of this period and the last that have not left, and older those of the last.
+	active, older int
+	period        ticket
+	periodBegan   time.Time
+	measuredAt    time.Time // when a request last asked the gauge for a round
+	limit         pressure.Limit
+	// queue has a chan ticket for each waiting request. It is empty below the limit.
 	queue       list.List
 	queuedSince time.Time // when the queue was last empty
 	// finished counts the requests that have left in this round, and peak is the highest value of active.
 	finished, peak int
 	rate           throughput
 }
+
+// ticket is the period in which a request was admitted. It is never 0.
+type ticket uint64
 
 // start begins to limit the requests. Call it before any is served.
 func (a *admission) start(gauge *pressure.Gauge, queueTimeout time.Duration) {
@@ -60,28 +73,45 @@ func (a *admission) start(gauge *pressure.Gauge, queueTimeout time.Duration) {
 	gauge.OnRound(a.adjust)
 }
 
-// enter reports whether a request may begin, and waits in the queue if necessary. If so, call leave afterwards.
-func (a *admission) enter(ctx context.Context) bool {
+// enter returns the ticket for leave, or 0 if the request is refused. It waits in the queue if necessary.
+func (a *admission) enter(ctx context.Context) ticket {
+	now := time.Now()
+	if a.gauge == nil {
+		return 1
+	}
+	overdue := a.gauge.Overdue(now)
 	a.mu.Lock()
-	if a.gauge == nil || a.active < int(a.limit) {
-		a.admit()
-		busy := a.gauge != nil && a.active > pressure.Least
+	a.advance(now)
+	if overdue {
+		a.limit = min(a.limit, pressure.Limit(max(a.active, pressure.Least)))
+	}
+	if a.active < int(a.limit) {
+		t := a.admit()
+		measures := a.active > pressure.Least || now.Sub(a.measuredAt) >= measureEvery
+		if measures {
+			a.measuredAt = now
+		}
 		a.mu.Unlock()
-		if busy {
+		if measures {
 			a.gauge.Measure()
 		}
-		return true
+		if overdue {
+			// Handlers that only compute are in progress one at a time, and the other requests wait in Go's run queue.
+			// Let those get here first, so that they wait in this queue instead.
+			runtime.Gosched()
+		}
+		return t
 	}
-	high := a.gauge.High()
+	high := overdue || a.gauge.High()
 	if high && a.queueFull() {
 		a.mu.Unlock()
 		a.refused.Add(1)
-		return false
+		return 0
 	}
 	if a.queue.Len() == 0 {
-		a.queuedSince = time.Now()
+		a.queuedSince = now
 	}
-	admitted := make(chan struct{})
+	admitted := make(chan ticket, 1)
 	position := a.queue.PushBack(admitted)
 	a.mu.Unlock()
 	a.gauge.Measure()
@@ -93,33 +123,57 @@ func (a *admission) enter(ctx context.Context) bool {
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
-	case <-admitted:
-		return true
+	case t := <-admitted:
+		// A request that leaves wakes the next one on its own CPU. Go rarely interrupts such a chain for goroutines
+		// that the network has woken, as for a heartbeat. This goes to the end of their queue.
+		runtime.Gosched()
+		return t
 	case <-timer.C:
 	case <-ctx.Done():
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	select {
-	case <-admitted:
-		return true
+	case t := <-admitted:
+		return t
 	default:
 	}
 	a.queue.Remove(position)
-	a.refused.Add(1)
-	return false
+	if ctx.Err() == nil {
+		a.refused.Add(1)
+	}
+	return 0
 }
 
 // admit is called with mu held.
-func (a *admission) admit() {
+func (a *admission) admit() ticket {
 	a.active++
 	a.peak = max(a.peak, a.active)
+	return a.period
 }
 
-func (a *admission) leave() {
+// advance begins the next period if that is due. With mu held.
+func (a *admission) advance(now time.Time) {
+	if now.Sub(a.periodBegan) < countPeriod {
+		return
+	}
+	a.period++
+	a.periodBegan = now
+	a.active -= a.older
+	a.older = a.active
+	a.admitQueued()
+}
+
+func (a *admission) leave(t ticket) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.active--
+	switch t {
+	case a.period:
+		a.active--
+	case a.period - 1:
+		a.active--
+		a.older--
+	}
 	a.finished++
 	a.admitQueued()
 }
@@ -127,14 +181,8 @@ func (a *admission) leave() {
 // admitQueued starts waiting requests up to the limit. With mu held.
 func (a *admission) admitQueued() {
 	for a.queue.Len() > 0 && a.active < int(a.limit) {
-		a.admitFirst()
+		a.queue.Remove(a.queue.Front()).(chan ticket) <- a.admit()
 	}
-}
-
-// admitFirst is called with mu held.
-func (a *admission) admitFirst() {
-	a.admit()
-	close(a.queue.Remove(a.queue.Front()).(chan struct{}))
 }
 
 // queueFull reports whether a new request is unlikely to start in time. Until a queue has lasted for a whole sample,
@@ -154,12 +202,11 @@ func (a *admission) queueFull() bool {
 func (a *admission) adjust(r pressure.Round) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.rate.add(time.Now(), a.finished)
+	now := time.Now()
+	a.rate.add(now, a.finished)
 	a.limit.Adjust(r, a.peak, a.finished)
+	a.advance(now)
 	a.admitQueued()
-	if a.finished == 0 && a.queue.Len() > 0 { // handlers that wait, such as long polls, must not block all others
-		a.admitFirst()
-	}
 	a.finished = 0
 	a.peak = a.active
 	if a.queue.Len() > 0 {

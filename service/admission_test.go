@@ -60,12 +60,13 @@ func (n *busyNode) run(d time.Duration) {
 
 func (n *busyNode) request() {
 	began := time.Now()
-	if !n.enter(context.Background()) {
+	t := n.enter(context.Background())
+	if t == 0 {
 		n.record(&n.refusals, began)
 		return
 	}
 	n.run(time.Duration(n.cost.Load()))
-	n.leave()
+	n.leave(t)
 	n.record(&n.served, began)
 }
 
@@ -147,7 +148,7 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 		gauge.Inject(time.Second)
 		<-time.After(2 * time.Second)
 		a := &admission{gauge: gauge, timeout: time.Second, limit: 1} // which no round changes
-		a.enter(t.Context())
+		first := a.enter(t.Context())
 		results := make([]chan bool, maxQueued)
 		gone, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -157,22 +158,22 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 				ctx = gone
 			}
 			results[i] = make(chan bool, 1)
-			go func() { results[i] <- a.enter(ctx) }()
+			go func() { results[i] <- a.enter(ctx) != 0 }()
 			synctest.Wait()
 		}
-		if began := time.Now(); a.enter(t.Context()) || time.Since(began) != 0 {
+		if began := time.Now(); a.enter(t.Context()) != 0 || time.Since(began) != 0 {
 			t.Error("a full queue did not refuse at once")
 		}
 		if cancel(); <-results[0] {
 			t.Error("a canceled request was admitted")
 		}
-		a.leave()
+		a.leave(first)
 		for i, result := range results[1:] { // all but the first time out
 			if admitted := <-result; admitted != (i == 0) {
 				t.Fatalf("request %d: admitted = %v", i+1, admitted)
 			}
 		}
-		if a.active != 1 || a.queue.Len() != 0 || a.refused.Load() != maxQueued {
+		if a.active != 1 || a.queue.Len() != 0 || a.refused.Load() != maxQueued-1 {
 			t.Errorf("%d active, %d queued, %d refused", a.active, a.queue.Len(), a.refused.Load())
 		}
 	})
@@ -207,6 +208,28 @@ func TestAdmissionLetsWaitingHandlersIn(t *testing.T) {
 			work.Wait()
 			if refused, took := n.refused.Load(), time.Since(began); refused > 0 || took > 100*time.Millisecond {
 				t.Errorf("timeout %v: %d were refused, and the last began after %v", timeout, refused, took)
+			}
+		})
+	}
+}
+
+// Long polls stay in progress when the limit is cut to far fewer.
+func TestAdmissionIsNotBlockedByLongPolls(t *testing.T) {
+	for _, afterwards := range []time.Duration{0, 15 * time.Millisecond} {
+		synctest.Test(t, func(t *testing.T) {
+			n, random := newBusyNode(t, time.Millisecond, defaultQueueTimeout), rand.New(rand.NewPCG(1, 2))
+			var work sync.WaitGroup
+			for range 300 {
+				work.Go(func() { n.enter(t.Context()) })
+			}
+			work.Wait()
+			n.gauge.Inject(900 * time.Millisecond)
+			<-time.After(500 * time.Millisecond)
+			n.gauge.Inject(afterwards)
+			n.offer(&work, random, 200, 20*time.Second)
+			work.Wait()
+			if len(n.refusals) > 0 {
+				t.Errorf("with a delay of %v, %d quick requests were refused", afterwards, len(n.refusals))
 			}
 		})
 	}

@@ -74,7 +74,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 	var drains atomic.Int64
 	s.Cluster.OnDrain(func(context.Context) error { drains.Add(1); return nil })
 	own := int64(0) // the number of this function's drain, while that lasts
-	var speed diskSpeed
+	var speed diskWatch
 	for {
 		select {
 		case <-ctx.Done():
@@ -82,14 +82,14 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 		case <-align.After(time.Second):
 		}
 		dead, free := errors.Is(s.DB.Err(), db.ErrDead), dbHooks.FreeSpace(s.DB)
-		slow := s.checkDiskSpeed(&speed)
+		slow := s.checkDiskSpeed(ctx, &speed)
 		mayDrain := own == 0 && s.Cluster.Self().State == cluster.Up && !s.alone()
 		switch {
 		case mayDrain && (dead || free < diskLow):
 			own = drains.Load() + 1
 			logqueue.Of(s.Node).Warn("disk is full or has failed, draining", "free_bytes", free)
 			s.quiesce(ctx)
-		case mayDrain && slow && s.hasFasterPeers(ctx):
+		case mayDrain && slow:
 			own = drains.Load() + 1
 			logqueue.Of(s.Node).Warn("disk is slow, draining")
 			s.quiesce(ctx)

@@ -14,10 +14,14 @@ import (
 const diskSlow sysmon.Kind = "disk is slow"
 
 const (
-	// A disk is slow from slowSync on, and has recovered below half of that.
-	slowSync = 100 * time.Millisecond
+	// A disk is slow from slowSync on, and has recovered below recoveredSync.
+	slowSync      = 100 * time.Millisecond
+	recoveredSync = 75 * time.Millisecond
 	// slowAfter is how long a disk must be slow before that counts.
 	slowAfter = 5 * time.Second
+	// A node does not drain with a sync that has hung for hungSync, because it no longer learns where its work goes.
+	// Its entities commit through the other nodes meanwhile.
+	hungSync = 4 * time.Second
 	// farSlower is the factor by which the other disks must be faster for a node to give its work to them.
 	farSlower = 5
 
@@ -38,14 +42,11 @@ type diskSpeed struct {
 }
 
 // observe takes the typical time of a sync. A node that is short of CPU is late to notice that a sync has returned, so
-// it allows for that.
-func (d *diskSpeed) observe(now time.Time, typical time.Duration, shortOfCPU bool) {
-	limit, wait := slowSync, slowAfter
+// it allows for its scheduling delay before it calls the disk slow.
+func (d *diskSpeed) observe(now time.Time, typical, delay time.Duration) {
+	limit, wait := slowSync+2*delay, slowAfter
 	if d.slow {
-		limit, wait = slowSync/2, d.recovery
-	}
-	if shortOfCPU {
-		limit += pressure.MaxDelay
+		limit, wait = recoveredSync, d.recovery
 	}
 	switch {
 	case (typical >= limit) == d.slow:
@@ -82,23 +83,32 @@ func othersAreFaster(own time.Duration, others []time.Duration, peers int) bool 
 	return fast > (peers+1)/2
 }
 
-// checkDiskSpeed measures, and reports whether the disk is slow. Call it once a second.
-func (s *Service) checkDiskSpeed(d *diskSpeed) bool {
-	typical, last := dbHooks.SyncTime(s.DB)
-	if max(typical, last) >= slowSync/2 {
+// diskWatch judges a disk in two ways. The alarm follows its own speed. The drain follows its speed compared with the
+// other nodes, because it helps nobody if all disks are slow.
+type diskWatch struct{ absolute, relative diskSpeed }
+
+// checkDiskSpeed measures, and reports whether the node should be drained. Call it once a second.
+func (s *Service) checkDiskSpeed(ctx context.Context, w *diskWatch) bool {
+	typical, last, pending := dbHooks.SyncTime(s.DB)
+	if max(typical, last) >= recoveredSync {
 		dbHooks.ProbeSync(s.DB)
 	}
-	d.observe(time.Now(), typical, pressure.Of(s.Node).High())
-	s.slowDisk.Store(d.slow)
-	return d.slow
+	delay := pressure.Of(s.Node).Delay()
+	w.absolute.observe(time.Now(), max(typical, pending), delay)
+	s.slowDisk.Store(w.absolute.slow)
+
+	if pending >= hungSync || typical >= recoveredSync && !s.hasFasterPeers(ctx, typical) {
+		typical = 0
+	}
+	w.relative.observe(time.Now(), typical, delay)
+	return w.relative.slow
 }
 
-func (s *Service) hasFasterPeers(ctx context.Context) bool {
+func (s *Service) hasFasterPeers(ctx context.Context, own time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	own, _ := dbHooks.SyncTime(s.DB)
 	others, peers := dbHooks.PeerSyncTimes(ctx, s.DB)
-	return own >= slowSync && othersAreFaster(own, others, peers)
+	return othersAreFaster(own, others, peers)
 }
 
 func (s *Service) watchDiskSpeed(m *sysmon.Monitor) {
@@ -106,9 +116,9 @@ func (s *Service) watchDiskSpeed(m *sysmon.Monitor) {
 		if !s.slowDisk.Load() || s.DB.Err() != nil { // a failed disk has its own alarm
 			return nil
 		}
-		typical, _ := dbHooks.SyncTime(s.DB)
+		typical, _, pending := dbHooks.SyncTime(s.DB)
 		return []sysmon.Reading{{Kind: diskSlow, On: "database", Over: true,
-			Text: fmt.Sprintf("a sync of the database's disk takes %v", typical.Round(time.Millisecond)),
+			Text: fmt.Sprintf("a sync of the database's disk takes %v", max(typical, pending).Round(time.Millisecond)),
 			Advice: "Check the IOPS limit and the burst balance of the volume. If most other nodes have fast disks, " +
 				"this one drains, and returns to service when its disk has recovered."}}
 	})

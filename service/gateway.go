@@ -90,11 +90,12 @@ func (g *gateway) TermCall(self *banyan.Self, request any) (any, error) { //lint
 		defer g.running.Add(-1)
 		ctx, cancel := context.WithTimeout(ctx, r.timeout) // the wait in the queue counts
 		defer cancel()
-		if !g.s.admission.enter(ctx) {
+		t := g.s.admission.enter(ctx)
+		if t == 0 {
 			_ = reply.Reply(gatewayFailure(classUnavailable, overloadedText)) // the caller may have gone
 			return nil
 		}
-		defer g.s.admission.leave()
+		defer g.s.admission.leave(t)
 		if p := guard.Call(func() { _ = reply.Reply(r.run(ctx)) }); p != nil { // the caller may have gone
 			_ = reply.Reply(gatewayResult(nil, (*banyan.PanicError)(p)))
 		}

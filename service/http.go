@@ -43,7 +43,7 @@ func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, paced b
 	}
 	base, cancel := context.WithCancel(context.Background())
 	if paced {
-		listener = &pacedListener{Listener: listener, life: base, budget: &pressure.Of(s.Node).Accepts, pace: &s.refusals}
+		listener = newPacedListener(listener, &pressure.Of(s.Node).Accepts, &s.refusals)
 	}
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
 		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(logqueue.Of(s.Node).Handler(), slog.LevelError),

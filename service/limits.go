@@ -54,8 +54,10 @@ type exchange struct {
 	http.ResponseWriter
 	conn   *http.ResponseController
 	status atomic.Int32 // 0 until the header is written
-	// admitted is nil unless the request counts as in progress.
-	admitted atomic.Pointer[admission]
+	// ticket is 0 unless the request counts as in progress for admission, which is set before it.
+	admission *admission
+	ticket    atomic.Uint64
+	abandoned bool // the client had hung up before the handler began
 
 	mu      sync.Mutex // a handler may leave a goroutine behind, as http.TimeoutHandler does
 	maxBody int64
@@ -152,8 +154,8 @@ func (x *exchange) afterWrite() {
 // leave ends the request for admission control. A stream or socket does that with its first response: it may stay open
 // for days, and uses hardly any CPU.
 func (x *exchange) leave() {
-	if a := x.admitted.Swap(nil); a != nil {
-		a.leave()
+	if t := x.ticket.Swap(0); t != 0 {
+		x.admission.leave(ticket(t))
 	}
 }
 

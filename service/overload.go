@@ -3,6 +3,7 @@
 package service
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -25,14 +26,16 @@ type connKey struct{}
 // admit reports whether a request is to be handled. If so, it counts as in progress until x.leave is called. If not, it
 // has been refused.
 func (s *Service) admit(x *exchange, r *http.Request) bool {
-	if !s.admission.enter(r.Context()) {
+	t := s.admission.enter(r.Context())
+	if t == 0 {
 		s.refuse(x, r)
 		return false
 	}
-	x.admitted.Store(&s.admission)
+	x.admission = &s.admission
+	x.ticket.Store(uint64(t))
 	if conn, _ := r.Context().Value(connKey{}).(net.Conn); s.admission.gauge.High() && hungUp(conn) {
 		x.leave()
-		s.admission.refused.Add(1)
+		x.abandoned = true
 		s.refuse(x, r)
 		return false
 	}
@@ -57,25 +60,41 @@ func (s *Service) refuse(x *exchange, r *http.Request) {
 // watchLoad starts admission control, and an alarm for refused requests. Call it before requests are served.
 func (s *Service) watchLoad(m *sysmon.Monitor, queueTimeout time.Duration) {
 	s.admission.start(pressure.Of(s.Node), queueTimeout)
-	var before uint64
-	var last time.Time
-	var throttling cpu.Throttling
+	var w overloadWatch
 	m.AddSource(func(now time.Time) []sysmon.Reading {
-		if refused := s.admission.refused.Load(); refused != before {
-			before = refused
-			last = now
-		}
-		high, cause := s.admission.gauge.High(), ""
-		if high {
-			cause = throttling.Describe()
-		}
-		if now.Sub(last) > 10*time.Second {
-			return nil
-		}
-		text := fmt.Sprintf("the node is short of CPU, and has refused %d requests with status 503 since it started", before)
-		if cause != "" {
-			text += ": " + cause
-		}
-		return []sysmon.Reading{{Kind: overloaded, On: "http", Over: high, Text: text, Advice: "Add nodes or CPU, or reduce the load."}}
+		return w.readings(now, s.admission.refused.Load(), s.admission.gauge.High())
 	})
+}
+
+// overloadTime is how long an overload lasts after its last refusal.
+const overloadTime = 10 * time.Second
+
+// overloadWatch follows the refusals of one overload.
+type overloadWatch struct {
+	before, total uint64 // refusals before this overload, and so far
+	lastRefusal   time.Time
+	throttling    cpu.Throttling
+	cause         string // "" unless the node has been throttled
+}
+
+func (w *overloadWatch) readings(now time.Time, refused uint64, high bool) []sysmon.Reading {
+	if refused != w.total {
+		w.total = refused
+		w.lastRefusal = now
+	}
+	if high {
+		w.cause = cmp.Or(w.throttling.Describe(), w.cause)
+	}
+	if now.Sub(w.lastRefusal) > overloadTime {
+		w.before = refused
+		if !high {
+			w.cause = ""
+		}
+		return nil
+	}
+	text := fmt.Sprintf("the node is short of CPU, and has refused %d requests with status 503", refused-w.before)
+	if w.cause != "" {
+		text += ": " + w.cause
+	}
+	return []sysmon.Reading{{Kind: overloaded, On: "http", Over: true, Text: text, Advice: "Add nodes or CPU, or reduce the load."}}
 }

@@ -79,11 +79,22 @@ func (p *refusalPace) acceptDelay(now time.Time) time.Duration {
 // goroutine and buffers before its request can be queued.
 type pacedListener struct {
 	net.Listener
-	life   context.Context // of the server
+	life   context.Context // until Close
+	cancel context.CancelFunc
 	budget *pressure.Budget
 	pace   *refusalPace
 	// next is when the next connection is due. A throttled node oversleeps, and makes up for that.
 	next time.Time
+}
+
+func newPacedListener(l net.Listener, budget *pressure.Budget, pace *refusalPace) *pacedListener {
+	life, cancel := context.WithCancel(context.Background())
+	return &pacedListener{Listener: l, life: life, cancel: cancel, budget: budget, pace: pace}
+}
+
+func (l *pacedListener) Close() error {
+	defer l.cancel()
+	return l.Listener.Close()
 }
 
 func (l *pacedListener) Accept() (net.Conn, error) {

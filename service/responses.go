@@ -21,6 +21,9 @@ const (
 	failurePercent  = 5
 )
 
+// statusClientGone is counted, as nginx logs it, for a request that failed because its client had given up.
+const statusClientGone = 499
+
 // countResponses counts the statuses of h, and a panic as 500. It must run inside withLimits.
 func (s *Service) countResponses(h http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -31,7 +34,11 @@ func (s *Service) countResponses(h http.HandlerFunc) http.Handler {
 			}
 		}()
 		h(w, r)
-		status = cmp.Or(int(w.(*exchange).status.Load()), http.StatusOK)
+		x := w.(*exchange)
+		status = cmp.Or(int(x.status.Load()), http.StatusOK)
+		if gone := x.abandoned || r.Context().Err() != nil; gone && status > http.StatusInternalServerError {
+			status = statusClientGone
+		}
 	})
 }
 

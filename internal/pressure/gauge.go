@@ -12,7 +12,10 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-const probeInterval = 10 * time.Millisecond
+const (
+	probeInterval = 10 * time.Millisecond
+	maxProbe      = 2 * time.Second
+)
 
 // Gauge measures the pressure of one node. It is safe for concurrent use.
 type Gauge struct {
@@ -24,11 +27,14 @@ type Gauge struct {
 	// Accepts paces new HTTP connections.
 	Accepts Budget
 
-	probe func()          // returns when new work has had its turn
-	done  <-chan struct{} // of the node
+	probe      func()          // returns when new work has had its turn
+	done       <-chan struct{} // of the node
+	created    time.Time
+	roundBegan atomic.Int64 // since created; valid while running is set
 	// wanted means that another round is needed, and running that a goroutine measures.
 	wanted, running atomic.Bool
 	high            atomic.Bool
+	delay           atomic.Int64 // valid while high is set
 	injected        atomic.Int64
 	roundTrip       atomic.Int64 // the longest since the last round
 	onRound         atomic.Pointer[func(Round)]
@@ -60,7 +66,10 @@ func probe(node *banyan.Node) {
 	if err != nil { // the node has stopped, or has too many processes
 		return
 	}
+	timeout := time.NewTimer(maxProbe) // a process that is killed before its turn never runs
+	defer timeout.Stop()
 	select {
+	case <-timeout.C:
 	case <-ran:
 	case <-node.Done():
 	}
@@ -68,7 +77,7 @@ func probe(node *banyan.Node) {
 
 // New returns a gauge that measures how long probe takes, until done is closed.
 func New(done <-chan struct{}, probe func()) *Gauge {
-	g := &Gauge{probe: probe, done: done}
+	g := &Gauge{probe: probe, done: done, created: time.Now()}
 	g.Starts = Budget{gauge: g, limit: Burst, lenient: true}
 	g.WakeUps = Budget{gauge: g, limit: Burst}
 	g.Accepts = Budget{gauge: g, limit: Burst}
@@ -77,6 +86,14 @@ func New(done <-chan struct{}, probe func()) *Gauge {
 
 // High reports whether the node is short of CPU. It is false for nil.
 func (g *Gauge) High() bool { return g != nil && g.high.Load() }
+
+// Delay returns the usual delay of a node that is short of CPU, up to half of MaxDelay, and otherwise 0.
+func (g *Gauge) Delay() time.Duration {
+	if !g.High() {
+		return 0
+	}
+	return time.Duration(g.delay.Load())
+}
 
 // OnRound sets the function that is called after each round. It must not block.
 func (g *Gauge) OnRound(f func(Round)) { g.onRound.Store(&f) }
@@ -102,9 +119,18 @@ func (g *Gauge) Measure() {
 	}
 	g.wanted.Store(true)
 	if g.running.CompareAndSwap(false, true) {
+		g.beginRound()
 		go g.run() // exits when no round is wanted, or with the node
 	}
 }
+
+// Overdue reports whether the round that is under way has already exceeded MaxDelay. The backlog that delays it may
+// last for seconds, and its result would come too late.
+func (g *Gauge) Overdue(now time.Time) bool {
+	return g.running.Load() && now.Sub(g.created)-time.Duration(g.roundBegan.Load()) > probeInterval+MaxDelay
+}
+
+func (g *Gauge) beginRound() { g.roundBegan.Store(int64(time.Since(g.created))) }
 
 func (g *Gauge) run() {
 	for g.nextWanted() {
@@ -115,6 +141,7 @@ func (g *Gauge) run() {
 		round := g.history.add(time.Now(), delay)
 		round.Delay = max(delay, time.Duration(g.roundTrip.Swap(0))/2)
 		g.high.Store(round.High)
+		g.delay.Store(int64(g.history.meanDelay()))
 		if f := g.onRound.Load(); f != nil {
 			(*f)(round)
 		}
@@ -134,7 +161,8 @@ func (g *Gauge) nextWanted() bool {
 }
 
 func (g *Gauge) measure() (delay time.Duration, ok bool) {
-	began := time.Now()
+	began := g.created.Add(time.Duration(g.roundBegan.Load()))
+	defer g.beginRound()
 	timer := time.NewTimer(probeInterval + time.Duration(g.injected.Load()))
 	defer timer.Stop()
 	select {

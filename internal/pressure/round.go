@@ -59,14 +59,21 @@ func (l *Limit) Adjust(r Round, used, finished int) {
 type history struct {
 	at            time.Time // of the last round
 	waited, total float64   // exponential moving sums, in seconds
+	rounds        float64   // likewise
 	linger        time.Duration
 }
 
+func (h *history) meanDelay() time.Duration {
+	return time.Duration(h.waited / h.rounds * float64(time.Second))
+}
+
 func (h *history) add(now time.Time, delay time.Duration) Round {
-	took := delay + probeInterval
+	counted := min(delay, MaxDelay/2) // a single pause does not make a node saturated for long
+	took := counted + probeInterval
 	weight := math.Exp(-now.Sub(h.at).Seconds() / averageTime.Seconds())
 	h.at = now
-	h.waited = weight*h.waited + delay.Seconds()
+	h.waited = weight*h.waited + counted.Seconds()
+	h.rounds = weight*h.rounds + 1
 	h.total = weight*h.total + took.Seconds()
 	if h.waited > saturatedShare*h.total {
 		h.linger = min(h.linger+lingerFactor*took, maxLinger)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -155,6 +156,66 @@ func TestSlowUserCodeDelaysNobodyElse(t *testing.T) {
 			}, meters, service.With(banyan.WithInterceptor(stallingInterceptor)))
 		})
 	}
+}
+
+type (
+	// forward has a meter cast a price, which is slow to decode if it is odd, to the ledger of a key.
+	forward  struct{ To string }
+	record   struct{ Price oddPrice }
+	recorded struct{}
+	oddPrice struct{ cents int }
+	priceLog struct{ Cents []int }
+)
+
+func (p oddPrice) MarshalText() ([]byte, error) { return []byte(strconv.Itoa(p.cents)), nil }
+
+func (p *oddPrice) UnmarshalText(text []byte) (err error) {
+	p.cents, err = strconv.Atoi(string(text))
+	if p.cents%2 == 1 {
+		<-time.After(200 * time.Millisecond)
+	}
+	return err
+}
+
+var priceLogs = place.Entities("prices", func(context.Context, *banyan.Self) (*priceLog, error) { return &priceLog{}, nil }, place.Shards(6))
+
+func (f forward) Call(m *meter, self *banyan.Self) (bool, error) {
+	m.Ticks++
+	return true, banyan.Cast(self, priceLogs.Of(f.To), record{oddPrice{m.Ticks}})
+}
+
+func (r record) Cast(l *priceLog, _ *banyan.Self) error {
+	l.Cents = append(l.Cents, r.Price.cents)
+	return nil
+}
+
+func (recorded) Call(l *priceLog, _ *banyan.Self) ([]int, error) { return l.Cents, nil }
+
+func init() {
+	banyan.RegisterCall[forward]("%forward_price")
+	banyan.RegisterCast[record]("%record_price")
+	banyan.RegisterCall[recorded]("%recorded_prices")
+}
+
+// TestSlowDecodingKeepsTheOrderOfCasts sends casts that each leave after their commit, on a goroutine of their own.
+func TestSlowDecodingKeepsTheOrderOfCasts(t *testing.T) {
+	senders := place.Entities("sender", newMeter, place.Transactional(), place.Shards(6))
+	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
+		c.Pass(10 * time.Second)
+		c.Move(senders, "a", 0)
+		c.Move(priceLogs, "b", 1)
+		for range 20 {
+			if _, err := banyan.Call(c.On(0), senders.Of("a"), forward{"b"}); err != nil {
+				t.Fatal(err)
+			}
+			go func() { <-time.After(time.Second) }() // so that the next goroutine has another id
+			c.Pass(10 * time.Millisecond)
+		}
+		c.Pass(10 * time.Second)
+		if got, err := banyan.Call(c.On(0), priceLogs.Of("b"), recorded{}); len(got) != 20 || !slices.IsSorted(got) {
+			t.Errorf("received %v, %v", got, err)
+		}
+	}, senders, priceLogs)
 }
 
 // TestSlowLogDelaysNoFailover kills a node, which the others log.

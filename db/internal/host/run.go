@@ -138,6 +138,9 @@ const stallTicks = 50
 // heartbeats need no disk, and would keep a leader in office that applies nothing.
 func (h *Host) Stalled() bool { return h.writeTicks.Load() >= stallTicks }
 
+// WriteTicks returns how many ticks have come during the write of the log that is under way.
+func (h *Host) WriteTicks() int64 { return h.writeTicks.Load() }
+
 // Stop stops the host and waits for its goroutines. Proposals under way end with ErrUnknown. If a store has died, one of its goroutines may be
 // stuck in it, and is left.
 func (h *Host) Stop() {

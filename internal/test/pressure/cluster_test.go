@@ -27,6 +27,7 @@ var (
 type cluster struct {
 	*harness.Cluster
 	t      *testing.T
+	route  string // of the next load
 	quotas map[*harness.Node]*harness.Quota
 	admin  map[*harness.Node]string // its address
 }
@@ -35,7 +36,7 @@ type cluster struct {
 func startCluster(t *testing.T, env ...string) *cluster {
 	needs.Nightly(t)
 	needs.Root(t)
-	c := &cluster{t: t, quotas: map[*harness.Node]*harness.Quota{}, admin: map[*harness.Node]string{}}
+	c := &cluster{t: t, route: "counters", quotas: map[*harness.Node]*harness.Quota{}, admin: map[*harness.Node]string{}}
 	t.Cleanup(func() { // after the processes have exited
 		for _, q := range c.quotas {
 			harness.Check(t, q.Remove())
@@ -76,7 +77,7 @@ func (c *cluster) load(clients int, nodes ...*harness.Node) *load {
 	for _, n := range nodes {
 		addresses = append(addresses, n.Addr)
 	}
-	l := startLoad(c.t.Context(), addresses, clients, *clientTimeout)
+	l := startLoad(c.t.Context(), addresses, c.route, clients, *clientTimeout)
 	c.t.Cleanup(l.stop)
 	return l
 }

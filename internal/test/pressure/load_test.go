@@ -48,17 +48,17 @@ type request struct {
 	status int
 }
 
-func startLoad(ctx context.Context, addresses []string, clients int, timeout time.Duration) *load {
+func startLoad(ctx context.Context, addresses []string, route string, clients int, timeout time.Duration) *load {
 	l := &load{began: time.Now(), timeout: timeout}
 	ctx, l.cancel = context.WithCancel(ctx)
 	for i := range clients {
-		key := func() string { return fmt.Sprint("new", newKeys.Add(1)) }
+		path := func() string { return fmt.Sprint(route, "/new", newKeys.Add(1)) }
 		if i%5 == 0 {
-			key = func() string { return fmt.Sprint("hot", rand.IntN(hotKeys)) }
+			path = func() string { return fmt.Sprint(route, "/hot", rand.IntN(hotKeys)) }
 		}
 		l.clients.Go(func() {
 			for ctx.Err() == nil {
-				l.connect(ctx, addresses[i%len(addresses)], key)
+				l.connect(ctx, addresses[i%len(addresses)], path)
 			}
 		})
 	}
@@ -66,7 +66,7 @@ func startLoad(ctx context.Context, addresses []string, clients int, timeout tim
 }
 
 // connect sends requests over one connection until that fails. The client of net/http would need twice the CPU time.
-func (l *load) connect(ctx context.Context, address string, key func() string) {
+func (l *load) connect(ctx context.Context, address string, path func() string) {
 	began := time.Now()
 	conn, err := (&net.Dialer{Timeout: l.timeout}).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -79,7 +79,7 @@ func (l *load) connect(ctx context.Context, address string, key func() string) {
 	in := bufio.NewReaderSize(conn, 512)
 	for {
 		_ = conn.SetDeadline(began.Add(l.timeout)) // the write reports a closed connection
-		status, reusable := post(conn, in, key())
+		status, reusable := post(conn, in, path())
 		l.record(ctx, began, status)
 		if !reusable {
 			return
@@ -88,8 +88,8 @@ func (l *load) connect(ctx context.Context, address string, key func() string) {
 	}
 }
 
-func post(out io.Writer, in *bufio.Reader, key string) (status int, reusable bool) {
-	if _, err := fmt.Fprintf(out, "POST /counters/%s HTTP/1.1\r\nHost: node\r\nContent-Length: 0\r\n\r\n", key); err != nil {
+func post(out io.Writer, in *bufio.Reader, path string) (status int, reusable bool) {
+	if _, err := fmt.Fprintf(out, "POST /%s HTTP/1.1\r\nHost: node\r\nContent-Length: 0\r\n\r\n", path); err != nil {
 		return noResponse, false
 	}
 	response, err := http.ReadResponse(in, nil)

@@ -55,6 +55,21 @@ func TestBurst(t *testing.T) {
 	}
 }
 
+// TestHandlersThatOnlyCompute overloads idle nodes with requests of which hardly any are in progress at a time.
+func TestHandlersThatOnlyCompute(t *testing.T) {
+	c := startCluster(t)
+	c.measure(10, 3*time.Second)
+	c.limit(0.25)
+	c.route = "hashes"
+	for range 3 {
+		pass(8 * time.Second) // the pressure falls
+		if r := c.measure(900, 7*time.Second); r.perSecond == 0 {
+			t.Error("nothing was served")
+		}
+	}
+	c.expectIntact()
+}
+
 // TestGrowth doubles a cluster that is saturated, but refuses nothing.
 func TestGrowth(t *testing.T) {
 	const cores, clients = 0.25, 500

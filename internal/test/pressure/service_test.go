@@ -6,6 +6,8 @@ package pressure
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"net/http"
 	"os"
 	"testing"
@@ -39,6 +41,13 @@ func routes(*service.Service) http.Handler {
 	mux.Handle("POST /counters/{key}", service.Handle(func(r *http.Request) (int, error) {
 		return banyan.Call(r.Context(), counters.Of(r.PathValue("key")), increment{})
 	}))
+	mux.HandleFunc("POST /hashes/{key}", func(w http.ResponseWriter, _ *http.Request) {
+		var sum [sha256.Size]byte
+		for range 20_000 { // a few milliseconds without a wait
+			sum = sha256.Sum256(sum[:])
+		}
+		fmt.Fprintf(w, "%x", sum)
+	})
 	mux.HandleFunc("POST /syncs/{delay}", setSyncDelay)
 	return mux
 }
