@@ -30,6 +30,9 @@ type turnState struct {
 	resent [][2]uint64
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
+	// staysDirty says that the open turn has failed temporarily. It saves only changes of its own, because the error
+	// of a turn with an effect is stored, and a retry would get it again.
+	staysDirty bool
 	// refresh says that the entity was woken for its constructor to set its schedules.
 	refresh         bool
 	wakeups         *wakeups // of its shard
@@ -301,6 +304,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	a.settleClaims()
 	a.deleting, a.saveNow, a.atomic, a.restart, a.refused = false, false, false, false, nil
 	a.turnID, a.writingCall, a.failedReminder, a.attempt = "", "", nil, 0
+	a.staysDirty = false
 	if a.cause.Store(nil); a.visiting.Load() {
 		a.endVisit()
 	}
@@ -310,6 +314,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 // turnFailed is called with the error of the open turn's handler, before the turn ends.
 func (a *activation) turnFailed(err error) {
 	a.tenure.p.warnOfFlattened(a.name, err)
+	a.staysDirty = a.dirty && a.d.saving == onChange && a.changes.Empty() && classify(err).Temporary
 	if c := a.cause.Load(); c != nil {
 		c.failed(err)
 	}
@@ -399,7 +404,7 @@ func (e refusedChange) Unwrap() error { return e.error }
 // updateRecord brings a.record and a.elements up to date with the state and the reminders.
 func (a *activation) updateRecord() (changed bool, err error) {
 	r := &a.record
-	changed = a.dirty && a.turn > 1
+	changed = a.dirty && a.turn > 1 && !a.staysDirty
 	appended := len(a.changes.Log) > 0
 	reminded := !sameReminders(a.reminders, r.Reminders)
 	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {

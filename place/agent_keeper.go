@@ -362,29 +362,39 @@ type turns struct {
 func (t *turns) enter(next func() bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.running < fewStarts || t.running < mostStarts && !t.pressure.High() {
+	if t.hasCapacity() && len(t.waiting) == 0 {
 		t.running++
 		return true
 	}
 	t.waiting = append(t.waiting, next)
+	t.pressure.Measure()
 	return false
 }
 
-// leave gives the turn to who has waited longest.
+// hasCapacity is called with mu held.
+func (t *turns) hasCapacity() bool {
+	return t.running < fewStarts || t.running < mostStarts && !t.pressure.High()
+}
+
+// leave gives turns to those that have waited longest, as far as the capacity allows.
 func (t *turns) leave() {
-	for {
-		t.mu.Lock()
-		if len(t.waiting) == 0 {
-			t.running--
-			t.waiting = nil
-			t.mu.Unlock()
-			return
-		}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.running--
+	for len(t.waiting) > 0 && t.hasCapacity() {
 		next := t.waiting[0]
 		t.waiting = t.waiting[1:]
+		t.running++
 		t.mu.Unlock()
-		if next() {
-			return
+		told := next()
+		t.mu.Lock()
+		if !told {
+			t.running--
 		}
+	}
+	if len(t.waiting) == 0 {
+		t.waiting = nil
+	} else {
+		t.pressure.Measure()
 	}
 }

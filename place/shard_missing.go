@@ -5,6 +5,7 @@ package place
 import (
 	"slices"
 
+	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -36,6 +37,9 @@ func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part) bool
 	case o.Node == p.node.Name():
 		_, running := l.running.Load(part)
 		return !running
+	}
+	if member, known := p.cluster.Member(o.Node); known && member.Reach >= cluster.Unreachable { // it may have a long lease
+		return true
 	}
 	agent, held := p.names.WhereIs(agentKey(o.Node))
 	return !held || agent.Token != o.Agent // the node of a valid order reports its own shards

@@ -45,7 +45,11 @@ func (s *shard) dequeued(e *entity) {
 // waited. Otherwise a long queue would serve each caller just before its deadline, and none in time.
 func (e *entity) refuseLateCallers(waited time.Duration) {
 	e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {
-		late := !w.deadline.IsZero() && time.Until(w.deadline) < waited
+		needed := waited
+		if w.Cast || w.Urgent { // nobody would repeat it
+			needed = 0
+		}
+		late := !w.deadline.IsZero() && time.Until(w.deadline) < needed
 		if late {
 			_ = w.reply.Fail(ErrOverloaded) // the caller may have given up
 		}
