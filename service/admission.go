@@ -74,8 +74,7 @@ func (a *admission) start(gauge *pressure.Gauge, queueTimeout time.Duration) {
 }
 
 // enter returns the ticket for leave, or 0 if the request is refused. It waits in the queue if necessary.
-func (a *admission) enter(ctx context.Context) ticket {
-	now := time.Now()
+func (a *admission) enter(ctx context.Context, now time.Time) ticket {
 	if a.gauge == nil {
 		return 1
 	}

@@ -60,7 +60,7 @@ func (n *busyNode) run(d time.Duration) {
 
 func (n *busyNode) request() {
 	began := time.Now()
-	t := n.enter(context.Background())
+	t := n.enter(context.Background(), time.Now())
 	if t == 0 {
 		n.record(&n.refusals, began)
 		return
@@ -148,7 +148,7 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 		gauge.Inject(time.Second)
 		<-time.After(2 * time.Second)
 		a := &admission{gauge: gauge, timeout: time.Second, limit: 1} // which no round changes
-		first := a.enter(t.Context())
+		first := a.enter(t.Context(), time.Now())
 		results := make([]chan bool, maxQueued)
 		gone, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -158,10 +158,10 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 				ctx = gone
 			}
 			results[i] = make(chan bool, 1)
-			go func() { results[i] <- a.enter(ctx) != 0 }()
+			go func() { results[i] <- a.enter(ctx, time.Now()) != 0 }()
 			synctest.Wait()
 		}
-		if began := time.Now(); a.enter(t.Context()) != 0 || time.Since(began) != 0 {
+		if began := time.Now(); a.enter(t.Context(), time.Now()) != 0 || time.Since(began) != 0 {
 			t.Error("a full queue did not refuse at once")
 		}
 		if cancel(); <-results[0] {
@@ -203,7 +203,7 @@ func TestAdmissionLetsWaitingHandlersIn(t *testing.T) {
 			began := time.Now()
 			var work sync.WaitGroup
 			for range 10_000 {
-				work.Go(func() { n.enter(t.Context()) })
+				work.Go(func() { n.enter(t.Context(), time.Now()) })
 			}
 			work.Wait()
 			if refused, took := n.refused.Load(), time.Since(began); refused > 0 || took > 100*time.Millisecond {
@@ -220,7 +220,7 @@ func TestAdmissionIsNotBlockedByLongPolls(t *testing.T) {
 			n, random := newBusyNode(t, time.Millisecond, defaultQueueTimeout), rand.New(rand.NewPCG(1, 2))
 			var work sync.WaitGroup
 			for range 300 {
-				work.Go(func() { n.enter(t.Context()) })
+				work.Go(func() { n.enter(t.Context(), time.Now()) })
 			}
 			work.Wait()
 			n.gauge.Inject(900 * time.Millisecond)

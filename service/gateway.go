@@ -90,7 +90,7 @@ func (g *gateway) TermCall(self *banyan.Self, request any) (any, error) { //lint
 		defer g.running.Add(-1)
 		ctx, cancel := context.WithTimeout(ctx, r.timeout) // the wait in the queue counts
 		defer cancel()
-		t := g.s.admission.enter(ctx)
+		t := g.s.admission.enter(ctx, time.Now())
 		if t == 0 {
 			_ = reply.Reply(gatewayFailure(classUnavailable, overloadedText)) // the caller may have gone
 			return nil

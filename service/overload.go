@@ -20,20 +20,27 @@ const overloaded sysmon.Kind = "overloaded"
 
 const overloadedBody = `{"error":"the node is overloaded","maybe":false}` + "\n"
 
+// checkAfter is the wait in the queue from which it is worth a system call to ask whether the client is still there.
+const checkAfter = 50 * time.Millisecond
+
 // connKey is the context key of a request's net.Conn.
 type connKey struct{}
 
 // admit reports whether a request is to be handled. If so, it counts as in progress until x.leave is called. If not, it
 // has been refused.
 func (s *Service) admit(x *exchange, r *http.Request) bool {
-	t := s.admission.enter(r.Context())
+	arrived := time.Now()
+	t := s.admission.enter(r.Context(), arrived)
 	if t == 0 {
 		s.refuse(x, r)
 		return false
 	}
 	x.admission = &s.admission
 	x.ticket.Store(uint64(t))
-	if conn, _ := r.Context().Value(connKey{}).(net.Conn); s.admission.gauge.High() && hungUp(conn) {
+	if time.Since(arrived) < checkAfter {
+		return true
+	}
+	if conn, _ := r.Context().Value(connKey{}).(net.Conn); hungUp(conn) {
 		x.leave()
 		x.abandoned = true
 		s.refuse(x, r)

@@ -54,7 +54,7 @@ func TestStreamCountsUntilItsFirstResponse(t *testing.T) {
 func TestRefusalIsEarlyAndHasRetryAfter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := shortOfCPU(t, nil)
-		s.admission.enter(t.Context())
+		s.admission.enter(t.Context(), time.Now())
 		began, w := time.Now(), httptest.NewRecorder()
 		h.ServeHTTP(w, httptest.NewRequest("POST", "/", nil))
 
