@@ -24,7 +24,7 @@ func (a *analysis) checkDelays() {
 		}
 		due, began := max(e.period.from+e.op.Wait, e.period.to), runs[0].period.from
 		if e.bound {
-			due = max(due, e.by.period.to)
+			due = max(due, e.by.encodedBy())
 		}
 		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.suspected(began) || a.undone(account, 0, began) || a.scenario.does(allClocksFault) {
 			continue
@@ -52,13 +52,17 @@ func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
 		if other.role == turnRole && other.op.Do != Call && !a.committed[other] {
 			return true
 		}
-		end := other.period.to
-		if other.op.has(SlowReply) && end != never { // it encodes its own reply after the handler, to store and to send it
-			end += 3 * other.op.Takes
-		}
-		busy += max(end-max(other.period.from, due), 0)
+		busy += max(other.encodedBy()-max(other.period.from, due), 0)
 	}
 	return turn.period.from-due-busy < lateStart
+}
+
+// encodedBy returns when a turn is over at the latest. It encodes its reply after the handler, to store and to send it.
+func (e *execution) encodedBy() Duration {
+	if !e.op.has(SlowReply) || e.period.to == never {
+		return e.period.to
+	}
+	return e.period.to + 3*e.op.Takes
 }
 
 // limited reports whether the limits of its type explain the wait of a job: it could not have started earlier.

@@ -64,7 +64,7 @@ func (a *analysis) checkFailure(e *effect) {
 	if list := a.byToken[e.token]; undelivered(e.err) && e.by == nil && !e.op.has(Once) && len(a.turnsOf(e.token)) > 0 {
 		a.report(failureCommitted, a.factsOf(e.token), "%v was not delivered (%v), but there is %v", e, e.err, list[0])
 	}
-	if errors.Is(e.err, place.ErrKeyReused) && !a.dependsOnState(e.op) && unique {
+	if errors.Is(e.err, place.ErrKeyReused) && !a.mayDiverge(e.op) && unique {
 		a.report(wrongReply, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
 	full := errors.Is(e.err, place.ErrOutboxFull) && a.scenario.Limits.PerSender > 0
@@ -80,9 +80,18 @@ func (a *analysis) checkFailure(e *effect) {
 	}
 }
 
-// dependsOnState reports whether a rerun may send another message in the place of an op.
-func (a *analysis) dependsOnState(op *Op) bool {
-	return slices.ContainsFunc(a.plan.lineage(op), func(op *Op) bool { return op.has(Stateful) })
+// mayDiverge reports whether a rerun may send another message in the place of an op. The calls of a turn to one process
+// are numbered together, so that also holds after an earlier one has diverged.
+func (a *analysis) mayDiverge(op *Op) bool {
+	if slices.ContainsFunc(a.plan.lineage(op), func(op *Op) bool { return op.has(Stateful) }) {
+		return true
+	}
+	parent := a.plan.parents[op.ID]
+	if parent == nil {
+		return false
+	}
+	earlier := parent.Body[:max(slices.Index(parent.Body, op), 0)]
+	return slices.ContainsFunc(earlier, func(other *Op) bool { return other.To == op.To && other.has(Stateful) })
 }
 
 // checkAnswer checks that a call made after a restore was not answered by a turn which that has undone.
