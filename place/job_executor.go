@@ -188,8 +188,9 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	if err == nil {
 		stuck, err = x.call(e, job, item)
 	}
-	if steps := job.steps.Load(); steps != nil && stuck == nil {
-		stuck = steps.end()
+	abandoned := stuck != nil
+	if !abandoned {
+		stuck = job.endSteps()
 	}
 	switch {
 	case err == nil:
@@ -214,11 +215,28 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	}
 	close(e.done)
 	x.changed.Tell()
-	if finished(); stuck != nil {
-		x.o.runner(item.Name).outlast(e, item, stuck)
-		release()
-		x.forget(e, keepResult)
+	finished()
+	if stuck == nil {
+		return
 	}
+	runner := x.o.runner(item.Name)
+	runner.outlast(e, item, stuck)
+	if abandoned { // the function may have left a step behind when it returned at last
+		if step := job.endSteps(); step != nil {
+			runner.outlast(e, item, step)
+		}
+	}
+	release()
+	x.forget(e, keepResult)
+}
+
+// endSteps is jobSteps.end for a job that may have no steps.
+func (j *runningJob) endSteps() <-chan *guard.Panic {
+	steps := j.steps.Load()
+	if steps == nil {
+		return nil
+	}
+	return steps.end()
 }
 
 // call runs the function. If that has not returned, stuck is ready when it does.
