@@ -71,3 +71,33 @@ func TestBudgetFollowsDelay(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitOfRecoveringNodeGrowsOnlyAsWorkFinishes(t *testing.T) {
+	var h history
+	now := time.Unix(0, 0)
+	pass := func(d, delay time.Duration) (last Round) {
+		for end := now.Add(d); now.Before(end); now = now.Add(probeInterval + delay) {
+			last = h.add(now, delay)
+		}
+		return last
+	}
+	pass(10*time.Second, MaxDelay)
+	recovering := pass(2*maxLinger, 0)
+	calm := pass(recoveryTime, 0)
+
+	for name, test := range map[string]struct {
+		round    Round
+		finished int
+		want     Limit
+	}{
+		"a peer has stalled": {recovering, 0, 100},
+		"work finishes":      {recovering, 30, 130},
+		"long afterwards":    {calm, 0, 200},
+	} {
+		limit := Limit(100)
+		limit.Adjust(test.round, 100, test.finished)
+		if limit != test.want {
+			t.Errorf("%s: the limit is %v, want %v", name, limit, test.want)
+		}
+	}
+}

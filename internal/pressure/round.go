@@ -26,12 +26,16 @@ const (
 	// the moments in which it is idle only because it waits for another node.
 	lingerFactor = 3
 	maxLinger    = 5 * time.Second
+	// For recoveryTime after that, the load that caused it may still be there.
+	recoveryTime = 30 * time.Second
 )
 
 // Round is one measurement.
 type Round struct {
 	Delay time.Duration
 	High  bool // as of Gauge.High
+	// Recovering means that the pressure has been high within recoveryTime.
+	Recovering bool
 }
 
 // Limit is an amount of work that follows the rounds.
@@ -40,7 +44,8 @@ type Limit float64
 // Adjust changes the limit after a round. used is how much of it was in use, and finished how much work has completed.
 //
 // With CPU to spare it doubles, so that work that only waits for I/O is hardly delayed. Under pressure it grows only as
-// work completes, because work in progress shows its cost late: its replies may all arrive at once.
+// work completes, because work in progress shows its cost late: its replies may all arrive at once. The same holds, at
+// a faster rate, for a node that is recovering: it may be idle only because another node has stalled under that load.
 func (l *Limit) Adjust(r Round, used, finished int) {
 	inUse := Limit(used)
 	switch {
@@ -48,6 +53,8 @@ func (l *Limit) Adjust(r Round, used, finished int) {
 	case r.Delay > MaxDelay:
 		*l = max(min(*l, inUse)/2, Least)
 	case r.Delay > MaxDelay/2:
+	case !r.High && r.Recovering:
+		*l = max(min(*l+Limit(finished), 2*inUse), Burst)
 	case !r.High:
 		*l = max(2*inUse, Burst)
 	case inUse+1 > *l:
@@ -61,6 +68,7 @@ type history struct {
 	waited, total float64   // exponential moving sums, in seconds
 	rounds        float64   // likewise
 	linger        time.Duration
+	recoveredAt   time.Time
 }
 
 func (h *history) meanDelay() time.Duration {
@@ -80,5 +88,8 @@ func (h *history) add(now time.Time, delay time.Duration) Round {
 	} else {
 		h.linger = max(h.linger-took, 0)
 	}
-	return Round{Delay: delay, High: h.linger > 0}
+	if h.linger > 0 {
+		h.recoveredAt = now.Add(recoveryTime)
+	}
+	return Round{Delay: delay, High: h.linger > 0, Recovering: now.Before(h.recoveredAt)}
 }
