@@ -194,7 +194,7 @@ func (br *bridge) Info(self *banyan.Self, m any) (err error) { //lint:any banyan
 		err = br.attach(self)
 	}
 	if err != nil && !errors.Is(err, banyan.ErrNodeStopped) {
-		self.Logger().Warn("cannot join a Phoenix.PubSub group", "error", err)
+		logqueue.Of(self.Node()).Warn("cannot join a Phoenix.PubSub group", "error", err)
 	}
 	return nil
 }
@@ -227,7 +227,7 @@ func (m broadcast) Cast(s *bridgeSender, self *banyan.Self) error {
 	}
 	term, _, err := etf.DecodeTerm(m.Data, etf.DefaultLimits())
 	if err != nil {
-		self.Logger().Warn("Phoenix.PubSub message dropped", "topic", m.Key.Topic, "error", err)
+		logqueue.Of(self.Node()).Warn("Phoenix.PubSub message dropped", "topic", m.Key.Topic, "error", err)
 		return nil
 	}
 	for _, pid := range members {
@@ -241,7 +241,7 @@ func (m broadcast) Cast(s *bridgeSender, self *banyan.Self) error {
 			delete(s.stalled, pid.Node)
 		case !s.stalled[pid.Node]:
 			s.stalled[pid.Node] = true
-			self.Logger().Warn("Phoenix.PubSub node is not reading, dropping its messages", "peer", string(pid.Node), "error", err)
+			logqueue.Of(self.Node()).Warn("Phoenix.PubSub node is not reading, dropping its messages", "peer", string(pid.Node), "error", err)
 		}
 	}
 	return nil
