@@ -193,6 +193,8 @@ func (a *admission) queueFull() bool {
 		return true
 	case n == 0 || a.rate.sampledFrom.Before(a.queuedSince):
 		return false
+	case a.rate.perSecond() == 0: // those in progress wait for something, and will soon no longer count
+		return false
 	}
 	return float64(n) >= a.rate.perSecond()*a.timeout.Seconds()/2
 }
