@@ -162,17 +162,17 @@ func (s *Store) mark(b *pebble.Batch,`},
 	out, err = c.decide(ctx, record, id)
 `},
 	{"twophase/commit.go", `case err != nil || out.Verdict != txn.Committed:`, `case err != nil || out.Verdict != txn.Committed && !isPlanted("CommitAnyway"):`},
-	{"lease/config.go", `func (c *Config) held() time.Duration {
-`, `func (c *Config) held() time.Duration {
+	{"lease/config.go", `func (c *Config) held(support time.Duration) time.Duration {
+`, `func (c *Config) held(support time.Duration) time.Duration {
 	if isPlanted("NoDrift") {
-		return c.TTL
+		return support
 	}
 `},
 	{"lease/voter.go", `m.Conf < v.floor ||`, `m.Conf < v.floor && !isPlanted("OldVoters") ||`},
 	{"lease/voter.go", `granted {`, `granted && !isPlanted("SupportGranted") {`},
-	{"lease/voter.go", `now < v.began+c.cfg.forgotten() {`, `now < v.began+c.cfg.forgotten() && !isPlanted("NoWait") {`},
-	{"lease/voter.go", `	until := now + c.cfg.TTL
-`, `	until := now + c.cfg.TTL
+	{"lease/voter.go", `now < v.forgets {`, `now < v.forgets && !isPlanted("NoWait") {`},
+	{"lease/voter.go", `	until := now + c.cfg.Support
+`, `	until := now + c.cfg.Support
 	if isPlanted("NoWait") {
 		until = now
 	}
@@ -183,12 +183,12 @@ func (s *Store) mark(b *pebble.Batch,`},
 `, `	c.dirty = !isPlanted("ForgetGrant")
 	c.sendSaved(grant)
 `},
-	{"lease/holder.go", `	h.ends[m.From] = max(h.ends[m.From], s.at+c.cfg.held())
+	{"lease/holder.go", `	h.ends[m.From] = max(h.ends[m.From], s.at+c.cfg.held(max(m.TTL, c.cfg.TTL)))
 `, `	at := s.at
 	if isPlanted("FromAck") {
 		at = now
 	}
-	h.ends[m.From] = max(h.ends[m.From], at+c.cfg.held())
+	h.ends[m.From] = max(h.ends[m.From], at+c.cfg.held(max(m.TTL, c.cfg.TTL)))
 `},
 	{"lease/move.go", `		lists := [][]uint64{conf.Lists[0], c.want}
 `, `		lists := [][]uint64{conf.Lists[0], c.want}
@@ -196,7 +196,7 @@ func (s *Store) mark(b *pebble.Batch,`},
 			lists = lists[1:]
 		}
 `},
-	{"lease/move.go", `c.move.since+c.cfg.forgotten() {`, `c.move.since+c.cfg.forgotten() && !isPlanted("HastyMove") {`},
+	{"lease/move.go", `c.move.since+c.cfg.forgotten(support) {`, `c.move.since+c.cfg.forgotten(support) && !isPlanted("HastyMove") {`},
 	{"lease/down.go", `func (c *Core) half(is func(uint64) bool) bool {
 `, `func (c *Core) half(is func(uint64) bool) bool {
 	if isPlanted("Minority") {
