@@ -161,6 +161,9 @@ func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait t
 	o, now := c.p.office, c.p.clock.Now()
 	history := queue.Failures{Count: i.Attempts, First: i.FirstFailed}
 	wait, dead = d.itemRetries().Next(i.ID, &history, s, now)
+	if s.IsBackPressure() && s.Text == i.Error {
+		wait = max(wait, queue.LongerPause(now.Sub(time.UnixMicro(i.Failed))))
+	}
 	i.Attempts, i.FirstFailed, i.Error, i.Failed = history.Count, history.First, s.Text, now.UnixMicro()
 	if s.After == 0 {
 		o.failures.Add(1)

@@ -100,7 +100,12 @@ func (e *postFailure) Error() string { return withRetryMark(e.verdict, e.text) }
 
 func postFailureOf(err error) error {
 	s := setbackOf(err)
-	return &postFailure{s.Text, failure.Verdict{Permanent: s.Permanent, After: s.After, Withheld: err == errOtherSuspect}}
+	return &postFailure{s.Text, failure.Verdict{
+		Permanent: s.Permanent,
+		After:     s.After,
+		Throttled: s.IsBackPressure(),
+		Withheld:  err == errOtherSuspect,
+	}}
 }
 
 // receivedSetback is setbackOf for the error of a delivery.
@@ -108,7 +113,16 @@ func receivedSetback(err error) queue.Setback {
 	s := setbackOf(err)
 	_, text, _ := cutRetryMark(guard.ErrorText(err))
 	s.Text = shortErrorText(text)
+	s.Asked = s.Asked && !answerOf(err).Throttled
 	return s
+}
+
+// answerOf returns the verdict that the receiver of a post has given, or zero.
+func answerOf(err error) failure.Verdict {
+	if answer, ok := errors.AsType[*postFailure](err); ok {
+		return answer.verdict
+	}
+	return remoteVerdict(err)
 }
 
 // reminderRetries returns the policy for the reminders of d.

@@ -220,7 +220,7 @@ func (w *wakeups) wake(ctx context.Context, keys []string) { w.start(ctx, keys, 
 func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 	s := w.s
 	for _, key := range keys {
-		if !s.p.pressure.WakeUps.Wait(ctx) {
+		if !s.p.pressure.WakeUps.Wait(ctx.Done()) {
 			return
 		}
 		select {

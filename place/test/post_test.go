@@ -281,6 +281,59 @@ func TestFullOutboxPushesBack(t *testing.T) {
 	}, funds)
 }
 
+// postponed is a post that is never accepted.
+type postponed struct {
+	ID   int
+	Full bool // otherwise it asks for a retry after a second
+}
+
+var postponements [2][8]atomic.Int32
+
+func (m postponed) Cast(*fund, *banyan.Self) error {
+	if m.Full {
+		postponements[0][m.ID].Add(1)
+		return place.ErrOutboxFull
+	}
+	postponements[1][m.ID].Add(1)
+	return place.RetryAfter(errors.New("not yet"), time.Second)
+}
+
+func init() { banyan.RegisterCast[postponed]("%fund_postponed") }
+
+func TestPauseGrowsUnderBackPressure(t *testing.T) {
+	needs.Time(t)
+	const seconds = 120
+	postponements = [2][8]atomic.Int32{}
+	var jobRuns atomic.Int32
+	blocked := place.Jobs("blocked", func(context.Context, int) error {
+		jobRuns.Add(1)
+		return place.ErrOutboxFull
+	})
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		must(t, turnOf(c.On(0), funds.Of("ann"), func(_ *fund, self *banyan.Self) error {
+			for id := range postponements[0] { // enough for receivers on all nodes
+				_ = place.Post(self, funds.Of(fmt.Sprint("full", id)), postponed{id, true}) // an error fails the turn
+				_ = place.Post(self, funds.Of(fmt.Sprint("asked", id)), postponed{id, false})
+			}
+			return blocked.Add(self, 0)
+		}))
+		c.Pass(seconds * time.Second)
+
+		expectFew := func(what string, attempts int32) {
+			if attempts < seconds/6 || attempts > seconds/3 {
+				t.Errorf("%s had %d attempts", what, attempts)
+			}
+		}
+		expectFew("the job", jobRuns.Load())
+		for id := range postponements[0] {
+			expectFew("a post", postponements[0][id].Load())
+			if attempts := postponements[1][id].Load(); attempts < seconds*3/4 {
+				t.Errorf("a post that asked for each second had %d attempts", attempts)
+			}
+		}
+	}, funds, blocked)
+}
+
 func TestJobs(t *testing.T) {
 	var mu sync.Mutex
 	var running, most int

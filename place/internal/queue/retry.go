@@ -27,6 +27,13 @@ type Setback struct {
 	Asked     bool          // the program has asked for After, which is otherwise back pressure
 }
 
+// IsBackPressure reports whether the attempt has met a full queue.
+func (s Setback) IsBackPressure() bool { return s.After > 0 && !s.Asked }
+
+// LongerPause returns the pause after back pressure that has outlasted the previous pause. A queue can stay full for
+// days, and each attempt costs a write. The pause is about a tenth of the time so far, so it adds little delay.
+func LongerPause(previous time.Duration) time.Duration { return min(previous+previous/10, LastRetry) }
+
 // RetryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.
 type RetryPolicy struct {
 	Attempts int
