@@ -68,6 +68,7 @@ func (d *DB) lease(name string, log *slog.Logger) (*liveness.Keeper, error) {
 		cfg.Node, cfg.Send, cfg.Tick = d.member.number, d.member.sendLease, d.member.vouch
 		cfg.Support = d.member.options.Lease
 		cfg.Extended = d.member.pressure.NoteRoundTrip
+		cfg.Busy = d.member.pressure.High
 	}
 	l, err := liveness.New(cfg)
 	if err != nil {

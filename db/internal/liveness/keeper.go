@@ -53,6 +53,8 @@ type Config struct {
 	Tick func(*Keeper)
 	// Extended gets the round trip time of each heartbeat that extends the lease. It must not block, and may be nil.
 	Extended func(roundTrip time.Duration)
+	// Busy reports whether the node is short of CPU. It may be nil.
+	Busy func() bool
 	// Changed has something when the book, or who leads its group, may have changed, or a process may have ended. Nil: nobody says so, and the node looks all the time.
 	Changed <-chan struct{}
 	Log     *slog.Logger
@@ -141,8 +143,7 @@ func (k *Keeper) heartbeat() {
 		switch {
 		case over && !told:
 			told = true
-			k.cfg.Log.Warn("db: lease expired: no quorum is reachable; this node holds no names and runs no placed " +
-				"processes until it has a new lease")
+			k.logExpiry()
 		case told && k.Valid(k.term.Load()):
 			told = false
 			k.cfg.Log.Info("db: lease reacquired")
@@ -152,6 +153,16 @@ func (k *Keeper) heartbeat() {
 		}
 		t.Reset(every)
 	}
+}
+
+func (k *Keeper) logExpiry() {
+	const effect = "this node holds no names and runs no placed processes until it has a new lease"
+	if k.cfg.Busy != nil && k.cfg.Busy() {
+		k.cfg.Log.Warn("db: lease expired: this node is short of CPU, and no quorum has answered in time; "+effect,
+			"remedy", "give the nodes more CPU, or raise -lease")
+		return
+	}
+	k.cfg.Log.Warn("db: lease expired: no quorum is reachable; " + effect)
 }
 
 // tick lets time pass in the core, and says when to do so again.
