@@ -58,10 +58,14 @@ func (s *Service) refuse(x *exchange, r *http.Request) {
 	x.WriteHeader(http.StatusServiceUnavailable)
 	_, _ = io.WriteString(x, overloadedBody) // the client may have gone
 	hold := s.refusals.refused(time.Now())
-	if hold > 0 && r.Context().Err() == nil { // otherwise even the response can wait
+	if hold == 0 {
+		return
+	}
+	if r.Context().Err() == nil { // otherwise even the response can wait
 		x.Flush()
 	}
 	sleep(s.ending, hold)
+	s.admission.gauge.Retries.Wait(s.ending)
 }
 
 // watchLoad starts admission control, and an alarm for refused requests. Call it before requests are served.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,6 +86,30 @@ func TestRefusalsHaveARate(t *testing.T) {
 	if hold := p.refused(now); hold != maxHold || p.acceptDelay(now.Add(maxHold)) != 0 {
 		t.Errorf("a flood holds a connection for %v, and the listener for longer", hold)
 	}
+}
+
+func TestHeldConnectionsResumeAFewAtATime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients = 10 * pressure.Least
+		s, h := shortOfCPU(t, nil)
+		s.refusals = refusalPace{measuredAt: time.Now(), paidAt: time.Now().Add(maxHold)}
+		s.admission.enter(t.Context(), time.Now())
+		var resumed atomic.Int32
+		for range clients {
+			go func() {
+				h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest("POST", "/", nil))
+				resumed.Add(1)
+			}()
+		}
+		<-time.After(maxHold + time.Millisecond)
+		if n := resumed.Load(); n != pressure.Least {
+			t.Errorf("%d connections have resumed in one round", n)
+		}
+		<-time.After(time.Minute)
+		if n := resumed.Load(); n != clients {
+			t.Errorf("only %d connections have resumed", n)
+		}
+	})
 }
 
 func TestHangUpIsNoticedWithUnreadBody(t *testing.T) {

@@ -16,15 +16,16 @@ import (
 // A client that ignores Retry-After sends its next request as soon as it is refused, and enough such clients would use
 // all of the CPU. So refusals have a rate. Above it a refusal is still sent at once, but its connection is not read
 // again until the rate allows another, and the listener accepts new connections at that rate. Meanwhile they wait in
-// the kernel, which costs nothing.
+// the kernel, which costs nothing. The held connections also have a budget of the gauge: during a garbage collection,
+// a refusal costs several times as much, and the rate alone would let them delay the lease.
 
 const (
-	// refusalsPerCore keeps refusals, at about 50 µs each, to a tenth of the CPU.
-	refusalsPerCore = 2000
+	// refusalsPerCore keeps refusals, at about 100 µs each, to a tenth of the CPU.
+	refusalsPerCore = 1000
 	minRefusalRate  = 50 // per second
 	// refusalBurst is how far refusals may run ahead of their rate.
 	refusalBurst = 250 * time.Millisecond
-	// maxHold bounds the time for which a connection is not read.
+	// maxHold bounds the time for which the rate keeps a connection from being read.
 	maxHold = 3 * time.Second
 )
 
@@ -104,7 +105,7 @@ func (l *pacedListener) Accept() (net.Conn, error) {
 		l.next = now.Add(wait)
 		sleep(l.life.Done(), wait)
 	}
-	l.budget.Wait(l.life) // if that is done, the listener is closed
+	l.budget.Wait(l.life.Done()) // if that is done, the listener is closed
 	return l.Listener.Accept()
 }
 

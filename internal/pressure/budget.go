@@ -2,10 +2,7 @@
 
 package pressure
 
-import (
-	"context"
-	"sync"
-)
+import "sync"
 
 // Budget limits how many things start in one round of its gauge. Nothing is returned when they finish, so those that
 // hang delay no others. It is safe for concurrent use.
@@ -36,8 +33,8 @@ func (b *Budget) Take(later func()) bool {
 	return granted
 }
 
-// Wait is like Take, but blocks. It reports false if ctx is done first.
-func (b *Budget) Wait(ctx context.Context) bool {
+// Wait is like Take, but blocks. It reports false if done is closed first.
+func (b *Budget) Wait(done <-chan struct{}) bool {
 	granted := make(chan struct{})
 	if b.Take(func() { close(granted) }) {
 		return true
@@ -45,7 +42,7 @@ func (b *Budget) Wait(ctx context.Context) bool {
 	select {
 	case <-granted:
 		return true
-	case <-ctx.Done():
+	case <-done:
 		return false
 	}
 }

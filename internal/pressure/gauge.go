@@ -26,6 +26,8 @@ type Gauge struct {
 	WakeUps Budget
 	// Accepts paces new HTTP connections.
 	Accepts Budget
+	// Retries paces the HTTP connections that are read again after a refusal.
+	Retries Budget
 
 	probe      func()          // returns when new work has had its turn
 	done       <-chan struct{} // of the node
@@ -81,6 +83,7 @@ func New(done <-chan struct{}, probe func()) *Gauge {
 	g.Starts = Budget{gauge: g, limit: Burst, lenient: true}
 	g.WakeUps = Budget{gauge: g, limit: Burst}
 	g.Accepts = Budget{gauge: g, limit: Burst}
+	g.Retries = Budget{gauge: g, limit: Burst}
 	return g
 }
 
@@ -148,6 +151,7 @@ func (g *Gauge) run() {
 		g.Starts.refill(round)
 		g.WakeUps.refill(round)
 		g.Accepts.refill(round)
+		g.Retries.refill(round)
 	}
 }
 
