@@ -138,6 +138,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	}
 	p.Uncertain = time.Time{}
 	item, s := p.Item, receivedSetback(err)
+	stillBlocked := s.Repeats(item) // so its row has nothing to learn
 	wait, dead := c.failed(&item, s, to)
 	if dead {
 		c.bury(p, item)
@@ -148,7 +149,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	}
 	item.RetryAt = storedTime(c.p.clock.Now().Add(wait))
 	c.Update(p, func(i *store.Item) { *i = item })
-	if !unreached || item.Attempts >= storedAttempts {
+	if !stillBlocked && (!unreached || item.Attempts >= storedAttempts) {
 		c.Work(1)
 		defer c.Work(-1)
 		_ = c.Note(p, "", "") // if it fails, the next holder makes one more attempt
@@ -161,7 +162,7 @@ func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait t
 	o, now := c.p.office, c.p.clock.Now()
 	history := queue.Failures{Count: i.Attempts, First: i.FirstFailed}
 	wait, dead = d.itemRetries().Next(i.ID, &history, s, now)
-	if s.IsBackPressure() && s.Text == i.Error {
+	if s.Repeats(*i) {
 		wait = max(wait, queue.LongerPause(now.Sub(time.UnixMicro(i.Failed))))
 	}
 	i.Attempts, i.FirstFailed, i.Error, i.Failed = history.Count, history.First, s.Text, now.UnixMicro()

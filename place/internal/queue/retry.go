@@ -30,8 +30,11 @@ type Setback struct {
 // IsBackPressure reports whether the attempt has met a full queue.
 func (s Setback) IsBackPressure() bool { return s.After > 0 && !s.Asked }
 
+// Repeats reports whether s is the same back pressure as the item's last attempt has met.
+func (s Setback) Repeats(i store.Item) bool { return s.IsBackPressure() && s.Text == i.Error }
+
 // LongerPause returns the pause after back pressure that has outlasted the previous pause. A queue can stay full for
-// days, and each attempt costs a write. The pause is about a tenth of the time so far, so it adds little delay.
+// days, and each attempt costs a turn. The pause is about a tenth of the time so far, so it adds little delay.
 func LongerPause(previous time.Duration) time.Duration { return min(previous+previous/10, LastRetry) }
 
 // RetryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.
