@@ -84,5 +84,5 @@ func (p *Self) Parent() PID {
 	if p.ext == nil {
 		return PID{}
 	}
-	return p.ext.parent
+	return p.ext.parent()
 }

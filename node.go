@@ -36,6 +36,7 @@ type Node struct {
 	sched     *sched.Scheduler
 	procs     processTable
 	names     nameTable
+	labels    labelCache
 	aliases   aliasTable
 	zombies   zombieList
 	calls     callPool
@@ -296,7 +297,7 @@ func (p *Self) info() ProcessInfo {
 	}
 	if r := p.ext; r != nil {
 		i.Names = append(i.Names, r.names...)
-		i.Parent = r.parent
+		i.Parent = r.parent()
 		i.Label, i.Restarts = r.child.labels()
 		for pid, l := range r.links {
 			if l.active {

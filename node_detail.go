@@ -55,7 +55,7 @@ func (n *Node) Detail(pid PID) (d ProcessDetail, ok bool) {
 	if p.ext == nil {
 		return ProcessDetail{}, true
 	}
-	d.GroupLeader, d.SystemMessages = p.ext.leader, p.ext.systems
+	d.GroupLeader, d.SystemMessages = p.ext.leader(), p.ext.systems
 	for _, w := range p.ext.monitors {
 		if w.name != "" {
 			d.Watches = append(d.Watches, Watch{Name: w.name, Node: w.pid.Node})

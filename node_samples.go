@@ -114,7 +114,7 @@ func (p *Self) unhandledLocked() int {
 
 func (p *Self) completeLocked(s *Sample) {
 	if r := p.ext; r != nil {
-		s.Parent, s.Suspended = r.parent, r.suspended != nil
+		s.Parent, s.Suspended = r.parent(), r.suspended != nil
 		if len(r.names) > 0 {
 			s.Name = r.names[0]
 		}

@@ -149,7 +149,7 @@ func (p *Self) status() (st ServerStatus, err error) {
 	p.mu.Lock()
 	st.Trapping = p.trap
 	if r := p.ext; r != nil {
-		st.Parent = r.parent
+		st.Parent = r.parent()
 		if len(r.names) > 0 {
 			st.Name = r.names[0]
 		}

@@ -15,7 +15,7 @@ func (p *Self) GroupLeader() PID {
 	if p.ext == nil {
 		return PID{}
 	}
-	return p.ext.leader
+	return p.ext.leader()
 }
 
 // SetGroupLeader makes leader the group leader of a process, of this node or another: group_leader(Leader, Pid).
@@ -39,7 +39,8 @@ func (p *Self) led(leader PID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.dead.Load() {
-		p.related().leader = leader
+		r := p.related()
+		r.setAncestry(r.parent(), leader)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"runtime/pprof"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/sched"
 )
@@ -76,19 +77,30 @@ func (k *kind) label(c *sched.Coro) {
 	}
 }
 
-// ownLabels are what the profiler shows of one process: its kind, and its name or number. A full set takes 264 bytes, so
-// only a process has one that was spawned with a name, has registered itself, or whose turns run long.
+// ownLabels are what the profiler shows of one process: its kind, and its name or number. Only a process has them that
+// was spawned with a name, has registered itself, or whose turns run long.
 type ownLabels struct {
-	ctx context.Context
-	pid PID
+	ctx  context.Context
+	pid  PID
+	name Atom // "" if it has none
 }
 
-func newOwnLabels(p *Self, names []Atom) *ownLabels {
-	id := p.pid.String()
-	if len(names) > 0 {
-		id = string(names[0])
+// labelCache has the labels of the processes that have run last. A set takes over 200 bytes, and a node may have a
+// million named processes, of which most are idle.
+type labelCache [4096]atomic.Pointer[ownLabels]
+
+func (c *labelCache) get(p *Self, name Atom) *ownLabels {
+	slot := &c[p.pid.ID%uint32(len(c))]
+	if l := slot.Load(); l != nil && l.pid == p.pid && l.name == name {
+		return l
 	}
-	return &ownLabels{pprof.WithLabels(context.Background(), pprof.Labels("banyan", p.kind.name, "process", id)), p.pid}
+	id := string(name)
+	if name == "" {
+		id = p.pid.String()
+	}
+	l := &ownLabels{pprof.WithLabels(context.Background(), pprof.Labels("banyan", p.kind.name, "process", id)), p.pid, name}
+	slot.Store(l)
+	return l
 }
 
 // label sets what the profiler shows of the coroutine, on which a turn of p begins.
@@ -116,11 +128,11 @@ func (p *Self) ownLabels() *ownLabels {
 	if p.dead.Load() {
 		return nil
 	}
-	r := p.related()
-	if r.labels == nil {
-		r.labels = newOwnLabels(p, r.names)
+	var name Atom
+	if p.ext != nil && len(p.ext.names) > 0 {
+		name = p.ext.names[0]
 	}
-	return r.labels
+	return p.node.labels.get(p, name)
 }
 
 // labelPlain is label for the goroutine of a plain process. Only from that.

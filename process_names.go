@@ -37,7 +37,6 @@ func (t *nameTable) register(name Atom, p *Self) error {
 	t.m[name] = p
 	r := p.related()
 	r.names = append(r.names, name)
-	r.labels = nil
 	return nil
 }
 
@@ -55,7 +54,6 @@ func (t *nameTable) unregister(name Atom) bool {
 	defer p.mu.Unlock()
 	if p.ext != nil {
 		p.ext.names = slices.DeleteFunc(p.ext.names, func(s Atom) bool { return s == name })
-		p.ext.labels = nil
 	}
 	return true
 }

@@ -15,7 +15,7 @@ import (
 type relations struct {
 	links    map[PID]*link
 	monitors map[Reference]watch   // whom this process watches
-	watched1 watched               // most are watched by one, if by any: erpc's for one
+	watched1 *watched              // most are watched by one, if by any: erpc's for one
 	watchers map[Reference]watcher // the others
 	names    []Atom
 	timers   map[*Timer]struct{}
@@ -23,8 +23,7 @@ type relations struct {
 	// sweepTickets is how many tickets there must be for those to be looked for whose callers have given up.
 	sweepTickets int
 	aliases      map[Reference]bool // true: gone after one message
-	parent       PID
-	leader       PID
+	ancestry     *ancestry          // nil if it has neither a parent nor a group leader
 	onCrash      func(CrashReport)
 	confirm      func(*Self) error // see BeforeReply
 	gate         gate              // see package turn
@@ -32,7 +31,6 @@ type relations struct {
 	interrupted  bool              // user code has seen an exit signal
 	leave        func([]Leftover)  // see Leftovers
 	last         string            // type of the message in which the process asked to stop
-	labels       *ownLabels        // nil: not made yet, or the name has changed
 	life         *lifeContext
 	turn         *turnContext
 	scope        context.Context // the values of the running handler, or nil
@@ -45,6 +43,30 @@ type relations struct {
 	began int64  // node clock at the start
 
 	service float64 // how long a call that tells the load takes on average, ns; 0 before the first, see told
+}
+
+// ancestry is replaced, and never modified.
+type ancestry struct{ parent, leader PID }
+
+func (r *relations) parent() PID {
+	if r.ancestry == nil {
+		return PID{}
+	}
+	return r.ancestry.parent
+}
+
+func (r *relations) leader() PID {
+	if r.ancestry == nil {
+		return PID{}
+	}
+	return r.ancestry.leader
+}
+
+func (r *relations) setAncestry(parent, leader PID) {
+	r.ancestry = nil
+	if !parent.IsZero() || !leader.IsZero() {
+		r.ancestry = &ancestry{parent, leader}
+	}
 }
 
 // link is one end of a link. Between nodes it follows Erlang's link protocol: a link that is being undone stays known until
@@ -69,15 +91,15 @@ type watcher struct {
 	name  Atom      // how it asked, goes back in Down
 }
 
-// watched is a watcher with its monitor; a zero ref is none.
+// watched is a watcher with its monitor.
 type watched struct {
 	ref Reference
 	watcher
 }
 
 func (r *relations) addWatcher(ref Reference, w watcher) {
-	if r.watched1.ref.IsZero() || r.watched1.ref == ref {
-		r.watched1 = watched{ref, w}
+	if r.watched1 == nil || r.watched1.ref == ref {
+		r.watched1 = &watched{ref, w}
 		return
 	}
 	if r.watchers == nil {
@@ -87,8 +109,8 @@ func (r *relations) addWatcher(ref Reference, w watcher) {
 }
 
 func (r *relations) dropWatcher(ref Reference) {
-	if r.watched1.ref == ref {
-		r.watched1 = watched{}
+	if r.watched1 != nil && r.watched1.ref == ref {
+		r.watched1 = nil
 		return
 	}
 	delete(r.watchers, ref)
@@ -96,7 +118,7 @@ func (r *relations) dropWatcher(ref Reference) {
 
 // eachWatcher goes through all of them.
 func (r *relations) eachWatcher(yield func(Reference, watcher) bool) {
-	if !r.watched1.ref.IsZero() && !yield(r.watched1.ref, r.watched1.watcher) {
+	if r.watched1 != nil && !yield(r.watched1.ref, r.watched1.watcher) {
 		return
 	}
 	for ref, w := range r.watchers {
@@ -108,7 +130,7 @@ func (r *relations) eachWatcher(yield func(Reference, watcher) bool) {
 
 func (r *relations) countWatchers() int {
 	n := len(r.watchers)
-	if !r.watched1.ref.IsZero() {
+	if r.watched1 != nil {
 		n++
 	}
 	return n
@@ -488,7 +510,7 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 
 // fromParent: like a gen_server, a server that traps exits ends with its parent all the same, with Terminate. With mu held.
 func (p *Self) fromParent(from PID) bool {
-	return p.plain == nil && p.ext != nil && !from.IsZero() && p.ext.parent == from
+	return p.plain == nil && p.ext != nil && !from.IsZero() && p.ext.parent() == from
 }
 
 // receiveDown is a monitor that fires, at the watcher. The PID is the watched process's.
@@ -588,7 +610,7 @@ func (r *relations) tell(p *Self, reason error, mine bool) {
 // breakLink tells one linked process.
 func (r *relations) breakLink(p *Self, to PID, l *link, reason error, mine bool) {
 	switch {
-	case p.starting.Load() != nil && to == r.parent && to.Node == p.node.name: // the spawner is told by the error
+	case p.starting.Load() != nil && to == r.parent() && to.Node == p.node.name: // the spawner is told by the error
 		p.unlinkHere(to)
 	case to.Node != p.node.name:
 		if l.active {

@@ -169,13 +169,15 @@ func (n *Node) introduce(p *Self, parent *Self, opts []SpawnOption) error {
 	if c.onCrash != nil || parent != nil || !c.parent.IsZero() || !c.leader.IsZero() || c.name != "" || c.child != nil {
 		r := p.related()
 		r.began = max(n.sched.Now(), 1) // 0 is not known
-		r.onCrash, r.leader, r.parent, r.child = c.onCrash, c.leader, c.parent, c.child
+		r.onCrash, r.child = c.onCrash, c.child
+		parentPID, leader := c.parent, c.leader
 		if parent != nil {
-			r.parent = parent.pid
-			if c.leader.IsZero() {
-				r.leader = parent.GroupLeader()
+			parentPID = parent.pid
+			if leader.IsZero() {
+				leader = parent.GroupLeader()
 			}
 		}
+		r.setAncestry(parentPID, leader)
 	}
 	if err := n.procs.add(p); err != nil {
 		return err

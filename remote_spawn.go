@@ -331,7 +331,7 @@ func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
 		return
 	}
 	r := p.related()
-	r.parent, r.leader = s.From, req.GroupLeader
+	r.setAncestry(s.From, req.GroupLeader)
 	if err := n.procs.add(p); err != nil {
 		n.goroutines.end()
 		reply.Err = "system_limit"
