@@ -36,48 +36,75 @@ import (
 //   - A stop interrupts nothing until its deadline: see stop.
 //
 // The activation is the process's turn.Gate. activation_turn.go has the turns, activation_commit.go the output gate.
+//
+// A node may have a million activations. So a feature keeps its state in a type of its own, which is allocated when it
+// is used, and adds no more than a pointer here.
 type activation struct {
-	tenure *tenure
-	d      *declaration
-	format *format    // nil if the state is not saved
-	kind   *localKind // nil unless it is an entity
-	key    string     // "" likewise
-	name   string     // for logs and errors
-	began  time.Time  // zero unless latencies are recorded
-	// onStopped is called once, on any goroutine, and must not block.
-	onStopped func()
-	// signal asks a process that has no gate to stop. Only children of trees can be without one.
-	signal func(banyan.PID)
-	// sources are the nodes to ask for casts that an earlier holder left, if it is no entity.
-	sources []banyan.Atom
-	purpose purpose
-	request *stamp       // of a deletion or replacement, or nil
-	watched *watchedKeys // nil unless it is an entity
-	// admitted says that a leaving shard has started it for the calls that wait.
-	admitted bool
-
+	*activator
+	key   string       // "" unless it is an entity
+	name  string       // for logs and errors
 	entry *store.Entry // set by load; nil if the state is not saved
+	start *startup     // nil from Ready on
 	turnState
 
-	cause  atomic.Pointer[cause] // of the open turn; nil unless that may run again
-	defers atomic.Bool           // it has deferred a reply that a move waits for
+	cause  atomic.Pointer[cause]    // of the open turn; nil unless that may run again
+	claims atomic.Pointer[claimSet] // nil until it takes a unique value
+	defers atomic.Bool              // it has deferred a reply that a move waits for
 
 	visiting atomic.Bool // it may stop after a read-only call: see endVisit
 
-	mu      sync.Mutex
-	phase   phase
-	self    *banyan.Self      // from Attach on; nil for a process without a gate
-	pid     banyan.PID        // zero until there is a process
-	started bool              // it has reached running
-	reason  error             // why it exits; set early by abort, and always from flushing on
-	lost    error             // why changes that should have been saved on the way out were not
-	left    []banyan.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
-	timer   *time.Timer       // the next deadline of starting, stopping or terminating
-	asked   bool              // stop was called
-	exited  time.Time         // from flushing on
-	saveBy  time.Time         // until when a failed save is retried; zero: no limit
-	calls   int               // running: if positive, it stops after so many more calls
+	mu       sync.Mutex
+	self     *banyan.Self      // from Attach on; nil for a process without a gate
+	pid      banyan.PID        // zero until there is a process
+	reason   error             // why it exits; set early by abort, and always from flushing on
+	left     []banyan.Leftover // starting: casts to inherit; from flushing on: casts that it did not handle
+	timer    *time.Timer       // the next deadline of starting, stopping or terminating
+	exit     *exitState        // nil until a stop or a failure; never nil from flushing on
+	calls    callLedger
+	backoffs *reminderBackoffs // nil until a reminder fires or has failed
 	commitState
+	phase   phase
+	started bool // it has reached running
+	asked   bool // stop was called
+
+	// These two are set before the start, and do not change.
+	purpose  purpose
+	admitted bool // a leaving shard has started it for the calls that wait
+}
+
+// activator is what the activations of one owner have in common. It does not change.
+type activator struct {
+	tenure *tenure
+	d      *declaration
+	format *format // nil if the state is not saved
+	// onStopped is called once for each activation, on any goroutine, and must not block.
+	onStopped func(*activation)
+	// signal asks a process that has no gate to stop. Only children of trees can be without one.
+	signal func(banyan.PID)
+
+	// These are nil unless the owner is a shard.
+	kind    *localKind
+	watched *watchedKeys
+	wakeups *wakeups
+}
+
+// activate returns an activation in state starting. The caller spawns its process, or calls Exit.
+func (o *activator) activate(name string, left []banyan.Leftover) *activation {
+	a := &activation{activator: o, name: name, left: left, start: &startup{began: o.tenure.p.latency.Start()}}
+	a.record, a.staged.Record, a.durable.Record = noRecord, noRecord, noRecord
+	a.calls.a = a
+	o.tenure.add(a)
+	return a
+}
+
+// startup is what only the start needs. It belongs to the goroutine that loads, and then to the constructor's turn.
+type startup struct {
+	began time.Time // zero unless latencies are recorded
+	// sources are the nodes to ask for casts that an earlier holder left, if it is no entity.
+	sources  []banyan.Atom
+	request  *stamp          // of a deletion or replacement, or nil
+	elements []store.Element // the rows of the loaded record's tables
+	refresh  bool            // the entity was woken for its constructor to set its schedules
 }
 
 type phase uint8
@@ -143,7 +170,7 @@ func (a *activation) Attach(self *banyan.Self) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.self, a.pid = self, self.PID()
-	a.tenure.p.placed.Store(a.pid, a)
+	a.tenure.p.placed.put(a.pid, a)
 	if limit := a.d.startTimeout; limit > 0 {
 		a.after(limit, func() {
 			a.abort(fmt.Errorf("the constructor did not return within %v (see place.StartTimeout): %w", limit, banyan.ErrTimeout))
@@ -162,12 +189,12 @@ func (a *activation) Enter() error {
 		return withoutCrash(err)
 	case !a.tenure.valid():
 		return withoutCrash(ErrStale)
-	case a.key != "" || a.d.saving == unsaved && len(a.sources) == 0: // an entity is loaded before it has a process
+	case a.key != "" || a.d.saving == unsaved && len(a.start.sources) == 0: // an entity is loaded before it has a process
 		return nil
 	}
 	return aside(a.self, func(ctx context.Context) error {
 		newLeftover := func(name string, fields int) (banyan.Leftover, bool) { return hooks.NewLeftover(a.self, name, fields) }
-		left := a.tenure.p.collect(a.tenure, a.sources, newLeftover, nil)[""]
+		left := a.tenure.p.collect(a.tenure, a.start.sources, newLeftover, nil)[""]
 		a.mu.Lock()
 		a.left = append(left, a.left...)
 		a.mu.Unlock()
@@ -189,6 +216,8 @@ func (a *activation) Ready(state any) error { //lint:any the user's state
 	if err := a.restore(state); err != nil {
 		return err
 	}
+	began := a.start.began
+	a.start = nil
 	a.mu.Lock()
 	err, left := a.reason, a.left
 	if err == nil {
@@ -197,7 +226,7 @@ func (a *activation) Ready(state any) error { //lint:any the user's state
 		if a.kind != nil {
 			a.kind.figures.starts.Add(1)
 			a.kind.figures.awake.Add(1)
-			a.tenure.p.latency.Observe(latency.Labels{Operation: latency.WakeUp, Name: a.d.name}, a.began)
+			a.tenure.p.latency.Observe(latency.Labels{Operation: latency.WakeUp, Name: a.d.name}, began)
 		}
 	}
 	a.mu.Unlock()
@@ -221,7 +250,7 @@ func (a *activation) launched(pid banyan.PID) {
 	aborted := a.phase == starting && a.reason != nil
 	if a.phase == starting {
 		a.pid, a.open = pid, false
-		a.tenure.p.placed.Store(pid, a)
+		a.tenure.p.placed.put(pid, a)
 		a.after(0, nil)
 		if !aborted {
 			a.phase, a.started = running, true
@@ -252,8 +281,8 @@ func (a *activation) after(d time.Duration, f func()) {
 // signal interrupts it, and Terminate gets that time again before the process is killed.
 func (a *activation) stop(saveBy time.Time) {
 	a.mu.Lock()
-	if a.saveBy.IsZero() {
-		a.saveBy = saveBy
+	if x := a.exiting(); x.saveBy.IsZero() {
+		x.saveBy = saveBy
 	}
 	first, was, gated, pid := !a.asked, a.phase, a.self != nil, a.pid
 	a.asked = true
@@ -383,20 +412,22 @@ func (a *activation) Exit(reason error) {
 	}
 	a.phase = flushing
 	a.after(0, nil)
-	if a.saveBy.IsZero() && banyan.Abnormal(reason) {
-		a.saveBy = time.Now().Add(saveTime)
+	x := a.exiting()
+	x.exited = time.Now()
+	if x.saveBy.IsZero() && banyan.Abnormal(reason) {
+		x.saveBy = time.Now().Add(saveTime)
 	}
 	if errors.Is(reason, banyan.ErrKilled) && a.asked && a.started && a.d.shutdown != supervisor.Kill {
 		a.fallBack(errors.New("it did not stop in time and was killed"))
 	}
-	dropped, completed := a.pending, a.waiting()
+	dropped, completed := a.pending, a.calls.waiting()
 	a.queue = slices.DeleteFunc(a.queue, func(o output) bool { // the casts of completed turns still leave
 		if o.reply != nil {
 			completed = append(completed, o)
 		}
 		return o.reply != nil
 	})
-	a.pending, a.exited = nil, time.Now()
+	a.pending = nil
 	pid := a.pid
 	if a.started && a.kind != nil {
 		a.kind.figures.awake.Add(-1)
@@ -412,7 +443,7 @@ func (a *activation) Exit(reason error) {
 		a.tenure.p.former.put(pid, entityID{a.kind.kind, a.key}) // first: a late cast must find it in one of the two
 		a.kind.known.remove(a.key, pid)
 	}
-	a.tenure.p.placed.Delete(pid)
+	a.tenure.p.placed.remove(pid)
 	if a.d.isShard {
 		a.tenure.killActivations()
 	}
@@ -422,7 +453,7 @@ func (a *activation) Exit(reason error) {
 // finish reports the activation as stopped.
 func (a *activation) finish() {
 	a.mu.Lock()
-	unsaved := a.batches
+	unsaved, lost := a.batches, a.exit.lost
 	a.mu.Unlock()
 	a.tenure.registrar.leave(a)
 	for _, b := range unsaved {
@@ -431,11 +462,11 @@ func (a *activation) finish() {
 			a.tenure.outbox.Committed(b.Items, b.parcels, ErrNotSaved)
 		}
 	}
-	if a.lost != nil {
-		a.tenure.reportLoss(a.name, a.lost)
+	if lost != nil {
+		a.tenure.reportLoss(a.name, lost)
 	}
 	a.tenure.remove(a)
-	a.onStopped()
+	a.onStopped(a)
 }
 
 // leftovers returns the casts that the next activation of a singleton or child inherits. After a crash that is only
@@ -468,7 +499,7 @@ func (a *activation) admit(n int) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.phase == running {
-		a.calls += n
+		a.exiting().callsLeft += n
 	}
 	return a.phase == running
 }

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -30,48 +29,28 @@ import (
 
 // commitState is guarded by activation.mu.
 type commitState struct {
-	open   bool   // a turn is open; written only by the process's turns
-	turn   uint64 // counts turns, the constructor first; likewise
-	called bool   // the open turn has made a blocking call
+	turn uint64 // counts turns, the constructor first; written only by the process's turns
 
-	staged, durable sequenced     // durable.seq <= staged.seq
-	batches         []batch       // the stages after durable that have changes besides the record, in order
-	saving          bool          // a save is under way, or waits to be retried
-	failures        int           // of saves, in a row
-	failed          error         // a save has failed for good: nothing more is saved or released
-	checkpoint      *store.Record // terminating: the state before Terminate, if that is not saved yet
-	final           bool          // no further record will be staged
-	erased          bool          // the key was deleted
-	lastTurn        bool          // Terminate has begun, and what it changes is to be saved
+	staged, durable sequenced // durable.seq <= staged.seq
+	batches         []batch   // the stages after durable that have changes besides the record, in order
+	failed          error     // a save has failed for good: nothing more is saved or released
+	sql             *sqlTurn  // nil until a turn has SQL statements
 
-	statementTurn uint64 // the last turn with SQL statements
-	rejected      error  // failed, if the server has rejected them
+	pending   []output // of the open turn
+	queue     []output // of completed turns, in order
+	queueSize int
+	progress  pace.News // that drain should look again
 
-	abandoned     error // why a turn was cut short
-	abandonedTurn uint64
-
-	pending     []output // of the open turn
-	pendingSize int
-	afterCommit commitWatcher // of the open turn, or nil; used only by the process's turns
-	queue       []output      // of completed turns, in order
-	queueSize   int
-	releasing   bool      // a goroutine sends outputs that it took from queue
-	progress    pace.News // that drain should look again
-
-	served          []*stampedCall          // by the open turn
-	deferred        map[string]*stampedCall // by their receipts' ids
-	pruneDeferredAt int
-
-	claimed []pendingValue
-	claims  atomic.Bool // it has claimed a unique value
-
-	fired    []firing // reminders whose turn is not durable yet
-	retries  map[string]retry
-	reminded bool // a reminder has had its turn
+	open      bool // a turn is open; written only by the process's turns
+	called    bool // the open turn has made a blocking call
+	saving    bool // a save is under way, or waits to be retried
+	releasing bool // a goroutine sends outputs that it took from queue
+	erased    bool // the key was deleted
 }
 
+// sequenced is a record that is not modified any more, and its number.
 type sequenced struct {
-	store.Record
+	*store.Record
 	seq uint64
 }
 
@@ -150,11 +129,10 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 		a.stopAfterTurn(false)
 		return
 	}
-	o.call = a.answered(r, own && handled == a.turn)
+	o.call = a.calls.answered(r, own && handled == a.turn)
 	a.mu.Lock()
-	// A turn that was cut short may have prompted any reply from another goroutine.
-	if a.phase >= flushing || a.abandoned != nil && (!own || handled == a.abandonedTurn) {
-		reason := cmp.Or(a.reason, a.abandoned)
+	if a.phase >= flushing || a.exit.taints(o) {
+		reason := cmp.Or(a.reason, a.exit.abandoned)
 		a.mu.Unlock()
 		r.Fail(reason)
 		return
@@ -177,11 +155,13 @@ func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
 	a.visiting.Store(false)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if n := len(a.pending); n >= maxTurnCasts || n > 0 && a.pendingSize+size > maxTurnSize {
+	work := a.work()
+	if n := len(a.pending); n >= maxTurnCasts || n > 0 && work.castsSize+size > maxTurnSize {
 		return fmt.Errorf("place: %s: one turn can hold %d casts or %d MiB until its commit; send the rest from a later turn: %w",
 			a.name, maxTurnCasts, maxTurnSize>>20, banyan.ErrMailboxFull)
 	}
-	a.pending, a.pendingSize = append(a.pending, output{cast: c, to: to, size: size}), a.pendingSize+size
+	a.pending = append(a.pending, output{cast: c, to: to, size: size})
+	work.castsSize += size
 	return nil
 }
 
@@ -195,8 +175,8 @@ func (a *activation) Flush() error {
 	}
 	a.mu.Lock()
 	// With Saved the callee may be waiting for a deferred reply of this turn, which needs the state so far committed.
-	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting && !a.atomic && a.refused == nil &&
-		len(a.changes.Statements) == 0 &&
+	early := a.d.saving == onChange && len(a.pending) > 0 && !a.frozen && !a.deleting && !a.work().atomic && a.work().refused == nil &&
+		len(a.work().changes.Statements) == 0 &&
 		slices.ContainsFunc(a.pending, func(o output) bool { return o.reply != nil && !o.outside })
 	a.mu.Unlock()
 	changed := false
@@ -205,19 +185,20 @@ func (a *activation) Flush() error {
 		if changed, err = a.updateRecord(); err != nil {
 			return fmt.Errorf("place: %q: %w", a.name, err)
 		}
-		a.encodeReplies(nil, true)
+		a.calls.encodeReplies(nil, true)
 	}
 	a.mu.Lock()
 	var next *store.Record
 	var changes store.Changes
 	var released []output
 	if changed {
-		next = &a.record
+		next = a.record
 	}
 	if early {
-		changes, a.changes, a.itemsSize = a.changes, store.Changes{}, 0
+		changes = a.work().takeChanges()
 	}
-	a.called, a.pendingSize = true, 0
+	a.called = true
+	a.work().castsSize = 0
 	a.pending = slices.DeleteFunc(a.pending, func(o output) bool {
 		release := early || o.cast != nil || o.outside && o.turn != a.turn
 		if release {
@@ -240,23 +221,23 @@ func (a *activation) Flush() error {
 // commit stages next, which may be nil, with changes and with the receipts for outputs, and queues those behind it.
 // ofTurn says that this is all that the open turn has done so far. With mu held.
 func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bool, outputs []output) {
-	effect, record := ofTurn && hasEffect(next, changes, outputs), cmp.Or(next, &a.staged.Record)
+	effect, record := ofTurn && hasEffect(next, changes, outputs), cmp.Or(next, a.staged.Record)
 	if next != nil && !next.Exists {
 		changes.Receipts = erasedCalls(a.staged.Calls, a.callHorizon())
 	}
-	if len(a.served)+len(a.deferred) > 0 {
+	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
 		var repeats []output
 		for _, o := range outputs {
 			if o.call != nil {
-				repeats = append(repeats, a.settle(o.call, effect, &added)...)
+				repeats = append(repeats, a.calls.settle(o.call, effect, &added)...)
 			}
 		}
 		if repeats != nil {
 			outputs = slices.Concat(outputs, repeats)
 		}
 		if ofTurn {
-			a.postpone(effect, &added)
+			a.calls.postpone(effect, &added)
 		}
 		changes.Receipts = append(changes.Receipts, added.list...)
 	}
@@ -267,9 +248,9 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 		next = record
 	}
 	if next != nil && a.phase < flushing { // a killed process may still be running
-		a.stage(*next, changes)
-		if n := len(a.fired) - 1; !ofTurn && n >= 0 && a.fired[n].seq == a.staged.seq { // that turn is still open
-			a.fired[n].seq++
+		a.stage(next, changes)
+		if !ofTurn {
+			a.backoffs.skipStage()
 		}
 	}
 	for _, o := range outputs {
@@ -282,14 +263,12 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 }
 
 // stage makes r, with changes, the next record to be saved. With mu held.
-func (a *activation) stage(r store.Record, changes store.Changes) {
+func (a *activation) stage(r *store.Record, changes store.Changes) {
 	changes.Log = a.tenure.logbook.Stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
 	size := a.entry.Size(changes)
-	if r.Retries = a.storedRetries(r.Reminders); len(r.Retries) > 0 && r.Size()+size > store.MaxCommit {
-		r.Retries = nil
-	}
+	r = a.backoffs.storeIn(r, store.MaxCommit-size)
 	a.staged = sequenced{r, a.staged.seq + 1}
-	a.stageClaims()
+	a.claims.Load().stage()
 	b := batch{sequenced: a.staged, Changes: changes, size: size}
 	if len(changes.Items) > 0 {
 		b.parcels = a.tenure.outbox.Stage(changes.Items, true)
@@ -312,7 +291,7 @@ func (a *activation) hasReplied() bool {
 
 // rejectTurn drops the casts of the open turn, and turns the replies that it gave into errors.
 func (a *activation) rejectTurn(cause error) {
-	a.changes, a.itemsSize = store.Changes{}, 0
+	a.work().takeChanges()
 	var outcome []byte
 	if a.cause.Load() != nil {
 		outcome = encodeOutcome(nil, cause)
@@ -353,31 +332,32 @@ func (r replaced) Send() { r.Replace(r.err) }
 func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 	cause := a.cause.Load()
 	if cause != nil {
-		a.encodeReplies(next, false)
+		a.calls.encodeReplies(next, false)
 	}
+	work := a.work()
+	changes := work.takeChanges()
 	a.mu.Lock()
 	a.open = false
-	if len(a.changes.Statements) > 0 {
-		a.statementTurn = a.turn
+	if len(changes.Statements) > 0 {
+		a.sql = &sqlTurn{turn: a.turn}
 	}
 	before := a.staged.seq
 	a.markContained()
-	a.commit(next, a.changes, true, a.pending)
+	outputs := a.pending
+	a.pending = nil
+	if len(a.queue) == 0 { // commit then moves each output onto itself, which saves an allocation
+		a.queue = outputs[:0]
+	}
+	a.commit(next, changes, true, outputs)
 	if cause != nil && cause.call == nil && a.staged.seq != before {
 		cause.settled = a.staged.seq
 	}
-	if a.afterCommit != nil && a.staged.seq != before {
-		a.queue = append(a.queue, output{reply: a.afterCommit, seq: a.staged.seq})
+	if work.afterCommit != nil && a.staged.seq != before {
+		a.queue = append(a.queue, output{reply: work.afterCommit, seq: a.staged.seq})
 	}
-	a.afterCommit = nil
-	a.changes, a.itemsSize = store.Changes{}, 0
+	work.afterCommit = nil
 	if erases && a.phase < flushing {
 		a.erased = true
-	}
-	clear(a.pending)
-	a.pending, a.pendingSize = a.pending[:0], 0
-	if cap(a.pending) > maxHeld {
-		a.pending = nil
 	}
 	busy, stops := a.staged.seq != before || len(a.queue) > 0, a.phase == stopping
 	full = len(a.queue) >= maxHeld || a.queueSize >= maxHeldSize || len(a.batches) > 2
@@ -394,12 +374,13 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 // fallBack is called when the state cannot be saved on the way out. It saves the state from before Terminate instead,
 // if there is one, and otherwise records the loss. With mu held.
 func (a *activation) fallBack(why error) {
-	switch {
-	case !a.d.saving.lazy() || a.final || a.erased: // whatever was acknowledged has been staged
-	case a.checkpoint != nil:
-		a.staged, a.checkpoint, a.final = sequenced{*a.checkpoint, a.staged.seq + 1}, nil, true
-	case a.lost == nil:
-		a.lost = why
+	switch x := a.exiting(); {
+	case !a.d.saving.lazy() || x.final || a.erased: // whatever was acknowledged has been staged
+	case x.checkpoint != nil:
+		a.staged = sequenced{x.checkpoint, a.staged.seq + 1}
+		x.checkpoint, x.final = nil, true
+	case x.lost == nil:
+		x.lost = why
 	}
 }
 
@@ -425,7 +406,7 @@ func (a *activation) advance() {
 	if save {
 		a.tenure.p.step("before commit", a.name)
 		began := a.tenure.p.latency.Start()
-		a.entry.SaveWith(next.Record, next.Changes, func(err error) {
+		a.entry.SaveWith(*next.Record, next.Changes, func(err error) {
 			a.tenure.p.latency.Observe(latency.Labels{Operation: latency.Commit, Name: a.d.name}, began)
 			a.committed(next, err)
 		})
@@ -483,7 +464,7 @@ func (a *activation) release(list []output) {
 // sendCast may block. After the exit that is bounded, since the next activation waits.
 func (a *activation) sendCast(c turn.Cast) {
 	a.mu.Lock()
-	late := a.phase >= flushing && time.Since(a.exited) > saveTime+stopTime
+	late := a.phase >= flushing && time.Since(a.exit.exited) > saveTime+stopTime
 	a.mu.Unlock()
 	var err error
 	if late {
@@ -502,28 +483,29 @@ func (a *activation) sendCast(c turn.Cast) {
 func (a *activation) committed(r batch, err error) {
 	a.stepAfterCommit(err)
 	a.mu.Lock()
-	lazy, self := (a.d.saving.lazy() || a.lastTurn) && !a.erased && len(r.Statements) == 0, a.self
+	lazy, self := (a.d.saving.lazy() || a.exit.savesTerminate()) && !a.erased && len(r.Statements) == 0, a.self
 	rejection, rejected := errors.AsType[*store.RejectedError](err)
 	switch {
 	case err == nil:
-		a.durable, a.saving, a.failures = r.sequenced, false, 0
+		a.durable, a.saving = r.sequenced, false
+		a.exit.saved()
 		if r.begun {
-			a.batches = slices.Delete(a.batches, 0, 1)
+			a.dropFirstBatch()
 		}
-		a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.seq <= r.seq })
+		a.backoffs.committed(r.seq)
 	case rejected:
 		a.reject(rejection.Err)
 	case lazy && a.mayRetry(err):
-		a.failures++
-		time.AfterFunc(backoff(a.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
+		a.exiting().failures++
+		time.AfterFunc(backoff(a.exit.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
 	default:
 		a.saving, a.failed = false, fmt.Errorf("place: %q: its state is not saved: %w", a.name, err)
 		a.replyRefused()
-		if lazy && a.lost == nil {
-			a.lost = err
+		if x := a.exiting(); lazy && x.lost == nil {
+			x.lost = err
 		}
 	}
-	failed, failures := a.failed, a.failures
+	failed, failures := a.failed, a.exit.failedSaves()
 	a.mu.Unlock()
 	a.watched.changed(a.key)
 	if err == nil {
@@ -543,6 +525,14 @@ func (a *activation) committed(r batch, err error) {
 	a.advance()
 }
 
+// dropFirstBatch is called with mu held. An idle process keeps no memory for batches.
+func (a *activation) dropFirstBatch() {
+	a.batches = slices.Delete(a.batches, 0, 1)
+	if len(a.batches) == 0 {
+		a.batches = nil
+	}
+}
+
 // mayRetry reports whether another save could succeed in time. With mu held.
 func (a *activation) mayRetry(err error) bool {
 	for _, final := range []error{ErrStale, db.ErrTooLarge, db.ErrClosed} {
@@ -550,7 +540,8 @@ func (a *activation) mayRetry(err error) bool {
 			return false
 		}
 	}
-	return a.tenure.valid() && (a.saveBy.IsZero() || time.Now().Before(a.saveBy))
+	saveBy := a.exiting().saveBy
+	return a.tenure.valid() && (saveBy.IsZero() || time.Now().Before(saveBy))
 }
 
 func (a *activation) retrySave() {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -18,6 +17,43 @@ import (
 // A call with a stamp takes effect once, because its outcome commits with its effect, and a repeat gets that outcome.
 // The outcome of a numbered call that changed the record goes into the record. All others get a receipt row. A numbered
 // call without an effect needs neither, since nobody has seen its first outcome: its repeat runs the handler again.
+
+// callLedger has the stamped calls of an activation whose outcomes are not staged yet.
+type callLedger struct {
+	a *activation
+	// Guarded by activation.mu.
+	served   []*stampedCall // by the open turn
+	deferred *deferredCalls // nil until a turn ends without answering its call
+	// resent has the latest numbered calls that were resent: their first attempt may still arrive. It belongs to the
+	// turns, and is nil until there is one.
+	resent *resentCalls
+}
+
+// hasOpen reports whether a commit may have to store an outcome. With mu held.
+func (l *callLedger) hasOpen() bool { return len(l.served)+l.deferred.len() > 0 }
+
+// abandon forgets the calls of a turn that was cut short, and returns what waiting does. With mu held.
+func (l *callLedger) abandon() []output {
+	repeats := l.waiting()
+	l.served = nil
+	return repeats
+}
+
+type (
+	resentCalls struct{ latest []callNumber }
+	callNumber  struct{ caller, seq uint64 }
+)
+
+// has may be called on nil.
+func (r *resentCalls) has(n callNumber) bool { return r != nil && slices.Contains(r.latest, n) }
+
+func (l *callLedger) noteResent(n callNumber) {
+	if l.resent == nil {
+		l.resent = &resentCalls{}
+	}
+	latest := l.resent.latest
+	l.resent.latest = append(latest[max(len(latest)-maxHeld, 0):], n)
+}
 
 // stampedCall is a call whose handler has been called, until its outcome is staged.
 type stampedCall struct {
@@ -58,9 +94,15 @@ const (
 // Repeated implements turn.Gate.
 func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 	if kept {
-		a.resume(r.Stamp())
+		a.calls.resume(r.Stamp())
 		return false
 	}
+	return a.calls.receive(r)
+}
+
+// receive reports whether a call is answered without its handler. If not, it becomes the cause of the open turn.
+func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
+	a := l.a
 	c := &stampedCall{text: r.Stamp()}
 	var err error
 	c.stamp, err = parseStamp(c.text)
@@ -75,7 +117,7 @@ func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 	var found store.Receipt
 	if err == nil {
 		var waits bool
-		if found, waits, err = a.findCall(c, r); waits {
+		if found, waits, err = l.findCall(c, r); waits {
 			return true
 		}
 	}
@@ -87,13 +129,13 @@ func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 		r.Set(func(any) error { return fmt.Errorf("place: %s: %w", a.name, err) }) //lint:any the reply
 	case found.Outcome != nil:
 		replay(r, found.Outcome)
-		a.renew(c, found)
+		l.renew(c, found)
 	default:
 		if c.sort == stampOnce {
 			c.ttl = max(c.ttl, a.d.keepsReceipts())
 		}
 		c.open(a)
-		a.serve(c)
+		l.serve(c)
 		return false
 	}
 	a.mu.Lock()
@@ -117,7 +159,8 @@ func (c *stampedCall) open(a *activation) *cause {
 
 // mayHaveAnswered reports whether a nested call, or one with a key, may be a repeat. To refuse it as not delivered
 // would hide its effect from a caller that is running again.
-func (a *activation) mayHaveAnswered(text string) bool {
+func (l *callLedger) mayHaveAnswered(text string) bool {
+	a := l.a
 	if text == "" || text[0] == byte(stampNumbered) || !a.asTarget().hasRows() {
 		return false
 	}
@@ -125,42 +168,46 @@ func (a *activation) mayHaveAnswered(text string) bool {
 	if err != nil || s.causeOnly {
 		return false
 	}
-	found, err := a.findReceipt(s.receiptID(), &s)
+	found, err := l.findReceipt(s.receiptID(), &s)
 	return err != nil || found.Outcome != nil
 }
 
 // resume makes a call that was postponed one of the open turn again.
-func (a *activation) resume(text string) {
+func (l *callLedger) resume(text string) {
+	a := l.a
 	s, _ := parseStamp(text) // an invalid one is not found
 	a.mu.Lock()
-	c := a.deferred[s.receiptID()]
-	delete(a.deferred, s.receiptID())
+	c := l.deferred.get(&s)
+	l.deferred.remove(&s)
 	a.mu.Unlock()
 	if c != nil {
 		c.cause.postponed = false
 		c.cause.added.reset()
-		a.serve(c)
+		l.serve(c)
 	} else if s.causeOnly {
 		a.cause.Store((&stampedCall{stamp: s}).open(a))
 	}
 }
 
-func (a *activation) serve(c *stampedCall) {
+func (l *callLedger) serve(c *stampedCall) {
+	a := l.a
 	a.cause.Store(&c.cause)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.served = append(a.served, c)
+	l.served = append(l.served, c)
 }
 
 // expiresSoon reports whether the receipt of a nested call must be written again, because its cause is still retried.
-func (a *activation) expiresSoon(found store.Receipt, s *stamp) bool {
+func (l *callLedger) expiresSoon(found store.Receipt, s *stamp) bool {
+	a := l.a
 	return s.sort == stampDerived && found.Expires < storedTime(a.clock().Now().Add(s.ttl-min(s.ttl/4, time.Hour)))
 }
 
-func (a *activation) renew(c *stampedCall, found store.Receipt) {
-	if a.expiresSoon(found, &c.stamp) && a.record.Size()+a.entry.ReceiptSize(found) <= store.MaxCommit {
+func (l *callLedger) renew(c *stampedCall, found store.Receipt) {
+	a := l.a
+	if l.expiresSoon(found, &c.stamp) && a.record.Size()+a.entry.ReceiptSize(found) <= store.MaxCommit {
 		found.ID, found.Expires = c.receiptID(), storedTime(a.clock().Now().Add(c.ttl))
-		a.changes.Receipts = append(a.changes.Receipts, found)
+		a.work().addReceipts(found)
 	}
 }
 
@@ -170,24 +217,26 @@ var (
 )
 
 // findCall returns the receipt of an earlier attempt at c. If that has not been answered yet, r waits for it.
-func (a *activation) findCall(c *stampedCall, r turn.Stamped) (found store.Receipt, waits bool, err error) {
+func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Receipt, waits bool, err error) {
+	a := l.a
 	if c.sort == stampNumbered {
 		outcome, ended := a.record.Calls.Find(c.caller, c.seq)
 		if ended {
 			return found, false, errEnded
 		}
 		// A first attempt is a repeat only if it has been overtaken by a later one.
-		if outcome != nil || !c.resent && !slices.Contains(a.resent, [2]uint64{c.caller, c.seq}) {
+		number := callNumber{c.caller, c.seq}
+		if outcome != nil || !c.resent && !l.resent.has(number) {
 			return store.Receipt{Outcome: outcome}, false, nil
 		}
-		a.resent = append(a.resent[max(len(a.resent)-maxHeld, 0):], [2]uint64{c.caller, c.seq})
+		l.noteResent(number)
 	}
-	if waits, err = a.waitForFirst(c, r); waits || err != nil {
+	if waits, err = l.waitForFirst(c, r); waits || err != nil {
 		return found, waits, err
 	}
-	found, err = a.findReceipt(c.receiptID(), &c.stamp)
+	found, err = l.findReceipt(c.receiptID(), &c.stamp)
 	if err == nil && found.Outcome == nil && c.stableID != "" {
-		found, err = a.findReceipt(c.legacyReceiptID(), &c.stamp)
+		found, err = l.findReceipt(c.legacyReceiptID(), &c.stamp)
 	}
 	if err != nil || found.Outcome == nil {
 		return found, false, err
@@ -210,12 +259,13 @@ func (s *stamp) mismatch() error {
 }
 
 // waitForFirst makes r wait for an earlier attempt at c that has not been answered yet, if there is one.
-func (a *activation) waitForFirst(c *stampedCall, r turn.Stamped) (waits bool, err error) {
+func (l *callLedger) waitForFirst(c *stampedCall, r turn.Stamped) (waits bool, err error) {
+	a := l.a
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	id := c.receiptID()
-	first := a.deferred[id]
-	for _, served := range a.served {
+	first := l.deferred.get(&c.stamp)
+	for _, served := range l.served {
 		if served.receiptID() == id {
 			first = served
 		}
@@ -236,7 +286,8 @@ func (a *activation) waitForFirst(c *stampedCall, r turn.Stamped) (waits bool, e
 
 // findReceipt returns the staged or stored receipt with an id, which belongs to s. It is zero if there is none. Any
 // goroutine may call it.
-func (a *activation) findReceipt(id string, s *stamp) (store.Receipt, error) {
+func (l *callLedger) findReceipt(id string, s *stamp) (store.Receipt, error) {
+	a := l.a
 	a.mu.Lock()
 	for _, b := range slices.Backward(a.batches) {
 		for _, receipt := range slices.Backward(b.Receipts) {
@@ -249,7 +300,7 @@ func (a *activation) findReceipt(id string, s *stamp) (store.Receipt, error) {
 	a.mu.Unlock()
 	var stored store.Receipt
 	if err := aside(a.self, func(ctx context.Context) (err error) {
-		stored, err = a.storedReceipt(ctx, id, s)
+		stored, err = l.storedReceipt(ctx, id, s)
 		return err
 	}); err != nil {
 		return store.Receipt{}, fmt.Errorf("%w: %w", errLookup, err)
@@ -258,7 +309,8 @@ func (a *activation) findReceipt(id string, s *stamp) (store.Receipt, error) {
 }
 
 // storedReceipt is findReceipt for committed receipts. An expired one still counts unless its id may be used again.
-func (a *activation) storedReceipt(ctx context.Context, id string, s *stamp) (store.Receipt, error) {
+func (l *callLedger) storedReceipt(ctx context.Context, id string, s *stamp) (store.Receipt, error) {
+	a := l.a
 	r, ok, err := a.entry.Receipt(ctx, id)
 	if err != nil || !ok || len(r.Outcome) == 0 || s.ofOtherInstance(r) {
 		return store.Receipt{}, err
@@ -270,7 +322,8 @@ func (a *activation) storedReceipt(ctx context.Context, id string, s *stamp) (st
 }
 
 // answered finds the call that a reply belongs to, or returns nil. The outcome of a deferred reply is encoded at once.
-func (a *activation) answered(reply turn.Reply, direct bool) *stampedCall {
+func (l *callLedger) answered(reply turn.Reply, direct bool) *stampedCall {
+	a := l.a
 	r, ok := reply.(turn.Stamped)
 	if !ok {
 		return nil
@@ -283,10 +336,10 @@ func (a *activation) answered(reply turn.Reply, direct bool) *stampedCall {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var c *stampedCall
-	if i := slices.IndexFunc(a.served, func(c *stampedCall) bool { return c.text == r.Stamp() }); i >= 0 {
-		c = a.served[i]
+	if i := slices.IndexFunc(l.served, func(c *stampedCall) bool { return c.text == r.Stamp() }); i >= 0 {
+		c = l.served[i]
 	} else if s, err := parseStamp(r.Stamp()); err == nil {
-		c = a.deferred[s.receiptID()]
+		c = l.deferred.get(&s)
 	}
 	if c == nil || c.reply != nil {
 		return nil
@@ -297,10 +350,11 @@ func (a *activation) answered(reply turn.Reply, direct bool) *stampedCall {
 
 // encodeReplies encodes the outcomes that the open turn may have to store, or with all each one. It puts those that fit
 // into next, which may be nil.
-func (a *activation) encodeReplies(next *store.Record, all bool) {
+func (l *callLedger) encodeReplies(next *store.Record, all bool) {
+	a := l.a
 	var room [1]*stampedCall
 	a.mu.Lock()
-	served, effect := append(room[:0], a.served...), all || hasEffect(next, a.changes, a.pending)
+	served, effect := append(room[:0], l.served...), all || hasEffect(next, a.work().changes, a.pending)
 	a.mu.Unlock()
 	for _, c := range served {
 		a.mu.Lock()
@@ -329,11 +383,10 @@ func hasEffect(next *store.Record, changes store.Changes, outputs []output) bool
 
 // settle adds the receipt of an answered call to changes, and returns the replies to the repeats that wait for it.
 // With mu held.
-func (a *activation) settle(c *stampedCall, effect bool, changes *receipts) (replies []output) {
-	if len(a.deferred) > 0 {
-		delete(a.deferred, c.receiptID())
-	}
-	a.served = slices.DeleteFunc(a.served, func(served *stampedCall) bool { return served == c })
+func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (replies []output) {
+	a := l.a
+	l.deferred.remove(&c.stamp)
+	l.served = slices.DeleteFunc(l.served, func(served *stampedCall) bool { return served == c })
 	if c.sort == stampOnce { // the retention counts from the reply
 		c.keepUntil(a.clock().Now().Add(a.d.keepsReceipts()))
 	}
@@ -356,23 +409,20 @@ func (a *activation) settle(c *stampedCall, effect bool, changes *receipts) (rep
 }
 
 // postpone keeps the calls of the open turn that have no reply yet. With mu held.
-func (a *activation) postpone(effect bool, changes *receipts) {
-	if len(a.deferred) > a.pruneDeferredAt { // nobody may ever answer them
-		horizon := a.receiptHorizon()
-		maps.DeleteFunc(a.deferred, func(_ string, c *stampedCall) bool { return c.reply == nil && storedTime(c.expires) < horizon })
-		a.pruneDeferredAt = 2*len(a.deferred) + 16
-	}
-	for _, c := range a.served {
-		if a.deferred == nil {
-			a.deferred = map[string]*stampedCall{}
+func (l *callLedger) postpone(effect bool, changes *receipts) {
+	l.deferred.prune(l.a.receiptHorizon)
+	for _, c := range l.served {
+		if l.deferred == nil {
+			l.deferred = &deferredCalls{byID: map[string]*stampedCall{}}
 		}
-		if a.deferred[c.receiptID()] = c; effect {
+		l.deferred.put(c)
+		if effect {
 			c.recorded = true
 			changes.add(c, unknownOutcome)
 		}
 	}
-	clear(a.served)
-	a.served = a.served[:0]
+	clear(l.served)
+	l.served = l.served[:0]
 }
 
 // receipts collects those of one commit.
@@ -417,8 +467,8 @@ func erasedCalls(calls store.Calls, horizon int64) (list []store.Receipt) {
 }
 
 // waiting returns the repeats that wait for a reply, and forgets them. With mu held.
-func (a *activation) waiting() (list []output) {
-	for _, c := range append(slices.Collect(maps.Values(a.deferred)), a.served...) {
+func (l *callLedger) waiting() (list []output) {
+	for _, c := range append(l.deferred.all(), l.served...) {
 		for _, r := range c.waiters {
 			list = append(list, output{reply: r})
 		}

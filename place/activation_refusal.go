@@ -20,7 +20,7 @@ func (a *activation) markContained() {
 
 // replyRefused answers the contained calls after a refused commit. With mu held.
 func (a *activation) replyRefused() {
-	if !errors.Is(a.failed, store.ErrCommitRefused) || a.failures > 0 { // an earlier save may have been applied
+	if !errors.Is(a.failed, store.ErrCommitRefused) || a.exit.failedSaves() > 0 { // an earlier save may have been applied
 		return
 	}
 	for i, o := range a.queue {

@@ -16,6 +16,20 @@ import (
 // the earlier turns to be durable, and the next message waits for it. After a rejection the caller gets the server's
 // error, and the process restarts from its stored state.
 
+// sqlTurn is the last turn with statements. It is guarded by activation.mu.
+type sqlTurn struct {
+	turn     uint64
+	rejected error // activation.failed, if the server has rejected them
+}
+
+// rejection returns the server's error, or nil. t may be nil.
+func (t *sqlTurn) rejection() error {
+	if t == nil {
+		return nil
+	}
+	return t.rejected
+}
+
 var errNoSQL = fmt.Errorf("%w: this node uses the embedded database: pass postgres.Backend() to the service, and "+
 	"start it with -postgres URL", errors.ErrUnsupported)
 
@@ -47,7 +61,7 @@ func (a *activation) addStatement(r usersql.Request) error {
 	switch {
 	case r.Err != nil:
 		return r.Err
-	case a.itemsSize+size > maxTurnItems:
+	case !a.work().fits(size):
 		return fmt.Errorf("%w: the statements, posts and jobs of one turn can have %d MiB: run the rest in a later turn",
 			ErrStateTooLarge, maxTurnItems>>20)
 	case r.Stub != nil:
@@ -55,7 +69,9 @@ func (a *activation) addStatement(r usersql.Request) error {
 	case !a.tenure.p.store.HasSQL():
 		return fmt.Errorf("%w, or use postgres.Stub in a test", errNoSQL)
 	}
-	a.changes.Statements, a.itemsSize = append(a.changes.Statements, r.Statement), a.itemsSize+size
+	work := a.work()
+	work.changes.Statements = append(work.changes.Statements, r.Statement)
+	work.itemsSize += size
 	return nil
 }
 
@@ -65,19 +81,21 @@ func (a *activation) awaitStatements(replied bool) error {
 	_ = a.drain() // any other failure has interrupted the process
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.rejected != nil && replied {
+	rejected := a.sql.rejection()
+	if rejected != nil && replied {
 		return banyan.Shutdown(errRestart)
 	}
-	return a.rejected
+	return rejected
 }
 
 // reject records that the server has rejected the statements of the last turn. With mu held.
 func (a *activation) reject(cause error) {
-	a.rejected = fmt.Errorf("place: %s: %w", a.name, cause)
-	a.saving, a.failed, a.erased = false, a.rejected, false
+	a.saving, a.erased = false, false
+	a.failed = fmt.Errorf("place: %s: %w", a.name, cause)
+	a.sql.rejected = a.failed
 	for i, o := range a.queue {
-		if o.reply != nil && o.turn == a.statementTurn {
-			a.queue[i].reply, a.queue[i].seq = replaced{o.reply, a.rejected}, a.durable.seq
+		if o.reply != nil && o.turn == a.sql.turn {
+			a.queue[i].reply, a.queue[i].seq = replaced{o.reply, a.failed}, a.durable.seq
 		}
 	}
 }

@@ -22,52 +22,30 @@ import (
 type turnState struct {
 	state any        //lint:any of the user's type
 	saved savedState // nil unless the state is saved and has been restored
-	// record is the result of the last completed turn.
-	record store.Record
-	// elements has the rows of the record's tables until they are restored.
-	elements []store.Element
-	// resent has the latest numbered calls that were resent: their first attempt may still arrive.
-	resent [][2]uint64
+	// record is the result of the last completed turn. Once staged, a record is shared and never modified.
+	record *store.Record
+
+	reminders *reminderSet // nil until it has one
+	backlog   *backlog     // nil unless calls have been waiting
+	saveTimer *time.Timer  // onTime: a save is scheduled
+	message   string       // the type of the open turn's
+	turnWork  *turnWork    // see work
+
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
-	// staysDirty says that the open turn has failed temporarily. It saves only changes of its own, because the error
-	// of a turn with an effect is stored, and a retry would get it again.
-	staysDirty bool
-	// refresh says that the entity was woken for its constructor to set its schedules.
-	refresh         bool
-	wakeups         *wakeups // of its shard
-	loadedReminders []store.Reminder
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
 	frozen bool
 	// outlived says that record had expired when Terminate began, whose changes must not renew it.
 	outlived bool
 
 	// Of the open turn.
-	message   string // its type
-	readOnly  bool
-	deleting  bool
-	changes   store.Changes    // that have not been staged
-	itemsSize int              // of its posts and jobs
-	attempt   int              // at its post or reminder
-	turnID    string           // "" until TurnID needs one
-	refused   error            // a post or job failed, so the turn must
-	atomic    bool             // it rolls back on an error, also with Saved
-	restart   bool             // its handler panicked, so unsaved fields may be inconsistent
-	saveNow   bool             // save although the mode is onTime or onMove
-	before    []byte           // the fingerprint before a read-only turn on a strict node
-	reminders []store.Reminder // never modified in place
-	canceled  []string         // names of the reminders that the constructor canceled
-
-	writingCall    string // its type, if it is a user's call and not read-only
-	failedReminder *failedReminder
-
-	backlog       *backlog    // nil unless calls have been waiting
-	saveTimer     *time.Timer // onTime: a save is scheduled
-	reminderTimer *banyan.Timer
-	ticks         uint64            // the number of the latest reminderTick
-	postponed     map[string]uint64 // the ticks of postponed reminders, by their stored names
-	kept          bool              // a state machine has postponed the message
+	readOnly bool
+	deleting bool
+	saveNow  bool // save although the mode is onTime or onMove
 }
+
+// noRecord is that of a key that has none.
+var noRecord = &store.Record{}
 
 // load reads the record, and deletes it if it has expired.
 func (a *activation) load(ctx context.Context) error {
@@ -82,8 +60,11 @@ func (a *activation) load(ctx context.Context) error {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}
 	a.mu.Lock()
-	a.entry, a.durable.Record, a.staged.Record = entry, r, r
-	a.loadRetries(r)
+	a.entry = entry
+	a.setStored(r)
+	if len(r.Retries) > 0 {
+		a.reminderBackoffs().load(r)
+	}
 	a.mu.Unlock()
 	var deletes bool
 	var receipts []store.Receipt
@@ -111,8 +92,7 @@ func (a *activation) load(ctx context.Context) error {
 	} else if receipts != nil {
 		return a.saveWithoutProcess(r, store.Changes{Receipts: receipts})
 	}
-	a.record = r
-	if a.elements, err = entry.Elements(ctx, r); err != nil {
+	if a.start.elements, err = entry.Elements(ctx, r); err != nil {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}
 	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
@@ -121,7 +101,7 @@ func (a *activation) load(ctx context.Context) error {
 	if err := a.completeIndexes(ctx); err != nil {
 		return err
 	}
-	return entry.Reindex(ctx, a.record, a.purpose == forReminder && !a.refresh && !a.reminderDue())
+	return entry.Reindex(ctx, *a.record, a.purpose == forReminder && !a.start.refresh && !a.reminderDue())
 }
 
 func (a *activation) expired(r store.Record) bool {
@@ -153,8 +133,13 @@ func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) e
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.record, a.durable.Record, a.staged.Record = r, r, r
+	a.setStored(r)
 	return nil
+}
+
+// setStored notes what the store has before the first turn. With mu held.
+func (a *activation) setStored(r store.Record) {
+	a.record, a.durable.Record, a.staged.Record = &r, &r, &r
 }
 
 // restore applies the loaded record to the constructor's state.
@@ -168,15 +153,14 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	if err != nil {
 		return fail(err)
 	}
-	stored, elements := a.record, a.elements
-	a.elements = nil
+	stored := *a.record
 	var pristine []byte
 	if a.purpose == forPrune {
 		pristine, _ = saved.fingerprint() // begin reports the error
 	}
 	differs := false
 	if stored.Exists {
-		if differs, err = loadState(saved, stored, elements); err != nil {
+		if differs, err = loadState(saved, stored, a.start.elements); err != nil {
 			return fail(codecError{fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err)})
 		}
 	}
@@ -191,11 +175,10 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 		}
 	}
 	a.dirty = a.d.saving != transactional && (differs || !stored.Exists && !saved.empty())
-	a.loadedReminders = stored.Reminders
-	a.reportChangedSchedules()
-	a.reminders = mergeReminders(stored.Reminders, a.reminders, a.canceled, a.clock().Now())
 	a.readOnly = true // the constructor's turn ends without a second snapshot
-	a.armReminder()
+	if len(stored.Reminders) > 0 || a.reminders != nil {
+		a.reminderSet().restore(stored.Reminders)
+	}
 	return nil
 }
 
@@ -224,7 +207,7 @@ func (a *activation) Begin(m turn.Message) error {
 			return err
 		}
 		if !m.ReadOnly {
-			a.writingCall = m.Type
+			a.work().writingCall = m.Type
 		}
 	}
 	a.mu.Lock()
@@ -234,18 +217,14 @@ func (a *activation) Begin(m turn.Message) error {
 		a.open, a.called = true, false
 		a.turn++
 	}
-	last := false
-	if m.NewCall && !refused && a.calls > 0 {
-		a.calls--
-		last = a.calls == 0
-	}
+	last := m.NewCall && !refused && a.exit.countCall()
 	a.mu.Unlock()
 	if last {
 		a.stop(time.Now().Add(saveTime))
 	}
 	writes := !m.ReadOnly && !m.Continues
 	if refused {
-		a.writingCall = ""
+		a.work().writingCall = ""
 		return turn.ErrStopping
 	}
 	if a.d.saving == unsaved || wasOpen && !(a.readOnly && writes) {
@@ -257,7 +236,7 @@ func (a *activation) Begin(m turn.Message) error {
 	}
 	a.watchUnsaved()
 	if a.readOnly && a.tenure.p.strict != nil && a.saved != nil {
-		a.before, _ = a.saved.fingerprint() // a state that cannot be encoded is not checked
+		a.work().before, _ = a.saved.fingerprint() // a state that cannot be encoded is not checked
 	}
 	return nil
 }
@@ -267,7 +246,7 @@ func (a *activation) refusal(m turn.Message) error {
 	if l := a.tenure.lingering(); l != nil && !m.ReadOnly && l.holds(deferredType{a.d, m.Type}) {
 		return turn.ErrStopping
 	}
-	if m.Now != 0 && a.overloaded(m.Now, m.Waited, m.Left) && !a.mayHaveAnswered(m.Stamp) {
+	if m.Now != 0 && a.overloaded(m.Now, m.Waited, m.Left) && !a.calls.mayHaveAnswered(m.Stamp) {
 		return ErrOverloaded
 	}
 	return nil
@@ -289,7 +268,7 @@ func (a *activation) End(o turn.Outcome) (err error) {
 	switch {
 	case o.Crash != nil:
 		a.abandon(o.Crash)
-	case o.Err != nil && (a.d.saving == transactional || a.atomic || a.refused != nil):
+	case o.Err != nil && (a.d.saving == transactional || a.work().atomic || a.work().refused != nil):
 		err = a.rollBack(portable(o.Err))
 	default:
 		err = a.complete()
@@ -302,9 +281,8 @@ func (a *activation) End(o turn.Outcome) (err error) {
 		}
 	}
 	a.settleClaims()
-	a.deleting, a.saveNow, a.atomic, a.restart, a.refused = false, false, false, false, nil
-	a.turnID, a.writingCall, a.failedReminder, a.attempt = "", "", nil, 0
-	a.staysDirty = false
+	a.deleting, a.saveNow = false, false
+	a.releaseWork()
 	if a.cause.Store(nil); a.visiting.Load() {
 		a.endVisit()
 	}
@@ -314,15 +292,15 @@ func (a *activation) End(o turn.Outcome) (err error) {
 // turnFailed is called with the error of the open turn's handler, before the turn ends.
 func (a *activation) turnFailed(err error) {
 	a.tenure.p.warnOfFlattened(a.name, err)
-	a.staysDirty = a.dirty && a.d.saving == onChange && a.changes.Empty() && classify(err).Temporary
+	a.work().staysDirty = a.dirty && a.d.saving == onChange && a.work().changes.Empty() && classify(err).Temporary
 	if c := a.cause.Load(); c != nil {
 		c.failed(err)
 	}
 }
 
 func (a *activation) checkReadOnly() {
-	if before := a.before; before != nil {
-		a.before = nil
+	if before := a.work().before; before != nil {
+		a.work().before = nil
 		if now, err := a.saved.fingerprint(); err == nil && !bytes.Equal(now, before) {
 			a.tenure.p.strict(fmt.Errorf("place: %s: message %s changed the state although its ReadOnly method returns true; "+
 				"remove the method, or do not write to %T in its handler", a.name, a.message, a.state))
@@ -332,7 +310,7 @@ func (a *activation) checkReadOnly() {
 
 // complete stages what the open turn has changed.
 func (a *activation) complete() error {
-	statements, replied := len(a.changes.Statements) > 0, false
+	statements, replied := len(a.work().changes.Statements) > 0, false
 	if statements { // see activation_sql.go
 		if err := a.drain(); err != nil {
 			return err
@@ -341,8 +319,8 @@ func (a *activation) complete() error {
 	}
 	var next *store.Record
 	switch lazy := a.d.saving.lazy(); {
-	case a.refused != nil:
-		return refusedChange{a.refused}
+	case a.work().refused != nil:
+		return refusedChange{a.work().refused}
 	case a.deleting:
 		a.frozen, next = true, &store.Record{}
 	case a.frozen && a.d.saving == transactional && !a.readOnly && !a.erased:
@@ -363,7 +341,7 @@ func (a *activation) complete() error {
 			return fmt.Errorf("place: %q: %w", a.name, err)
 		}
 		if changed {
-			next = &a.record
+			next = a.record
 		}
 	}
 	if a.d.saving == unsaved {
@@ -389,7 +367,7 @@ func (a *activation) complete() error {
 func (a *activation) target() codec.Target {
 	to := codec.Target{Limit: math.MaxInt, Legacy: !a.format.db.Upgraded(), RowSize: a.entry.ElementSize}
 	if len(a.d.stores) == 0 {
-		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders) - a.itemsSize - a.record.Calls.Size() -
+		to.Limit = store.MaxCommit - store.RemindersSize(a.reminders.all()) - a.work().itemsSize - a.record.Calls.Size() -
 			len(a.d.indexes)*store.IndexEntrySize
 	}
 	return to
@@ -401,12 +379,13 @@ type refusedChange struct{ error }
 
 func (e refusedChange) Unwrap() error { return e.error }
 
-// updateRecord brings a.record and a.elements up to date with the state and the reminders.
+// updateRecord brings a.record and the turn's elements up to date with the state and the reminders. If it reports a
+// change, a.record is a new one, which the caller may modify until it is staged.
 func (a *activation) updateRecord() (changed bool, err error) {
-	r := &a.record
-	changed = a.dirty && a.turn > 1 && !a.staysDirty
-	appended := len(a.changes.Log) > 0
-	reminded := !sameReminders(a.reminders, r.Reminders)
+	r := *a.record
+	changed = a.dirty && a.turn > 1 && !a.work().staysDirty
+	appended := len(a.work().changes.Log) > 0
+	reminded := !sameReminders(a.reminders.all(), r.Reminders)
 	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
@@ -428,35 +407,36 @@ func (a *activation) updateRecord() (changed bool, err error) {
 			return false, unsavable(err)
 		}
 		if changed = changed || differs; differs || force {
-			r.Version, r.Data, r.Tables, r.Index, a.changes.Elements = c.version, c.Data, c.Tables, index, c.Rows
+			r.Version, r.Data, r.Tables, r.Index, a.work().changes.Elements = c.version, c.Data, c.Tables, index, c.Rows
 			a.format.noteSize(a.name, a.saved, len(c.Data))
 		}
 	}
-	if !changed && !reminded && a.itemsSize > 0 && r.Size()+a.itemsSize > store.MaxCommit { // else the capture has checked
+	if !changed && !reminded && a.work().itemsSize > 0 && r.Size()+a.work().itemsSize > store.MaxCommit { // else the capture has checked
 		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
 	if changed = changed || appended; changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {
-		r.Reminders = a.reminders
-		a.armReminder()
+		r.Reminders = a.reminders.all()
+		a.reminderSet().arm()
 	}
 	if changed = changed || reminded; changed {
-		r.Exists, a.dirty = true, false
+		r.Exists = true
+		a.record, a.dirty = new(r), false
 	}
 	return changed, nil
 }
 
 // rollBack undoes a turn whose handler returned cause. If the state cannot be set back, the process restarts.
 func (a *activation) rollBack(cause error) error {
-	a.reminders = a.record.Reminders
+	a.setReminders(a.record.Reminders)
 	undone := a.readOnly || a.saved.rollBack()
 	a.rejectTurn(cause)
 	if a.closeTurn(nil, false) {
 		_ = a.drain() // as in complete
 	}
-	if !undone || a.restart {
+	if !undone || a.work().restart {
 		a.frozen = true
 		return banyan.Shutdown(errRestart)
 	}
@@ -474,13 +454,13 @@ func (a *activation) abandon(reason error) {
 		a.fallBack(fmt.Errorf("its last turn did not complete: %w", reason))
 	}
 	dropped := a.pending
-	a.pending, a.open, a.changes, a.itemsSize = nil, false, store.Changes{}, 0
-	dropped = append(dropped, a.waiting()...)
-	a.served = nil
-	if a.abandoned == nil {
-		a.abandoned, a.abandonedTurn = reason, a.turn
+	a.pending, a.open = nil, false
+	a.work().takeChanges()
+	dropped = append(dropped, a.calls.abandon()...)
+	if x := a.exiting(); x.abandoned == nil {
+		x.abandoned, x.abandonedTurn = reason, a.turn
 	}
-	a.failReminders(reason)
+	a.backoffs.failOpen(reason)
 	a.mu.Unlock()
 	a.frozen = true
 	for _, o := range dropped {
@@ -500,21 +480,22 @@ func (a *activation) Terminating(reason error) {
 	if hasTerminate && !a.frozen && a.d.saving.lazy() && a.saved != nil {
 		a.readOnly = false
 		if changed, err := a.updateRecord(); changed && err == nil {
-			checkpoint, a.dirty = new(a.record), true
+			checkpoint, a.dirty = a.record, true
 		}
 	}
-	a.outlived = hasTerminate && a.expired(a.record)
+	a.outlived = hasTerminate && a.expired(*a.record)
 	a.mu.Lock()
-	a.lastTurn = hasTerminate && !a.frozen
+	x := a.exiting()
+	x.lastTurn = hasTerminate && !a.frozen
 	if a.phase < terminating {
-		a.phase, a.checkpoint = terminating, checkpoint
+		a.phase, x.checkpoint = terminating, checkpoint
 		if a.after(0, nil); a.asked || a.key != "" {
 			a.after(a.d.shutdown, a.overdue)
 		}
 	}
 	a.mu.Unlock()
 	_ = a.Begin(turn.Message{ReadOnly: !hasTerminate && !a.d.saving.lazy()})
-	a.before = nil
+	a.work().before = nil
 }
 
 // Terminated implements turn.Gate. The process stays until its output has left, so that casts to it still find a
@@ -530,7 +511,8 @@ func (a *activation) Terminated(reason error) {
 	if err != nil && a.phase < flushing {
 		a.fallBack(err)
 	}
-	a.checkpoint, a.final = nil, true
+	x := a.exiting()
+	x.checkpoint, x.final = nil, true
 	a.mu.Unlock()
 	a.advance()
 	if a.saveTimer != nil {

@@ -144,8 +144,8 @@ func (a *agentServer) keeper(self *banyan.Self, c *localChild) (*keeper, error) 
 func (p *Placer) tokenOf(self *banyan.Self) db.Token {
 	pid, parent := self.PID(), self.Parent()
 	for range 100 { // nobody has trees as deep as that
-		if t, ok := p.placed.Load(pid); ok {
-			return t.(*activation).tenure.token
+		if a := p.placed.get(pid); a != nil {
+			return a.tenure.token
 		}
 		if p.agent != nil {
 			if k, ok := p.agent.parents.Load(parent); ok {

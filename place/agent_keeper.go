@@ -216,11 +216,12 @@ func (k *keeper) start(self *banyan.Self) {
 func (k *keeper) begin(self *banyan.Self) {
 	c := k.c
 	t := c.tenure
-	var a *activation
-	a = t.activate(c.d, c.format, c.d.name, c.left, func() { hooks.Do(self, func() { k.stopped(self, a) }) })
-	a.signal = func(pid banyan.PID) { _ = banyan.SendExit(self, pid, banyan.ErrShutdown) } // it may have exited
+	owner := &activator{tenure: t, d: c.d, format: c.format}
+	owner.onStopped = func(a *activation) { hooks.Do(self, func() { k.stopped(self, a) }) }
+	owner.signal = func(pid banyan.PID) { _ = banyan.SendExit(self, pid, banyan.ErrShutdown) } // it may have exited
+	a := owner.activate(c.d.name, c.left)
 	if !c.d.isShard {
-		a.sources = c.sources()
+		a.start.sources = c.sources()
 	}
 	k.starting.Store(a)
 	var once sync.Once

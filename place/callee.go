@@ -141,8 +141,8 @@ func (m calleeQuery) find(p *Placer) callee {
 	if m.Name != "" {
 		m.PID, _ = p.node.Whereis(m.Name)
 	}
-	if a, ok := p.placed.Load(m.PID); ok && !a.(*activation).d.isShard {
-		return a.(*activation).asTarget().callee()
+	if a := p.placed.get(m.PID); a != nil && !a.d.isShard {
+		return a.asTarget().callee()
 	}
 	return callee{}
 }

@@ -35,10 +35,10 @@ func TurnID(self *banyan.Self) string {
 	if c := a.cause.Load(); c != nil {
 		return fmt.Sprintf("%x", digestOf(a.name, c.id()))
 	}
-	if a.turnID == "" { // nothing runs this turn again
-		a.turnID = fmt.Sprintf("%x", digestOf(rand.Text()))
+	if a.work().turnID == "" { // nothing runs this turn again
+		a.work().turnID = fmt.Sprintf("%x", digestOf(rand.Text()))
 	}
-	return a.turnID
+	return a.work().turnID
 }
 
 // cause implements turn.Cause. Goroutines that the turn has started use it after the turn, too.
@@ -104,11 +104,11 @@ func (a *activation) Cause() turn.Cause {
 // letterRetention is how long the calls of a failing post or reminder are remembered, for an operator who retries it.
 const letterRetention = 30 * 24 * time.Hour
 
-// causedBy sets the cause of a turn that handles a post or a reminder. a.attempt is set.
+// causedBy sets the cause of a turn that handles a post or a reminder. The turn's attempt is set.
 func (a *activation) causedBy(id string, l lineage) {
 	policy := a.d.itemRetries()
 	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*queue.LastRetry, 2*policy.Period)
-	if a.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
+	if a.work().attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
 		retried = max(retried, letterRetention)
 	}
 	a.cause.Store(&cause{a: a, item: id, lineage: l, until: time.Now().Add(retried)})

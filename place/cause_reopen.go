@@ -77,7 +77,7 @@ func (c *cause) beginCalls() error {
 	}
 	var reopened []string
 	if c.storesReopened() {
-		found, err := a.findReceipt(c.reopenedReceipt(nil).ID, &stamp{})
+		found, err := a.calls.findReceipt(c.reopenedReceipt(nil).ID, &stamp{})
 		if err != nil {
 			return err
 		}

@@ -73,16 +73,14 @@ func (h clockHost) Changed() {
 
 // Stepped sets the timers of reminders again. They run on the monotonic clock, and may be months long.
 func (h clockHost) Stepped() {
-	h.p.placed.Range(func(_, v any) bool { //lint:any of sync.Map
-		a := v.(*activation)
+	for _, a := range h.p.placed.all() {
 		a.mu.Lock()
 		self, waiting := a.self, a.phase == running && len(a.staged.Reminders) > 0
 		a.mu.Unlock()
 		if waiting {
-			hooks.Do(self, a.armReminder)
+			hooks.Do(self, func() { a.reminderSet().arm() })
 		}
-		return true
-	})
+	}
 }
 
 // Replaceable asks nodes what they have declared until all is covered, so it usually asks one.

@@ -172,12 +172,12 @@ func (s *shard) queueStamped(key string, encoded []byte, d deletion) error {
 
 // checkRequest reports whether a deletion or replacement has not been done yet, and returns the receipt to commit.
 func (a *activation) checkRequest(ctx context.Context) (first bool, receipts []store.Receipt, err error) {
-	s := a.request
+	s := a.start.request
 	if s == nil || !a.asTarget().hasRows() {
 		return true, nil, nil
 	}
-	done, err := a.storedReceipt(ctx, s.receiptID(), s)
-	if err != nil || done.Outcome != nil && !a.expiresSoon(done, s) {
+	done, err := a.calls.storedReceipt(ctx, s.receiptID(), s)
+	if err != nil || done.Outcome != nil && !a.calls.expiresSoon(done, s) {
 		return false, nil, err
 	}
 	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Outcome: unknownOutcome}
@@ -279,7 +279,7 @@ func (s *shard) queueDeletion(key string, d deletion) error {
 		return err
 	}
 	d.reply = banyan.Defer[bool](s.self)
-	e.deletions = append(e.deletions, d)
+	e.todo().deletions = append(e.todo().deletions, d)
 	s.advance(e)
 	return nil
 }

@@ -262,7 +262,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if err != nil || !first {
 		return err
 	}
-	was, old := a.kind.show(ctx, a.record, a.elements)
+	was, old := a.kind.show(ctx, *a.record, a.start.elements)
 	if needed, err := m.compare(a.name, was, old != nil && bytes.Equal(was.JSON, json)); err != nil || !needed {
 		return err
 	}
@@ -277,12 +277,12 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 		return unsavable(err)
 	}
 	reflect.ValueOf(state.value).Elem().Set(reflect.ValueOf(next.value).Elem())
-	a.reminders = a.record.Reminders
+	a.setReminders(a.record.Reminders)
 	c, _, err := state.saved.capture(a.target(), true)
 	if err != nil {
 		return unsavable(err)
 	}
-	r := a.record
+	r := *a.record
 	r.Version, r.Data, r.Tables = c.version, c.Data, c.Tables
 	if r.Index, err = a.d.indexEntries(state.value); err != nil {
 		return err
@@ -297,7 +297,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 
 // checkResent refuses a repeated request that leaves no receipt.
 func (a *activation) checkResent(receipts []store.Receipt) error {
-	if receipts == nil && a.request != nil && a.request.resent {
+	if receipts == nil && a.start.request != nil && a.start.request.resent {
 		return fmt.Errorf("place: %s: an earlier attempt may have set the state, and it may have changed since; check it, and "+
 			"repeat the request", a.name)
 	}

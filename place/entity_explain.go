@@ -181,8 +181,8 @@ func (m lookEntity) Call(s *shard, self *banyan.Self) (r entityState, _ error) {
 	r.LastError, r.LastErrorAt = s.local.errors.of(m.Key)
 	switch e := s.entities[m.Key]; {
 	case e == nil:
-	case e.a == nil && e.err != nil:
-		r.State = "it does not start: " + e.err.Error()
+	case e.a == nil && e.todo().err != nil:
+		r.State = "it does not start: " + e.todo().err.Error()
 	case e.a == nil:
 	case !e.ready:
 		r.State = "it is being started"

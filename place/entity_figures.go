@@ -81,8 +81,8 @@ func (p *Placer) hottest(ctx context.Context, most int) map[*entityKind][]HotEnt
 	look := func(f func(t *activation, s *banyan.Sample)) {
 		p.node.Samples(func(s *banyan.Sample) bool {
 			if strings.HasPrefix(string(s.Name), "place/") {
-				if t, ok := p.placed.Load(s.PID); ok && t.(*activation).kind != nil {
-					f(t.(*activation), s)
+				if a := p.placed.get(s.PID); a != nil && a.kind != nil {
+					f(a, s)
 				}
 			}
 			return true

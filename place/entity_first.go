@@ -142,7 +142,7 @@ func (v *visit) end() {
 // it from the next one: nothing is stored, and the process has only answered read-only calls.
 func (a *activation) endVisit() {
 	switch {
-	case !a.readOnly || a.record.Exists || a.dirty || len(a.reminders) > 0 || a.saved == nil || !hooks.Inert(a.self):
+	case !a.readOnly || a.record.Exists || a.dirty || len(a.reminders.all()) > 0 || a.saved == nil || !hooks.Inert(a.self):
 		a.visiting.Store(false)
 	case a.turn == 1: // the constructor
 		if !a.saved.empty() && !a.kind.startsAlike(a.saved) {

@@ -124,24 +124,22 @@ func evictCount(load float64, candidates int) int {
 // has Idle and the user has set the limit.
 func (p *Placer) idleEntities(explicitLimit bool) (list []candidate) {
 	now := time.Now()
-	p.placed.Range(func(pid, v any) bool { //lint:any of sync.Map
-		a := v.(*activation)
+	for _, a := range p.placed.all() {
 		if a.kind == nil || a.d.saving == unsaved && (!explicitLimit || a.d.idle <= 0) {
-			return true
+			continue
 		}
 		a.mu.Lock()
-		turn, ok := a.turn, a.phase == running && a.isDurable()
+		pid, turn, ok := a.pid, a.turn, a.phase == running && a.isDurable()
 		a.mu.Unlock()
 		if !ok {
-			return true
+			continue
 		}
-		if i, ok := p.node.Info(pid.(banyan.PID)); ok && atRest(i) {
+		if i, ok := p.node.Info(pid); ok && atRest(i) {
 			if since := later(i.Started, i.Active); now.Sub(since) >= minAwake {
 				list = append(list, candidate{a, turn, since})
 			}
 		}
-		return true
-	})
+	}
 	slices.SortFunc(list, func(a, b candidate) int { return a.idleSince.Compare(b.idleSince) })
 	return list
 }
@@ -173,7 +171,7 @@ func (a *activation) stopIfIdle(turn uint64) {
 			return // memory has the only copy
 		}
 		if changed {
-			a.closeTurn(&a.record, false)
+			a.closeTurn(a.record, false)
 			return
 		}
 	}

@@ -269,7 +269,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	if err != nil || !first {
 		return err
 	}
-	differs, undoesCalls, err := m.compare(ctx, a.kind, a.record, a.elements)
+	differs, undoesCalls, err := m.compare(ctx, a.kind, *a.record, a.start.elements)
 	if err != nil || !differs {
 		return err
 	}
@@ -282,7 +282,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 			return fmt.Errorf("%w: %w", ErrInvalidState, err)
 		}
 	}
-	r := a.record
+	r := *a.record
 	r.Version, r.Data, r.Tables, r.Reminders = m.Backup.State.Version, c.Data, c.Tables, m.reminders(r, a.clock().Now())
 	if r.Index, err = m.Backup.index(ctx, a.kind); err != nil {
 		return err
@@ -290,7 +290,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	if r.Size() > store.MaxCommit {
 		return errors.New("the state is too large together with the entity's reminders: restore the reminders too")
 	}
-	was, _ := a.kind.show(ctx, a.record, a.elements)
+	was, _ := a.kind.show(ctx, *a.record, a.start.elements)
 	log := logqueue.Of(a.tenure.p.node).With("name", a.name, "by", m.By, "old_version", was.Version,
 		"new_version", m.Backup.show(ctx, a.kind).Version, "from", "backup")
 	if m.Reminders { // a pause for this restore must apply before they fire

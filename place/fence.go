@@ -46,10 +46,9 @@ func (p *Placer) shutOut(downs []db.Down) {
 
 // fence kills the placed processes of this node whose tokens are not valid any more.
 func (p *Placer) fence() {
-	p.placed.Range(func(_, v any) bool { //lint:any of sync.Map
-		if a := v.(*activation); !a.tenure.token.Valid() {
+	for _, a := range p.placed.all() {
+		if !a.tenure.token.Valid() {
 			a.kill()
 		}
-		return true
-	})
+	}
 }

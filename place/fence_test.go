@@ -28,7 +28,7 @@ func TestFence(t *testing.T) {
 			return ref.PID()
 		}
 		mine, holder := start(here), start(there)
-		p.placed.Store(mine, &activation{tenure: &tenure{p: p}, phase: running, pid: mine})
+		p.placed.put(mine, &activation{activator: &activator{tenure: &tenure{p: p}}, phase: running, pid: mine})
 		defer here.BeforeLink(p.fence)()
 		linked := func() bool { synctest.Wait(); return slices.Contains(here.Nodes(), "n2@sim") }
 		connect := func() {

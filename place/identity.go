@@ -185,18 +185,19 @@ func (a *activation) reidentifyPostponed(c *cause) {
 		assigned[id] = true
 	}
 	changed := map[string]string{}
-	for _, q := range a.changes.Items {
+	for _, q := range a.work().changes.Items {
 		if !q.Direct && assigned[q.ID] {
 			changed[q.ID] = postponedID(q.ID, string(q.Data))
 		}
 	}
-	for i, q := range a.changes.Items { // the row of a name has the id, too
-		a.changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
+	for i, q := range a.work().changes.Items { // the row of a name has the id, too
+		a.work().changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
 	}
-	for i, r := range a.reminders {
+	for i, r := range a.reminders.all() {
 		if id := reminderID(r); assigned[id] {
-			a.reminders = slices.Clone(a.reminders)
-			a.reminders[i].Name = withoutID(r).Name + idMark + postponedReminderID(id, r.At)
+			list := slices.Clone(a.reminders.all())
+			list[i].Name = withoutID(r).Name + idMark + postponedReminderID(id, r.At)
+			a.setReminders(list)
 		}
 	}
 	c.postponed, c.assigned = true, nil

@@ -232,11 +232,11 @@ func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err e
 // completeIndexes saves the entries that the loaded record lacks. A state that cannot be indexed still starts, so that
 // a message can correct it.
 func (a *activation) completeIndexes(ctx context.Context) error {
-	r := a.record
+	r := *a.record
 	if a.kind == nil || !r.Exists || r.Evaluated(a.kind.indexes) {
 		return nil
 	}
-	stored, err := expand(r, a.elements)
+	stored, err := expand(r, a.start.elements)
 	var decoded decodedState
 	if err == nil {
 		decoded, err = a.kind.decode(ctx, stored)

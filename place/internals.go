@@ -39,6 +39,6 @@ func (internals) PausedBackup(r io.Reader) (io.Reader, error) { return store.Pau
 // AfterCommit has f called with the result of the commit of the open turn of ctx, if that writes anything.
 func (internals) AfterCommit(ctx context.Context, f func(error)) {
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
-		a.afterCommit = f
+		a.work().afterCommit = f
 	}
 }

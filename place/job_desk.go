@@ -143,10 +143,11 @@ func (setCron) Idempotent() bool { return true }
 
 func (m setCron) Call(_ *desk, self *banyan.Self) (bool, error) {
 	a := activationOf(self)
-	stored := a.reminders
-	a.reminders = nil
+	set := a.reminderSet()
+	stored := set.list
+	set.list = nil
 	err := RemindCron(self, "cron", m.Schedule, cronTime{m.Job})
-	a.reminders = mergeReminders(stored, a.reminders, nil, a.clock().Now()) // as in a constructor
+	set.list = mergeReminders(stored, set.list, nil, a.clock().Now()) // as in a constructor
 	return true, err
 }
 

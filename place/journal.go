@@ -43,7 +43,7 @@ func (j *journalEntry) receipt(outcome []byte) store.Receipt {
 // begin returns the entry of an earlier run. If there is none, it commits one and returns nil.
 func (j *journalEntry) begin() (outcome []byte, err error) {
 	a, intent := j.cause.a, j.receipt(unknownOutcome)
-	found, err := a.findReceipt(intent.ID, &j.stamp)
+	found, err := a.calls.findReceipt(intent.ID, &j.stamp)
 	switch {
 	case err != nil:
 		return nil, err
@@ -51,7 +51,7 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 	case !j.matches(fingerprint{found.Digest, found.Detail}):
 		return nil, errDiverged
 	default:
-		if a.expiresSoon(found, &j.stamp) {
+		if a.calls.expiresSoon(found, &j.stamp) {
 			a.commitReceipt(j.receipt(found.Outcome), nil)
 		}
 		return found.Outcome, nil

@@ -86,9 +86,11 @@ type lateNotes struct{ List []leftNote }
 // takeLate is told of all casts that found nobody.
 func (p *Placer) takeLate(to banyan.PID, note any, carried carry.Set) { //lint:any see banyan.Node.OnLateCast
 	var id entityID
-	if v, ok := p.placed.Load(to); ok && v.(*activation).kind != nil { // it has exited just now
-		id = entityID{v.(*activation).kind.kind, v.(*activation).key}
-	} else if id, ok = p.former.get(to); !ok {
+	if a := p.placed.get(to); a != nil && a.kind != nil { // it has exited just now
+		id = entityID{a.kind.kind, a.key}
+	} else if former, ok := p.former.get(to); ok {
+		id = former
+	} else {
 		return
 	}
 	select {
@@ -280,7 +282,7 @@ func (m lateNotes) Call(s *shard, self *banyan.Self) (bool, error) {
 		}
 		if l, ok := s.p.readNote(s.kind.d.name, n, s.kind.leftover); ok {
 			e := s.entity(n.Key)
-			e.left = append(e.left, l)
+			e.todo().left = append(e.todo().left, l)
 			s.advance(e)
 		}
 	}

@@ -109,7 +109,7 @@ func (o *owedReplies) debtors() map[*activation]bool {
 
 // Defer implements turn.Gate.
 func (a *activation) Defer(deadline time.Time) uint64 {
-	if a.writingCall == "" {
+	if a.work().writingCall == "" {
 		return a.turn
 	}
 	if deadline.IsZero() {
@@ -118,7 +118,7 @@ func (a *activation) Defer(deadline time.Time) uint64 {
 	a.defers.Store(true)
 	a.tenure.owed.add(owedReply{a, a.turn}, deadline)
 	if l := a.tenure.lingering(); l != nil {
-		l.deferring.Store(deferredType{a.d, a.writingCall}, nil)
+		l.deferring.Store(deferredType{a.d, a.work().writingCall}, nil)
 	}
 	return a.turn
 }

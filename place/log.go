@@ -156,11 +156,11 @@ func (a *activation) appendEntry(l *logType, v reflect.Value) error {
 		return codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
 	case len(data) > maxLogEntry:
 		return fmt.Errorf("%w: the entry has %d bytes, and the limit is %d", ErrStateTooLarge, len(data), maxLogEntry)
-	case a.itemsSize+e.Size() > maxTurnItems:
+	case !a.work().fits(e.Size()):
 		return fmt.Errorf("%w: the entries, posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: "+
 			"append the rest in a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
-	a.changes.Log, a.itemsSize = append(a.changes.Log, e), a.itemsSize+e.Size()
+	a.work().addLogEntry(e)
 	return nil
 }
 

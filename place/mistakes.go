@@ -24,17 +24,17 @@ type failedReminder struct {
 func noteRemind(self *banyan.Self, name string, message reflect.Type, err error) error {
 	switch a, _ := hooks.Sender(self).(*activation); {
 	case a == nil:
-	case err != nil && a.failedReminder == nil:
-		a.failedReminder = &failedReminder{name, message, err}
-	case err == nil && a.failedReminder != nil && a.failedReminder.name == name:
-		a.failedReminder = nil
+	case err != nil && a.work().failedReminder == nil:
+		a.work().failedReminder = &failedReminder{name, message, err}
+	case err == nil && a.work().failedReminder != nil && a.work().failedReminder.name == name:
+		a.work().failedReminder = nil
 	}
 	return err
 }
 
 // warnOfFailedReminder is called for a turn that has succeeded.
 func (a *activation) warnOfFailedReminder() {
-	if f := a.failedReminder; f != nil && a.firstWarning("remind", f.message) {
+	if f := a.work().failedReminder; f != nil && a.firstWarning("remind", f.message) {
 		logqueue.Of(a.tenure.p.node).Warn("turn completed although Remind failed", "name", a.name, "reminder", f.name, "error", f.err,
 			"remedy", "return the error of Remind from the handler")
 	}

@@ -48,7 +48,7 @@ type Placer struct {
 	caller   caller
 	exports  exports
 	watching subscriptions
-	placed   sync.Map // banyan.PID to *activation
+	placed   activationTable
 	losses   losses
 	reopened reopenedCalls
 	callees  callees

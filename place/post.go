@@ -56,8 +56,8 @@ func intercept(ctx context.Context, kind, to string, message any, store func(con
 
 // refuseTurn makes the open turn fail, even if its handler ignores err.
 func (a *activation) refuseTurn(err error) {
-	if a.refused == nil && !a.frozen && a.d.saving.gated() {
-		a.refused = err
+	if a.work().refused == nil && !a.frozen && a.d.saving.gated() {
+		a.work().refused = err
 	}
 }
 
@@ -253,12 +253,12 @@ func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err
 	if err == nil && item.ID == "" {
 		a.identify(&item)
 	}
-	if err == nil && a.itemsSize+item.Size() > maxTurnItems {
+	if err == nil && !a.work().fits(item.Size()) {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		if full := a.tenure.outbox.Admits(item, len(a.changes.Items), a.atomic); full != nil {
+		if full := a.tenure.outbox.Admits(item, len(a.work().changes.Items), a.work().atomic); full != nil {
 			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
 		}
 	}
@@ -270,7 +270,7 @@ func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err
 	if item.Named != "" {
 		a.rename(item.Named, item)
 	}
-	a.changes.Items, a.itemsSize = append(a.changes.Items, store.Queued{Item: item}), a.itemsSize+item.Size()
+	a.work().addItems(item.Size(), store.Queued{Item: item})
 	return nil
 }
 
@@ -339,5 +339,5 @@ func (a *activation) rename(name string, to store.Item) {
 		}
 		return err
 	})
-	a.changes.Items, a.itemsSize = append(a.changes.Items, rows...), a.itemsSize+len(rows)*(rows[0].Size()+maxKey+len(name))
+	a.work().addItems(len(rows)*(rows[0].Size()+maxKey+len(name)), rows...)
 }

@@ -100,7 +100,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	a.mu.Lock()
 	staged := slices.ContainsFunc(a.batches, func(b batch) bool { return slices.Contains(b.Delivered, id) })
 	a.mu.Unlock()
-	if staged || slices.Contains(a.changes.Delivered, id) {
+	if staged || slices.Contains(a.work().changes.Delivered, id) {
 		return nil
 	}
 	if !a.tenure.store.IsNew(id, m.Floor) {
@@ -125,12 +125,12 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	if second {
 		handle = func() error { return nil }
 	}
-	a.atomic, a.attempt = true, m.Failures+1
+	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
-		a.restart, err = true, &banyan.PanicError{Value: p.Value}
+		a.work().restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {
 		a.turnFailed(err)
@@ -139,7 +139,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
 		return nil
 	}
-	a.changes.Delivered = append(a.changes.Delivered, id)
-	a.changes.Receipts = append(a.changes.Receipts, receipts...)
+	a.work().changes.Delivered = append(a.work().changes.Delivered, id)
+	a.work().addReceipts(receipts...)
 	return nil
 }

@@ -125,12 +125,13 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 	if strings.Contains(name, scheduleMark) || strings.Contains(name, carriedMark) {
 		return fail(fmt.Errorf("a name must not contain %q or %q", scheduleMark, carriedMark))
 	}
-	list := withoutReminder(a.reminders, name)
+	list := withoutReminder(a.reminders.all(), name)
 	if message == nil {
 		if a.turn == 1 {
-			a.canceled = append(a.canceled, name)
+			set := a.reminderSet()
+			set.canceled = append(set.canceled, name)
 		}
-		a.reminders = list
+		a.setReminders(list)
 		return nil
 	}
 	if len(list) >= maxReminders {
@@ -149,7 +150,7 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 	} else if a.format.db.Upgraded() { // an earlier release would take them for part of the name
 		name += carriedMark + string(carried) + idMark + a.newReminderID(name, at)
 	}
-	a.reminders = append(slices.Clip(list), store.Reminder{Name: name, At: at, Message: stored, Data: data})
+	a.setReminders(append(slices.Clip(list), store.Reminder{Name: name, At: at, Message: stored, Data: data}))
 	return nil
 }
 

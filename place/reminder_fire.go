@@ -3,7 +3,6 @@
 package place
 
 import (
-	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -11,27 +10,55 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // An awake entity has one timer, for its next reminder. Each reminder is a turn of its own.
 
-// firing is a reminder whose handler has been called, and the sequence number that its turn stages.
-type firing struct {
-	reminder store.Reminder
-	seq      uint64
+// reminderSet has the reminders of an awake entity, and their timer. It belongs to the entity's turns.
+type reminderSet struct {
+	a *activation
+	// list is as of the open turn. Records share it, so it is never modified in place.
+	list     []store.Reminder
+	loaded   []store.Reminder // those that were stored at the start
+	canceled []string         // the names that the constructor has canceled
+
+	timer     *banyan.Timer
+	ticks     uint64            // the number of the latest reminderTick
+	postponed map[string]uint64 // the ticks of postponed reminders, by their stored names
+	kept      bool              // a state machine has postponed the message of the open turn
 }
 
-// retry is the backoff of a failing reminder. It is stored with the record, if that is in the database. The shard also
-// passes it from one activation to the next.
-type retry struct {
-	at int64 // of the reminder: one that is set again starts afresh
-	queue.Failures
-	until   int64
-	givenUp *queue.Setback // its next turn makes it a dead letter
-	// ofBuild means that this build cannot read the reminder. The pause is not stored, since the next may.
-	ofBuild bool
+// reminderSet returns a.reminders, which it allocates if necessary.
+func (a *activation) reminderSet() *reminderSet {
+	if a.reminders == nil {
+		a.reminders = &reminderSet{a: a}
+	}
+	return a.reminders
+}
+
+// setReminders replaces the list of the open turn.
+func (a *activation) setReminders(list []store.Reminder) {
+	if len(list) > 0 || a.reminders != nil {
+		a.reminderSet().list = list
+	}
+}
+
+// all returns the list of the open turn. s may be nil.
+func (s *reminderSet) all() []store.Reminder {
+	if s == nil {
+		return nil
+	}
+	return s.list
+}
+
+// restore merges the stored reminders with those of the constructor.
+func (s *reminderSet) restore(stored []store.Reminder) {
+	s.loaded = stored
+	s.reportChangedSchedules()
+	s.list = mergeReminders(stored, s.list, s.canceled, s.a.clock().Now())
+	s.canceled = nil
+	s.arm()
 }
 
 // ofProcess marks casts that mean nothing to the next activation.
@@ -44,7 +71,7 @@ func (reminderTick[S]) ofProcess() {}
 
 func (m reminderTick[S]) Cast(_ S, self *banyan.Self) error {
 	if a := activationOf(self); a != nil {
-		return a.fireReminder(m.Number)
+		return a.reminderSet().fire(m.Number)
 	}
 	return nil
 }
@@ -72,7 +99,7 @@ func nextReminder(list []store.Reminder, retries map[string]retry, now int64) (i
 func (a *activation) nextReminder(list []store.Reminder) (r store.Reminder, wait time.Duration, ok bool) {
 	now := a.clock().Now()
 	a.mu.Lock()
-	i, at := nextReminder(list, a.retries, now.UnixMicro())
+	i, at := nextReminder(list, a.backoffs.all(), now.UnixMicro())
 	a.mu.Unlock()
 	if i < 0 {
 		return r, 0, false
@@ -86,40 +113,45 @@ func (a *activation) reminderDue() bool {
 	return ok && wait == 0
 }
 
-func (a *activation) armReminder() {
-	if a.reminderTimer != nil {
-		a.reminderTimer.Stop()
-		a.reminderTimer = nil
+// arm sets the timer for the next reminder.
+func (s *reminderSet) arm() {
+	a := s.a
+	if s.timer != nil {
+		s.timer.Stop()
+		s.timer = nil
 	}
-	if _, wait, ok := a.nextReminder(a.firingFor(0)); ok {
-		a.ticks++
-		a.reminderTimer = a.d.tickAfter(a.self, max(wait, a.reminderPause()), a.ticks)
+	if _, wait, ok := a.nextReminder(s.firingFor(0)); ok {
+		s.ticks++
+		s.timer = a.d.tickAfter(a.self, max(wait, s.pause()), s.ticks)
 	}
 }
 
-// reminderPause returns how long reminders wait because an operator has paused them, or 0.
-func (a *activation) reminderPause() time.Duration {
+// pause returns how long reminders wait because an operator has paused them, or 0.
+func (s *reminderSet) pause() time.Duration {
+	a := s.a
 	return a.tenure.p.office.pauses.delay(placehook.RemindersOf + a.d.name)
 }
 
 // firingFor returns the reminders that a tick may fire: the one that was postponed with it, or else those that are not
 // postponed.
-func (a *activation) firingFor(tick uint64) []store.Reminder {
-	if len(a.postponed) == 0 {
-		return a.reminders
+func (s *reminderSet) firingFor(tick uint64) []store.Reminder {
+	if len(s.postponed) == 0 {
+		return s.list
 	}
-	maps.DeleteFunc(a.postponed, func(name string, _ uint64) bool { // it has been replaced or canceled
-		return !slices.ContainsFunc(a.reminders, func(r store.Reminder) bool { return r.Name == name })
+	maps.DeleteFunc(s.postponed, func(name string, _ uint64) bool { // it has been replaced or canceled
+		return !slices.ContainsFunc(s.list, func(r store.Reminder) bool { return r.Name == name })
 	})
-	if i := slices.IndexFunc(a.reminders, func(r store.Reminder) bool { return tick != 0 && a.postponed[r.Name] == tick }); i >= 0 {
-		return a.reminders[i : i+1]
+	if i := slices.IndexFunc(s.list, func(r store.Reminder) bool { return tick != 0 && s.postponed[r.Name] == tick }); i >= 0 {
+		return s.list[i : i+1]
 	}
-	return slices.DeleteFunc(slices.Clone(a.reminders), func(r store.Reminder) bool { return a.postponed[r.Name] != 0 })
+	return slices.DeleteFunc(slices.Clone(s.list), func(r store.Reminder) bool { return s.postponed[r.Name] != 0 })
 }
 
 // Keep implements turn.Gate.
 func (a *activation) Keep() {
-	a.kept = true
+	if a.reminders != nil {
+		a.reminders.kept = true
+	}
 	c := a.cause.Load()
 	if c == nil {
 		return
@@ -130,16 +162,17 @@ func (a *activation) Keep() {
 	}
 }
 
-// fireReminder handles the next reminder, if it is due.
-func (a *activation) fireReminder(tick uint64) error {
-	r, wait, ok := a.nextReminder(a.firingFor(tick))
+// fire handles the next reminder, if it is due.
+func (s *reminderSet) fire(tick uint64) error {
+	a := s.a
+	r, wait, ok := a.nextReminder(s.firingFor(tick))
 	if !ok || wait > 0 || a.frozen {
-		a.armReminder()
+		s.arm()
 		return nil
 	}
-	if a.reminderPause() > 0 {
-		delete(a.postponed, r.Name) // its tick is used up
-		a.armReminder()
+	if s.pause() > 0 {
+		delete(s.postponed, r.Name) // its tick is used up
+		s.arm()
 		return nil
 	}
 	name, spec := splitReminder(r)
@@ -147,7 +180,7 @@ func (a *activation) fireReminder(tick uint64) error {
 	var next time.Time
 	var catchesUp bool
 	if err == nil && spec != "" {
-		next, catchesUp, err = a.nextOccurrence(r, spec)
+		next, catchesUp, err = s.nextOccurrence(r, spec)
 	}
 	id, inherited := reminderCause(r, next)
 	var second bool
@@ -157,14 +190,14 @@ func (a *activation) fireReminder(tick uint64) error {
 		err = RetryAfter(err, time.Second)
 	}
 	a.mu.Lock()
-	history := a.retries[r.Name]
+	history := a.backoffs.all()[r.Name]
 	a.mu.Unlock()
 	if history.at != r.At {
 		history = retry{}
 	}
 	if err == nil && history.givenUp == nil {
 		var ended func()
-		if ended, err = a.noteAttempt(r); err == errKillsNodes {
+		if ended, err = s.noteAttempt(r); err == errKillsNodes {
 			history.givenUp = new(setbackOf(err))
 		}
 		defer ended()
@@ -172,92 +205,56 @@ func (a *activation) fireReminder(tick uint64) error {
 	if second {
 		handle, err = func(any, *banyan.Self) error { return nil }, nil //lint:any the state
 	} else if history.givenUp != nil {
-		handle, err = func(any, *banyan.Self) error { a.bury(r, next, history); return nil }, nil //lint:any the state
+		handle, err = func(any, *banyan.Self) error { s.bury(r, next, history); return nil }, nil //lint:any the state
 		receipts = nil
 	}
 	a.mu.Lock()
-	if a.reminded = true; err != nil {
-		a.backOff(r, err, "reminder cannot be read, retrying")
-		b := a.retries[r.Name]
-		b.ofBuild = b.givenUp == nil && setbackOf(err).After == 0
-		a.retries[r.Name] = b
-		if !b.ofBuild {
-			a.stageRetries()
-		}
-	} else {
-		a.fired = append(a.fired, firing{r, a.staged.seq + 1})
-	}
+	a.reminderBackoffs().begin(r, err)
 	a.mu.Unlock()
 	if err != nil {
 		a.advance()
-		a.armReminder()
+		s.arm()
 		return nil
 	}
-	if a.attempt = history.Count + 1; history.Count > 0 {
+	if a.work().attempt = history.Count + 1; history.Count > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
 	if a.causedBy(id, inherited); catchesUp {
 		a.cause.Load().catchesUp = r.At
 	}
-	before := a.reminders
-	a.reminders = withoutReminder(before, name) // first: the handler may set or cancel it
+	before := s.list
+	s.list = withoutReminder(before, name) // first: the handler may set or cancel it
 	if !next.IsZero() {
 		again := r
 		again.At = storedTime(next)
-		a.reminders = append(slices.Clip(a.reminders), again)
+		s.list = append(slices.Clip(s.list), again)
 	}
-	delete(a.postponed, r.Name)
-	fired := a.reminders
-	a.kept = false
+	delete(s.postponed, r.Name)
+	fired := s.list
+	s.kept = false
 	if err := handle(a.state, a.self); err != nil {
 		return err
 	}
-	if !a.kept {
-		a.changes.Receipts = append(a.changes.Receipts, receipts...)
+	if !s.kept {
+		a.work().addReceipts(receipts...)
 		return nil
 	}
-	if !sameReminders(a.reminders, fired) {
-		before = append(slices.Clip(withoutReminder(a.reminders, name)), r)
+	if !sameReminders(s.list, fired) {
+		before = append(slices.Clip(withoutReminder(s.list, name)), r)
 	}
-	a.postponeReminder(before, r, tick)
+	s.postpone(before, r, tick)
 	return nil
 }
 
-// postponeReminder keeps r, which is in list, until its tick runs again.
-func (a *activation) postponeReminder(list []store.Reminder, r store.Reminder, tick uint64) {
-	if a.postponed == nil {
-		a.postponed = map[string]uint64{}
+// postpone keeps r, which is in list, until its tick runs again.
+func (s *reminderSet) postpone(list []store.Reminder, r store.Reminder, tick uint64) {
+	a := s.a
+	if s.postponed == nil {
+		s.postponed = map[string]uint64{}
 	}
-	a.reminders, a.postponed[r.Name] = list, tick
+	s.list, s.postponed[r.Name] = list, tick
 	a.mu.Lock()
-	a.fired = slices.DeleteFunc(a.fired, func(f firing) bool { return f.reminder.Name == r.Name && f.reminder.At == r.At })
+	a.backoffs.postponed(r)
 	a.mu.Unlock()
-	a.armReminder()
-}
-
-// wakeTime returns when a stopped entity must be woken, or 0, and the backoffs to pass on. indexed says that the
-// store has exactly that time.
-func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retry) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	stored := a.durable.Reminders
-	if i, due := nextReminder(stored, a.retries, 0); i >= 0 && due <= a.clock().Now().UnixMicro() &&
-		a.purpose == forReminder && a.started && !a.asked && !a.reminded { // it exited before the reminder's turn
-		a.fired = append(a.fired, firing{reminder: stored[i]})
-	}
-	for _, f := range a.fired {
-		a.backOff(f.reminder, cmp.Or(a.rejected, RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal), "reminder failed, retrying")
-	}
-	retries = maps.Clone(a.retries)
-	maps.DeleteFunc(retries, func(name string, b retry) bool {
-		return !slices.ContainsFunc(stored, func(r store.Reminder) bool { return r.Name == name && r.At == b.at })
-	})
-	if len(retries) == 0 {
-		return a.entry.Wake(), a.failed == nil, nil
-	}
-	for _, r := range []store.Record{a.durable.Record, a.staged.Record} { // after a failed save either may be stored
-		_, next := nextReminder(r.Reminders, retries, 0)
-		at = store.Earlier(at, store.Earlier(next, r.Expires(a.d.expire)))
-	}
-	return at, false, retries
+	s.arm()
 }

@@ -40,11 +40,12 @@ func (w *wakeups) sampleSchedules(ctx context.Context) {
 }
 
 // reportChangedSchedules compares what the constructor has set with the stored reminders.
-func (a *activation) reportChangedSchedules() {
-	for _, r := range a.reminders {
+func (s *reminderSet) reportChangedSchedules() {
+	a := s.a
+	for _, r := range s.list {
 		name, spec := splitReminder(r)
-		if i := indexOfReminder(a.loadedReminders, name); i >= 0 && a.wakeups != nil && a.tenure.outbox != nil {
-			if _, was := splitReminder(a.loadedReminders[i]); was != spec && recurrence.IsCron(was) {
+		if i := indexOfReminder(s.loaded, name); i >= 0 && a.wakeups != nil && a.tenure.outbox != nil {
+			if _, was := splitReminder(s.loaded[i]); was != spec && recurrence.IsCron(was) {
 				a.wakeups.reschedule(a.tenure.outbox.Context(), name, spec)
 			}
 		}

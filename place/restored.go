@@ -17,7 +17,8 @@ const maxCatchUp = 1000
 
 // nextOccurrence returns when a reminder that is being handled repeats. Missed occurrences count as one, except for
 // those before a restore: they may have been handled, so each must happen again with its own ids.
-func (a *activation) nextOccurrence(r store.Reminder, spec string) (next time.Time, catchesUp bool, err error) {
+func (s *reminderSet) nextOccurrence(r store.Reminder, spec string) (next time.Time, catchesUp bool, err error) {
+	a := s.a
 	at := time.UnixMicro(r.At)
 	if restored := max(a.tenure.p.restored, a.record.Restored); restored != 0 && r.At < restored {
 		next, err = recurrence.Next(spec, at, at)
@@ -40,7 +41,7 @@ func (a *activation) isSecondCopy(cause string) (second bool, receipts []store.R
 		return false, nil, nil
 	}
 	receipt := store.Receipt{ID: fmt.Sprintf("%c%x", store.HandledPrefix, digestOf(cause)), Expires: until, Outcome: unknownOutcome}
-	found, err := a.findReceipt(receipt.ID, &stamp{})
+	found, err := a.calls.findReceipt(receipt.ID, &stamp{})
 	if err != nil || found.Outcome != nil {
 		return err == nil, nil, err
 	}

@@ -55,7 +55,7 @@ func (e *directedError) Unwrap() error { return e.error }
 // or a reminder. Elsewhere it returns 0.
 func Attempt(ctx context.Context) int {
 	if a, _ := hooks.LastSender(ctx).(*activation); a != nil {
-		return a.attempt
+		return a.work().attempt
 	}
 	if j := runningJobOf(ctx); j != nil {
 		return j.attempt

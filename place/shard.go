@@ -36,32 +36,54 @@ type shard struct {
 	leaving    *departure
 	wakeups    *wakeups
 	watched    *watchedKeys
+	activator  *activator
+	checks     checkQueue
 }
 
 // entity is what a shard remembers of a key. A sleeping key has none, unless casts or a backoff wait for it.
 type entity struct {
 	key string
 	// a is nil while the key sleeps. ready says that its constructor has returned.
-	a     *activation
-	ready bool
-	began time.Time // of a
+	a          *activation
+	ready      bool
+	woken      bool      // a wake-up is due, and no activation has read the record since
+	refresh    bool      // when woken, it runs its constructor even if nothing is due
+	checkIndex int32     // 0 unless a check is due at checkAt
+	began      time.Time // of a
 
+	waiting []waiter
+	agenda  *agenda // nil while it is awake and nothing else waits: see todo
+
+	used time.Time // when a caller last asked for it
+	// checkAt is the time of the next check: for idleness if it is awake, else for forgetting it. See checkQueue.
+	checkAt time.Duration
+}
+
+// agenda is what an entity needs between two activations, and while it starts.
+type agenda struct {
 	queuedAt  time.Time // since when it has waited for the budget of starts, or zero
-	waiting   []waiter
 	deletions []deletion
-	left      []banyan.Leftover // casts that follow those of a
-	woken     bool              // a wake-up is due, and no activation has read the record since
-	unblock   func()            // frees the slot of the wake-up that started a
+	left      []banyan.Leftover // casts that follow those of the activation
+	unblock   func()            // frees the slot of the wake-up that started the activation
 	retries   map[string]retry
-	refresh   bool // when woken, it runs its constructor even if nothing is due
-
-	used  time.Time   // when a caller last asked for it
-	timer *time.Timer // the next check: for idleness if it is awake, else for forgetting it
 
 	err      error // of the last start
 	failures int   // of starts, in a row
 	failedAt time.Time
 	crashes  int // since left was last empty
+}
+
+// todo returns e.agenda, which it allocates if necessary.
+func (e *entity) todo() *agenda {
+	if e.agenda == nil {
+		e.agenda = &agenda{}
+	}
+	return e.agenda
+}
+
+// done reports whether an entity that has started no longer needs its agenda.
+func (g *agenda) done() bool {
+	return g.queuedAt.IsZero() && len(g.deletions)+len(g.left)+len(g.retries)+g.crashes == 0 && g.unblock == nil
 }
 
 // waiter is a caller that needs the entity's process.
@@ -134,7 +156,7 @@ func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply
 	}
 	e.used = time.Now()
 	if e.a == nil && e.used.Before(e.retryAt(lastStartRetry)) {
-		return banyan.PID{}, e.err
+		return banyan.PID{}, e.todo().err
 	}
 	if m.Cast && e.a != nil && !e.ready && e.used.Sub(e.began) > slowStart { // the sender's later output waits behind it
 		return banyan.PID{}, fmt.Errorf("it has been starting for %v", e.used.Sub(e.began).Round(time.Second))
@@ -157,6 +179,9 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 	child := p.trees[k.shards].child(t.name[len(k.d.name)+1:])
 	s := &shard{p: p, kind: k, local: p.kinds[k], tenure: t, self: self, part: child.part, entities: map[string]*entity{}}
 	s.wakeups, s.watched = newWakeups(s), &watchedKeys{}
+	s.activator = &activator{tenure: t, d: k.d, format: s.local.format, kind: s.local, watched: s.watched, wakeups: s.wakeups}
+	s.activator.onStopped = func(a *activation) { s.do(func() { s.stopped(s.entities[a.key]) }) }
+	s.startChecks()
 	s.local.watched.Store(s.part, s.watched)
 	s.local.running.Store(s.part, s)
 	s.local.figures.shards.Add(1)
@@ -166,6 +191,7 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 		s.local.watched.CompareAndDelete(s.part, s.watched)
 		s.local.running.CompareAndDelete(s.part, s)
 		s.watched.close()
+		s.checks.timer.Stop()
 		return nil
 	})
 	if s.local.space != nil && len(k.d.stores) == 0 {
@@ -195,7 +221,7 @@ func (s *shard) collected(left map[string][]banyan.Leftover) {
 	s.collecting = false
 	for key, list := range left {
 		e := s.entity(key)
-		e.left = append(list, e.left...)
+		e.todo().left = append(list, e.todo().left...)
 	}
 	for _, e := range s.entities {
 		s.advance(e)
@@ -218,7 +244,11 @@ func (s *shard) requested(key string) (*entity, error) {
 		return nil, fmt.Errorf("place: %s belongs to shard %d, not %d: use the same place.Shards on all nodes", s.kind.entityName(key), n, s.part.Number)
 	}
 	e := s.entity(key)
-	if len(e.waiting)+len(e.deletions) >= maxWaiting {
+	queued := len(e.waiting)
+	if e.agenda != nil {
+		queued += len(e.agenda.deletions)
+	}
+	if queued >= maxWaiting {
 		return nil, banyan.ErrMailboxFull
 	}
 	return e, nil
@@ -226,10 +256,10 @@ func (s *shard) requested(key string) (*entity, error) {
 
 // retryAt returns when a start may be tried again.
 func (e *entity) retryAt(limit time.Duration) time.Time {
-	if e.failures == 0 {
+	if e.todo().failures == 0 {
 		return time.Time{}
 	}
-	return e.failedAt.Add(backoff(e.failures, firstStartRetry, limit))
+	return e.todo().failedAt.Add(backoff(e.todo().failures, firstStartRetry, limit))
 }
 
 // serves returns the process that a caller may send to now.
@@ -255,8 +285,8 @@ func (s *shard) advance(e *entity) {
 		s.serve(e)
 	case s.leaving != nil:
 		s.admit(e)
-	case len(e.deletions) > 0:
-		s.start(e, e.deletions[0].purpose)
+	case len(e.todo().deletions) > 0:
+		s.start(e, e.todo().deletions[0].purpose)
 	case len(e.waiting) > 0:
 		s.startForCallers(e)
 	default:
@@ -269,16 +299,16 @@ func (s *shard) serve(e *entity) {
 	if !e.ready {
 		return
 	}
-	for len(e.left) > 0 {
-		if err := hooks.Deliver(e.a.self, e.left[0]); err != nil {
+	for len(e.todo().left) > 0 {
+		if err := hooks.Deliver(e.a.self, e.todo().left[0]); err != nil {
 			if !errors.Is(err, banyan.ErrNoProcess) {
 				s.checkIn(e, redeliverIn)
 			}
 			break
 		}
-		e.left = e.left[1:]
+		e.todo().left = e.todo().left[1:]
 	}
-	if len(e.deletions) > 0 && s.leaving == nil {
+	if len(e.todo().deletions) > 0 && s.leaving == nil {
 		e.a.stop(time.Time{})
 	}
 	e.waiting = slices.DeleteFunc(e.waiting, func(w waiter) bool {
@@ -291,13 +321,16 @@ func (s *shard) serve(e *entity) {
 	if len(e.waiting) == 0 {
 		e.waiting = nil
 	}
+	if e.agenda.done() {
+		e.agenda = nil
+	}
 }
 
 // rest handles a sleeping entity that no caller waits for: it starts it for casts or a wake-up that are due, schedules
 // those that are not, and forgets the entity when nothing is left.
 func (s *shard) rest(e *entity) {
 	now, retryAt := time.Now(), e.retryAt(lastUnattendedRetry)
-	castAt, casts := firstLeftover(e.left)
+	castAt, casts := firstLeftover(e.todo().left)
 	switch {
 	case now.Before(retryAt) && (casts || e.woken):
 		s.wakeups.add(e.key, storedTime(s.p.clock.At(retryAt)))
@@ -307,9 +340,9 @@ func (s *shard) rest(e *entity) {
 		s.start(e, forReminder)
 	case casts:
 		s.wakeups.add(e.key, storedTime(s.p.clock.At(castAt)))
-	case e.failures > 0 && now.Before(e.failedAt.Add(2*lastStartRetry)):
+	case e.todo().failures > 0 && now.Before(e.todo().failedAt.Add(2*lastStartRetry)):
 		s.checkIn(e, 2*lastStartRetry)
-	case len(e.retries) == 0:
+	case len(e.todo().retries) == 0:
 		s.checkIn(e, 0)
 		delete(s.entities, e.key)
 	}
@@ -318,22 +351,24 @@ func (s *shard) rest(e *entity) {
 // start activates an entity on a goroutine: the store and the constructor may take their time.
 func (s *shard) start(e *entity, why purpose) {
 	if why == forDelete && s.kind.d.saving == unsaved {
-		e.left = nil
+		e.todo().left = nil
 	}
 	var left []banyan.Leftover
 	if why == forMessage || why == forReminder || why == forDelete {
-		left, e.left = e.left, nil
+		left, e.todo().left = e.todo().left, nil
 	}
-	a := s.tenure.activate(s.kind.d, s.local.format, s.kind.entityName(e.key), left, func() { s.do(func() { s.stopped(e) }) })
-	a.key, a.kind, a.purpose, a.retries = e.key, s.local, why, e.retries
-	a.refresh, a.wakeups, e.refresh = e.refresh, s.wakeups, false
-	a.admitted, a.watched = s.leaving != nil, s.watched
+	a := s.activator.activate(s.kind.entityName(e.key), left)
+	a.key, a.purpose, a.admitted = e.key, why, s.leaving != nil
+	a.start.refresh, e.refresh = e.refresh, false
+	if e.todo().retries != nil {
+		a.backoffs = &reminderBackoffs{a: a, retries: e.todo().retries}
+	}
 	a.visiting.Store(len(e.waiting) > 0 && len(left) == 0 && !slices.ContainsFunc(e.waiting, func(w waiter) bool { return !w.Visit }))
 	var replacement replacer
 	if why >= forDelete {
-		replacement, a.request = e.deletions[0].replacement, e.deletions[0].stamp
+		replacement, a.start.request = e.todo().deletions[0].replacement, e.todo().deletions[0].stamp
 	}
-	e.a, e.ready, e.began, e.retries = a, false, time.Now(), nil
+	e.a, e.ready, e.began, e.todo().retries = a, false, time.Now(), nil
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
@@ -341,7 +376,7 @@ func (s *shard) start(e *entity, why purpose) {
 		if err == nil && why == forReplace {
 			err = replacement.apply(ctx, a)
 		}
-		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.refresh && a.record.Exists)) {
+		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.start.refresh && a.record.Exists)) {
 			err = banyan.ErrNormal
 		}
 		if err == nil {
@@ -360,7 +395,7 @@ func (s *shard) started(e *entity, a *activation) {
 	if e.a != a { // it has stopped already
 		return
 	}
-	e.ready, e.err, e.failures = true, nil, 0
+	e.ready, e.todo().err, e.todo().failures = true, nil, 0
 	e.freeSlot()
 	if a.admitted {
 		s.serveAdmitted(e)
@@ -372,24 +407,24 @@ func (s *shard) started(e *entity, a *activation) {
 }
 
 func (e *entity) freeSlot() {
-	if e.unblock != nil {
-		e.unblock()
-		e.unblock = nil
+	if e.todo().unblock != nil {
+		e.todo().unblock()
+		e.todo().unblock = nil
 	}
 }
 
 // stopped takes over what an activation leaves.
 func (s *shard) stopped(e *entity) {
 	a := e.a
-	e.a, e.ready, e.left = nil, false, append(a.left, e.left...)
+	e.a, e.ready, e.todo().left = nil, false, append(a.left, e.todo().left...)
 	s.live--
 	e.freeSlot()
 	s.checkIn(e, 0)
-	e.retries = a.retries
+	e.todo().retries = a.backoffs.all()
 	if a.entry != nil {
 		var at int64
 		var indexed bool
-		at, indexed, e.retries = a.wakeTime()
+		at, indexed, e.todo().retries = a.wakeTime()
 		e.woken = false
 		s.wakeups.set(e.key, at, indexed)
 	}
@@ -403,13 +438,13 @@ func (s *shard) stopped(e *entity) {
 	case !a.started && (a.reason != banyan.ErrNormal || !a.pid.IsZero()):
 		s.failedToStart(e, a.reason)
 	case !a.started:
-		e.err, e.failures = nil, 0
-	case banyan.Abnormal(a.reason) && len(e.left) > 0:
-		if e.crashes++; e.crashes > maxCrashes {
+		e.todo().err, e.todo().failures = nil, 0
+	case banyan.Abnormal(a.reason) && len(e.todo().left) > 0:
+		if e.todo().crashes++; e.todo().crashes > maxCrashes {
 			s.dropCasts(e, a.reason)
 		}
 	default:
-		e.crashes = 0
+		e.todo().crashes = 0
 	}
 	if s.tenure.valid() { // else the shard is about to be killed
 		s.advance(e)
@@ -419,15 +454,15 @@ func (s *shard) stopped(e *entity) {
 
 // deleted answers the request that an activation has carried out.
 func (s *shard) deleted(e *entity, a *activation) {
-	reply := e.deletions[0].reply
-	e.deletions = e.deletions[1:]
+	reply := e.todo().deletions[0].reply
+	e.todo().deletions = e.todo().deletions[1:]
 	switch {
 	case a.failed != nil:
 		_ = reply.Fail(a.failed) // the caller may have given up
 	case a.purpose != forPrune && a.reason != banyan.ErrNormal, a.purpose == forPrune && a.entry == nil:
 		_ = reply.Fail(a.reason)
 	default: // a key whose constructor fails is not pruned
-		e.err, e.failures = nil, 0
+		e.todo().err, e.todo().failures = nil, 0
 		_ = reply.Reply(a.erased)
 	}
 }
@@ -435,8 +470,8 @@ func (s *shard) deleted(e *entity, a *activation) {
 func (s *shard) failedToStart(e *entity, err error) {
 	s.local.figures.failed.Add(1)
 	logqueue.Of(s.p.node).Error("entity failed to start", "name", s.kind.entityName(e.key), "error", err)
-	e.err, e.failedAt = err, time.Now()
-	if e.failures++; e.failures >= maxFailedStarts && len(e.left) > 0 {
+	e.todo().err, e.todo().failedAt = err, time.Now()
+	if e.todo().failures++; e.todo().failures >= maxFailedStarts && len(e.todo().left) > 0 {
 		s.dropCasts(e, err)
 	}
 	for _, w := range e.waiting {
@@ -446,19 +481,8 @@ func (s *shard) failedToStart(e *entity, err error) {
 }
 
 func (s *shard) dropCasts(e *entity, cause error) {
-	logqueue.Of(s.p.node).Error("casts dropped: their entity keeps failing", "name", s.kind.entityName(e.key), "messages", len(e.left), "error", cause)
-	e.left, e.crashes = nil, 0
-}
-
-// checkIn replaces the entity's timer. 0 stops it.
-func (s *shard) checkIn(e *entity, d time.Duration) {
-	if e.timer != nil {
-		e.timer.Stop()
-		e.timer = nil
-	}
-	if d > 0 {
-		e.timer = time.AfterFunc(d, func() { s.do(func() { s.check(e) }) })
-	}
+	logqueue.Of(s.p.node).Error("casts dropped: their entity keeps failing", "name", s.kind.entityName(e.key), "messages", len(e.todo().left), "error", cause)
+	e.todo().left, e.todo().crashes = nil, 0
 }
 
 func (s *shard) check(e *entity) {

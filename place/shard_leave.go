@@ -77,8 +77,8 @@ func (s *shard) stalled() {
 				e.waiting[i].Urgent = true
 			}
 			s.queueBehindTurn(e)
-			if e.a == nil && len(e.deletions) > 0 && !s.collecting {
-				s.start(e, e.deletions[0].purpose)
+			if e.a == nil && len(e.todo().deletions) > 0 && !s.collecting {
+				s.start(e, e.todo().deletions[0].purpose)
 			} else {
 				s.advance(e)
 			}
@@ -143,13 +143,13 @@ func (s *shard) leaveIfEmpty() {
 	left := map[string][]banyan.Leftover{}
 	for key, e := range s.entities {
 		s.checkIn(e, 0)
-		for _, d := range e.deletions {
+		for _, d := range e.todo().deletions {
 			if d.retries {
 				_ = d.reply.Fail(errMoving) // the caller may have given up
 			}
 		}
-		if len(e.left) > 0 {
-			left[key] = e.left
+		if len(e.todo().left) > 0 {
+			left[key] = e.todo().left
 		}
 	}
 	s.p.leaveCasts(s.tenure, left)

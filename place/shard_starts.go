@@ -12,20 +12,20 @@ import (
 
 // startForCallers starts an entity that callers wait for, as soon as the budget allows.
 func (s *shard) startForCallers(e *entity) {
-	if !e.queuedAt.IsZero() {
+	if !e.todo().queuedAt.IsZero() {
 		return
 	}
 	if s.p.pressure.Starts.Take(func() { s.do(func() { s.dequeued(e) }) }) {
 		s.start(e, forMessage)
 		return
 	}
-	e.queuedAt = time.Now()
+	e.todo().queuedAt = time.Now()
 }
 
 // dequeued is called when it is an entity's turn to start.
 func (s *shard) dequeued(e *entity) {
-	waited := time.Since(e.queuedAt)
-	e.queuedAt = time.Time{}
+	waited := time.Since(e.todo().queuedAt)
+	e.todo().queuedAt = time.Time{}
 	if s.entities[e.key] != e {
 		s.p.pressure.Starts.Pass()
 		return
@@ -33,7 +33,7 @@ func (s *shard) dequeued(e *entity) {
 	if e.a == nil && s.leaving == nil {
 		e.refuseLateCallers(waited)
 	}
-	if e.a == nil && s.leaving == nil && len(e.deletions) == 0 && len(e.waiting) > 0 {
+	if e.a == nil && s.leaving == nil && len(e.todo().deletions) == 0 && len(e.waiting) > 0 {
 		s.start(e, forMessage)
 		return
 	}

@@ -240,7 +240,7 @@ func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 			e.refresh = refresh && asleep
 			e.woken = s.tenure.store != nil && (asleep || !refresh) || refresh && e.woken
 			if s.advance(e); asleep && e.a != nil {
-				e.unblock = unblock
+				e.todo().unblock = unblock
 			} else {
 				unblock()
 			}

@@ -256,8 +256,9 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 	failed := 0            // starts, one after the other
 	sources, moveErr := s.arrival()
 	for err == nil {
-		a := t.activate(s.d, s.format, s.d.name, left, s.wake)
-		a.sources, sources = sources, nil
+		owner := &activator{tenure: t, d: s.d, format: s.format, onStopped: func(*activation) { s.wake() }}
+		a := owner.activate(s.d.name, left)
+		a.start.sources, sources = sources, nil
 		s.start.Store(a) // before wanted is asked: wake sees it, or we see why it was called
 		if !t.valid() || !s.able() || !s.wanted() && !s.moving.waits() {
 			s.start.Store(nil)

@@ -41,7 +41,7 @@ var errNilState = errors.New("it is nil")
 type fieldState struct {
 	*codec.Tracker
 	restorer Restorer // may be nil
-	// judge decides about stored data that may have a field under another name.
+	// judge decides about stored data that may have a field under another name. It is nil from begin on.
 	judge func(gaps []codec.Gap, legacy bool) error
 }
 
@@ -67,7 +67,11 @@ func (s *fieldState) capture(to codec.Target, force bool) (captured, bool, error
 	return captured{Capture: c}, changed, err
 }
 
-func (s *fieldState) begin() error                 { return s.Begin() }
+func (s *fieldState) begin() error {
+	s.judge = nil // it would keep what the start has needed
+	return s.Begin()
+}
+
 func (s *fieldState) rollBack() bool               { return s.RollBack() == nil }
 func (s *fieldState) changed() bool                { return s.Changed() }
 func (s *fieldState) empty() bool                  { return s.Empty() }

@@ -15,8 +15,8 @@ func (p *Placer) step(what, name string) {
 // call of halt, which finds nothing left to do.
 func (p *Placer) halt() {
 	var halted []*tenure
-	for _, a := range p.placed.Range {
-		if t := a.(*activation).tenure; !t.lost.Swap(true) {
+	for _, a := range p.placed.all() {
+		if t := a.tenure; !t.lost.Swap(true) {
 			halted = append(halted, t)
 		}
 	}

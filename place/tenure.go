@@ -65,13 +65,10 @@ func (p *Placer) newTenure(name string, token db.Token, f *format, space *store.
 
 func (t *tenure) valid() bool { return !t.lost.Load() && t.token.Valid() }
 
-// activate returns an activation in state starting. The caller spawns its process, or calls Exit.
-func (t *tenure) activate(d *declaration, f *format, name string, left []banyan.Leftover, onStopped func()) *activation {
-	a := &activation{tenure: t, d: d, format: f, name: name, left: left, onStopped: onStopped, began: t.p.latency.Start()}
+func (t *tenure) add(a *activation) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.live[a] = struct{}{}
-	return a
 }
 
 func (t *tenure) remove(a *activation) {

@@ -43,7 +43,13 @@ const (
 	valueHeld
 )
 
-// pendingValue is a value that an activation is taking. It is guarded by activation.mu.
+// claimSet has the values that an activation is taking.
+type claimSet struct {
+	a       *activation
+	pending []pendingValue // guarded by activation.mu
+}
+
+// pendingValue is a value that is being taken.
 type pendingValue struct {
 	store.IndexEntry
 	seq uint64 // of the first staged record that has it; 0: there is none yet
@@ -69,15 +75,23 @@ func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEnt
 	if len(values) == 0 {
 		return nil
 	}
+	if a.claims.Load() == nil {
+		a.claims.CompareAndSwap(nil, &claimSet{a: a})
+	}
+	return a.claims.Load().take(ctx, values, share)
+}
+
+func (s *claimSet) take(ctx context.Context, values []store.IndexEntry, share bool) error {
+	a := s.a
 	ctx, cancel := context.WithTimeout(a.tenure.p.node.Context(ctx), claimTime)
 	defer cancel()
 	a.tenure.registrar.enter(a)
 	waitUntil := time.Now().Add(completeTime)
 	for tries := 1; ; tries++ {
-		err := a.claimAll(ctx, values, share)
+		err := s.claimAll(ctx, values, share)
 		var incomplete *index
 		if err == nil && !share {
-			incomplete, err = a.incompleteIndex(ctx, values)
+			incomplete, err = s.incompleteIndex(ctx, values)
 		}
 		if err == nil && incomplete == nil {
 			a.tenure.p.step("after claim", a.name)
@@ -87,7 +101,7 @@ func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEnt
 			return err
 		}
 		// Pending values would hold up the backfill, and two entities that each have one of two values each other.
-		a.settleClaims()
+		s.settle()
 		if incomplete != nil {
 			_, err = a.kind.awaitComplete(ctx, incomplete, time.Until(waitUntil))
 		}
@@ -101,18 +115,19 @@ func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEnt
 }
 
 // claimAll notes the values as pending, and claims them. ErrTaken takes precedence over other errors.
-func (a *activation) claimAll(ctx context.Context, values []store.IndexEntry, share bool) error {
+func (s *claimSet) claimAll(ctx context.Context, values []store.IndexEntry, share bool) error {
+	a := s.a
 	a.mu.Lock()
 	for _, x := range values {
-		a.claimed = append(a.claimed, pendingValue{IndexEntry: x})
+		s.pending = append(s.pending, pendingValue{IndexEntry: x})
 	}
 	a.mu.Unlock()
 	errs := make([]error, len(values))
 	var claims sync.WaitGroup
 	for i := range values[1:] {
-		claims.Go(func() { errs[i+1] = a.claimOrJoin(ctx, values[i+1], share) })
+		claims.Go(func() { errs[i+1] = s.claimOrJoin(ctx, values[i+1], share) })
 	}
-	errs[0] = a.claimOrJoin(ctx, values[0], share)
+	errs[0] = s.claimOrJoin(ctx, values[0], share)
 	claims.Wait()
 	if i := slices.IndexFunc(errs, func(err error) bool { return errors.Is(err, ErrTaken) }); i >= 0 {
 		return errs[i]
@@ -122,26 +137,28 @@ func (a *activation) claimAll(ctx context.Context, values []store.IndexEntry, sh
 
 // claimOrJoin is claim, except that it records a duplicate if the stored state has the value already. Refusing that
 // would fail every write of the entity, and hide the duplicate.
-func (a *activation) claimOrJoin(ctx context.Context, x store.IndexEntry, share bool) error {
-	taken := a.claim(ctx, x, share)
-	if !errors.Is(taken, ErrTaken) || !a.stagedRecord().Exists {
+func (s *claimSet) claimOrJoin(ctx context.Context, x store.IndexEntry, share bool) error {
+	a := s.a
+	taken := s.claim(ctx, x, share)
+	if !errors.Is(taken, ErrTaken) || !s.stagedRecord().Exists {
 		return taken
 	}
 	had, err := a.kind.hadUnlisted(ctx, a.key, x)
 	if err != nil || !had {
 		return cmp.Or(err, taken)
 	}
-	return a.claim(ctx, x, true)
+	return s.claim(ctx, x, true)
 }
 
 // incompleteIndex returns an index of values in which a missing claim proves nothing, or nil. It skips an index that
 // waits for this very entity, whose state could not be indexed: correcting that state is the only way to complete it.
-func (a *activation) incompleteIndex(ctx context.Context, values []store.IndexEntry) (*index, error) {
+func (s *claimSet) incompleteIndex(ctx context.Context, values []store.IndexEntry) (*index, error) {
+	a := s.a
 	c, err := a.kind.coverage(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r := a.stagedRecord()
+	r := s.stagedRecord()
 	for _, v := range values {
 		awaited := r.Exists && !r.Evaluated([]string{v.Index})
 		if c.missing[v.Index] > 0 && !awaited {
@@ -151,7 +168,8 @@ func (a *activation) incompleteIndex(ctx context.Context, values []store.IndexEn
 	return nil, nil
 }
 
-func (a *activation) stagedRecord() store.Record {
+func (s *claimSet) stagedRecord() *store.Record {
+	a := s.a
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.staged.Record
@@ -166,7 +184,8 @@ func newValues(old, next []store.IndexEntry) (values []store.IndexEntry) {
 	return values
 }
 
-func (a *activation) claim(ctx context.Context, x store.IndexEntry, share bool) error {
+func (s *claimSet) claim(ctx context.Context, x store.IndexEntry, share bool) error {
+	a := s.a
 	l, me := a.kind, store.Owner{Key: a.key, Token: a.tenure.token.Value()}
 	isMe := func(o store.Owner) bool { return o.Key == me.Key }
 	var checked store.Claim
@@ -211,25 +230,43 @@ func (a *activation) claim(ctx context.Context, x store.IndexEntry, share bool) 
 	}
 }
 
-// stageClaims notes which pending values a record has. With mu held.
-func (a *activation) stageClaims() {
-	for i, v := range a.claimed {
+// stage notes which pending values the staged record has. s may be nil. With mu held.
+func (s *claimSet) stage() {
+	if s == nil {
+		return
+	}
+	a := s.a
+	for i, v := range s.pending {
 		if v.seq == 0 && slices.Contains(a.staged.Index, v.IndexEntry) {
-			a.claimed[i].seq = a.staged.seq
+			s.pending[i].seq = a.staged.seq
 		}
 	}
 }
 
 // settleClaims gives up the pending values that have not been staged.
-func (a *activation) settleClaims() { a.dropClaims(func(v pendingValue) bool { return v.seq == 0 }) }
-
-func (a *activation) dropClaims(drop func(pendingValue) bool) {
-	if !a.claims.Load() {
-		return
+func (a *activation) settleClaims() {
+	if s := a.claims.Load(); s != nil {
+		s.settle()
 	}
+}
+
+func (s *claimSet) settle() { s.drop(func(v pendingValue) bool { return v.seq == 0 }) }
+
+// isPending reports whether x is being taken, and its commit has not ended.
+func (s *claimSet) isPending(x store.IndexEntry) bool {
+	s.a.mu.Lock()
+	defer s.a.mu.Unlock()
+	return slices.ContainsFunc(s.pending, func(v pendingValue) bool {
+		return v.IndexEntry == x && (v.seq == 0 || v.seq > s.a.durable.seq)
+	})
+}
+
+// drop forgets the pending values that are durable, and gives up those that drop selects.
+func (s *claimSet) drop(drop func(pendingValue) bool) {
+	a := s.a
 	var abandoned []store.Release
 	a.mu.Lock()
-	a.claimed = slices.DeleteFunc(a.claimed, func(v pendingValue) bool {
+	s.pending = slices.DeleteFunc(s.pending, func(v pendingValue) bool {
 		durable := v.seq != 0 && v.seq <= a.durable.seq
 		if (durable || drop(v)) && !slices.Contains(a.durable.Index, v.IndexEntry) {
 			abandoned = append(abandoned, store.Release{Key: a.key, Value: v.IndexEntry})
@@ -297,7 +334,6 @@ func newRegistrar(c *courier, l *localKind, part store.Part) *registrar {
 func (r *registrar) enter(a *activation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a.claims.Store(true)
 	if phase, _ := a.status(); phase != stopped { // else its successor may have entered
 		r.takers[a.key] = a
 	}
@@ -305,10 +341,11 @@ func (r *registrar) enter(a *activation) {
 
 // leave is called when the last commit of an activation has ended.
 func (r *registrar) leave(a *activation) {
-	if !a.claims.Load() {
+	claims := a.claims.Load()
+	if claims == nil {
 		return
 	}
-	a.dropClaims(func(pendingValue) bool { return true })
+	claims.drop(func(pendingValue) bool { return true })
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.takers[a.key] == a {
@@ -323,13 +360,8 @@ func (r *registrar) stateOf(ctx context.Context, o store.Owner, x store.IndexEnt
 	r.mu.Lock()
 	a := r.takers[o.Key]
 	r.mu.Unlock()
-	if a != nil {
-		a.mu.Lock()
-		pending := slices.ContainsFunc(a.claimed, func(v pendingValue) bool { return v.IndexEntry == x && (v.seq == 0 || v.seq > a.durable.seq) })
-		a.mu.Unlock()
-		if pending {
-			return valuePending, nil
-		}
+	if a != nil && a.claims.Load().isPending(x) {
+		return valuePending, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.Timeout)
 	defer cancel()

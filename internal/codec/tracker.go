@@ -132,7 +132,7 @@ func (t *Tracker) slot(i int) **Table {
 }
 
 func (t *Tracker) encode() ([]byte, error) {
-	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+32), lossy: t.lossy, absent: t.absent}
+	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+16), lossy: t.lossy, absent: t.absent}
 	err := e.value(t.typ.plan, t.state)
 	return e.buf, err
 }

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"sync"
+
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// turnWork is what the open turn has done, apart from changing the state and the reminders. Only that turn uses it.
+type turnWork struct {
+	changes   store.Changes // that have not been staged
+	itemsSize int           // of the posts, jobs, log entries and statements among them
+	castsSize int           // of the casts that are held
+
+	writingCall string // its type, if it is a user's call and not read-only
+	attempt     int    // at its post or reminder
+	turnID      string // "" until TurnID needs one
+	refused     error  // a post or job failed, so the turn must
+	atomic      bool   // it rolls back on an error, also with Saved
+	restart     bool   // its handler panicked, so unsaved fields may be inconsistent
+	// staysDirty says that the turn has failed temporarily. It saves only changes of its own, because the error of a
+	// turn with an effect is stored, and a retry would get it again.
+	staysDirty bool
+
+	before         []byte // the fingerprint before a read-only turn on a strict node
+	failedReminder *failedReminder
+	afterCommit    commitWatcher // or nil
+}
+
+var turnWorks = sync.Pool{New: func() any { return new(turnWork) }} //lint:any of sync.Pool
+
+// work returns the work of the open turn. It is valid until that ends.
+func (t *turnState) work() *turnWork {
+	if t.turnWork == nil {
+		t.turnWork = turnWorks.Get().(*turnWork)
+	}
+	return t.turnWork
+}
+
+// releaseWork is called when a turn has ended, so that an idle process has none.
+func (t *turnState) releaseWork() {
+	if w := t.turnWork; w != nil {
+		t.turnWork = nil
+		*w = turnWork{}
+		turnWorks.Put(w)
+	}
+}
+
+// takeChanges returns the changes, and forgets them.
+func (w *turnWork) takeChanges() store.Changes {
+	changes := w.changes
+	w.changes, w.itemsSize = store.Changes{}, 0
+	return changes
+}
+
+// fits reports whether the turn has capacity for an item of that size.
+func (w *turnWork) fits(size int) bool { return w.itemsSize+size <= maxTurnItems }
+
+// addItems adds rows of the outbox, which have that size together.
+func (w *turnWork) addItems(size int, items ...store.Queued) {
+	w.changes.Items = append(w.changes.Items, items...)
+	w.itemsSize += size
+}
+
+func (w *turnWork) addLogEntry(e store.LogEntry) {
+	w.changes.Log = append(w.changes.Log, e)
+	w.itemsSize += e.Size()
+}
+
+func (w *turnWork) addReceipts(receipts ...store.Receipt) {
+	w.changes.Receipts = append(w.changes.Receipts, receipts...)
+}
