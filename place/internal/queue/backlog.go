@@ -92,8 +92,8 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 	return q
 }
 
-// takesDirectly reports whether an item need not go through the backlog. Posts keep their order, and a job overtakes
-// only those of other lanes.
+// takesDirectly reports whether an item need not go through the backlog. Posts keep their order. A job may overtake
+// those in the backlog.
 func (q *queueState) takesDirectly(lane string) bool {
 	v := q.lanes[lane]
 	if v == nil {
@@ -224,6 +224,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 		if !slices.ContainsFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool { return q.waits }) {
 			clear(c.spilled) // commits with an unknown outcome may have left it too high
 		}
+	case fromFloor: // a row was committed during the scan, so the lap is repeated
 	default:
 		q.cursor, q.laps = store.Key{}, q.laps-1
 	}

@@ -273,3 +273,18 @@ func TestFullBacklogRefusesJobsOfItsType(t *testing.T) {
 		must(t, h.Admits(post("", "x"), 0, false))
 	})
 }
+
+func TestSpillThatCommitsDuringEmptyScanIsRefilled(t *testing.T) {
+	withDatabase(t, func(t *testing.T, d *database) {
+		h := d.start()
+		h.add(jobs("a", laneSize)...)
+		open := h.stage(job("spilled", "a")) // the lane is full
+
+		resume := h.faults.stallRead(t)
+		h.runJobs() // the refill scans the backlog, which is still empty
+		open.end(succeeds)
+		resume()
+		pass(5 * time.Minute)
+		expectList(t, "jobs", h.runJobs(), "spilled")
+	})
+}
