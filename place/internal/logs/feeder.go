@@ -4,6 +4,7 @@ package logs
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -79,6 +80,8 @@ func (f *Feeder) Run(ctx context.Context) {
 			pace.Sleep(ctx, batchLinger)
 			continue
 		}
+		// A shard whose tenure is invalid stays behind, and would make this loop spin.
+		moreShards := len(shares) == batchShards && !slices.ContainsFunc(shares, func(s share) bool { return !s.b.tenure.Valid() })
 		full, err := f.deliver(ctx, shares)
 		pause, failure := batchLinger, ""
 		if failures++; err == nil {
@@ -86,15 +89,26 @@ func (f *Feeder) Run(ctx context.Context) {
 		} else {
 			pause, failure = f.kind.Retry(f.ID.Name, failures, err)
 		}
+		if _, unread := errors.AsType[unreadError](err); unread {
+			pause = min(pause, maxUnreadPause)
+		}
 		f.setFailure(failure)
 		if err != nil && failures&(failures-1) == 0 && ctx.Err() == nil {
 			logqueue.Of(f.kind.Node).Warn("consumer failed, retrying", "log", f.ID.Log, "consumer", f.ID.Name, "attempts", failures, "error", guard.ErrorText(err))
 		}
-		if (err != nil || !full && len(shares) < batchShards) && !pace.Sleep(ctx, pause) || ctx.Err() != nil {
+		if (err != nil || !full && !moreShards) && !pace.Sleep(ctx, pause) || ctx.Err() != nil {
 			return
 		}
 	}
 }
+
+// maxUnreadPause follows an unreadError. The other shards wait that long, too.
+const maxUnreadPause = time.Second
+
+// unreadError is the failure to read a shard, as opposed to one of the consumer.
+type unreadError struct{ error }
+
+func (e unreadError) Unwrap() error { return e.error }
 
 // share is the part of one shard in a batch.
 type share struct {
@@ -130,7 +144,7 @@ func (f *Feeder) deliver(ctx context.Context, shares []share) (full bool, err er
 	var unread error
 	shares = slices.DeleteFunc(shares, func(s share) bool {
 		if s.err != nil && s.b.tenure.Running().Err() == nil {
-			unread = s.err
+			unread = unreadError{s.err}
 		}
 		return s.err != nil || !s.b.tenure.Valid()
 	})

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -342,5 +343,36 @@ func TestShardsTakeTurns(t *testing.T) {
 			expect(t, "shards in two consecutive batches", len(books), shards)
 			previous = current
 		}
+	})
+}
+
+func TestFeederPausesWhileManyTenuresAreInvalid(t *testing.T) {
+	withEnv(t, func(t *testing.T, e *env) {
+		var rounds atomic.Int64
+		k := e.kind(0)
+		k.Resumed = func(ctx context.Context) bool { return rounds.Add(1) < 200 && ctx.Err() == nil } // ends a spin
+		c := e.consume(k, "mailer")
+		for number := range batchShards {
+			e.start(k, number).lease.expired.Store(true)
+		}
+		pass(time.Second) // 20 pauses
+		expect(t, "the feeder has made 200 rounds", c.returned.Load(), false)
+	})
+}
+
+func TestUnreadableShardDoesNotDelayOthers(t *testing.T) {
+	withEnv(t, func(t *testing.T, e *env) {
+		k := e.kind(0)
+		k.Retry = func(string, int, error) (time.Duration, string) { return 30 * time.Second, "failed" } // the real cap
+		c := e.consume(k, "mailer")
+		broken := e.start(k, 0)
+		healthy := e.start(k, 1)
+		settle()
+		broken.faults.failScans.Store(true)
+		broken.add(entry("a", "broken"))
+		settle()
+		healthy.add(entry("b", "healthy"))
+		pass(20 * time.Second)
+		expectList(t, "received", c.received(), "healthy")
 	})
 }

@@ -41,7 +41,11 @@ func (b *Book) PutBack(ctx context.Context, key string, entries []store.LogEntry
 	err := b.shard.PutEntries(ctx, list)
 	b.mu.Lock()
 	b.putBack = true
+	loaded := b.consumed != nil
 	b.mu.Unlock()
+	if loaded { // a consumer that is newer than the entries is now behind
+		b.notifyFeeders()
+	}
 	pace.Poke(b.kick)
 	return err
 }

@@ -99,3 +99,21 @@ func TestRetentionFindsEntriesThatWerePutBack(t *testing.T) {
 		expectList(t, "stored", h.stored(events))
 	})
 }
+
+func TestEntryThatIsPutBackExpiresWithNewConsumer(t *testing.T) {
+	withEnv(t, func(t *testing.T, e *env) {
+		old := e.start(e.kind(time.Second), 0)
+		saved := old.add(entry("a", "a"))
+		old.deleteKey("a")
+		settle()
+		old.lease.stop()
+
+		k := e.kind(time.Second)
+		e.consume(k, "new")
+		h := e.start(k, 0)
+		settle()
+		must(t, h.PutBack(t.Context(), "a", saved))
+		pass(5 * time.Minute)
+		expectList(t, "stored", h.stored(events))
+	})
+}
