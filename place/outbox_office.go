@@ -204,7 +204,7 @@ func (o *office) run() {
 	case <-o.life.Done():
 		return
 	}
-	o.pauses.poll()
+	o.pauses.changed()
 	for _, t := range o.jobs {
 		if t.cron != "" {
 			o.spawn(func() { o.announceCron(t) })

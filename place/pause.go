@@ -87,7 +87,7 @@ func (pausesChanged) Cast(s *remoteServer, _ *banyan.Self) error {
 	return nil
 }
 
-// pauseList is a node's copy of the stored names of what is paused. The office reads it at each poll.
+// pauseList is a node's copy of the stored names of what is paused. The office checks it at each poll.
 type pauseList struct {
 	o    *office
 	news pace.News // that a read has ended
@@ -166,11 +166,17 @@ func (s *pauseList) await(ctx context.Context, name string) bool {
 	return true
 }
 
-// poll reads the list, in case an announcement was lost.
+// poll reads the list if an announcement seems to have been lost. It first looks at a replica, because a consistent
+// read from each node would keep the list's Raft group awake.
 func (s *pauseList) poll() {
+	ctx, cancel := context.WithTimeout(s.o.life, time.Second)
+	defer cancel()
+	names, err := s.o.p.store.GlanceAtPaused(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.startRead()
+	if err != nil || !s.current || !slices.Equal(names, s.names) {
+		s.startRead()
+	}
 }
 
 // startRead must be called with mu held.

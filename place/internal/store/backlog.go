@@ -114,16 +114,29 @@ func (d *DB) SetPaused(ctx context.Context, job string, paused bool) error {
 
 // Paused returns the paused job types, in order.
 func (d *DB) Paused(ctx context.Context) (jobs []string, err error) {
-	end := pauseKey("")
-	end.At++
-	err = d.db.View(ctx, func(tx *db.Tx) error {
-		hooks.Narrow(tx)
-		page, err := readPage(tx, d.shards, pauseKey(""), end, 0)
-		jobs = nil
-		for _, row := range page {
-			jobs = append(jobs, row.Key.Name)
-		}
+	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+		jobs, err = d.readPaused(tx)
 		return err
 	})
+	return jobs, err
+}
+
+// GlanceAtPaused is Paused for polls. It may be slightly out of date, and wakes no Raft group.
+func (d *DB) GlanceAtPaused(ctx context.Context) (jobs []string, err error) {
+	err = hooks.Glance(ctx, d.db, []int{pauseKey("").Slot}, func(tx *db.Tx) (err error) {
+		jobs, err = d.readPaused(tx)
+		return err
+	})
+	return jobs, err
+}
+
+func (d *DB) readPaused(tx *db.Tx) (jobs []string, err error) {
+	end := pauseKey("")
+	end.At++
+	hooks.Narrow(tx)
+	page, err := readPage(tx, d.shards, pauseKey(""), end, 0)
+	for _, row := range page {
+		jobs = append(jobs, row.Key.Name)
+	}
 	return jobs, err
 }
