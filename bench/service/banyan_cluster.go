@@ -19,7 +19,15 @@ func startBanyan(ctx context.Context, d *deployment) error {
 }
 
 func startNodes(ctx context.Context, d *deployment, count, copies int, env ...string) error {
-	command := d.httpServer(banyanNodeCommand, "-drain", "0", "-copies", strconv.Itoa(copies)).WithEnv(env...)
+	if err := launchNodes(ctx, d, banyanNodeCommand, count, copies, env...); err != nil {
+		return err
+	}
+	return waitForShards(ctx, d)
+}
+
+// launchNodes starts nodes with the given subcommand, and waits until they report ready.
+func launchNodes(ctx context.Context, d *deployment, subcommand string, count, copies int, env ...string) error {
+	command := d.httpServer(subcommand, "-drain", "0", "-copies", strconv.Itoa(copies)).WithEnv(env...)
 	c, err := d.NewCluster(command, count, rand.Text())
 	if err != nil {
 		return err
@@ -28,10 +36,7 @@ func startNodes(ctx context.Context, d *deployment, count, copies int, env ...st
 		node.Name = fmt.Sprintf("node%d@127.0.0.1", i+1)
 		d.addrs = append(d.addrs, node.Addr)
 	}
-	if err := c.Up(ctx); err != nil {
-		return err
-	}
-	return waitForShards(ctx, d)
+	return c.Up(ctx)
 }
 
 // settleTime exceeds the time after a change of the nodes at which shards begin to move.

@@ -18,7 +18,8 @@ import (
 	"github.com/banyan-go/banyan/service"
 )
 
-var counters = place.Entities("counter", newCounter, place.Transactional(), place.Idle(time.Minute))
+// counters is declared when a node starts, because its idle timeout depends on the benchmark.
+var counters *place.Kind[*counter]
 
 // counter is the state of an entity.
 type counter struct{ Value int64 }
@@ -100,13 +101,21 @@ func (read) Call(c *counter, _ *banyan.Self) (int64, error) { return c.Value, ni
 // ReadOnly declares that the message does not change the state.
 func (read) ReadOnly() bool { return true }
 
-// runBanyanNode is the main function of a node process. args are the flags of package service.
-func runBanyanNode(args []string) error {
+// runBanyanNode is the main function of a node process. args are the flags of package service. A node for the scaling
+// benchmark also has the workers of a router.
+func runBanyanNode(args []string, scaling bool) error {
+	idle := time.Minute
+	if scaling {
+		idle = 10 * time.Minute // entities that stop would take CPU time from a later row
+	}
+	counters = place.Entities("counter", newCounter, place.Transactional(), place.Idle(idle))
+
 	banyan.RegisterCall[increment]("increment")
 	banyan.RegisterCall[create]("create")
 	banyan.RegisterCall[read]("read")
 	banyan.RegisterCall[transfer]("transfer")
 	banyan.RegisterCall[incrementWithJobs]("increment-with-jobs")
+	banyan.RegisterCall[checksum]("checksum")
 	banyan.RegisterCast[credit]("credit")
 
 	var declared place.Placed = counters
@@ -174,7 +183,16 @@ func runBanyanNode(args []string) error {
 		addOperations(mux, workflowOperations)
 		addProfileRoutes(mux)
 		addCountsRoute(mux, s.DB)
+		if scaling {
+			addScalingRoutes(mux, s)
+		}
 		return mux
 	}
-	return service.Run(context.Background(), "bench", args, declared, service.HTTP(routes), backend.Backend())
+	start := func(ctx context.Context, s *service.Service) error {
+		if !scaling {
+			return nil
+		}
+		return startWorkers(ctx, s)
+	}
+	return service.Run(context.Background(), "bench", args, declared, service.Start(start), service.HTTP(routes), backend.Backend())
 }

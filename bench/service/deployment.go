@@ -59,10 +59,3 @@ func (d *deployment) pids() (pids []int) {
 	}
 	return pids
 }
-
-// control sends a request that is not part of the load, and returns the body of a successful reply.
-func control(ctx context.Context, method, addr, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return harness.Request(ctx, http.DefaultClient, method, "http://"+addr+path)
-}

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"hash/fnv"
 	"net/http"
@@ -115,16 +114,9 @@ func waitForJobs(ctx context.Context, addrs []string, want jobSum, stallTimeout 
 }
 
 func jobsRun(ctx context.Context, addrs []string) (total jobSum, err error) {
-	for _, addr := range addrs {
-		var s jobSum
-		body, err := control(ctx, http.MethodGet, addr, "/jobs/ran")
-		if err == nil {
-			err = json.Unmarshal(body, &s)
-		}
-		if err != nil {
-			return total, err
-		}
+	sums, err := askAll[jobSum](ctx, addrs, "/jobs/ran")
+	for _, s := range sums {
 		total = jobSum{total.Count + s.Count, total.Checksum + s.Checksum}
 	}
-	return total, nil
+	return total, err
 }

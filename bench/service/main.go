@@ -9,12 +9,14 @@
 //	go run -C bench ./service -on-postgres 3        # three nodes on postgres.Backend, against plain Go
 //	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
 //	go run -C bench ./service -nodes 3 -stored 500000,5000000    # and by the number of stored entities
+//	go run -C bench ./service -scaling -svg /tmp/scaling.svg     # both sides, with a CPU quota for each node
 //
 // It starts and stops all servers itself. Progress goes to standard error and the table to standard output. The exit
 // status is 1 if a request fails, a reply is wrong or a final count is wrong. bench/README.md describes the method.
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -30,6 +32,7 @@ import (
 // The benchmark runs its own executable as the servers, with one of these as the first argument.
 const (
 	banyanNodeCommand  = "banyan-node"
+	scalingNodeCommand = "scaling-node"
 	postgresAppCommand = "postgres-app"
 )
 
@@ -39,7 +42,8 @@ type config struct {
 	duration   time.Duration // measured time per row, side and round
 	workloads  []workload
 	sides      []side
-	scales     []scale // run instead of the rows
+	scales     []scale       // run instead of the rows
+	scaling    scalingConfig // likewise, if it is enabled
 	copies     int
 	profileDir string // empty if profiling is off
 }
@@ -55,7 +59,9 @@ func run(args []string) error {
 	if len(args) > 0 {
 		switch args[0] {
 		case banyanNodeCommand:
-			return runBanyanNode(args[1:])
+			return runBanyanNode(args[1:], false)
+		case scalingNodeCommand:
+			return runBanyanNode(args[1:], true)
 		case postgresAppCommand:
 			return runPostgresApp(args[1:])
 		}
@@ -74,6 +80,9 @@ func run(args []string) error {
 		}
 		fmt.Fprintln(os.Stderr, "writing CPU profiles to", cfg.profileDir)
 	}
+	if cfg.scaling.enabled {
+		return runScaling(ctx, cfg)
+	}
 	if cfg.scales != nil {
 		return runScales(ctx, cfg)
 	}
@@ -88,16 +97,23 @@ func run(args []string) error {
 func parseFlags(args []string) (cfg config, err error) {
 	flags := flag.NewFlagSet("service", flag.ExitOnError)
 	flags.IntVar(&cfg.rounds, "rounds", 3, "number of rounds")
-	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round")
+	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round; 3s with -scaling")
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
 	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")
-	nodes := flags.String("nodes", "", "compare clusters of these `sizes`, with commas, instead of running the rows")
+	nodes := flags.String("nodes", "", "compare clusters of these `sizes`, with commas, instead of running the rows; "+
+		"with -scaling, the default is "+defaultScalingSizes)
 	stored := flags.String("stored", "0", "with -nodes: write to so many stored `entities`, with commas; 0 is 1,000 awake ones")
-	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies")
+	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies; 3 with -scaling")
 	onPostgres := flags.Int("on-postgres", 0, "run the Banyan side as so many `nodes` that store everything in PostgreSQL")
+	cfg.scaling.addFlags(flags)
 	_ = flags.Parse(args) // exits on error
-	if *nodes != "" {
+	given := map[string]bool{}
+	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	if err := checkModeFlags(given, cfg.scaling.enabled); err != nil {
+		return cfg, err
+	}
+	if *nodes != "" && !cfg.scaling.enabled {
 		*sides = "banyan"
 		if cfg.scales, err = parseScales(*nodes, *stored); err != nil {
 			return cfg, err
@@ -119,6 +135,21 @@ func parseFlags(args []string) (cfg config, err error) {
 	pattern, err := regexp.Compile(*only)
 	if err != nil {
 		return cfg, fmt.Errorf("invalid -only: %w", err)
+	}
+	if cfg.profileDir != "" {
+		if cfg.profileDir, err = filepath.Abs(cfg.profileDir); err != nil {
+			return cfg, err
+		}
+	}
+	if cfg.scaling.enabled {
+		if !given["for"] {
+			cfg.duration = defaultScalingDuration
+		}
+		if !given["copies"] {
+			cfg.copies = replicas
+		}
+		err = cfg.scaling.plan(cmp.Or(*nodes, defaultScalingSizes), *sides, pattern, cfg.copies)
+		return cfg, err
 	}
 	var names []string
 	for _, w := range workloads {
@@ -152,8 +183,5 @@ func parseFlags(args []string) (cfg config, err error) {
 		}
 		cfg.sides = append(cfg.sides, side{name: "postgres", version: pg.version, start: pg.start})
 	}
-	if cfg.profileDir != "" {
-		cfg.profileDir, err = filepath.Abs(cfg.profileDir)
-	}
-	return cfg, err
+	return cfg, nil
 }

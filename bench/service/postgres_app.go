@@ -39,33 +39,46 @@ const (
 		SELECT value FROM debit`
 )
 
+// An appShare is an application server's position among all. They divide the connections and workers of a single
+// server among themselves, so that more servers do not add to the overhead of the primary.
+type appShare struct{ index, servers int }
+
+// of returns the server's part of a total, rounded up.
+func (s appShare) of(total int) int { return (total + s.servers - 1) / s.servers }
+
+func (s appShare) isLast() bool { return s.index == s.servers-1 }
+
 // runPostgresApp is the main function of the stateless application process.
 func runPostgresApp(args []string) error {
 	flags := flag.NewFlagSet(postgresAppCommand, flag.ExitOnError)
 	addr := flags.String("http", "", "listen `address`")
+	var share appShare
+	flags.IntVar(&share.servers, "servers", 1, "number of application servers")
+	flags.IntVar(&share.index, "index", 0, "number of this server, from 0")
 	_ = flags.Parse(args) // exits on error
 
 	cfg, err := pgxpool.ParseConfig(os.Getenv(databaseURLVariable))
 	if err != nil {
 		return err
 	}
-	cfg.MinConns, cfg.MaxConns = poolSize, poolSize
+	cfg.MaxConns = int32(share.of(poolSize))
+	cfg.MinConns = cfg.MaxConns
 	pool, err := pgxpool.NewWithConfig(context.Background(), cfg)
 	if err != nil {
 		return err
 	}
 	defer pool.Close()
-	jobs, err := newRiverQueue(context.Background(), pool)
+	jobs, err := newRiverQueue(context.Background(), pool, share)
 	if err != nil {
 		return err
 	}
 	defer jobs.pool.Close()
-	query := func(sql string, second func() string) counterFunc {
+	query := func(sql string, second func(key string) string) counterFunc {
 		return func(ctx context.Context, key string) (value int64, err error) {
 			if second == nil {
 				err = pool.QueryRow(ctx, sql, key).Scan(&value)
 			} else {
-				err = pool.QueryRow(ctx, sql, key, second()).Scan(&value)
+				err = pool.QueryRow(ctx, sql, key, second(key)).Scan(&value)
 			}
 			if errors.Is(err, pgx.ErrNoRows) {
 				return 0, nil
@@ -75,13 +88,14 @@ func runPostgresApp(args []string) error {
 	}
 
 	mux := counterRoutes(map[operation]counterFunc{
-		opIncrement: query(incrementSQL, nil),
-		opRead:      query(readSQL, nil),
-		opOnce:      query(onceSQL, newIdempotencyKey),
-		opTransfer:  query(transferSQL, func() string { return receiverKey(rand.IntN(receivers)) }),
-		opSettle:    func(context.Context, string) (int64, error) { return 0, nil },
-		opJob:       jobs.incrementWithJobs(opJob.jobs()),
-		opJobs:      jobs.incrementWithJobs(opJobs.jobs()),
+		opIncrement:    query(incrementSQL, nil),
+		opRead:         query(readSQL, nil),
+		opOnce:         query(onceSQL, func(string) string { return newIdempotencyKey() }),
+		opTransfer:     query(transferSQL, func(string) string { return receiverKey(rand.IntN(receivers)) }),
+		opPairTransfer: query(transferSQL, partnerKey),
+		opSettle:       func(context.Context, string) (int64, error) { return 0, nil },
+		opJob:          jobs.incrementWithJobs(opJob.jobs()),
+		opJobs:         jobs.incrementWithJobs(opJobs.jobs()),
 	})
 	if workflowsEnabled() {
 		operations, err := launchDBOS(pool)

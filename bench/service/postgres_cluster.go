@@ -39,12 +39,18 @@ func (pg *postgres) start(ctx context.Context, d *deployment) error {
 	if err != nil {
 		return err
 	}
-	d.addrs = []string{fmt.Sprint("127.0.0.1:", d.Port())}
-	app := d.httpServer(postgresAppCommand, "-http", d.addrs[0]).WithEnv(databaseURLVariable + "=" + url)
-	if _, err := d.Start(app); err != nil {
+	if _, err := d.startPostgresApp(url); err != nil {
 		return err
 	}
 	return d.waitReady(ctx)
+}
+
+// startPostgresApp adds an application server, with further flags.
+func (d *deployment) startPostgresApp(url string, flags ...string) (*harness.Process, error) {
+	addr := fmt.Sprint("127.0.0.1:", d.Port())
+	d.addrs = append(d.addrs, addr)
+	args := append([]string{postgresAppCommand, "-http", addr}, flags...)
+	return d.Start(d.httpServer(args...).WithEnv(databaseURLVariable + "=" + url))
 }
 
 // startBackend starts the same servers, and Banyan nodes that store everything in them.

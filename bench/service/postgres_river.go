@@ -21,6 +21,10 @@ const (
 	// River rate-limits its notifications, so the last jobs of a row may have to wait for a poll.
 	riverPollInterval = 20 * time.Millisecond
 	riverPoolSize     = 8
+	// riverSharedInterval is the mean time between the fetches of all servers, if there are several.
+	riverSharedInterval = 100 * time.Millisecond
+	// riverMinPoolSize lets a server fetch jobs while it records finished ones.
+	riverMinPoolSize = 2
 )
 
 // Kind implements [river.JobArgs].
@@ -32,14 +36,16 @@ type riverQueue struct {
 	requests *pgxpool.Pool
 	pool     *pgxpool.Pool // River's own, so that a fetch does not wait behind requests for a connection
 	client   atomic.Pointer[river.Client[pgx.Tx]]
+	share    appShare
 	ran      jobTally
 }
 
-func newRiverQueue(ctx context.Context, requests *pgxpool.Pool) (*riverQueue, error) {
+func newRiverQueue(ctx context.Context, requests *pgxpool.Pool, share appShare) (*riverQueue, error) {
 	cfg := requests.Config()
-	cfg.MinConns, cfg.MaxConns = 0, riverPoolSize
+	cfg.MinConns = 0
+	cfg.MaxConns = int32(max(share.of(riverPoolSize), riverMinPoolSize))
 	pool, err := pgxpool.NewWithConfig(ctx, cfg)
-	return &riverQueue{requests: requests, pool: pool}, err
+	return &riverQueue{requests: requests, pool: pool, share: share}, err
 }
 
 func (q *riverQueue) start(ctx context.Context) error {
@@ -56,10 +62,11 @@ func (q *riverQueue) start(ctx context.Context) error {
 		q.ran.add(job.Args)
 		return nil
 	}))
+	cooldown, pollInterval := q.fetchIntervals()
 	client, err := river.NewClient(driver, &river.Config{
-		FetchCooldown:     riverFetchCooldown,
-		FetchPollInterval: riverPollInterval,
-		Queues:            map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: jobWorkers}},
+		FetchCooldown:     cooldown,
+		FetchPollInterval: pollInterval,
+		Queues:            map[string]river.QueueConfig{river.QueueDefault: {MaxWorkers: q.share.of(jobWorkers)}},
 		Workers:           workers,
 	})
 	if err != nil {
@@ -69,11 +76,25 @@ func (q *riverQueue) start(ctx context.Context) error {
 	return client.Start(context.WithoutCancel(ctx))
 }
 
+// fetchIntervals returns River's FetchCooldown and FetchPollInterval. Several servers occur only in the scaling
+// benchmark, where the fetches of a single server's settings would take most of the primary's CPU quota.
+func (q *riverQueue) fetchIntervals() (cooldown, pollInterval time.Duration) {
+	if q.share.servers == 1 {
+		return riverFetchCooldown, riverPollInterval
+	}
+	interval := riverSharedInterval * time.Duration(q.share.servers)
+	return interval, interval
+}
+
 // stop checks that River has recorded every job as completed. It empties the table, so that no vacuum of it runs
 // during a later row.
 func (q *riverQueue) stop(ctx context.Context) error {
 	if err := q.client.Load().Stop(ctx); err != nil {
 		return err
+	}
+	if !q.share.isLast() { // the servers stop in order, and the later ones may still have jobs to record
+		q.pool.Reset()
+		return nil
 	}
 	var unfinished int
 	err := q.pool.QueryRow(ctx, `SELECT count(*) FROM river_job WHERE state <> 'completed'`).Scan(&unfinished)

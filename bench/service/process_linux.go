@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // clockTick is the unit of the times in /proc/PID/stat (USER_HZ).
@@ -18,7 +20,7 @@ const clockTick = 10 * time.Millisecond
 // treeCPUTime returns the user and system time of the given processes and all their descendants, including those
 // that have exited.
 func treeCPUTime(roots []int) (total time.Duration) {
-	for _, used := range tree(roots) {
+	for _, used := range readProcesses().tree(roots) {
 		total += used
 	}
 	return total
@@ -26,7 +28,7 @@ func treeCPUTime(roots []int) (total time.Duration) {
 
 // treeSwitches returns the context switches of the live threads of the given processes and all their descendants.
 func treeSwitches(roots []int) (total int64) {
-	for pid := range tree(roots) {
+	for pid := range readProcesses().tree(roots) {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
 		for _, path := range threads {
 			status, _ := os.ReadFile(path) // the thread may have exited
@@ -41,9 +43,8 @@ func treeSwitches(roots []int) (total int64) {
 	return total
 }
 
-// tree returns the given processes and all their descendants, with their CPU times.
-func tree(roots []int) map[int]time.Duration {
-	cpu, children := map[int]time.Duration{}, map[int][]int{}
+func readProcesses() processTable {
+	table := processTable{cpu: map[int]time.Duration{}, children: map[int][]int{}}
 	entries, _ := os.ReadDir("/proc") // without it the totals are 0
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
@@ -51,14 +52,27 @@ func tree(roots []int) map[int]time.Duration {
 			continue
 		}
 		if parent, used, ok := readStat(pid); ok {
-			cpu[pid], children[parent] = used, append(children[parent], pid)
+			table.cpu[pid] = used
+			table.children[parent] = append(table.children[parent], pid)
 		}
 	}
-	found := map[int]time.Duration{}
-	for pending := roots; len(pending) > 0; pending = append(pending[1:], children[pending[0]]...) {
-		found[pending[0]] = cpu[pending[0]]
+	return table
+}
+
+func readHostTime() (t hostTime) {
+	stat, _ := os.ReadFile("/proc/stat") // without it the times are 0
+	line, _, _ := strings.Cut(string(stat), "\n")
+	fields := strings.Fields(line)
+	// These are the indexes in the first line. The fields after steal are already included in earlier ones.
+	const user, idle, iowait, steal = 1, 4, 5, 8
+	for i := user; i <= steal && i < len(fields); i++ {
+		ticks, _ := strconv.ParseInt(fields[i], 10, 64)
+		t.total += time.Duration(ticks) * clockTick
+		if i != idle && i != iowait {
+			t.busy += time.Duration(ticks) * clockTick
+		}
 	}
-	return found
+	return t
 }
 
 // readStat returns a process's parent, and the CPU time of the process and of the children that it has waited for.
@@ -68,12 +82,15 @@ func readStat(pid int) (parent int, cpu time.Duration, ok bool) {
 		return 0, 0, false // it has exited
 	}
 	// Field 2 is the command name in parentheses, and may contain spaces. These are the indexes after it.
-	const ppid, utime, cstime = 1, 11, 14
+	const ppid, cutime, cstime = 1, 13, 14
 	fields := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:]))
 	if len(fields) <= cstime {
 		return 0, 0, false
 	}
-	for _, field := range fields[utime : cstime+1] {
+	if cpu, ok = ownCPUTime(pid); !ok {
+		return 0, 0, false
+	}
+	for _, field := range fields[cutime : cstime+1] {
 		ticks, err := strconv.ParseInt(field, 10, 64)
 		if err != nil {
 			return 0, 0, false
@@ -82,4 +99,14 @@ func readStat(pid int) (parent int, cpu time.Duration, ok bool) {
 	}
 	parent, err = strconv.Atoi(fields[ppid])
 	return parent, cpu, err == nil
+}
+
+// ownCPUTime reads the CPU clock of a process. /proc rounds that down to clockTick, which is more than a backend of a
+// throttled PostgreSQL server uses in a round.
+func ownCPUTime(pid int) (cpu time.Duration, ok bool) {
+	const cpuClockSched = 2
+	clock := ^int32(pid)<<3 | cpuClockSched // as in clock_getcpuclockid(3)
+	var t unix.Timespec
+	err := unix.ClockGettime(clock, &t)
+	return time.Duration(t.Nano()), err == nil
 }

@@ -5,7 +5,6 @@ package main
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -20,6 +19,8 @@ func addProfileRoutes(mux *http.ServeMux) {
 	mux.HandleFunc("POST /profile/start", func(w http.ResponseWriter, _ *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
+		pprof.StopCPUProfile() // that of an interrupted run, if the node has outlived it
+		profile.Reset()
 		if err := pprof.StartCPUProfile(&profile); err != nil {
 			http.Error(w, err.Error(), http.StatusConflict)
 		}
@@ -45,17 +46,11 @@ func startProfiles(ctx context.Context, addrs []string) error {
 // saveProfiles stops the profiles and writes them to prefix.node1.pprof and so on. Stopping a profile takes a while,
 // so the nodes are stopped concurrently.
 func saveProfiles(ctx context.Context, addrs []string, prefix string) error {
-	errs := make([]error, len(addrs))
-	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		wg.Go(func() {
-			profile, err := control(ctx, http.MethodPost, addr, "/profile/stop")
-			if err == nil {
-				err = os.WriteFile(fmt.Sprintf("%s.node%d.pprof", prefix, i+1), profile, 0o644)
-			}
-			errs[i] = err
-		})
-	}
-	wg.Wait()
-	return errors.Join(errs...)
+	return concurrently(len(addrs), func(i int) error {
+		profile, err := control(ctx, http.MethodPost, addrs[i], "/profile/stop")
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(fmt.Sprintf("%s.node%d.pprof", prefix, i+1), profile, 0o644)
+	})
 }

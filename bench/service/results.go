@@ -58,11 +58,15 @@ type results map[cell]series
 // A series is the measurements of one cell.
 type series []measurement
 
-// sorted returns one value of every round, in ascending order. It omits NaN.
-func (s series) sorted(value func(measurement) float64) []float64 {
+func (s series) sorted(value func(measurement) float64) []float64 { return sortedValues(s, value) }
+
+func (s series) median(value func(measurement) float64) float64 { return median(s.sorted(value)) }
+
+// sortedValues returns one value of every round, in ascending order. It omits NaN.
+func sortedValues[Round any](rounds []Round, value func(Round) float64) []float64 {
 	var values []float64
-	for _, m := range s {
-		if v := value(m); !math.IsNaN(v) {
+	for _, round := range rounds {
+		if v := value(round); !math.IsNaN(v) {
 			values = append(values, v)
 		}
 	}
@@ -70,12 +74,12 @@ func (s series) sorted(value func(measurement) float64) []float64 {
 	return values
 }
 
-func (s series) median(value func(measurement) float64) float64 {
-	values := s.sorted(value)
-	if len(values) == 0 {
+// median returns NaN if there are no values.
+func median(sorted []float64) float64 {
+	if len(sorted) == 0 {
 		return math.NaN()
 	}
-	return (values[(len(values)-1)/2] + values[len(values)/2]) / 2
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }
 
 // errors returns the number of errors in all rounds, and the first of them.

@@ -14,6 +14,10 @@ const (
 	opOnce operation = "POST /once/"
 	// opTransfer increments the key and one of the receivers, both or neither.
 	opTransfer operation = "POST /transfers/"
+	// opPairTransfer increments the key and its partner, both or neither.
+	opPairTransfer operation = "POST /pair-transfers/"
+	// opRouted calls a worker through a router, and returns the checksum of the key.
+	opRouted operation = "GET /routed/"
 	// opSettle returns when the server has no transfer that is only half applied.
 	opSettle operation = "GET /settle/"
 	// opJob and opJobs increment the key and add 1 or jobsPerBatch no-op jobs, all or nothing.
@@ -39,6 +43,14 @@ func (op operation) jobs() int {
 	}
 	return 0
 }
+
+// hasBacklog reports whether some of a request's work may be done after its reply.
+func (op operation) hasBacklog() bool {
+	return op == opTransfer || op == opPairTransfer || op.jobs() > 0
+}
+
+// partnerKey is the receiver of a key's pair transfers. Unlike the fixed receivers, partners grow with the keys.
+func partnerKey(key string) string { return key + "-partner" }
 
 func receiverKey(i int) string { return "receiver-" + strconv.Itoa(i) }
 
