@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/routehint"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/route"
@@ -194,6 +195,9 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 			return nil, err
 		}
 		return tryFromClient[S](ctx, c, clientTarget{d: e.kind.d, key: e.key}, a)
+	}
+	if recorder := routehint.From(ctx); recorder != nil {
+		recorder.Record(l.shardOf(e.key).whereIs)
 	}
 	p, known, tries, unknown := l.p, &l.known, len(a.Tried), false
 	if tries > 0 {

@@ -102,7 +102,7 @@ func (s *Service) handler(l httpLimits) http.Handler {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}
 	}))
-	return withLimits(mux, l)
+	return withRouteHints(withLimits(mux, l), s.Node.Name())
 }
 
 func (s *Service) healthOptions() health.Options {

@@ -45,7 +45,7 @@ var volatileHeaders = []string{
 	"Te", "Trailer", "Transfer-Encoding", "User-Agent",
 	// Proxies.
 	"Cdn-Loop", "Cf-Connecting-Ip", "Cf-Ray", "Forwarded", "Via", "X-Amz-Cf-Id", "X-Forwarded-For", "X-Forwarded-Port",
-	"X-Forwarded-Proto", "X-Forwarded-Server", "X-Queue-Start", "X-Real-Ip", "X-Request-Start",
+	"X-Forwarded-Proto", "X-Forwarded-Server", "X-Queue-Start", "X-Real-Ip", "X-Request-Start", routeHeader,
 	// Tracing.
 	"B3", "Request-Id", "Sentry-Trace", "Traceparent", "Tracestate", "Uber-Trace-Id", "X-Amzn-Trace-Id", "X-B3-Flags",
 	"X-B3-Parentspanid", "X-B3-Sampled", "X-B3-Spanid", "X-B3-Traceid", "X-Cloud-Trace-Context", "X-Correlation-Id",
