@@ -67,6 +67,7 @@ needed() {
   [ "${1-}" != rabbitmq ] || [ -x /usr/lib/rabbitmq/bin/rabbitmq-server ] || echo rabbitmq-server
   ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || echo postgresql
   [ -x /usr/sbin/pgbouncer ] || echo pgbouncer
+  [ -x /usr/sbin/haproxy ] || echo haproxy
 }
 
 # install installs packages, none of which may start a service: RabbitMQ's would listen on all interfaces. Tests start
@@ -84,6 +85,7 @@ install() {
   case " $* " in *" rabbitmq-server "*) update-rc.d rabbitmq-server disable ;; esac
   case " $* " in *" postgresql "*) update-rc.d postgresql disable ;; esac
   case " $* " in *" pgbouncer "*) update-rc.d pgbouncer disable ;; esac
+  case " $* " in *" haproxy "*) update-rc.d haproxy disable ;; esac
   return $status
 }
 

@@ -7,8 +7,8 @@
 //		erl := needs.Erlang(t)
 //		cmd := exec.Command(erl, "-noshell", ...)
 //
-// BANYAN_REQUIRE is a list of erlang, elixir, rabbitmq, root, separated by commas, or all. What it names fails the test
-// in place of skipping it, so that CI cannot pass by testing nothing.
+// BANYAN_REQUIRE is a list of erlang, elixir, rabbitmq, haproxy, root, separated by commas, or all. What it names fails
+// the test in place of skipping it, so that CI cannot pass by testing nothing.
 //
 // BANYAN_TESTS selects slow tests: see [Time] and [Nightly].
 package needs

@@ -30,6 +30,12 @@ func RabbitMQ(t testing.TB) string {
 	return program(t, "rabbitmq", "/usr/lib/rabbitmq/bin/rabbitmq-server")
 }
 
+// HAProxy needs HAProxy, and returns its path. Debian installs it outside the PATH of ordinary users.
+func HAProxy(t testing.TB) string {
+	t.Helper()
+	return program(t, "haproxy", "haproxy", "/usr/sbin/haproxy")
+}
+
 // Program needs a program of any name; what is the word for BANYAN_REQUIRE.
 func Program(t testing.TB, what, name string) string {
 	t.Helper()
