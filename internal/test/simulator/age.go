@@ -9,6 +9,7 @@ const expiry = hour + 5*minute
 
 // age lets idle time pass after all work has ended. Exactly that must be gone which is meant to expire.
 func (w *world) age() (found []Violation) {
+	w.endHangs() // a hung job with a permit is polled twice a second, so no time would be skipped
 	before := w.takeSnapshot(0)
 	w.mu.Lock()
 	executions := len(w.executions)

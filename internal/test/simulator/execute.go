@@ -151,7 +151,10 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 		if w.scenario.sets(w.plan.workOf(e.op), "Limit", "LimitBy", "Concurrency") {
 			length = shortHang
 		}
-		_ = sleepFor(n.ctx, length) // either way the attempt has failed
+		hang, cancel := context.WithCancel(n.ctx)
+		defer cancel()
+		defer context.AfterFunc(w.hangs, cancel)()
+		_ = sleepFor(hang, length) // either way the attempt has failed
 		return errFailed
 	case Death:
 		endFault := w.during(&w.faults, deathOf(e.token))

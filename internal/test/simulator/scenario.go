@@ -187,7 +187,7 @@ const (
 	Temporary  Outcome = "temporary"
 	RetryAfter Outcome = "retry-after"
 	Timeout    Outcome = "timeout" // it waits until its context is done
-	Hang       Outcome = "hang"    // it ignores its context, and returns only when its node is gone
+	Hang       Outcome = "hang"    // it ignores its context, and returns only when its node is gone, or all work has ended
 	Death      Outcome = "death"   // it kills its node
 	Refusal    Outcome = "refusal"
 	Permanent  Outcome = "permanent"

@@ -55,6 +55,9 @@ type world struct {
 	shifting atomic.Bool // some clocks are wrong
 	// rollout holds a value while the operator takes nodes down.
 	rollout chan struct{}
+	// hangs is done when the executions that hang are to return.
+	hangs    context.Context
+	endHangs context.CancelFunc
 
 	// mu is never held while virtual time passes.
 	mu sync.Mutex
@@ -121,6 +124,7 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 		w.cluster = c
 		w.traceNetwork()
 		w.rollout = make(chan struct{}, 1)
+		w.hangs, w.endHangs = context.WithCancel(context.Background())
 		violations := w.run()
 		w.mu.Lock()
 		result := Result{violations, len(w.executions), now()}
