@@ -44,7 +44,7 @@ func TestWriteNowLeavesTheRest(t *testing.T) {
 
 // A sender writes on an idle link, and when it is its turn; one in a crowd does not.
 func TestWhoWrites(t *testing.T) {
-	l := &link{direct: &socket.Direct{}, asleep: true}
+	l := &link{t: &Transport{}, direct: &socket.Direct{}, asleep: true}
 	at := func(wrote, read int64) { // times ago, as lastWrite
 		now := l.now()
 		l.wroteAt = now - wrote

@@ -112,7 +112,7 @@ func (l *link) Flush() {
 	defer l.mu.Unlock()
 	switch {
 	case l.reason != nil || l.q.empty():
-	case l.direct != nil && l.asleep && l.idle() && len(l.q.small) <= maxNow:
+	case l.direct != nil && !l.t.yielder.active() && l.asleep && l.idle() && len(l.q.small) <= maxNow:
 		l.writeNow()
 	default:
 		l.kick()
@@ -134,7 +134,7 @@ const maxNow = 16 << 10
 // lies reports whether the link lies idle, so that the sender should write what is in the queue. Waking the writer would cost
 // as much, and the peer would have to wait for that too. Call with mu held, after a message was put in line.
 func (l *link) lies() bool {
-	if l.direct == nil {
+	if l.direct == nil || l.t.yielder.active() {
 		return false
 	}
 	if !l.asleep || !l.idle() || len(l.q.small) > maxNow {

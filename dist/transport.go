@@ -28,6 +28,7 @@ type Transport struct {
 	encode    *encoderPool
 	keys      *keyring // nil: no TLS
 	admission *admission
+	yielder   yielder
 	stats     counters
 	relays    relays
 	spares    spareBuffers

@@ -86,6 +86,7 @@ func (l *link) write() {
 			case <-l.end:
 			}
 			l.mu.Lock()
+			l.yield()
 		}
 		if l.reason != nil {
 			l.mu.Unlock()
@@ -111,6 +112,7 @@ func (l *link) write() {
 // beginWrite is for who has taken something out of the queue to write it. It is called with mu held, and returns without it.
 func (l *link) beginWrite() {
 	l.writing, l.wroteAt = true, l.now()
+	l.t.yielder.wrote()
 	wake := l.q.room()
 	l.mu.Unlock()
 	for _, f := range wake {
