@@ -87,9 +87,10 @@ func (tx *Tx) settleLayout() error {
 	return err
 }
 
-// levelFor returns the level that gives each of so many nodes at least one and a half groups to lead, on average.
+// levelFor returns the level that gives each of so many nodes at least one and a half groups to lead, on average, so
+// that their loads differ little. If they can have exactly one each, that is better: its batches are twice as large.
 func levelFor(nodes int) (level uint8) {
-	for level < txn.MaxLevel && 2*txn.Groups<<level < 3*nodes {
+	for level < txn.MaxLevel && 2*txn.Groups<<level < 3*nodes && txn.Groups<<level != nodes {
 		level++
 	}
 	return level
