@@ -33,7 +33,8 @@ type build struct {
 	jobs      map[string]*place.Job[Message]
 	workflows map[string]*workflow.Workflow[Message, Reply]
 	recorder  *place.Job[int]
-	tree      *place.Supervisor // nil if it is not used
+	tree      *place.Supervisor   // nil if it is not used
+	tallies   *place.Kind[*tally] // likewise
 	accounts  accounts
 }
 
@@ -107,6 +108,9 @@ func (w *world) declare(spec Build) *build {
 	}
 	w.declarePlain(b)
 	w.declareWork(b)
+	if w.scenario.AbsentReads {
+		b.declareTallies()
+	}
 	return b
 }
 

@@ -72,6 +72,7 @@ func Generate(seed uint64) *Scenario {
 	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
 		s.Age = pick(g, 3*hour, 26*hour)
 	}
+	s.AbsentReads = g.oneIn(3)
 	return s
 }
 

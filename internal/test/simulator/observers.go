@@ -44,6 +44,13 @@ func (w *world) startObservers() *observers {
 			}
 		})
 	}
+	if w.scenario.AbsentReads {
+		o.repeat(probeInterval, func(round int) {
+			if w.eventful() {
+				o.probeAbsent(round)
+			}
+		})
+	}
 	for i, key := range watchedKeys {
 		if !w.plan.processes[account+"/"+key] {
 			continue

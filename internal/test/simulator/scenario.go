@@ -23,6 +23,8 @@ type Scenario struct {
 	Nodes int    `json:"nodes"`
 	// Alarms runs the monitor of a service on each node, which costs CPU time.
 	Alarms bool `json:"alarms,omitempty"`
+	// AbsentReads adds an observer that reads keys around their first write.
+	AbsentReads bool `json:"absent_reads,omitempty"`
 	// Carries declares a context value and an interceptor, with which messages take other paths.
 	Carries  bool      `json:"carries,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`

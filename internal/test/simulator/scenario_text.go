@@ -30,6 +30,9 @@ func (s *Scenario) String() string {
 			step.Program.write(&b, head, len(head))
 		}
 	}
+	if s.AbsentReads {
+		fmt.Fprintln(&b, "absent keys are read")
+	}
 	if s.Age > 0 {
 		fmt.Fprintf(&b, "then %v pass\n", s.Age)
 	}

@@ -17,6 +17,7 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		size = len(k.best.JSON())
 		k.try(func(s *Scenario) { s.Age = 0 })
 		k.try(func(s *Scenario) { s.Alarms = false })
+		k.try(func(s *Scenario) { s.AbsentReads = false })
 		k.try(func(s *Scenario) { s.Carries = false })
 		k.apply(stepRemovals)
 		k.try(func(s *Scenario) { s.Limits.Lane = 0 })
