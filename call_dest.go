@@ -117,6 +117,7 @@ func Me[S any](self *Self) Ref[S] {
 	if err := understands[S](self); err != nil {
 		panic(fmt.Sprintf("banyan: Me[%v] was called in a process with a different state type: %v", reflect.TypeFor[S](), self.kind.name))
 	}
+	self.expose()
 	return Ref[S]{&self.handle}
 }
 

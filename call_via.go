@@ -30,6 +30,9 @@ type Attempt struct {
 
 	node  *Node // whose clock until is on; nil: unknown
 	until int64
+	// These describe a call with a stamp; rec is nil for any other.
+	rec   *record
+	stamp string
 }
 
 // Deadline is when the call is over, its choice of a target included; false if nothing is known of that, as for a cast.
@@ -132,10 +135,12 @@ func callAttempts[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via
 	var died error // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
 	crashes := 0
 	for {
+		attempt := Attempt{Tried: tried, node: n, until: until}
 		if ticket != nil {
-			opts[len(opts)-1].(*callStamp).stamp = ticket.Stamp(died != nil)
+			attempt.rec, attempt.stamp = callRecord[S, R, Q](), ticket.Stamp(died != nil)
+			opts[len(opts)-1].(*callStamp).stamp = attempt.stamp
 		}
-		t, err := via.Try(ctx, Attempt{Tried: tried, node: n, until: until})
+		t, err := via.Try(ctx, attempt)
 		if err != nil {
 			return r, viaFailed("call", q, cmp.Or(died, last), err)
 		}

@@ -59,6 +59,20 @@ func (internals) Interrupt(p *Self, reason error) { p.receiveExit(p.pid, reason,
 // Owed returns the number of deferred replies that a caller still waits for.
 func (internals) Owed(p *Self) int { return p.owed() }
 
+// TakeExposed reports whether code has asked a server with a gate for its PID or its name since the last call.
+func (internals) TakeExposed(p *Self) bool { return p.exposed.Swap(false) }
+
+// SetState replaces the state of a server, which must not be Behaved. Only its own turn may call it.
+func (internals) SetState(p *Self, state any) { p.setState(state) } //lint:any the user's state
+
+// QueryOf describes the call of an attempt. It is zero unless that has a stamp.
+func (internals) QueryOf(a Attempt) turn.Query {
+	if a.rec == nil {
+		return turn.Query{}
+	}
+	return a.rec.query(a.stamp)
+}
+
 // Inert reports whether stopping a server would affect nothing but its state: it has no Terminate, timer, link,
 // monitor, goroutine or deferred reply, and its turn has sent nothing. Call it on the server's turn.
 func (internals) Inert(p *Self) bool { return p.inert() }

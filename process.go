@@ -47,6 +47,7 @@ type Self struct {
 	room       *waiter // senders that wait until outer is swapped
 	ext        *relations
 	stats      counters
+	exposed    atomic.Bool // see expose
 
 	cur      atomic.Pointer[call]     // the call being served; written by the runner
 	starting atomic.Pointer[starting] // until the constructor has returned; written by the runner
@@ -100,13 +101,16 @@ func (f *endFlag) leaving() bool { return f.v.Load() != endsLater }
 type interrupter interface{ interrupt(reason error) }
 
 // PID is the process's number.
-func (p *Self) PID() PID { return p.pid }
+func (p *Self) PID() PID {
+	p.expose()
+	return p.pid
+}
 
 // Node is the node on which the process runs.
 func (p *Self) Node() *Node { return p.node }
 
 // String is the pid.
-func (p *Self) String() string { return p.pid.String() }
+func (p *Self) String() string { return p.PID().String() }
 
 // mine reports whether the caller runs on the process's own turn, and on which coroutine (nil for a plain process).
 func (p *Self) mine() (co *sched.Coro, ok bool) {

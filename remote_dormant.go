@@ -51,6 +51,19 @@ func (n *Node) holdCall(l *remoteNode, s *Signal, q *Self) bool {
 	return true
 }
 
+func (c *heldCall) Query() turn.Query { return c.s.Body.Type.r.query(c.s.Body.Stamp) }
+
+func (r *record) query(stamp string) turn.Query {
+	return turn.Query{Type: r.name, MayBeReadOnly: r.mayBeReadOnly, Stamp: stamp}
+}
+
+// expose notes that code has learned the PID or the name of a server with a gate.
+func (p *Self) expose() {
+	if p.hooks&hookGate != 0 {
+		p.exposed.Store(true)
+	}
+}
+
 func (c *heldCall) Deliver(to PID) {
 	if !c.over.Swap(true) {
 		n := c.l.n

@@ -80,7 +80,8 @@ type activator struct {
 	// onStopped is called once for each activation, on any goroutine, and must not block.
 	onStopped func(*activation)
 	// signal asks a process that has no gate to stop. Only children of trees can be without one.
-	signal func(banyan.PID)
+	signal  func(banyan.PID)
+	standIn *standIn // nil unless the activation is that of a stand-in
 
 	// These are nil unless the owner is a shard.
 	kind    *localKind
@@ -184,6 +185,7 @@ func (a *activation) Enter() error {
 	err := a.reason
 	a.open, a.turn = true, 1
 	a.mu.Unlock()
+	hooks.TakeExposed(a.self) // only what the user's code does counts
 	switch {
 	case err != nil:
 		return withoutCrash(err)
@@ -213,8 +215,10 @@ func withoutCrash(reason error) error {
 
 // Ready implements turn.Gate.
 func (a *activation) Ready(state any) error { //lint:any the user's state
-	if err := a.restore(state); err != nil {
-		return err
+	if a.standIn == nil { // a stand-in starts without a state
+		if err := a.restore(state); err != nil {
+			return err
+		}
 	}
 	began := a.start.began
 	a.start = nil

@@ -93,6 +93,9 @@ const (
 
 // Repeated implements turn.Gate.
 func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
+	if a.standIn != nil { // its calls have no effect
+		return false
+	}
 	if kept {
 		a.calls.resume(r.Stamp())
 		return false

@@ -202,7 +202,10 @@ func (a *activation) Begin(m turn.Message) error {
 	if m.WireError != nil {
 		a.reportLocalMessage(m)
 	}
-	if m.NewCall && !strings.HasPrefix(m.Type, "place.") { // posts and the like are limited by their senders
+	if a.standIn != nil && m.NewCall && !a.standIn.admits(m) {
+		return turn.ErrStopping
+	}
+	if m.NewCall && a.standIn == nil && !strings.HasPrefix(m.Type, "place.") { // posts and the like are limited by their senders
 		if err := a.refusal(m); err != nil {
 			return err
 		}
@@ -256,10 +259,17 @@ func (a *activation) refusal(m turn.Message) error {
 func (a *activation) Current() uint64 { return a.turn }
 
 // End implements turn.Gate.
-func (a *activation) End(o turn.Outcome) (err error) {
-	if !a.open {
+func (a *activation) End(o turn.Outcome) error {
+	switch {
+	case !a.open:
 		return nil
+	case a.standIn != nil:
+		return a.standIn.endTurn(o)
 	}
+	return a.endTurn(o)
+}
+
+func (a *activation) endTurn(o turn.Outcome) (err error) {
 	a.checkReadOnly()
 	a.checkUnsaved()
 	if failure := cmp.Or(o.Crash, o.Err); failure != nil {

@@ -58,14 +58,26 @@ type constructor struct {
 	state     reflect.Type
 	spawn     func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
 	tickAfter func(*banyan.Self, time.Duration, uint64) *banyan.Timer
+	// spawnBlank is spawn without the user's constructor, which construct runs in an existing process.
+	spawnBlank func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
+	construct  func(*banyan.Self) (any, error) //lint:any the user's state
 }
 
 func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) constructor {
-	spawn := func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error) {
+	return constructor{
+		state:      reflect.TypeFor[S](),
+		spawn:      spawnerOf(start),
+		tickAfter:  tickAfter[S],
+		spawnBlank: spawnerOf(func(context.Context, *banyan.Self) (blank S, _ error) { return blank, nil }),
+		construct:  func(self *banyan.Self) (any, error) { return start(self, self) }, //lint:any the user's state
+	}
+}
+
+func spawnerOf[S any](start func(context.Context, *banyan.Self) (S, error)) func(banyan.Spawner, ...banyan.SpawnOption) (banyan.PID, error) {
+	return func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error) {
 		ref, err := banyan.Spawn(by, start, opts...)
 		return ref.PID(), err
 	}
-	return constructor{reflect.TypeFor[S](), spawn, tickAfter[S]}
 }
 
 func declare(name string, opts []Option) *declaration {

@@ -240,6 +240,7 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		if t := byName[S](ctx, l, e.key, a); t != nil {
 			return t, nil
 		}
+		wake.Query = l.standInQuery(hooks.QueryOf(a))
 	}
 	shard := l.shardOf(e.key)
 	w := search{at: shard, tries: tries, before: pauses(tries), try: a}
@@ -254,7 +255,7 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		}
 		return nil, turn.Verdict{Err: fmt.Errorf("place: %s failed to start: %w: %w", e.name(), banyan.ErrNotDelivered, err)}
 	}
-	if wake.Urgent && !a.Cast || wake.Visit && pid.Node == n.Name() { // the process may have been started for this call alone
+	if wake.Urgent && !a.Cast || wake.Visit && pid.Node == n.Name() || wake.Query != "" { // the process may have been started for this call alone
 		return trialOf[S](n, pid)
 	}
 	ref, err := banyan.RefOf[S](n, pid)
@@ -311,10 +312,14 @@ func (k *entityKind) entityName(key string) string { return k.d.name + ":" + key
 
 // Key is the key of the entity that a process is; "" if it is none.
 func Key(self *banyan.Self) string {
-	if a := lastActivationOf(self); a != nil {
+	switch a := lastActivationOf(self); {
+	case a == nil:
+		return ""
+	case a.standIn != nil:
+		return *a.standIn.key.Load()
+	default:
 		return a.key
 	}
-	return ""
 }
 
 // shardWave is how many shards of a kind are on their way at one time, when a node drains: who calls one of their

@@ -20,7 +20,8 @@ import (
 //
 //   - It goes to the entity's registered name, without a lookup. If the entity sleeps, the call waits at its shard and
 //     starts it. Whatever takes long or fails returns the call as not delivered, and the caller then asks the shard.
-//   - An entity that has nothing stored stops again after visits that have only read: see endVisit.
+//   - An entity that has nothing stored stops again after visits that have only read: see endVisit. Once that has
+//     happened, such visits need no process at all: see shard_standin.go.
 //
 // A second call asks the shard for the process, and remembers the answer.
 
@@ -97,13 +98,14 @@ func (w *waker) Wake(name banyan.Atom, c turn.HeldCall) {
 	}
 	w.waiting.Add(1)
 	v, s := &visit{w: w, call: c}, running.(*shard)
+	query := l.standInQuery(c.Query())
 	deadline := time.Now().Add(visitWait)
 	v.timer = time.AfterFunc(visitWait, func() { // also if the shard is killed
 		w.waiting.Add(-1)
 		c.Return()
 	})
 	s.do(func() {
-		pid, err := s.wake(wakeForProcess{Key: key, Visit: true}, deadline, func() pidReply { return v })
+		pid, err := s.wake(wakeForProcess{Key: key, Visit: true, Query: query}, deadline, func() pidReply { return v })
 		if err != nil {
 			_ = v.Fail(err) // it cannot fail
 		} else if !pid.IsZero() {
@@ -141,14 +143,27 @@ func (v *visit) end() {
 // endVisit runs after each turn of an entity that only visits have asked for. It stops the entity if nobody could tell
 // it from the next one: nothing is stored, and the process has only answered read-only calls.
 func (a *activation) endVisit() {
+	reads := &a.kind.absent
+	if !a.readOnly || a.record.Exists || a.dirty || a.saved == nil {
+		if a.record.Exists && a.turn == 1 {
+			reads.likely.Store(false)
+		}
+		a.visiting.Store(false)
+		return
+	}
+	inert := len(a.reminders.all()) == 0 && hooks.Inert(a.self)
+	if a.turn == 1 || a.message != "" { // else it is Terminate
+		reads.note(a.message, inert && !a.called && !hooks.TakeExposed(a.self))
+	}
 	switch {
-	case !a.readOnly || a.record.Exists || a.dirty || len(a.reminders.all()) > 0 || a.saved == nil || !hooks.Inert(a.self):
+	case !inert:
 		a.visiting.Store(false)
 	case a.turn == 1: // the constructor
 		if !a.saved.empty() && !a.kind.startsAlike(a.saved) {
 			a.visiting.Store(false)
 		}
 	case hooks.Queued(a.self) == 0:
+		reads.likely.Store(true)
 		a.stop(time.Time{})
 	}
 }

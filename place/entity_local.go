@@ -31,6 +31,7 @@ type localKind struct {
 	watched  sync.Map               // store.Part to *watchedKeys, for the shards that run here
 	running  sync.Map               // store.Part to *shard, likewise
 	pristine atomic.Pointer[[]byte] // see startsAlike
+	absent   absentReads
 	errors   lastErrors
 
 	coverages coverageReads

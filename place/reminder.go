@@ -108,7 +108,7 @@ func remind(self *banyan.Self, name, spec string, when time.Time, message any) (
 // titleOf returns kind/key.
 func titleOf(self *banyan.Self) string {
 	if a := activationOf(self); a != nil {
-		return a.d.name + "/" + a.key
+		return a.d.name + "/" + Key(self)
 	}
 	return ""
 }

@@ -38,6 +38,9 @@ type shard struct {
 	watched    *watchedKeys
 	activator  *activator
 	checks     checkQueue
+
+	standIns     int // that have not stopped
+	idleStandIns []*standIn
 }
 
 // entity is what a shard remembers of a key. A sleeping key has none, unless casts or a backoff wait for it.
@@ -131,6 +134,8 @@ type wakeForProcess struct {
 	Blocked bool
 	// Visit says that this is the first call of the caller's node to the key: see entity_first.go.
 	Visit bool
+	// Query is the type of a visit's message if a stand-in may answer it. The caller must then use the PID only once.
+	Query string
 }
 
 func (wakeEntity) Idempotent() bool     { return true }
@@ -164,8 +169,10 @@ func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
 		return pid, nil
 	}
-	e.waiting = append(e.waiting, waiter{later(), deadline, m})
-	s.advance(e)
+	if w := (waiter{later(), deadline, m}); !s.lendStandIn(e, w) {
+		e.waiting = append(e.waiting, w)
+		s.advance(e)
+	}
 	return banyan.PID{}, nil
 }
 
@@ -256,7 +263,7 @@ func (s *shard) requested(key string) (*entity, error) {
 
 // retryAt returns when a start may be tried again.
 func (e *entity) retryAt(limit time.Duration) time.Time {
-	if e.todo().failures == 0 {
+	if e.agenda == nil || e.agenda.failures == 0 {
 		return time.Time{}
 	}
 	return e.todo().failedAt.Add(backoff(e.todo().failures, firstStartRetry, limit))
@@ -281,6 +288,8 @@ func (s *shard) serves(e *entity, m wakeForProcess) (banyan.PID, bool) {
 func (s *shard) advance(e *entity) {
 	switch {
 	case s.collecting:
+	case e.a == nil && e.agenda == nil && len(e.waiting) == 0 && !e.woken && s.leaving == nil: // as after a stand-in
+		s.forget(e)
 	case e.a != nil:
 		s.serve(e)
 	case s.leaving != nil:
@@ -343,9 +352,13 @@ func (s *shard) rest(e *entity) {
 	case e.todo().failures > 0 && now.Before(e.todo().failedAt.Add(2*lastStartRetry)):
 		s.checkIn(e, 2*lastStartRetry)
 	case len(e.todo().retries) == 0:
-		s.checkIn(e, 0)
-		delete(s.entities, e.key)
+		s.forget(e)
 	}
+}
+
+func (s *shard) forget(e *entity) {
+	s.checkIn(e, 0)
+	delete(s.entities, e.key)
 }
 
 // start activates an entity on a goroutine: the store and the constructor may take their time.

@@ -19,7 +19,16 @@ type Waker interface {
 
 // HeldCall is a call that waits for its server. Only the first call of one of its methods counts. They do not block.
 type HeldCall interface {
+	// Query describes the call, and does not count.
+	Query() Query
 	Deliver(to term.PID)
 	// Return tells the caller that there is no such process.
 	Return()
+}
+
+// Query is what is known of a call before it is delivered.
+type Query struct {
+	Type          string // as in Message
+	MayBeReadOnly bool   // the type has a method ReadOnly
+	Stamp         string
 }

@@ -1,0 +1,231 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+// inquire replies with the key and the cents, after it has done what How says.
+type inquire struct{ How string }
+
+func (m inquire) ReadOnly() bool { return m.How != "write" }
+
+func (m inquire) Call(f *fund, self *banyan.Self) (string, error) {
+	reply := fmt.Sprint(place.Key(self), "=", f.Cents)
+	switch m.How {
+	case "write":
+		f.Cents++
+	case "title":
+		info, _ := self.Node().Info(self.PID())
+		reply += " " + fmt.Sprint(info.Names)
+	case "call":
+		_, err := banyan.Call(self, funds.Of("bank"), deposit{Cents: 1})
+		return reply, err
+	case "cast":
+		return reply, banyan.Cast(self, funds.Of("bank"), credit{Cents: 1})
+	case "defer":
+		later := banyan.Defer[string](self)
+		time.AfterFunc(time.Second, func() { _ = later.Reply(reply) }) // its process may have exited
+	case "sleep":
+		pass(3 * time.Second)
+	case "refuse":
+		return "", errDeclined
+	case "panic":
+		panic("broken")
+	}
+	return reply, nil
+}
+
+func init() { banyan.RegisterCall[inquire]("%fund_inquire") }
+
+func entityStarts(c *servicetest.Cluster, kind string) (n uint64) {
+	for node := range 3 {
+		for _, k := range c.Service(node).Placer.Entities(c.On(node), 0) {
+			if k.Kind == kind {
+				n += k.Starts
+			}
+		}
+	}
+	return n
+}
+
+// readAbsent reads new keys through all nodes, and returns how many entities have started for that.
+func readAbsent(t *testing.T, c *servicetest.Cluster, kind *place.Kind[*fund], prefix string) uint64 {
+	t.Helper()
+	before := entityStarts(c, kind.Name())
+	for i := range 60 {
+		key := fmt.Sprint(prefix, i)
+		if got, err := banyan.Call(c.On(i%3), kind.Of(key), inquire{}); err != nil || !strings.HasPrefix(got, key+"=") {
+			t.Fatalf("%s: got %q, %v", key, got, err)
+		}
+	}
+	return entityStarts(c, kind.Name()) - before
+}
+
+// withStandIns runs a test on nodes whose stand-ins are in use.
+func withStandIns(t *testing.T, start func(*fund, *banyan.Self) error, test func(*servicetest.Cluster, *place.Kind[*fund])) {
+	t.Helper()
+	kind := fundsStartedBy(start)
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		readAbsent(t, c, kind, "first")
+		if n := readAbsent(t, c, kind, "second"); n > 0 {
+			t.Fatalf("reads of absent keys have started %d entities", n)
+		}
+		test(c, kind)
+	}, kind, funds)
+}
+
+func noStart(*fund, *banyan.Self) error { return nil }
+
+func TestReadOfAbsentKeyStartsNoProcess(t *testing.T) {
+	start := func(f *fund, _ *banyan.Self) error { f.Cents = 5; return nil }
+	withStandIns(t, start, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		for i := range 9 {
+			key := fmt.Sprint("k", i)
+			readAbsent(t, c, kind, key+"-")
+			if got, err := banyan.Call(c.On(i%3), kind.Of(key), inquire{}); got != key+"=5" {
+				t.Errorf("before the write: %q, %v", got, err)
+			}
+			must(t, turnOf(c.On((i+1)%3), kind.Of(key), func(f *fund, self *banyan.Self) error {
+				f.Cents++
+				self.Stop(nil)
+				return nil
+			}))
+			c.Pass(time.Second)
+			if got, err := banyan.Call(c.On((i+2)%3), kind.Of(key), inquire{}); got != key+"=6" {
+				t.Errorf("after the write: %q, %v", got, err)
+			}
+		}
+	})
+}
+
+// TestReadThatNeedsItsProcessGetsOne has a type of message surprise the stand-ins, through each node.
+func TestReadThatNeedsItsProcessGetsOne(t *testing.T) {
+	for _, how := range []string{"write", "title", "call", "cast", "defer"} {
+		withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+			const keys = 9
+			for i := range keys {
+				key := fmt.Sprint("k", i)
+				want := key + "=0"
+				if how == "title" {
+					want += " [place/visited fund:" + key + "]"
+				}
+				if got, err := banyan.Call(c.On(i%3), kind.Of(key), inquire{how}); got != want || err != nil {
+					t.Errorf("%s: got %q, %v, want %q", how, got, err, want)
+				}
+				if how == "write" {
+					must(t, hasCents(c, kind.Of(key), 1))
+				}
+			}
+			if c.Pass(time.Second); how == "call" || how == "cast" {
+				must(t, hasCents(c, funds.Of("bank"), keys))
+			}
+		})
+	}
+}
+
+func TestConstructorThatNeedsItsProcessGetsOne(t *testing.T) {
+	for how, act := range map[string]func(*banyan.Self) error{
+		"post": func(self *banyan.Self) error { return place.Post(self, funds.Of("bank"), credit{Cents: 1}) },
+		"cast": func(self *banyan.Self) error { return banyan.Cast(self, funds.Of("bank"), credit{Cents: 1}) },
+		"call": func(self *banyan.Self) error {
+			_, err := banyan.Call(self, funds.Of("bank"), deposit{Cents: 1})
+			return err
+		},
+	} {
+		start := func(_ *fund, self *banyan.Self) error {
+			if strings.HasPrefix(place.Key(self), "special") {
+				return act(self)
+			}
+			return nil
+		}
+		withStandIns(t, start, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+			const keys = 9
+			for i := range keys {
+				if _, err := banyan.Call(c.On(i%3), kind.Of(fmt.Sprint("special", i)), inquire{}); err != nil {
+					t.Errorf("%s: %v", how, err)
+				}
+			}
+			c.Pass(time.Second)
+			must(t, hasCents(c, funds.Of("bank"), keys))
+		})
+	}
+}
+
+func TestStandInReportsFailures(t *testing.T) {
+	start := func(_ *fund, self *banyan.Self) error {
+		if place.Key(self) == "invalid" {
+			return errDeclined
+		}
+		return nil
+	}
+	withStandIns(t, start, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		for key, how := range map[string]string{"invalid": "", "refused": "refuse"} {
+			if _, err := banyan.Call(c.On(0), kind.Of(key), inquire{how}); err == nil || !strings.Contains(err.Error(), errDeclined.Error()) {
+				t.Errorf("%s: got %v", key, err)
+			}
+		}
+		if _, err := banyan.Call(c.On(0), kind.Of("broken"), inquire{"panic"}); !errors.Is(err, banyan.ErrDied) {
+			t.Errorf("a panic gave %v", err)
+		}
+		readAbsent(t, c, kind, "later")
+	})
+}
+
+// TestSlowReadDelaysOnlyItsKey also stops a node while its stand-ins are busy.
+func TestSlowReadDelaysOnlyItsKey(t *testing.T) {
+	withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		var slow sync.WaitGroup
+		for i := range 40 { // more than there are stand-ins
+			slow.Go(func() {
+				key := fmt.Sprint("slow", i)
+				got, err := banyan.Call(c.On(0), kind.Of(key), inquire{"sleep"}, banyan.Timeout(time.Minute))
+				if got != key+"=0" {
+					t.Errorf("%s: got %q, %v", key, got, err)
+				}
+			})
+		}
+		c.Pass(time.Second)
+		began := time.Now()
+		readAbsent(t, c, kind, "quick")
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("the other reads took %v", took)
+		}
+		c.Stop(2)
+		slow.Wait()
+	})
+}
+
+func TestStandInReleasesKeyOfCallerThatGivesUp(t *testing.T) {
+	start := func(_ *fund, self *banyan.Self) error {
+		if strings.HasPrefix(place.Key(self), "slow") {
+			pass(time.Second)
+		}
+		return nil
+	}
+	withStandIns(t, start, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		for i := range 30 {
+			key := fmt.Sprint("slow", i)
+			ctx, cancel := context.WithTimeout(c.On(i%3), 500*time.Millisecond)
+			_, err := banyan.Call(ctx, kind.Of(key), inquire{})
+			cancel()
+			if err == nil {
+				t.Errorf("%s has answered before its constructor", key)
+			}
+			_, err = banyan.Call(c.On(0), kind.Of(key), deposit{Cents: 1})
+			must(t, err)
+		}
+		readAbsent(t, c, kind, "later")
+	})
+}
