@@ -196,7 +196,16 @@ type lifeContext struct {
 // Context is the process's lifetime: it is cancelled when the process is to end, and may be given to goroutines. It
 // belongs to the node, not to the process: calls made with it come from outside, except that a rerun
 // of a placed process's turn does not repeat them.
-func (p *Self) Context() context.Context { return p.ownedLife() }
+func (p *Self) Context() context.Context {
+	p.detach() // if that is refused, the context is done
+	return p.ownedLife()
+}
+
+// detach reports whether the process may work apart from its turns.
+func (p *Self) detach() bool {
+	g := p.lastGate()
+	return g == nil || g.Detach()
+}
 
 func (p *Self) life() *lifeContext {
 	p.mu.Lock()
@@ -220,6 +229,9 @@ func (p *Self) life() *lifeContext {
 // Go starts a goroutine that belongs to the process: a panic or an error in it ends the process with that reason, and
 // nothing else. Its ctx is the process's lifetime, with the values that the current message has carried.
 func (p *Self) Go(fn func(ctx context.Context) error) {
+	if !p.detach() {
+		return
+	}
 	carried, _ := carry.From(p) // too large only if an interceptor has made it so
 	ctx := carried.Into(p.ownedLife())
 	p.node.goroutines.start(func() {

@@ -153,7 +153,9 @@ func (a *activation) Reply(r turn.Reply, handled uint64, own bool) {
 // Cast implements turn.Gate.
 func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
 	a.visiting.Store(false)
-	a.standIn.taint()
+	if a.standIn.giveUp() {
+		return errNeedsProcess
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	work := a.work()
@@ -168,7 +170,7 @@ func (a *activation) Cast(c turn.Cast, to reflect.Type, size int) error {
 
 // Flush implements turn.Gate. It releases the casts of the open turn, which can no longer be taken back.
 func (a *activation) Flush() error {
-	if a.standIn.taint() {
+	if a.standIn.giveUp() {
 		return errNeedsProcess
 	}
 	if !a.d.saving.gated() {

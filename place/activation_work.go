@@ -48,6 +48,14 @@ func (t *turnState) releaseWork() {
 	}
 }
 
+// attemptNumber may be called on nil.
+func (w *turnWork) attemptNumber() int {
+	if w == nil {
+		return 0
+	}
+	return w.attempt
+}
+
 // takeChanges returns the changes, and forgets them.
 func (w *turnWork) takeChanges() store.Changes {
 	changes := w.changes

@@ -33,13 +33,18 @@ func TurnID(self *banyan.Self) string {
 		return ""
 	}
 	if c := a.cause.Load(); c != nil {
-		return fmt.Sprintf("%x", digestOf(a.name, c.id()))
+		return turnIDOf(a.name, c.id())
+	}
+	if a.standIn != nil && a.standIn.stamp != "" {
+		return a.standIn.turnID()
 	}
 	if a.work().turnID == "" { // nothing runs this turn again
 		a.work().turnID = fmt.Sprintf("%x", digestOf(rand.Text()))
 	}
 	return a.work().turnID
 }
+
+func turnIDOf(name, cause string) string { return fmt.Sprintf("%x", digestOf(name, cause)) }
 
 // cause implements turn.Cause. Goroutines that the turn has started use it after the turn, too.
 type cause struct {

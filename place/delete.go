@@ -48,7 +48,7 @@ func writingTurn(self *banyan.Self) (*activation, error) {
 	switch {
 	case a == nil:
 		return nil, errors.New("call it from a handler or the constructor of a placed process")
-	case a.standIn.taint():
+	case a.standIn.giveUp():
 		return nil, errNeedsProcess
 	case a.readOnly:
 		return nil, errors.New("the message is read-only: remove its ReadOnly method")

@@ -316,7 +316,10 @@ func Key(self *banyan.Self) string {
 	case a == nil:
 		return ""
 	case a.standIn != nil:
-		return *a.standIn.key.Load()
+		return a.standIn.key(self)
+	case a.visiting.Load() && hooks.LastSender(self) == nil: // a stand-in could not answer that
+		a.kind.absent.note("", false)
+		return a.key
 	default:
 		return a.key
 	}

@@ -55,7 +55,7 @@ func (e *directedError) Unwrap() error { return e.error }
 // or a reminder. Elsewhere it returns 0.
 func Attempt(ctx context.Context) int {
 	if a, _ := hooks.LastSender(ctx).(*activation); a != nil {
-		return a.work().attempt
+		return a.turnWork.attemptNumber() // not work: ctx may be that of a cast, whose turn is over
 	}
 	if j := runningJobOf(ctx); j != nil {
 		return j.attempt

@@ -163,7 +163,8 @@ func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply
 	if e.a == nil && e.used.Before(e.retryAt(lastStartRetry)) {
 		return banyan.PID{}, e.todo().err
 	}
-	if m.Cast && e.a != nil && !e.ready && e.used.Sub(e.began) > slowStart { // the sender's later output waits behind it
+	starting := e.a != nil && !e.ready && e.a.standIn == nil
+	if m.Cast && starting && e.used.Sub(e.began) > slowStart { // the sender's later output waits behind it
 		return banyan.PID{}, fmt.Errorf("it has been starting for %v", e.used.Sub(e.began).Round(time.Second))
 	}
 	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
@@ -306,6 +307,7 @@ func (s *shard) advance(e *entity) {
 // serve passes on what waits for an entity that has an activation.
 func (s *shard) serve(e *entity) {
 	if !e.ready {
+		s.recallStandIn(e)
 		return
 	}
 	for len(e.todo().left) > 0 {

@@ -20,13 +20,18 @@ import (
 //  2. It looks the key up, and runs the constructor for it.
 //  3. The caller gets its PID, and the stand-in handles that one call, if it is read-only.
 //
-// At any step it may give the key back, which then starts as usual. A stand-in saves nothing, and nothing but its reply
-// leaves it. If the constructor or the handler does anything for which the process matters, such as a call, a timer or
-// a look at its PID, the stand-in exits without a reply, and the caller resends. To make that rare, a type of message
-// goes to stand-ins only after a visit has shown that it does no such thing, and never again once it has.
+// Until then it may give the key back, which then starts as usual. A stand-in saves nothing, and nothing but its reply
+// leaves it. If the constructor or the handler tries a call, a cast, a write or a goroutine, the stand-in is killed
+// before that takes effect. If they have set a timer or looked at their PID, it exits without a reply. Either way the
+// caller resends, as after a crash. To make that rare, a type of message goes to stand-ins only after a visit has shown
+// that it does none of this, and never again once it has.
 
-// maxStandIns is how many reads of one shard may be with stand-ins at a time.
-const maxStandIns = 4
+const (
+	// maxStandIns is how many reads of one shard may be with stand-ins at a time.
+	maxStandIns = 4
+	// maxLoan is how long a stand-in may keep other messages to its key waiting. It has no mailbox for them.
+	maxLoan = time.Second
+)
 
 var errNeedsProcess = errors.New("the read needs a process of its own")
 
@@ -76,14 +81,17 @@ type standIn struct {
 	turns    chan bool        // the result of an awaited turn: the stand-in is ready for the call, or has handled it
 	stopped  chan struct{}    // closed when a has stopped
 
-	key      atomic.Pointer[string] // for which the user's code runs
-	reserved atomic.Bool            // a caller has the PID, and its call has not begun
+	loan     atomic.Pointer[loan] // for which the user's code runs
+	reserved atomic.Bool          // a caller has the PID, and its call has not begun
 
 	// These belong to the process's turns.
-	awaited bool // the goroutine waits for the end of the open turn
-	ready   bool // its result
-	tainted bool // it has done what only the key's own process may do
+	awaited bool   // the goroutine waits for the end of the open turn
+	ready   bool   // its result
+	stamp   string // of its call, or ""
 }
+
+// loan is the key that a stand-in has, and the type of its message. That is "" until the constructor has returned.
+type loan struct{ key, message string }
 
 type readRequest struct {
 	e   *entity
@@ -119,9 +127,22 @@ func (s *shard) startStandIn() *standIn {
 	r.a = owner.activate(s.kind.d.name+" (absent keys)", nil)
 	r.a.key = "?" // it is no singleton
 	r.a.frozen = true
+	r.loan.Store(&loan{})
 	s.standIns++
 	s.self.Go(r.run)
 	return r
+}
+
+// recallStandIn is called while something waits for an entity that is not ready.
+func (s *shard) recallStandIn(e *entity) {
+	if e.a.standIn == nil {
+		return
+	}
+	if wait := time.Until(e.began.Add(maxLoan)); wait > 0 {
+		s.checkIn(e, wait)
+	} else {
+		e.a.standIn.giveUp()
+	}
 }
 
 // readEnded takes a stand-in back. If the caller has not been answered, the key starts for it.
@@ -143,11 +164,12 @@ func (s *shard) readEnded(r *standIn, q readRequest, answered, reusable bool) {
 	}
 }
 
-// run serves requests until the process has stopped. The exit of the shard kills that.
+// run serves requests until the process has stopped, or the shard exits.
 func (r *standIn) run(ctx context.Context) error {
 	if _, err := r.a.d.spawnBlank(r.s.p.node, hooks.WithGate(r.a)); err != nil {
 		r.a.Exit(err)
 	}
+	defer r.a.kill() // the shard may have exited before the process started
 	timer := time.NewTimer(visitWait)
 	defer timer.Stop()
 	for {
@@ -157,7 +179,7 @@ func (r *standIn) run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		answered := r.prepare(ctx, q.key, timer) && r.serve(q.waiter, timer)
+		answered := r.prepare(ctx, q.key, timer) && r.serve(q, timer)
 		phase, _ := r.a.status()
 		reusable := phase == running
 		if !reusable {
@@ -180,7 +202,7 @@ func (r *standIn) prepare(ctx context.Context, key string, timer *time.Timer) bo
 		r.s.local.absent.likely.Store(false)
 		return false
 	}
-	r.key.Store(&key)
+	r.loan.Store(&loan{key: key})
 	hooks.Do(r.a.self, r.construct)
 	var timeout <-chan time.Time
 	if limit := r.a.d.startTimeout; limit > 0 {
@@ -200,7 +222,7 @@ func (r *standIn) prepare(ctx context.Context, key string, timer *time.Timer) bo
 // construct runs as a turn. If the constructor fails, the key's own start reports that.
 func (r *standIn) construct() {
 	a := r.a
-	r.awaited, r.ready = true, false
+	r.awaited, r.ready, r.stamp = true, false, ""
 	a.message, a.state, a.saved = "", nil, nil
 	state, err := a.d.construct(a.self)
 	a.readOnly = true
@@ -212,13 +234,14 @@ func (r *standIn) construct() {
 }
 
 // serve gives the caller the PID, and returns when its call has ended. It reports false if it has given it nothing.
-func (r *standIn) serve(w waiter, timer *time.Timer) bool {
+func (r *standIn) serve(q readRequest, timer *time.Timer) bool {
 	phase, pid := r.a.status()
 	if phase != running {
 		return false
 	}
+	r.loan.Store(&loan{q.key, q.Query})
 	r.reserved.Store(true)
-	_ = w.reply.Reply(pid) // the caller may have given up
+	_ = q.reply.Reply(pid) // the caller may have given up
 	timer.Reset(visitWait)
 	for {
 		select {
@@ -244,16 +267,38 @@ func (r *standIn) admits(m turn.Message) bool {
 		r.turns <- false
 		return false
 	}
-	r.awaited, r.ready = true, true
+	r.awaited, r.ready, r.stamp = true, true, m.Stamp
 	return true
 }
 
-// taint notes that the open turn needs a process of its own, and reports whether r is a stand-in at all.
-func (r *standIn) taint() bool {
-	if r != nil {
-		r.tainted = true
+// giveUp kills a stand-in whose turn needs a process of its own, and reports whether r is one at all. Any goroutine may
+// call it.
+func (r *standIn) giveUp() bool {
+	if r == nil {
+		return false
 	}
-	return r != nil
+	r.s.local.absent.note(r.loan.Load().message, false)
+	r.a.kill()
+	return true
+}
+
+// Detach implements turn.Gate.
+func (a *activation) Detach() (allowed bool) { return !a.standIn.giveUp() }
+
+// key is Key for a stand-in. Another goroutine may be left from the read of another key, so it gets "", as it would
+// after the exit of a process.
+func (r *standIn) key(self *banyan.Self) string {
+	if hooks.LastSender(self) == nil {
+		r.giveUp()
+		return ""
+	}
+	return r.loan.Load().key
+}
+
+// turnID returns what TurnID would for the call in the key's own process.
+func (r *standIn) turnID() string {
+	s, _ := parseStamp(r.stamp) // an invalid one has no other run
+	return turnIDOf(r.s.kind.entityName(r.loan.Load().key), s.receiptID())
 }
 
 // endTurn is End for a stand-in.
@@ -261,7 +306,7 @@ func (r *standIn) endTurn(o turn.Outcome) error {
 	a, awaited := r.a, r.awaited
 	r.awaited = false
 	var exit error
-	if o.Crash == nil && awaited && (r.tainted || hooks.TakeExposed(a.self) || !hooks.Inert(a.self)) {
+	if o.Crash == nil && awaited && (hooks.TakeExposed(a.self) || !hooks.Inert(a.self)) {
 		exit = banyan.Shutdown(errNeedsProcess)
 		o.Crash = exit
 	}

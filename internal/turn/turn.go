@@ -19,6 +19,9 @@ type Gate[P any] interface {
 	// Enter runs before the constructor and Ready after it. An error fails the start.
 	Enter() error
 	Ready(state any) error //lint:any the user's state
+	// Detach runs on any goroutine, before the server starts a goroutine or hands out its lifetime as a context. If it
+	// refuses, it must have killed the server.
+	Detach() (allowed bool)
 
 	// Begin opens a turn, or adds a message to the open one. It may refuse a new call, which then fails as not
 	// delivered, with that error.

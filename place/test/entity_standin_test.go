@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"sync"
 	"testing"
@@ -30,15 +31,28 @@ func (m inquire) Call(f *fund, self *banyan.Self) (string, error) {
 		info, _ := self.Node().Info(self.PID())
 		reply += " " + fmt.Sprint(info.Names)
 	case "call":
-		_, err := banyan.Call(self, funds.Of("bank"), deposit{Cents: 1})
-		return reply, err
+		if _, err := banyan.Call(self, funds.Of("bank"), deposit{Cents: 1}); err != nil {
+			panic(err)
+		}
+	case "go":
+		ctx := self.Node().Context(context.Background())
+		self.Go(func(context.Context) error { return banyan.Cast(ctx, funds.Of("bank"), credit{Cents: 1}) })
+	case "detach":
+		return reply, place.Post(self.Context(), funds.Of("bank"), credit{Cents: 1})
+	case "key":
+		key := make(chan string)
+		go func() { key <- place.Key(self) }()
+		reply = <-key + "=0"
+	case "id":
+		turnIDs.Store(place.TurnID(self), true)
+		self.Logger().Debug("the stand-in exits")
 	case "cast":
 		return reply, banyan.Cast(self, funds.Of("bank"), credit{Cents: 1})
 	case "defer":
 		later := banyan.Defer[string](self)
 		time.AfterFunc(time.Second, func() { _ = later.Reply(reply) }) // its process may have exited
 	case "sleep":
-		pass(3 * time.Second)
+		pass(8 * time.Second)
 	case "refuse":
 		return "", errDeclined
 	case "panic":
@@ -46,6 +60,8 @@ func (m inquire) Call(f *fund, self *banyan.Self) (string, error) {
 	}
 	return reply, nil
 }
+
+var turnIDs sync.Map
 
 func init() { banyan.RegisterCall[inquire]("%fund_inquire") }
 
@@ -112,9 +128,10 @@ func TestReadOfAbsentKeyStartsNoProcess(t *testing.T) {
 
 // TestReadThatNeedsItsProcessGetsOne has a type of message surprise the stand-ins, through each node.
 func TestReadThatNeedsItsProcessGetsOne(t *testing.T) {
-	for _, how := range []string{"write", "title", "call", "cast", "defer"} {
+	for _, how := range []string{"write", "title", "call", "cast", "go", "detach", "defer", "key", "id"} {
 		withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
 			const keys = 9
+			turnIDs.Clear()
 			for i := range keys {
 				key := fmt.Sprint("k", i)
 				want := key + "=0"
@@ -128,8 +145,14 @@ func TestReadThatNeedsItsProcessGetsOne(t *testing.T) {
 					must(t, hasCents(c, kind.Of(key), 1))
 				}
 			}
-			if c.Pass(time.Second); how == "call" || how == "cast" {
+			c.Pass(time.Second)
+			switch how {
+			case "call", "cast", "go", "detach":
 				must(t, hasCents(c, funds.Of("bank"), keys))
+			case "id":
+				if ids := maps.Collect(turnIDs.Range); len(ids) != keys {
+					t.Errorf("%d calls had %d ids", keys, len(ids))
+				}
 			}
 		})
 	}
@@ -204,6 +227,20 @@ func TestSlowReadDelaysOnlyItsKey(t *testing.T) {
 		}
 		c.Stop(2)
 		slow.Wait()
+	})
+}
+
+func TestCastDoesNotWaitForSlowRead(t *testing.T) {
+	withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		read := make(chan error)
+		go func() {
+			_, err := banyan.Call(c.On(0), kind.Of("k"), inquire{"sleep"}, banyan.Timeout(time.Minute))
+			read <- err
+		}()
+		c.Pass(5 * time.Second) // longer than a start may take
+		must(t, banyan.Cast(c.On(1), kind.Of("k"), credit{Cents: 1}))
+		must(t, <-read)
+		must(t, hasCents(c, kind.Of("k"), 1))
 	})
 }
 
