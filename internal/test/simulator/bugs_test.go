@@ -80,8 +80,12 @@ var injectedBugs = map[string]injectedBug{
 		"if earlier != nil {", "if earlier != nil && !BUG {",
 		having(3, rerun(func(op *Op) bool { return op.Do == Cast })), twice...),
 	"deletion-has-no-receipt": bug("place/delete.go",
-		"a.storedReceipt(ctx, s.receiptID(), s)", `a.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
+		"a.calls.storedReceipt(ctx, s.receiptID(), s)", `a.calls.storedReceipt(ctx, map[bool]string{true: "-"}[BUG]+s.receiptID(), s)`,
 		having(1, rerun(func(op *Op) bool { return op.Do == Erase })), stateVanished),
+
+	"stand-in-ignores-record": bug("place/shard_standin.go",
+		"if err != nil || record.Exists {", "if err != nil || record.Exists && !BUG {",
+		func(s *Scenario) bool { return s.AbsentReads }, stateDiffers),
 
 	"class-from-text": bug("place/error_class.go",
 		"remote := remoteVerdict(err)", "if BUG { return verdictOfText(err.Error()) }; remote := remoteVerdict(err)",
