@@ -81,7 +81,7 @@ type activator struct {
 	onStopped func(*activation)
 	// signal asks a process that has no gate to stop. Only children of trees can be without one.
 	signal  func(banyan.PID)
-	standIn *standIn // nil unless the activation is that of a stand-in
+	standIn *standIn // nil unless it is the activator of a stand-in
 
 	// These are nil unless the owner is a shard.
 	kind    *localKind
@@ -91,21 +91,12 @@ type activator struct {
 
 // activate returns an activation in state starting. The caller spawns its process, or calls Exit.
 func (o *activator) activate(name string, left []banyan.Leftover) *activation {
-	a := &activation{activator: o, name: name, left: left, start: &startup{began: o.tenure.p.latency.Start()}}
+	a := &activation{activator: o, name: name, left: left}
+	a.start = &startup{a: a, began: o.tenure.p.latency.Start()}
 	a.record, a.staged.Record, a.durable.Record = noRecord, noRecord, noRecord
 	a.calls.a = a
 	o.tenure.add(a)
 	return a
-}
-
-// startup is what only the start needs. It belongs to the goroutine that loads, and then to the constructor's turn.
-type startup struct {
-	began time.Time // zero unless latencies are recorded
-	// sources are the nodes to ask for casts that an earlier holder left, if it is no entity.
-	sources  []banyan.Atom
-	request  *stamp          // of a deletion or replacement, or nil
-	elements []store.Element // the rows of the loaded record's tables
-	refresh  bool            // the entity was woken for its constructor to set its schedules
 }
 
 type phase uint8
@@ -200,7 +191,7 @@ func (a *activation) Enter() error {
 		a.mu.Lock()
 		a.left = append(left, a.left...)
 		a.mu.Unlock()
-		return a.load(ctx)
+		return a.start.load(ctx)
 	})
 }
 

@@ -176,7 +176,7 @@ func (a *activation) Flush() error {
 	if !a.d.saving.gated() {
 		return nil
 	}
-	if err := a.dropRepeatedCasts(); err != nil {
+	if err := a.calls.dropRepeatedCasts(); err != nil {
 		return err
 	}
 	a.mu.Lock()
@@ -229,7 +229,7 @@ func (a *activation) Flush() error {
 func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bool, outputs []output) {
 	effect, record := ofTurn && hasEffect(next, changes, outputs), cmp.Or(next, a.staged.Record)
 	if next != nil && !next.Exists {
-		changes.Receipts = erasedCalls(a.staged.Calls, a.callHorizon())
+		changes.Receipts = erasedCalls(a.staged.Calls, a.calls.callHorizon())
 	}
 	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}
@@ -348,7 +348,7 @@ func (a *activation) closeTurn(next *store.Record, erases bool) (full bool) {
 		a.sql = &sqlTurn{turn: a.turn}
 	}
 	before := a.staged.seq
-	a.markContained()
+	a.calls.markContained()
 	outputs := a.pending
 	a.pending = nil
 	if len(a.queue) == 0 { // commit then moves each output onto itself, which saves an allocation
@@ -506,7 +506,7 @@ func (a *activation) committed(r batch, err error) {
 		time.AfterFunc(backoff(a.exit.failures, firstSaveRetry, lastSaveRetry), a.retrySave)
 	default:
 		a.saving, a.failed = false, fmt.Errorf("place: %q: its state is not saved: %w", a.name, err)
-		a.replyRefused()
+		a.calls.replyRefused()
 		if x := a.exiting(); lazy && x.lost == nil {
 			x.lost = err
 		}

@@ -274,7 +274,7 @@ func (l *callLedger) waitForFirst(c *stampedCall, r turn.Stamped) (waits bool, e
 		}
 	}
 	switch {
-	case first == nil || a.phase >= flushing || first.reply == nil && storedTime(first.expires) < a.receiptHorizon():
+	case first == nil || a.phase >= flushing || first.reply == nil && storedTime(first.expires) < l.receiptHorizon():
 		return false, nil
 	case !c.idempotent && !c.matches(first.fingerprint):
 		return false, c.mismatch()
@@ -371,7 +371,7 @@ func (l *callLedger) encodeReplies(next *store.Record, all bool) {
 			len(next.Data) < maxOutcome && next.Calls.Size() < maxInlineCalls
 		if inRecord {
 			next.Calls = next.Calls.With(store.Caller{ID: c.caller, Window: c.window, Expires: storedTime(c.expires)},
-				store.Reply{Seq: c.seq, Outcome: outcome}, a.callHorizon(), a.tenure.p.acked.has)
+				store.Reply{Seq: c.seq, Outcome: outcome}, l.callHorizon(), a.tenure.p.acked.has)
 		}
 		a.mu.Lock()
 		c.outcome, c.inRecord = outcome, inRecord
@@ -413,7 +413,7 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 
 // postpone keeps the calls of the open turn that have no reply yet. With mu held.
 func (l *callLedger) postpone(effect bool, changes *receipts) {
-	l.deferred.prune(l.a.receiptHorizon)
+	l.deferred.prune(l.receiptHorizon)
 	for _, c := range l.served {
 		if l.deferred == nil {
 			l.deferred = &deferredCalls{byID: map[string]*stampedCall{}}

@@ -12,14 +12,16 @@ import (
 // refused the commit, a call whose whole effect depended on it gets that error as its reply instead.
 
 // markContained notes the reply of the open turn if nothing of its call has left the process. With mu held.
-func (a *activation) markContained() {
+func (l *callLedger) markContained() {
+	a := l.a
 	for i, o := range a.pending {
 		a.pending[i].contained = !a.called && o.turn == a.turn && !o.outside && o.call != nil && !o.call.recorded
 	}
 }
 
 // replyRefused answers the contained calls after a refused commit. With mu held.
-func (a *activation) replyRefused() {
+func (l *callLedger) replyRefused() {
+	a := l.a
 	if !errors.Is(a.failed, store.ErrCommitRefused) || a.exit.failedSaves() > 0 { // an earlier save may have been applied
 		return
 	}

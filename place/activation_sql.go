@@ -39,15 +39,16 @@ func (internals) QueueStatement(self context.Context, r usersql.Request) error {
 	if a == nil {
 		return errors.New("postgres.Exec: call it from a handler of a placed process")
 	}
-	err := a.addStatement(r)
+	err := a.work().addStatement(r)
 	if err != nil {
 		err = fmt.Errorf("place: %s: postgres.Exec: %w", a.name, err)
-		a.refuseTurn(err)
+		a.work().refuseTurn(err)
 	}
 	return err
 }
 
-func (a *activation) addStatement(r usersql.Request) error {
+func (w *turnWork) addStatement(r usersql.Request) error {
+	a := w.a
 	if phase, _ := a.status(); phase != running && phase != stopping {
 		return errors.New("a constructor or Terminate cannot run statements: call it from a handler")
 	}
@@ -61,7 +62,7 @@ func (a *activation) addStatement(r usersql.Request) error {
 	switch {
 	case r.Err != nil:
 		return r.Err
-	case !a.work().fits(size):
+	case !w.fits(size):
 		return fmt.Errorf("%w: the statements, posts and jobs of one turn can have %d MiB: run the rest in a later turn",
 			ErrStateTooLarge, maxTurnItems>>20)
 	case r.Stub != nil:
@@ -69,9 +70,8 @@ func (a *activation) addStatement(r usersql.Request) error {
 	case !a.tenure.p.store.HasSQL():
 		return fmt.Errorf("%w, or use postgres.Stub in a test", errNoSQL)
 	}
-	work := a.work()
-	work.changes.Statements = append(work.changes.Statements, r.Statement)
-	work.itemsSize += size
+	w.changes.Statements = append(w.changes.Statements, r.Statement)
+	w.itemsSize += size
 	return nil
 }
 

@@ -47,99 +47,8 @@ type turnState struct {
 // noRecord is that of a key that has none.
 var noRecord = &store.Record{}
 
-// load reads the record, and deletes it if it has expired.
-func (a *activation) load(ctx context.Context) error {
-	if a.d.saving == unsaved {
-		return nil
-	}
-	entry, r, err := a.tenure.store.Load(ctx, a.key)
-	if errors.Is(err, ErrStale) && len(a.d.stores) > 0 && a.tenure.valid() {
-		a.tenure.renewTokens(a.d)
-	}
-	if err != nil {
-		return fmt.Errorf("place: %s: load state: %w", a.name, err)
-	}
-	a.mu.Lock()
-	a.entry = entry
-	a.setStored(r)
-	if len(r.Retries) > 0 {
-		a.reminderBackoffs().load(r)
-	}
-	a.mu.Unlock()
-	var deletes bool
-	var receipts []store.Receipt
-	if a.purpose == forDelete {
-		if deletes, receipts, err = a.checkRequest(ctx); err != nil {
-			return fmt.Errorf("place: %s: load state: %w", a.name, err)
-		}
-	}
-	gone := deletes || a.expired(r)
-	a.mu.Lock()
-	if a.erased = gone; deletes {
-		a.left = nil
-	} else if gone {
-		a.left = withoutTimers(a.left)
-	}
-	a.mu.Unlock()
-	orphaned := false
-	if !r.Exists {
-		if orphaned, err = a.hasOrphanedLog(ctx); err != nil {
-			return fmt.Errorf("place: %s: load state: %w", a.name, err)
-		}
-	}
-	if gone && (r.Exists || receipts != nil) || orphaned {
-		return a.erase(receipts, r.Exists || orphaned)
-	} else if receipts != nil {
-		return a.saveWithoutProcess(r, store.Changes{Receipts: receipts})
-	}
-	if a.start.elements, err = entry.Elements(ctx, r); err != nil {
-		return fmt.Errorf("place: %s: load state: %w", a.name, err)
-	}
-	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
-		a.tenure.store.Sweep()
-	}
-	if err := a.completeIndexes(ctx); err != nil {
-		return err
-	}
-	return entry.Reindex(ctx, *a.record, a.purpose == forReminder && !a.start.refresh && !a.reminderDue())
-}
-
 func (a *activation) expired(r store.Record) bool {
 	return a.kind != nil && a.clock().Expired(r.Expires(a.d.expire), a.d.expire)
-}
-
-// erase deletes the record while there is no process. cut says that its key may have log entries.
-func (a *activation) erase(receipts []store.Receipt, cut bool) error {
-	changes := store.Changes{Receipts: append(receipts, erasedCalls(a.durable.Calls, a.callHorizon())...)}
-	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
-	a.tenure.outbox.expireSoon(changes.Receipts)
-	if err := a.saveWithoutProcess(store.Record{}, changes); err != nil {
-		return fmt.Errorf("place: %s: delete state: %w", a.name, err)
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.erased = false
-	return nil
-}
-
-// saveWithoutProcess replaces the loaded record before the first turn.
-func (a *activation) saveWithoutProcess(r store.Record, changes store.Changes) error {
-	result := make(chan error, 1)
-	a.entry.SaveWith(r, changes, func(err error) { result <- err })
-	err := <-result
-	a.tenure.logbook.Committed(changes.Log)
-	if a.watched.changed(a.key); err != nil {
-		return err
-	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.setStored(r)
-	return nil
-}
-
-// setStored notes what the store has before the first turn. With mu held.
-func (a *activation) setStored(r store.Record) {
-	a.record, a.durable.Record, a.staged.Record = &r, &r, &r
 }
 
 // restore applies the loaded record to the constructor's state.
@@ -233,7 +142,7 @@ func (a *activation) Begin(m turn.Message) error {
 	if a.d.saving == unsaved || wasOpen && !(a.readOnly && writes) {
 		return nil
 	}
-	a.checkReadOnly()
+	a.work().checkReadOnly()
 	if !m.Continues {
 		a.readOnly, a.message = m.ReadOnly, m.Type
 	}
@@ -270,10 +179,10 @@ func (a *activation) End(o turn.Outcome) error {
 }
 
 func (a *activation) endTurn(o turn.Outcome) (err error) {
-	a.checkReadOnly()
+	a.work().checkReadOnly()
 	a.checkUnsaved()
 	if failure := cmp.Or(o.Crash, o.Err); failure != nil {
-		a.turnFailed(failure)
+		a.work().turnFailed(failure)
 	}
 	switch {
 	case o.Crash != nil:
@@ -287,7 +196,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		} else if err != nil {
 			a.abandon(err)
 		} else if o.Err == nil {
-			a.warnOfFailedReminder()
+			a.work().warnOfFailedReminder()
 		}
 	}
 	a.settleClaims()
@@ -300,17 +209,19 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 }
 
 // turnFailed is called with the error of the open turn's handler, before the turn ends.
-func (a *activation) turnFailed(err error) {
+func (w *turnWork) turnFailed(err error) {
+	a := w.a
 	a.tenure.p.warnOfFlattened(a.name, err)
-	a.work().staysDirty = a.dirty && a.d.saving == onChange && a.work().changes.Empty() && classify(err).Temporary
+	w.staysDirty = a.dirty && a.d.saving == onChange && w.changes.Empty() && classify(err).Temporary
 	if c := a.cause.Load(); c != nil {
 		c.failed(err)
 	}
 }
 
-func (a *activation) checkReadOnly() {
-	if before := a.work().before; before != nil {
-		a.work().before = nil
+func (w *turnWork) checkReadOnly() {
+	a := w.a
+	if before := w.before; before != nil {
+		w.before = nil
 		if now, err := a.saved.fingerprint(); err == nil && !bytes.Equal(now, before) {
 			a.tenure.p.strict(fmt.Errorf("place: %s: message %s changed the state although its ReadOnly method returns true; "+
 				"remove the method, or do not write to %T in its handler", a.name, a.message, a.state))

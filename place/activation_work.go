@@ -10,6 +10,8 @@ import (
 
 // turnWork is what the open turn has done, apart from changing the state and the reminders. Only that turn uses it.
 type turnWork struct {
+	a *activation
+
 	changes   store.Changes // that have not been staged
 	itemsSize int           // of the posts, jobs, log entries and statements among them
 	castsSize int           // of the casts that are held
@@ -32,11 +34,12 @@ type turnWork struct {
 var turnWorks = sync.Pool{New: func() any { return new(turnWork) }} //lint:any of sync.Pool
 
 // work returns the work of the open turn. It is valid until that ends.
-func (t *turnState) work() *turnWork {
-	if t.turnWork == nil {
-		t.turnWork = turnWorks.Get().(*turnWork)
+func (a *activation) work() *turnWork {
+	if a.turnWork == nil {
+		a.turnWork = turnWorks.Get().(*turnWork)
+		a.turnWork.a = a
 	}
-	return t.turnWork
+	return a.turnWork
 }
 
 // releaseWork is called when a turn has ended, so that an idle process has none.

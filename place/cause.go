@@ -110,10 +110,11 @@ func (a *activation) Cause() turn.Cause {
 const letterRetention = 30 * 24 * time.Hour
 
 // causedBy sets the cause of a turn that handles a post or a reminder. The turn's attempt is set.
-func (a *activation) causedBy(id string, l lineage) {
+func (w *turnWork) causedBy(id string, l lineage) {
+	a := w.a
 	policy := a.d.itemRetries()
 	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*queue.LastRetry, 2*policy.Period)
-	if a.work().attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
+	if w.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
 		retried = max(retried, letterRetention)
 	}
 	a.cause.Store(&cause{a: a, item: id, lineage: l, until: time.Now().Add(retried)})

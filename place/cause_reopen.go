@@ -44,7 +44,7 @@ func (c *cause) failed(err error) {
 	switch {
 	case len(ids) == 0:
 	case c.storesReopened():
-		c.a.commitReceipt(c.reopenedReceipt(ids), nil)
+		c.a.calls.commitReceipt(c.reopenedReceipt(ids), nil)
 	default:
 		c.a.tenure.p.reopened.put(c.runsKey(), ids)
 	}
@@ -84,7 +84,7 @@ func (c *cause) beginCalls() error {
 		reopened = strings.Fields(string(found.Outcome))
 	}
 	if len(reopened) > 0 {
-		if err := a.awaitReceipt(c.reopenedReceipt(nil)); err != nil {
+		if err := a.calls.awaitReceipt(c.reopenedReceipt(nil)); err != nil {
 			return err
 		}
 	}

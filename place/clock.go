@@ -13,7 +13,7 @@ func clockOf(self *banyan.Self) *wallclock.Clock { return wallclock.Of(self.Node
 func (a *activation) clock() *wallclock.Clock { return a.tenure.p.clock }
 
 // receiptHorizon returns the latest expiry time of receipts that has certainly passed.
-func (a *activation) receiptHorizon() int64 { return a.clock().Horizon(a.d.keepsReceipts()) }
+func (l *callLedger) receiptHorizon() int64 { return l.a.clock().Horizon(l.a.d.keepsReceipts()) }
 
 // callHorizon is receiptHorizon for numbered calls, whose lifetime does not depend on KeepReceipts.
-func (a *activation) callHorizon() int64 { return a.clock().Horizon(defaultRetention) }
+func (l *callLedger) callHorizon() int64 { return l.a.clock().Horizon(defaultRetention) }

@@ -173,8 +173,9 @@ func (s *shard) queueStamped(key string, encoded []byte, d deletion) error {
 }
 
 // checkRequest reports whether a deletion or replacement has not been done yet, and returns the receipt to commit.
-func (a *activation) checkRequest(ctx context.Context) (first bool, receipts []store.Receipt, err error) {
-	s := a.start.request
+func (st *startup) checkRequest(ctx context.Context) (first bool, receipts []store.Receipt, err error) {
+	a := st.a
+	s := st.request
 	if s == nil || !a.asTarget().hasRows() {
 		return true, nil, nil
 	}

@@ -258,7 +258,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if err != nil {
 		return err
 	}
-	first, receipts, err := a.checkRequest(ctx)
+	first, receipts, err := a.start.checkRequest(ctx)
 	if err != nil || !first {
 		return err
 	}
@@ -266,7 +266,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if needed, err := m.compare(a.name, was, old != nil && bytes.Equal(was.JSON, json)); err != nil || !needed {
 		return err
 	}
-	if err := a.checkResent(receipts); err != nil && m.Version == AnyVersion {
+	if err := a.start.checkResent(receipts); err != nil && m.Version == AnyVersion {
 		return err
 	}
 	state := next
@@ -289,15 +289,16 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	}
 	log := logqueue.Of(a.tenure.p.node).With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
 	changes := func() (store.Changes, error) { return store.Changes{Elements: c.Rows, Receipts: receipts}, nil }
-	if err = a.commitReplacement(ctx, r, log, changes); errors.Is(err, ErrTaken) {
+	if err = a.start.commitReplacement(ctx, r, log, changes); errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)
 	}
 	return err
 }
 
 // checkResent refuses a repeated request that leaves no receipt.
-func (a *activation) checkResent(receipts []store.Receipt) error {
-	if receipts == nil && a.start.request != nil && a.start.request.resent {
+func (st *startup) checkResent(receipts []store.Receipt) error {
+	a := st.a
+	if receipts == nil && st.request != nil && st.request.resent {
 		return fmt.Errorf("place: %s: an earlier attempt may have set the state, and it may have changed since; check it, and "+
 			"repeat the request", a.name)
 	}
@@ -305,7 +306,8 @@ func (a *activation) checkResent(receipts []store.Receipt) error {
 }
 
 // commitReplacement claims the unique values of r, and then saves it with the changes that prepare returns.
-func (a *activation) commitReplacement(ctx context.Context, r store.Record, log *slog.Logger, prepare func() (store.Changes, error)) error {
+func (st *startup) commitReplacement(ctx context.Context, r store.Record, log *slog.Logger, prepare func() (store.Changes, error)) error {
+	a := st.a
 	r.Exists, r.Changed = true, a.clock().Now().UnixMicro()
 	defer a.settleClaims()
 	if err := a.claimValues(ctx, a.record.Index, r.Index, false); err != nil {
@@ -315,7 +317,7 @@ func (a *activation) commitReplacement(ctx context.Context, r store.Record, log 
 	if err != nil {
 		return err
 	}
-	if err := a.saveWithoutProcess(r, changes); err != nil {
+	if err := st.saveWithoutProcess(r, changes); err != nil {
 		log.Warn("entity state may have been set by an operator", "error", err)
 		return fmt.Errorf("place: %s: the state may or may not have been set; repeat the request: %w", a.name, err)
 	}

@@ -265,7 +265,7 @@ func (b backupRecord) index(ctx context.Context, l *localKind) (entries []store.
 }
 
 func (m restoreEntity) apply(ctx context.Context, a *activation) error {
-	first, receipts, err := a.checkRequest(ctx)
+	first, receipts, err := a.start.checkRequest(ctx)
 	if err != nil || !first {
 		return err
 	}
@@ -273,7 +273,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	if err != nil || !differs {
 		return err
 	}
-	if err := a.checkResent(receipts); err != nil {
+	if err := a.start.checkResent(receipts); err != nil {
 		return err
 	}
 	c := codec.Capture{Data: m.Backup.State.Data}
@@ -299,7 +299,7 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 		}
 	}
 	r.Restored = a.clock().Now().UnixMicro()
-	return a.commitReplacement(ctx, r, log, func() (store.Changes, error) {
+	return a.start.commitReplacement(ctx, r, log, func() (store.Changes, error) {
 		changes := store.Changes{Elements: c.Rows, Receipts: receipts}
 		if !undoesCalls {
 			return changes, nil

@@ -129,7 +129,8 @@ func (m putEntriesBack) Call(s *shard, self *banyan.Self) (bool, error) {
 
 // hasOrphanedLog reports whether the key, which does not exist, has log entries that no deletion has hidden. Release
 // f29c4384 leaves them.
-func (a *activation) hasOrphanedLog(ctx context.Context) (bool, error) {
+func (st *startup) hasOrphanedLog(ctx context.Context) (bool, error) {
+	a := st.a
 	if a.kind == nil || len(a.d.logs) == 0 || !a.kind.space.Indexed() {
 		return false, nil
 	}

@@ -127,7 +127,8 @@ func (c *cause) instanceOfWork() string {
 }
 
 // identify gives an id to a post or a job of the open turn.
-func (a *activation) identify(item *store.Item) {
+func (w *turnWork) identify(item *store.Item) {
+	a := w.a
 	c := a.cause.Load()
 	if c == nil {
 		item.ID = rand.Text()
@@ -147,7 +148,8 @@ func (a *activation) identify(item *store.Item) {
 }
 
 // newReminderID returns the id of a reminder that the open turn sets: idLength characters, and then the instance.
-func (a *activation) newReminderID(name string, at int64) string {
+func (w *turnWork) newReminderID(name string, at int64) string {
+	a := w.a
 	c := a.cause.Load()
 	if c == nil {
 		return rand.Text()[:idLength]
@@ -179,19 +181,20 @@ func reminderCause(r store.Reminder, next time.Time) (id string, l lineage) {
 
 // reidentifyPostponed changes the ids of the work of a run whose message is postponed. That run commits, too, so the
 // positions must stay free for the run that handles the message.
-func (a *activation) reidentifyPostponed(c *cause) {
+func (w *turnWork) reidentifyPostponed(c *cause) {
+	a := w.a
 	assigned := map[string]bool{}
 	for _, id := range c.assigned {
 		assigned[id] = true
 	}
 	changed := map[string]string{}
-	for _, q := range a.work().changes.Items {
+	for _, q := range w.changes.Items {
 		if !q.Direct && assigned[q.ID] {
 			changed[q.ID] = postponedID(q.ID, string(q.Data))
 		}
 	}
-	for i, q := range a.work().changes.Items { // the row of a name has the id, too
-		a.work().changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
+	for i, q := range w.changes.Items { // the row of a name has the id, too
+		w.changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
 	}
 	for i, r := range a.reminders.all() {
 		if id := reminderID(r); assigned[id] {

@@ -231,12 +231,13 @@ func (d *declaration) indexEntries(state any) (entries []store.IndexEntry, err e
 
 // completeIndexes saves the entries that the loaded record lacks. A state that cannot be indexed still starts, so that
 // a message can correct it.
-func (a *activation) completeIndexes(ctx context.Context) error {
+func (st *startup) completeIndexes(ctx context.Context) error {
+	a := st.a
 	r := *a.record
 	if a.kind == nil || !r.Exists || r.Evaluated(a.kind.indexes) {
 		return nil
 	}
-	stored, err := expand(r, a.start.elements)
+	stored, err := expand(r, st.elements)
 	var decoded decodedState
 	if err == nil {
 		decoded, err = a.kind.decode(ctx, stored)
@@ -258,7 +259,7 @@ func (a *activation) completeIndexes(ctx context.Context) error {
 	}
 	defer a.settleClaims()
 	if err = a.claimValues(ctx, a.record.Index, r.Index, true); err == nil {
-		err = a.saveWithoutProcess(r, store.Changes{})
+		err = st.saveWithoutProcess(r, store.Changes{})
 	}
 	if err != nil {
 		return fmt.Errorf("place: %s: save index entries: %w", a.name, err)

@@ -120,7 +120,7 @@ func (m addJob) Call(_ *desk, self *banyan.Self) (bool, error) {
 		return true, Cancel(self, m.Name)
 	}
 	item := store.Item{ID: m.ID, Instance: m.Instance, Name: m.Job, Data: m.Data, Tenant: m.Tenant, Carried: m.Carried}
-	return true, activationOf(self).enqueueItem("job", item, PostOption{delay: m.Delay, name: m.Name, named: m.Name != "", urgent: m.Urgent}, nil)
+	return true, activationOf(self).work().enqueueItem("job", item, PostOption{delay: m.Delay, name: m.Name, named: m.Name != "", urgent: m.Urgent}, nil)
 }
 
 // announceCron gives the desk of a Cron its schedule. It retries until the office is closed.

@@ -116,7 +116,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 		if o := a.tenure.p.office; err == nil && j.d.job.limited() && o.jobs[j.d.name] == nil {
 			err = errJobNotGiven
 		}
-		return a.enqueueItem("job", item, combine(opts), err)
+		return a.work().enqueueItem("job", item, combine(opts), err)
 	}
 	if carry.Users.Load() == 0 {
 		return add(ctx)

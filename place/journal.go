@@ -52,20 +52,21 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 		return nil, errDiverged
 	default:
 		if a.calls.expiresSoon(found, &j.stamp) {
-			a.commitReceipt(j.receipt(found.Outcome), nil)
+			a.calls.commitReceipt(j.receipt(found.Outcome), nil)
 		}
 		return found.Outcome, nil
 	}
-	err = a.awaitReceipt(intent)
+	err = a.calls.awaitReceipt(intent)
 	j.begun = err == nil
 	return nil, err
 }
 
 // awaitReceipt is commitReceipt that waits for the commit.
-func (a *activation) awaitReceipt(r store.Receipt) error {
+func (l *callLedger) awaitReceipt(r store.Receipt) error {
+	a := l.a
 	var committed banyan.Latch
 	result := make(chan error, 1)
-	a.commitReceipt(r, func(err error) {
+	l.commitReceipt(r, func(err error) {
 		result <- err
 		committed.Open()
 	})
@@ -97,15 +98,16 @@ func (j *journalEntry) Record(reply any, err error) { //lint:any see turn.Journa
 	switch {
 	case !j.begun:
 	case errors.Is(err, banyan.ErrNotDelivered):
-		j.cause.a.commitReceipt(j.receipt([]byte{outcomeRetry}), nil)
+		j.cause.a.calls.commitReceipt(j.receipt([]byte{outcomeRetry}), nil)
 	case !ofRuntime:
-		j.cause.a.commitReceipt(j.receipt(encodeOutcome(reply, err)), nil)
+		j.cause.a.calls.commitReceipt(j.receipt(encodeOutcome(reply, err)), nil)
 	}
 }
 
 // commitReceipt stages a receipt apart from the open turn. done, which may be nil, gets the result of the commit. A
 // receipt that does not fit is left out.
-func (a *activation) commitReceipt(r store.Receipt, done commitWatcher) {
+func (l *callLedger) commitReceipt(r store.Receipt, done commitWatcher) {
+	a := l.a
 	a.mu.Lock()
 	reason, exited := a.reason, a.phase >= flushing
 	fits := len(r.Outcome) <= maxInlineOutcome || a.staged.Size()+a.entry.ReceiptSize(r) <= store.MaxCommit
@@ -152,7 +154,8 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 
 // dropRepeatedCasts is called before the casts of the open turn leave ahead of its commit. It drops those to saved
 // processes if an earlier run has released them.
-func (a *activation) dropRepeatedCasts() error {
+func (l *callLedger) dropRepeatedCasts() error {
+	a := l.a
 	toSaved := func(o output) bool { return o.cast != nil && a.tenure.p.placesState(o.to).saved }
 	c := a.cause.Load()
 	if c == nil || !a.asTarget().hasRows() {

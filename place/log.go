@@ -130,19 +130,20 @@ func (d *declaration) checkLogs(owner string) (map[*logType]*storedType, error) 
 func (k *KeyLog[T]) Append(self *banyan.Self, entry T) error {
 	a, err := writingTurn(self)
 	if err == nil {
-		err = a.appendEntry(k.l, reflect.ValueOf(&entry).Elem())
+		err = a.work().appendEntry(k.l, reflect.ValueOf(&entry).Elem())
 	}
 	if err == nil {
 		return nil
 	}
 	err = fmt.Errorf("place: append to log %q: %w", k.l.name, err)
 	if a, _ := hooks.Sender(self).(*activation); a != nil {
-		a.refuseTurn(err)
+		a.work().refuseTurn(err)
 	}
 	return err
 }
 
-func (a *activation) appendEntry(l *logType, v reflect.Value) error {
+func (w *turnWork) appendEntry(l *logType, v reflect.Value) error {
+	a := w.a
 	switch {
 	case a.kind == nil || a.format == nil || a.format.logs[l] == nil:
 		return fmt.Errorf("%s does not have it: pass it to place.Entities", a.name)
@@ -156,11 +157,11 @@ func (a *activation) appendEntry(l *logType, v reflect.Value) error {
 		return codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
 	case len(data) > maxLogEntry:
 		return fmt.Errorf("%w: the entry has %d bytes, and the limit is %d", ErrStateTooLarge, len(data), maxLogEntry)
-	case !a.work().fits(e.Size()):
+	case !w.fits(e.Size()):
 		return fmt.Errorf("%w: the entries, posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: "+
 			"append the rest in a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
-	a.work().addLogEntry(e)
+	w.addLogEntry(e)
 	return nil
 }
 

@@ -33,8 +33,9 @@ func noteRemind(self *banyan.Self, name string, message reflect.Type, err error)
 }
 
 // warnOfFailedReminder is called for a turn that has succeeded.
-func (a *activation) warnOfFailedReminder() {
-	if f := a.work().failedReminder; f != nil && a.firstWarning("remind", f.message) {
+func (w *turnWork) warnOfFailedReminder() {
+	a := w.a
+	if f := w.failedReminder; f != nil && a.firstWarning("remind", f.message) {
 		logqueue.Of(a.tenure.p.node).Warn("turn completed although Remind failed", "name", a.name, "reminder", f.name, "error", f.err,
 			"remedy", "return the error of Remind from the handler")
 	}

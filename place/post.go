@@ -49,15 +49,16 @@ func InTurn(ctx context.Context) bool {
 func intercept(ctx context.Context, kind, to string, message any, store func(context.Context) error) error { //lint:any of any type
 	err := hooks.Intercept(ctx, false, kind, to, message, store)
 	if a, _ := hooks.Sender(ctx).(*activation); err != nil && a != nil && kind != "reminder" {
-		a.refuseTurn(err)
+		a.work().refuseTurn(err)
 	}
 	return err
 }
 
 // refuseTurn makes the open turn fail, even if its handler ignores err.
-func (a *activation) refuseTurn(err error) {
-	if a.work().refused == nil && !a.frozen && a.d.saving.gated() {
-		a.work().refused = err
+func (w *turnWork) refuseTurn(err error) {
+	a := w.a
+	if w.refused == nil && !a.frozen && a.d.saving.gated() {
+		w.refused = err
 	}
 }
 
@@ -74,7 +75,7 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 		return nil
 	}
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil && a.d.saving != unsaved {
-		return a.enqueueItem("post", item, combine(opts), err)
+		return a.work().enqueueItem("post", item, combine(opts), err)
 	}
 	if err == nil {
 		err = combine(opts).applyTo(&item, receiver.p.clock)
@@ -240,7 +241,8 @@ func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, e
 }
 
 // enqueueItem adds a post or job to the open turn. If there is an error, the turn will fail.
-func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err error) error {
+func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err error) error {
+	a := w.a
 	if err == nil {
 		_, err = writingTurn(a.self)
 	}
@@ -251,26 +253,26 @@ func (a *activation) enqueueItem(what string, item store.Item, o PostOption, err
 		err = o.applyTo(&item, a.clock())
 	}
 	if err == nil && item.ID == "" {
-		a.identify(&item)
+		w.identify(&item)
 	}
-	if err == nil && !a.work().fits(item.Size()) {
+	if err == nil && !w.fits(item.Size()) {
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		if full := a.tenure.outbox.Admits(item, len(a.work().changes.Items), a.work().atomic); full != nil {
+		if full := a.tenure.outbox.Admits(item, len(w.changes.Items), w.atomic); full != nil {
 			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
 		}
 	}
 	if err != nil {
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
-		a.refuseTurn(err)
+		w.refuseTurn(err)
 		return err
 	}
 	if item.Named != "" {
-		a.rename(item.Named, item)
+		w.rename(item.Named, item)
 	}
-	a.work().addItems(item.Size(), store.Queued{Item: item})
+	w.addItems(item.Size(), store.Queued{Item: item})
 	return nil
 }
 
@@ -323,13 +325,14 @@ func Cancel(self *banyan.Self, name string) error {
 		}
 	}
 	if a.asTarget().hasRows() && Named(name).check() == nil {
-		a.rename(name, store.Item{})
+		a.work().rename(name, store.Item{})
 	}
 	return nil
 }
 
 // rename gives a name to an item of the open turn, or with a zero item to none.
-func (a *activation) rename(name string, to store.Item) {
+func (w *turnWork) rename(name string, to store.Item) {
+	a := w.a
 	row := store.NameRow(a.key, name)
 	rows := []store.Queued{{Item: store.Item{ID: to.ID, Instance: to.Instance, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
 	_ = aside(a.self, func(ctx context.Context) error { // if that fails, a delayed item takes up space until it is due
@@ -339,5 +342,5 @@ func (a *activation) rename(name string, to store.Item) {
 		}
 		return err
 	})
-	a.work().addItems(len(rows)*(rows[0].Size()+maxKey+len(name)), rows...)
+	w.addItems(len(rows)*(rows[0].Size()+maxKey+len(name)), rows...)
 }

@@ -118,7 +118,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	var second bool
 	var receipts []store.Receipt
 	if m.Own {
-		if second, receipts, err = a.isSecondCopy(m.ID); err != nil {
+		if second, receipts, err = a.calls.isSecondCopy(m.ID); err != nil {
 			return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
 		}
 	}
@@ -126,14 +126,14 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		handle = func() error { return nil }
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
-	a.causedBy(m.ID, lineage{string(m.Origin), m.Instance})
+	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
 		a.work().restart, err = true, &banyan.PanicError{Value: p.Value}
 	}
 	if err != nil {
-		a.turnFailed(err)
+		a.work().turnFailed(err)
 		return postFailureOf(err)
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again

@@ -156,7 +156,7 @@ func (a *activation) Keep() {
 	if c == nil {
 		return
 	}
-	a.reidentifyPostponed(c)
+	a.work().reidentifyPostponed(c)
 	if c.call == nil { // its next run starts from the first call
 		c.failed(errors.New("postponed"))
 	}
@@ -186,7 +186,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	var second bool
 	var receipts []store.Receipt
 	if err == nil {
-		second, receipts, err = a.isSecondCopy(id)
+		second, receipts, err = a.calls.isSecondCopy(id)
 		err = RetryAfter(err, time.Second)
 	}
 	a.mu.Lock()
@@ -219,7 +219,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	if a.work().attempt = history.Count + 1; history.Count > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
-	if a.causedBy(id, inherited); catchesUp {
+	if a.work().causedBy(id, inherited); catchesUp {
 		a.cause.Load().catchesUp = r.At
 	}
 	before := s.list

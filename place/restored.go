@@ -35,13 +35,14 @@ func (s *reminderSet) nextOccurrence(r store.Reminder, spec string) (next time.T
 
 // isSecondCopy reports whether the entity has handled one of its own messages since it was restored. If not, it
 // returns the receipts that the turn must commit.
-func (a *activation) isSecondCopy(cause string) (second bool, receipts []store.Receipt, _ error) {
+func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.Receipt, _ error) {
+	a := l.a
 	until := a.record.Restored + letterRetention.Microseconds()
 	if a.record.Restored == 0 || a.clock().Until(until) <= 0 {
 		return false, nil, nil
 	}
 	receipt := store.Receipt{ID: fmt.Sprintf("%c%x", store.HandledPrefix, digestOf(cause)), Expires: until, Outcome: unknownOutcome}
-	found, err := a.calls.findReceipt(receipt.ID, &stamp{})
+	found, err := l.findReceipt(receipt.ID, &stamp{})
 	if err != nil || found.Outcome != nil {
 		return err == nil, nil, err
 	}

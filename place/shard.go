@@ -387,7 +387,7 @@ func (s *shard) start(e *entity, why purpose) {
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
-		err := a.load(ctx)
+		err := a.start.load(ctx)
 		if err == nil && why == forReplace {
 			err = replacement.apply(ctx, a)
 		}

@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
-// A read of a key that has nothing stored needs no process of its own. A shard lends it a stand-in, a process that it keeps:
+// A read of a key that has nothing stored needs no process of its own. A shard lends it one that it keeps:
 //
 //  1. The stand-in takes the place of the key's activation, so that other messages to the key wait.
 //  2. It looks the key up, and runs the constructor for it.
@@ -73,7 +73,7 @@ func (l *localKind) standInQuery(q turn.Query) string {
 	return q.Type
 }
 
-// stand-in is a process that answers for absent keys, and the goroutine that prepares it.
+// standIn is a process that answers for absent keys, and the goroutine that prepares it.
 type standIn struct {
 	s        *shard
 	a        *activation

@@ -65,7 +65,7 @@ var injectedBugs = map[string]injectedBug{
 		"c.sort != stampNumbered && c.outcome[0] != outcomeRetry", "(c.sort == stampOnce || !BUG && c.sort != stampNumbered) && c.outcome[0] != outcomeRetry",
 		nil, twice...),
 	"retried-post-has-new-cause": bug("place/post_delivery.go",
-		"a.causedBy(m.ID, ", "a.causedBy(m.ID+map[bool]string{true: fmt.Sprint(m.Failures)}[BUG], ",
+		"a.work().causedBy(m.ID, ", "a.work().causedBy(m.ID+map[bool]string{true: fmt.Sprint(m.Failures)}[BUG], ",
 		having(3, rerun(func(op *Op) bool { return op.Do == Call })), twice...),
 	"call-by-reference-has-no-cause": bug("place/cause.go",
 		"if ofPlace(query) || !p.mayBePlaced(to)", "if BUG || ofPlace(query) || !p.mayBePlaced(to)",
