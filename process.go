@@ -47,7 +47,6 @@ type Self struct {
 	room       *waiter // senders that wait until outer is swapped
 	ext        *relations
 	stats      counters
-	exposed    atomic.Bool // see expose
 
 	cur      atomic.Pointer[call]     // the call being served; written by the runner
 	starting atomic.Pointer[starting] // until the constructor has returned; written by the runner

@@ -29,6 +29,7 @@ type relations struct {
 	gate         gate              // see package turn
 	formerGate   gate              // replaces gate once the process has been killed
 	interrupted  bool              // user code has seen an exit signal
+	exposed      bool              // see expose
 	leave        func([]Leftover)  // see Leftovers
 	last         string            // type of the message in which the process asked to stop
 	life         *lifeContext

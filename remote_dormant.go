@@ -58,10 +58,19 @@ func (r *record) query(stamp string) turn.Query {
 }
 
 // expose notes that code has learned the PID or the name of a server with a gate.
-func (p *Self) expose() {
-	if p.hooks&hookGate != 0 {
-		p.exposed.Store(true)
+func (p *Self) expose() { p.swapExposed(true) }
+
+// swapExposed must be called without mu.
+func (p *Self) swapExposed(now bool) (was bool) {
+	if p.hooks&hookGate == 0 {
+		return false
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if r := p.ext; r != nil {
+		was, r.exposed = r.exposed, now
+	}
+	return was
 }
 
 func (c *heldCall) Deliver(to PID) {

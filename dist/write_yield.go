@@ -18,7 +18,7 @@ const (
 	// So many yields in a row may gain nothing: in a try, and after a gain.
 	probeCredit = 2
 	yieldCredit = 16
-	// After a yield of more than maxYield, there is none for yieldPause writes. On such an overloaded node, it would make
+	// After a yield of more than maxYield, there is none for yieldPause writes. On such a node, it would make
 	// heartbeats late. maxYield exceeds the 100 ms for which a CPU quota stalls a node.
 	maxYield   = 120 * time.Millisecond
 	yieldPause = 4096

@@ -159,9 +159,10 @@ func (a *activation) spawnOptions(name string) []banyan.SpawnOption {
 
 // Attach implements turn.Gate.
 func (a *activation) Attach(self *banyan.Self) {
+	pid := self.PID()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.self, a.pid = self, self.PID()
+	a.self, a.pid = self, pid
 	a.tenure.p.placed.put(a.pid, a)
 	if limit := a.d.startTimeout; limit > 0 {
 		a.after(limit, func() {
