@@ -18,9 +18,9 @@ const (
 	// So many yields in a row may gain nothing: in a try, and after a gain.
 	probeCredit = 2
 	yieldCredit = 16
-	// After a yield of more than maxYield, there is none for yieldPause writes. On such a node, it would make
-	// heartbeats late. maxYield exceeds the 100 ms for which a CPU quota stalls a node.
-	maxYield   = 120 * time.Millisecond
+	// After a yield of more than maxYield, there is none for yieldPause writes. The node is then overloaded, or stalled
+	// by a small CPU quota with the usual period of 100 ms, and its heartbeats have no time to spare.
+	maxYield   = 60 * time.Millisecond
 	yieldPause = 4096
 )
 
