@@ -34,6 +34,10 @@ const (
 	countPeriod = time.Second
 	// measureEvery applies while only a few requests are in progress.
 	measureEvery = 100 * time.Millisecond
+	// After a round of more than nearMiss, the limit does not return to where it was while the pressure lasts. A
+	// garbage collection has probably made each request several times as dear, and the next one will, too.
+	nearMiss   = 2 * pressure.MaxDelay
+	minCeiling = pressure.Burst / 2
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
@@ -54,6 +58,7 @@ type admission struct {
 	periodBegan   time.Time
 	measuredAt    time.Time // when a request last asked the gauge for a round
 	limit         pressure.Limit
+	ceiling       pressure.Limit // of limit, or 0: see nearMiss
 	// queue has a chan ticket for each waiting request. It is empty below the limit.
 	queue       list.List
 	queuedSince time.Time // when the queue was last empty
@@ -206,12 +211,26 @@ func (a *admission) adjust(r pressure.Round) {
 	now := time.Now()
 	a.rate.add(now, a.finished)
 	a.limit.Adjust(r, a.peak, a.finished)
+	a.applyCeiling(r)
 	a.advance(now)
 	a.admitQueued()
 	a.finished = 0
 	a.peak = a.active
 	if a.queue.Len() > 0 {
 		a.gauge.Measure()
+	}
+}
+
+// applyCeiling is called with mu held.
+func (a *admission) applyCeiling(r pressure.Round) {
+	switch {
+	case !r.High:
+		a.ceiling = 0
+	case r.Delay > nearMiss:
+		a.ceiling = max(pressure.Limit(a.peak)/2, minCeiling)
+	}
+	if a.ceiling > 0 {
+		a.limit = min(a.limit, a.ceiling)
 	}
 }
 

@@ -234,3 +234,23 @@ func TestAdmissionIsNotBlockedByLongPolls(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitStaysDownAfterNearMiss(t *testing.T) {
+	const before = 4 * minCeiling
+	a := &admission{limit: before}
+	saturate := func(r pressure.Round, rounds int) {
+		for range rounds {
+			a.peak, a.finished = int(a.limit), int(a.limit)
+			a.adjust(r)
+		}
+	}
+	saturate(pressure.Round{Delay: nearMiss + 1, High: true}, 1)
+	saturate(pressure.Round{High: true}, 200)
+	if a.limit != before/2 {
+		t.Errorf("under pressure the limit is %v, want %v", a.limit, before/2)
+	}
+	saturate(pressure.Round{}, 2)
+	if a.limit <= before {
+		t.Errorf("with CPU to spare the limit is only %v", a.limit)
+	}
+}
