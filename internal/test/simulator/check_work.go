@@ -3,10 +3,13 @@
 package simulator
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/workflow"
 )
 
@@ -272,7 +275,7 @@ func (a *analysis) checkDeadLetters() {
 	}
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
-		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed)
+		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed) || a.isStaleReference(l.err)
 		if !guilty && a.onlyPoison(l.failed-retries, l.failed) {
 			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}
@@ -294,4 +297,12 @@ func (a *analysis) onlyPoison(from, to Duration) bool {
 		culprits[culprit] = true
 	}
 	return len(culprits) <= 1
+}
+
+// isStaleReference reports whether an error is that of a call to one activation, which had stopped.
+func (a *analysis) isStaleReference(text string) bool {
+	return slices.ContainsFunc(a.effects, func(e *effect) bool {
+		stale := e.op.resolves() && errors.Is(e.err, banyan.ErrNotDelivered)
+		return stale && strings.Contains(text, fmt.Sprintf("call %s:", e.token))
+	})
 }
