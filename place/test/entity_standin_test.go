@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -128,6 +129,7 @@ func TestReadOfAbsentKeyStartsNoProcess(t *testing.T) {
 
 // TestReadThatNeedsItsProcessGetsOne has a type of message surprise the stand-ins, through each node.
 func TestReadThatNeedsItsProcessGetsOne(t *testing.T) {
+	needs.Time(t)
 	for _, how := range []string{"write", "title", "call", "cast", "go", "detach", "defer", "key", "id"} {
 		withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
 			const keys = 9
@@ -159,6 +161,7 @@ func TestReadThatNeedsItsProcessGetsOne(t *testing.T) {
 }
 
 func TestConstructorThatNeedsItsProcessGetsOne(t *testing.T) {
+	needs.Time(t)
 	for how, act := range map[string]func(*banyan.Self) error{
 		"post": func(self *banyan.Self) error { return place.Post(self, funds.Of("bank"), credit{Cents: 1}) },
 		"cast": func(self *banyan.Self) error { return banyan.Cast(self, funds.Of("bank"), credit{Cents: 1}) },
@@ -245,6 +248,7 @@ func TestCastDoesNotWaitForSlowRead(t *testing.T) {
 }
 
 func TestStandInReleasesKeyOfCallerThatGivesUp(t *testing.T) {
+	needs.Time(t)
 	start := func(_ *fund, self *banyan.Self) error {
 		if strings.HasPrefix(place.Key(self), "slow") {
 			pass(time.Second)
