@@ -71,7 +71,7 @@ func (s *jobSteps) Admit(ctx context.Context) (placehook.Slot, error) {
 	s.waiting = append(s.waiting, slot)
 	s.decide()
 	if !isClosed(slot.decided) {
-		slot.request = dueJob{Parcel: &queue.Parcel{Queued: store.Queued{Item: s.item}}, step: slot}
+		slot.request = dueJob{Parcel: &queue.Parcel{Queued: store.Queued{Item: s.item}, Since: time.Now()}, step: slot}
 		s.r.add(slot.request)
 	}
 	s.mu.Unlock()
