@@ -197,6 +197,10 @@ func (s *Scheduler) returned() {
 
 // mayReplace: at once while processors are idle, for the turn must be blocked; else ever more slowly.
 func (s *Scheduler) mayReplace(k *token, samples []metrics.Sample) bool {
+	if s.virtual {
+		// A tick passes only while the turn is blocked. The metrics would count goroutines outside the bubble.
+		return true
+	}
 	metrics.Read(samples)
 	if samples[0].Value.Kind() == metrics.KindUint64 && samples[1].Value.Kind() == metrics.KindUint64 &&
 		samples[0].Value.Uint64() == 0 && samples[1].Value.Uint64() <= uint64(len(s.tokens)) {

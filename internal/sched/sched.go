@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/bubble"
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -17,6 +18,8 @@ type Scheduler struct {
 	extra  *token // for quick tasks while all tokens are in long turns, see extra.go
 	turn   Turn
 	start  time.Time
+
+	virtual bool // the clock is that of testing/synctest
 
 	idle   idleStack
 	glen   atomic.Int32 // tasks in shared, for a look without the lock; written under mu
@@ -50,6 +53,7 @@ type Scheduler struct {
 func New(tokens int, turn Turn) *Scheduler {
 	goid.Prepare()
 	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{})}
+	s.virtual = bubble.Inside()
 	for i := range min(max(tokens, 1), maxTokens) {
 		k := &token{id: i}
 		s.tokens = append(s.tokens, k)

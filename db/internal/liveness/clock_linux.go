@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"time"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/bubble"
 )
 
 // bootTime is Linux's CLOCK_BOOTTIME.
@@ -14,7 +16,7 @@ const bootTime = 7
 // NewClock gives a clock that goes on while the machine sleeps, as Go's does not. It is never 0. In a bubble of
 // testing/synctest it is Go's, whose time is virtual there: leases must end in the time that everything else goes by.
 func NewClock() func() time.Duration {
-	if inBubble() {
+	if bubble.Inside() {
 		return goClock()
 	}
 	return sinceBoot
@@ -26,13 +28,4 @@ func sinceBoot() time.Duration {
 		panic("liveness: CLOCK_BOOTTIME: " + e.Error()) // Linux has it since 2.6.39
 	}
 	return time.Duration(ts.Nano())
-}
-
-// inBubble reports whether time.Now is not the system's: a bubble begins in the year 2000.
-func inBubble() bool {
-	var tv syscall.Timeval
-	if err := syscall.Gettimeofday(&tv); err != nil {
-		return false
-	}
-	return time.Since(time.Unix(tv.Unix())).Abs() > time.Hour
 }
