@@ -23,8 +23,10 @@ func (w *world) age() (found []Violation) {
 	for _, err := range append(before.failures, after.failures...) {
 		w.fail(noAnswer, []string{"after idle time"}, "%v", err)
 	}
+	outcome := newAnalysis(w, after)
 	for _, e := range w.executions[executions:] {
-		if e.op.Wait == 0 { // delayed work is not waited for if it may have been called off
+		// Delayed work is not waited for if it may have been called off.
+		if e.op.Wait == 0 && !outcome.stillRefused(e, executions) {
 			w.fail(tookEffectTwice, append(w.factsOf(e.token), "after idle time"), "%v, after all work had ended", e)
 		}
 	}
@@ -54,6 +56,13 @@ func (w *world) age() (found []Violation) {
 		}
 	}
 	return w.violations
+}
+
+// stillRefused reports whether a turn is another attempt at work that has never committed, such as one that claims a
+// taken value. After a restore, settle does not wait for such work. settled is the last id before the idle time.
+func (a *analysis) stillRefused(e *execution, settled int) bool {
+	triedBefore := a.byToken[e.token][0].id <= settled
+	return len(a.restores) > 0 && e.role == turnRole && triedBefore && len(a.turnsOf(e.token)) == 0
 }
 
 func (w *world) expires(declaration string) bool {

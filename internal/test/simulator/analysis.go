@@ -30,7 +30,7 @@ type analysis struct {
 	effectsOf   map[*execution][]*effect
 }
 
-func analyze(w *world, final *snapshot) []Violation {
+func newAnalysis(w *world, final *snapshot) *analysis {
 	a := &analysis{
 		world:       w,
 		final:       final,
@@ -43,10 +43,15 @@ func analyze(w *world, final *snapshot) []Violation {
 	for _, e := range w.effects {
 		a.effectsOf[e.by] = append(a.effectsOf[e.by], e)
 	}
+	a.findCommitted()
+	return a
+}
+
+func analyze(w *world, final *snapshot) []Violation {
+	a := newAnalysis(w, final)
 	for _, err := range final.failures {
 		a.report(noAnswer, a.faultFacts(), "%v", err)
 	}
-	a.findCommitted()
 	for _, check := range []func(){
 		a.checkCommits, a.checkChains, a.checkOnce, a.checkCharges, a.checkEffects, a.checkPostOrder, a.checkSeats,
 		a.checkRuns, a.checkRates, a.checkCron,
