@@ -33,6 +33,8 @@ type scaleResult struct {
 const (
 	clientsPerNode = 64
 	idleWindow     = 15 * time.Second
+	// startupWork covers the first scan for expired receipts, a minute after a shard has started. The next is an hour later.
+	startupWork = 75 * time.Second
 )
 
 // runScales measures all scales in turns, and prints the medians.
@@ -83,6 +85,9 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 	if err := startNodes(ctx, d, s.nodes, cfg.copies); err != nil {
 		return r, err
 	}
+	if err := pause(ctx, startupWork); err != nil {
+		return r, err
+	}
 	if err := settle(ctx, d); err != nil {
 		return r, err
 	}
@@ -91,6 +96,11 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 		return r, err
 	}
 	r.idle = 100 * (d.cpuTime() - before).Seconds() / idleWindow.Seconds() / float64(s.nodes)
+	if cfg.profileDir != "" {
+		if err := profileIdle(ctx, d, fmt.Sprintf("%s/idle%d", cfg.profileDir, s.nodes)); err != nil {
+			return r, err
+		}
+	}
 
 	w := workload{name: "scale", op: opIncrement, keys: 1000, clients: clientsPerNode * s.nodes}
 	if s.stored > 0 {
@@ -117,6 +127,17 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 	}
 	r.restart, err = d.restart(ctx)
 	return r, err
+}
+
+// profileIdle profiles a window of its own, because the profiler costs more than an idle node.
+func profileIdle(ctx context.Context, d *deployment, prefix string) error {
+	if err := startProfiles(ctx, d.addrs); err != nil {
+		return err
+	}
+	if err := pause(ctx, 2*idleWindow); err != nil {
+		return err
+	}
+	return saveProfiles(ctx, d.addrs, prefix)
 }
 
 // settle waits until replicas and shards have stopped moving, which shows in the CPU time.
