@@ -124,6 +124,7 @@ func runCast[S any, M Note[S]](p *Self, e *envelope) {
 	}
 	var err error
 	switch {
+	case e.rec.mayNeedServer && p.absent(m) != nil:
 	case e.ptr != nil && e.word[1] == hasAnnotation:
 		err = observeCast[S](p, m, (*annotatedCast[M])(e.ptr).annotation)
 	case p.node.observers.Load() != 0 && p.observes(e.rec): // of a timer, for one

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // record is all that the runtime knows of one type of message to one type of server. It is made at the first send and
@@ -33,6 +34,8 @@ type record struct {
 	annotationIn func(box unsafe.Pointer) annotation // casts only; box is an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
+	// mayNeedServer is the same for the method IfExists.
+	mayNeedServer bool
 
 	wire      atomic.Pointer[wireName]  // set by registration, nil before
 	replyFits atomic.Bool               // the reply's type can come from other nodes
@@ -244,6 +247,7 @@ func newRecord[S, M any](k unsafe.Pointer, kind recordKind) *record {
 	r.msgPtr = pointerTo[M]
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
+	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())
 	r.asType.r, r.own = r, isOwnMessage(t)
 	r.audited = t.Implements(reflect.TypeFor[audit.Request]())
 	if r.server == foreignType { // Ask and Tell stand for the term in them

@@ -144,6 +144,14 @@ func isReadOnly(rec *record, holder *envelope) (is bool) {
 	return is
 }
 
+// absent returns an error if a message is only for a server that exists, and the gate says that this one does not.
+func (p *Self) absent(message any) error { //lint:any of the user's type
+	if g := p.gate(); g != nil && turn.NeedsServer(message) {
+		return g.Absent()
+	}
+	return nil
+}
+
 // admit opens the turn of a claimed call. If the gate refuses, the caller is told that the call was not delivered.
 func (p *Self) admit(g gate, c *call, gen uint32, kept bool) bool {
 	readOnly := c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -51,6 +52,9 @@ type Node struct {
 	Started, Crashed, Killed                         int64
 	Late, Expired, Unhandled, DeadLetters, Overflows int64
 
+	// Streams is zero for a node of an earlier release.
+	Streams Streams
+
 	Links   []Link
 	Sees    []Belief
 	Alarms  []sysmon.Alarm
@@ -59,6 +63,27 @@ type Node struct {
 	// Queues, Busiest and Restarted are the first five of its processes: by messages that wait, by messages a second
 	// received, and by restarts. Only those that have any are listed, and none of Banyan's own.
 	Queues, Busiest, Restarted []Process
+}
+
+// Streams counts what is open on a node for live updates.
+type Streams struct {
+	Sockets, EventStreams int64 // of the routes of a service
+	Watchers, Followers   int64 // of states and logs
+	// Topics have Subscribers on the node, and Members have joined a presence topic on it.
+	Topics, Subscribers, Members int64
+}
+
+func streamsOf(node *banyan.Node) Streams {
+	open := live.Of(node)
+	return Streams{
+		Sockets:      open.Sockets.Load(),
+		EventStreams: open.EventStreams.Load(),
+		Watchers:     open.Watchers.Load(),
+		Followers:    open.Followers.Load(),
+		Topics:       open.Topics.Load(),
+		Subscribers:  open.Subscribers.Load(),
+		Members:      open.Members.Load(),
+	}
 }
 
 // Missing reports whether the node has not answered, and should have: one that has left, or is down, need not. Nor is
@@ -246,6 +271,7 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	if b, ok := debug.ReadBuildInfo(); ok {
 		v.Program = b.Path
 	}
+	v.Streams = streamsOf(n)
 	v.Processors, v.Goroutines = runtime.GOMAXPROCS(0), runtime.NumGoroutine()
 	m := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(m)

@@ -91,6 +91,7 @@ var (
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
 		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
 		tolerated, absentNodes, backupAge, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry,
+		httpStreams, subscriptions, topics, present,
 		serverUp, commitFailures}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
@@ -171,6 +172,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.backups(out)
 	c.clock(out)
 	c.service(out)
+	c.streams(out)
 	c.certificate(out)
 	askAll(ctx, out, c.members, c.database, c.entities, c.outbox, c.jobs, c.consumers)
 	if m := sysmon.Of(c.node); m != nil {

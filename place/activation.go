@@ -452,6 +452,7 @@ func (a *activation) finish() {
 	unsaved, lost := a.batches, a.exit.lost
 	a.mu.Unlock()
 	a.tenure.registrar.leave(a)
+	a.releaseNumbers()
 	for _, b := range unsaved {
 		a.tenure.logbook.Committed(b.Log)
 		if len(b.Items) > 0 {

@@ -35,6 +35,8 @@ type commitState struct {
 	batches         []batch   // the stages after durable that have changes besides the record, in order
 	failed          error     // a save has failed for good: nothing more is saved or released
 	sql             *sqlTurn  // nil until a turn has SQL statements
+	// reserved is the first number of a log entry that the open turn has been given, until that entry is staged.
+	reserved *store.Seq
 
 	pending   []output // of the open turn
 	queue     []output // of completed turns, in order
@@ -270,6 +272,9 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 
 // stage makes r, with changes, the next record to be saved. With mu held.
 func (a *activation) stage(r *store.Record, changes store.Changes) {
+	if len(changes.Log) > 0 {
+		a.reserved = nil
+	}
 	changes.Log = a.tenure.logbook.Stage(changes.Log, a.key, !r.Exists && (a.staged.Exists || len(changes.Log) > 0))
 	size := a.entry.Size(changes)
 	r = a.backoffs.storeIn(r, store.MaxCommit-size)

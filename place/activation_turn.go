@@ -33,6 +33,8 @@ type turnState struct {
 
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
+	// exists says that a state was stored at the start, or that a message has made one: see Absent.
+	exists bool
 	// frozen says that nothing more is saved: a turn was cut short, or the key was deleted.
 	frozen bool
 	// outlived says that record had expired when Terminate began, whose changes must not renew it.
@@ -63,6 +65,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 		return fail(err)
 	}
 	stored := *a.record
+	a.exists = stored.Exists
 	var pristine []byte
 	if a.purpose == forPrune {
 		pristine, _ = saved.fingerprint() // begin reports the error
@@ -200,6 +203,10 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		}
 	}
 	a.settleClaims()
+	if a.work().reserves {
+		a.releaseNumbers()
+	}
+	a.noteExistence()
 	a.deleting, a.saveNow = false, false
 	a.releaseWork()
 	if a.cause.Store(nil); a.visiting.Load() {
@@ -212,7 +219,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 func (w *turnWork) turnFailed(err error) {
 	a := w.a
 	a.tenure.p.warnOfFlattened(a.name, err)
-	w.staysDirty = a.dirty && a.d.saving == onChange && w.changes.Empty() && classify(err).Temporary
+	w.staysDirty = w.absent || a.dirty && a.d.saving == onChange && w.changes.Empty() && classify(err).Temporary
 	if c := a.cause.Load(); c != nil {
 		c.failed(err)
 	}

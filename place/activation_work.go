@@ -15,12 +15,15 @@ type turnWork struct {
 	changes   store.Changes // that have not been staged
 	itemsSize int           // of the posts, jobs, log entries and statements among them
 	castsSize int           // of the casts that are held
+	numbered  int           // log entries among the changes that have their numbers
+	reserves  bool          // it may have set commitState.reserved
 
 	writingCall string // its type, if it is a user's call and not read-only
 	attempt     int    // at its post or reminder
 	turnID      string // "" until TurnID needs one
 	refused     error  // a post or job failed, so the turn must
 	atomic      bool   // it rolls back on an error, also with Saved
+	absent      bool   // its message was not handled, because the entity does not exist
 	restart     bool   // its handler panicked, so unsaved fields may be inconsistent
 	// staysDirty says that the turn has failed temporarily. It saves only changes of its own, because the error of a
 	// turn with an effect is stored, and a retry would get it again.
@@ -62,7 +65,7 @@ func (w *turnWork) attemptNumber() int {
 // takeChanges returns the changes, and forgets them.
 func (w *turnWork) takeChanges() store.Changes {
 	changes := w.changes
-	w.changes, w.itemsSize = store.Changes{}, 0
+	w.changes, w.itemsSize, w.numbered = store.Changes{}, 0, 0
 	return changes
 }
 
@@ -73,11 +76,6 @@ func (w *turnWork) fits(size int) bool { return w.itemsSize+size <= maxTurnItems
 func (w *turnWork) addItems(size int, items ...store.Queued) {
 	w.changes.Items = append(w.changes.Items, items...)
 	w.itemsSize += size
-}
-
-func (w *turnWork) addLogEntry(e store.LogEntry) {
-	w.changes.Log = append(w.changes.Log, e)
-	w.itemsSize += e.Size()
 }
 
 func (w *turnWork) addReceipts(receipts ...store.Receipt) {

@@ -23,6 +23,8 @@ func init() { // they may get fields
 
 // DeadLetter is a post, a job or a reminder that has failed for good: see [MaxAttempts]. It is kept until it is retried
 // or discarded. A post or reminder among them has not taken effect. A reminder has its entity as From and To.
+//
+// An entry of a log that holds up its key in a consumer is one too: see [KeyLog.Consume]. Its JSON has the cursor.
 type DeadLetter struct {
 	ID   string // for RetryDeadLetter and DiscardDeadLetter
 	From string // the sender, such as "wallet:ann"; "" for a post from outside
@@ -137,10 +139,13 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	default:
 		err = p.db.Update(ctx, func(tx *db.Tx) error {
 			letter, err := p.store.Resolve(tx, l.Address, l.ID, retry)
-			if err == nil && !retry {
-				err = checkDiscardable(letter)
+			if err != nil || retry {
+				return err
 			}
-			return err
+			if skip, ofConsumer := skipOf(letter); ofConsumer {
+				return p.store.Post(tx, l.Address, p.office.nextTime(), skip)
+			}
+			return checkDiscardable(letter)
 		})
 	}
 	if err != nil {
@@ -166,7 +171,8 @@ func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	return notStarted(err)
 }
 
-// DiscardDeadLetter deletes a dead letter. It returns [ErrProtected] for a post between two workflow runs.
+// DiscardDeadLetter deletes a dead letter. A consumer then skips its entry. It returns [ErrProtected] for a post between
+// two workflow runs.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

@@ -35,6 +35,10 @@ type entityKind struct {
 //
 // Messages come from other nodes, too: register each with banyan.RegisterCall or banyan.RegisterCast when the program
 // starts. A node logs a warning for a message that could not cross nodes, even if it runs alone.
+//
+// A message with the method IfExists() bool that returns true is handled only if a state is stored for its key, so it
+// cannot bring a deleted entity back. Otherwise a call fails with [ErrNoEntity], and a cast or a post, such as the
+// [Reply] of a job, is dropped.
 func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Kind[S] {
 	d := declare(name, append([]Option{option{"", func(d *declaration) { d.shards, d.startTimeout = defaultShards, defaultStartTimeout }}}, opts...))
 	k := &entityKind{d: d.withConstructor(constructorOf(start)), leftover: banyan.NewLeftover[S]}

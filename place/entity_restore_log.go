@@ -35,14 +35,19 @@ func logEnds(entries []store.LogEntry) (ends []store.LogEntry) {
 	return ends
 }
 
-// compareLogs reports whether the logs of a key lack entries of the backup, and whether they have later ones.
+// compareLogs reports whether the logs of a key lack entries of the backup, and whether they have later entries or edits.
 func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.LogEntry) (missing, later bool, _ error) {
-	for _, log := range l.kind.d.logs {
-		var end store.LogEntry
-		if i := slices.IndexFunc(ends, func(e store.LogEntry) bool { return e.Log == log.name }); i >= 0 {
+	endOf := func(log string) (end store.LogEntry) {
+		if i := slices.IndexFunc(ends, func(e store.LogEntry) bool { return e.Log == log }); i >= 0 {
 			end = ends[i]
 		}
-		after, err := l.log(ctx, store.LogQuery{Log: log.name, Key: key, From: end.Seq, Limit: 1})
+		end.Seq = logs.Rekeyed(end.Seq, l.kind.d.name, end.Base(), key)
+		return end
+	}
+	for _, log := range l.kind.d.logs {
+		end := endOf(log.name)
+		newest := max(end.Seq, endOf(store.EditsOf(log.name)).Seq)
+		after, err := l.log(ctx, store.LogQuery{Log: log.name, Key: key, From: newest, Limit: 1, Edits: true})
 		if err != nil {
 			return false, false, err
 		}
@@ -50,13 +55,36 @@ func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.Lo
 		if end.Seq == "" || log.keep > 0 && l.p.clock.Until(end.At) < -log.keep {
 			continue
 		}
-		upTo, err := l.log(ctx, store.LogQuery{Log: log.name, Key: key, From: end.Seq + "\x00", Backward: true, Limit: 1})
+		had, err := l.hasHad(ctx, log.name, key, end.Seq)
 		if err != nil {
 			return false, false, err
 		}
-		missing = missing || len(upTo.Entries) == 0 || upTo.Entries[0].Seq != end.Seq
+		missing = missing || !had
 	}
 	return missing, later, nil
+}
+
+// hasHad reports whether the log of a key has an entry, or a turn has deleted that. A restore must not bring back what a
+// user has erased from a log that still exists.
+func (l *localKind) hasHad(ctx context.Context, log, key string, number store.Seq) (bool, error) {
+	page, err := l.log(ctx, store.LogQuery{Log: log, Key: key, From: number + "\x00", Backward: true, Limit: 1})
+	if err != nil || len(page.Entries) > 0 && page.Entries[0].Seq == number {
+		return err == nil, err
+	}
+	for q := (store.LogQuery{Log: store.EditsOf(log), Key: key, From: number, Limit: maxPageRows}); ; {
+		if page, err = l.log(ctx, q); err != nil {
+			return false, err
+		}
+		for _, e := range page.Entries {
+			if _, target := e.Edit(); target == number {
+				return true, nil
+			}
+			q.From = e.Seq
+		}
+		if !page.More {
+			return false, nil
+		}
+	}
 }
 
 // lostLogMeanwhile reports whether a deletion has come between the comparison of the logs and the restore of the state.

@@ -44,6 +44,10 @@ var (
 	ErrTaken = errors.New("the value is taken")
 	// ErrInvalidPage is returned for a page of a log or an index whose cursor or limit is invalid.
 	ErrInvalidPage = errors.New("invalid page")
+	// ErrNoEntry is returned for the cursor of a log entry that has been deleted or has expired.
+	ErrNoEntry = errors.New("no such entry")
+	// ErrNoEntity is the error of a call whose message is only for an entity that exists: see [Entities].
+	ErrNoEntity = errors.New("no such entity")
 	// ErrChanged is returned by [Remote.Set] if the entity does not have the expected version.
 	ErrChanged = errors.New("the stored state is not the expected one")
 	// ErrInvalidState is returned by [Remote.Set] for JSON that does not fit the type of the state.

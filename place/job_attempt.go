@@ -47,6 +47,7 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	}
 	run := queue.Run{ID: p.Run, Node: banyan.Atom(p.RunOn), Began: time.Now()}
 	if run.ID != "" {
+		r.checkInherited(p, run)
 		r.follow(p, run)
 		return
 	}

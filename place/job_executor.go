@@ -72,7 +72,7 @@ const (
 	runRunning
 	runSucceeded
 	runFailed
-	runInterrupted // by a drain or the loss of its shard, or it has yielded
+	runInterrupted // by a drain, the loss of its shard or its cancellation, or it has yielded
 )
 
 const (

@@ -22,9 +22,10 @@ type jobOptions struct {
 	concurrency    int
 	limits         permit.Limits
 	// These take the stored argument. They are nil unless the option is given.
-	tenant    func(arg []byte) (string, error)
-	onFailure func(ctx context.Context, arg []byte, cause error) (store.Item, error)
-	args      []reflect.Type // that they expect
+	tenant        func(arg []byte) (string, error)
+	onFailure     func(ctx context.Context, arg []byte, cause error) (store.Item, error)
+	args          []reflect.Type // that they expect
+	interruptible bool
 	// runsSteps is set for the job of a workflow. It stores its own end, so a repeat does nothing.
 	runsSteps bool
 }
@@ -45,6 +46,13 @@ func JobTimeout(d time.Duration) Option {
 // then canceled, and another node runs it again. That does not count as a failure. The default is five seconds.
 func Grace(d time.Duration) Option {
 	return option{"Grace", func(decl *declaration) { decl.job.grace = d }}
+}
+
+// Interruptible applies to a job type. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or [Named],
+// its context is canceled too. The error that it then returns is no failure, and [OnFailure] is not called. If it returns
+// nil, its [Reply] is still posted.
+func Interruptible() Option {
+	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }
 
 // Concurrency limits how many jobs of a type run at a time on each node. The default is 16.

@@ -254,6 +254,8 @@ func (internals) SplitStepOptions(opts []Option) (placehook.StepOptions, Option)
 		Key:       d.job.tenant,
 		PerKey:    d.job.limits.PerKey,
 		OnFailure: d.job.onFailure != nil,
+
+		Interruptible: d.job.interruptible,
 	}
 	if forSteps.Key != nil {
 		forSteps.KeyArg = d.job.args[len(d.job.args)-1]

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/logs"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -25,17 +24,22 @@ func (c *consumer) placed() *declaration { return c.d }
 
 // Consume declares a consumer of the entries of all keys. Give the result to [Start] or service.Main.
 //
-// Each node calls run with batches of up to 1,000 entries of the shards that it holds, one batch at a time. The entries
-// of a key come in order, at least once: after a crash or a move, the latest may come again. The context is canceled
-// then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a late write.
-// If run fails or panics, it gets the entries again after a pause, without limit.
+// Each node calls run with batches of up to 1,000 entries and edits of the shards that it holds, one batch at a time.
+// Those of a key come in order, at least once: after a crash or a move, the latest may come again. The context is
+// canceled then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a late
+// write.
 //
-// Nothing is skipped, and no entry is deleted before run has had it, not even with its entity.
+// If run fails or panics, the batch is halved, down to one entry. That entry then holds up only its key, and is retried
+// with exponential backoff. After 20 attempts it is also listed as a [DeadLetter], until it succeeds. If its error is
+// [Permanent], or it keeps killing nodes, it waits for an operator to retry the letter, or to discard it, which skips the
+// entry. [RetryAfter] pauses the consumer on its node. [Remote.PauseJobs] takes the name with the prefix "consumer/".
+//
+// No entry is deleted before run has had it, not even with its entity, except by [KeyLog.Delete].
 //
 // The name is stored. A consumer with a new name starts from the oldest entry.
 func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []Logged[T]) error) Placed {
 	return &consumer{declare(name, nil), k.l, func(ctx context.Context, r reader, entries []store.LogEntry) error {
-		batch, err := k.decode(r, entries)
+		batch, err := k.decodeAll(ctx, r, entries)
 		if err != nil {
 			return err
 		}
@@ -48,13 +52,7 @@ func (p *Placer) logsOf(d *declaration) *logs.Kind {
 	for _, l := range d.logs {
 		keep[l.name] = l.keep
 	}
-	resumed := func(ctx context.Context) bool { return p.office.pauses.await(ctx, AllWork) }
-	return &logs.Kind{Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Resumed: resumed, Retry: retryBatch}
-}
-
-func retryBatch(consumer string, failures int, err error) (time.Duration, string) {
-	s := setbackOf(err)
-	return max(s.After, queue.Jitter(backoff(failures, queue.FirstRetry, 30*time.Second), consumer, failures)), s.Text
+	return &logs.Kind{Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Scheduler: consumerScheduler{p.office, d.name}}
 }
 
 // addConsumers attaches the consumers that Start was given to their kinds.
@@ -76,6 +74,7 @@ func (p *Placer) addConsumers(placed []Placed) error {
 		}
 		l := p.kinds[c.log.kinds[i]]
 		f := l.logs.AddFeeder(id, func(ctx context.Context, batch []store.LogEntry) error { return c.run(ctx, l, batch) })
+		p.office.declareConsumerJob(id.Name)
 		p.office.spawn(func() { f.Run(p.office.context) })
 	}
 	return nil
@@ -85,5 +84,7 @@ func (p *Placer) addConsumers(placed []Placed) error {
 type ConsumerStats struct {
 	Kind, Log, Name string
 	Lag             time.Duration // the age of the oldest entry that it has not had
-	Error           string        // if its last batch has failed
+	Error           string        // of its last batch, or else of the oldest entry that holds up a key
+	Held            int           // keys that wait behind an entry that has failed
+	Paused          bool
 }

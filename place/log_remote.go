@@ -33,7 +33,7 @@ func (m logQuery) Call(s *remoteServer, self *banyan.Self) (store.LogPage, error
 		if i < 0 {
 			return page, unknownKindError(fmt.Sprintf("%q has no log %q on %s; its logs are %q", m.Kind, m.Query.Log, s.p.node.Name(), l.logNames()))
 		}
-		if err := errors.Join(checkKey(m.Kind, m.Query.Key), checkLogCursor(string(m.Query.From)), checkLimit(m.Query.Limit)); err != nil {
+		if err := errors.Join(checkKey(m.Kind, m.Query.Key), checkLogCursor(m.Kind, m.Query.Log, m.Query.Key, string(m.Query.From)), checkLimit(m.Query.Limit)); err != nil {
 			return page, err
 		}
 		page, err = l.log(ctx, m.Query)
@@ -46,10 +46,13 @@ func (m logQuery) Call(s *remoteServer, self *banyan.Self) (store.LogPage, error
 
 // Log is [KeyLog.Page] for a log that the node has declared. The entries are as they are stored, in JSON.
 func (r Remote) Log(ctx context.Context, kind, log, key, cursor string, limit int, order Order) (page []Logged[json.RawMessage], next string, err error) {
-	q := store.LogQuery{Log: log, Key: key, From: store.Seq(cursor), Backward: order == Newest, Limit: limit}
+	q := store.LogQuery{Log: log, Key: key, From: store.Seq(cursor), Backward: order == Newest, Limit: limit, Verify: true}
 	found, err := banyan.Call(ctx, r.at, logQuery{kind, q, true})
+	if found.Foreign {
+		return nil, "", errForeignCursor
+	}
 	for _, e := range found.Entries {
-		if page = append(page, Logged[json.RawMessage]{e.Key, string(e.Seq), micro(e.At).UTC(), e.Data}); found.More {
+		if page = append(page, Logged[json.RawMessage]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Entry: e.Data}); found.More {
 			next = string(e.Seq)
 		}
 	}
@@ -86,8 +89,8 @@ type consumersQuery struct{}
 func (consumersQuery) Call(s *remoteServer, _ *banyan.Self) (list []ConsumerStats, _ error) {
 	for _, l := range s.p.kinds {
 		for _, f := range l.logs.Feeders {
-			lag, failure := f.Stats()
-			list = append(list, ConsumerStats{l.logs.Name, f.ID.Log, f.ID.Name, lag, failure})
+			stats, paused := f.Stats(), s.p.office.pauses.has(consumerJob(f.ID.Name))
+			list = append(list, ConsumerStats{l.logs.Name, f.ID.Log, f.ID.Name, stats.Lag, stats.Failure, stats.Held, paused})
 		}
 	}
 	slices.SortFunc(list, func(a, b ConsumerStats) int {

@@ -28,7 +28,8 @@ func init() { // they may get fields
 const AllWork = "*"
 
 // PauseJobs stops all nodes from starting jobs of a type, or [AllWork], also after a restart. Running work finishes,
-// and work can still be added. A node that misses the announcement follows within five seconds.
+// and work can still be added. The type of a consumer is "consumer/" and its name. A node that misses the
+// announcement follows within five seconds.
 func (r Remote) PauseJobs(ctx context.Context, name string) error {
 	_, err := banyan.Call(ctx, r.at, pauseJobs{name, true})
 	return notStarted(err)

@@ -310,7 +310,7 @@ func (p *Placer) postIn(tx *db.Tx, to target, item store.Item) error {
 
 // Cancel cancels what the calling process has scheduled under a name: a job or a post with [Named], and a reminder.
 // That commits with the turn. It is no error if there is none. A job that is running, or a post that is being
-// delivered, is not interrupted, but it is not retried.
+// delivered, is not retried. It is not interrupted either, unless the job is [Interruptible].
 func Cancel(self *banyan.Self, name string) error {
 	a, err := writingTurn(self)
 	if err == nil && !a.d.saving.gated() {

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -83,6 +84,9 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 			return err
 		}
 		note := l.Note.(banyan.Note[S])
+		if turn.NeedsServer(note) && a.Absent() != nil {
+			return nil
+		}
 		if carry.Users.Load() == 0 {
 			return note.Cast(state, self)
 		}

@@ -42,6 +42,9 @@ type storedType struct {
 	earlier []codec.Schema
 }
 
+var errRestoreNotCalled = errors.New("its Restore method would not be called before fields are dropped: declare it as " +
+	"Restore(version int, data []byte) error, or give it another name")
+
 // checkState returns what a declaration stores of a state of type t, or why it cannot be saved. Whatever an earlier
 // release accepted but does not read back equal is refused for Transactional, and otherwise passed to warn.
 func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(error)) (s *storedType, err error) {
@@ -65,8 +68,7 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 		return nil, err
 	}
 	if _, named := t.MethodByName("Restore"); named && !s.restores && len(s.dropped) > 0 {
-		return nil, errors.New("its Restore method would not be called before fields are dropped: declare it as " +
-			"Restore(version int, data []byte) error, or give it another name")
+		return nil, errRestoreNotCalled
 	}
 	if err := d.tolerate(slices.Concat(s.typ.Lossy, s.typ.Unregistered()), warn); err != nil {
 		return nil, err

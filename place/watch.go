@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 //   - listen asks the node of the key's shard to answer when the key may have changed: see watch_shard.go. Each answer,
 //     and every failure, causes a read.
-//   - run reads the committed state from the database, and publishes it if it differs from the last.
+//   - run reads the committed state, or the new entries of a log, from the database, and publishes what has changed.
 //
 // So a notification carries no data, and losing one delays a watcher by watchPoll at most.
 
@@ -41,7 +42,7 @@ func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 			err = checkKey(k.d.name, key)
 		}
 		if err == nil {
-			err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, func(v *version) bool {
+			err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, &stateSource{r: r, key: key}, func(v *version) bool {
 				state, _ = v.state.(S)
 				return yield(state, nil)
 			})
@@ -87,9 +88,10 @@ type subscriptions struct {
 type subscription struct {
 	watchedID
 	r      reader
+	source source // only run uses it
 	cancel context.CancelFunc
 	work   sync.WaitGroup
-	joined chan struct{} // has room for one
+	joined chan struct{} // asks for a read; has room for one
 
 	current atomic.Pointer[version]
 
@@ -98,9 +100,36 @@ type subscription struct {
 	reads    uint64 // that have begun
 }
 
+// source is what a subscription reads.
+type source interface {
+	// read returns nil if nothing has changed since the last call. more asks for another call.
+	read(ctx context.Context) (_ *version, more bool, _ error)
+}
+
+// stateSource is the source of a subscription to a state.
+type stateSource struct {
+	r    reader
+	key  string
+	last *storedState // nil before the first read
+}
+
+func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error) {
+	stored, err := persist(ctx, func(ctx context.Context) (storedState, error) { return s.r.peek(ctx, s.key) })
+	last := s.last
+	if err != nil || last != nil && last.Exists == stored.Exists && last.Version == stored.Version && bytes.Equal(last.Data, stored.Data) {
+		return nil, false, err
+	}
+	s.last = &stored
+	var decoded decodedState
+	if stored.Exists {
+		decoded, err = s.r.decode(ctx, stored)
+	}
+	return &version{state: decoded.value}, false, err
+}
+
 // version is a published state, or the error that ends the subscription.
 type version struct {
-	state any //lint:any of the declaration's type; nil if nothing is stored
+	state any //lint:any of the declaration's type, or a *logs.Window; nil if nothing is stored
 	err   error
 }
 
@@ -116,10 +145,17 @@ func (w *watcher) signal() {
 	pace.Poke(w.wake)
 }
 
-// watch calls yield until that returns false, or until there is an error.
-func (all *subscriptions) watch(ctx context.Context, r reader, id watchedID, yield func(*version) bool) error {
-	s, w := all.join(r, id)
+// watch calls yield until that returns false, or until there is an error. Only the source of the first watcher is used.
+func (all *subscriptions) watch(ctx context.Context, r reader, id watchedID, from source, yield func(*version) bool) error {
+	s, w := all.join(r, id, from)
 	defer all.leave(s, w)
+	counts := live.Of(banyan.NodeOf(all.life))
+	count := &counts.Watchers
+	if id.log != "" {
+		count = &counts.Followers
+	}
+	count.Add(1)
+	defer count.Add(-1)
 	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { w.canceled.Store(true); w.signal() })()
@@ -135,13 +171,13 @@ func (all *subscriptions) watch(ctx context.Context, r reader, id watchedID, yie
 	}
 }
 
-func (all *subscriptions) join(r reader, id watchedID) (*subscription, *watcher) {
+func (all *subscriptions) join(r reader, id watchedID, from source) (*subscription, *watcher) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	s := all.keys[id]
 	if s == nil {
 		ctx, cancel := context.WithCancel(all.life)
-		s = &subscription{watchedID: id, r: r, cancel: cancel, joined: make(chan struct{}, 1)}
+		s = &subscription{watchedID: id, r: r, source: from, cancel: cancel, joined: make(chan struct{}, 1)}
 		if all.keys == nil {
 			all.keys = map[watchedID]*subscription{}
 		}
@@ -191,7 +227,6 @@ func (all *subscriptions) fail(s *subscription, err error) {
 
 // run returns why the subscription ends.
 func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-chan struct{}) error {
-	var last *storedState
 	var due []*watcher
 	for {
 		select {
@@ -204,17 +239,16 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		s.reads++
 		all.mu.Unlock()
 		began := time.Now()
-		stored, err := persist(ctx, func(ctx context.Context) (storedState, error) { return s.r.peek(ctx, s.key) })
-		var decoded decodedState
-		differs := last == nil || last.Exists != stored.Exists || last.Version != stored.Version || !bytes.Equal(last.Data, stored.Data)
-		if err == nil && differs && stored.Exists {
-			decoded, err = s.r.decode(ctx, stored)
-		}
-		if last = &stored; err != nil {
+		next, more, err := s.source.read(ctx)
+		if err != nil {
 			return err
 		}
+		differs := next != nil
 		if differs {
-			s.current.Store(&version{state: decoded.value})
+			s.current.Store(next)
+		}
+		if more {
+			pace.Poke(s.joined)
 		}
 		due = due[:0]
 		all.mu.Lock()

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/live"
 )
 
 const (
@@ -36,7 +37,8 @@ const (
 var brokers sync.Map
 
 type broker struct {
-	node *banyan.Node
+	node   *banyan.Node
+	counts *live.Counts
 	// started is not a sync.Once, because handlers that wait for a mutex keep the workers that the start needs.
 	started banyan.Latch
 	ref     banyan.Ref[*broker] // valid once started
@@ -86,7 +88,7 @@ func brokerFor(ctx context.Context, k key) (*broker, error) {
 	v, ok := brokers.Load(node)
 	if !ok {
 		v, ok = brokers.LoadOrStore(node, &broker{
-			node: node, done: make(chan struct{}), monitored: map[banyan.PID]bool{}, local: map[uint64]*entry{},
+			node: node, counts: live.Of(node), done: make(chan struct{}), monitored: map[banyan.PID]bool{}, local: map[uint64]*entry{},
 			topics: map[key]*topic{}, rosters: map[key]*roster{}, peers: map[banyan.Atom]*peer{},
 		})
 	}

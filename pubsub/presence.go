@@ -206,6 +206,7 @@ func (b *broker) join(e *entry) error {
 		return fmt.Errorf("%w: this node has %d members", ErrLimit, maxMembers)
 	}
 	b.joined++
+	b.counts.Members.Add(1)
 	b.announce(e)
 	b.addMember(b.node.Name(), e)
 	return nil
@@ -216,6 +217,7 @@ func (b *broker) leave(e *entry) {
 	defer b.mu.Unlock()
 	if b.local[e.ID] != nil {
 		b.joined--
+		b.counts.Members.Add(-1)
 		b.withdraw(e)
 		b.removeMember(e)
 	}

@@ -209,7 +209,9 @@ func (b *broker) subscribe(k key) (*cursor, error) {
 		t = &topic{entry: &entry{Key: k}}
 		b.topics[k] = t
 		b.announce(t.entry)
+		b.counts.Topics.Add(1)
 	}
+	b.counts.Subscribers.Add(1)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.subscribers++
@@ -282,7 +284,9 @@ func (c *cursor) close() {
 		t.log[i].unread--
 	}
 	t.trim()
+	b.counts.Subscribers.Add(-1)
 	if t.subscribers--; t.subscribers == 0 {
+		b.counts.Topics.Add(-1)
 		delete(b.topics, t.entry.Key)
 		b.withdraw(t.entry)
 	}

@@ -107,7 +107,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 		"the `time` after which an idle connection is closed; 0 for never")
 	f.DurationVar(&c.queueTimeout, "http-queue-timeout", defaultQueueTimeout,
 		"the `time` that a request may wait while the node is short of CPU; 0 to refuse it at once")
-	f.DurationVar(&c.stopTimeout, "http-stop-timeout", 5*time.Second, "the `time` that requests get to finish after the drain")
+	f.DurationVar(&c.stopTimeout, "http-stop-timeout", defaultStopTimeout, "the `time` over which streams are closed, and that requests get after the drain")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to hand over its work; 0 if all nodes stop at once")
 
 	f.StringVar(&c.admin, "admin", "", "a listen `address` for metrics, health, pprof and the observer")

@@ -46,7 +46,15 @@ func consumerReadings(consumers []place.ConsumerStats, limit time.Duration) (lis
 			Text: fmt.Sprintf("consumer %q of log %q of %q is %v behind", c.Name, c.Log, c.Kind, c.Lag.Round(time.Second)),
 			Advice: "It is slower than entries are appended, or is new and reads the old entries first. " +
 				`"banyan entity consumers" shows whether it is catching up.`}
-		if c.Error != "" {
+		switch {
+		case c.Paused:
+			r.Text += "; it is paused"
+			r.Advice = fmt.Sprintf(`Resume it with "banyan job resume consumer/%s", or with --all.`, c.Name)
+		case c.Held > 0:
+			r.Text += fmt.Sprintf("; %d of its keys wait behind an entry that has failed: %.300s", c.Held, c.Error)
+			r.Advice = `Fix the cause of the error. "banyan dead ls" lists the entries that keep failing, ` +
+				`and "banyan dead discard" skips one.`
+		case c.Error != "":
 			r.Text += fmt.Sprintf("; its last batch failed: %.300s", c.Error)
 			r.Advice = "The batch is retried until it succeeds, and later entries wait. Fix the cause of the error."
 		}

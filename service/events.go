@@ -9,21 +9,19 @@ import (
 	"time"
 )
 
-// endingKey is where a request's context has the channel that is closed when the service is told to end.
-type endingKey struct{}
-
 const (
 	quietTime = 15 * time.Second // proxies close what is silent for longer
 	writeTime = 10 * time.Second // a reader who takes nothing for so long has gone
 )
 
 // Events answers with server-sent events, which a page reads by EventSource: each value that comes from news, as
-// JSON. It returns when news is closed, when the reader has gone, and when the service is told to end. A browser then
-// connects again.
+// JSON. It returns when news is closed, when the reader has gone, and when the node drains: see [UntilDrain]. A browser
+// then connects again.
 //
 //	mux.HandleFunc("GET /prices", func(w http.ResponseWriter, r *http.Request) { service.Events(w, r, prices) })
 func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
-	ending, _ := r.Context().Value(endingKey{}).(chan struct{})
+	ctx, cancel := UntilDrain(r.Context())
+	defer cancel()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would hold the events back
@@ -49,9 +47,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			text = "data: " + string(data) + "\n\n"
 		case <-silent.C:
 			text = ":\n\n"
-		case <-r.Context().Done():
-			return
-		case <-ending:
+		case <-ctx.Done():
 			return
 		}
 	}

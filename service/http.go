@@ -17,13 +17,15 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
+	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/introspect/storage"
 )
 
 const (
-	headerTimeout = 10 * time.Second
+	headerTimeout      = 10 * time.Second
+	defaultStopTimeout = 5 * time.Second
 	// handlerExitTime is how long a handler may take to return after its connection was closed at shutdown.
 	handlerExitTime = time.Second
 )
@@ -81,7 +83,7 @@ func (s *Service) stopper(srv server, timeout time.Duration) func() error {
 
 // handler serves the health endpoints, and the routes once the service is ready.
 func (s *Service) handler(l httpLimits) http.Handler {
-	mux, recorder := http.NewServeMux(), latency.Of(s.Node)
+	mux, recorder, counts := http.NewServeMux(), latency.Of(s.Node), live.Of(s.Node)
 	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
 	mux.Handle("/", s.countResponses(func(w http.ResponseWriter, r *http.Request) {
 		if !s.ready.Load() {
@@ -94,11 +96,13 @@ func (s *Service) handler(l httpLimits) http.Handler {
 			return
 		}
 		defer x.leave()
+		x.counts = counts
+		defer x.endStream()
 		s.handlers.Add(1)
 		defer s.handlers.Add(-1)
 		r.Pattern = "" // the program's mux sets its own
 		s.routes.ServeHTTP(w, r)
-		if r.Header.Get("Upgrade") == "" && !strings.HasPrefix(w.Header().Get("Content-Type"), "text/event-stream") {
+		if r.Header.Get("Upgrade") == "" && !isEventStream(w.Header()) {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}
 	}))
@@ -126,9 +130,9 @@ func (s *Service) healthOptions() health.Options {
 		}}}
 }
 
-// requestContext adds the node and the shutdown signal for Events to ctx.
+// requestContext adds the node and its streams to ctx.
 func (s *Service) requestContext(ctx context.Context) context.Context {
-	return context.WithValue(s.Node.Context(ctx), endingKey{}, s.ending)
+	return context.WithValue(s.Node.Context(ctx), streamsKey{}, &s.streams)
 }
 
 // errStarting: the message was not delivered, and may be sent again.

@@ -35,6 +35,10 @@ func (p *parts) newInstance(s *Service) *instance {
 func (in *instance) startProcesses(ctx context.Context) (err error) {
 	s := in.s
 	setDependency(s.Node, s.DB)
+	s.Cluster.OnDrain(func(ctx context.Context) error { // it is registered first, so it runs last
+		s.streams.drain(ctx)
+		return nil
+	})
 	for _, step := range in.parts.setups {
 		if err := step.run(ctx, in); err != nil {
 			return err
@@ -93,6 +97,7 @@ type testInstance struct{ *instance }
 func (p *parts) newTestInstance(s *Service, placed []place.Placed) servicehook.Instance {
 	build := *p
 	build.placed, s.ending = placed, make(chan struct{})
+	s.streams.longest = defaultStopTimeout
 	return testInstance{build.newInstance(s)}
 }
 
@@ -114,6 +119,6 @@ func (in testInstance) Handler() http.Handler {
 }
 
 func (in testInstance) Exited() <-chan struct{} { return in.exited }
-func (in testInstance) BeginShutdown()          { close(in.s.ending) }
+func (in testInstance) BeginShutdown()          { in.s.beginShutdown() }
 func (in testInstance) Stop() error             { return in.stop() }
 func (in testInstance) Release()                { dependencies.Delete(in.s.Node) }

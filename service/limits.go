@@ -11,9 +11,12 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/live"
 )
 
 // httpLimits bound what a client can make a server hold. Zero means no limit.
@@ -58,6 +61,9 @@ type exchange struct {
 	admission *admission
 	ticket    atomic.Uint64
 	abandoned bool // the client had hung up before the handler began
+	// counts is nil unless a route of the program has the request. counted is the one among them that includes it.
+	counts  *live.Counts
+	counted atomic.Pointer[atomic.Int64]
 
 	mu      sync.Mutex // a handler may leave a goroutine behind, as http.TimeoutHandler does
 	maxBody int64
@@ -159,8 +165,31 @@ func (x *exchange) leave() {
 	}
 }
 
+// notCounted is in exchange.counted once the handler has returned.
+var notCounted atomic.Int64
+
+// beginStream counts the request as a socket or an event stream, until endStream.
+func (x *exchange) beginStream(count *atomic.Int64) {
+	if x.counted.CompareAndSwap(nil, count) {
+		count.Add(1)
+	}
+}
+
+func (x *exchange) endStream() {
+	if count := x.counted.Swap(&notCounted); count != nil {
+		count.Add(-1)
+	}
+}
+
+func isEventStream(h http.Header) bool {
+	return strings.HasPrefix(h.Get("Content-Type"), "text/event-stream")
+}
+
 func (x *exchange) FlushError() error {
 	x.leave()
+	if x.counts != nil && x.counted.Load() == nil && isEventStream(x.Header()) {
+		x.beginStream(&x.counts.EventStreams)
+	}
 	x.status.CompareAndSwap(0, http.StatusOK)
 	x.beforeWrite()
 	defer x.afterWrite()
@@ -172,6 +201,9 @@ func (x *exchange) Flush() { _ = x.FlushError() }
 func (x *exchange) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	x.leave()
 	x.lift()
+	if x.counts != nil {
+		x.beginStream(&x.counts.Sockets)
+	}
 	x.status.CompareAndSwap(0, http.StatusSwitchingProtocols)
 	return x.conn.Hijack()
 }

@@ -111,6 +111,10 @@ func refusal(err error, v failure.Verdict) (outcome, bool) {
 		status, text = http.StatusBadRequest, "invalid key: use 1 to 200 bytes of UTF-8"
 	case errors.Is(err, place.ErrTaken):
 		status, text = http.StatusConflict, cmp.Or(takenText.FindString(err.Error()), place.ErrTaken.Error())
+	case errors.Is(err, place.ErrNoEntity):
+		status, text = http.StatusNotFound, place.ErrNoEntity.Error()
+	case errors.Is(err, place.ErrNoEntry):
+		status, text = http.StatusNotFound, place.ErrNoEntry.Error()
 	case errors.Is(err, workflow.ErrNotFound):
 		status, text = http.StatusNotFound, workflow.ErrNotFound.Error()
 	case errors.Is(err, workflow.ErrFinished):

@@ -41,6 +41,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	s := &Service{ending: make(chan struct{})}
+	s.streams.longest = c.stopTimeout
 	ctx, stopWatching := s.watchSignals(ctx, c.drain, p.signals, p.systemd)
 	defer stopWatching()
 
@@ -254,7 +255,7 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 		case <-parent.Done():
 		case <-came:
 		}
-		close(s.ending)
+		s.beginShutdown()
 		_ = systemd.send("STOPPING=1\nSTATUS=draining") // it sees the exit anyway
 		if s.ready.Load() {
 			s.drain(s.Node.Context(life), grace, came)
@@ -263,12 +264,16 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 	return life, stop
 }
 
+func (s *Service) beginShutdown() {
+	close(s.ending)
+	s.streams.stop()
+}
+
 func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan os.Signal) {
 	dbHooks.SetStopping(s.DB, true) // nodes that stop together wait for each other, also without a drain
-	if grace == 0 || s.alone() {
+	if grace == 0 {
 		return
 	}
-	logqueue.Of(s.Node).Info("draining", "grace", grace)
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	go func() {
@@ -279,6 +284,11 @@ func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan o
 		case <-ctx.Done():
 		}
 	}()
+	if s.alone() {
+		s.streams.drain(ctx)
+		return
+	}
+	logqueue.Of(s.Node).Info("draining", "grace", grace)
 	if err := s.Cluster.Drain(ctx); err != nil {
 		logqueue.Of(s.Node).Error("drained in part", "error", err)
 	}

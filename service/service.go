@@ -44,7 +44,8 @@ type Service struct {
 	waiting   atomic.Pointer[string] // what the start is waiting for
 	isolated  atomic.Pointer[error]  // see watchGossip
 	routes    http.Handler           // of HTTP; set before ready
-	ending    chan struct{}          // closed when the service is told to end: see Events
+	ending    chan struct{}          // closed when the service is asked to stop
+	streams   streams
 }
 
 // Option is what Main takes besides placed processes.

@@ -3,7 +3,6 @@
 package service
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -27,12 +26,12 @@ import (
 // gets each entry once.
 //
 // If the sequence fails, Stream sends an event of the type "problem" with a [Problem]. It then returns, as it does when
-// the service stops or the reader takes nothing for 10 seconds, and the browser reconnects after a second. An error
-// before the first state is an ordinary [Answer], unless it is temporary.
+// the node drains (see [UntilDrain]) or the reader takes nothing for 10 seconds, and the browser reconnects after a
+// second. An error before the first state is an ordinary [Answer], unless it is temporary.
 //
 // Use [Events] for messages that must not be skipped when they repeat.
 func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T, error]) {
-	ctx, cancel := context.WithCancel(r.Context())
+	ctx, cancel := UntilDrain(r.Context())
 	type next struct {
 		data []byte
 		id   string
@@ -58,9 +57,11 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", banyan.ErrReplyLost, err)
 					}
 				}
-				id := fmt.Sprintf("%.8x", sha256.Sum256(data))
+				var id string
 				if entry, ok := any(state).(interface{ LogCursor() string }); ok && err == nil { //lint:any to ask a type parameter
 					id = entry.LogCursor()
+				} else {
+					id = fmt.Sprintf("%.8x", sha256.Sum256(data))
 				}
 				if !send(next{data, id, err}) {
 					return
@@ -72,7 +73,6 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 	}()
 
 	out, began := eventWriter{w: w}, time.Now()
-	ending, _ := ctx.Value(endingKey{}).(chan struct{})
 	last := r.Header.Get("Last-Event-ID")
 	quiet := time.NewTicker(time.Second) // then the header is sent, if no state has come
 	defer quiet.Stop()
@@ -97,10 +97,10 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 			} else {
 				ok = out.write("")
 			}
-		case <-ending:
-			out.write("")
-			return
 		case <-ctx.Done():
+			if r.Context().Err() == nil { // the node drains, and the browser reconnects only after a header
+				out.write("")
+			}
 			return
 		}
 	}

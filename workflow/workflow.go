@@ -88,7 +88,8 @@ func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 //
 // place.Concurrency, Limit, LimitBy, Rate, Grace, Role and Zone treat a step as they treat a job. The default
 // Concurrency is 256, and the function of LimitBy takes the workflow's input. place.JobTimeout, MaxAttempts and
-// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. [Define] panics on place.OnFailure.
+// RetryFor set the defaults of [Timeout], [MaxAttempts] and [RetryFor]. [Define] panics on place.OnFailure
+// and place.Interruptible.
 func Jobs(opts ...place.Option) Option { return Option{jobs: opts} }
 
 var validName = regexp.MustCompile(`^[\w.-]{1,64}$`)
@@ -127,6 +128,9 @@ func (d *definition) declareJob(opts []place.Option) {
 	forSteps, forJob := placeHooks.SplitStepOptions(opts)
 	if forSteps.OnFailure {
 		panic(fmt.Sprintf("workflow: Define %q: place.OnFailure does not apply: handle the error that the step returns", d.name))
+	}
+	if forSteps.Interruptible {
+		panic(fmt.Sprintf("workflow: Define %q: place.Interruptible does not apply: cancel the run", d.name))
 	}
 	if forSteps.Key != nil && forSteps.KeyArg != d.input {
 		panic(fmt.Sprintf("workflow: Define %q: the function of place.LimitBy takes a %v: use the input, a %v", d.name, forSteps.KeyArg, d.input))

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,8 +18,12 @@ func entityConsumersCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "consumers", Short: "List the consumers of logs with their lag", Args: cobra.NoArgs,
 		Long: `Consumers lists the consumers of all logs. It connects to every node. LAG is the age of the oldest entry that a
-consumer has not processed, on the NODE where it is highest. ERROR is set if the last batch failed on any node.
--o wide and -o json show the whole error.`,
+consumer has not processed, on the NODE where it is highest. HELD is the number of keys that wait behind an entry that
+has failed. ERROR is set if there are any, or if the last batch failed on any node. -o wide and -o json show the whole
+error.
+
+A consumer is paused and resumed as the job type consumer/NAME. An entry that keeps failing is a dead letter of that
+type: "banyan dead retry" tries it again, and "banyan dead discard" skips it.`,
 		Example: "  banyan entity consumers --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
@@ -34,23 +39,25 @@ consumer has not processed, on the NODE where it is highest. ERROR is set if the
 
 // consumerJSON is the output for a consumer. Its fields are a contract.
 type consumerJSON struct {
-	Kind  string  `json:"kind"`
-	Log   string  `json:"log"`
-	Name  string  `json:"name"`
-	Lag   float64 `json:"lag_seconds"`
-	Node  string  `json:"node"` // "" if there is no lag
-	Error string  `json:"error"`
+	Kind   string  `json:"kind"`
+	Log    string  `json:"log"`
+	Name   string  `json:"name"`
+	Lag    float64 `json:"lag_seconds"`
+	Node   string  `json:"node"` // "" if there is no lag
+	Error  string  `json:"error"`
+	Held   int     `json:"held_keys"`
+	Paused bool    `json:"paused"`
 }
 
 func consumerTable(list []entityview.Consumer, f format) rows[consumerJSON] {
-	r := rows[consumerJSON]{narrow: 6, head: []string{"KIND", "LOG", "CONSUMER", "LAG", "NODE", "ERROR"},
+	r := rows[consumerJSON]{narrow: 8, head: []string{"KIND", "LOG", "CONSUMER", "LAG", "NODE", "HELD", "PAUSED", "ERROR"},
 		name: func(c consumerJSON) string { return c.Name },
 		cols: func(c consumerJSON) []string {
 			lag := time.Duration(c.Lag * float64(time.Second)).Round(time.Second)
-			return []string{c.Kind, c.Log, c.Name, lag.String(), c.Node, errorColumn(c.Error, f)}
+			return []string{c.Kind, c.Log, c.Name, lag.String(), c.Node, strconv.Itoa(c.Held), yes(c.Paused), errorColumn(c.Error, f)}
 		}}
 	for _, c := range list {
-		r.list = append(r.list, consumerJSON{c.Kind, c.Log, c.Name, c.Lag.Seconds(), c.Node, c.Error})
+		r.list = append(r.list, consumerJSON{c.Kind, c.Log, c.Name, c.Lag.Seconds(), c.Node, c.Error, c.Held, c.Paused})
 	}
 	return r
 }

@@ -39,8 +39,27 @@ func (t *Type) UnmarshalWhole(data []byte, v reflect.Value, rules *Rules, earlie
 	if err := t.unmarshal(&d, data, v); err != nil {
 		return err
 	}
-	for _, s := range d.audit.strays {
-		for _, m := range d.audit.missing {
+	return d.audit.checkRenames()
+}
+
+// UnmarshalEntry is UnmarshalWhole for an entry of a log. It also returns the gaps that a state with this data would
+// have. converts says that a Restore method follows, which may fill a field from one that resembles it.
+func (t *Type) UnmarshalEntry(data []byte, v reflect.Value, rules *Rules, earlier []Schema, converts bool) ([]Gap, error) {
+	d := decoder{rules: rules, audit: &differences{earlier: earlier}}
+	if err := t.unmarshal(&d, data, v); err != nil || len(d.audit.missing) == 0 {
+		return nil, err
+	}
+	if err := d.audit.checkRenames(); err != nil && !converts {
+		return nil, err
+	}
+	asState := decoder{rules: rules}
+	err := t.unmarshal(&asState, data, reflect.New(v.Type()).Elem())
+	return asState.gaps, err
+}
+
+func (a *differences) checkRenames() error {
+	for _, s := range a.strays {
+		for _, m := range a.missing {
 			if s.resembles(m) {
 				return renamed(s.name, m.field.goPath, m.in.typ)
 			}

@@ -23,6 +23,8 @@ type Consumer struct {
 	Lag             time.Duration // the maximum
 	Node            string        // that has this lag; "" if it is 0
 	Error           string        // of the failing node with the highest lag
+	Held            int           // the sum
+	Paused          bool
 }
 
 // Duplicate is place.Duplicate.

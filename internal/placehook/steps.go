@@ -39,5 +39,5 @@ type StepOptions struct {
 	KeyArg reflect.Type
 	PerKey int
 
-	OnFailure bool
+	OnFailure, Interruptible bool
 }

@@ -27,7 +27,7 @@ type Instance interface {
 	Handler() http.Handler
 	// Exited receives a value when something that Before started has exited.
 	Exited() <-chan struct{}
-	// BeginShutdown closes event streams. It must be called at most once.
+	// BeginShutdown begins to close the streams. It must be called at most once.
 	BeginShutdown()
 	// Stop stops what Start started, in reverse order.
 	Stop() error

@@ -29,6 +29,9 @@ type Gate[P any] interface {
 	// Repeated is called for a call with a stamp, after Begin. If it returns true, the gate answers the call, and its
 	// handler is not called. kept says that a banyan.Behaviour has postponed this very call, and now runs it again.
 	Repeated(r Stamped, kept bool) bool
+	// Absent is called in place of the handler of a message that is only for a server that exists. If it returns an
+	// error, a call is answered with that, and a cast is dropped. Otherwise the handler is called.
+	Absent() error
 	// End closes the open turn, if there is one. An error stops the server. End is not called after a panic.
 	End(o Outcome) error
 	// Current identifies the open turn.

@@ -68,7 +68,8 @@ func mergeConsumers(nodes []string, answers [][]place.ConsumerStats) (merged []e
 	var all []entityview.Consumer
 	for i, list := range answers {
 		for _, c := range list {
-			all = append(all, entityview.Consumer{Kind: c.Kind, Log: c.Log, Name: c.Name, Lag: c.Lag, Node: nodes[i], Error: c.Error})
+			all = append(all, entityview.Consumer{Kind: c.Kind, Log: c.Log, Name: c.Name, Lag: c.Lag, Node: nodes[i], Error: c.Error,
+				Held: c.Held, Paused: c.Paused})
 		}
 	}
 	byName := func(a, b entityview.Consumer) int {
@@ -78,6 +79,7 @@ func mergeConsumers(nodes []string, answers [][]place.ConsumerStats) (merged []e
 	for _, c := range all {
 		if n := len(merged); n > 0 && byName(merged[n-1], c) == 0 {
 			merged[n-1].Error = cmp.Or(merged[n-1].Error, c.Error)
+			merged[n-1].Held += c.Held
 			continue
 		}
 		if c.Lag == 0 {

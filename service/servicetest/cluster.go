@@ -85,8 +85,12 @@ type incarnation struct {
 	beginShutdown func()
 	requests      atomic.Int64 // HTTP requests in progress
 
-	stopping atomic.Bool // a graceful stop has begun, and the drain is over
-	killed   atomic.Bool // also if the test killed the node through Sim
+	webMu sync.Mutex
+	web   *webServer // nil until HTTPClient connects, and once the node is down
+
+	shuttingDown atomic.Bool // beginShutdown has been called
+	stopping     atomic.Bool // a graceful stop has begun, and the drain is over
+	killed       atomic.Bool // also if the test killed the node through Sim
 }
 
 const (
@@ -236,7 +240,11 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	in := &incarnation{number: i, placed: placed, service: &service.Service{Node: node, Cluster: m, DB: d}}
 	in.calls, in.cancelCalls = context.WithCancel(c.t.Context())
 	in.instance = c.parts.New(in.service, placed)
-	in.handler, in.beginShutdown = in.instance.Handler(), sync.OnceFunc(in.instance.BeginShutdown)
+	in.handler = in.instance.Handler()
+	in.beginShutdown = sync.OnceFunc(func() {
+		in.shuttingDown.Store(true)
+		in.instance.BeginShutdown()
+	})
 	c.hook(in)
 	life, endLife := context.WithCancel(node.Context(c.t.Context()))
 	keepLife := context.AfterFunc(ctx, endLife) // the timeout applies only to the start
@@ -245,6 +253,7 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	node.AtStop(func(context.Context) { // registered last, so it runs first
 		if !in.stopping.Load() {
 			in.killed.Store(true)
+			in.closeWeb(nil)
 			endLife()
 		}
 	})
@@ -307,6 +316,7 @@ func (c *Cluster) shutDown(in *incarnation, endLife func()) {
 	for began := time.Now(); in.requests.Load() > 0 && !in.killed.Load() && time.Since(began) < requestGrace; {
 		c.Pass(propagationTime)
 	}
+	in.closeWeb(func() { c.Pass(propagationTime) })
 	if err := in.instance.Stop(); err != nil && !in.killed.Load() {
 		c.t.Errorf("servicetest: stop node %d: %v", in.number, err)
 	}
@@ -393,6 +403,7 @@ func (c *Cluster) number(node banyan.Atom) int {
 func (c *Cluster) Kill(node int) {
 	if in := c.running(node); in != nil {
 		in.killed.Store(true)
+		in.closeWeb(nil)
 	}
 	c.Sim.Kill(nodeName(node))
 	c.end(node)

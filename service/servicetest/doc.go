@@ -15,8 +15,8 @@
 // # Test a whole service
 //
 // [RunService] takes the arguments of service.Main, options included. A later service.Provide replaces an earlier one
-// of the same type, which substitutes a fake. [Cluster.Serve] sends a request to the routes of a node, and
-// [Cluster.Restart] starts a node again.
+// of the same type, which substitutes a fake. [Cluster.Serve] sends a request to the routes of a node,
+// [Cluster.HTTPClient] reaches their streams and sockets, and [Cluster.Restart] starts a node again.
 //
 //	servicetest.RunService(t, 3, func(c *servicetest.Cluster) {
 //		w := c.Serve(0, httptest.NewRequest("POST", "/carts/ann", strings.NewReader(`{"item":"tea"}`)))

@@ -4,8 +4,6 @@ package logs
 
 import (
 	"context"
-	"errors"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,13 +11,12 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/wallclock"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Kind describes the logs of a kind on a node. It does not change once it has a Book.
+// Kind describes the logs of a kind on a node. Its exported fields do not change once it has a Book.
 type Kind struct {
 	Name    string
 	Keep    map[string]time.Duration // the retention of each declared log; 0: unlimited
@@ -27,10 +24,17 @@ type Kind struct {
 	Node    *banyan.Node
 	Clock   *wallclock.Clock
 	Step    func(what, name string) // reports a point at which a test may kill the node
-	// Resumed waits while consumers are paused. It reports false if the context is done first.
-	Resumed func(context.Context) bool
-	// Retry returns the pause after a failed batch, and the text of its error.
-	Retry func(consumer string, failures int, err error) (time.Duration, string)
+	// Scheduler has the rules that consumers share with jobs.
+	Scheduler Scheduler
+
+	books sync.Map // store.Address to the *Book that is running
+}
+
+// BookOf returns the book of a shard that the node holds, or nil.
+func (k *Kind) BookOf(shard store.Address) *Book {
+	stored, _ := k.books.Load(shard)
+	b, _ := stored.(*Book)
+	return b
 }
 
 // Tenure is the time for which a node holds a shard.
@@ -51,29 +55,29 @@ type Book struct {
 	kick   chan struct{}
 	used   atomic.Bool // the shard may have entries, or get some
 
+	first store.Seq // below all numbers of this tenure
+
 	mu   sync.Mutex
-	last uint64
+	last uint64 // the counter of the last number, without its check
 	// open has the first number of each batch whose commit has not ended, in order. Commits of different entities
 	// end in any order, so consumers and retention stop before the first of these.
 	open     []store.Seq
-	consumed map[store.Consumer]store.Seq // nil until it has been loaded
-	staged   bool                         // an entry or a cut has been
-	cuts     bool                         // there may be some
-	idle     bool                         // no entry waits for its retention
-	held     bool                         // consumers keep entries from being deleted
-	putBack  bool                         // there may be entries before trimmed
+	readings map[store.Consumer]*reading // nil until they have been loaded
+	staged   bool                        // an entry or a cut has been
+	cuts     bool                        // there may be some
+	idle     bool                        // no entry waits for its retention
+	held     bool                        // consumers keep entries from being deleted
+	putBack  bool                        // there may be entries before trimmed
 
 	// Of the goroutine: by log, up to where entries have been deleted.
 	trimmed map[string]store.Seq
 }
 
-// forgetConsumer is for how long entries are kept for a consumer that this build does not declare.
-const forgetConsumer = 7 * 24 * time.Hour
-
 // NewBook returns the book of a shard that is held under a token. The caller starts Run.
 func NewBook(k *Kind, t Tenure, shard *store.Shard, token uint64) *Book {
 	b := &Book{kind: k, tenure: t, shard: shard, token: token, kick: make(chan struct{}, 1),
-		last: uint64(k.Clock.Now().UnixNano()), cuts: true, trimmed: map[string]store.Seq{}}
+		last: firstCounter(k.Clock.Now()), cuts: true, trimmed: map[string]store.Seq{}}
+	b.first = store.NewSeq(token, b.last)
 	b.used.Store(true)
 	return b
 }
@@ -86,14 +90,32 @@ func (b *Book) Stage(entries []store.LogEntry, key string, deletes bool) []store
 	if deletes {
 		entries = append(entries, store.LogEntry{Key: key})
 	}
+	b.Reserve(entries, true)
+	return entries
+}
+
+// Reserve numbers the entries that have no number. With opens, consumers do not pass the first of those until
+// Committed is called with it. A turn may call it before Stage, to learn the numbers.
+func (b *Book) Reserve(entries []store.LogEntry, opens bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i := range entries {
-		b.last++
-		entries[i].Seq = store.NewSeq(b.token, b.last)
+	b.staged = true
+	for i, e := range entries {
+		if e.Seq != "" {
+			continue
+		}
+		b.last += counterStep
+		entries[i].Seq = store.NewSeq(b.token, b.last|check(b.kind.Name, e.Base(), e.Key))
+		if opens {
+			b.open = append(b.open, entries[i].Seq)
+			opens = false
+		}
 	}
-	b.open, b.staged = append(b.open, entries[0].Seq), true
-	return entries
+}
+
+// Release ends a reservation whose entries are not staged.
+func (b *Book) Release(first store.Seq) {
+	b.Committed([]store.LogEntry{{Log: "-", Seq: first}}) // without a name it would be a cut
 }
 
 // Committed is called when the commit of entries has ended, with any outcome. It does not block.
@@ -110,9 +132,12 @@ func (b *Book) Committed(entries []store.LogEntry) {
 		if e.Log == "" {
 			b.cuts, wake = true, true
 		}
+		if e.IsEdit() { // retention may have deleted the entry that the commit has replaced
+			b.putBack, wake = true, true
+		}
 	}
 	b.idle = false
-	loaded := b.consumed != nil
+	loaded := b.readings != nil
 	b.mu.Unlock()
 	if wake {
 		pace.Poke(b.kick)
@@ -131,7 +156,7 @@ func (b *Book) notifyFeeders() {
 // feed returns the entries that follow after, as far as no earlier one can appear. more says that there may be others.
 func (b *Book) feed(log string, after store.Seq, limit int) (list []store.LogEntry, more bool, err error) {
 	b.mu.Lock()
-	end := store.NewSeq(b.token, b.last+1)
+	end := store.NewSeq(b.token, b.last+counterStep)
 	if len(b.open) > 0 {
 		end = b.open[0]
 	}
@@ -141,28 +166,11 @@ func (b *Book) feed(log string, after store.Seq, limit int) (list []store.LogEnt
 	return list, len(list) == limit, err
 }
 
-func (b *Book) position(c store.Consumer) store.Seq {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.consumed[c]
-}
-
-// advance notes that a consumer has had the entries up to last.
-func (b *Book) advance(c store.Consumer, last store.Seq) {
-	b.mu.Lock()
-	b.consumed[c] = last
-	held := b.held
-	b.mu.Unlock()
-	if held {
-		pace.Poke(b.kick)
-	}
-	b.tenure.Work(1)
-	b.shard.Consumed(c, last, func(error) { b.tenure.Work(-1) }) // if it fails, the next holder repeats entries
-}
-
 // Run waits for ready, loads the positions of the consumers, and deletes entries until the tenure ends.
 func (b *Book) Run(ready <-chan struct{}) {
 	ctx := b.tenure.Context()
+	b.kind.books.Store(b.shard.Address(), b)
+	context.AfterFunc(ctx, func() { b.kind.books.CompareAndDelete(b.shard.Address(), b) })
 	select {
 	case <-ready:
 	case <-ctx.Done():
@@ -210,135 +218,9 @@ func (b *Book) load() error {
 			return nil
 		}
 	}
-	consumed, err := shard.Consumers(ctx)
-	if err != nil {
+	if err := b.loadReadings(); err != nil {
 		return err
-	}
-	var fresh []store.Consumer
-	for _, f := range b.kind.Feeders {
-		if _, known := consumed[f.ID]; !known {
-			consumed[f.ID], fresh = "", append(fresh, f.ID)
-		}
-	}
-	b.mu.Lock()
-	b.consumed = consumed
-	b.mu.Unlock()
-	for _, c := range fresh { // so that a build without it keeps its entries
-		b.advance(c, "")
 	}
 	b.notifyFeeders()
 	return nil
-}
-
-// cleaning is one pass over what can be deleted.
-type cleaning struct {
-	*Book
-	positions map[store.Consumer]store.Seq
-	next      int64 // when there is more to delete; 0: not known
-	waits     bool  // for a consumer
-	forgotten []store.Consumer
-}
-
-// clean deletes what it can, and returns when to call it again, or 0.
-func (b *Book) clean() (int64, error) {
-	b.mu.Lock()
-	pass := cleaning{Book: b, positions: maps.Clone(b.consumed)}
-	if b.putBack {
-		b.putBack = false
-		clear(b.trimmed)
-	}
-	cuts := b.cuts
-	b.cuts, b.idle, b.held = false, true, true // until the pass knows better, everything causes another
-	b.mu.Unlock()
-	var err error
-	if cuts {
-		cuts, err = pass.sweep()
-	}
-	idle := false
-	for _, log := range slices.Sorted(maps.Keys(b.kind.Keep)) {
-		if keep := b.kind.Keep[log]; keep > 0 {
-			empty, failed := pass.trim(log, keep)
-			idle, err = idle || empty, errors.Join(err, failed)
-		}
-	}
-	err = errors.Join(err, b.shard.Drop(b.tenure.Context(), nil, pass.forgotten))
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, c := range pass.forgotten {
-		delete(b.consumed, c)
-	}
-	b.cuts, b.idle, b.held = b.cuts || cuts, b.idle && idle, pass.waits
-	return pass.next, err
-}
-
-// expired reports whether an entry has certainly reached an age, and otherwise notes when to look again.
-func (p *cleaning) expired(e store.LogEntry, age time.Duration) bool {
-	clock, at := p.kind.Clock, e.At+age.Microseconds()
-	if clock.Expired(at, age) {
-		return true
-	}
-	slack := min(age/64, time.Hour) // so that entries go in batches
-	p.next = store.Earlier(p.next, clock.Now().Add(clock.UntilExpired(at, age)+slack).UnixMicro())
-	return false
-}
-
-// free reports whether no consumer needs an entry.
-func (p *cleaning) free(e store.LogEntry) bool {
-	for c, last := range p.positions {
-		if c.Log != e.Log || e.Seq <= last {
-			continue
-		}
-		if p.kind.Declares(c) || !p.expired(e, forgetConsumer) {
-			p.waits = true
-			return false
-		}
-		logqueue.Of(p.kind.Node).Warn("log entries are deleted although a consumer has not had them", "kind", p.kind.Name, "log", c.Log,
-			"consumer", c.Name, "reason", "this build does not declare the consumer, and the entries are more than 7 days old")
-		delete(p.positions, c)
-		p.forgotten = append(p.forgotten, c)
-	}
-	return true
-}
-
-// sweep deletes the entries of deleted entities, and reports whether some are left.
-func (p *cleaning) sweep() (left bool, _ error) {
-	for after := (store.LogEntry{}); ; {
-		cuts, err := p.shard.Cuts(p.tenure.Context(), after)
-		if err != nil || len(cuts) == 0 {
-			return left || err != nil, err
-		}
-		for _, after = range cuts {
-			done, err := p.shard.SweepCut(p.tenure.Context(), after, p.free)
-			if left = left || !done; err != nil {
-				return true, err
-			}
-		}
-	}
-}
-
-const trimPage = 256
-
-// trim deletes the expired entries of a log, and reports whether it has none left.
-func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
-	for limit := 1; ; limit = trimPage {
-		list, _, err := p.feed(log, p.trimmed[log], limit)
-		if err != nil || len(list) == 0 {
-			return true, err
-		}
-		n := slices.IndexFunc(list, func(e store.LogEntry) bool {
-			return !p.expired(e, keep) || !p.free(e)
-		})
-		if n >= 0 {
-			list = list[:n]
-		}
-		if err := p.shard.Drop(p.tenure.Context(), list, nil); err != nil {
-			return false, err
-		}
-		if len(list) > 0 {
-			p.trimmed[log] = list[len(list)-1].Seq
-		}
-		if n >= 0 {
-			return false, nil
-		}
-	}
 }

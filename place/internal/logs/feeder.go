@@ -3,19 +3,42 @@
 package logs
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
+
+// A feeder alternates between two sources, and makes one call at a time:
+//
+//   - The feeds of its shards (feeder_feed.go). A batch that fails is halved. If a single entry fails, its key is set
+//     aside as a hold, and the feed continues without that key.
+//   - The holds (feeder_holds.go). Each is retried by the rules of a job, and is released when it has caught up.
+//
+// feeder_call.go makes the call, and notes it in the rows if it may kill the node.
+
+// Scheduler has the rules that consumers share with jobs.
+type Scheduler interface {
+	// Resumed waits while a consumer is paused. It reports false if ctx is done first.
+	Resumed(ctx context.Context, c store.Consumer) bool
+	// Setback classifies the error of a call.
+	Setback(err error) queue.Setback
+	// Deadly returns the error for work that has seen so many deaths of nodes, or nil if it may run again.
+	Deadly(deaths int) error
+	// Isolate reserves the node for work that may kill it. If it succeeds, call EndIsolation.
+	Isolate() bool
+	EndIsolation()
+	// Letter returns the dead letter of a hold.
+	Letter(h store.Hold) store.Item
+	// Listed is called after a letter has been stored.
+	Listed(letter store.Item)
+}
 
 // Feeder runs a consumer on a node.
 type Feeder struct {
@@ -24,30 +47,37 @@ type Feeder struct {
 	run  func(context.Context, []store.LogEntry) error
 	kick chan struct{}
 
+	// Of the goroutine.
+	round    round
+	size     batchSize
+	failures int       // of the feed, in a row
+	resumeAt time.Time // of the feed
+
 	mu      sync.Mutex // a leaf
 	behind  map[*Book]*arrears
-	failure string // of the last batch
-}
-
-// arrears says that a shard may have entries for a consumer.
-type arrears struct {
-	since   time.Time // of the oldest, as far as that is known
-	commits int
-	turn    time.Time // when it was last read
+	holding map[*Book]bool // those that may have holds
+	failure string         // of the last batch of the feed
 }
 
 const (
 	maxBatch     = 1000
 	maxBatchSize = 4 << 20
-	batchShards  = 50
-	batchTime    = time.Minute
 	batchLinger  = 50 * time.Millisecond
-	cancelTime   = time.Second // for the function to return after batchTime
+	// forever is the pause of a source that has nothing to do.
+	forever = time.Duration(1<<63 - 1)
 )
 
 // AddFeeder declares a consumer. The caller starts Run.
 func (k *Kind) AddFeeder(id store.Consumer, run func(context.Context, []store.LogEntry) error) *Feeder {
-	f := &Feeder{ID: id, kind: k, run: run, kick: make(chan struct{}, 1), behind: map[*Book]*arrears{}}
+	f := &Feeder{
+		ID:      id,
+		kind:    k,
+		run:     run,
+		kick:    make(chan struct{}, 1),
+		size:    batchSize{limit: maxBatch},
+		behind:  map[*Book]*arrears{},
+		holding: map[*Book]bool{},
+	}
 	k.Feeders = append(k.Feeders, f)
 	return f
 }
@@ -57,11 +87,13 @@ func (k *Kind) Declares(id store.Consumer) bool {
 	return slices.ContainsFunc(k.Feeders, func(f *Feeder) bool { return f.ID == id })
 }
 
+// notify says that a book may have new entries, or holds that are due.
 func (f *Feeder) notify(b *Book) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.behind[b] == nil {
 		f.behind[b] = &arrears{since: f.kind.Clock.Now()}
+		f.holding[b] = true
 		pace.Poke(f.kick)
 	}
 	f.behind[b].commits++
@@ -69,154 +101,54 @@ func (f *Feeder) notify(b *Book) {
 
 // Run delivers batches until ctx is done.
 func (f *Feeder) Run(ctx context.Context) {
-	for failures := 0; f.kind.Resumed(ctx); {
-		shares := f.next()
-		if len(shares) == 0 {
-			select {
-			case <-f.kick:
-			case <-ctx.Done():
+	for ctx.Err() == nil {
+		pause := forever
+		for _, step := range []func(context.Context) time.Duration{f.stepFeed, f.stepHolds} {
+			if !f.kind.Scheduler.Resumed(ctx, f.ID) || ctx.Err() != nil {
 				return
 			}
-			pace.Sleep(ctx, batchLinger)
-			continue
+			pause = min(pause, step(ctx))
 		}
-		// A shard whose tenure is invalid stays behind, and would make this loop spin.
-		moreShards := len(shares) == batchShards && !slices.ContainsFunc(shares, func(s share) bool { return !s.b.tenure.Valid() })
-		full, err := f.deliver(ctx, shares)
-		pause, failure := batchLinger, ""
-		if failures++; err == nil {
-			failures = 0
-		} else {
-			pause, failure = f.kind.Retry(f.ID.Name, failures, err)
-		}
-		if _, unread := errors.AsType[unreadError](err); unread {
-			pause = min(pause, maxUnreadPause)
-		}
-		f.setFailure(failure)
-		if err != nil && failures&(failures-1) == 0 && ctx.Err() == nil {
-			logqueue.Of(f.kind.Node).Warn("consumer failed, retrying", "log", f.ID.Log, "consumer", f.ID.Name, "attempts", failures, "error", guard.ErrorText(err))
-		}
-		if (err != nil || !full && !moreShards) && !pace.Sleep(ctx, pause) || ctx.Err() != nil {
-			return
+		if pause > 0 {
+			f.wait(ctx, pause)
 		}
 	}
 }
 
-// maxUnreadPause follows an unreadError. The other shards wait that long, too.
-const maxUnreadPause = time.Second
-
-// unreadError is the failure to read a shard, as opposed to one of the consumer.
-type unreadError struct{ error }
-
-func (e unreadError) Unwrap() error { return e.error }
-
-// share is the part of one shard in a batch.
-type share struct {
-	b       *Book
-	commits int
-	entries []store.LogEntry
-	more    bool
-	err     error
-}
-
-// next returns the shards whose turn it is.
-func (f *Feeder) next() (shares []share) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	maps.DeleteFunc(f.behind, func(b *Book, _ *arrears) bool { return b.tenure.Running().Err() != nil })
-	order := slices.SortedFunc(maps.Keys(f.behind), func(a, b *Book) int { return f.behind[a].turn.Compare(f.behind[b].turn) })
-	for _, b := range order[:min(len(order), batchShards)] {
-		f.behind[b].turn = time.Now()
-		shares = append(shares, share{b: b, commits: f.behind[b].commits})
+// wait returns after a pause, or when a shard has news. The feed then lingers, so that its batch fills.
+func (f *Feeder) wait(ctx context.Context, pause time.Duration) {
+	var due <-chan time.Time
+	if pause != forever {
+		timer := time.NewTimer(pause)
+		defer timer.Stop()
+		due = timer.C
 	}
-	return shares
-}
-
-// deliver reads and runs one batch. full says that more entries are waiting.
-func (f *Feeder) deliver(ctx context.Context, shares []share) (full bool, err error) {
-	began := f.kind.Clock.Now()
-	var reads sync.WaitGroup
-	for i := range shares {
-		reads.Go(func() { f.read(&shares[i], len(shares)) })
-	}
-	reads.Wait()
-	var batch []store.LogEntry
-	var unread error
-	shares = slices.DeleteFunc(shares, func(s share) bool {
-		if s.err != nil && s.b.tenure.Running().Err() == nil {
-			unread = unreadError{s.err}
-		}
-		return s.err != nil || !s.b.tenure.Valid()
-	})
-	for _, s := range shares {
-		batch = append(batch, s.entries...)
-	}
-	if batch = slices.DeleteFunc(batch, func(e store.LogEntry) bool { return e.Data == nil }); len(batch) > 0 {
-		f.kind.Step("before consumer", f.ID.Name)
-		if err := f.call(ctx, batch, shares); err != nil {
-			return false, err
-		}
-		f.kind.Step("after consumer", f.ID.Name)
-	}
-	for _, s := range shares {
-		since := began
-		if n := len(s.entries); n > 0 && s.b.tenure.Valid() {
-			if s.b.advance(f.ID, s.entries[n-1].Seq); s.more {
-				since = time.UnixMicro(s.entries[n-1].At)
-			}
-		}
-		f.mu.Lock()
-		if a := f.behind[s.b]; s.more || a.commits != s.commits {
-			a.since = since
-		} else {
-			delete(f.behind, s.b)
-		}
-		f.mu.Unlock()
-		full = full || s.more
-	}
-	if len(batch) > 0 {
-		return full, nil // a shard that cannot be read does not slow the others down
-	}
-	return full, unread
-}
-
-func (f *Feeder) read(s *share, of int) {
-	ctx, cancel := context.WithTimeout(s.b.tenure.Context(), store.Timeout)
-	defer cancel()
-	var feed []store.LogEntry
-	if feed, s.more, s.err = s.b.feed(f.ID.Log, s.b.position(f.ID), maxBatch/of); s.err != nil || len(feed) == 0 {
-		return
-	}
-	s.entries, s.err = s.b.shard.WithData(ctx, feed, maxBatchSize/of)
-	s.more = s.more || len(s.entries) < len(feed)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.behind[s.b].since = time.UnixMicro(feed[0].At)
-}
-
-// call returns when the function has, or life is done.
-func (f *Feeder) call(life context.Context, batch []store.LogEntry, shares []share) error {
-	ctx, cancel := context.WithTimeout(life, batchTime)
-	defer cancel()
-	for _, s := range shares {
-		if len(s.entries) > 0 { // the next holder gets them too
-			defer context.AfterFunc(s.b.tenure.Context(), cancel)()
-		}
-	}
-	defer time.AfterFunc(batchTime+cancelTime, func() {
-		logqueue.Of(f.kind.Node).Error("consumer did not return after its timeout", "log", f.ID.Log, "consumer", f.ID.Name)
-		f.setFailure("it did not return after its timeout")
-	}).Stop()
-	var err error
 	select {
-	case p := <-guard.Go(func() { err = f.run(ctx, batch) }):
-		if p != nil {
-			logqueue.Of(f.kind.Node).Error("consumer panicked", "log", f.ID.Log, "consumer", f.ID.Name, "panic", p.Value, "stack", p.Stack)
-			return &banyan.PanicError{Value: p.Value}
+	case <-f.kick:
+		if !time.Now().Before(f.resumeAt) {
+			f.pauseFeed(batchLinger)
 		}
-		return err
-	case <-life.Done():
-		return life.Err()
+	case <-due:
+	case <-ctx.Done():
+	}
+}
+
+// batchSize is the number of entries that a consumer gets at a time.
+type batchSize struct {
+	limit int
+	// doubtful is how many entries of the last batch that failed have not succeeded since. The limit stays meanwhile.
+	doubtful int
+}
+
+func (s *batchSize) failed(entries int) {
+	s.limit = max(entries/2, 1)
+	s.doubtful = entries
+}
+
+func (s *batchSize) succeeded(entries int, took time.Duration) {
+	s.doubtful = max(s.doubtful-entries, 0)
+	if s.doubtful == 0 && entries == s.limit && took < batchTime/4 {
+		s.limit = min(2*s.limit, maxBatch)
 	}
 }
 
@@ -226,14 +158,61 @@ func (f *Feeder) setFailure(text string) {
 	f.failure = text
 }
 
-// Stats returns the age of the oldest entry that the consumer has not had, and the error of its last batch.
-func (f *Feeder) Stats() (lag time.Duration, failure string) {
+// Stats describes a consumer on a node.
+type Stats struct {
+	Lag     time.Duration // the age of the oldest entry that it has not had
+	Held    int           // keys that it has set aside
+	Failure string        // of its last batch, or else of the oldest entry that it has set aside
+}
+
+// Stats may be called at any time.
+func (f *Feeder) Stats() (s Stats) {
+	now := f.kind.Clock.Now()
+	var oldest time.Duration
+	f.eachHold(func(_ *reading, h *hold) {
+		s.Held++
+		age := now.Sub(time.UnixMicro(h.At))
+		s.Lag = max(s.Lag, age)
+		if h.Error != "" && (s.Failure == "" || age > oldest) {
+			s.Failure, oldest = h.Error, age
+		}
+	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for b, a := range f.behind {
 		if b.tenure.Running().Err() == nil {
-			lag = max(lag, f.kind.Clock.Now().Sub(a.since))
+			s.Lag = max(s.Lag, now.Sub(a.since))
 		}
 	}
-	return lag, f.failure
+	s.Failure = cmp.Or(f.failure, s.Failure)
+	return s
+}
+
+// eachHold calls visit with the mu of the hold's book held.
+func (f *Feeder) eachHold(visit func(*reading, *hold)) {
+	f.mu.Lock()
+	books := slices.Collect(maps.Keys(f.holding))
+	f.mu.Unlock()
+	for _, b := range books {
+		b.mu.Lock()
+		if r := b.readings[f.ID]; r == nil || len(r.holds) == 0 || b.tenure.Running().Err() != nil {
+			f.setHolding(b, false)
+		} else {
+			for _, h := range r.holds {
+				visit(r, h)
+			}
+		}
+		b.mu.Unlock()
+	}
+}
+
+// setHolding is called with the mu of b held.
+func (f *Feeder) setHolding(b *Book, holds bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if holds {
+		f.holding[b] = true
+	} else {
+		delete(f.holding, b)
+	}
 }

@@ -110,23 +110,18 @@ func TestFailedBatchIsRetried(t *testing.T) {
 				h := e.start(k, 0)
 				h.add(aged(entry("a", "a"), time.Hour))
 
-				pass(7 * retryPause) // the pauses are 1, 2, 3 and 4 times that
-				expect(t, "calls", c.callCount(), 4)
-				expect(t, "warnings", e.log.count("consumer failed, retrying"), 3) // at 1, 2 and 4 failures
+				pass(20 * time.Second) // the pauses double from 100 ms
+				expect(t, "calls", c.callCount(), 8)
+				expect(t, "warnings", e.log.count("consumer failed, retrying"), 4) // at 1, 2, 4 and 8 failures
 				expect(t, "a panic is logged", e.log.count("consumer panicked") > 0, name != "error")
 				expect(t, "stored position", h.storedPositions()[c.ID], "")
 				expect(t, "the lag includes the age of the entry", c.lag() > time.Hour, true)
 				expectList(t, "received by the other consumer", healthy.received(), "a")
 
 				c.onBatch(succeed)
-				pass(4 * retryPause)
+				pass(20 * time.Second)
 				expectList(t, "received", c.received(), "a")
-				expect(t, "failure after a success", c.lastFailure(), "")
-
-				c.onBatch(handle)
-				h.add(entry("a", "b"))
-				pass(retryPause / 2)
-				expect(t, "the count begins again", strings.HasPrefix(c.lastFailure(), "failure 1: "), true)
+				expect(t, "statistics after a success", c.Stats(), Stats{})
 			})
 		})
 	}
@@ -141,11 +136,11 @@ func TestBatchTimesOut(t *testing.T) {
 			return ctx.Err()
 		})
 		e.start(k, 0).add(entry("a", "a"))
-		pass(batchTime + retryPause/2)
-		expect(t, "failure", c.lastFailure(), "failure 1: context deadline exceeded")
+		pass(batchTime + time.Second)
+		expect(t, "failure", c.lastFailure(), "context deadline exceeded")
 
 		c.onBatch(succeed)
-		settle()
+		pass(slowFailure * batchTime)
 		expectList(t, "received", c.received(), "a")
 		expect(t, "errors", e.log.count("consumer did not return after its timeout"), 0)
 	})
@@ -157,7 +152,7 @@ func TestStalledConsumerIsReportedAndNotCalledAgain(t *testing.T) {
 		c := e.consume(k, "stalled")
 		c.stall(t)
 		e.start(k, 0).add(entry("a", "a"))
-		pass(batchTime + cancelTime + 3*retryPause)
+		pass(batchTime + cancelTime + 3*time.Second)
 		expect(t, "failure", c.lastFailure(), "it did not return after its timeout")
 		expect(t, "errors", e.log.count("consumer did not return after its timeout"), 1)
 		expect(t, "calls", c.callCount(), 1)
@@ -201,10 +196,11 @@ func TestEndOfTenureCancelsBatch(t *testing.T) {
 
 		empty.lease.stop()
 		pass(0)
-		expect(t, "failure after a shard without entries has moved", c.lastFailure(), "")
+		settle()
+		expect(t, "calls after a shard without entries has moved", c.callCount(), 1)
 		moving.lease.stop()
 		pass(0)
-		expect(t, "failure", c.lastFailure(), "failure 1: context canceled")
+		expect(t, "statistics after a canceled batch", c.Stats().Held == 0 && c.lastFailure() == "", true)
 		settle()
 		expectList(t, "received", c.received(), "staying")
 	})
@@ -261,7 +257,7 @@ func TestPausedConsumerGetsNothing(t *testing.T) {
 		paused, resume := context.WithCancel(t.Context())
 		defer resume()
 		k := e.kind(0)
-		k.Resumed = func(ctx context.Context) bool {
+		k.Scheduler.(*fakeScheduler).resumed = func(ctx context.Context) bool {
 			<-paused.Done()
 			return ctx.Err() == nil
 		}
@@ -287,9 +283,9 @@ func TestUnreadableShardDoesNotFailBatchOfOthers(t *testing.T) {
 		broken.faults.failScans.Store(true)
 		broken.add(entry("a", "broken"))
 		healthy.add(entry("b", "healthy"))
-		pass(retryPause / 2)
+		pass(time.Second / 2)
 		expectList(t, "received during the fault", c.received(), "healthy")
-		expect(t, "failure", c.lastFailure(), "failure 1: injected fault")
+		expect(t, "failure", c.lastFailure(), "injected fault")
 
 		broken.faults.failScans.Store(false)
 		settle()
@@ -350,7 +346,7 @@ func TestFeederPausesWhileManyTenuresAreInvalid(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
 		var rounds atomic.Int64
 		k := e.kind(0)
-		k.Resumed = func(ctx context.Context) bool { return rounds.Add(1) < 200 && ctx.Err() == nil } // ends a spin
+		k.Scheduler.(*fakeScheduler).resumed = func(ctx context.Context) bool { return rounds.Add(1) < 200 && ctx.Err() == nil } // ends a spin
 		c := e.consume(k, "mailer")
 		for number := range batchShards {
 			e.start(k, number).lease.expired.Store(true)
@@ -363,16 +359,15 @@ func TestFeederPausesWhileManyTenuresAreInvalid(t *testing.T) {
 func TestUnreadableShardDoesNotDelayOthers(t *testing.T) {
 	withEnv(t, func(t *testing.T, e *env) {
 		k := e.kind(0)
-		k.Retry = func(string, int, error) (time.Duration, string) { return 30 * time.Second, "failed" } // the real cap
 		c := e.consume(k, "mailer")
 		broken := e.start(k, 0)
 		healthy := e.start(k, 1)
 		settle()
 		broken.faults.failScans.Store(true)
 		broken.add(entry("a", "broken"))
-		settle()
+		pass(time.Minute)
 		healthy.add(entry("b", "healthy"))
-		pass(20 * time.Second)
+		settle()
 		expectList(t, "received", c.received(), "healthy")
 	})
 }

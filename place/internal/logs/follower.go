@@ -2,40 +2,198 @@
 
 package logs
 
-import "github.com/banyan-go/banyan/place/internal/store"
+import (
+	"context"
+	"errors"
+	"sort"
+	"sync"
+	"time"
 
-// TailSize is how many of the latest entries the followers on a node share.
-const TailSize = 32
+	"github.com/banyan-go/banyan/place/internal/store"
+)
 
-// Follower yields each entry of a key after Query.From once, in order.
-type Follower struct {
-	Query store.LogQuery
-	Read  func(store.LogQuery) (store.LogPage, error)
-	Yield func(store.LogEntry) (more bool, _ error)
+// The followers of a key on a node share a Tail, which reads each new entry once and publishes a Window. A follower reads
+// pages of its own only when it begins, and when it has fallen behind the window. So it never gets an entry that was
+// deleted before it began.
+
+// Read returns a page of the log of one key.
+type Read func(context.Context, store.LogQuery) (store.LogPage, error)
+
+const (
+	followPage = 256
+	// A window has the entries of the last read, and the earlier ones within these limits.
+	windowTime  = 2 * time.Second
+	windowBytes = 2 << 20
+)
+
+// Window has the latest entries and edits of a key. It does not change.
+type Window struct {
+	epoch   int       // changes when the key has been deleted, after which a restore may put earlier entries back
+	after   store.Seq // it has all that follow this one
+	entries []*Shared
 }
 
-// CatchUp yields up to the end of tail, which has the latest entries, oldest first. It reads pages only while it is
-// further behind than that.
-func (f *Follower) CatchUp(tail store.LogPage) (more bool, err error) {
-	f.Query.Limit = 8 * TailSize
-	for page := tail; page.More && f.Query.From < tail.Entries[0].Seq; {
-		if page, err = f.Read(f.Query); err != nil {
-			return false, err
+func (w *Window) last() store.Seq {
+	if len(w.entries) == 0 {
+		return w.after
+	}
+	return w.entries[len(w.entries)-1].Seq
+}
+
+// Shared is an entry that several followers may get.
+type Shared struct {
+	store.LogEntry
+	read time.Time
+
+	// The first follower may decode the entry for all.
+	Decode  sync.Once
+	Decoded any //lint:any of the log's type
+}
+
+// Tail reads the new entries of a key.
+type Tail struct {
+	Query store.LogQuery // has the log and the key
+	Read  Read
+
+	window *Window // nil before the first read
+	bytes  int     // of its entries
+}
+
+// Advance reads once. It returns the new window, or nil if nothing has changed, and whether there is more to read.
+func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
+	q := t.Query
+	q.Edits = true
+	if t.window == nil {
+		q.Backward, q.Limit = true, 1
+	} else {
+		q.From, q.Limit = t.window.last(), followPage
+	}
+	page, err := t.Read(ctx, q)
+	switch {
+	case err != nil:
+		return nil, false, err
+	case t.window == nil:
+		t.window = &Window{}
+		if len(page.Entries) > 0 {
+			t.window.after = page.Entries[0].Seq
 		}
-		if more, err = f.send(page); !more {
+		return t.window, false, nil
+	case page.Absent && q.From != "":
+		t.window, t.bytes = &Window{epoch: t.window.epoch + 1}, 0
+		return t.window, false, nil
+	}
+	next, now := *t.window, time.Now()
+	for len(next.entries) > 0 && (t.bytes > windowBytes || now.Sub(next.entries[0].read) > windowTime) {
+		t.bytes -= next.entries[0].Size()
+		next.after = next.entries[0].Seq
+		next.entries = next.entries[1:]
+	}
+	if len(next.entries) == 0 {
+		next.entries = nil // frees the array
+	}
+	if len(page.Entries) == 0 && len(next.entries) == len(t.window.entries) {
+		return nil, false, nil
+	}
+	for _, e := range page.Entries {
+		t.bytes += e.Size()
+		next.entries = append(next.entries, &Shared{LogEntry: e, read: now})
+	}
+	t.window = &next
+	return t.window, page.More, nil
+}
+
+// ErrForeignCursor is the error for a cursor that the database cannot have issued.
+var ErrForeignCursor = errors.New("the cursor is from another database")
+
+// Follower yields each entry and edit of a key after Query.From once, in order.
+type Follower struct {
+	Query store.LogQuery
+	// FromEnd makes it begin with the Last latest entries instead.
+	FromEnd bool
+	Last    int
+	Read    Read
+	Yield   func(*Shared) (more bool, _ error)
+
+	began bool
+	epoch int
+	seen  store.Seq // it has had all that the windows up to this number have, unless that was deleted before
+	// known is the last edit that preceded a follower without a cursor. It gets the entries as that has left them.
+	known store.Seq
+}
+
+// CatchUp yields at least up to the end of a window.
+func (f *Follower) CatchUp(ctx context.Context, w *Window) (more bool, err error) {
+	if !f.began {
+		if err := f.begin(ctx, w); err != nil {
 			return false, err
 		}
 	}
-	return f.send(tail)
+	from := max(f.seen, f.Query.From)
+	behind := !f.began || f.epoch != w.epoch || from < w.after
+	f.began, f.epoch, f.seen = true, w.epoch, w.last()
+	if behind {
+		return f.readAll(ctx)
+	}
+	first := sort.Search(len(w.entries), func(i int) bool { return w.entries[i].Seq > from })
+	return f.send(w.entries[first:])
 }
 
-func (f *Follower) send(page store.LogPage) (more bool, _ error) {
-	for _, e := range page.Entries {
-		if e.Seq > f.Query.From {
-			f.Query.From = e.Seq
-			if more, err := f.Yield(e); !more {
-				return false, err
-			}
+func (f *Follower) begin(ctx context.Context, w *Window) error {
+	f.Query.Verify = true
+	if f.Query.From == "" {
+		f.known = w.last()
+	}
+	if !f.FromEnd {
+		return nil
+	}
+	q := f.Query
+	q.Backward = true
+	for left := f.Last + 1; ; {
+		q.Limit = min(left, followPage)
+		page, err := f.Read(ctx, q)
+		if err != nil || len(page.Entries) == 0 {
+			return err
+		}
+		q.From = page.Entries[len(page.Entries)-1].Seq
+		if left -= len(page.Entries); left == 0 {
+			f.Query.From = q.From
+		}
+		if left == 0 || !page.More {
+			return nil
+		}
+	}
+}
+
+func (f *Follower) readAll(ctx context.Context) (more bool, _ error) {
+	f.Query.Edits, f.Query.Limit = true, followPage
+	for {
+		page, err := f.Read(ctx, f.Query)
+		if err != nil {
+			return false, err
+		}
+		if page.Foreign {
+			return false, ErrForeignCursor
+		}
+		f.Query.Verify = false
+		entries := make([]*Shared, len(page.Entries))
+		for i, e := range page.Entries {
+			entries[i] = &Shared{LogEntry: e}
+		}
+		if more, err := f.send(entries); !more || !page.More {
+			return more, err
+		}
+	}
+}
+
+func (f *Follower) send(entries []*Shared) (more bool, _ error) {
+	for _, e := range entries {
+		f.Query.From = e.Seq
+		isEdit := e.Replaces != "" || e.Deletes != ""
+		if e.Gone || isEdit && e.Seq <= f.known {
+			continue
+		}
+		if more, err := f.Yield(e); !more {
+			return false, err
 		}
 	}
 	return true, nil

@@ -3,132 +3,187 @@
 package logs
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// followed is the log of one key in memory, with a follower.
+// followed is the log of one key in memory, with its tail.
 type followed struct {
-	Follower
+	t       *testing.T
 	log     []store.LogEntry
+	last    uint64
+	absent  bool
 	reads   int
-	yielded []string
+	tail    Tail
+	windows []*Window
 }
 
-func follow(n int) *followed {
-	f := &followed{}
-	f.Read = f.read
-	f.Yield = f.yield
-	f.grow(n)
-	return f
+func newFollowed(t *testing.T, entries int) *followed {
+	l := &followed{t: t}
+	l.tail.Read = l.read
+	l.grow(entries)
+	l.advance()
+	return l
 }
 
-func (f *followed) grow(n int) {
+func (l *followed) add(e store.LogEntry) {
+	l.last++
+	e.Seq = store.NewSeq(1, l.last)
+	l.log = append(l.log, e)
+}
+
+func (l *followed) grow(n int) {
 	for range n {
-		number := uint64(len(f.log) + 1)
-		f.log = append(f.log, store.LogEntry{Seq: store.NewSeq(1, number), Data: fmt.Append(nil, number)})
+		l.add(store.LogEntry{Data: fmt.Append(nil, l.last+1)})
 	}
 }
 
-func (f *followed) tail() store.LogPage {
-	first := max(len(f.log)-TailSize, 0)
-	return store.LogPage{Entries: f.log[first:], More: first > 0}
+func (l *followed) delete(index int) {
+	l.add(store.LogEntry{Deletes: l.log[index].Seq, Data: fmt.Appendf(nil, "-%s", l.log[index].Data)})
+	l.log = slices.Delete(l.log, index, index+1)
 }
 
-func (f *followed) read(q store.LogQuery) (store.LogPage, error) {
-	f.reads++
-	rest := slices.DeleteFunc(slices.Clone(f.log), func(e store.LogEntry) bool { return e.Seq <= q.From })
+func (l *followed) read(_ context.Context, q store.LogQuery) (store.LogPage, error) {
+	l.reads++
+	if l.absent {
+		return store.LogPage{Absent: true}, nil
+	}
+	rest := slices.DeleteFunc(slices.Clone(l.log), func(e store.LogEntry) bool {
+		passed := q.From != "" && (q.Backward && e.Seq >= q.From || !q.Backward && e.Seq <= q.From)
+		return passed || e.Deletes != "" && !q.Edits
+	})
+	if q.Backward {
+		slices.Reverse(rest)
+	}
 	n := min(len(rest), q.Limit)
 	return store.LogPage{Entries: rest[:n], More: n < len(rest)}, nil
 }
 
-func (f *followed) yield(e store.LogEntry) (bool, error) {
-	f.yielded = append(f.yielded, string(e.Data))
-	return true, nil
-}
-
-func (f *followed) catchUp(t *testing.T, tail store.LogPage) {
-	t.Helper()
-	more, err := f.CatchUp(tail)
-	must(t, err)
-	expect(t, "more", more, true)
-}
-
-func TestFollowerReadsOnlyWhenBehindTail(t *testing.T) {
-	for _, c := range []struct {
-		name               string
-		length, had, reads int
-	}{
-		{"empty log", 0, 0, 0},
-		{"the tail is the whole log", TailSize, 0, 0},
-		{"at the first entry of the tail", 100, 100 - TailSize + 1, 0},
-		{"at the end", 100, 100, 0},
-		{"one entry before the tail is missing", 100, 100 - TailSize - 1, 1},
-		{"a page reaches the tail", 8*TailSize + 1, 0, 1},
-		{"several pages behind", 20 * TailSize, 0, 3},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			f := follow(c.length)
-			if c.had > 0 {
-				f.Query.From = f.log[c.had-1].Seq
-			}
-			f.catchUp(t, f.tail())
-			expectList(t, "yielded", f.yielded, dataOf(f.log[c.had:])...)
-			expect(t, "reads", f.reads, c.reads)
-		})
-	}
-}
-
-func TestFollowerStopsWithYield(t *testing.T) {
-	for _, length := range []int{TailSize, 10 * TailSize} {
-		for _, want := range []error{nil, errInjected} {
-			f := follow(length)
-			f.Yield = func(e store.LogEntry) (bool, error) {
-				f.yielded = append(f.yielded, string(e.Data))
-				return false, want
-			}
-			more, err := f.CatchUp(f.tail())
-			expect(t, "more", more, false)
-			expect(t, "error", err, want)
-			expectList(t, "yielded", f.yielded, "1")
+func (l *followed) advance() {
+	for more := true; more; {
+		w, again, err := l.tail.Advance(l.t.Context())
+		must(l.t, err)
+		if more = again; w != nil {
+			l.windows = append(l.windows, w)
 		}
 	}
 }
 
-func TestFollowerDoesNotSkipToTailAfterFailedRead(t *testing.T) {
-	f := follow(2 * TailSize)
-	f.Read = func(store.LogQuery) (store.LogPage, error) { return store.LogPage{}, errInjected }
-	more, err := f.CatchUp(f.tail())
-	expect(t, "more", more, false)
-	expect(t, "error", err, errInjected)
-	expectList(t, "yielded", f.yielded)
+type testFollower struct {
+	Follower
+	l       *followed
+	yielded []string
 }
 
-func TestFollowerStopsReadingLogThatWasDeleted(t *testing.T) {
-	f := follow(2 * TailSize)
-	tail := f.tail()
-	f.log = nil
-	f.catchUp(t, tail)
-	expect(t, "reads", f.reads, 1)
-	expectList(t, "yielded", f.yielded, dataOf(tail.Entries)...)
+func (l *followed) follow(configure func(*Follower)) *testFollower {
+	f := &testFollower{l: l}
+	f.Read = l.read
+	f.Yield = func(e *Shared) (bool, error) {
+		f.yielded = append(f.yielded, string(e.Data))
+		return true, nil
+	}
+	if configure != nil {
+		configure(&f.Follower)
+	}
+	f.catchUp()
+	return f
 }
 
-// The log grows in bursts, and a tail may be older than the pages that the follower has read.
+func (f *testFollower) catchUp() {
+	_, err := f.CatchUp(f.l.t.Context(), f.l.windows[len(f.l.windows)-1])
+	must(f.l.t, err)
+}
+
+func TestFollowersShareEachRead(t *testing.T) {
+	l := newFollowed(t, 3)
+	followers := []*testFollower{l.follow(nil), l.follow(nil), l.follow(nil)}
+	l.reads = 0
+	l.grow(3*followPage - 1)
+	l.advance()
+	for _, f := range followers {
+		f.catchUp()
+		expectList(t, "yielded", f.yielded, dataOf(l.log)...)
+	}
+	expect(t, "reads", l.reads, 3)
+}
+
+func TestFollowerBeginsWithLastEntries(t *testing.T) {
+	for _, last := range []int{0, 1, followPage, 2*followPage - 1, 1000} {
+		l := newFollowed(t, 2*followPage)
+		l.delete(0)
+		l.advance()
+		entries := dataOf(l.log[:len(l.log)-1])
+		f := l.follow(func(f *Follower) { f.FromEnd, f.Last = true, last })
+		l.delete(0)
+		l.advance()
+		f.catchUp()
+		expectList(t, fmt.Sprint("yielded with ", last), f.yielded, append(entries[max(len(entries)-last, 0):], "-2")...)
+	}
+}
+
+func TestNewFollowerGetsNoDeletedEntryFromWindow(t *testing.T) {
+	l := newFollowed(t, 1)
+	l.grow(2)
+	l.advance()
+	l.delete(1)
+	l.advance()
+	f := l.follow(func(f *Follower) { f.Query.From = l.log[0].Seq })
+	expectList(t, "yielded", f.yielded, "3", "-2")
+}
+
+func TestFollowerGetsEntriesThatArePutBack(t *testing.T) {
+	l := newFollowed(t, 2)
+	l.absent = true
+	l.advance()
+	f := l.follow(nil)
+	l.absent = false
+	l.advance()
+	f.catchUp()
+	expectList(t, "yielded", f.yielded, "1", "2")
+}
+
+func TestFollowerStopsWithYieldOrFailedRead(t *testing.T) {
+	l := newFollowed(t, 2)
+	for _, want := range []error{nil, errInjected} {
+		f := Follower{Read: l.read, Yield: func(*Shared) (bool, error) { return false, want }}
+		more, err := f.CatchUp(t.Context(), l.windows[0])
+		expect(t, "more", more, false)
+		expect(t, "error", err, want)
+	}
+	f := Follower{Read: func(context.Context, store.LogQuery) (store.LogPage, error) { return store.LogPage{}, errInjected }}
+	_, err := f.CatchUp(t.Context(), l.windows[0])
+	expect(t, "error of the read", err, errInjected)
+}
+
+// The log grows in bursts, and the follower misses windows, which forget their older entries.
 func TestFollowerYieldsEachEntryOnce(t *testing.T) {
 	for seed := range uint64(20) {
-		random := rand.New(rand.NewPCG(seed, 0))
-		f := follow(0)
-		var tails []store.LogPage
-		for range 20 {
-			f.grow(random.IntN(1 << random.IntN(10)))
-			tails = append(tails, f.tail())
-			f.catchUp(t, tails[max(len(tails)-1-random.IntN(3), 0)])
-		}
-		f.catchUp(t, f.tail())
-		expectList(t, fmt.Sprint("yielded with seed ", seed), f.yielded, dataOf(f.log)...)
+		synctest.Test(t, func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0))
+			l := newFollowed(t, 0)
+			f := l.follow(nil)
+			for range 30 {
+				l.grow(random.IntN(1 << random.IntN(10)))
+				l.advance()
+				l.grow(random.IntN(2))
+				pass(time.Duration(random.IntN(2000)) * time.Millisecond)
+				if random.IntN(3) == 0 {
+					f.catchUp()
+				}
+			}
+			l.advance()
+			f.catchUp()
+			expectList(t, fmt.Sprint("yielded with seed ", seed), f.yielded, dataOf(l.log)...)
+			pass(2 * windowTime)
+			l.advance()
+			expect(t, "entries in the window of an idle log", len(l.tail.window.entries), 0)
+		})
 	}
 }

@@ -19,15 +19,15 @@ import (
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // The tests run books and feeders on the real store, with a database in memory and in virtual time.
 
 const (
-	events     = "events" // the log of most tests
-	shards     = 64
-	retryPause = time.Second // times the number of failures
+	events = "events" // the log of most tests
+	shards = 64
 )
 
 var errInjected = errors.New("injected fault")
@@ -121,16 +121,51 @@ func withEnv(t *testing.T, test func(*testing.T, *env)) {
 // kind declares the log events with a retention.
 func (e *env) kind(keep time.Duration) *Kind {
 	return &Kind{
-		Name:    "orders",
-		Keep:    map[string]time.Duration{events: keep},
-		Node:    e.node,
-		Clock:   &wallclock.Clock{},
-		Step:    func(string, string) {},
-		Resumed: func(ctx context.Context) bool { return ctx.Err() == nil },
-		Retry: func(_ string, failures int, err error) (time.Duration, string) {
-			return time.Duration(failures) * retryPause, fmt.Sprintf("failure %d: %v", failures, err)
-		},
+		Name:      "orders",
+		Keep:      map[string]time.Duration{events: keep},
+		Node:      e.node,
+		Clock:     &wallclock.Clock{},
+		Step:      func(string, string) {},
+		Scheduler: &fakeScheduler{resumed: func(context.Context) bool { return true }},
 	}
+}
+
+var (
+	errPermanent = errors.New("permanent")
+	errDeadly    = fmt.Errorf("it kills nodes: %w", errPermanent)
+	errLater     = errors.New("later")
+)
+
+// laterPause is what errLater asks for.
+const laterPause = time.Minute
+
+type fakeScheduler struct {
+	resumed  func(context.Context) bool
+	isolated atomic.Bool
+}
+
+func (s *fakeScheduler) Resumed(ctx context.Context, _ store.Consumer) bool { return s.resumed(ctx) }
+func (s *fakeScheduler) Isolate() bool                                      { return !s.isolated.Swap(true) }
+func (s *fakeScheduler) EndIsolation()                                      { s.isolated.Store(false) }
+func (*fakeScheduler) Listed(store.Item)                                    {}
+
+func (*fakeScheduler) Setback(err error) queue.Setback {
+	s := queue.Setback{Text: err.Error(), Permanent: errors.Is(err, errPermanent)}
+	if errors.Is(err, errLater) {
+		s.After = laterPause
+	}
+	return s
+}
+
+func (*fakeScheduler) Deadly(deaths int) error {
+	if deaths >= 3 {
+		return errDeadly
+	}
+	return nil
+}
+
+func (*fakeScheduler) Letter(h store.Hold) store.Item {
+	return store.Item{ID: h.Consumer + string(h.Entry), From: h.Key, Error: h.Error}
 }
 
 // recorder is a slog.Handler that keeps the messages.
@@ -292,11 +327,27 @@ func (h *holder) cutKeys() (keys []string) {
 	return keys
 }
 
+// storedPositions returns what an earlier release would continue from.
 func (h *holder) storedPositions() map[store.Consumer]store.Seq {
 	h.t.Helper()
-	positions, err := h.shard.Consumers(h.t.Context())
+	bookmarks, err := h.shard.Consumers(h.t.Context())
 	must(h.t, err)
-	return positions
+	floors := map[store.Consumer]store.Seq{}
+	for id, b := range bookmarks {
+		floors[id] = b.Floor
+	}
+	return floors
+}
+
+// letters returns the key and the error of each dead letter.
+func (h *holder) letters() (list []string) {
+	h.t.Helper()
+	items, err := h.shard.Items(h.t.Context(), store.Item{}.Dead().Row, 100)
+	must(h.t, err)
+	for _, i := range items {
+		list = append(list, i.From+": "+i.Error)
+	}
+	return list
 }
 
 // consumer records the batches for which its function has succeeded.
@@ -307,13 +358,14 @@ type consumer struct {
 
 	mu      sync.Mutex
 	handle  func(context.Context) error
+	poison  map[string]error // by the data of an entry
 	calls   int
 	batches [][]store.LogEntry
 }
 
 // consume declares and starts a consumer of the log events.
 func (e *env) consume(k *Kind, name string) *consumer {
-	c := &consumer{handle: succeed}
+	c := &consumer{handle: succeed, poison: map[string]error{}}
 	c.Feeder = k.AddFeeder(store.Consumer{Log: events, Name: name}, c.receive)
 	var ctx context.Context
 	ctx, c.stop = context.WithCancel(e.t.Context())
@@ -332,6 +384,11 @@ func (c *consumer) receive(ctx context.Context, batch []store.LogEntry) error {
 	c.mu.Lock()
 	c.calls++
 	handle := c.handle
+	for _, e := range batch {
+		if err := c.poison[string(e.Data)]; err != nil {
+			handle = func(context.Context) error { return err }
+		}
+	}
 	c.mu.Unlock()
 	if err := handle(ctx); err != nil {
 		return err
@@ -346,6 +403,13 @@ func (c *consumer) onBatch(handle func(context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.handle = handle
+}
+
+// failOn makes the batches fail that have an entry with the given data, or with a nil error no longer.
+func (c *consumer) failOn(data string, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.poison[data] = err
 }
 
 // stall makes batches ignore their context, and succeed when resume is called.
@@ -379,12 +443,6 @@ func (c *consumer) batchSizes() (sizes []int) {
 	return sizes
 }
 
-func (c *consumer) lag() time.Duration {
-	lag, _ := c.Stats()
-	return lag
-}
+func (c *consumer) lag() time.Duration { return c.Stats().Lag }
 
-func (c *consumer) lastFailure() string {
-	_, failure := c.Stats()
-	return failure
-}
+func (c *consumer) lastFailure() string { return c.Stats().Failure }

@@ -15,7 +15,7 @@ import (
 // TestModel mixes commits that end in any order or fail, deletions of keys, failing consumers, failing scans and
 // changes of the holder. It checks that
 //
-//   - each consumer first gets the stored entries in the order of their numbers, and misses none;
+//   - each consumer first gets the stored entries of a key in the order of their numbers, and misses none;
 //   - in the end exactly those entries are left that have neither expired nor lost their key.
 //
 // The seed determines the operations, but not how goroutines are scheduled.
@@ -25,7 +25,6 @@ func TestModel(t *testing.T) {
 			withEnv(t, func(t *testing.T, e *env) {
 				keep := time.Duration(seed%2) * time.Second
 				m := &model{t: t, env: e, kind: e.kind(keep), random: rand.New(rand.NewPCG(seed, 0))}
-				m.kind.Retry = func(string, int, error) (time.Duration, string) { return 100 * time.Millisecond, "failed" }
 				m.consumers = []*consumer{e.consume(m.kind, "first"), e.consume(m.kind, "second")}
 				m.h = e.start(m.kind, 0)
 				for range 200 {
@@ -37,6 +36,8 @@ func TestModel(t *testing.T) {
 		})
 	}
 }
+
+const modelKeys = 5
 
 type model struct {
 	t         *testing.T
@@ -59,7 +60,9 @@ func (m *model) step() {
 		m.endCommit()
 	case n < 70:
 		m.consumers[m.random.IntN(2)].onBatch(fail)
-	case n < 77:
+	case n < 73:
+		m.consumers[m.random.IntN(2)].failOn(fmt.Sprint(m.lastID+1), errInjected)
+	case n < 79:
 		m.consumers[m.random.IntN(2)].onBatch(succeed)
 	case n < 82:
 		m.h.faults.failScans.Store(m.random.IntN(3) == 0)
@@ -71,7 +74,7 @@ func (m *model) step() {
 }
 
 func (m *model) stage() {
-	key := fmt.Sprint(m.random.IntN(5))
+	key := fmt.Sprint(m.random.IntN(modelKeys))
 	if slices.ContainsFunc(m.open, func(staged []store.LogEntry) bool { return staged[0].Key == key }) {
 		return
 	}
@@ -125,11 +128,14 @@ func (m *model) drain() {
 	m.h.faults.failScans.Store(false)
 	for _, c := range m.consumers {
 		c.onBatch(succeed)
+		for id := range m.lastID + 2 {
+			c.failOn(fmt.Sprint(id), nil)
+		}
 	}
 	for len(m.open) > 0 {
 		m.endCommit()
 	}
-	pass(5 * time.Second)
+	pass(2 * time.Minute)
 }
 
 func (m *model) check() {
@@ -146,13 +152,16 @@ func (m *model) check() {
 		}
 	}
 	for _, c := range m.consumers {
-		var first []string
-		for _, data := range c.received() {
-			if !slices.Contains(first, data) {
-				first = append(first, data)
+		for key := range modelKeys {
+			ofOthers := func(e store.LogEntry) bool { return e.Key != fmt.Sprint(key) }
+			var first []string
+			for _, data := range dataOf(slices.DeleteFunc(slices.Concat(c.batches...), ofOthers)) {
+				if !slices.Contains(first, data) {
+					first = append(first, data)
+				}
 			}
+			expectList(t, "received by "+c.ID.Name, first, dataOf(slices.DeleteFunc(slices.Clone(all), ofOthers))...)
 		}
-		expectList(t, "received by "+c.ID.Name, first, dataOf(all)...)
 		expect(t, "lag of "+c.ID.Name, c.lag(), 0)
 	}
 	expectList(t, "stored", m.h.stored(events), dataOf(left)...)

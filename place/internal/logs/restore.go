@@ -23,13 +23,12 @@ const sweepTime = 5 * time.Second
 // PutBack stores entries that a key had before it was deleted. It skips the logs that this build does not declare.
 func (b *Book) PutBack(ctx context.Context, key string, entries []store.LogEntry) error {
 	b.mu.Lock()
-	last := store.NewSeq(b.token, b.last)
+	last := store.NewSeq(b.token, b.last+counterStep-1)
 	b.mu.Unlock()
 	var list []store.LogEntry
 	for _, e := range entries {
-		if _, declared := b.kind.Keep[e.Log]; declared {
-			e.Key = key
-			list = append(list, e)
+		if _, declared := b.kind.Keep[e.Base()]; declared {
+			list = append(list, b.rekeyed(e, key))
 		}
 	}
 	if slices.ContainsFunc(list, func(e store.LogEntry) bool { return e.Seq > last }) {
@@ -41,13 +40,25 @@ func (b *Book) PutBack(ctx context.Context, key string, entries []store.LogEntry
 	err := b.shard.PutEntries(ctx, list)
 	b.mu.Lock()
 	b.putBack = true
-	loaded := b.consumed != nil
+	loaded := b.readings != nil
 	b.mu.Unlock()
 	if loaded { // a consumer that is newer than the entries is now behind
 		b.notifyFeeders()
 	}
 	pace.Poke(b.kick)
 	return err
+}
+
+// rekeyed returns an entry or an edit of a backup as one of the given key.
+func (b *Book) rekeyed(e store.LogEntry, key string) store.LogEntry {
+	number := Rekeyed(e.Seq, b.kind.Name, e.Base(), key)
+	if e.IsEdit() {
+		kind, target := e.Edit()
+		e = store.NewEdit(kind, store.LogEntry{Log: e.Base(), Seq: Rekeyed(target, b.kind.Name, e.Base(), key)}, e.At)
+	}
+	e.Key = key
+	e.Seq = number
+	return e
 }
 
 func (b *Book) awaitSweep(ctx context.Context, key string) error {

@@ -44,6 +44,9 @@ func (c *Outbox) Track(p *Parcel, run Run) {
 	c.mu.Lock()
 	c.runs[p] = run
 	lost := c.ctx.Err() != nil && c.phase != phaseHandedOver
+	if c.isVoid(p) {
+		c.host.Revoke(p.Name, run)
+	}
 	c.mu.Unlock()
 	if lost && run.Local != nil {
 		run.Local.Interrupt()

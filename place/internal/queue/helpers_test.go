@@ -326,6 +326,8 @@ func (f *fakeHost) Offer(p *Parcel) {
 	f.offered = append(f.offered, p)
 }
 
+func (f *fakeHost) Revoke(string, Run) {}
+
 func (f *fakeHost) Recall(p *Parcel) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -61,9 +61,12 @@ func (c *Outbox) isVoid(p *Parcel) bool {
 	return n.known && !n.holder.Names(p.Item)
 }
 
-// dropVoid removes the waiting jobs that have lost a name. With mu held.
+// dropVoid removes the waiting jobs that have lost a name, and reports the running ones. With mu held.
 func (c *Outbox) dropVoid(n *nameState) {
 	for p := range n.parcels {
+		if run, running := c.runs[p]; running && c.isVoid(p) {
+			c.host.Revoke(p.Name, run)
+		}
 		if p.To == "" && p.state == parcelReady && c.phase == phaseRunning && c.isVoid(p) && c.host.Recall(p) {
 			c.cfg.Spawn(func() { c.Remove(p) })
 		}

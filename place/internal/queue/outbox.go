@@ -27,6 +27,8 @@ type Host interface {
 	// Offer hands over a job that may start. Recall takes it back, and reports whether it was still waiting.
 	Offer(p *Parcel)
 	Recall(p *Parcel) bool
+	// Revoke says that a running job has been canceled or replaced.
+	Revoke(job string, run Run)
 	// RecallAll takes back the waiting jobs of a type.
 	RecallAll(job string)
 	// Concurrency returns how many jobs of a type a node runs at a time.

@@ -13,10 +13,11 @@ import (
 
 // The entries of logs are numbered like items, so appending reads nothing, and the record has no part in it. The rows:
 //
-//	log        Name=key, Sub=log and Seq   an entry
-//	feed/LOG   Name=Seq, Sub=key           lists the entry in the order of the shard, for consumers and retention
-//	consumer   Name=log, Sub=consumer      the last Seq that it has had
+//	log        Name=key, Sub=log and Seq   an entry, or with the log EditsOf(log) an edit: see log_edit.go
+//	feed/LOG   Name=Seq, Sub=key           lists the entry or edit in the order of the shard, for consumers and retention
 //	cut        Name=key, Sub=Seq           the key was deleted: its earlier entries are hidden, and wait to be swept
+//
+// log_consumer.go has the rows of consumers.
 
 // LogEntry is an entry of a log. It travels as a map, so it may gain fields.
 type LogEntry struct {
@@ -24,6 +25,11 @@ type LogEntry struct {
 	Seq      Seq
 	At       int64
 	Data     []byte
+
+	// One of these is set in an edit that has been resolved. It is the number of the entry that has changed.
+	Replaces, Deletes Seq `etf:",omitempty"`
+	// Gone removes the entry in a commit. In the result of a read it marks a number for which there is nothing to deliver.
+	Gone bool `etf:",omitempty"`
 }
 
 // Size bounds how much of a commit the entry takes.
@@ -34,7 +40,7 @@ func (e LogEntry) row() Key {
 }
 
 func (e LogEntry) feedRow() Key {
-	return Key{Family: familyFeed + e.Log, Name: string(e.Seq), Sub: e.Key}
+	return Key{Family: familyFeed + e.Base(), Name: string(e.Seq), Sub: e.Key}
 }
 
 func (e LogEntry) cutRow() Key { return Key{Family: familyCut, Name: e.Key, Sub: string(e.Seq)} }
@@ -43,8 +49,15 @@ func (e LogEntry) appendWrites(writes []Row) []Row {
 	if e.Log == "" {
 		return append(writes, Row{Key: e.cutRow()})
 	}
-	value := binary.AppendVarint(make([]byte, 0, binary.MaxVarintLen64+len(e.Data)), e.At)
-	return append(writes, Row{Key: e.feedRow(), Value: value}, Row{Key: e.row(), Value: append(value, e.Data...)})
+	if e.Gone {
+		return append(writes, Row{Key: e.feedRow(), Delete: true}, Row{Key: e.row(), Delete: true})
+	}
+	listed := binary.AppendVarint(make([]byte, 0, binary.MaxVarintLen64+len(e.Data)), e.At)
+	value := append(listed, e.Data...)
+	if e.IsEdit() {
+		listed = value
+	}
+	return append(writes, Row{Key: e.feedRow(), Value: listed}, Row{Key: e.row(), Value: value})
 }
 
 func decodeLogValue(value []byte) (at int64, data []byte) {
@@ -55,77 +68,25 @@ func decodeLogValue(value []byte) (at int64, data []byte) {
 func decodeLogEntry(key, sub string, value []byte) LogEntry {
 	log, seq, _ := strings.Cut(sub, laneMark)
 	at, data := decodeLogValue(value)
-	return LogEntry{log, key, Seq(seq), at, data}
+	return LogEntry{Log: log, Key: key, Seq: Seq(seq), At: at, Data: data}
 }
 
-// LogQuery asks for a page of a log. It travels as a map, so it may gain fields.
-type LogQuery struct {
-	Log, Key string
-	From     Seq // the page begins next to it; "": at the beginning or the end
-	Backward bool
-	Limit    int
-}
-
-// LogPage is the answer to a LogQuery.
-type LogPage struct {
-	Entries []LogEntry
-	More    bool
-}
-
-// Log returns a page of a log. It ends early after about 1 MiB.
-func (s *Space) Log(ctx context.Context, q LogQuery) (page LogPage, err error) {
-	d := s.d
-	err = s.viewShardOf(ctx, q.Key, func(tx *db.Tx, id shardID) error {
-		page = LogPage{}
-		// Release f29c4384 deletes a key without a cut.
-		if _, exists, err := d.shards.Lookup(tx, id.key(stateKey(q.Key))); err != nil || !exists {
-			return err
-		}
-		after, before := q.From, Seq("\x7f")
-		if q.Backward {
-			if after = ""; q.From != "" {
-				before = q.From
-			}
-		}
-		cuts := LogEntry{Key: q.Key}.cutRow()
-		for row, err := range d.shards.Backward(tx, db.Within(id.key(cuts), id.key(cuts.NextName()))) {
-			if err != nil {
-				return err
-			}
-			after = max(after, Seq(row.Key.Sub))
-			break
-		}
-		if after >= before {
-			return nil
-		}
-		scan, size := d.shards.All, 0
-		if q.Backward {
-			scan = d.shards.Backward
-		}
-		first, end := LogEntry{Log: q.Log, Key: q.Key, Seq: after}.row().Next(), LogEntry{Log: q.Log, Key: q.Key, Seq: before}.row()
-		for row, err := range scan(tx, db.Within(id.key(first), id.key(end))) {
-			if page.More = len(page.Entries) == q.Limit || size > scanBytes; err != nil || page.More {
-				return err
-			}
-			page.Entries, size = append(page.Entries, decodeLogEntry(q.Key, row.Key.Sub, row.Value)), size+len(row.Value)
-		}
-		return nil
-	})
-	return page, err
-}
-
-// Feed returns the entries of all keys that follow after, without their data. Only an empty result marks the end.
+// Feed returns the entries and edits of all keys that follow after. The entries have no data. Only an empty result
+// marks the end.
 func (s *Shard) Feed(ctx context.Context, log string, after Seq, limit int) (list []LogEntry, err error) {
 	rows, err := s.scan(ctx, Key{Family: familyFeed + log, Name: string(after)}.NextName(), limit)
 	for _, row := range rows {
-		at, _ := decodeLogValue(row.Value)
-		list = append(list, LogEntry{Log: log, Key: row.Key.Sub, Seq: Seq(row.Key.Name), At: at})
+		at, edit := decodeLogValue(row.Value)
+		e := LogEntry{Log: log, Key: row.Key.Sub, Seq: Seq(row.Key.Name), At: at}
+		if len(edit) > 0 {
+			e.Log, e.Data = EditsOf(log), edit
+		}
+		list = append(list, e)
 	}
 	return list, err
 }
 
-// WithData returns the first entries of a feed with their data, until these exceed a size. Data is nil if an entry is
-// gone.
+// WithData returns the first entries of a feed with their data, until these exceed a size. It resolves the edits.
 func (s *Shard) WithData(ctx context.Context, feed []LogEntry, limit int) (list []LogEntry, err error) {
 	if len(feed) == 0 {
 		return nil, nil
@@ -135,42 +96,28 @@ func (s *Shard) WithData(ctx context.Context, feed []LogEntry, limit int) (list 
 		list = nil
 		for size := 0; len(list) < len(feed) && size < limit; {
 			e := feed[len(list)]
-			value, ok, err := d.shards.Lookup(tx, s.id().key(e.row()))
+			var err error
+			if e.IsEdit() {
+				err = d.resolveEdit(tx, s.id(), &e)
+			} else {
+				err = d.loadData(tx, s.id(), &e, e.Seq)
+			}
 			if err != nil {
 				return err
 			}
-			if ok {
-				_, e.Data = decodeLogValue(value)
-			}
-			list, size = append(list, e), size+len(value)
+			list, size = append(list, e), size+len(e.Data)
 		}
 		return nil
 	})
 	return list, err
 }
 
-// Consumer names a consumer of a log.
-type Consumer struct{ Log, Name string }
-
-func (c Consumer) row() Key { return Key{Family: familyConsumer, Name: c.Log, Sub: c.Name} }
-
-// Consumers returns how far each consumer is in the shard.
-func (s *Shard) Consumers(ctx context.Context) (map[Consumer]Seq, error) {
-	all := map[Consumer]Seq{}
-	for from := (Consumer{}).row(); ; {
-		rows, err := s.scan(ctx, from, pageSize)
-		for _, row := range rows {
-			all[Consumer{row.Key.Name, row.Key.Sub}], from = Seq(row.Value), row.Key.Next()
-		}
-		if len(rows) == 0 {
-			return all, err
-		}
-	}
-}
-
-// Consumed stores how far a consumer is, and then calls done, which must not block. Consumers has been called.
-func (s *Shard) Consumed(c Consumer, last Seq, done func(error)) {
-	s.rows.CommitLater([]Row{{Key: c.row(), Value: []byte(last)}}, done)
+// loadData gives e the data of the entry of its log that has a number, or sets Gone.
+func (d *DB) loadData(tx *db.Tx, id shardID, e *LogEntry, number Seq) error {
+	value, exists, err := d.shards.Lookup(tx, id.key(LogEntry{Log: e.Log, Key: e.Key, Seq: number}.row()))
+	_, e.Data = decodeLogValue(value)
+	e.Gone = !exists
+	return err
 }
 
 // HasLogs reports whether the shard has an entry of any log.
@@ -235,7 +182,7 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 			return false, err
 		}
 		if len(rows) == 0 && done {
-			return true, s.Drop(ctx, []LogEntry{cut}, nil)
+			return true, s.Drop(ctx, []LogEntry{cut})
 		} else if len(rows) == 0 {
 			return false, nil
 		}
@@ -243,26 +190,26 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 		for _, row := range rows {
 			e := decodeLogEntry(cut.Key, row.Key.Sub, row.Value)
 			if from = row.Key.Next(); e.Seq > cut.Seq || !free(e) {
+				if e.IsEdit() && e.Seq <= cut.Seq { // edits come first, and a consumer needs the entry that one replaces
+					return false, s.Drop(ctx, list)
+				}
 				done = done && e.Seq > cut.Seq
-				from = LogEntry{Log: e.Log, Key: e.Key, Seq: "\x7f"}.row()
+				from = LogEntry{Log: e.Log, Key: e.Key, Seq: afterAll}.row()
 				break
 			}
 			list = append(list, e)
 		}
-		if err := s.Drop(ctx, list, nil); err != nil {
+		if err := s.Drop(ctx, list); err != nil {
 			return false, err
 		}
 	}
 }
 
-// Drop deletes entries, cuts and the positions of consumers.
-func (s *Shard) Drop(ctx context.Context, entries []LogEntry, consumers []Consumer) error {
+// Drop deletes entries, edits and cuts.
+func (s *Shard) Drop(ctx context.Context, entries []LogEntry) error {
 	var writes []Row
 	for _, e := range entries {
 		writes = e.appendWrites(writes)
-	}
-	for _, c := range consumers {
-		writes = append(writes, Row{Key: c.row()})
 	}
 	return s.deleteRows(ctx, writes)
 }

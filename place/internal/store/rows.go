@@ -62,6 +62,7 @@ const (
 	familyLog      = "log"
 	familyFeed     = "feed/" // and the name of the log
 	familyConsumer = "consumer"
+	familyHold     = "hold"
 	familyCut      = "cut"
 
 	familyRelease = "release" // see UniqueMark

@@ -34,6 +34,9 @@ func showRow(key, encoded []byte) (s external.Shown) {
 		s.Cursor = k.Sub
 	case k.Family == familyLog:
 		e := decodeLogEntry(k.Name, k.Sub, stored)
+		if e.IsEdit() {
+			return external.Shown{}
+		}
 		s.Log, s.Cursor, s.UnixMicro = e.Log, string(e.Seq), e.At
 		value = codec.ViewOf(e.Data, func() codec.Shape { return shapeOf(kind, e.Log, (*codec.Type).Shape) })
 	case k.Family != familyState:

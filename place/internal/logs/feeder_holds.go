@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package logs
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/queue"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+const (
+	// maxHolds is how many keys a consumer sets aside on a node. With more, a failing entry holds up the feed.
+	maxHolds = 1000
+	// listAttempts is the number of failures after which an entry has a dead letter, as a job would. It is still
+	// retried, so that a consumer recovers from a long outage without an operator.
+	listAttempts = 20
+	// slowFailure times the length of a failed call is the least pause after it. Other keys have waited for that call.
+	slowFailure = 4
+)
+
+// setAside creates the hold for a batch of one entry that has failed, and reports whether that is durable.
+func (f *Feeder) setAside(batch *batch, s queue.Setback, took time.Duration) bool {
+	if f.Stats().Held >= maxHolds {
+		return false
+	}
+	e := batch.entries[0]
+	r := batch.partOfFirst().r
+	h := &hold{Hold: store.Hold{Log: f.ID.Log, Consumer: f.ID.Name, Key: e.Key}, size: batchSize{limit: 1}}
+	r.b.mu.Lock()
+	h.Progress.After = r.progress.After
+	r.holds[e.Key] = h
+	f.setHolding(r.b, true)
+	r.b.mu.Unlock()
+	if f.recordFailure(r, h, e, s, took) == nil {
+		return true
+	}
+	// Without the row, the next holder would skip the key's entries.
+	r.b.mu.Lock()
+	defer r.b.mu.Unlock()
+	r.release(h)
+	return false
+}
+
+// recordFailure stores the failure of the next entry of a hold.
+func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s queue.Setback, took time.Duration) error {
+	now := f.kind.Clock.Now()
+	var rows store.ConsumerRows
+	r.b.mu.Lock()
+	if e.Seq <= h.Progress.After { // an operator has skipped it meanwhile
+		r.b.mu.Unlock()
+		return nil
+	}
+	if h.Entry != e.Seq {
+		r.forgive(h, &rows)
+	}
+	history := queue.Failures{Count: h.Attempts, First: h.FirstFailed}
+	wait, dead := queue.RetryPolicy{}.Next(string(e.Seq), &history, s, now)
+	lists := dead || history.Count >= listAttempts && !h.Listed
+	h.Entry = e.Seq
+	h.At = e.At
+	h.Attempts = history.Count
+	h.Error = s.Text
+	h.FirstFailed = history.First
+	h.Failed = now.UnixMicro()
+	h.RetryAt = now.Add(max(wait, slowFailure*took)).UnixMicro()
+	h.Dead = dead
+	h.Progress.Deaths = 0
+	h.Listed = h.Listed || lists
+	rows.SetHold(h.Hold)
+	letter := r.letter(h)
+	if lists {
+		rows.SetLetter(letter, true)
+	}
+	saved := r.saveNow(rows)
+	r.b.mu.Unlock()
+
+	err := <-saved
+	if lists && err == nil {
+		f.kind.Scheduler.Listed(letter)
+	} else if lists { // the next attempt writes the letter again
+		r.b.mu.Lock()
+		h.Listed, h.Dead = false, false
+		r.b.mu.Unlock()
+	}
+	return err
+}
+
+// stepHolds makes at most one call, and returns the time until it has more to do.
+func (f *Feeder) stepHolds(ctx context.Context) time.Duration {
+	var r *reading
+	var h *hold
+	var first store.Hold
+	f.eachHold(func(of *reading, other *hold) {
+		if !other.Dead && (h == nil || cmp.Or(cmp.Compare(other.RetryAt, first.RetryAt), cmp.Compare(other.Key, first.Key)) < 0) {
+			r, h, first = of, other, other.Hold
+		}
+	})
+	if h == nil {
+		return forever
+	}
+	if wait := f.kind.Clock.Until(first.RetryAt); first.RetryAt != 0 && wait > 0 {
+		return min(wait, pace.MaxSleep)
+	}
+	if !f.catchUp(ctx, r, h) {
+		r.b.mu.Lock()
+		h.RetryAt = f.kind.Clock.Now().Add(shortPause).UnixMicro()
+		r.b.mu.Unlock()
+	}
+	return 0
+}
+
+// catchUp gives the consumer the next entries of a hold, or releases it. It reports false if it could do neither.
+func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
+	b := r.b
+	b.mu.Lock()
+	key, after, upTo := h.Key, h.Progress.After, r.progress.After
+	b.mu.Unlock()
+	reading, cancel := context.WithTimeout(b.tenure.Context(), store.Timeout)
+	defer cancel()
+	page, err := b.shard.KeyFeed(reading, f.ID.Log, key, after, upTo, h.size.limit)
+	if err != nil || !b.tenure.Valid() {
+		return false
+	}
+	var batch batch
+	b.mu.Lock()
+	switch {
+	case h.Progress.After != after: // an operator has skipped the first
+	case len(page.Entries) == 0:
+		r.release(h)
+	default:
+		batch.take(r, h, page.Entries, h.size.limit)
+	}
+	b.mu.Unlock()
+	if len(batch.parts) == 0 {
+		return true
+	}
+
+	began := time.Now()
+	outcome, err := f.attempt(ctx, &batch)
+	switch {
+	case outcome == attemptPostponed || !b.tenure.Valid():
+		return false
+	case outcome == attemptSucceeded:
+		h.size.succeeded(len(batch.entries), time.Since(began))
+		f.passHeld(r, h, page.Entries[batch.parts[0].count-1])
+		return true
+	}
+	setback := f.kind.Scheduler.Setback(err)
+	if len(batch.entries) > 1 && setback.After == 0 {
+		h.size.failed(len(batch.entries))
+		return true
+	}
+	_ = f.recordFailure(r, h, batch.entries[0], setback, time.Since(began)) // the next holder makes one more attempt
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if !h.Dead && setback.After == 0 && h.Attempts > 0 {
+		f.logRetry(h.Attempts, "key", key, "error", setback.Text)
+	}
+	return true
+}
+
+func (f *Feeder) passHeld(r *reading, h *hold, last store.LogEntry) {
+	var rows store.ConsumerRows
+	r.b.mu.Lock()
+	defer r.b.mu.Unlock()
+	h.At = last.At
+	r.pass(h, last.Seq, &rows)
+	h.RetryAt = f.kind.Clock.Now().UnixMicro() // holds take turns
+	r.save(rows)
+}

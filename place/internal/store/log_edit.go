@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"strings"
+
+	"github.com/banyan-go/banyan/db"
+)
+
+// A turn that replaces or deletes an entry changes its row in place, so the old content is gone with the commit. It also
+// adds an edit, from which followers and consumers learn of that. An edit has a number like an entry, and its data is
+// only an editKind and the number of the entry.
+//
+// Edits are stored as a log of their own, which earlier releases delete with its key and never show. They are listed in
+// the feed of their log, where earlier releases take them for entries that are gone.
+
+// editMark sorts before the name of any log.
+const editMark = "\x1e"
+
+// EditKind is the first byte of the data of an edit.
+type EditKind byte
+
+// The kinds of edits.
+const (
+	Replacement EditKind = 'r'
+	Deletion    EditKind = 'd'
+)
+
+// EditsOf returns the name of the log that has the edits of another.
+func EditsOf(log string) string { return editMark + log }
+
+// NewEdit returns the edit of an entry, without a number.
+func NewEdit(kind EditKind, of LogEntry, at int64) LogEntry {
+	return LogEntry{Log: EditsOf(of.Log), Key: of.Key, At: at, Data: append([]byte{byte(kind)}, of.Seq...)}
+}
+
+// IsEdit reports whether e is an edit that has not been resolved.
+func (e LogEntry) IsEdit() bool { return strings.HasPrefix(e.Log, editMark) }
+
+// Base returns the name under which the program knows the log of an entry or an edit.
+func (e LogEntry) Base() string { return strings.TrimPrefix(e.Log, editMark) }
+
+// Edit returns the content of an edit that has not been resolved.
+func (e LogEntry) Edit() (EditKind, Seq) {
+	if len(e.Data) == 0 {
+		return 0, ""
+	}
+	return EditKind(e.Data[0]), Seq(e.Data[1:])
+}
+
+// resolveEdit turns an edit into what readers get. A replacement has the present content of its entry.
+func (d *DB) resolveEdit(tx *db.Tx, id shardID, e *LogEntry) error {
+	kind, target := e.Edit()
+	e.Log, e.Data = e.Base(), nil
+	switch kind {
+	case Deletion:
+		e.Deletes = target
+	case Replacement:
+		e.Replaces = target
+		return d.loadData(tx, id, e, target)
+	default: // of a later release
+		e.Gone = true
+	}
+	return nil
+}

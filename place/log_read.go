@@ -1,0 +1,239 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"iter"
+	"reflect"
+	"strconv"
+	"strings"
+
+	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/place/internal/logs"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// Page returns up to limit entries of the log of a key: at most 1,000, and fewer if they exceed 1 MiB. It starts no
+// process, and sees every turn that was acknowledged before it began. cursor is "" for the first page, and then the
+// next of the one before, or the Cursor of an entry. next is "" if there are no more.
+//
+// A cursor of another log, key or database is an [ErrInvalidPage].
+func (k *KeyLog[T]) Page(ctx context.Context, key, cursor string, limit int, order Order) (page []Logged[T], next string, err error) {
+	r, q, err := k.l.query(ctx, key, cursor)
+	var found store.LogPage
+	if q.Backward, q.Limit = order == Newest, limit; err == nil {
+		err = checkLimit(limit)
+	}
+	if err == nil {
+		found, err = readPage(ctx, r, q)
+	}
+	if err == nil {
+		page, err = k.decodeAll(ctx, r, found.Entries)
+	}
+	if err != nil {
+		return nil, "", fmt.Errorf("place: log %q of %q: %w", k.l.name, key, err)
+	}
+	if found.More {
+		next = page[len(page)-1].Cursor
+	}
+	return page, next, nil
+}
+
+var errForeignCursor = fmt.Errorf("%w: %w", ErrInvalidPage, logs.ErrForeignCursor)
+
+// readPage answers a query with the cursor of a user.
+func readPage(ctx context.Context, r reader, q store.LogQuery) (store.LogPage, error) {
+	q.Verify = true
+	page, err := r.log(ctx, q)
+	if err == nil && page.Foreign {
+		err = errForeignCursor
+	}
+	return page, err
+}
+
+func checkLimit(limit int) error {
+	if limit < 1 || limit > maxPageRows {
+		return fmt.Errorf("%w: a page can have 1 to %d rows, not %d", ErrInvalidPage, maxPageRows, limit)
+	}
+	return nil
+}
+
+func checkLogCursor(kind, log, key, cursor string) error {
+	if _, err := hex.DecodeString(cursor); err != nil || cursor != "" && len(cursor) != len(store.NewSeq(0, 0)) || cursor != strings.ToLower(cursor) {
+		return fmt.Errorf("%w: the cursor is not one of a log", ErrInvalidPage)
+	}
+	if number := store.Seq(cursor); logs.Rekeyed(number, kind, log, key) != number {
+		return fmt.Errorf("%w: the cursor is from another key or another log", ErrInvalidPage)
+	}
+	return nil
+}
+
+func (l *logType) query(ctx context.Context, key, cursor string) (reader, store.LogQuery, error) {
+	r, err := readerAmong(ctx, l.kinds)
+	if err == nil {
+		kind := r.declaration().name
+		err = errors.Join(checkKey(kind, key), checkLogCursor(kind, l.name, key, cursor))
+	}
+	return r, store.LogQuery{Log: l.name, Key: key, From: store.Seq(cursor)}, err
+}
+
+func (k *KeyLog[T]) decodeAll(ctx context.Context, r reader, entries []store.LogEntry) (list []Logged[T], err error) {
+	list = make([]Logged[T], len(entries))
+	for i, e := range entries {
+		if list[i], err = k.decode(ctx, r, e); err != nil {
+			return nil, err
+		}
+	}
+	return list, nil
+}
+
+func (k *KeyLog[T]) decode(ctx context.Context, r reader, e store.LogEntry) (Logged[T], error) {
+	logged := Logged[T]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Replaces: string(e.Replaces), Deletes: string(e.Deletes)}
+	if e.Deletes != "" {
+		return logged, nil
+	}
+	wait := func(f func(context.Context) error) error { return f(ctx) }
+	err := k.l.decode(r, e, reflect.ValueOf(&logged.Entry).Elem(), wait)
+	return logged, err
+}
+
+// decode reads an entry into the addressable v, by the rules of a state.
+func (l *logType) decode(r reader, e store.LogEntry, v reflect.Value, wait blocking) (err error) {
+	restores := false
+	if local, ok := r.(*localKind); ok {
+		s := local.format.logs[l]
+		restores = s.restores
+		var gaps []codec.Gap
+		if gaps, err = s.typ.UnmarshalEntry(e.Data, v, s.rules, s.earlier, restores); err == nil {
+			err = local.format.judgeGaps(s, gaps, false, wait)
+		}
+	} else { // a client does not know the history of the type
+		restores = l.restores()
+		var t *codec.Type
+		if t, err = codec.ValueType(l.entry); err == nil {
+			_, err = t.UnmarshalEntry(e.Data, v, nil, nil, restores)
+		}
+	}
+	if err == nil && restores {
+		if v.Kind() != reflect.Pointer {
+			v = v.Addr()
+		}
+		if !v.IsNil() {
+			err = restore(v.Interface().(Restorer), 0, e.Data)
+		}
+	}
+	if err != nil {
+		return codecError{fmt.Errorf("the stored data is damaged, or does not fit this build: entry %s of %q: %w", e.Seq, e.Key, err)}
+	}
+	return nil
+}
+
+const lastPrefix = "last:"
+
+// Last returns a cursor with which [KeyLog.Follow] begins with the n latest entries, at most 1,000. With 0 it yields only
+// new ones.
+func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
+
+// Follow yields the entries of a key that come after a cursor, and then each new entry and each edit: once, in order, and
+// through moves, failures and splits. The cursor is that of a [Logged], the result of [Last], or "" for all entries. An
+// edit may be about an entry that the follower has never had.
+//
+// It starts no process, and the followers of a key on a node share one read of each new entry. A slow reader holds one
+// page in memory; entries that are deleted before it gets to them are skipped.
+//
+// The sequence ends only with an error, as that of [Kind.Watch] does, or with that of [KeyLog.Page] for an invalid
+// cursor. To serve it to a browser:
+//
+//	cursor := cmp.Or(r.Header.Get("Last-Event-ID"), place.Last(20))
+//	service.Stream(w, r, history.Follow(r.Context(), key, cursor))
+func (k *KeyLog[T]) Follow(ctx context.Context, key, cursor string) iter.Seq2[Logged[T], error] {
+	return func(yield func(Logged[T], error) bool) {
+		r, f, err := k.l.follower(ctx, key, cursor)
+		if err == nil {
+			decode := k.sharedDecoder(ctx, r)
+			f.Yield = func(e *logs.Shared) (bool, error) {
+				logged, err := decode(e)
+				return err == nil && yield(logged, nil), err
+			}
+			err = follow(ctx, r, f)
+		}
+		if err != nil {
+			yield(Logged[T]{}, fmt.Errorf("place: follow log %q of %q: %w", k.l.name, key, err))
+		}
+	}
+}
+
+// sharedDecoder returns a function that decodes an entry once for all followers, unless they could modify the result.
+func (k *KeyLog[T]) sharedDecoder(ctx context.Context, r reader) func(*logs.Shared) (Logged[T], error) {
+	plan, err := clone.Of(k.l.entry)
+	immutable := err == nil && plan.Flat()
+	return func(e *logs.Shared) (Logged[T], error) {
+		if immutable {
+			e.Decode.Do(func() {
+				if logged, err := k.decode(ctx, r, e.LogEntry); err == nil {
+					e.Decoded = logged
+				}
+			})
+		}
+		if logged, shared := e.Decoded.(Logged[T]); shared {
+			return logged, nil
+		}
+		return k.decode(ctx, r, e.LogEntry)
+	}
+}
+
+func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f *logs.Follower, err error) {
+	f = &logs.Follower{}
+	if count, fromEnd := strings.CutPrefix(cursor, lastPrefix); fromEnd {
+		f.FromEnd, cursor = true, ""
+		if f.Last, err = strconv.Atoi(count); err != nil || f.Last < 0 || f.Last > maxPageRows {
+			return nil, nil, fmt.Errorf("%w: place.Last takes 0 to %d, not %.20q", ErrInvalidPage, maxPageRows, count)
+		}
+	}
+	r, f.Query, err = l.query(ctx, key, cursor)
+	f.Read = func(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
+		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
+	}
+	return r, f, err
+}
+
+// follow feeds a follower from the subscription that the followers of a key share on a node.
+func follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
+	id := watchedID{r.declaration(), f.Query.Key, f.Query.Log}
+	tail := &tailSource{logs.Tail{Query: store.LogQuery{Log: id.log, Key: id.key}, Read: f.Read}}
+	ended := r.subscriptions().watch(ctx, r, id, tail, func(v *version) (more bool) {
+		more, err = f.CatchUp(ctx, v.state.(*logs.Window))
+		return more
+	})
+	if errors.Is(err, logs.ErrForeignCursor) {
+		return errForeignCursor
+	}
+	return errors.Join(ended, err)
+}
+
+// tailSource is the source of a subscription to a log.
+type tailSource struct{ logs.Tail }
+
+func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) {
+	window, more, err := t.Advance(ctx)
+	if window == nil {
+		return nil, false, err
+	}
+	return &version{state: window}, more, nil
+}
+
+func (l *localKind) log(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
+	if err := l.checkReadable(); err != nil {
+		return store.LogPage{}, err
+	}
+	return l.space.Log(ctx, q)
+}
+
+func (k clientKind) log(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
+	return ask(ctx, k.client, logQuery{Kind: k.d.name, Query: q}, patience)
+}
