@@ -31,8 +31,14 @@ const (
 	stepTime = 10 * time.Second
 )
 
-// restEvery is how often tend looks while both hosts are idle.
-const restEvery = time.Second
+const (
+	// restEvery is how often tend looks while both hosts are idle.
+	restEvery = time.Second
+	// After settledRests of those in a row, only one in sparseRests places the groups. Whatever could change their places
+	// wakes a host, except for the passing of minutes.
+	settledRests = 15
+	sparseRests  = 5
+)
 
 func (m *member) wakeTend() {
 	select {
@@ -50,10 +56,13 @@ func (m *member) tend(ctx context.Context) {
 	leads, lost := map[uint64]*leadership{}, strays{}
 	var awake <-chan struct{} // nil unless it rests
 	stalled, began := false, time.Now()
+	rests := 0 // in a row
 	for n := 0; ; n++ {
 		select {
 		case <-t.C:
+			rests++
 		case <-awake:
+			rests = 0
 		case <-ctx.Done():
 			return
 		}
@@ -64,7 +73,10 @@ func (m *member) tend(ctx context.Context) {
 		if stalled = m.db.host().Stalled(); stalled && !was {
 			logqueue.Of(m.node).Error("db: disk write stalled, other nodes take over until it completes", "folder", m.db.dir)
 		}
-		if n%placeEvery == 0 || awake != nil {
+		if awake == nil || m.phase() != serving {
+			rests = 0
+		}
+		if awake == nil && n%placeEvery == 0 || awake != nil && (rests < settledRests || rests%sparseRests == 0) {
 			homes := m.place(r, leads, lost)
 			k.look(r.rows, homes)
 			b.look(r.rows)

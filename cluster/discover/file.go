@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/align"
@@ -60,14 +61,28 @@ type Dir string
 
 // Discover finds the addresses that others have left, until ctx ends.
 func (d Dir) Discover(ctx context.Context, found func([]string)) error {
+	var addrs []string
+	var changed time.Time // the directory had last, when addrs was read
+	polls := 0
 	return poll(ctx, lookEvery, align.Until, func() error {
 		dir, err := os.Open(string(d))
 		if err != nil {
 			return unlessMissing(err)
 		}
 		defer dir.Close()
+		// The time of a directory may be coarse or cached, and misses a file that is changed in place.
+		const settled, rereadEvery = 5 * time.Second, 10
+		info, err := dir.Stat()
+		polls++
+		if err == nil && info.ModTime().Equal(changed) && time.Since(changed) > settled && polls%rereadEvery != 0 {
+			found(slices.Clone(addrs))
+			return nil
+		}
+		if err == nil {
+			changed = info.ModTime()
+		}
 		names, _ := dir.Readdirnames(maxFiles) // what was read before an error is as good as any
-		var addrs []string
+		addrs = nil
 		for _, name := range names {
 			if filepath.Ext(name) != ".addr" {
 				continue
@@ -76,7 +91,7 @@ func (d Dir) Discover(ctx context.Context, found func([]string)) error {
 				addrs = append(addrs, split(text)...)
 			}
 		}
-		found(addrs)
+		found(slices.Clone(addrs))
 		return nil
 	})
 }
