@@ -173,17 +173,14 @@ func (k *KeyLog[T]) sharedDecoder(ctx context.Context, r reader) func(*logs.Shar
 	plan, err := clone.Of(k.l.entry)
 	immutable := err == nil && plan.Flat()
 	return func(e *logs.Shared) (Logged[T], error) {
-		if immutable {
-			e.Decode.Do(func() {
-				if logged, err := k.decode(ctx, r, e.LogEntry); err == nil {
-					e.Decoded = logged
-				}
-			})
-		}
-		if logged, shared := e.Decoded.(Logged[T]); shared {
+		if logged, shared := e.Decoded.Load().(Logged[T]); shared {
 			return logged, nil
 		}
-		return k.decode(ctx, r, e.LogEntry)
+		logged, err := k.decode(ctx, r, e.LogEntry)
+		if err == nil && immutable {
+			e.Decoded.Store(logged)
+		}
+		return logged, err
 	}
 }
 

@@ -60,6 +60,17 @@ var twice = []Symptom{tookEffectTwice, failureCommitted, chargedTwice, wrongRepl
 const storeFile = "internal/test/simulator/store.go"
 
 var injectedBugs = map[string]injectedBug{
+	// Logs, and messages for entities that exist.
+	"deletion-of-entry-is-not-announced": bug("place/internal/store/log_edit.go",
+		"e.Deletes = target", "e.Deletes, e.Gone = target, BUG",
+		having(3, func(_ *plan, op *Op) bool { return op.Do == Edit && op.Value == 0 }), consumerStuck, wrongLog),
+	"held-key-is-overtaken": bug("place/internal/logs/feeder_call.go",
+		"h == nil && r.holds[e.Key] != nil", "h == nil && !BUG && r.holds[e.Key] != nil",
+		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 1 }), outOfOrder),
+	"late-message-creates-entity": bug("place/activation_absent.go",
+		"if a.kind == nil || a.exists {", "if BUG || a.kind == nil || a.exists {",
+		having(5, func(_ *plan, op *Op) bool { return op.has(IfExists) }), stateDiffers),
+
 	// Turns that run again.
 	"refusals-are-not-stored": bug("place/activation_once.go",
 		"c.sort != stampNumbered && c.outcome[0] != outcomeRetry", "(c.sort == stampOnce || !BUG && c.sort != stampNumbered) && c.outcome[0] != outcomeRetry",

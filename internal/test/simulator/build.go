@@ -54,21 +54,29 @@ type accounts struct {
 	ranking func(ctx context.Context, cursor string) (keys []string, next string, err error)
 
 	append func(self *banyan.Self, m Message) error
+	add    func(self *banyan.Self, m Message) (cursor string, err error)
+	// revise returns the entry that it has replaced.
+	revise func(self *banyan.Self, cursor string, revision int) (entry, error)
+	remove func(self *banyan.Self, cursor string) error
 	page   func(ctx context.Context, key, cursor string, order place.Order) (page []entry, next string, err error)
 	follow func(ctx context.Context, key, cursor string) iter.Seq2[entry, error]
 }
 
-// entry is what a read has seen of an Entry.
+// entry is what a read has seen of an Entry, or of an edit.
 type entry struct {
-	key, cursor  string
-	token        token
-	from, amount int
+	key, cursor            string
+	token                  token
+	from, amount, revision int
+	replaces, deletes      string
 }
 
 func entryOf[F fields[F]](e place.Logged[Entry[F]]) entry {
 	amount, _ := e.Entry.Extra.read()
-	return entry{e.Key, e.LogCursor(), e.Entry.Message.Token, e.Entry.Message.From, amount}
+	m := e.Entry.Message
+	return entry{e.Key, e.LogCursor(), m.Token, m.From, amount, e.Entry.Revision, e.Replaces, e.Deletes}
 }
+
+func (e entry) isEdit() bool { return e.replaces != "" || e.deletes != "" }
 
 func (b *build) lacks(declaration string) bool { return slices.Contains(b.Without, declaration) }
 
@@ -185,9 +193,21 @@ func declareJournal[F fields[F]](w *world, b *build, dropped string) []place.Opt
 		keep = append(keep, place.Keep(s.D.std()))
 	}
 	log := place.Log[Entry[F]](journal, keep...)
-	b.accounts.append = func(self *banyan.Self, m Message) error {
+	newEntry := func(m Message) Entry[F] {
 		var extra F
-		return log.Append(self, Entry[F]{m, extra.with(m.From, 0)})
+		return Entry[F]{Message: m, Extra: extra.with(m.From, 0)}
+	}
+	b.accounts.append = func(self *banyan.Self, m Message) error { return log.Append(self, newEntry(m)) }
+	b.accounts.add = func(self *banyan.Self, m Message) (string, error) { return log.Add(self, newEntry(m)) }
+	b.accounts.remove = log.Delete
+	b.accounts.revise = func(self *banyan.Self, cursor string, revision int) (entry, error) {
+		stored, err := log.Get(self, cursor)
+		if err != nil {
+			return entry{}, err
+		}
+		old := entryOf(place.Logged[Entry[F]]{Key: place.Key(self), Cursor: cursor, Entry: stored})
+		stored.Revision = revision
+		return old, log.Replace(self, cursor, stored)
 	}
 	b.accounts.page = func(ctx context.Context, key, cursor string, order place.Order) ([]entry, string, error) {
 		page, next, err := log.Page(ctx, key, cursor, 7, order)

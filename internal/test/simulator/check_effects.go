@@ -67,6 +67,9 @@ func (a *analysis) checkFailure(e *effect) {
 	if errors.Is(e.err, place.ErrKeyReused) && !a.mayDiverge(e.op) && unique {
 		a.report(wrongReply, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
+	if errors.Is(e.err, place.ErrNoEntity) && !a.mayBeAbsent(e) {
+		a.report(wrongReply, append(a.factsOf(e.token), string(IfExists)), "%v: %v", e, e.err)
+	}
 	full := errors.Is(e.err, place.ErrOutboxFull) && a.scenario.Limits.PerSender > 0
 	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || full
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
@@ -78,6 +81,21 @@ func (a *analysis) checkFailure(e *effect) {
 	if !explained && !interrupted && a.calm(from, e.period.to) {
 		a.report(failedWithoutFault, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
+}
+
+// mayBeAbsent reports whether a message is only for an entity that exists, and may have found none. A repeat gets the
+// outcome of the first attempt.
+func (a *analysis) mayBeAbsent(e *effect) bool {
+	if !e.op.has(IfExists) {
+		return false
+	}
+	receiver := a.plan.hostOf(e.op)
+	chain := a.chains[receiver]
+	if a.plan.volatile[receiver] || len(a.restores) > 0 || len(chain) == 0 {
+		return true
+	}
+	first := a.effects[slices.IndexFunc(a.effects, func(other *effect) bool { return other.token == e.token })]
+	return a.committedBy[chain[0]] >= first.period.from
 }
 
 // mayDiverge reports whether a rerun may send another message in the place of an op. The calls of a turn to one process
@@ -114,7 +132,7 @@ func (a *analysis) checkAnswer(e *effect) {
 func (a *analysis) checkCast(e *effect) {
 	arrived := len(a.byToken[e.token]) > 0
 	// A deletion drops the casts that the entity has not handled.
-	if !arrived && !a.plan.volatile[e.to] && a.calm(e.period.from, e.period.to+recovery) {
+	if !arrived && !a.plan.volatile[e.to] && !a.mayBeAbsent(e) && a.calm(e.period.from, e.period.to+recovery) {
 		a.report(castLost, a.factsOf(e.token), "%v has not arrived", e)
 	}
 }
@@ -141,7 +159,8 @@ func (a *analysis) checkScheduled(e *effect) {
 	if a.scenario.does(allClocksFault) { // what is scheduled while the time is back is due earlier
 		due = 0
 	}
-	revoked, certainly := a.revocation(e, due)
+	revoked, revokedBy := a.revocation(e)
+	certainly := revokedBy < due
 	for _, run := range a.byToken[e.token] {
 		if !e.bound || run.from != e.by.id { // it may be that of an earlier try, or of another turn
 			continue
@@ -152,8 +171,15 @@ func (a *analysis) checkScheduled(e *effect) {
 		if certainly && len(a.restores) == 0 && !e.op.repeats() {
 			a.report(revokedRan, a.factsOf(e.token), "%v was called off, but there is %v", e, run)
 		}
+		if run.role == jobRole && a.scenario.sets(e.op.To, "Interruptible") && run.outcome != Hang && run.outcome != Death {
+			const notice = 500 * millisecond
+			if late := max(revokedBy, run.period.from) + notice; run.period.to > late && a.idle(run.period.from, late) {
+				a.report(revokedRan, append(a.factsOf(e.token), "Interruptible"), "%v was called off by %v, and ran until %v",
+					run, revokedBy, run.period.to)
+			}
+		}
 	}
-	if revoked || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
+	if revoked || a.mayBeAbsent(e) || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
 		return
 	}
 	last := e.token
@@ -175,11 +201,11 @@ func (a *analysis) reminderGone(e *effect) bool {
 	return !a.current[e.by] || keysRestored
 }
 
-// revocation reports whether later effects may have replaced or canceled one, and whether they did so before it was
-// due.
-func (a *analysis) revocation(e *effect, due Duration) (revoked, certainly bool) {
+// revocation reports whether later effects may have replaced or canceled one, and by when they certainly had, or never.
+func (a *analysis) revocation(e *effect) (revoked bool, by Duration) {
+	by = never
 	if !e.op.has(Named) {
-		return false, false
+		return false, by
 	}
 	after := false
 	for _, other := range a.effects {
@@ -196,10 +222,12 @@ func (a *analysis) revocation(e *effect, due Duration) (revoked, certainly bool)
 		case !e.bound || !other.bound || other.by.process != e.by.process:
 		case after && a.possible(other.by):
 			revoked = true
-			certainly = certainly || a.committed[other.by] && a.committedBy[other.by] < due
+			if a.committed[other.by] {
+				by = min(by, a.committedBy[other.by])
+			}
 		}
 	}
-	return revoked, certainly
+	return revoked, by
 }
 
 // checkJobAnswer checks that a job has answered its sender with its result or its failure, and not with both.
@@ -211,7 +239,7 @@ func (a *analysis) checkJobAnswer(e *effect) {
 	}
 	// A job that was called off is not run again if its node dies before it has stored the result.
 	calledOff := e.by.op.has(Named) && !a.unharmed(e.by.period.from, e.by.period.to+recovery)
-	excused := calledOff || a.discarded(job) || a.discarded(e.token) || a.happened(job.failure())
+	excused := calledOff || a.mayBeAbsent(e) || a.discarded(job) || a.discarded(e.token) || a.happened(job.failure())
 	if !excused && !a.happened(e.token) {
 		a.report(neverHappened, a.factsOf(e.token), "%v", e)
 	}

@@ -4,8 +4,6 @@ package simulator
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -80,69 +78,4 @@ func (a *analysis) checkQueries() {
 	for _, text := range s.wrong {
 		a.report(wrongQuery, nil, "%s", text)
 	}
-}
-
-// checkLogs checks that the consumer has had the entries of all committed turns, in order, and that each log and its
-// follower have those of the current state.
-func (a *analysis) checkLogs() {
-	want := map[string][]entryID{} // by key
-	missing := 0
-	for _, e := range a.effects {
-		if e.op.Do != Append || !a.durable(e) {
-			continue
-		}
-		id := entryID{e.token, e.by.id}
-		if _, key := splitAddress(e.by.process); a.current[e.by] {
-			want[key] = append(want[key], id)
-		}
-		if _, consumed := a.cursors[id]; !consumed && missing < 3 {
-			missing++
-			a.report(consumerStuck, a.consumerFacts(), "%v", e)
-		}
-	}
-	last := map[string]entry{}
-	for _, got := range a.consumed {
-		before := last[got.key]
-		if !a.restoredCluster() && (got.cursor <= before.cursor || got.from < before.from) {
-			a.report(outOfOrder, []string{consumer}, "the consumer got %+v after %+v", got, before)
-		}
-		last[got.key] = got
-	}
-	for _, key := range slices.Sorted(maps.Keys(a.final.logs)) {
-		// The error has said that the log may be incomplete, and that the restore must be repeated.
-		if a.deleted(account+"/"+key) && slices.ContainsFunc(a.restores, func(r *restore) bool { return slices.Contains(r.failed, key) }) {
-			continue
-		}
-		// A restore of keys leaves the entries of the turns that it undoes.
-		got := a.identities(a.final.logs[key], !a.restoredCluster() && len(a.restores) > 0)
-		if !slices.Equal(got, want[key]) {
-			facts := a.restoreFacts()
-			if a.deleted(account + "/" + key) {
-				facts = append(facts, "key deleted")
-			}
-			a.report(wrongLog, facts, "the log of %s has %v, want %v", key, short(got), short(want[key]))
-		} else if followed := a.identities(a.followed[key], true); slices.Contains(watchedKeys, key) && !slices.Equal(followed, got) {
-			a.report(wrongLog, append(a.restoreFacts(), "follower"), "the follower of %s has %v, want %v", key, short(followed), short(got))
-		}
-	}
-}
-
-func short[T any](list []T) []T { return list[:min(len(list), 12)] }
-
-func (a *analysis) identities(entries []entry, onlyCurrent bool) (list []entryID) {
-	for _, e := range entries {
-		if !onlyCurrent || a.current[a.execution(e.from)] {
-			list = append(list, e.identity())
-		}
-	}
-	return list
-}
-
-func (a *analysis) consumerFacts() []string {
-	for _, e := range a.executions {
-		if e.role == entryRole && e.outcome == Success && errors.Is(e.err, context.DeadlineExceeded) && e.period.from > a.fixedAt {
-			return []string{"batch times out"}
-		}
-	}
-	return a.faultFacts()
 }

@@ -291,7 +291,7 @@ func (a *analysis) onlyPoison(from, to Duration) bool {
 			continue
 		}
 		culprit, death := strings.CutPrefix(p.what, deathOf(""))
-		if !death || !slices.Contains([]Verb{Post, Remind, Enqueue}, a.plan.op(token(culprit)).Do) {
+		if !death || !slices.Contains([]Verb{Post, Remind, Enqueue, Append}, a.plan.op(token(culprit)).Do) {
 			return false
 		}
 		culprits[culprit] = true

@@ -52,7 +52,8 @@ func (a actor) performAll(ops []*Op, parent token) error {
 
 // isFinal reports whether a repeat of an effect would get the same error.
 func isFinal(err error) bool {
-	final := []error{errRefused, place.ErrTaken, place.ErrKeyReused, banyan.ErrReplyLost, workflow.ErrFinished, workflow.ErrNotFound}
+	final := []error{errRefused, place.ErrTaken, place.ErrKeyReused, place.ErrNoEntity, place.ErrNoEntry, banyan.ErrReplyLost,
+		workflow.ErrFinished, workflow.ErrNotFound}
 	for _, target := range final {
 		if errors.Is(err, target) {
 			return true
@@ -147,7 +148,7 @@ func (a actor) perform(op *Op, t token) *effect {
 const largeMessage = 200 << 10
 
 func (a actor) message(e *effect) Message {
-	m := Message{Token: e.token, ReadOnly: e.op.has(ReadOnly), Idempotent: e.op.has(Idempotent)}
+	m := Message{Token: e.token, ReadOnly: e.op.has(ReadOnly), Idempotent: e.op.has(Idempotent), IfExists: e.op.has(IfExists)}
 	// A cast may leave before its turn commits, and the reply of a job has no turn.
 	if e.bound && e.op.Do != Cast && e.op.Do != Answer {
 		m.From = a.execution.id
@@ -220,7 +221,7 @@ func (a actor) cause(e *effect, m Message) (Reply, error) {
 	case Cancel:
 		return Reply{}, refOf(op.To).Cancel(a.ctx)
 	}
-	return Reply{}, a.changeOwn(op, m)
+	return Reply{}, a.changeOwn(e, m)
 }
 
 func (a actor) post(to process, key string, op *Op, m Message) error {
@@ -247,13 +248,15 @@ func (a actor) enqueue(job *place.Job[Message], op *Op, m Message) error {
 }
 
 // changeOwn performs an op that only a turn can.
-func (a actor) changeOwn(op *Op, m Message) error {
-	w, b := a.node.w, a.node.build
+func (a actor) changeOwn(e *effect, m Message) error {
+	w, b, op := a.node.w, a.node.build, e.op
 	switch op.Do {
 	case Remind:
 		return b.processes[declarationOf(a.execution.process)].remind(a.self, nameOf(op, m.Token), op, m)
 	case Append:
-		return b.accounts.append(a.self, m)
+		return a.appendEntry(e, m)
+	case Edit:
+		return a.editEntry(e)
 	case Claim:
 		if !w.isFixed() { // a post that claims a taken value fails until the program is fixed
 			a.state.core().Seat = op.Value

@@ -187,6 +187,7 @@ func (g *generator) addSettings() {
 		set(job, pick(g, "Role", "Zone"), 0, 0)
 	}
 	for _, job := range []string{mail, charge} {
+		set(job, "Interruptible", 0, 0)
 		// Without it, each attempt that times out costs a minute.
 		if uses[job] && !g.oneIn(8) {
 			g.scenario.Settings = append(g.scenario.Settings, Setting{On: job, Option: "JobTimeout", D: 8 * second})

@@ -122,7 +122,7 @@ func (g *generator) fill(p *plan, a *Action, busy string) bool {
 		return choose(all, desk)
 	case pauseCommand:
 		a.For = pick(g, 2*second, 12*second)
-		return g.oneIn(3) || choose(all, mail, charge, order) // without a type, it pauses all work
+		return g.oneIn(3) || choose(all, mail, charge, order, consumer) // without a type, it pauses all work
 	case "drain":
 		a.For = pick(g, 0, 5*second)
 	case restoreKeysCommand, restoreClusterCommand:

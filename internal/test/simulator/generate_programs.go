@@ -67,11 +67,11 @@ func (g *generator) body(at site) (ops []*Op) {
 		verbs = append(verbs, Remind, Remind, Put, Delete)
 	}
 	if at.bound && declarationOf(at.process) == account {
-		verbs = append(verbs, Append, Append, Claim, Claim)
+		verbs = append(verbs, Append, Append, Append, Edit, Edit, Claim, Claim)
 	}
 	for range g.random.IntN(4) {
 		verb := pickAllowed(g, Call, verbs...)
-		leaf := verb == Put || verb == Claim || verb == Append
+		leaf := verb == Put || verb == Claim || verb == Append || verb == Edit
 		if at.depth >= maxDepth && !leaf {
 			continue
 		}
@@ -118,6 +118,8 @@ func (g *generator) op(verb Verb, at site) *Op {
 		}
 	case Append:
 		g.entry(op)
+	case Edit:
+		op.Value = g.random.IntN(3)
 	case Claim:
 		op.Value = g.random.IntN(seats + 1)
 	case Put:
@@ -166,6 +168,7 @@ func (g *generator) call(op *Op, at site) *Op {
 	if callee.durable && (g.flag(op, ReadOnly, 10) || g.flag(op, Idempotent, 10)) {
 		inside.bound = false
 	}
+	g.limitToExisting(op, op.To)
 	if callee.durable && g.flag(op, Deferred, 8) {
 		inside.bound = false
 		inside.inHandler = false
@@ -191,6 +194,12 @@ func (g *generator) call(op *Op, at site) *Op {
 	return op
 }
 
+func (g *generator) limitToExisting(op *Op, receiver string) {
+	if traitsOf(receiver).stored() {
+		g.flag(op, IfExists, 6)
+	}
+}
+
 // scatter calls many new keys at once.
 func (g *generator) scatter(op *Op) *Op {
 	op.To = fmt.Sprint(declarationOf(op.To), "/s", op.ID)
@@ -203,6 +212,7 @@ func (g *generator) message(op *Op, at site) *Op {
 	op.To = g.callee(site{}, func(t traits) bool { return t.posts })
 	op.Body = g.body(site{depth: at.depth + 1, process: op.To, bound: true, inHandler: true})
 	g.duration(op)
+	g.limitToExisting(op, op.To)
 	if op.Do == Cast {
 		g.outcomes(op, 10, Refusal, Panic)
 		return op
@@ -284,6 +294,7 @@ func (g *generator) job(op *Op, at site) {
 		answer := g.newOp(Answer)
 		answer.Body = g.body(site{depth: at.depth + 1, process: at.process, bound: true, inHandler: true})
 		g.retriedOutcomes(answer)
+		g.limitToExisting(answer, at.process)
 		op.Body = append(op.Body, answer)
 	}
 	if at.job {
@@ -298,7 +309,8 @@ func (g *generator) job(op *Op, at site) {
 
 // entry describes what the consumer does with an entry.
 func (g *generator) entry(op *Op) {
-	g.outcomes(op, 5, Refusal, Refusal, Panic)
+	g.outcomes(op, 5, Refusal, Refusal, Permanent, Panic)
+	g.flag(op, Located, 2)
 	if g.sometimes("slow consumer", 3) {
 		op.Takes = pick(g, 50*millisecond, 50*millisecond, 2*second)
 	}

@@ -25,8 +25,11 @@ type history struct {
 	probes   []probe
 	consumed []entry            // without repeats, in the order of their first delivery
 	cursors  map[entryID]string // of the consumed entries
-	followed map[string][]entry // by key
-	watched  map[string]view    // by address: the last one
+	followed map[string][]entry // by key, with the edits
+	// entryTokens has the entries that the consumer has begun with.
+	entryTokens       map[entryAddress]token
+	consumedRevisions revisions
+	watched           map[string]view // by address: the last one
 	// continued has the ids of the ops with which the function of a workflow has been called.
 	continued map[int]bool
 	// denied has the steps that the operator has tried to settle as not done, and the time that this took.
@@ -55,18 +58,20 @@ type history struct {
 
 func newHistory() history {
 	return history{
-		byToken:     map[token][]*execution{},
-		charges:     map[token][]providerCharge{},
-		followed:    map[string][]entry{},
-		watched:     map[string]view{},
-		continued:   map[int]bool{},
-		denied:      map[token]*period{},
-		received:    map[token]token{},
-		deadLetters: map[string]deadLetter{},
-		reported:    map[string]int{},
-		edited:      map[string]bool{},
-		chargedKeys: map[string]token{},
-		cursors:     map[entryID]string{},
+		byToken:           map[token][]*execution{},
+		charges:           map[token][]providerCharge{},
+		followed:          map[string][]entry{},
+		entryTokens:       map[entryAddress]token{},
+		consumedRevisions: revisions{},
+		watched:           map[string]view{},
+		continued:         map[int]bool{},
+		denied:            map[token]*period{},
+		received:          map[token]token{},
+		deadLetters:       map[string]deadLetter{},
+		reported:          map[string]int{},
+		edited:            map[string]bool{},
+		chargedKeys:       map[string]token{},
+		cursors:           map[entryID]string{},
 	}
 }
 
@@ -151,6 +156,7 @@ type effect struct {
 	period period
 	err    error
 	reply  Reply
+	entry  entryAddress // that it has added with the flag Located, or edited; zero if there is none
 }
 
 func (e *effect) String() string {

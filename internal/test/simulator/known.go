@@ -16,26 +16,7 @@ type Known struct {
 }
 
 // KnownFailures lists the known bugs. To fix one, remove its entry, and move its scenario to testdata/fixed.
-var KnownFailures = []Known{
-	{
-		Name:     "retyped-entry-reads-zero",
-		Cause:    "the Restore method of a log entry is never called",
-		Symptoms: []Symptom{wrongEntry},
-		Facts:    []string{"retyped"},
-	},
-	{
-		Name:     "consumer-kills-nodes",
-		Cause:    "nothing counts the deaths that an entry causes in a consumer",
-		Symptoms: []Symptom{killsForEver},
-		Facts:    []string{string(Append)},
-	},
-	{
-		Name:     "consumer-batch-too-slow",
-		Cause:    "a batch always has up to 1,000 entries and a minute, and no progress within it is kept",
-		Symptoms: []Symptom{consumerStuck},
-		Facts:    []string{"batch times out"},
-	},
-}
+var KnownFailures = []Known{}
 
 func (v Violation) known() bool {
 	_, known := Explain(v)

@@ -277,6 +277,9 @@ func jobType(declaration string) string {
 	if declaration == "" {
 		return place.AllWork
 	}
+	if declaration == consumer {
+		return "consumer/" + consumer
+	}
 	if declaration == order || declaration == parcel {
 		return "workflow/" + declaration
 	}
@@ -309,6 +312,9 @@ func (o operator) treatDeadLetters(discard bool) error {
 		seen := deadLetter{name: l.Name, err: l.Error, failed: Duration(l.Failed.Sub(firstStep))}
 		if match := tokenInJSON.FindStringSubmatch(l.JSON); match != nil {
 			seen.token = token(match[1])
+		}
+		if l.Name == jobType(consumer) {
+			o.locked(func() { seen.token = o.tokenOfHeld(l) })
 		}
 		// The oracles need the reports of commits.
 		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l)

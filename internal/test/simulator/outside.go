@@ -13,8 +13,8 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// This file has the code that acts on the outside world: jobs, steps and the consumer. The outside world is a payment
-// provider that charges once for each idempotency key.
+// This file has the code that acts on the outside world: jobs and steps. The outside world is a payment provider
+// that charges once for each idempotency key.
 
 // chargeProvider charges for a token, unless the provider knows the key. mu must be held.
 func (w *world) chargeProvider(t token, key string) {
@@ -106,61 +106,4 @@ func (n *node) payOut(ctx context.Context, at time.Time) error {
 		n.w.lastPayout = now()
 	})
 	return nil
-}
-
-// consume sends the entries of a batch to another system, one after the other.
-func (n *node) consume(ctx context.Context, batch []entry) error {
-	for _, entry := range batch {
-		if err := n.consumeEntry(ctx, entry); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (n *node) consumeEntry(ctx context.Context, entry entry) error {
-	e, err := n.begin(entryRole, Message{Token: entry.token, From: entry.from})
-	if err != nil {
-		return err
-	}
-	err = sleepFor(ctx, e.op.Takes)
-	if err == nil {
-		err = n.conclude(ctx, e)
-	}
-	w := n.w
-	w.finish(e, err)
-	if err != nil {
-		return err
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.checkEntry(entry)
-	if cursor, repeat := w.cursors[entry.identity()]; !repeat {
-		w.cursors[entry.identity()] = entry.cursor
-		w.consumed = append(w.consumed, entry)
-	} else if cursor != entry.cursor {
-		w.fail(wrongEntry, w.restoreFacts(), "%+v had the cursor %q before", entry, cursor)
-	}
-	return nil
-}
-
-// entryID tells the entries of committed turns apart, also those of one token before and after a restore.
-type entryID struct {
-	token token
-	from  int
-}
-
-func (e entry) identity() entryID { return entryID{e.token, e.from} }
-
-// checkEntry checks an entry that any reader has got. mu must be held.
-func (w *world) checkEntry(got entry) {
-	w.confirm(got.from, byMessage)
-	by := w.execution(got.from)
-	if by == nil || by.process != account+"/"+got.key || got.amount != got.from {
-		var facts []string
-		if w.plan.retypes && by != nil && by.process == account+"/"+got.key && got.amount == 0 {
-			facts = append(facts, "retyped")
-		}
-		w.fail(wrongEntry, facts, "got %+v at %v, whose amount must equal the turn that has appended it", got, now())
-	}
 }

@@ -116,6 +116,7 @@ const (
 const (
 	Remind Verb = "remind"
 	Append Verb = "append"
+	Edit   Verb = "edit"   // replaces the entry whose cursor the state has, or with the Value 0 deletes it
 	Claim  Verb = "claim"  // takes a unique value, or gives it up with 0
 	Put    Verb = "put"    // changes the place.Map
 	Delete Verb = "delete" // place.Delete
@@ -169,6 +170,8 @@ const (
 	SlowStart  Flag = "slow-start" // Takes applies to the constructor
 	Scattered  Flag = "scattered"  // each of the Times goes to a key of its own, all at once
 	InTx       Flag = "in-tx"      // PostTx
+	IfExists   Flag = "if-exists"  // the message does not create its receiver
+	Located    Flag = "located"    // KeyLog.Add; the state keeps the cursor
 	Named      Flag = "named"
 	Urgent     Flag = "urgent"
 	Large      Flag = "large"   // the message has 200 KiB

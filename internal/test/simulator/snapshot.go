@@ -58,7 +58,7 @@ func (w *world) takeSnapshot(number int) *snapshot {
 		s.note(address, w.operate(number, func(o operator) error { return o.readHead(s, address) }))
 	})
 	s.note("queries", w.operate(number, func(o operator) error {
-		if o.outsider == nil || o.plan.retypes { // a client cannot read retyped entries: see retyped-entry-reads-zero
+		if o.outsider == nil {
 			return o.query(s)
 		}
 		ctx, cancel := context.WithTimeout(o.outsider, commandTimeout.std())
@@ -198,6 +198,9 @@ func (o operator) queryLogs(s *snapshot) error {
 				o.checkEntry(got)
 			}
 		})
+		if err := o.checkLast(s, key, all); err != nil {
+			return err
+		}
 	}
 	return nil
 }

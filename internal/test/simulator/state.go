@@ -25,6 +25,7 @@ type Core struct {
 	Rounds      map[string]int // how often each repeating reminder has fired
 	Pings       int            // of the probes
 	Edits       int            // by the operator
+	Cursor      string         // of the last entry with the flag Located
 }
 
 // Item is an element of a place.Map. Its pointer shows whether the Map hands out copies.
@@ -186,6 +187,8 @@ func convert[F fields[F]](extra *F, data []byte) error {
 type Entry[F fields[F]] struct {
 	Message Message
 	Extra   F
+	// Revision is the turn that has replaced it last, or 0.
+	Revision int
 }
 
 // Restore converts the amount that another build has stored.
@@ -203,6 +206,7 @@ type Message struct {
 	Padding    []byte
 	ReadOnly   bool
 	Idempotent bool
+	IfExists   bool
 	// Failed marks the message of place.OnFailure, and Ping that of a probe.
 	Failed, Ping bool
 }
@@ -243,6 +247,10 @@ type (
 
 func (m request[S, E]) ReadOnly() bool   { return m.Message.ReadOnly }
 func (m request[S, E]) Idempotent() bool { return m.Message.Idempotent }
+
+func (m request[S, E]) IfExists() bool { return m.Message.IfExists }
+func (m note[S, E]) IfExists() bool    { return m.Message.IfExists }
+func (m posted[S, E]) IfExists() bool  { return m.Message.IfExists }
 
 func (m request[S, E]) Call(s S, self *banyan.Self) (Reply, error) {
 	return nodeOf(self).handle(s, self, m.Message)

@@ -159,6 +159,9 @@ func (t *turn) describe() {
 	w.checkHolder(t.node, place.Token(t.self))
 	w.checkCarried(e, carried)
 	w.checkView(stateDiffers, e.process, found)
+	if t.message.IfExists && found.head == 0 {
+		w.fail(stateDiffers, []string{string(IfExists)}, "%v runs although its entity does not exist", e)
+	}
 	if _, key := splitAddress(e.process); traits.keyed && key != place.Key(t.self) {
 		w.fail(stateDiffers, nil, "%v runs for the key %q", e, place.Key(t.self))
 	}

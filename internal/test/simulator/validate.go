@@ -13,14 +13,14 @@ import (
 // The words of a scenario. TestEverythingIsGenerated checks that the generator uses each.
 var (
 	clientVerbs = []Verb{Call, Cast, Post, Enqueue, Erase, Revoke, Start, Signal, Cancel}
-	turnVerbs   = slices.Concat(clientVerbs, []Verb{Remind, Append, Claim, Put, Delete})
+	turnVerbs   = slices.Concat(clientVerbs, []Verb{Remind, Append, Edit, Claim, Put, Delete})
 	jobVerbs    = slices.Concat(clientVerbs, []Verb{Answer})
 	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
 	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Permanent, Panic, Postpone}
 	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
-		Scattered, InTx, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised}
+		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised}
 )
 
 // validate finds the mistakes in a scenario that somebody has written, which would otherwise test nothing.
@@ -30,7 +30,7 @@ func (s *Scenario) validate() error {
 		errs = append(errs, fmt.Errorf("invalid number of nodes %d: use 3 or more", s.Nodes))
 	}
 	errs = append(errs, oneOf("shape", s.First.Shape, allShapes))
-	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, mail, charge, payout, order, parcel, runsKind, jobsKind)
+	declarations := append(slices.Sorted(maps.Keys(processTraits)), journal, consumer, mail, charge, payout, order, parcel, runsKind, jobsKind)
 	for _, setting := range s.Settings {
 		known := append(slices.Sorted(maps.Keys(options)), keepOption, "Cron")
 		errs = append(errs, oneOf("declaration", setting.On, declarations), oneOf("option", setting.Option, known))

@@ -111,11 +111,11 @@ func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, error) {
 	for _, p := range batch.parts {
 		ended := p.r.b.tenure.Context()
 		if p.noted {
-			saved, clear := p.note()
-			notes = append(notes, saved)
+			// A move is no death, so it clears the note without waiting for the call.
 			ended = p.r.b.tenure.Running()
-			defer clearing.Go(clear)
-			defer context.AfterFunc(ended, clear)() // a move is no death
+			noting, over := context.WithCancel(ended)
+			defer over()
+			notes = append(notes, p.note(noting, &clearing))
 		}
 		if p.last != "" { // the next holder gets its entries too
 			defer context.AfterFunc(ended, cancel)()
@@ -141,8 +141,8 @@ func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, error) {
 	}
 }
 
-// note begins to store that a call is under way. A move of the shard waits until clear has been called.
-func (p part) note() (saved <-chan error, clear func()) {
+// note begins to store that a call is under way, until ctx is done. A move of the shard waits for that.
+func (p part) note(ctx context.Context, clearing *sync.WaitGroup) (saved <-chan error) {
 	b := p.r.b
 	set := func(running store.Seq) <-chan error {
 		b.mu.Lock()
@@ -155,16 +155,19 @@ func (p part) note() (saved <-chan error, clear func()) {
 		return p.r.saveNow(rows)
 	}
 	b.tenure.Work(1)
-	if err := b.tenure.Running().Err(); err != nil { // the move may have stopped waiting
+	if err := ctx.Err(); err != nil { // the move may have stopped waiting
 		b.tenure.Work(-1)
 		refused := make(chan error, 1)
 		refused <- err
-		return refused, func() {}
+		return refused
 	}
-	return set(p.last), sync.OnceFunc(func() {
+	saved = set(p.last)
+	clearing.Go(func() {
 		defer b.tenure.Work(-1)
+		<-ctx.Done()
 		<-set("") // if it fails, the entries are suspects
 	})
+	return saved
 }
 
 // call returns when the function has, or life is done.

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"sort"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -45,9 +45,8 @@ type Shared struct {
 	store.LogEntry
 	read time.Time
 
-	// The first follower may decode the entry for all.
-	Decode  sync.Once
-	Decoded any //lint:any of the log's type
+	// Decoded lets the first follower decode the entry for all.
+	Decoded atomic.Value
 }
 
 // Tail reads the new entries of a key.
