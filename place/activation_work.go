@@ -15,6 +15,7 @@ type turnWork struct {
 	changes   store.Changes // that have not been staged
 	itemsSize int           // of the posts, jobs, log entries and statements among them
 	castsSize int           // of the casts that are held
+	due       int           // posts and jobs among the changes that are not delayed
 	numbered  int           // log entries among the changes that have their numbers
 	reserves  bool          // it may have set commitState.reserved
 
@@ -65,7 +66,8 @@ func (w *turnWork) attemptNumber() int {
 // takeChanges returns the changes, and forgets them.
 func (w *turnWork) takeChanges() store.Changes {
 	changes := w.changes
-	w.changes, w.itemsSize, w.numbered = store.Changes{}, 0, 0
+	w.changes = store.Changes{}
+	w.itemsSize, w.due, w.numbered = 0, 0, 0
 	return changes
 }
 

@@ -260,7 +260,7 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err e
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
 	if err == nil && item.Due == 0 {
-		if full := a.tenure.outbox.Admits(item, len(w.changes.Items), w.atomic); full != nil {
+		if full := a.tenure.outbox.Admits(item, w.due, w.atomic); full != nil {
 			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
 		}
 	}
@@ -268,6 +268,9 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err e
 		err = fmt.Errorf("place: %s: %s: %w", a.name, what, err)
 		w.refuseTurn(err)
 		return err
+	}
+	if item.Due == 0 {
+		w.due++
 	}
 	if item.Named != "" {
 		w.rename(item.Named, item)
