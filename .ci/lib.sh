@@ -144,11 +144,11 @@ packages_except() {
   go list "${@:-./...}" | grep -vE "$not"
 }
 
-# contrib COMMAND... runs a command in each module below contrib. The modules with large dependencies need
+# contrib COMMAND... runs a command in each module below contrib and examples. The modules with large dependencies need
 # BANYAN_CONTRIB=all; internal/lint.TestStaticcheck has the same list.
 contrib() {
   local m status=0
-  for m in contrib/*/go.mod; do
+  for m in contrib/*/go.mod examples/*/go.mod; do
     m=${m%/go.mod}
     case $m in contrib/browser | contrib/etcd | contrib/nats) [ "${BANYAN_CONTRIB-}" = all ] || continue ;; esac
     (cd "$m" && "$@") || status=1

@@ -111,7 +111,7 @@ func TestStaticcheck(t *testing.T) {
 		}
 	}
 	for mod, dirs := range folders {
-		large := slices.Contains([]string{"contrib/browser", "contrib/etcd", "contrib/nats"}, mod)
+		large := slices.Contains([]string{"contrib/browser", "contrib/etcd", "contrib/nats", "bench/fanout"}, mod)
 		if large && os.Getenv("BANYAN_CONTRIB") != "all" {
 			continue // their dependencies take minutes to compile; .ci/nightly includes them
 		}

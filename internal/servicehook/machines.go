@@ -11,4 +11,6 @@ type Machines[N, O, D any] struct {
 	StartDB func(ctx context.Context, number int, node N, options O) (D, error)
 	// Placement returns the roles and the zone of a node.
 	Placement func(number int) (roles []string, zone string)
+	// Stalls reports whether a handler on a node is ignoring its context on purpose. The node then stops without it.
+	Stalls func(number int) bool
 }

@@ -4,6 +4,7 @@ package servicetest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -164,7 +165,11 @@ func (c *Cluster) stop(node int) {
 		<-n.Done()
 		return
 	}
-	if err := n.Stop(c.t.Context()); err != nil {
+	err := n.Stop(c.t.Context())
+	if m := c.parts.machines; m != nil && errors.Is(err, banyan.ErrStuck) && m.Stalls(node) {
+		err = nil
+	}
+	if err != nil {
 		c.t.Errorf("servicetest: stop node %d: %v", node, err)
 	}
 	c.Sim.Kill(nodeName(node))

@@ -291,3 +291,12 @@ func together[T any](list []T, f func(T)) {
 	}
 	all.Wait()
 }
+
+// stalls reports whether a slow turn is running on the node of a machine.
+func (w *world) stalls(number int) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.executions, func(e *execution) bool {
+		return e.role == turnRole && e.node.number == number && e.op.Takes >= stall && e.period.to == never
+	})
+}

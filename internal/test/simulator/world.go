@@ -105,7 +105,7 @@ func Run(t *testing.T, s *Scenario, trace io.Writer, report func(Result)) {
 		})
 	}
 	parts := []any{ //lint:any as service.Main
-		&servicehook.Machines[*banyan.Node, db.Options, *db.DB]{StartDB: w.startDB, Placement: placementOf},
+		&servicehook.Machines[*banyan.Node, db.Options, *db.DB]{StartDB: w.startDB, Placement: placementOf, Stalls: w.stalls},
 		service.With(banyan.WithLogger(slog.New(logHandler{w: w}))),
 		service.Provide(w.provideNode),
 		service.Before(w.restoreBeforeStart),

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package main
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"net/http"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
+
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+)
+
+// socket sends a member what happens in a room. A client that connects again passes its last cursor, and misses no
+// message.
+func socket(w http.ResponseWriter, r *http.Request) {
+	room, user := r.PathValue("key"), r.FormValue("user")
+	ctx, cancel := service.UntilDrain(r.Context())
+	defer cancel()
+	activities, err := attend(ctx, room, user)
+	if err != nil {
+		service.Answer(w, nil, err)
+		return
+	}
+	conn, err := websocket.Accept(w, r, nil)
+	if err != nil {
+		return // Accept has responded
+	}
+	defer conn.Close(websocket.StatusServiceRestart, "connect again")
+	disconnected := conn.CloseRead(r.Context())
+	context.AfterFunc(disconnected, cancel)
+
+	cursor := cmp.Or(r.FormValue("after"), place.Last(50))
+	go forward(conn, cancel, "message", history.Follow(ctx, room, cursor))
+	go forward(conn, cancel, "activity", activities)
+	go forward(conn, cancel, "online", onlineCount(ctx, room))
+	go forward(conn, cancel, "mentions", mentionsOf(ctx, user))
+	<-ctx.Done()
+}
+
+// forward sends each value as {"name": value}. When that ends, so does the socket.
+func forward[T any](conn *websocket.Conn, closeSocket func(), name string, values iter.Seq2[T, error]) {
+	defer closeSocket()
+	for value, err := range values {
+		if err != nil {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		err = wsjson.Write(ctx, conn, map[string]T{name: value})
+		cancel()
+		if err != nil {
+			return
+		}
+	}
+}
