@@ -7,8 +7,8 @@ import "github.com/banyan-go/banyan"
 func init() { banyan.RegisterError("place.no_entity", ErrNoEntity) }
 
 // A message with the method IfExists must not create its entity. The check is part of its turn, so no deletion can come
-// between the check and the handler, and a repeat of a call gets the stored outcome of the first attempt. The entity has
-// been constructed by then, and its constructor may have stored something, which is deleted again.
+// between the check and the handler, and a repeat of a call gets the stored outcome of the first attempt. The entity
+// has been constructed by then, and its constructor may have stored something, which is deleted again.
 
 // Absent implements turn.Gate.
 func (a *activation) Absent() error {
@@ -21,6 +21,10 @@ func (a *activation) Absent() error {
 	a.readOnly = a.d.saving != unsaved // a process that is not saved never resets it
 	return ErrNoEntity
 }
+
+// createsNothing is called for the repeat of a call or a post. Its first attempt may have deleted the entity, or have
+// found none, and so the constructor that the repeat has run must not bring it back.
+func (a *activation) createsNothing() { _ = a.Absent() }
 
 // noteExistence is called at the end of each turn.
 func (a *activation) noteExistence() {

@@ -131,6 +131,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	case err != nil:
 		r.Set(func(any) error { return fmt.Errorf("place: %s: %w", a.name, err) }) //lint:any the reply
 	case found.Outcome != nil:
+		a.createsNothing()
 		replay(r, found.Outcome)
 		l.renew(c, found)
 	default:

@@ -171,8 +171,8 @@ func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	return notStarted(err)
 }
 
-// DiscardDeadLetter deletes a dead letter. A consumer then skips its entry. It returns [ErrProtected] for a post between
-// two workflow runs.
+// DiscardDeadLetter deletes a dead letter. A consumer then skips its entry. It returns [ErrProtected] for a post
+// between two workflow runs.
 func (r Remote) DiscardDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, false})
 	return notStarted(err)

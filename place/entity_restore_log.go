@@ -35,7 +35,8 @@ func logEnds(entries []store.LogEntry) (ends []store.LogEntry) {
 	return ends
 }
 
-// compareLogs reports whether the logs of a key lack entries of the backup, and whether they have later entries or edits.
+// compareLogs reports whether the logs of a key lack entries of the backup, and whether they have later entries or
+// edits.
 func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.LogEntry) (missing, later bool, _ error) {
 	endOf := func(log string) (end store.LogEntry) {
 		if i := slices.IndexFunc(ends, func(e store.LogEntry) bool { return e.Log == log }); i >= 0 {
@@ -64,8 +65,8 @@ func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.Lo
 	return missing, later, nil
 }
 
-// hasHad reports whether the log of a key has an entry, or a turn has deleted that. A restore must not bring back what a
-// user has erased from a log that still exists.
+// hasHad reports whether the log of a key has an entry, or a turn has deleted that. A restore must not bring back what
+// a user has erased from a log that still exists.
 func (l *localKind) hasHad(ctx context.Context, log, key string, number store.Seq) (bool, error) {
 	page, err := l.log(ctx, store.LogQuery{Log: log, Key: key, From: number + "\x00", Backward: true, Limit: 1})
 	if err != nil || len(page.Entries) > 0 && page.Entries[0].Seq == number {

@@ -48,9 +48,9 @@ func Grace(d time.Duration) Option {
 	return option{"Grace", func(decl *declaration) { decl.job.grace = d }}
 }
 
-// Interruptible applies to a job type. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or [Named],
-// its context is canceled too. The error that it then returns is no failure, and [OnFailure] is not called. If it returns
-// nil, its [Reply] is still posted.
+// Interruptible applies to a job type. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or
+// [Named], its context is canceled too. The error that it then returns is no failure, and [OnFailure] is not called. If
+// it returns nil, its [Reply] is still posted.
 func Interruptible() Option {
 	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }

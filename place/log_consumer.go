@@ -26,13 +26,14 @@ func (c *consumer) placed() *declaration { return c.d }
 //
 // Each node calls run with batches of up to 1,000 entries and edits of the shards that it holds, one batch at a time.
 // Those of a key come in order, at least once: after a crash or a move, the latest may come again. The context is
-// canceled then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a late
-// write.
+// canceled then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a
+// late write.
 //
 // If run fails or panics, the batch is halved, down to one entry. That entry then holds up only its key, and is retried
 // with exponential backoff. After 20 attempts it is also listed as a [DeadLetter], until it succeeds. If its error is
-// [Permanent], or it keeps killing nodes, it waits for an operator to retry the letter, or to discard it, which skips the
-// entry. [RetryAfter] pauses the consumer on its node. [Remote.PauseJobs] takes the name with the prefix "consumer/".
+// [Permanent], or it keeps killing nodes, it waits for an operator to retry the letter, or to discard it, which skips
+// the entry. [RetryAfter] pauses the consumer on its node. [Remote.PauseJobs] takes the name with the prefix
+// "consumer/".
 //
 // No entry is deleted before run has had it, not even with its entity, except by [KeyLog.Delete].
 //

@@ -22,7 +22,7 @@ import (
 // process, and sees every turn that was acknowledged before it began. cursor is "" for the first page, and then the
 // next of the one before, or the Cursor of an entry. next is "" if there are no more.
 //
-// A cursor of another log, key or database is an [ErrInvalidPage].
+// A cursor of another log or key, or of a database that is ahead of this one, is an [ErrInvalidPage].
 func (k *KeyLog[T]) Page(ctx context.Context, key, cursor string, limit int, order Order) (page []Logged[T], next string, err error) {
 	r, q, err := k.l.query(ctx, key, cursor)
 	var found store.LogPage
@@ -114,10 +114,7 @@ func (l *logType) decode(r reader, e store.LogEntry, v reflect.Value, wait block
 		}
 	} else { // a client does not know the history of the type
 		restores = l.restores()
-		var t *codec.Type
-		if t, err = codec.ValueType(l.entry); err == nil {
-			_, err = t.UnmarshalEntry(e.Data, v, nil, nil, restores)
-		}
+		err = l.decodeWithoutHistory(r.declaration(), e.Data, v)
 	}
 	if err == nil && restores {
 		if v.Kind() != reflect.Pointer {
@@ -133,15 +130,28 @@ func (l *logType) decode(r reader, e store.LogEntry, v reflect.Value, wait block
 	return nil
 }
 
+func (l *logType) decodeWithoutHistory(d *declaration, data []byte, v reflect.Value) error {
+	t, err := codec.ValueType(l.entry)
+	if err != nil {
+		return err
+	}
+	rules, err := t.Rules(d.droppedUnder(l.name+":"), nil)
+	if err != nil {
+		return err
+	}
+	_, err = t.UnmarshalEntry(data, v, rules, nil, l.restores())
+	return err
+}
+
 const lastPrefix = "last:"
 
-// Last returns a cursor with which [KeyLog.Follow] begins with the n latest entries, at most 1,000. With 0 it yields only
-// new ones.
+// Last returns a cursor with which [KeyLog.Follow] begins with the n latest entries, at most 1,000. With 0 it yields
+// only new ones.
 func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 
-// Follow yields the entries of a key that come after a cursor, and then each new entry and each edit: once, in order, and
-// through moves, failures and splits. The cursor is that of a [Logged], the result of [Last], or "" for all entries. An
-// edit may be about an entry that the follower has never had.
+// Follow yields the entries of a key that come after a cursor, and then each new entry and each edit: once, in order,
+// and through moves, failures and splits. The cursor is that of a [Logged], the result of [Last], or "" for all
+// entries. An edit may be about an entry that the follower has never had.
 //
 // It starts no process, and the followers of a key on a node share one read of each new entry. A slow reader holds one
 // page in memory; entries that are deleted before it gets to them are skipped.

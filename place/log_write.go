@@ -21,8 +21,8 @@ func (k *KeyLog[T]) Append(self *banyan.Self, entry T) error {
 	return k.l.write(self, "append to", func(w *turnWork) error { return w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()) })
 }
 
-// Add is [KeyLog.Append] that returns the cursor of the entry. A turn that runs again gets another one. The consumers of
-// the entity's shard wait from the call until the turn has committed, so call it after any slow work.
+// Add is [KeyLog.Append] that returns the cursor of the entry. A turn that runs again gets another one. The consumers
+// of the entity's shard wait from the call until the turn has committed, so call it after any slow work.
 func (k *KeyLog[T]) Add(self *banyan.Self, entry T) (cursor string, err error) {
 	err = k.l.write(self, "append to", func(w *turnWork) error {
 		if err := w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()); err != nil {
@@ -74,8 +74,8 @@ func (k *KeyLog[T]) Replace(self *banyan.Self, cursor string, entry T) error {
 }
 
 // Delete removes an entry from the log of the calling entity when the turn commits, even if a consumer has not had it.
-// Followers and consumers then get a [Logged] with Deletes. It is no error if the entry is gone already. The other errors
-// are those of [KeyLog.Replace].
+// Followers and consumers then get a [Logged] with Deletes. It is no error if the entry is gone already. The other
+// errors are those of [KeyLog.Replace].
 func (k *KeyLog[T]) Delete(self *banyan.Self, cursor string) error {
 	return k.l.write(self, "delete from", func(w *turnWork) error {
 		stored, err := w.findEntry(k.l, cursor)

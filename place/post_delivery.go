@@ -116,6 +116,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 			return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
 		}
 		if committed {
+			a.createsNothing()
 			return nil
 		}
 	}

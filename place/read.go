@@ -187,7 +187,7 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 	ptr := reflect.New(d.state.Elem())
 	s.value = ptr.Convert(d.state).Interface()
 	if f == nil {
-		s.saved, err = openWithoutHistory(s.value)
+		s.saved, err = openWithoutHistory(d, s.value)
 	} else {
 		s.saved, err = f.open(s.value, func(op func(context.Context) error) error { return op(ctx) })
 	}
@@ -203,7 +203,7 @@ func decodeState(ctx context.Context, d *declaration, f *format, stored storedSt
 	return s, nil
 }
 
-func openWithoutHistory(state any) (savedState, error) { //lint:any the user's state
+func openWithoutHistory(d *declaration, state any) (savedState, error) { //lint:any the user's state
 	if own, ok := state.(snapshotter); ok {
 		return &snapshotState{state: own}, nil
 	}
@@ -212,8 +212,12 @@ func openWithoutHistory(state any) (savedState, error) { //lint:any the user's s
 	if err != nil {
 		return nil, err
 	}
+	rules, err := t.Rules(d.droppedFromState(), nil)
+	if err != nil {
+		return nil, err
+	}
 	restorer, _ := state.(Restorer)
-	return &fieldState{t.New(v, nil, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
+	return &fieldState{t.New(v, rules, nil), restorer, func([]codec.Gap, bool) error { return nil }}, nil
 }
 
 var errNotMigrated = errors.New(`the kind has not been migrated yet: run "banyan db upgrade", and wait for "entity migration finished" in the log`)

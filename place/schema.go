@@ -54,7 +54,7 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 			err = fmt.Errorf("%s cannot be saved: %w", title, err)
 		}
 	}(s.title)
-	s.dropped = slices.DeleteFunc(slices.Clone(d.dropped), func(path string) bool { return strings.Contains(path, ":") })
+	s.dropped = d.droppedFromState()
 	if t.Implements(reflect.TypeFor[Snapshotter]()) {
 		switch {
 		case !s.restores:
@@ -108,6 +108,10 @@ func (d *declaration) checkReminders(owner string, warn func(error)) (map[*remin
 		}
 	}
 	return found, nil
+}
+
+func (d *declaration) droppedFromState() []string {
+	return slices.DeleteFunc(slices.Clone(d.dropped), func(path string) bool { return strings.Contains(path, ":") })
 }
 
 func (d *declaration) droppedUnder(prefix string) (paths []string) {

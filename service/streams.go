@@ -15,7 +15,8 @@ import (
 // [Events] do that.
 //
 // The contexts of a node are canceled at random times within 5 ms for each of them, but within -http-stop-timeout, so
-// that the clients do not all return at once. The node serves them meanwhile. ctx is that of a request, or derives from it.
+// that the clients do not all return at once. The node serves them meanwhile. ctx is that of a request, or derives from
+// it.
 //
 //	ctx, cancel := service.UntilDrain(r.Context())
 //	defer cancel()

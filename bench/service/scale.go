@@ -33,7 +33,8 @@ type scaleResult struct {
 const (
 	clientsPerNode = 64
 	idleWindow     = 15 * time.Second
-	// startupWork covers the first scan for expired receipts, a minute after a shard has started. The next is an hour later.
+	// startupWork covers the first scan for expired receipts, a minute after a shard has started. The next is an hour
+	// later.
 	startupWork = 75 * time.Second
 )
 

@@ -16,13 +16,7 @@ import (
 // that the program prints.
 func start(t *testing.T, word, program string, args ...string) (url string) {
 	t.Helper()
-	file := filepath.Join(t.TempDir(), "program")
-	build := exec.Command("go", "build", "-o", file, program)
-	build.Dir = "../.."
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	c := exec.CommandContext(t.Context(), file, args...)
+	c := exec.CommandContext(t.Context(), build(t, program), args...)
 	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) }
 	c.WaitDelay = 10 * time.Second
 	out, err := c.StdoutPipe()
@@ -62,4 +56,16 @@ func start(t *testing.T, word, program string, args ...string) (url string) {
 // shop is an observer with three nodes to see.
 func shop(t *testing.T) string {
 	return start(t, "open", "./examples/13-observer", "-http", "127.0.0.1:0")
+}
+
+// build compiles a program of any module of the repository, and returns the executable.
+func build(t *testing.T, program string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "program")
+	c := exec.Command("go", "build", "-o", file)
+	c.Dir = filepath.Join("../..", program)
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return file
 }

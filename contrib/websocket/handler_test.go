@@ -9,6 +9,8 @@ import (
 
 	"github.com/coder/websocket"
 	"github.com/coder/websocket/wsjson"
+
+	"github.com/banyan-go/banyan/service"
 )
 
 // watchWallet sends the state of a wallet as JSON, and again after each change. It sends null while there is none.
@@ -18,7 +20,8 @@ func watchWallet(w http.ResponseWriter, r *http.Request) {
 		return // Accept has written the response
 	}
 	defer conn.CloseNow()
-	ctx := conn.CloseRead(r.Context()) // done when the client disconnects
+	ctx, cancel := service.UntilDrain(conn.CloseRead(r.Context())) // also done when the client disconnects
+	defer cancel()
 	for wallet, err := range wallets.Watch(ctx, r.PathValue("wallet")) {
 		if err != nil {
 			_ = conn.Close(websocket.StatusTryAgainLater, "watch failed") // the client may have disconnected

@@ -35,7 +35,8 @@ func attend(ctx context.Context, room, user string) (iter.Seq2[Activity, error],
 	return subscription.All(), nil
 }
 
-// onlineCount yields the number of open sockets in a room. A list of names would cost each viewer of a large room a copy.
+// onlineCount yields the number of open sockets in a room. A list of names would cost each viewer of a large room a
+// copy.
 func onlineCount(ctx context.Context, room string) iter.Seq2[int, error] {
 	return func(yield func(int, error) bool) {
 		for snapshot, err := range online.Watch(ctx, room) {

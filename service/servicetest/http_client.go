@@ -14,8 +14,8 @@ import (
 	"github.com/banyan-go/banyan/internal/simnet"
 )
 
-// HTTPClient returns a client for the routes of the service.HTTP option. Unlike [Cluster.Serve] it streams responses and
-// upgrades connections, so it can read server-sent events and be passed to a WebSocket library. Use URLs such as
+// HTTPClient returns a client for the routes of the service.HTTP option. Unlike [Cluster.Serve] it streams responses
+// and upgrades connections, so it can read server-sent events and be passed to a WebSocket library. Use URLs such as
 // http://service/rooms/1; their host is ignored.
 //
 // Like a load balancer, it sends its requests in turn to those of the given nodes that are ready, or of all nodes if

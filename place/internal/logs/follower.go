@@ -12,9 +12,9 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// The followers of a key on a node share a Tail, which reads each new entry once and publishes a Window. A follower reads
-// pages of its own only when it begins, and when it has fallen behind the window. So it never gets an entry that was
-// deleted before it began.
+// The followers of a key on a node share a Tail, which reads each new entry once and publishes a Window. A follower
+// reads pages of its own only when it begins, and when it has fallen behind the window. So it never gets an entry that
+// was deleted before it began.
 
 // Read returns a page of the log of one key.
 type Read func(context.Context, store.LogQuery) (store.LogPage, error)

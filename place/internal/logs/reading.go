@@ -195,8 +195,8 @@ func (b *Book) needs() map[store.Consumer]need {
 // ErrNotLoaded is returned by Resolve while the book does not know the positions of its consumers.
 var ErrNotLoaded = errors.New("the shard is starting")
 
-// Resolve applies an operator's decision on the dead letter of an entry: to try it again, or to skip it. It does nothing
-// if the entry no longer holds up its key.
+// Resolve applies an operator's decision on the dead letter of an entry: to try it again, or to skip it. It does
+// nothing if the entry no longer holds up its key.
 func (b *Book) Resolve(c store.Consumer, key string, entry store.Seq, skip bool) error {
 	b.mu.Lock()
 	if b.readings == nil {

@@ -14,7 +14,7 @@ import (
 // The entries of logs are numbered like items, so appending reads nothing, and the record has no part in it. The rows:
 //
 //	log        Name=key, Sub=log and Seq   an entry, or with the log EditsOf(log) an edit: see log_edit.go
-//	feed/LOG   Name=Seq, Sub=key           lists the entry or edit in the order of the shard, for consumers and retention
+//	feed/LOG   Name=Seq, Sub=key           lists the entry or edit in shard order, for consumers and retention
 //	cut        Name=key, Sub=Seq           the key was deleted: its earlier entries are hidden, and wait to be swept
 //
 // log_consumer.go has the rows of consumers.
@@ -28,7 +28,8 @@ type LogEntry struct {
 
 	// One of these is set in an edit that has been resolved. It is the number of the entry that has changed.
 	Replaces, Deletes Seq `etf:",omitempty"`
-	// Gone removes the entry in a commit. In the result of a read it marks a number for which there is nothing to deliver.
+	// Gone removes the entry in a commit. In the result of a read it marks a number for which there is nothing to
+	// deliver.
 	Gone bool `etf:",omitempty"`
 }
 

@@ -8,9 +8,9 @@ import (
 	"github.com/banyan-go/banyan/db"
 )
 
-// A turn that replaces or deletes an entry changes its row in place, so the old content is gone with the commit. It also
-// adds an edit, from which followers and consumers learn of that. An edit has a number like an entry, and its data is
-// only an editKind and the number of the entry.
+// A turn that replaces or deletes an entry changes its row in place, so the old content is gone with the commit. It
+// also adds an edit, from which followers and consumers learn of that. An edit has a number like an entry, and its data
+// is only an editKind and the number of the entry.
 //
 // Edits are stored as a log of their own, which earlier releases delete with its key and never show. They are listed in
 // the feed of their log, where earlier releases take them for entries that are gone.
