@@ -6,7 +6,7 @@ package pubsub
 //
 // A node announces two kinds of entries to all other brokers: a topic that has subscribers on it, and a member that
 // joined on it. A message goes from the publisher to the local broker as a cast, and from there to the log of the
-// local topic (topics.go) and to the queue of each peer that announced the topic (peer.go).
+// local topic (cursor.go) and to the queue of each peer that announced the topic (peer.go).
 //
 // Package pg is not used, because it removes a draining node from all groups while that node still serves its
 // subscribers. Package cluster need not be imported: it closes the connection to a node that has failed, and the
@@ -114,6 +114,7 @@ func (b *broker) start(_ context.Context, self *banyan.Self) (*broker, error) {
 		<-ctx.Done()
 		brokers.CompareAndDelete(b.node, b)
 		close(b.done)
+		b.wakeSubscribers()
 		return nil
 	})
 	self.MonitorNodes(true)

@@ -4,11 +4,11 @@ package pubsub
 
 import (
 	"context"
-	"fmt"
 	"iter"
-	"sync"
+	"reflect"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/clone"
 )
 
 // Topics is a family of topics whose messages have type T. It holds no state: one value serves all nodes of a program,
@@ -100,22 +100,38 @@ type Subscription[T any] struct {
 func (s *Subscription[T]) All() iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		defer s.Close()
+		plan, err := clone.Of(reflect.TypeFor[T]())
+		immutable := err == nil && plan.Flat()
 		for s.ctx.Err() == nil {
 			var msg T
-			p, err := s.cursor.read()
-			if p.data != nil {
-				msg, err = decode[T](s.cursor.broker.node, p)
+			r, err := s.cursor.read()
+			if r != nil {
+				msg, err = s.decode(r, immutable)
 			}
 			if err != nil {
 				s.Close()
 				yield(msg, s.cursor.topic.entry.Key.wrap("receive from", err))
 				return
 			}
-			if p.data == nil || !yield(msg, nil) {
+			if r == nil || !yield(msg, nil) {
 				return
 			}
 		}
 	}
+}
+
+// decode decodes a message once for all subscribers, if their copies share nothing that they could modify.
+func (s *Subscription[T]) decode(r *record, immutable bool) (T, error) {
+	if shared, ok := r.decoded.Load().(sharedMessage); ok {
+		if msg, ok := shared.message.(*T); ok { // a family may be declared with several types
+			return *msg, nil
+		}
+	}
+	msg, err := decode[T](s.cursor.broker.node, r.payload)
+	if err == nil && immutable {
+		r.decoded.Store(sharedMessage{new(msg)})
+	}
+	return msg, err
 }
 
 // Close unsubscribes and discards the buffered messages. It does not block, and may be called from any goroutine, more
@@ -151,143 +167,4 @@ func (m message) Cast(b *broker, _ *banyan.Self) error {
 		}
 	}
 	return nil
-}
-
-// topic is the log of the messages that a local subscriber has yet to read. All subscribers share it, so a message is
-// stored once however many there are.
-type topic struct {
-	entry *entry
-
-	mu          sync.Mutex
-	subscribers int
-	first       uint64 // the position of log[0]
-	log         []record
-	bytes       int
-	changed     signal
-}
-
-type record struct {
-	payload     // nil data marks a gap: another node has dropped messages
-	unread  int // subscribers that have yet to read it
-}
-
-func (t *topic) append(p payload) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.log = append(t.log, record{p, t.subscribers})
-	t.bytes += p.size()
-	t.trim()
-	t.changed.notify()
-}
-
-// trim removes the records that all have read, and those beyond the limits. With mu held.
-func (t *topic) trim() {
-	for len(t.log) > 0 && (t.log[0].unread == 0 || len(t.log) > maxUnread || t.bytes > maxUnreadBytes) {
-		t.bytes -= t.log[0].size()
-		t.log[0] = record{}
-		t.log = t.log[1:]
-		t.first++
-	}
-}
-
-// cursor is the position of one subscriber in the log of its topic.
-type cursor struct {
-	broker *broker
-	topic  *topic
-	next   uint64        // guarded by topic.mu
-	closed chan struct{} // closed with topic.mu held
-}
-
-func (b *broker) subscribe(k key) (*cursor, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	t := b.topics[k]
-	if t == nil {
-		if len(b.topics) >= maxTopics {
-			return nil, fmt.Errorf("%w: this node has subscribers on %d topics", ErrLimit, maxTopics)
-		}
-		t = &topic{entry: &entry{Key: k}}
-		b.topics[k] = t
-		b.announce(t.entry)
-		b.counts.Topics.Add(1)
-	}
-	b.counts.Subscribers.Add(1)
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.subscribers++
-	return &cursor{b, t, t.first + uint64(len(t.log)), make(chan struct{})}, nil
-}
-
-// read waits for the next message. It returns no data and no error once the cursor is closed.
-func (c *cursor) read() (payload, error) {
-	for {
-		data, changed, err := c.poll()
-		if changed == nil {
-			return data, err
-		}
-		select {
-		case <-changed:
-		case <-c.closed:
-		case <-c.broker.done:
-			if data, changed, err = c.poll(); changed != nil {
-				err = c.broker.exitError()
-			}
-			return data, err
-		}
-	}
-}
-
-// poll is read, except that it returns a channel to wait on instead of waiting.
-func (c *cursor) poll() (data payload, changed <-chan struct{}, err error) {
-	t := c.topic
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch {
-	case c.isClosed():
-		return payload{}, nil, nil
-	case c.next < t.first:
-		return payload{}, nil, fmt.Errorf("%w: more than %d messages or %d MiB were unread; subscribe again",
-			ErrLagged, maxUnread, maxUnreadBytes>>20)
-	case c.next == t.first+uint64(len(t.log)):
-		return payload{}, t.changed.wait(), nil
-	}
-	r := &t.log[c.next-t.first]
-	if data = r.payload; data.data == nil {
-		return data, nil, fmt.Errorf("%w: this node did not keep up with a publishing node; subscribe again", ErrLagged)
-	}
-	r.unread--
-	c.next++
-	t.trim()
-	return data, nil, nil
-}
-
-func (c *cursor) isClosed() bool {
-	select {
-	case <-c.closed:
-		return true
-	default:
-		return false
-	}
-}
-
-func (c *cursor) close() {
-	b, t := c.broker, c.topic
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if c.isClosed() {
-		return
-	}
-	close(c.closed)
-	for i := int(max(c.next, t.first) - t.first); i < len(t.log); i++ {
-		t.log[i].unread--
-	}
-	t.trim()
-	b.counts.Subscribers.Add(-1)
-	if t.subscribers--; t.subscribers == 0 {
-		b.counts.Topics.Add(-1)
-		delete(b.topics, t.entry.Key)
-		b.withdraw(t.entry)
-	}
 }
