@@ -83,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The cluster has {{ $value }} dead letters"
-          description: "These posts, jobs or reminders failed on every attempt. \"banyan dead ls\" shows the errors. Fix the cause, then retry or discard them."
+          description: "These posts, jobs, reminders or log entries failed on every attempt. \"banyan dead ls\" shows the errors. Fix the cause, then retry or discard them."
       - alert: BanyanPostWaiting
         expr: banyan_outbox_oldest_post_seconds > 60
         labels: { severity: warning }

@@ -142,6 +142,9 @@ func (a *activation) Begin(m turn.Message) error {
 		a.work().writingCall = ""
 		return turn.ErrStopping
 	}
+	if m.Continues && wasOpen && !a.readOnly && !a.work().absent {
+		a.work().written = true
+	}
 	if a.d.saving == unsaved || wasOpen && !(a.readOnly && writes) {
 		return nil
 	}

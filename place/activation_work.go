@@ -25,6 +25,7 @@ type turnWork struct {
 	refused     error  // a post or job failed, so the turn must
 	atomic      bool   // it rolls back on an error, also with Saved
 	absent      bool   // its message was not handled, because the entity does not exist
+	written     bool   // a handler that may write has returned, and a Behaviour may run further ones
 	restart     bool   // its handler panicked, so unsaved fields may be inconsistent
 	// staysDirty says that the turn has failed temporarily. It saves only changes of its own, because the error of a
 	// turn with an effect is stored, and a retry would get it again.

@@ -196,6 +196,9 @@ func (k *keeper) occupy(self *banyan.Self) {
 func (k *keeper) release() {
 	c := k.c
 	if c.tenure.valid() {
+		if outbox := c.tenure.outbox; outbox != nil && !c.d.isShard { // a shard does that while its entities stop
+			outbox.Finish(context.Background())
+		}
 		k.a.p.leaveCasts(c.tenure, map[string][]banyan.Leftover{"": c.left})
 	}
 	c.left, c.lost = nil, c.tenure.takeLoss()

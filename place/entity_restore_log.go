@@ -68,16 +68,16 @@ func (l *localKind) compareLogs(ctx context.Context, key string, ends []store.Lo
 // hasHad reports whether the log of a key has an entry, or a turn has deleted that. A restore must not bring back what
 // a user has erased from a log that still exists.
 func (l *localKind) hasHad(ctx context.Context, log, key string, number store.Seq) (bool, error) {
-	page, err := l.log(ctx, store.LogQuery{Log: log, Key: key, From: number + "\x00", Backward: true, Limit: 1})
-	if err != nil || len(page.Entries) > 0 && page.Entries[0].Seq == number {
+	if entry, err := l.logEntry(ctx, log, key, number); err != nil || entry != nil {
 		return err == nil, err
 	}
 	for q := (store.LogQuery{Log: store.EditsOf(log), Key: key, From: number, Limit: maxPageRows}); ; {
-		if page, err = l.log(ctx, q); err != nil {
+		page, err := l.log(ctx, q)
+		if err != nil {
 			return false, err
 		}
 		for _, e := range page.Entries {
-			if _, target := e.Edit(); target == number {
+			if kind, target := e.Edit(); kind == store.Deletion && target == number {
 				return true, nil
 			}
 			q.From = e.Seq

@@ -199,6 +199,7 @@ func (r *jobRunner) finish(p dueJob, run queue.Run, result jobResult) bool {
 	}
 	defer p.c.Work(-1)
 	if result.State == runUnknown {
+		p.c.Revoke(p.Name, run) // the node may only be cut off, and no cancellation could find the execution later
 		logqueue.Of(r.o.p.node).Warn("node died while it ran a job", append(attrsOf(p.Item), "ran_on", run.Node, "deaths", p.Deaths+1)...)
 	}
 	r.record(p, result)

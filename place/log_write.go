@@ -204,16 +204,30 @@ func (w *turnWork) findEntry(l *logType, cursor string) (store.LogEntry, error) 
 	if err := a.drain(); err != nil { // earlier turns may have changed it
 		return store.LogEntry{}, err
 	}
-	var page store.LogPage
+	var entry, edit *store.LogEntry
 	err := aside(a.self, func(ctx context.Context) (err error) {
-		page, err = a.kind.log(ctx, store.LogQuery{Log: l.name, Key: a.key, From: number + "\x00", Backward: true, Limit: 1})
+		entry, err = a.kind.logEntry(ctx, l.name, a.key, number)
+		if err == nil && entry == nil {
+			edit, err = a.kind.logEntry(ctx, store.EditsOf(l.name), a.key, number)
+		}
 		return err
 	})
 	switch {
 	case err != nil:
 		return store.LogEntry{}, err
-	case len(page.Entries) == 0 || page.Entries[0].Seq != number:
+	case edit != nil:
+		return store.LogEntry{}, fmt.Errorf("%w: the cursor is that of an edit: pass its Replaces", ErrInvalidPage)
+	case entry == nil:
 		return store.LogEntry{}, ErrNoEntry
 	}
-	return page.Entries[0], nil
+	return *entry, nil
+}
+
+// logEntry returns the stored entry with a number, or nil.
+func (l *localKind) logEntry(ctx context.Context, log, key string, number store.Seq) (*store.LogEntry, error) {
+	page, err := l.log(ctx, store.LogQuery{Log: log, Key: key, From: number + "\x00", Backward: true, Limit: 1})
+	if err != nil || len(page.Entries) == 0 || page.Entries[0].Seq != number {
+		return nil, err
+	}
+	return &page.Entries[0], nil
 }

@@ -45,7 +45,7 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 			text += " or more"
 		}
 		list = append(list, sysmon.Reading{Kind: deadLetters, On: "outbox", Over: true, Text: text,
-			Advice: `These posts, jobs or reminders failed on every attempt. "banyan dead ls" shows the errors. ` +
+			Advice: `These posts, jobs, reminders or log entries failed on every attempt. An entry holds up its key. "banyan dead ls" shows the errors. ` +
 				`Fix the cause, then run "banyan dead retry" or "banyan dead discard".`})
 	}
 	if o.Paused == place.AllWork {

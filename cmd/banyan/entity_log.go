@@ -124,7 +124,7 @@ func (c *kindClient) readLog(ctx context.Context, q logRequest, each func([]plac
 			return err
 		})
 		if errors.Is(err, place.ErrInvalidPage) {
-			return "", usage("invalid --cursor %q: want a cursor that this command has printed", q.cursor)
+			return "", usage("invalid --cursor %q: want a cursor that this command has printed for this key and log", q.cursor)
 		}
 		if err == nil {
 			err = each(page)

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/workflow"
 )
 
@@ -111,6 +112,44 @@ func TestLateMessageDoesNotRecreateEntity(t *testing.T) {
 			}, subscribers, funds, slow)
 		})
 	}
+}
+
+type (
+	signUpMachine struct {
+		statem.Machine[string] `place:"-"`
+		Steps                  int
+	}
+	beginSignUp   struct{}
+	confirmSignUp struct{}
+)
+
+func (beginSignUp) Call(s *signUpMachine, _ *banyan.Self) (bool, error) {
+	s.Steps++
+	statem.Insert(s, confirmSignUp{})
+	return true, nil
+}
+
+func (confirmSignUp) IfExists() bool { return true }
+
+func (confirmSignUp) Cast(s *signUpMachine, _ *banyan.Self) error {
+	s.Steps++
+	return nil
+}
+
+func TestEntityExistsInTheTurnThatCreatesIt(t *testing.T) {
+	banyan.RegisterCall[beginSignUp]("%machine_sign_up")
+	banyan.RegisterCast[confirmSignUp]("%machine_confirm")
+	machines := place.Entities("machine", func(context.Context, *banyan.Self) (*signUpMachine, error) {
+		return &signUpMachine{Machine: statem.In("new")}, nil
+	}, place.Transactional())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		_, err := banyan.Call(c.On(0), machines.Of("a"), beginSignUp{})
+		must(t, err)
+		c.Pass(time.Second)
+		if s, found, err := machines.Peek(c.On(0), "a"); !found || s.Steps != 2 {
+			t.Errorf("got %+v, %v, want both steps", s, err)
+		}
+	}, machines)
 }
 
 // TestErasureFollowsTheManual puts a text into each place that docs/erasure.md lists, and checks when it leaves.

@@ -4,6 +4,7 @@ package place_test
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -49,4 +50,33 @@ func TestCancellationInterruptsJob(t *testing.T) {
 			}, funds, job)
 		})
 	}
+}
+
+func TestJobIsInterruptedOnWorkerThatWasCutOff(t *testing.T) {
+	var running atomic.Int32
+	job := place.Jobs("stream", func(ctx context.Context, _ string) error {
+		running.Add(1)
+		defer running.Add(-1)
+		<-ctx.Done()
+		return ctx.Err()
+	}, place.Role("worker"), place.Interruptible(), place.JobTimeout(time.Hour))
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		c.AddWithRoles("worker")
+		c.Move(funds, "a", 1)
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return job.Add(self, "", place.Named("n")) })
+		c.Pass(2 * time.Second)
+		if running.Load() != 1 {
+			t.Error("the job has not started")
+		}
+		for _, node := range []string{"n0@sim", "n1@sim", "n2@sim"} {
+			c.Sim.Partition(node, "n3@sim")
+		}
+		c.Pass(10 * time.Second)
+		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error { return place.Cancel(self, "n") })
+		c.Sim.HealAll()
+		c.Pass(time.Minute)
+		if running.Load() != 0 {
+			t.Error("the job still runs")
+		}
+	}, funds, job)
 }

@@ -95,13 +95,82 @@ func TestConsumerIsPausedLikeAJob(t *testing.T) {
 		c.Move(rooms.kind, "a", 2)
 		c.Pass(time.Minute)
 		sink.expect(t)
-		if stats, err := nodeOf(c, 2).Consumers(ctx); err != nil || !stats[0].Paused {
-			t.Errorf("got %+v, %v, want a paused consumer", stats, err)
+		c.Move(rooms.kind, "a", 1)
+		c.Pass(time.Second)
+		if stats, err := nodeOf(c, 1).Consumers(ctx); err != nil || !stats[0].Paused || stats[0].Lag < time.Minute {
+			t.Errorf("got %+v, %v, want a paused consumer that is a minute behind", stats, err)
 		}
 		must(t, operator.ResumeJobs(ctx, "consumer/sink"))
 		c.Pass(10 * time.Second)
 		sink.expect(t, "one")
 	}, rooms.kind, rooms.log.Consume("sink", sink.load))
+}
+
+func TestErasingAFailingEntryReleasesItsKey(t *testing.T) {
+	rooms := newChatRooms()
+	var sink pickySink
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		cursors := rooms.say(t, c, "a", "bad", "next")
+		c.Pass(time.Minute)
+		inTurn(t, c, rooms.kind.Of("a"), func(self *banyan.Self) error { return rooms.log.Delete(self, cursors[0]) })
+		c.Pass(time.Minute)
+		sink.expect(t, "next", "delete "+cursors[0])
+		if letters := lettersBySender(t, c.On(0)); len(letters) > 0 {
+			t.Errorf("got the dead letters %+v", letters)
+		}
+	}, rooms.kind, rooms.log.Consume("sink", sink.load))
+}
+
+func TestSplitMovesTheLettersOfAConsumer(t *testing.T) {
+	rooms := newChatRooms()
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		rooms.say(t, c, "a", "bad")
+		c.Pass(time.Minute)
+		_, err := nodeOf(c, 0).Reshard(c.On(0), "room", 4)
+		must(t, err)
+		c.Pass(time.Minute)
+		var ids []string
+		for letter, err := range nodeOf(c, 0).DeadLetters(c.On(0)) {
+			must(t, err)
+			ids = append(ids, letter.ID)
+		}
+		if len(ids) != 1 {
+			t.Errorf("got the dead letters %q, want one", ids)
+		}
+	}, rooms.kind, rooms.log.Consume("sink", new(pickySink).load))
+}
+
+// While a consumer waits, entries are erased, replaced and reach their age.
+func TestConsumerThatHasWaitedGetsThePresentContent(t *testing.T) {
+	rooms := newChatRooms(place.Keep(time.Hour))
+	var sink pickySink
+	var down atomic.Bool
+	var refusals atomic.Int32
+	consumer := rooms.log.Consume("sink", func(ctx context.Context, batch []place.Logged[string]) error {
+		if down.Load() {
+			refusals.Add(1)
+			return place.RetryAfter(errors.New("maintenance"), 3*time.Hour)
+		}
+		return sink.load(ctx, batch)
+	})
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		had := rooms.say(t, c, "a", "typo")[0]
+		c.Pass(time.Minute)
+		down.Store(true)
+		secret := rooms.say(t, c, "a", "secret")[0]
+		c.Pass(time.Minute)
+		inTurn(t, c, rooms.kind.Of("a"), func(self *banyan.Self) error {
+			return errors.Join(rooms.log.Delete(self, secret), rooms.log.Replace(self, had, "fixed"))
+		})
+		c.Pass(2 * time.Hour)
+		down.Store(false)
+		c.Pass(2 * time.Hour)
+		sink.expect(t, "typo", "delete "+secret, "replace "+had+" fixed")
+		rooms.expect(t, c.On(0), "a")
+		if refusals.Load() != 1 {
+			t.Errorf("the consumer was called %d times during its pause", refusals.Load())
+		}
+	}, rooms.kind, consumer)
 }
 
 var writeLogSample = flag.String("write-log-sample", "", "file to which TestBackupHasEditsAndHolds writes its backup")

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -125,6 +126,14 @@ func TestEditsReachFollowersAndConsumers(t *testing.T) {
 			t.Error("a row still has the old content")
 		}
 
+		for e := range rooms.log.Follow(ctx, "a", cursors[2]) { // the first edit
+			err := turnOf(ctx, rooms.kind.Of("a"), func(_ *fund, self *banyan.Self) error { return rooms.log.Delete(self, e.Cursor) })
+			if !errors.Is(err, place.ErrInvalidPage) {
+				t.Errorf("Delete with the cursor of an edit returned %v", err)
+			}
+			break
+		}
+
 		returning := rooms.follow(ctx, "a", cursors[1]) // the entry of its cursor is gone
 		c.Pass(time.Second)
 		returning.expect(t, everything[2:]...)
@@ -173,6 +182,41 @@ func TestRestoredKeyHasItsLogAsEdited(t *testing.T) {
 		rooms.expect(t, c.On(0), "a", "ONE", "three")
 		inTurn(t, c, rooms.kind.Of("a"), func(self *banyan.Self) error { return rooms.log.Delete(self, cursors[2]) })
 		rooms.expect(t, c.On(0), "a", "ONE")
+	}, rooms.kind)
+}
+
+func TestRepeatedRestoreCompletesTheLog(t *testing.T) {
+	const entries = 20 // several requests
+	rooms := newChatRooms()
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
+		var last string
+		for range entries {
+			last = rooms.say(t, c, "a", strings.Repeat("x", 200<<10))[0]
+		}
+		inTurn(t, c, rooms.kind.Of("a"), func(self *banyan.Self) error { return rooms.log.Replace(self, last, "edited") })
+		backup := backUp(t, c)
+		must(t, rooms.kind.Delete(ctx, "a"))
+		c.Pass(time.Minute)
+
+		interrupted, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go func() {
+			for ; interrupted.Err() == nil; pass(100 * time.Microsecond) {
+				if page, _, _ := rooms.log.Page(ctx, "a", "", 1, place.Oldest); len(page) > 0 {
+					cancel()
+				}
+			}
+		}()
+		for e := range place.ReadBackup(bytes.NewReader(backup), "room", func(string) bool { return true }) {
+			_, _ = nodeOf(c, 0).Restore(interrupted, e, place.RestoreOptions{})
+		}
+		c.Pass(time.Second)
+		_, err := restoreKey(t, c, backup, "room", "a", place.RestoreOptions{})
+		must(t, err)
+		if page, _, err := rooms.log.Page(ctx, "a", "", 1, place.Newest); err != nil || page[0].Cursor != last {
+			t.Errorf("the last entry has not been restored: %v", err)
+		}
 	}, rooms.kind)
 }
 

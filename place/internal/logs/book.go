@@ -134,6 +134,7 @@ func (b *Book) Committed(entries []store.LogEntry) {
 		}
 		if e.IsEdit() { // retention may have deleted the entry that the commit has replaced
 			b.putBack, wake = true, true
+			b.noteEdit(e)
 		}
 	}
 	b.idle = false
@@ -143,14 +144,29 @@ func (b *Book) Committed(entries []store.LogEntry) {
 		pace.Poke(b.kick)
 	}
 	if loaded {
-		b.notifyFeeders()
+		b.notifyFeeders(b.kind.Clock.Now())
 	}
 }
 
-func (b *Book) notifyFeeders() {
+func (b *Book) notifyFeeders(since time.Time) {
 	for _, f := range b.kind.Feeders {
-		f.notify(b)
+		f.notify(b, since)
 	}
+}
+
+// oldestFor returns the time of the first entry that a consumer has not passed, or zero. A paused one would not find out.
+func (b *Book) oldestFor(c store.Consumer) time.Time {
+	b.mu.Lock()
+	after := b.readings[c].progress.After
+	b.mu.Unlock()
+	list, _, err := b.feed(c.Log, after, 1)
+	switch {
+	case err != nil:
+		return b.kind.Clock.Now()
+	case len(list) == 0:
+		return time.Time{}
+	}
+	return time.UnixMicro(list[0].At)
 }
 
 // feed returns the entries that follow after, as far as no earlier one can appear. more says that there may be others.
@@ -221,6 +237,8 @@ func (b *Book) load() error {
 	if err := b.loadReadings(); err != nil {
 		return err
 	}
-	b.notifyFeeders()
+	for _, f := range b.kind.Feeders {
+		f.notify(b, b.oldestFor(f.ID))
+	}
 	return nil
 }

@@ -120,15 +120,20 @@ func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
 		if err != nil || len(list) == 0 {
 			return true, err
 		}
-		n := slices.IndexFunc(list, func(e store.LogEntry) bool {
-			return !p.expired(e, keep) || !p.free(e) && !p.passed(e)
-		})
+		n := slices.IndexFunc(list, func(e store.LogEntry) bool { return !p.expired(e, keep) })
 		if n >= 0 {
 			list = list[:n]
 		}
+		latest, err := p.latestForms(log, list)
+		if err != nil {
+			return false, err
+		}
+		if i := slices.IndexFunc(list, func(e store.LogEntry) bool { return !p.free(latest(e)) && !p.passed(latest(e)) }); i >= 0 {
+			list, n = list[:i], i
+		}
 		if len(list) > 0 {
 			last := list[len(list)-1].Seq
-			list = slices.DeleteFunc(list, func(e store.LogEntry) bool { return !p.free(e) })
+			list = slices.DeleteFunc(list, func(e store.LogEntry) bool { return !p.free(latest(e)) })
 			if err := p.shard.Drop(p.tenure.Context(), list); err != nil {
 				return false, err
 			}
@@ -138,4 +143,25 @@ func (p *cleaning) trim(log string, keep time.Duration) (empty bool, _ error) {
 			return false, nil
 		}
 	}
+}
+
+// latestForms returns a function that gives the last replacement of an entry, if a consumer may not have had that, or
+// else the entry. A replacement has no content of its own, so its entry stays until all have had it.
+func (p *cleaning) latestForms(log string, list []store.LogEntry) (latest func(store.LogEntry) store.LogEntry, err error) {
+	var positions []store.Seq
+	for c, need := range p.needs {
+		if c.Log == log {
+			positions = slices.AppendSeq(append(positions, need.after), maps.Values(need.held))
+		}
+	}
+	var edits map[store.Seq]store.LogEntry
+	if len(positions) > 0 && len(list) > 0 {
+		edits, err = p.shard.Replacements(p.tenure.Context(), list, slices.Min(positions))
+	}
+	return func(e store.LogEntry) store.LogEntry {
+		if edit, replaced := edits[e.Seq]; replaced {
+			return edit
+		}
+		return e
+	}, err
 }

@@ -52,6 +52,8 @@ type Feeder struct {
 	size     batchSize
 	failures int       // of the feed, in a row
 	resumeAt time.Time // of the feed
+	// askedUntil is the end of the pause for which the consumer has asked, of the feed and of all holds.
+	askedUntil time.Time
 
 	mu      sync.Mutex // a leaf
 	behind  map[*Book]*arrears
@@ -87,16 +89,22 @@ func (k *Kind) Declares(id store.Consumer) bool {
 	return slices.ContainsFunc(k.Feeders, func(f *Feeder) bool { return f.ID == id })
 }
 
-// notify says that a book may have new entries, or holds that are due.
-func (f *Feeder) notify(b *Book) {
+// notify says that a book may have new entries, or holds that are due. since is the time of the oldest such entry, or
+// zero if there is none.
+func (f *Feeder) notify(b *Book, since time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.behind[b] == nil {
-		f.behind[b] = &arrears{since: f.kind.Clock.Now()}
+	a := f.behind[b]
+	if a == nil {
+		a = &arrears{}
+		f.behind[b] = a
 		f.holding[b] = true
 		pace.Poke(f.kick)
 	}
-	f.behind[b].commits++
+	if a.since.IsZero() || !since.IsZero() && since.Before(a.since) {
+		a.since = since
+	}
+	a.commits++
 }
 
 // Run delivers batches until ctx is done.
@@ -104,6 +112,10 @@ func (f *Feeder) Run(ctx context.Context) {
 	for ctx.Err() == nil {
 		pause := forever
 		for _, step := range []func(context.Context) time.Duration{f.stepFeed, f.stepHolds} {
+			if wait := time.Until(f.askedUntil); wait > 0 {
+				pause = wait
+				break
+			}
 			if !f.kind.Scheduler.Resumed(ctx, f.ID) || ctx.Err() != nil {
 				return
 			}
@@ -131,6 +143,12 @@ func (f *Feeder) wait(ctx context.Context, pause time.Duration) {
 	case <-due:
 	case <-ctx.Done():
 	}
+}
+
+// pauseAll applies the consumer's RetryAfter.
+func (f *Feeder) pauseAll(s queue.Setback) {
+	f.setFailure(s.Text)
+	f.askedUntil = time.Now().Add(s.After)
 }
 
 // batchSize is the number of entries that a consumer gets at a time.
@@ -180,7 +198,7 @@ func (f *Feeder) Stats() (s Stats) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for b, a := range f.behind {
-		if b.tenure.Running().Err() == nil {
+		if b.tenure.Running().Err() == nil && !a.since.IsZero() {
 			s.Lag = max(s.Lag, now.Sub(a.since))
 		}
 	}

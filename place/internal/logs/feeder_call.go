@@ -101,7 +101,9 @@ func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, error) {
 		if !scheduler.Isolate() {
 			return attemptPostponed, nil
 		}
-		defer scheduler.EndIsolation()
+		end := sync.OnceFunc(scheduler.EndIsolation)
+		defer end()
+		defer time.AfterFunc(batchTime+cancelTime, end).Stop() // a function that hangs must not block other suspects
 	}
 	call, cancel := context.WithCancel(ctx)
 	defer cancel()

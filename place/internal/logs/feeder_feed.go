@@ -21,20 +21,23 @@ const (
 	shortPause = time.Second
 	// longPause is the longest pause after any other failure.
 	longPause = 30 * time.Second
+	// roundTime is how long entries are delivered without being read again. A turn may have erased them meanwhile.
+	roundTime = time.Second
 )
 
 // arrears says that a shard may have entries for a consumer.
 type arrears struct {
-	since   time.Time // of the oldest, as far as that is known
+	since   time.Time // of the oldest, as far as that is known; zero if it has none
 	commits int
 	turn    time.Time // when it was last read
 }
 
 // round is one read of the feeds. It is delivered in one batch, unless something fails.
 type round struct {
-	shares []*share // those that have entries left
-	began  time.Time
-	urgent bool // more entries are waiting
+	shares []*share  // those that have entries left
+	began  time.Time // by the wall clock
+	read   time.Time // when the reads had returned
+	urgent bool      // more entries are waiting
 }
 
 // share is the part of one shard in a round.
@@ -59,6 +62,9 @@ func (f *Feeder) stepFeed(ctx context.Context) time.Duration {
 		return wait
 	}
 	f.round.shares = slices.DeleteFunc(f.round.shares, func(s *share) bool { return !s.usable() })
+	if time.Since(f.round.read) > roundTime {
+		f.round.shares = nil
+	}
 	if len(f.round.shares) == 0 {
 		shares := f.next()
 		if len(shares) == 0 {
@@ -99,6 +105,7 @@ func (f *Feeder) readRound(shares []*share) (unread error) {
 		reads.Go(func() { f.read(s, len(shares)) })
 	}
 	reads.Wait()
+	f.round.read = time.Now()
 	moreShards := len(shares) == batchShards
 	for _, s := range shares {
 		switch {
@@ -180,7 +187,7 @@ func (f *Feeder) deliver(ctx context.Context) time.Duration {
 	setback := f.kind.Scheduler.Setback(err)
 	switch {
 	case setback.After > 0:
-		f.setFailure(setback.Text)
+		f.pauseAll(setback)
 		return setback.After
 	case len(batch.entries) > 1:
 		f.size.failed(len(batch.entries))

@@ -70,6 +70,7 @@ func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s queue.Se
 	h.Dead = dead
 	h.Progress.Deaths = 0
 	h.Listed = h.Listed || lists
+	h.ListedIn = r.b.shard.Address()
 	rows.SetHold(h.Hold)
 	letter := r.letter(h)
 	if lists {
@@ -95,6 +96,7 @@ func (f *Feeder) stepHolds(ctx context.Context) time.Duration {
 	var h *hold
 	var first store.Hold
 	f.eachHold(func(of *reading, other *hold) {
+		of.retryEdited(other)
 		if !other.Dead && (h == nil || cmp.Or(cmp.Compare(other.RetryAt, first.RetryAt), cmp.Compare(other.Key, first.Key)) < 0) {
 			r, h, first = of, other, other.Hold
 		}
@@ -150,14 +152,18 @@ func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
 		return true
 	}
 	setback := f.kind.Scheduler.Setback(err)
-	if len(batch.entries) > 1 && setback.After == 0 {
+	if setback.After > 0 {
+		f.pauseAll(setback)
+		return true
+	}
+	if len(batch.entries) > 1 {
 		h.size.failed(len(batch.entries))
 		return true
 	}
 	_ = f.recordFailure(r, h, batch.entries[0], setback, time.Since(began)) // the next holder makes one more attempt
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !h.Dead && setback.After == 0 && h.Attempts > 0 {
+	if !h.Dead && h.Attempts > 0 {
 		f.logRetry(h.Attempts, "key", key, "error", setback.Text)
 	}
 	return true

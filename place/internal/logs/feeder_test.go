@@ -325,7 +325,7 @@ func TestShardsTakeTurns(t *testing.T) {
 		k := e.kind(0)
 		f := k.AddFeeder(store.Consumer{Log: events, Name: "mailer"}, nil)
 		for number := range shards {
-			f.notify(e.acquire(k, number).Book)
+			f.notify(e.acquire(k, number).Book, time.Now())
 		}
 		previous := f.next()
 		for range 20 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -24,6 +25,32 @@ type reading struct {
 type hold struct {
 	store.Hold
 	size batchSize // only the feeder uses it
+	// edited is the entry that a turn has last replaced or deleted, if that was the one that had failed.
+	edited store.Seq
+}
+
+// noteEdit gives an entry that holds up its key another attempt, because its content has changed. With mu held.
+func (b *Book) noteEdit(edit store.LogEntry) {
+	_, target := edit.Edit()
+	for id, r := range b.readings {
+		if h := r.holds[edit.Key]; h != nil && id.Log == edit.Base() && h.Entry == target {
+			h.edited = target
+		}
+	}
+}
+
+// retryEdited makes a hold due if its entry has been edited.
+func (r *reading) retryEdited(h *hold) {
+	if h.edited == "" {
+		return
+	}
+	if h.edited == h.Entry {
+		var rows store.ConsumerRows
+		r.forgive(h, &rows)
+		rows.SetHold(h.Hold)
+		r.save(rows)
+	}
+	h.edited = ""
 }
 
 func (b *Book) loadReadings() error {
@@ -36,6 +63,13 @@ func (b *Book) loadReadings() error {
 	if len(positions) > 0 {
 		if holds, err = b.shard.HeldKeys(ctx); err != nil {
 			return err
+		}
+	}
+	for _, h := range holds {
+		if h.Listed && h.ListedIn != b.shard.Address() && h.ListedIn != (store.Address{}) { // inherit lists it here
+			if err := b.shard.DeleteLetter(ctx, h.ListedIn, b.kind.Scheduler.Letter(h).ID); err != nil {
+				return err
+			}
 		}
 	}
 	b.mu.Lock()
@@ -79,6 +113,8 @@ func (r *reading) inherit(stored store.Hold, floor store.Seq) {
 		r.pass(h, floor, &rows)
 	}
 	if h.Listed {
+		h.ListedIn = r.b.shard.Address()
+		rows.SetHold(h.Hold)
 		rows.SetLetter(r.letter(h), true)
 	}
 	if stored.Listed {
@@ -223,6 +259,6 @@ func (b *Book) Resolve(c store.Consumer, key string, entry store.Seq, skip bool)
 	saved := r.saveNow(rows)
 	b.mu.Unlock()
 	err := <-saved
-	b.notifyFeeders()
+	b.notifyFeeders(time.Time{})
 	return err
 }

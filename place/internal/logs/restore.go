@@ -43,7 +43,7 @@ func (b *Book) PutBack(ctx context.Context, key string, entries []store.LogEntry
 	loaded := b.readings != nil
 	b.mu.Unlock()
 	if loaded { // a consumer that is newer than the entries is now behind
-		b.notifyFeeders()
+		b.notifyFeeders(time.Time{})
 	}
 	pace.Poke(b.kick)
 	return err

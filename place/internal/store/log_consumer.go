@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/etf"
 )
 
@@ -75,8 +76,9 @@ type Hold struct {
 	Attempts                     int
 	Error                        string
 	FirstFailed, Failed, RetryAt int64
-	Listed                       bool // it has a dead letter
-	Dead                         bool // only an operator can make it continue
+	Listed                       bool    // it has a dead letter
+	ListedIn                     Address // the shard of that letter. A split copies the hold, and not the letter.
+	Dead                         bool    // only an operator can make it continue
 }
 
 func (h Hold) row() Key {
@@ -144,6 +146,14 @@ func (w *ConsumerRows) SetLetter(letter Item, listed bool) {
 	q := letter.Dead()
 	q.Delete = !listed
 	w.rows = append(w.rows, q.write())
+}
+
+// DeleteLetter deletes a dead letter of another shard, if that still has it.
+func (s *Shard) DeleteLetter(ctx context.Context, in Address, id string) error {
+	d := s.space.d
+	return d.db.Update(ctx, func(tx *db.Tx) error {
+		return d.shards.Delete(tx, shardID{in.Space, in.Slot}.key(Key{Family: familyDead, Name: id}))
+	})
 }
 
 // SaveConsumers commits rows, and then calls done, which must not block. Unless it is urgent, the commit may wait a

@@ -3,6 +3,7 @@
 package store
 
 import (
+	"context"
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
@@ -63,4 +64,34 @@ func (d *DB) resolveEdit(tx *db.Tx, id shardID, e *LogEntry) error {
 		e.Gone = true
 	}
 	return nil
+}
+
+// Replacements returns, for those of the entries that have been replaced after a number, the latest such edit.
+func (s *Shard) Replacements(ctx context.Context, entries []LogEntry, after Seq) (edits map[Seq]LogEntry, err error) {
+	wanted, keys := map[Seq]bool{}, map[LogQuery]bool{}
+	for _, e := range entries {
+		wanted[e.Seq] = true
+		keys[LogQuery{Log: EditsOf(e.Base()), Key: e.Key, Limit: pageSize}] = true
+	}
+	d := s.space.d
+	err = d.db.View(ctx, func(tx *db.Tx) error {
+		edits = map[Seq]LogEntry{}
+		for q := range keys {
+			for from, more := after, true; more; {
+				page, err := d.scanLog(tx, s.id(), q, from, afterAll)
+				if err != nil {
+					return err
+				}
+				for _, e := range page.Entries {
+					if kind, target := e.Edit(); kind == Replacement && wanted[target] {
+						edits[target] = e
+					}
+					from = e.Seq
+				}
+				more = page.More
+			}
+		}
+		return nil
+	})
+	return edits, err
 }
