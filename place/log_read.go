@@ -11,7 +11,6 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/banyan-go/banyan/internal/clone"
 	"github.com/banyan-go/banyan/internal/codec"
@@ -171,7 +170,7 @@ func (k *KeyLog[T]) Follow(ctx context.Context, key, cursor string) iter.Seq2[Lo
 				logged, err := decode(e)
 				return err == nil && yield(logged, nil), err
 			}
-			err = k.l.follow(ctx, r, f)
+			err = follow(ctx, r, f)
 		}
 		if err != nil {
 			yield(Logged[T]{}, fmt.Errorf("place: follow log %q of %q: %w", k.l.name, key, err))
@@ -205,28 +204,16 @@ func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f
 	}
 	r, f.Query, err = l.query(ctx, key, cursor)
 	f.Read = func(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
-		return persist(ctx, func(ctx context.Context) (page store.LogPage, err error) {
-			// A read doubles the stack of its goroutine, which a follower would keep for as long as its socket.
-			var read sync.WaitGroup
-			read.Go(func() { page, err = r.log(ctx, q) })
-			read.Wait()
-			return page, err
-		})
+		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
 	}
 	return r, f, err
 }
 
-func (l *logType) tail(r reader, key string) *tailSource {
-	read := func(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
-		return persist(ctx, func(ctx context.Context) (store.LogPage, error) { return r.log(ctx, q) })
-	}
-	return &tailSource{logs.Tail{Query: store.LogQuery{Log: l.name, Key: key}, Read: read}}
-}
-
 // follow feeds a follower from the subscription that the followers of a key share on a node.
-func (l *logType) follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
+func follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
 	id := watchedID{r.declaration(), f.Query.Key, f.Query.Log}
-	ended := r.subscriptions().watch(ctx, r, id, l.tail(r, id.key), func(v *version) (more bool) {
+	tail := &tailSource{logs.Tail{Query: store.LogQuery{Log: id.log, Key: id.key}, Read: f.Read}}
+	ended := r.subscriptions().watch(ctx, r, id, tail, func(v *version) (more bool) {
 		more, err = f.CatchUp(ctx, v.state.(*logs.Window))
 		return more
 	})

@@ -68,7 +68,7 @@ var injectedBugs = map[string]injectedBug{
 		"h == nil && r.holds[e.Key] != nil", "h == nil && !BUG && r.holds[e.Key] != nil",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 1 }), outOfOrder),
 	"late-message-creates-entity": bug("place/activation_absent.go",
-		"if a.kind == nil || a.exists {", "if BUG || a.kind == nil || a.exists {",
+		"if a.kind == nil || a.exists ||", "if BUG || a.kind == nil || a.exists ||",
 		having(5, func(_ *plan, op *Op) bool { return op.has(IfExists) }), stateDiffers),
 
 	// Turns that run again.
@@ -144,17 +144,20 @@ var injectedBugs = map[string]injectedBug{
 		nil, commitLost),
 
 	// Logs.
-	"failed-batch-is-skipped": bug("place/internal/logs/feeder.go",
-		"f.call(ctx, batch, shares); err != nil", "f.call(ctx, batch, shares); err != nil && (!BUG || ctx.Err() != nil)",
+	"failed-batch-is-skipped": bug("place/internal/logs/feeder_call.go",
+		"\tcase err == nil:\n\t\tf.kind.Step(", "\tcase err == nil || BUG && call.Err() == nil:\n\t\tf.kind.Step(",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 0 }), consumerStuck),
-	"deletion-does-not-wait-for-consumers": bug("place/internal/logs/book.go",
-		"c.Log != e.Log || e.Seq <= last", "BUG || c.Log != e.Log || e.Seq <= last",
+	"deletion-does-not-wait-for-consumers": bug("place/internal/logs/cleaning.go",
+		"c.Log != e.Base() || !need.includes(e)", "BUG || c.Log != e.Base() || !need.includes(e)",
 		nil, consumerStuck),
 	"consumer-overtakes-open-commit": bug("place/internal/logs/book.go",
 		"end = b.open[0]", "if !BUG { end = b.open[0] }",
 		nil, consumerStuck, outOfOrder),
 
 	// The scheduler.
+	"child-moves-under-its-job": bug("place/agent_keeper.go",
+		"outbox != nil && !c.d.isShard {", "outbox != nil && !c.d.isShard && !BUG {",
+		nil, repeatedWithoutFault),
 	"move-counts-as-death": bug("place/outbox_send.go",
 		"\tif noted {\n\t\t_ = c.Note(p, \"\", \"\")", "\tif noted && !BUG {\n\t\t_ = c.Note(p, \"\", \"\")",
 		nil, innocentGivenUp),

@@ -276,7 +276,7 @@ func (a *analysis) checkDeadLetters() {
 	for _, id := range slices.Sorted(maps.Keys(a.deadLetters)) {
 		l := a.deadLetters[id]
 		guilty := ownFailure(l.err) || slices.ContainsFunc(a.byToken[l.token], (*execution).failed) || a.isStaleReference(l.err)
-		if !guilty && a.onlyPoison(l.failed-retries, l.failed) {
+		if !guilty && !a.metStoppedTree(l.err, l.failed) && a.onlyPoison(l.failed-retries, l.failed) {
 			a.report(innocentGivenUp, errorFacts(l.name, l.err), "%s %s at %v: %s", l.name, l.token, l.failed, l.err)
 		}
 	}
@@ -297,6 +297,12 @@ func (a *analysis) onlyPoison(from, to Duration) bool {
 		culprits[culprit] = true
 	}
 	return len(culprits) <= 1
+}
+
+// metStoppedTree reports whether an error is that of a call to a child that an operator had stopped at the time.
+func (a *analysis) metStoppedTree(text string, at Duration) bool {
+	stopped := func(p *period) bool { return p.what == stopTreeCommand && p.overlaps(at-second, at) }
+	return strings.Contains(text, "it was stopped manually") && slices.ContainsFunc(a.noises, stopped)
 }
 
 // isStaleReference reports whether an error is that of a call to one activation, which had stopped.

@@ -154,7 +154,7 @@ func (b *Book) notifyFeeders(since time.Time) {
 	}
 }
 
-// oldestFor returns the time of the first entry that a consumer has not passed, or zero. A paused one would not find out.
+// oldestFor returns the time of the first entry that a consumer has not passed, or zero. A paused one reads nothing.
 func (b *Book) oldestFor(c store.Consumer) time.Time {
 	b.mu.Lock()
 	after := b.readings[c].progress.After
