@@ -33,6 +33,14 @@ func (t *sqlTurn) rejection() error {
 var errNoSQL = fmt.Errorf("%w: this node uses the embedded database: pass postgres.Backend() to the service, and "+
 	"start it with -postgres URL", errors.ErrUnsupported)
 
+// SQLEngine returns the engine of the placed process self, or nil.
+func (internals) SQLEngine(self context.Context) usersql.Engine {
+	if a, _ := hooks.Sender(self).(*activation); a != nil {
+		return a.tenure.p.store.SQL()
+	}
+	return nil
+}
+
 // QueueStatement adds a statement to the open turn of self.
 func (internals) QueueStatement(self context.Context, r usersql.Request) error {
 	a, _ := hooks.Sender(self).(*activation)
@@ -66,8 +74,9 @@ func (w *turnWork) addStatement(r usersql.Request) error {
 		return fmt.Errorf("%w: the statements, posts and jobs of one turn can have %d MiB: run the rest in a later turn",
 			ErrStateTooLarge, maxTurnItems>>20)
 	case r.Stub != nil:
+		w.itemsSize += size
 		return r.Stub()
-	case !a.tenure.p.store.HasSQL():
+	case a.tenure.p.store.SQL() == nil:
 		return fmt.Errorf("%w, or use postgres.Stub in a test", errNoSQL)
 	}
 	w.changes.Statements = append(w.changes.Statements, r.Statement)

@@ -26,7 +26,7 @@ const (
 func (o *office) addIncoming(ctx context.Context, tx usersql.Tx, to target, item store.Item, opt PostOption) error {
 	shard := to.space.Address(to.part)
 	switch {
-	case !o.p.store.HasSQL():
+	case o.p.store.SQL() == nil:
 		return errNoSQL
 	case opt.named:
 		return fmt.Errorf("%w: place.Named in a pgx.Tx: post to an entity, and name it there", errors.ErrUnsupported)

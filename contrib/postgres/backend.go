@@ -3,6 +3,10 @@
 package postgres
 
 import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
 	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	_ "github.com/banyan-go/banyan/contrib/postgres/internal/fit" // checks the version of Banyan
 	"github.com/banyan-go/banyan/internal/external"
@@ -18,4 +22,21 @@ import (
 // the service uses the embedded database. docs/postgres.md is the guide.
 func Backend() service.Option {
 	return seam.Backend(external.Driver{Open: engine.Open})
+}
+
+// BackendWith is [Backend] with a function that is called before each new connection, as pgxpool.Config.BeforeConnect
+// is. It can set a short-lived token as the Password, a TLSConfig, or a DialFunc and LookupFunc:
+//
+//	postgres.BackendWith(func(ctx context.Context, c *pgx.ConnConfig) (err error) {
+//		c.Password, err = tokens.Get(ctx)
+//		return err
+//	})
+//
+// It is called concurrently, and its context ends after ten seconds or when it returns. An error counts as an outage of
+// the server. It must not change the database or the schema.
+func BackendWith(beforeConnect func(context.Context, *pgx.ConnConfig) error) service.Option {
+	open := func(url, service string) (external.Engine, error) {
+		return engine.OpenWith(url, service, beforeConnect)
+	}
+	return seam.Backend(external.Driver{Open: open})
 }

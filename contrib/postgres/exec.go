@@ -16,9 +16,12 @@ import (
 )
 
 // Exec queues an SQL statement that commits with the turn of self, or not at all. Call it from a handler of a
-// Transactional or Saved process on [Backend]. It does not block, and keeps no reference to args.
+// Transactional or Saved process on [Backend]. It keeps no reference to args.
 //
 // sql is one INSERT, UPDATE, DELETE, MERGE, WITH or SELECT, with $1, $2 and so on for args. Its rows are discarded.
+// The arguments are encoded as by pgx, for the types that the server expects. A node asks for those when it first sees a
+// statement, and again after a minute; otherwise Exec does not block.
+//
 // If Exec returns an error, the turn fails even if the handler ignores it. On the embedded database that error is
 // errors.ErrUnsupported: see [Stub].
 //
@@ -26,9 +29,23 @@ import (
 // its stored state. docs/postgres-tables.md is the guide.
 func Exec(self *banyan.Self, sql string, args ...any) error { //lint:any as pgx takes them
 	var r usersql.Request
-	r.Statement, r.Err = newStatement(sql, args)
-	if s, ok := stubs.Load(self.Node()); ok {
-		r.Stub = func() error { return engine.Rejection(s.(stub).exec(sql, args)) }
+	stubbed, hasStub := stubs.Load(self.Node())
+	server, _ := seam.SQLEngine(self).(*engine.Engine)
+	r.Err = checkStatement(sql, args)
+	switch {
+	case r.Err != nil:
+	case hasStub || server == nil:
+		r.Statement, r.Err = untypedStatement(sql, args)
+	default:
+		r.Statement, r.Err = typedStatement(server, sql, args)
+	}
+	if hasStub {
+		r.Stub = func() error {
+			if err := predictRejection(r.Statement); err != nil {
+				return engine.Rejection(err)
+			}
+			return engine.Rejection(stubbed.(stub).exec(sql, args))
+		}
 	}
 	return seam.QueueStatement(self, r)
 }
@@ -42,9 +59,9 @@ func ServerError(err error) *pgconn.PgError {
 	return engine.ParseRejection(err.Error())
 }
 
-// Stub is an option for tests without a server, as in package servicetest. [Exec] then checks its arguments and calls
-// exec, also in a turn that later fails or runs again. An error of exec fails the turn: return a *pgconn.PgError to
-// imitate the server. exec must be safe for concurrent use.
+// Stub is an option for tests without a server, as in package servicetest. [Exec] then refuses what a server
+// refuses whatever its tables are, and otherwise calls exec, also in a turn that later fails or runs again. An error of
+// exec fails the turn: return a *pgconn.PgError to imitate the server. exec must be safe for concurrent use.
 func Stub(exec func(sql string, args []any) error) service.Option { //lint:any those of Exec
 	return service.Provide(func(_ context.Context, s *service.Service) (stub, error) {
 		st := stub{s.Node, exec}

@@ -4,7 +4,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -75,8 +74,8 @@ type tillShop struct {
 	job    *place.Job[string]
 }
 
-func startTills(t *testing.T) *tillShop {
-	s := &tillShop{t: t, server: pgtest.New(t), tills: newTills()}
+func startTills(t *testing.T, settings ...string) *tillShop {
+	s := &tillShop{t: t, server: pgtest.New(t, settings...), tills: newTills()}
 	s.single = place.Singleton("main", func(context.Context, *banyan.Self) (*Till, error) { return &Till{}, nil }, place.Saved())
 	s.relay = newRelay(t, s.server.Port)
 	s.job = place.Jobs(t.Name(), func(ctx context.Context, note string) error {
@@ -264,20 +263,15 @@ func TestPostsAndJobsInOwnTransaction(t *testing.T) {
 	s.wantSales("a", 71)
 }
 
-func TestNewStatement(t *testing.T) {
+func TestCheckStatement(t *testing.T) {
 	for _, sql := range []string{"", "commit", ";END", "/* /* */ select */ COMMIT", "-- select\rROLLBACK", "CALL p()",
 		"DO $$ BEGIN COMMIT; END $$", "SET ROLE x", "COPY t FROM STDIN", "SELECT \x00"} {
-		if _, err := newStatement(sql, nil); err == nil {
+		if checkStatement(sql, nil) == nil {
 			t.Errorf("%q was accepted", sql)
 		}
 	}
-	if _, err := newStatement("SELECT $1", []any{Till{}}); err == nil {
-		t.Error("a struct was accepted")
+	if checkStatement("SELECT @a", []any{pgx.NamedArgs{"a": 1}}) == nil {
+		t.Error("named arguments were accepted")
 	}
-	s, err := newStatement("-- name: x\n/**/ insert", []any{nil, "", 1, []byte{1}, []string{"a"}, json.RawMessage("{}"),
-		time.Unix(-3600, 0).In(time.FixedZone("", 3600))})
-	check(t, err)
-	if got := fmt.Sprintf("%s", s.Args[2:]); got != `[1 \x01 {a} {} 1970-01-01 00:00:00+01:00:00]` || s.Args[0] != nil || s.Args[1] == nil {
-		t.Errorf("got %q", s.Args)
-	}
+	check(t, checkStatement("-- name: x\n/**/ insert", nil))
 }

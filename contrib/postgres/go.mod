@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/banyan-go/banyan v0.0.0-00010101000000-000000000000
 	github.com/jackc/pgx/v5 v5.13.0
+	golang.org/x/sync v0.22.0
 )
 
 require (
@@ -54,7 +55,6 @@ require (
 	go.etcd.io/raft/v3 v3.7.0 // indirect
 	golang.org/x/exp v0.0.0-20230626212559-97b1e661b5df // indirect
 	golang.org/x/net v0.58.0 // indirect
-	golang.org/x/sync v0.22.0 // indirect
 	golang.org/x/sys v0.47.0 // indirect
 	golang.org/x/text v0.41.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 )
 
@@ -24,7 +25,7 @@ var execModes = []string{"cache_statement", "cache_describe", "describe_exec", "
 
 // commitSQL commits a statement as Exec does.
 func (w *rowWriter) commitSQL(sql string, args ...any) error {
-	s, err := newStatement(sql, args)
+	s, err := typedStatement(w.Engine.(*engine.Engine), sql, args)
 	if err != nil {
 		return err
 	}

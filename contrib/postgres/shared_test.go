@@ -163,14 +163,16 @@ func TestCommitWithStatements(t *testing.T) {
 	s := pgtest.New(t)
 	query(t, s.Postgres, "CREATE TABLE own (n int CHECK (n > 0) UNIQUE DEFERRABLE INITIALLY DEFERRED)")
 	insert := func(args ...any) external.Statement {
-		return external.Statement{SQL: "INSERT INTO own VALUES ($1) RETURNING n", Args: args}
+		s, err := untypedStatement("INSERT INTO own VALUES ($1) RETURNING n", args)
+		check(t, err)
+		return s
 	}
 	w := newRowWriter(t, s.URL)
 	check(t, w.write("first", insert(1)))
 	for _, test := range []struct {
 		second external.Statement
 		index  int
-	}{{insert(0), 1}, {insert(), 1}, {insert(t.Name), 1}, {external.Statement{SQL: "nonsense"}, 1}, {insert(1), -1}} {
+	}{{insert(0), 1}, {insert(), 1}, {insert("text"), 1}, {external.Statement{SQL: "nonsense"}, 1}, {insert(1), -1}} {
 		err := w.write("failed", insert(2), test.second)
 		if e, ok := errors.AsType[*external.StatementError](err); !ok || e.Index != test.index {
 			t.Errorf("%v: got %#v, want the index %d", test.second, err, test.index)

@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"database/sql"
+	"database/sql/driver"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,10 +14,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/seam"
+	"github.com/banyan-go/banyan/place"
 )
 
 // dataStatement matches the statements that cannot end a transaction, as CALL and DO can. The server refuses a second
@@ -26,36 +31,99 @@ var dataStatement = regexp.MustCompile(`^(?i:insert|update|upsert|delete|merge|w
 // typeMaps has values of *pgtype.Map, which is not safe for concurrent use.
 var typeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }} //lint:any as sync.Pool
 
-// newStatement checks a statement, and encodes its arguments as text. The server infers their types.
-func newStatement(sql string, args []any) (s external.Statement, err error) { //lint:any as pgx takes them
+// checkStatement refuses what cannot be part of a turn.
+func checkStatement(sql string, args []any) error { //lint:any as pgx takes them
 	invalid := seam.ProgramError
 	switch {
 	case !dataStatement.MatchString(skipComments(sql)):
-		return s, invalid(fmt.Errorf("statement %.30q cannot be part of a turn: use INSERT, UPDATE, DELETE, MERGE, "+
+		return invalid(fmt.Errorf("statement %.30q cannot be part of a turn: use INSERT, UPDATE, DELETE, MERGE, "+
 			"WITH or SELECT", sql))
 	case strings.Contains(sql, "\x00"):
-		return s, invalid(errors.New("the statement has a zero byte: pass values as arguments"))
+		return invalid(errors.New("the statement has a zero byte: pass values as arguments"))
 	case len(args) > math.MaxUint16:
-		return s, invalid(fmt.Errorf("%d arguments exceed the limit of %d: pass arrays", len(args), math.MaxUint16))
+		return invalid(fmt.Errorf("%d arguments exceed the limit of %d: pass arrays", len(args), math.MaxUint16))
+	}
+	if len(args) > 0 {
+		if _, rewrites := args[0].(pgx.QueryRewriter); rewrites {
+			return invalid(fmt.Errorf("%T is not supported: pass positional arguments", args[0]))
+		}
+	}
+	return nil
+}
+
+// typedStatement encodes the arguments as pgx does, for the types that the server describes.
+func typedStatement(server *engine.Engine, sql string, args []any) (external.Statement, error) { //lint:any as pgx takes them
+	s := external.Statement{SQL: sql}
+	if len(args) == 0 {
+		return s, nil
+	}
+	oids, rejected, unavailable := server.Describe(sql)
+	switch {
+	case unavailable != nil:
+		return s, place.Temporary(fmt.Errorf("%s is unavailable: %w", server.Name(), unavailable))
+	case rejected != nil:
+		s.Rejected = rejected
+		return s, nil
+	case len(oids) != len(args): // the server rejects that
+		return untypedStatement(sql, args)
 	}
 	types := typeMaps.Get().(*pgtype.Map)
 	defer typeMaps.Put(types)
-	s = external.Statement{SQL: sql, Args: make([]any, len(args))} //lint:any strings or nil
 	for i, arg := range args {
-		text, err := types.Encode(0, pgtype.TextFormatCode, asText(arg), []byte{})
-		if err != nil { // err quotes the value
-			return s, invalid(fmt.Errorf("argument $%d of type %T cannot be encoded: pass a basic type, a slice of one, "+
-				"a json.RawMessage or a valid driver.Valuer", i+1, arg))
+		p, err := encodeAs(types, oids[i], arg)
+		if err != nil { // earlier releases have taken more than pgx does, such as a number for a text
+			p, err = encodeAsText(types, arg)
 		}
-		if text != nil {
-			s.Args[i] = string(text)
+		if err != nil {
+			return s, errArgument(i, arg)
 		}
+		s.Params = append(s.Params, p)
 	}
 	return s, nil
 }
 
-// asText converts the values whose text in pgx does not suit all columns. A time keeps its zone, or a date column would
-// get the day in UTC.
+// untypedStatement encodes the arguments without a server. It takes each value that suits some column.
+func untypedStatement(sql string, args []any) (external.Statement, error) { //lint:any as pgx takes them
+	s := external.Statement{SQL: sql}
+	types := typeMaps.Get().(*pgtype.Map)
+	defer typeMaps.Put(types)
+	for i, arg := range args {
+		p, err := encodeAsText(types, arg)
+		if _, valuer := arg.(driver.Valuer); err != nil && !valuer {
+			p, err = encodeAs(types, pgtype.JSONOID, arg)
+		}
+		if err != nil {
+			return s, errArgument(i, arg)
+		}
+		s.Params = append(s.Params, p)
+	}
+	return s, nil
+}
+
+// errArgument leaves out the error of pgx, which quotes the value.
+func errArgument(index int, arg any) error { //lint:any as pgx takes it
+	return seam.ProgramError(fmt.Errorf("argument $%d of type %T cannot be encoded for its parameter: pass a value that "+
+		"pgx takes for that type, or a valid driver.Valuer", index+1, arg))
+}
+
+func encodeAs(types *pgtype.Map, oid uint32, arg any) (external.Param, error) { //lint:any as pgx takes it
+	var b pgx.ExtendedQueryBuilder
+	if err := b.Build(types, &pgconn.StatementDescription{ParamOIDs: []uint32{oid}}, []any{arg}); err != nil { //lint:any as pgx
+		return external.Param{}, err
+	}
+	if b.ParamFormats[0] == pgtype.TextFormatCode { // the server infers the type again, which a migration may have changed
+		return external.Param{Value: b.ParamValues[0]}, nil
+	}
+	return external.Param{Type: oid, Binary: true, Value: b.ParamValues[0]}, nil
+}
+
+// encodeAsText leaves it to the server to parse an argument.
+func encodeAsText(types *pgtype.Map, arg any) (external.Param, error) { //lint:any as pgx takes it
+	text, err := types.Encode(0, pgtype.TextFormatCode, asText(arg), []byte{})
+	return external.Param{Value: text}, err
+}
+
+// asText gives values the text that earlier releases have sent.
 func asText(arg any) any { //lint:any as pgx takes it
 	const layout = "2006-01-02 15:04:05.999999Z07:00:00"
 	switch v := arg.(type) {

@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place"
 )
@@ -29,7 +28,7 @@ func EnqueueTx[T any](ctx context.Context, tx pgx.Tx, job *place.Job[T], arg T, 
 }
 
 func withTx(ctx context.Context, tx pgx.Tx) context.Context {
-	return usersql.WithTx(ctx, func(ctx context.Context, insert external.Statement) error {
+	return usersql.WithTx(ctx, func(ctx context.Context, insert usersql.Insert) error {
 		if tx == nil {
 			return errors.New("the transaction is nil")
 		}

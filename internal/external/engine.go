@@ -127,16 +127,27 @@ type Commit struct {
 	Statements []Statement
 }
 
-// Statement is one SQL statement of the user, with the arguments for $1, $2 and so on. It must not end the transaction.
+// Statement is one SQL statement of the user. It must not end the transaction.
 type Statement struct {
-	SQL  string
-	Args []any //lint:any as database/sql
+	SQL    string
+	Params []Param // for $1, $2 and so on
+	// Rejected is the server's error if that could not describe the statement. Its commit then fails without a request.
+	Rejected error
+}
+
+// Param is an encoded argument.
+type Param struct {
+	Type   uint32 // 0: the server infers it
+	Binary bool
+	Value  []byte // nil is NULL
 }
 
 // StatementError reports that one of Commit.Statements failed. Nothing was applied. It matches ErrRefused.
 type StatementError struct {
 	Index int // in Commit.Statements, or -1 for a deferred constraint, which any of them may have violated
 	Err   error
+	// Waited says that it has held its connection until a timeout, as it will again while a table stays locked.
+	Waited bool
 }
 
 func (e *StatementError) Error() string { return e.Err.Error() }

@@ -26,6 +26,9 @@ func QueueStatement(self *banyan.Self, r usersql.Request) error {
 	return friend.Of[place.Placer]().QueueStatement(self, r)
 }
 
+// SQLEngine returns the engine of the placed process self, or nil.
+func SQLEngine(self *banyan.Self) usersql.Engine { return friend.Of[place.Placer]().SQLEngine(self) }
+
 // ProgramError marks err as the fault of the program, and not of its client.
 func ProgramError(err error) error { return failure.MarkInternal.Wrap(err) }
 

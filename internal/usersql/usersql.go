@@ -12,20 +12,26 @@ import (
 type Engine interface {
 	// Insert returns a statement that adds a row with a key that has never been used, and takes no lock that a commit
 	// needs. It affects no row unless the stored data has the given identity.
-	Insert(identity uint64, row external.Put) external.Statement
+	Insert(identity uint64, row external.Put) Insert
 	// Explain returns the error for the caller of a turn whose statement has failed. Only its text crosses nodes.
 	Explain(*external.StatementError) error
 }
 
 // Request is a statement for a turn.
 type Request struct {
-	Statement external.Statement // its arguments are strings or nil
-	Err       error              // if not nil, the turn fails with it
-	Stub      func() error       // if not nil, it runs at once in place of the statement
+	Statement external.Statement
+	Err       error        // if not nil, the turn fails with it
+	Stub      func() error // if not nil, it runs at once in place of the statement
+}
+
+// Insert is a statement for a transaction of the user.
+type Insert struct {
+	SQL  string
+	Args []any //lint:any as database/sql
 }
 
 // Tx runs the result of [Engine.Insert] in a transaction of the user.
-type Tx func(ctx context.Context, insert external.Statement) error
+type Tx func(ctx context.Context, insert Insert) error
 
 type txKey struct{}
 

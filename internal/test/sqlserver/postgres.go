@@ -119,16 +119,48 @@ func (p *Postgres) Promote() error {
 
 // Bouncer starts PgBouncer in transaction mode before p, and returns its port.
 func (p *Postgres) Bouncer() (port int, err error) {
+	port, _, err = p.startBouncer("user=test", "auth_type = any")
+	return port, err
+}
+
+// BouncerWithPassword is Bouncer for one user with a password. setPassword makes PgBouncer load another.
+func (p *Postgres) BouncerWithPassword(user, password string) (port int, setPassword func(string) error, err error) {
+	file := filepath.Join(p.site.Dir, "users")
+	write := func(password string) error { return os.WriteFile(file, fmt.Appendf(nil, "%q %q\n", user, password), 0o644) }
+	if err := write(password); err != nil {
+		return 0, nil, err
+	}
+	port, process, err := p.startBouncer("", "auth_type = md5\nauth_file = "+file)
+	return port, func(password string) error {
+		if err := write(password); err != nil {
+			return err
+		}
+		process.Signal(syscall.SIGHUP)
+		return nil
+	}, err
+}
+
+func (p *Postgres) startBouncer(user, authentication string) (port int, process *harness.Process, err error) {
 	port = p.site.Port()
 	config := filepath.Join(p.site.Dir, fmt.Sprint("pgbouncer", port))
-	err = os.WriteFile(config, fmt.Appendf(nil, "[databases]\n* = host=127.0.0.1 port=%d user=test\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"+
-		"listen_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\ndefault_pool_size = 10\n"+
-		"server_login_retry = 1\nmax_client_conn = 500\n", p.Port, port), 0o644)
+	err = os.WriteFile(config, fmt.Appendf(nil, "[databases]\n* = host=127.0.0.1 port=%d %s\n[pgbouncer]\nlisten_addr = 127.0.0.1\n"+
+		"listen_port = %d\nunix_socket_dir =\n%s\npool_mode = transaction\ndefault_pool_size = 10\n"+
+		"server_login_retry = 1\nmax_client_conn = 500\n", p.Port, user, port, authentication), 0o644)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
-	_, err = p.site.start(p.site.command(Bouncer(), config), harness.Listens(port))
-	return port, err
+	process, err = p.site.start(p.site.command(Bouncer(), config), harness.Listens(port))
+	return port, process, err
+}
+
+// RequirePasswords makes all users but test log in with a password.
+func (p *Postgres) RequirePasswords() error {
+	rules := "host all test 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n"
+	if err := os.WriteFile(filepath.Join(p.dir(), "pg_hba.conf"), []byte(rules), 0o600); err != nil {
+		return err
+	}
+	_, err := p.Query("SELECT pg_reload_conf()")
+	return err
 }
 
 // Bouncer returns the path of PgBouncer.

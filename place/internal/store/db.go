@@ -53,7 +53,7 @@ type DB struct {
 
 	mu sync.Mutex // orders spawn and Close
 
-	statementSlots chan struct{} // see maxStatementCommits
+	statements *statementSlots
 
 	kick chan struct{} // a lane is wanted
 
@@ -111,7 +111,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
 	s := &DB{db: d, clock: clock, versions: hooks, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
-	s.statementSlots = make(chan struct{}, maxStatementCommits)
+	s.statements = newStatementSlots()
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s
 }

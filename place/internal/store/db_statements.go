@@ -11,29 +11,26 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/usersql"
 )
 
 // A commit with the user's SQL statements may fail or wait for a lock, so it has a transaction of its own, and its lane
 // does not wait for it. It begins after the earlier commits without statements, but later ones may overtake it. Unlike
 // rows, statements cannot be applied twice, so it is never repeated after an unknown outcome.
 
-// maxStatementCommits bounds such commits of a node, so that those which wait leave connections for the others.
-const maxStatementCommits = 4
-
 // RejectedError means that the server has rejected a statement, and that nothing of its commit was applied.
 type RejectedError struct{ Err error }
 
 func (e *RejectedError) Error() string { return e.Err.Error() }
 
-// HasSQL reports whether the database can have tables of the user.
-func (d *DB) HasSQL() bool { return hooks.SQL(d.db) != nil }
+// SQL returns the engine if the database can have tables of the user, and otherwise nil.
+func (d *DB) SQL() usersql.Engine { return hooks.SQL(d.db) }
 
 // StatementSize is how much of a commit a statement takes.
 func StatementSize(s external.Statement) int {
 	n := rowOverhead + len(s.SQL)
-	for _, arg := range s.Args {
-		text, _ := arg.(string) // or nil
-		n += 4 + len(text)
+	for _, p := range s.Params {
+		n += 4 + len(p.Value)
 	}
 	return n
 }
@@ -57,14 +54,11 @@ var errFenceChanged = errors.New("the fence of the shard has changed")
 
 // commitAlone applies a commit that has statements. Only the lane rewrites the fence.
 func (d *DB) commitAlone(c *commit) error {
-	select {
-	case d.statementSlots <- struct{}{}:
-		defer func() { <-d.statementSlots }()
-	case <-d.life.Done():
-		return db.ErrClosed
-	case <-time.After(time.Until(c.deadline)):
-		return fmt.Errorf("the SQL statements of other turns have not finished: %w", context.DeadlineExceeded)
+	leave, err := d.statements.enter(d.life, c.statements, c.deadline)
+	if err != nil {
+		return err
 	}
+	defer leave()
 	ctx, cancel := context.WithTimeout(d.life, Timeout)
 	defer cancel()
 	for r := c.rows; ; {
@@ -82,10 +76,15 @@ func (d *DB) commitAlone(c *commit) error {
 		})
 		if err == nil {
 			d.endOutage()
+			d.statements.succeeded(c.statements)
 			return nil
 		}
 		if rejected, ok := errors.AsType[*external.StatementError](err); ok {
-			return &RejectedError{hooks.SQL(d.db).Explain(rejected)}
+			explained := &RejectedError{d.SQL().Explain(rejected)}
+			if rejected.Waited && rejected.Index >= 0 {
+				d.statements.waited(c.statements[rejected.Index], explained)
+			}
+			return explained
 		}
 		if r.fence.CompareAndSwap(fence, 0); err != errFenceChanged { // a new fence bars a late copy of this commit
 			d.ProbeCommits()

@@ -5,11 +5,10 @@ package engine
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
+	"math/rand/v2"
 	"slices"
+	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
@@ -26,58 +25,110 @@ const limitStatements = `SELECT set_config(name, most, true)
 	FROM (VALUES ('statement_timeout', '2s'), ('lock_timeout', '500ms')) limits (name, most)
 	WHERE current_setting(name)::interval NOT BETWEEN '1ms' AND most::interval`
 
-// commitWithStatements adds the user's statements to the request of a commit, and sends it. They come first, so
-// that one which waits for a lock holds none that other commits need.
+// The user's statements run at the default isolation level of the database, and so does the rest of their commit. Above
+// READ COMMITTED, that sees the snapshot of the first statement, which precedes the locks of the commit.
+
+// lockReads fails with 40001 if a row that the commit has checked has changed since that snapshot. These commits read
+// only rows that exist.
+const lockReads = `SELECT FROM @rows WHERE table_id = $1 AND key = $2
+	AND current_setting('transaction_isolation') <> 'read committed' FOR SHARE`
+
+// avoidScans keeps the commit from reading a whole table, which at SERIALIZABLE would conflict with all others.
+const avoidScans = `SELECT set_config('enable_seqscan', 'off', true) WHERE current_setting('transaction_isolation') = 'serializable'`
+
+const (
+	// A commit that fails with 40001 is repeated for retryTime, but at least minAttempts times.
+	retryTime   = time.Second
+	minAttempts = 3
+	firstRetry  = 2 * time.Millisecond
+)
+
+// commitWithStatements sends a commit with the user's statements, and repeats it after a serialization failure.
 func (e *Engine) commitWithStatements(ctx context.Context, request []statement, c *external.Commit) ([]table, error) {
-	conn, err := acquire(ctx, e.pool)
+	for i, s := range c.Statements {
+		if s.Rejected != nil {
+			return nil, rejection(i, s.Rejected)
+		}
+	}
+	began := time.Now()
+	for attempt := 1; ; attempt++ {
+		results, err := e.sendStatements(ctx, request, c)
+		if code(err) != serializationFailure || attempt >= minAttempts && time.Since(began) > retryTime {
+			return results, err
+		}
+		select {
+		case <-time.After(rand.N(firstRetry << attempt)):
+		case <-ctx.Done():
+			return results, err
+		}
+	}
+}
+
+// sendStatements adds the user's statements to the request of a commit, and sends it. They come first, so that one which
+// waits for a lock holds none that other commits need.
+func (e *Engine) sendStatements(ctx context.Context, commit []statement, c *external.Commit) ([]table, error) {
+	conn, err := e.acquire(ctx, e.pool)
 	if err != nil {
 		return nil, err
 	}
-	guard := e.sql(requireApplied, number(int64(c.Session)), number(int64(c.Seq)))
-	guard.silent = true
-	writes := request[1:]                                // after BEGIN
 	mark := e.sql("SELECT 1 FROM @sessions WHERE false") // its lock lets terminateStalled find the transaction
 	mark.silent = true
-	request = slices.Concat(request[:1], []statement{mark}, e.dialect.beforeStatements)
+	request := slices.Concat([]statement{e.dialect.beginStatements, mark}, e.dialect.beforeStatements)
 	first := len(request)
-	for i, s := range c.Statements {
-		bound, err := bindStatement(conn.Conn().TypeMap(), s)
-		if err != nil {
-			conn.Release()
-			return nil, &external.StatementError{Index: i, Err: err}
-		}
-		request = append(request, bound)
+	for _, s := range c.Statements {
+		request = append(request, bind(s))
 	}
-	end := len(request) + len(e.dialect.afterStatements)
-	request = slices.Concat(request, e.dialect.afterStatements, writes, []statement{guard, commitTransaction})
+	request = append(request, e.dialect.afterStatements...)
+	end := len(request)
+	request = slices.Concat(request, commit[1:], e.guards(c), []statement{commitTransaction}) // without its BEGIN
 	results, done, err := exchange(ctx, conn.Conn().PgConn(), request)
 	e.release(e.pool, conn, err)
 
+	index := done - first
+	if index < 0 || index >= len(c.Statements) {
+		index = -1
+	}
+	ofUser := done >= first && done < end || code(err) == serializationFailure
 	switch verdict, invalid := single(results, nil); {
 	case invalid == nil && verdict <= resultConflict:
 		return results, nil
-	case done < first || done >= end || !causedByStatement(err):
+	case !ofUser || !causedByStatement(err):
 		return results, classify(err)
-	case done < first+len(c.Statements):
-		return nil, &external.StatementError{Index: done - first, Err: err}
 	}
-	return nil, &external.StatementError{Index: -1, Err: err}
+	if index >= 0 && suggestsOtherTypes(code(err)) {
+		e.descriptions.forget(c.Statements[index].SQL)
+	}
+	return nil, rejection(index, err)
 }
 
-// bindStatement encodes the arguments as pgx.QueryExecModeExec does, which needs no round trip to learn their types.
-func bindStatement(types *pgtype.Map, s external.Statement) (statement, error) {
-	if len(s.Args) > math.MaxUint16 {
-		return statement{}, fmt.Errorf("the statement has %d arguments, and the limit is %d: pass arrays", len(s.Args), math.MaxUint16)
+// guards returns the statements that follow the commit's own, and fail unless that may take effect.
+func (e *Engine) guards(c *external.Commit) []statement {
+	list := []statement{e.sql(requireApplied, number(int64(c.Session)), number(int64(c.Seq)))}
+	if e.dialect.functions { // CockroachDB is always serializable
+		for _, r := range c.Reads {
+			list = append(list, e.sql(lockReads, number(int64(r.Table)), bytea(r.Bytes)))
+		}
 	}
-	var b pgx.ExtendedQueryBuilder
-	if err := b.Build(types, nil, s.Args); err != nil {
-		return statement{}, err
+	for i := range list {
+		list[i].silent = true
 	}
+	return list
+}
+
+func rejection(index int, err error) error {
+	return &external.StatementError{Index: index, Err: err, Waited: code(err) == lockNotAvailable || code(err) == queryCanceled}
+}
+
+func bind(s external.Statement) statement {
 	bound := statement{sql: s.SQL, silent: true}
-	for i, value := range b.ParamValues {
-		bound.params = append(bound.params, param{format: b.ParamFormats[i], value: value})
+	for _, p := range s.Params {
+		encoded := param{oid: p.Type, format: pgtype.TextFormatCode, value: p.Value}
+		if p.Binary {
+			encoded.format = pgtype.BinaryFormatCode
+		}
+		bound.params = append(bound.params, encoded)
 	}
-	return bound, nil
+	return bound
 }
 
 // causedByStatement reports whether the server rejected a statement, as opposed to the transaction or the connection.
@@ -86,5 +137,5 @@ func causedByStatement(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	const protocolViolation = "08P01"
 	return ok && (e.Severity == "ERROR" || e.SeverityUnlocalized == "ERROR") && (e.Code != protocolViolation || e.Routine != "") &&
-		!slices.Contains([]string{serializationFailure, readOnlyTransaction, diskFull}, e.Code)
+		!slices.Contains([]string{readOnlyTransaction, diskFull}, e.Code)
 }

@@ -10,7 +10,8 @@ type dialect struct {
 	unixTime                          string // the server's clock in seconds of Unix time
 	beginRead, beginWrite             []statement
 	beginBackup                       string
-	beforeStatements, afterStatements []statement // surround the user's statements in a commit
+	beginStatements                   statement   // begins a commit that has statements of the user
+	beforeStatements, afterStatements []statement // surround those
 	functions                         bool        // the server has PL/pgSQL, and the catalogs of PostgreSQL
 	migrations                        []migration
 	views                             map[string]string // by name: the queries of views that no node needs, and so no migration has
@@ -56,10 +57,13 @@ var postgreSQL = dialect{
 	// The timeout ends the snapshot of a node that has vanished, which would hold back VACUUM.
 	beginRead: []statement{{sql: "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY"},
 		{sql: "SET LOCAL idle_in_transaction_session_timeout = '1min'"}},
-	beginBackup:      "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL idle_in_transaction_session_timeout = '1h'",
+	// Like pg_dump, a backup turns off transaction_timeout, which exists from version 17 on.
+	beginBackup: "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET LOCAL idle_in_transaction_session_timeout = '1h'; " +
+		"SELECT set_config(name, '0', true) FROM pg_catalog.pg_settings WHERE name = 'transaction_timeout'",
+	beginStatements:  statement{sql: "BEGIN"},
 	beginWrite:       []statement{beginReadCommitted, {sql: "SELECT " + durable, silent: true}},
 	beforeStatements: []statement{{sql: limitStatements, name: "banyan_limit", silent: true}},
-	afterStatements:  []statement{{sql: "SET CONSTRAINTS ALL IMMEDIATE"}},
+	afterStatements:  []statement{{sql: "SET CONSTRAINTS ALL IMMEDIATE"}, {sql: avoidScans, name: "banyan_scans", silent: true}},
 	functions:        true,
 	migrations: []migration{{1, append(firstSchema(" WITH (fillfactor = 70)"),
 		`CREATE INDEX @@rows_entity ON @rows (kind, name) WHERE kind IS NOT NULL`, firstCommitFunction)},
@@ -83,6 +87,8 @@ var cockroachDB = dialect{
 	secondsLeft: "(expires - now())::DECIMAL",
 	beginRead:   []statement{{sql: "BEGIN ISOLATION LEVEL SERIALIZABLE, READ ONLY"}},
 	beginWrite:  []statement{beginSerializable},
+
+	beginStatements: beginSerializable,
 	// A historical read is never asked to restart. The pause is for the default --max-offset, so that it sees every
 	// commit that was acknowledged before.
 	beginBackup: "SELECT pg_sleep(0.6); BEGIN AS OF SYSTEM TIME '-1us'",

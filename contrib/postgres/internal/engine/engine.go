@@ -41,6 +41,9 @@ type Engine struct {
 	lastReset       atomic.Int64
 	closing         sync.WaitGroup // snapshots, and checks for stalled transactions
 	stalls          stallWatch
+	connector       *connector
+	descriptions    descriptions
+	accepted        atomic.Bool // the server has accepted a connection
 }
 
 var _ external.Engine = (*Engine)(nil)
@@ -58,7 +61,10 @@ var (
 )
 
 // Open parses a connection URL. It does not connect.
-func Open(url, service string) (external.Engine, error) {
+func Open(url, service string) (external.Engine, error) { return OpenWith(url, service, nil) }
+
+// OpenWith is Open with a hook, which may be nil.
+func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) {
 	config, err := pgxpool.ParseConfig(url)
 	if err != nil { // its text may quote the password
 		return nil, errors.New("invalid connection URL: want postgres://USER:PASSWORD@HOST:5432/DATABASE, with special characters " +
@@ -84,6 +90,9 @@ func Open(url, service string) (external.Engine, error) {
 	}
 	e := &Engine{service: service, prefix: prefix, snapshots: make(chan struct{}, config.MaxConns*2/3),
 		name: newServerName(&c.Config)}
+	e.descriptions = descriptions{turn: make(chan struct{}, 1), bySQL: map[string]description{}}
+	e.connector = &connector{url: url, hook: hook, name: e.name}
+	config.BeforeConnect = e.connector.configure
 	e.wantedSchema = c.RuntimeParams["banyan_schema"]
 	delete(c.RuntimeParams, "banyan_schema")
 	e.setSchema(e.wantedSchema)
@@ -112,15 +121,18 @@ func (e *Engine) Close() {
 	e.leasePool.Close()
 }
 
-func acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+func (e *Engine) acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	conn, err := pool.Acquire(ctx)
-	if err != nil {
-		if isRefusal(code(err)) {
-			return nil, marked{err, external.ErrRefused}
-		}
-		return nil, marked{err, external.ErrNotApplied}
+	if err == nil {
+		e.accepted.Store(true)
+		return conn, nil
 	}
-	return conn, nil
+	// In a rotation, the server and the node get the new credentials at different times. Open connections still work.
+	rotating := e.accepted.Load() && strings.HasPrefix(code(err), invalidAuthorization)
+	if isRefusal(code(err)) && !rotating {
+		return nil, marked{err, external.ErrRefused}
+	}
+	return nil, marked{err, external.ErrNotApplied}
 }
 
 // canceledWait marks a connection whose commit PostgreSQL has acknowledged with a warning that no standby has it.

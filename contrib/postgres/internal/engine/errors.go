@@ -18,11 +18,14 @@ const (
 	serializationFailure  = "40001"
 	deadlockDetected      = "40P01"
 	lockNotAvailable      = "55P03"
+	queryCanceled         = "57014"
 	diskFull              = "53100"
 	uniqueViolation       = "23505"
 	insufficientPrivilege = "42501"
 	undefinedTable        = "42P01"
 	duplicateTable        = "42P07"
+
+	invalidAuthorization = "28" // a class
 )
 
 // marked is an error that is also one of package external, without that one's text.

@@ -104,7 +104,7 @@ func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.S
 			return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
 		}
 	}
-	if s.conn, err = acquire(ctx, s.pool); err != nil {
+	if s.conn, err = e.acquire(ctx, s.pool); err != nil {
 		s.leave()
 		return nil, err
 	}

@@ -34,7 +34,7 @@ func (e *Engine) sql(sql string, params ...param) statement {
 
 // query sends statements in one round trip, and returns the results of those that have columns.
 func (e *Engine) query(ctx context.Context, pool *pgxpool.Pool, request ...statement) ([]table, error) {
-	conn, err := acquire(ctx, pool)
+	conn, err := e.acquire(ctx, pool)
 	if err != nil {
 		return nil, err
 	}

@@ -63,6 +63,14 @@ func (n *serverName) connected(address string, configured []string) {
 	}
 }
 
+// isLast reports whether a host is the one that last accepted a connection.
+func (n *serverName) isLast(host *pgconn.FallbackConfig) bool {
+	_, address := pgconn.NetworkAddress(host.Host, host.Port)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.hosts == address
+}
+
 func (n *serverName) String() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

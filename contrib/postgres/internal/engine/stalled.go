@@ -48,7 +48,6 @@ func (e *Engine) watchWrite(ctx context.Context) (done func(error)) {
 		}
 	})
 	return func(err error) {
-		const queryCanceled = "57014"
 		if err != nil && (pgconn.Timeout(err) || code(err) == lockNotAvailable || code(err) == queryCanceled) {
 			e.stalls.suspected.Store(true)
 		}
@@ -67,7 +66,11 @@ func (e *Engine) endStalled(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*connectTime)
 	defer cancel()
-	conn, err := pgconn.ConnectConfig(ctx, &e.pool.Config().ConnConfig.Config)
+	config := e.pool.Config().ConnConfig
+	if e.connector.configure(ctx, config) != nil {
+		return // the write reports that
+	}
+	conn, err := pgconn.ConnectConfig(ctx, &config.Config)
 	if err != nil {
 		return // the write reports an outage
 	}

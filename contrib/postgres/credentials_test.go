@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package postgres
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/engine"
+	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
+	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/sqlserver"
+	"github.com/banyan-go/banyan/service"
+)
+
+// serverWithRole has the role shop, whose password is "first".
+func serverWithRole(t *testing.T) *pgtest.Server {
+	s := pgtest.New(t, "password_encryption=scram-sha-256")
+	check(t, s.RequirePasswords())
+	query(t, s.Postgres, "CREATE ROLE shop LOGIN PASSWORD 'first'; GRANT CREATE ON SCHEMA public TO shop")
+	return s
+}
+
+func urlOfRole(port int) string {
+	return strings.Replace(sqlserver.URL("postgres", port), "test@", "shop@", 1)
+}
+
+func TestPasswordRotationFailsNoCall(t *testing.T) {
+	for name, pooled := range map[string]bool{"direct": false, "pgbouncer": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			server := serverWithRole(t)
+			port, tellPooler := server.Port, func(string) error { return nil }
+			if pooled {
+				needs.Program(t, "postgresql", sqlserver.Bouncer())
+				var err error
+				port, tellPooler, err = server.BouncerWithPassword("shop", "first")
+				check(t, err)
+			}
+			passwords := filepath.Join(t.TempDir(), "passwords")
+			check(t, os.WriteFile(passwords, []byte("*:*:*:shop:first\n"), 0o600))
+
+			// The hook sees each new connection, and the lifetime makes them frequent.
+			var withOld, withNew atomic.Int32
+			count := func(_ context.Context, c *pgx.ConnConfig) error {
+				if c.Password == "first" {
+					withOld.Add(1)
+				} else {
+					withNew.Add(1)
+				}
+				return nil
+			}
+			tills := newTills()
+			url := urlOfRole(port) + "&pool_max_conn_lifetime=500ms&passfile=" + passwords
+			args := append(conformance.NodeArgs(t), "-postgres", url, "-postgres-lease", "1m", "-log-level", "error")
+			node, err := service.Open(t.Context(), "shop", args, tills, BackendWith(count))
+			check(t, err)
+			defer node.Close()
+
+			ctx, stop := context.WithCancel(t.Context())
+			var load sync.WaitGroup
+			defer load.Wait()
+			defer stop()
+			var calls atomic.Int32
+			for i := range 4 {
+				load.Go(func() {
+					for want := 1; ctx.Err() == nil; want++ {
+						got, err := banyan.Call(node.Context(t.Context()), tills.Of(fmt.Sprint(i)), runSQL{}, banyan.Timeout(time.Minute))
+						if got != want || err != nil {
+							t.Errorf("got %d, %v, want %d", got, err, want)
+							return
+						}
+						calls.Add(1)
+					}
+				})
+			}
+			awaitMore := func(what string, n *atomic.Int32, more int32) {
+				want := n.Load() + more
+				conformance.Eventually(t, func() error {
+					if n.Load() < want {
+						return errors.New("too few " + what)
+					}
+					return nil
+				})
+			}
+			awaitMore("calls", &calls, 20)
+
+			query(t, server.Postgres, "ALTER ROLE shop PASSWORD 'second'")
+			check(t, tellPooler("second"))
+			awaitMore("connections before the node has the new password", &withOld, 4)
+			check(t, os.WriteFile(passwords, []byte("*:*:*:shop:second\n"), 0o600))
+			awaitMore("connections with the new password", &withNew, 8)
+			awaitMore("calls", &calls, 20)
+		})
+	}
+}
+
+func TestHookSuppliesTokenAndDialer(t *testing.T) {
+	t.Parallel()
+	server := serverWithRole(t)
+	var attempts atomic.Int32
+	e, err := engine.OpenWith(urlOfRole(1), "shop", func(_ context.Context, c *pgx.ConnConfig) error {
+		if attempts.Add(1) == 1 {
+			panic("no token yet")
+		}
+		c.Password = "first"
+		c.DialFunc = func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, network, fmt.Sprint("127.0.0.1:", server.Port))
+		}
+		return nil
+	})
+	check(t, err)
+	defer e.Close()
+	if _, err := e.Prepare(t.Context()); !errors.Is(err, external.ErrNotApplied) || !strings.Contains(err.Error(), "no token yet") {
+		t.Errorf("got %v, want the panic as an outage", err)
+	}
+	_, err = e.Prepare(t.Context())
+	check(t, err)
+}
+
+func TestLastGoodHostIsTriedFirst(t *testing.T) {
+	t.Parallel()
+	server := pgtest.New(t)
+	const deadPort = 1 // the hook refuses it without a connection
+	var deadDials atomic.Int32
+	e, err := engine.OpenWith(sqlserver.URL("postgres", deadPort, server.Port), "shop", func(_ context.Context, c *pgx.ConnConfig) error {
+		dial := c.DialFunc
+		c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if strings.HasSuffix(address, fmt.Sprint(":", deadPort)) {
+				deadDials.Add(1)
+				return nil, errors.New("the host is down")
+			}
+			return dial(ctx, network, address)
+		}
+		return nil
+	})
+	check(t, err)
+	defer e.Close()
+	_, err = e.Prepare(t.Context())
+	check(t, err)
+	_, err = e.Leases(t.Context()) // on a connection of another pool
+	check(t, err)
+	if n := deadDials.Load(); n != 1 {
+		t.Errorf("the dead host was dialed %d times, want once", n)
+	}
+}
+
+func TestBackupOutlastsTransactionTimeout(t *testing.T) {
+	t.Parallel()
+	server := pgtest.New(t)
+	if query(t, server.Postgres, "SELECT count(*) FROM pg_settings WHERE name = 'transaction_timeout'") == "0" {
+		t.Skip("needs PostgreSQL 17")
+	}
+	e, err := engine.Open(server.URL+"&transaction_timeout=2s", "shop")
+	check(t, err)
+	defer e.Close()
+	_, err = e.Prepare(t.Context())
+	check(t, err)
+	backup, err := e.Snapshot(t.Context(), external.ForBackup)
+	check(t, err)
+	defer backup.Close()
+	query(t, server.Postgres, "SELECT pg_sleep(2.5)")
+	_, err = backup.Get(t.Context(), external.Key{Table: 1, Bytes: []byte("key")})
+	check(t, err)
+}

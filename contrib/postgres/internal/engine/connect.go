@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package engine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// BeforeConnect is the user's hook, as in pgxpool.Config.
+type BeforeConnect func(context.Context, *pgx.ConnConfig) error
+
+const hookTime = 10 * time.Second
+
+// connector prepares the configuration of each new connection.
+type connector struct {
+	url  string
+	hook BeforeConnect // may be nil
+	name *serverName
+}
+
+// configure changes a copy of the pool's configuration. It parses the URL again, which reads the files with passwords
+// and certificates.
+func (c *connector) configure(ctx context.Context, config *pgx.ConnConfig) error {
+	if fresh, err := pgconn.ParseConfig(c.url); err == nil { // otherwise a file is being replaced
+		config.Config = withSettingsOf(fresh, &config.Config)
+	}
+	hosts := hostsOf(&config.Config)
+	if i := slices.IndexFunc(hosts, c.name.isLast); i > 0 { // a dead host before it would cost each connection a timeout
+		setHosts(&config.Config, slices.Concat(hosts[i:], hosts[:i]))
+	}
+	if c.hook == nil {
+		return nil
+	}
+	return c.callHook(ctx, config)
+}
+
+// withSettingsOf returns fresh with what Open has set in old. The reverse would lose the client certificate, which pgx
+// keeps in an unexported field.
+func withSettingsOf(fresh, old *pgconn.Config) pgconn.Config {
+	fresh.RuntimeParams = old.RuntimeParams
+	fresh.ConnectTimeout = old.ConnectTimeout
+	fresh.ValidateConnect = old.ValidateConnect
+	fresh.OnNotice = old.OnNotice
+	fresh.LookupFunc = old.LookupFunc
+	fresh.AfterConnect = old.AfterConnect
+	return *fresh
+}
+
+func (c *connector) callHook(ctx context.Context, config *pgx.ConnConfig) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, hookTime)
+	defer cancel()
+	defer func() {
+		if p := recover(); p != nil { // it runs on a goroutine of the pool
+			err = fmt.Errorf("the function of postgres.BackendWith has panicked: %v", p)
+		}
+	}()
+	if err := c.hook(ctx, config); err != nil {
+		return fmt.Errorf("the function of postgres.BackendWith: %w", err)
+	}
+	return nil
+}
+
+// hostsOf returns what a connection tries, in order. With sslmode=prefer each host is listed twice.
+func hostsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
+	first := &pgconn.FallbackConfig{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}
+	return append([]*pgconn.FallbackConfig{first}, c.Fallbacks...)
+}
+
+func setHosts(c *pgconn.Config, hosts []*pgconn.FallbackConfig) {
+	c.Host = hosts[0].Host
+	c.Port = hosts[0].Port
+	c.TLSConfig = hosts[0].TLSConfig
+	c.Fallbacks = hosts[1:]
+}
