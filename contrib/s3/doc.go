@@ -15,21 +15,34 @@
 //	addressing  "path" or "virtual"; by default virtual for Amazon, Google and Alibaba, and path for others
 //	timeout     how long a request may transfer nothing; by default 30s
 //	attempts    how often a request is tried, with exponential backoff; by default 6
+//	part-size   the size of the parts of an upload, from 5MiB to 1024MiB; by default 44MiB
 //
 // AWS_CA_BUNDLE names a file with the trusted certificates. HTTPS_PROXY applies.
 //
 // # Credentials
 //
-// The first of these is used: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with AWS_SESSION_TOKEN; the profile
-// AWS_PROFILE in the shared credentials file; a web identity or container role; the role of the EC2 instance, unless
-// AWS_EC2_METADATA_DISABLED is true. A service needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and
-// s3:AbortMultipartUpload. The banyan command needs the first two, and s3:PutObject for "backup retire".
+// The first of these that is configured is used, and its failure is an error:
+//
+//  1. AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, with AWS_SESSION_TOKEN.
+//  2. The profile that AWS_PROFILE or AWS_DEFAULT_PROFILE names, or else the default profile if it has credentials.
+//  3. A web identity or container role.
+//  4. The role of the EC2 instance, unless AWS_EC2_METADATA_DISABLED is true.
+//
+// A profile can have access keys, a credential_process with arguments, or the settings of a current "aws sso login".
+// One that needs role_arn, source_profile, credential_source, web_identity_token_file or login_session makes every
+// request fail. Only AWS_WEB_IDENTITY_TOKEN_FILE overrides such a default profile, as in the AWS tools. To assume a
+// role, select a profile with "credential_process = aws configure export-credentials --profile ROLE". The region and
+// endpoint_url of a profile are not used.
+//
+// A service needs s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload. The banyan
+// command needs the first two, and s3:PutObject for "backup retire".
 //
 // # The bucket
 //
 // The bucket must exist. Give it a lifecycle rule that aborts incomplete multipart uploads, which a node leaves when
 // it crashes. If the bucket keeps versions, expire those too: retention deletes only the current one.
 //
-// An upload holds one part in memory. Parts have 8 MiB, and 8 MiB more after every 1,000, which limits a compressed
-// backup to 429 GiB. The server checks the checksum of each part. An interrupted download resumes where it stopped.
+// An upload buffers one part at a time, and has up to 10,000 parts of equal size. So by default, a compressed backup
+// can have 429 GiB. Raise part-size for more, or if the provider allows fewer parts. Lower it to use less memory.
+// The server checks the checksum of each part. An interrupted download resumes where it stopped.
 package s3

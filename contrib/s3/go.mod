@@ -6,6 +6,7 @@ require (
 	github.com/banyan-go/banyan v0.0.0
 	github.com/johannesboyne/gofakes3 v1.4.0
 	github.com/minio/minio-go/v7 v7.4.1
+	gopkg.in/ini.v1 v1.67.3
 )
 
 require (
@@ -70,7 +71,6 @@ require (
 	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/tools v0.50.0 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
-	gopkg.in/ini.v1 v1.67.3 // indirect
 )
 
 replace github.com/banyan-go/banyan => ../..

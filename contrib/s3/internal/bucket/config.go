@@ -28,13 +28,15 @@ type config struct {
 	addressing minio.BucketLookupType
 	timeout    time.Duration
 	attempts   int
+	partSize   int
 }
 
 func env(name string) string { return strings.TrimSpace(os.Getenv(name)) }
 
 // parse never repeats a value in an error, because it may be a misplaced secret.
 func parse(location string) (config, error) {
-	c := config{region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")), timeout: 30 * time.Second, attempts: 6}
+	c := config{region: cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")), timeout: 30 * time.Second, attempts: 6,
+		partSize: defaultPartSize}
 	u, err := url.Parse(strings.TrimSpace(location))
 	switch {
 	case err != nil || u.Scheme != "s3" || u.Host == "" || u.Fragment != "":
@@ -95,8 +97,15 @@ func (c *config) set(name, value string) (err error) {
 		if c.attempts, err = strconv.Atoi(value); err != nil || c.attempts < 1 {
 			return errors.New("invalid attempts: want 1 or more")
 		}
+	case "part-size":
+		number, ok := strings.CutSuffix(value, "MiB")
+		n, err := strconv.Atoi(number)
+		if !ok || err != nil || n < minPartSize>>20 || n > maxPartSize>>20 {
+			return fmt.Errorf("invalid part-size: want %dMiB to %dMiB", minPartSize>>20, maxPartSize>>20)
+		}
+		c.partSize = n << 20
 	default:
-		return fmt.Errorf("unknown option %q: want endpoint, region, addressing, timeout or attempts", name)
+		return fmt.Errorf("unknown option %q: want endpoint, region, addressing, timeout, attempts or part-size", name)
 	}
 	return nil
 }

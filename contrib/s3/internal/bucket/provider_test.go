@@ -3,13 +3,18 @@
 package bucket
 
 import (
+	"bytes"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/iotest"
 
 	"github.com/banyan-go/banyan/contrib/s3/internal/s3test"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 // These are responses that users of other backup programs have reported.
@@ -41,6 +46,54 @@ func TestUploadSurvivesProviderErrors(t *testing.T) {
 			})
 			roundTrip(t, open(t, b.URL("")), "a", partSize)
 		})
+	}
+}
+
+// r2 opens a store with tiny parts. As Cloudflare R2 does, its server completes an upload only if all parts but the
+// last have the same size, and the last is not larger.
+func r2(t *testing.T, partSize int) *store {
+	var mu sync.Mutex
+	var sizes []int64
+	s := open(t, s3test.New(t, func(w http.ResponseWriter, r *http.Request, _ http.Handler) {
+		n, _ := io.Copy(io.Discard, r.Body)
+		mu.Lock()
+		defer mu.Unlock()
+		switch q := r.URL.Query(); {
+		case q.Has("uploads"):
+			io.WriteString(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+		case q.Has("partNumber"):
+			sizes = append(sizes, n)
+			w.Header().Set("ETag", `"1"`)
+		case r.Method != "POST":
+			w.WriteHeader(http.StatusNoContent)
+		case slices.Max(sizes) > sizes[0] || slices.Min(sizes[:len(sizes)-1]) < sizes[0]:
+			http.Error(w, "<Error><Code>InvalidPart</Code></Error>", http.StatusBadRequest)
+		default:
+			io.WriteString(w, "<CompleteMultipartUploadResult><Bucket>backups</Bucket></CompleteMultipartUploadResult>")
+		}
+	}).URL("")).(*store)
+	s.partSize = partSize
+	return s
+}
+
+func TestLargeUploadHasEqualParts(t *testing.T) {
+	t.Parallel()
+	if err := r2(t, 16).Put(t.Context(), "full", iotest.HalfReader(bytes.NewReader(make([]byte, 1024*16+1)))); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestLargestUpload(t *testing.T) {
+	needs.Nightly(t)
+	t.Parallel()
+	put(t, r2(t, 1), "largest", maxParts)
+	wantError(t, r2(t, 1).Put(t.Context(), "larger", bytes.NewReader(make([]byte, maxParts+1))), "raise part-size")
+}
+
+func TestDefaultPartSizeAllowsDocumentedLimit(t *testing.T) {
+	c, err := parse("s3://bucket?endpoint=http://127.0.0.1")
+	if limit := int64(c.partSize) * maxParts >> 30; err != nil || limit != 429 {
+		t.Errorf("the limit is %d GiB: %v", limit, err)
 	}
 }
 

@@ -24,9 +24,11 @@ import (
 
 func TestMain(m *testing.M) { s3test.Main(m) }
 
+const partSize = 5 << 20
+
 func open(t *testing.T, url string) backup.Store {
 	t.Helper()
-	s, err := Open(url)
+	s, err := Open(url + "&part-size=5MiB")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,8 +225,8 @@ func TestErrorsNameTheRemedy(t *testing.T) {
 func TestMetadataCanBeDisabled(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
-	if list := providers(); len(list) != 1 {
-		t.Errorf("got %#v, want only the file", list)
+	if p, _, err := new(chain).provider(); !errors.Is(err, errNoCredentials) {
+		t.Errorf("got %#v, %v; want no provider", p, err)
 	}
 }
 
@@ -241,6 +243,9 @@ func TestInvalidURLs(t *testing.T) {
 		"s3://bucket?region=x?endpoint=http://localhost":  "invalid region",
 		"s3://bucket?timeout=30":                          "invalid timeout",
 		"s3://bucket?attempts=0":                          "invalid attempts",
+		"s3://bucket?part-size=4MiB":                      "invalid part-size",
+		"s3://bucket?part-size=1025MiB":                   "invalid part-size",
+		"s3://bucket?part-size=64":                        "invalid part-size",
 	} {
 		_, err := parse(url)
 		wantError(t, err, want)

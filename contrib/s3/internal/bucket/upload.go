@@ -10,7 +10,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
-	"errors"
+	"fmt"
 	"io"
 	"time"
 
@@ -18,8 +18,14 @@ import (
 )
 
 const (
-	partSize     = 8 << 20
-	maxParts     = 10000 // a limit of S3
+	// defaultPartSize allows 429 GiB. Parts cannot grow with the upload, because Cloudflare R2 requires equal sizes.
+	defaultPartSize = 44 << 20
+	// These are limits of S3.
+	minPartSize = 5 << 20
+	maxParts    = 10000
+	// maxPartSize is less than S3 allows, because a part is held in memory.
+	maxPartSize = 1 << 30
+
 	abortTimeout = 10 * time.Second
 	// uploadHeader identifies the upload that created an object.
 	uploadHeader = "X-Amz-Meta-Banyan-Upload"
@@ -30,18 +36,29 @@ type part struct {
 	md5, sha256 string
 }
 
-// readPart reads the part that follows n others. Each has its own buffer, which a failed request may still be reading.
-func readPart(r io.Reader, n int) (part, error) {
-	data, err := io.ReadAll(io.LimitReader(r, partSize*int64(1+n/1000)))
-	m, s := md5.Sum(data), sha256.Sum256(data)
-	return part{data, base64.StdEncoding.EncodeToString(m[:]), hex.EncodeToString(s[:])}, err
+// readPart reads the next part. Each has its own buffer, which a failed request may still be reading.
+func (s *store) readPart(r io.Reader, first bool) (part, error) {
+	read := io.ReadAll // most objects are small
+	if !first {
+		read = s.readLarge
+	}
+	data, err := read(io.LimitReader(r, int64(s.partSize)))
+	m, h := md5.Sum(data), sha256.Sum256(data)
+	return part{data, base64.StdEncoding.EncodeToString(m[:]), hex.EncodeToString(h[:])}, err
+}
+
+// readLarge reads up to a part with one allocation. io.ReadAll would need twice the memory.
+func (s *store) readLarge(r io.Reader) ([]byte, error) {
+	buffer := bytes.NewBuffer(make([]byte, 0, s.partSize+bytes.MinRead))
+	_, err := buffer.ReadFrom(r)
+	return buffer.Bytes(), err
 }
 
 func (s *store) Put(ctx context.Context, name string, r io.Reader) error {
-	p, err := readPart(r, 0)
+	p, err := s.readPart(r, true)
 	switch {
 	case err != nil:
-	case len(p.data) == partSize:
+	case len(p.data) == s.partSize:
 		err = s.putMultipart(ctx, s.prefix+name, p, r)
 	default:
 		err = s.retry(ctx, func() error {
@@ -80,7 +97,7 @@ func (s *store) putMultipart(ctx context.Context, key string, first part, rest i
 func (s *store) putParts(ctx context.Context, key, id string, p part, rest io.Reader) (parts []minio.CompletePart, err error) {
 	for err == nil && len(p.data) > 0 {
 		if len(parts) == maxParts {
-			return nil, errors.New("the backup is larger than 429 GiB: use a directory")
+			return nil, fmt.Errorf("the backup is larger than %d parts of %d MiB: raise part-size in the URL", maxParts, s.partSize>>20)
 		}
 		err = s.retry(ctx, func() error {
 			stored, err := s.client.PutObjectPart(ctx, s.bucket, key, id, len(parts)+1, bytes.NewReader(p.data), int64(len(p.data)),
@@ -91,7 +108,7 @@ func (s *store) putParts(ctx context.Context, key, id string, p part, rest io.Re
 			return err
 		})
 		if err == nil {
-			p, err = readPart(rest, len(parts))
+			p, err = s.readPart(rest, false)
 		}
 	}
 	return parts, err

@@ -34,6 +34,8 @@ func Main(m *testing.M) {
 	}
 	os.Setenv("AWS_ACCESS_KEY_ID", key)
 	os.Setenv("AWS_SECRET_ACCESS_KEY", key)
+	os.Setenv("AWS_CONFIG_FILE", os.DevNull)
+	os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull)
 	os.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	os.Setenv("AWS_ENDPOINT_URL", "invalid") // a URL without an endpoint is refused, and cannot reach Amazon
 	m.Run()
@@ -53,11 +55,14 @@ func (b Bucket) URL(prefix string) string {
 // New creates a bucket. fault may be nil.
 func New(t *testing.T, fault Fault) Bucket {
 	t.Helper()
-	name, create := "test-"+strings.ToLower(rand.Text()), createFake
-	if *realServer != "" {
-		create = createReal
-	}
-	server, err := create(t, name)
+	return NewAt(t, *realServer, fault)
+}
+
+// NewAt is New for the server at a loopback URL, or with "" for gofakes3.
+func NewAt(t *testing.T, address string, fault Fault) Bucket {
+	t.Helper()
+	name := "test-" + strings.ToLower(rand.Text())
+	server, err := create(t, address, name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,7 +75,14 @@ func New(t *testing.T, fault Fault) Bucket {
 	return Bucket{name, proxy.URL}
 }
 
-func createFake(_ *testing.T, name string) (http.HandlerFunc, error) {
+func create(t *testing.T, address, name string) (http.HandlerFunc, error) {
+	if address == "" {
+		return createFake(name)
+	}
+	return createReal(t, address, name)
+}
+
+func createFake(name string) (http.HandlerFunc, error) {
 	backend := s3mem.New()
 	server := gofakes3.New(backend).Server()
 	return func(w http.ResponseWriter, r *http.Request) {
@@ -82,10 +94,10 @@ func createFake(_ *testing.T, name string) (http.HandlerFunc, error) {
 	}, backend.CreateBucket(name)
 }
 
-func createReal(t *testing.T, name string) (http.HandlerFunc, error) {
-	u, err := url.Parse(*realServer)
+func createReal(t *testing.T, address, name string) (http.HandlerFunc, error) {
+	u, err := url.Parse(address)
 	if err != nil || !net.ParseIP(u.Hostname()).IsLoopback() {
-		return nil, fmt.Errorf("-s3 %s: want a URL such as http://127.0.0.1:9000", *realServer)
+		return nil, fmt.Errorf("-s3 %s: want a URL such as http://127.0.0.1:9000", address)
 	}
 	client, err := minio.New(u.Host, &minio.Options{Creds: credentials.NewStaticV4(key, key, "")})
 	if err != nil {
