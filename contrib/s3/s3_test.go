@@ -32,7 +32,10 @@ func TestMain(m *testing.M) {
 	s3test.Main(m)
 }
 
-type account struct{ Cents int }
+type account struct {
+	Cents int
+	Scan  []byte
+}
 
 type deposit struct{ Cents int }
 
