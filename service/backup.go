@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -56,7 +55,7 @@ type backupSchedule struct {
 	namesTaken  bool                  // another database uses the names of uncompressed backups
 
 	base, last backupset.Point // the first and the last point of this node's chain
-	unpruned   bool            // old backups remain to be deleted
+	handover   string          // the temporary object of the last point, if it remains until the next one
 	newest     time.Time       // of any node's last point, or the start of the schedule if that is later
 	failedAt   time.Time       // of this node's last failure to write a point
 
@@ -64,6 +63,8 @@ type backupSchedule struct {
 	began     atomic.Pointer[time.Time]      // of the attempt under way
 	shared    atomic.Pointer[sysmon.Reading] // the alarm about another database
 	increment atomic.Bool                    // one is being written
+
+	pruner pruner
 }
 
 // fullBackups is a dbhook.BackupChain that takes no increments, so the database need not track changes.
@@ -84,6 +85,7 @@ func (s *Service) scheduleBackups(ctx context.Context, service string, c *config
 	if b.increments > 0 {
 		b.compress, b.chain = true, dbHooks.NewBackupChain(s.DB)
 	}
+	s.stats.BackupInterval.Store(int64(b.interval()))
 	if dir, err := os.Getwd(); err == nil {
 		blockURLAsPath(dir, c.backupDir, b.log)
 	}
@@ -110,9 +112,10 @@ func (b *backupSchedule) readings(now time.Time) (list []sysmon.Reading) {
 	if began := b.began.Load(); began != nil && now.Sub(*began) > overdue {
 		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
-	if text != nil {
+	if text = cmp.Or(text, b.pruneFailure(now)); text != nil {
 		list = append(list, sysmon.Reading{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
-			Advice: "Check that -backup-dir is reachable and writable, and has free space. Earlier backups are kept."})
+			Advice: "Check that -backup-dir is reachable and writable. If it is full, add space or lower -backup-keep. " +
+				"Backups within the retention are kept."})
 	}
 	if alarm := b.shared.Load(); alarm != nil {
 		list = append(list, *alarm)
@@ -121,6 +124,7 @@ func (b *backupSchedule) readings(now time.Time) (list []sysmon.Reading) {
 }
 
 func (b *backupSchedule) run(ctx context.Context) {
+	defer b.pruner.running.Wait()
 	b.notePoint(b.now())
 	_, _, _ = b.scan(ctx, "") // finds the age of the newest backup; step reports an error
 	poll := min(b.interval(), backupPoll)
@@ -137,11 +141,8 @@ func (b *backupSchedule) run(ctx context.Context) {
 		b.began.Store(new(time.Now()))
 		attempt, cancel := context.WithTimeout(ctx, b.limit())
 		due, err := b.step(attempt)
-		written := err == nil
-		if written && b.unpruned {
-			err = b.prune(attempt)
-		}
 		cancel()
+		b.startPruning(ctx)
 		b.began.Store(nil)
 		if wait = min(due.Sub(b.now()), poll); err == nil {
 			b.checkProgress()
@@ -149,9 +150,7 @@ func (b *backupSchedule) run(ctx context.Context) {
 		} else if ctx.Err() == nil {
 			b.failure.Store(new(err.Error()))
 			b.log.Error("backup failed", "error", err)
-			if !written { // otherwise only the deletion of old backups has failed
-				wait = min(b.interval(), backupPoll<<min(failures, 4))
-			}
+			wait = min(b.interval(), backupPoll<<min(failures, 4))
 			failures++
 		}
 	}
@@ -221,7 +220,7 @@ func (b *backupSchedule) continues(points []backupset.Point) bool {
 func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	b.increment.Store(!full)
 	defer b.increment.Store(false)
-	defer b.announce(ctx, full)()
+	stop := b.announce(ctx, full || b.handover != "")
 	p := backupset.Point{Service: b.service}
 	err := b.chain.Next(ctx, full, func(write func(io.Writer) error) (err error) {
 		// The time is rounded up, so that the point has nothing that happened after it.
@@ -234,14 +233,22 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 		p.Size, err = backupset.Put(ctx, b.store, p, write)
 		return err
 	})
+	// A point is named after the start of its upload, and S3 dates it then too. So to the other nodes, a slow one looks
+	// like the last point of a writer that has stopped. Only the temporary object shows them that the chain continues.
+	slow := err == nil && b.increments > 0 && b.now().Sub(p.Time) > b.increments/2
+	b.withdraw(ctx, stop(), slow)
 	if err != nil {
+		// The store may be full, for which providers have no common error.
+		b.pruner.due.Store(true)
 		b.failedAt = b.now().Add(time.Millisecond) // not before p.Time
 		return err
 	}
 	b.failedAt = time.Time{}
 	level := slog.LevelDebug
 	if b.last = p; full {
-		b.base, b.unpruned, level = p, true, slog.LevelInfo
+		b.base, level = p, slog.LevelInfo
+		b.pruner.intact.Store(new(p.Name()))
+		b.pruner.due.Store(true)
 	}
 	b.notePoint(p.Time)
 	b.log.Log(ctx, level, "backup written", "file", p.Name(), "bytes", p.Size, "took", b.now().Sub(p.Time))
@@ -278,28 +285,47 @@ func (b *backupSchedule) busyFor() time.Duration {
 	return min(max(b.interval(), 5*time.Second), backupPoll)
 }
 
-// announce keeps an empty temporary object fresh until stop is called. A quick increment needs none.
-func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func()) {
+// announce keeps an empty temporary object fresh until stop is called, which returns its name. A quick increment needs
+// none, and then the name is "".
+func (b *backupSchedule) announce(ctx context.Context, now bool) (stop func() string) {
 	p := backupset.Point{Service: b.service, Time: b.now(), Chain: b.identity.Database + backupset.RandomName()}
 	name := fmt.Sprintf("%s.%d.new", p.Name(), rand.Uint32())
-	done := make(chan struct{})
-	var running sync.WaitGroup
-	running.Go(func() {
+	done, stored := make(chan struct{}), make(chan string)
+	go func() {
+		announced := ""
 		for put := now; ; put = true {
 			if put {
+				announced = name
 				_ = backupset.PutEmpty(ctx, b.store, name) // the backup reports a store that fails
 			}
 			select {
 			case <-time.After(min(b.interval(), backupPoll) / 3):
 			case <-done:
-				if put {
-					_ = b.store.Delete(ctx, name) // a later scan tries again
-				}
+				stored <- announced
 				return
 			}
 		}
-	})
-	return func() { close(done); running.Wait() }
+	}()
+	return func() string {
+		close(done)
+		return <-stored
+	}
+}
+
+// withdraw deletes the temporary objects of this attempt and the previous one. With handOver, that of this attempt
+// remains until the next.
+func (b *backupSchedule) withdraw(ctx context.Context, name string, handOver bool) {
+	spent := []string{b.handover}
+	if handOver {
+		b.handover = name
+	} else {
+		b.handover, spent = "", append(spent, name)
+	}
+	for _, name := range spent {
+		if name != "" {
+			_ = b.store.Delete(ctx, name) // a later scan tries again
+		}
+	}
 }
 
 // scan returns a catalog with at least the objects whose names sort after the given one, and whether another node of
@@ -315,10 +341,11 @@ func (b *backupSchedule) scan(ctx context.Context, after string) (catalog *backu
 		name, temporary := backupset.CutTemporary(o.Name)
 		idle := b.now().Sub(o.Modified).Abs()
 		database := catalog.Owner(name)
+		// A recent date shows activity. An old one shows nothing, because it may be the start of a long upload.
 		if database == b.identity.Database && idle < b.busyFor() && (temporary || b.increments > 0) {
 			busy = true
 		}
-		if temporary && idle > abandonedAfter && b.manages(catalog, database) {
+		if temporary && idle > abandonedAfter && manages(b.identity, catalog, database) {
 			_ = b.store.Delete(ctx, o.Name) // the next scan tries again
 		}
 	}

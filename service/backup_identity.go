@@ -112,7 +112,7 @@ func (b *backupSchedule) survey(ctx context.Context, after string) ([]backup.Obj
 	if err != nil {
 		return nil, nil, err
 	}
-	catalog := b.catalog(objects)
+	catalog := b.catalog(b.identity, objects)
 	if len(b.others(catalog)) > 0 || unclaimedLabel(catalog, b.identity) != "" || b.unlabeledPoint(catalog, b.identity) != "" {
 		if after != "" { // an older object may explain them
 			return b.survey(ctx, "")
@@ -122,28 +122,29 @@ func (b *backupSchedule) survey(ctx context.Context, after string) ([]backup.Obj
 			return nil, nil, err
 		}
 		if b.identity.Database != name {
-			catalog = b.catalog(objects)
+			catalog = b.catalog(b.identity, objects)
 		}
 	}
 	b.noteOthers(catalog)
 	return objects, catalog, nil
 }
 
-func (b *backupSchedule) catalog(objects []backup.Object) *backupset.Catalog {
-	if b.identity.Parent != "" {
+// catalog sorts objects as the database with the given identity sees them.
+func (b *backupSchedule) catalog(id dbhook.BackupIdentity, objects []backup.Object) *backupset.Catalog {
+	if id.Parent != "" {
 		return backupset.NewCatalog(objects, b.service, "")
 	}
-	return backupset.NewCatalog(objects, b.service, b.identity.Database)
+	return backupset.NewCatalog(objects, b.service, id.Database)
 }
 
 // others returns the other databases, except for those that this one succeeds.
 func (b *backupSchedule) others(c *backupset.Catalog) []*backupset.Database {
-	return slices.DeleteFunc(slices.Clone(c.Databases), func(d *backupset.Database) bool { return b.manages(c, d.Name) })
+	return slices.DeleteFunc(slices.Clone(c.Databases), func(d *backupset.Database) bool { return manages(b.identity, c, d.Name) })
 }
 
-// manages reports whether this database may delete the objects of a database.
-func (b *backupSchedule) manages(c *backupset.Catalog, database string) bool {
-	return database == b.identity.Database || slices.Contains(c.Successors(database), b.identity.Database)
+// manages reports whether the database with the given identity may delete the objects of a database.
+func manages(id dbhook.BackupIdentity, c *backupset.Catalog, database string) bool {
+	return database == id.Database || slices.Contains(c.Successors(database), id.Database)
 }
 
 // unclaimedLabel returns the name of a label that the database has not claimed, or "".

@@ -48,7 +48,7 @@ func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) err
 	case incomplete != nil:
 		err = incomplete
 	case err != nil, stored.Sum32() == sent.Sum32():
-	case p.Chain == "" && merge(ctx, io.Discard, []located{{s, p.Name()}}) == nil:
+	case p.Chain == "" && Verify(ctx, s, p) == nil:
 		// Another node has replaced it with an intact backup of the same second, and may have deleted the older ones.
 	default:
 		err = errors.New("it differs from what was written")
@@ -57,6 +57,14 @@ func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) err
 		return 0, errors.Join(fmt.Errorf("verify %s: %w", p.Name(), err), s.Delete(ctx, p.Name()))
 	}
 	return size, nil
+}
+
+// Verify reads a full backup, and checks that it is complete and undamaged.
+func Verify(ctx context.Context, s backup.Store, p Point) error {
+	if err := merge(ctx, io.Discard, []located{{s, p.Name()}}); err != nil {
+		return fmt.Errorf("verify %w", err) // it begins with the name
+	}
+	return nil
 }
 
 func compress(w io.Writer, write func(io.Writer) error) error {

@@ -23,6 +23,8 @@ type Stats struct {
 	Server atomic.Pointer[external.Stats]
 	// NewestBackup is the time of the newest scheduled backup, or nil.
 	NewestBackup atomic.Pointer[time.Time]
+	// BackupInterval is the time.Duration between restore points. It is set before NewestBackup.
+	BackupInterval atomic.Int64
 }
 
 // StatsOf returns the Stats of a node, or nil if it does not run a service.
