@@ -169,6 +169,19 @@ tests:
         exp_samples:
           - { value: 1, labels: '{alertname="BanyanNodeNotBack"}' }
           - { value: 1, labels: '{alertname="BanyanBackupOld"}' }
+  - name: the age of a backup is measured against its interval
+    interval: 1m
+    input_series:
+      - { series: 'up{job="banyan",instance="a"}', values: '1+0x10' }
+      - { series: 'banyan_backup_interval_seconds{service="daily",instance="a"}', values: '86400+0x10' }
+      - { series: 'banyan_backup_age_seconds{service="daily",instance="a"}', values: '86000+60x10' }
+      - { series: 'banyan_backup_interval_seconds{service="increments",instance="b"}', values: '60+0x10' }
+      - { series: 'banyan_backup_age_seconds{service="increments",instance="b"}', values: '3400+60x10' }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"}) or vector(0)', eval_time: 5m, exp_samples: [ { value: 0, labels: '{}' } ] }
+      - expr: 'count by (alertname, service) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples: [ { value: 1, labels: '{alertname="BanyanBackupOld",service="increments"}' } ]
   - name: a clock that stays unchecked
     interval: 1m
     input_series:

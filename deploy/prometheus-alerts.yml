@@ -128,8 +128,11 @@ groups:
           summary: "{{ $value }} nodes have left and not returned"
           description: "\"banyan db status\" lists them. Start them, or run \"banyan db remove\" if they will not return."
       - alert: BanyanBackupOld
-        # For the default -backup-every of 6h.
-        expr: min without (instance, pod) (banyan_backup_age_seconds) > 13 * 3600
+        # Two intervals, and an hour for a full backup. Older builds export no interval, and count as the default of 6h.
+        expr: |
+          min without (instance, pod) (banyan_backup_age_seconds)
+            > 3600 + 2 * max without (instance, pod) (
+              banyan_backup_interval_seconds or 0 * banyan_backup_age_seconds + 6 * 3600)
         labels: { severity: warning }
         annotations:
           summary: "The newest backup is {{ $value | humanizeDuration }} old"

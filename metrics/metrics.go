@@ -90,7 +90,7 @@ var (
 	all         = []*prometheus.Desc{processes, waiting, longest, queued, started, ended, restarted, stuck, received, sent, lost, callsEnded, delay, calls, linkUp, linkBytes, linkQueued, linkSilent, members, unreachable, alarms, groups, leads, commits, behind,
 		entities, shards, entityRuns, entityMoves, outboxPending, outboxOldest, outboxCompleted, outboxFailures, deadLetters,
 		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
-		tolerated, absentNodes, backupAge, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry,
+		tolerated, absentNodes, backupAge, backupEvery, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry,
 		httpStreams, subscriptions, topics, present,
 		serverUp, commitFailures}
 

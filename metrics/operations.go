@@ -4,6 +4,7 @@ package metrics
 
 import (
 	"context"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -15,6 +16,7 @@ import (
 var (
 	absentNodes = desc("db_nodes_absent", "Nodes of the database that have stopped or failed, and were not removed.")
 	backupAge   = desc("backup_age_seconds", "Age of the newest scheduled backup, or the uptime if there is none.")
+	backupEvery = desc("backup_interval_seconds", "Configured time between scheduled backups, including increments.")
 )
 
 // absent counts the nodes that the database expects back. A node that left gracefully raises no other signal.
@@ -44,5 +46,6 @@ func (c *collector) backups(out sink) {
 	}
 	if newest := stats.NewestBackup.Load(); newest != nil {
 		out.gauge(backupAge, max(wallclock.Of(c.node).Now().Sub(*newest), 0).Seconds())
+		out.gauge(backupEvery, time.Duration(stats.BackupInterval.Load()).Seconds())
 	}
 }

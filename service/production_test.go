@@ -224,7 +224,7 @@ func TestAdminAddress(t *testing.T) {
 			`banyan_commit_duration_seconds_count{kind="cart"}`,
 			`banyan_entity_wakeup_duration_seconds_count{kind="cart"} 2`,
 			`banyan_http_request_duration_seconds_count{route="/cart/{user}"} 2`,
-			"\nbanyan_backup_age_seconds ", "\nbanyan_db_nodes_absent 0"}},
+			"\nbanyan_backup_age_seconds ", "\nbanyan_backup_interval_seconds 1\n", "\nbanyan_db_nodes_absent 0"}},
 	} {
 		r, err := http.NewRequest("GET", "http://"+c.url, nil)
 		if err != nil {
