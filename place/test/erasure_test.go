@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/statem"
@@ -64,6 +65,7 @@ func (wakeMember) Cast(s *subscriber, _ *banyan.Self) error {
 }
 
 func TestLateMessageDoesNotRecreateEntity(t *testing.T) {
+	needs.Time(t)
 	reminding := func(_ context.Context, self *banyan.Self) (*subscriber, error) {
 		return &subscriber{Name: "new"}, place.Remind(self, "welcome", time.Now().Add(time.Hour), wakeMember{})
 	}
@@ -154,6 +156,7 @@ func TestEntityExistsInTheTurnThatCreatesIt(t *testing.T) {
 
 // TestErasureFollowsTheManual puts a text into each place that docs/erasure.md lists, and checks when it leaves.
 func TestErasureFollowsTheManual(t *testing.T) {
+	needs.Time(t)
 	const key = "<key>"
 	history := place.Log[string]("history")
 	subscribers := place.Entities("subscriber", zeroState[subscriber], place.Transactional(), place.Shards(1), history,

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -142,6 +143,7 @@ func TestSplitMovesTheLettersOfAConsumer(t *testing.T) {
 
 // While a consumer waits, entries are erased, replaced and reach their age.
 func TestConsumerThatHasWaitedGetsThePresentContent(t *testing.T) {
+	needs.Time(t)
 	rooms := newChatRooms(place.Keep(time.Hour))
 	var sink pickySink
 	var down atomic.Bool

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
@@ -186,6 +187,7 @@ func TestRestoredKeyHasItsLogAsEdited(t *testing.T) {
 }
 
 func TestRepeatedRestoreCompletesTheLog(t *testing.T) {
+	needs.Time(t)
 	const entries = 20 // several requests
 	rooms := newChatRooms()
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
