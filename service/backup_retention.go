@@ -93,13 +93,17 @@ func (b *backupSchedule) pruneFailure(now time.Time) *string {
 // extra full backup, which must not shorten the history: so what is younger than the retention stays too. The backups
 // of a database that this one succeeds expire by age alone.
 func (b *backupSchedule) planPruning(ctx context.Context) (prunePlan, error) {
-	catalog, _, err := b.scan(ctx, "")
+	catalog, busy, err := b.scan(ctx, "")
 	if err != nil {
 		return prunePlan{}, err
 	}
+	keep := b.keep
+	if busy && !b.hasVerifiedNewest(catalog) { // its writer deletes it if it cannot read it back
+		keep++
+	}
 	plan := prunePlan{identity: b.identity, catalog: catalog}
 	plan.kept, plan.expired = splitChains(b.ownPoints(catalog), func(newer int, full time.Time) bool {
-		return newer < b.keep || b.increments > 0 && b.retained(full)
+		return newer < keep || b.increments > 0 && b.retained(full)
 	})
 	for _, d := range catalog.Databases {
 		if d.Name != b.identity.Database && manages(b.identity, catalog, d.Name) {
@@ -108,6 +112,17 @@ func (b *backupSchedule) planPruning(ctx context.Context) (prunePlan, error) {
 		}
 	}
 	return plan, nil
+}
+
+// hasVerifiedNewest reports whether this node has read back the newest full backup of its database.
+func (b *backupSchedule) hasVerifiedNewest(catalog *backupset.Catalog) bool {
+	intact := b.pruner.intact.Load()
+	for _, p := range slices.Backward(b.ownPoints(catalog)) {
+		if p.Since == 0 {
+			return intact != nil && p.Name() == *intact
+		}
+	}
+	return false
 }
 
 // splitChains divides the points of one database. keep selects full backups by the number of newer ones that are kept,

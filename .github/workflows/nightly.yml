@@ -25,7 +25,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build released commits
           persist-credentials: false
-      - if: matrix.part == 'otp' || matrix.part == 'postgres'
+      - if: matrix.part == 'contrib' || matrix.part == 'otp' || matrix.part == 'postgres'
         uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

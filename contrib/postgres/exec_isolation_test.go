@@ -141,3 +141,27 @@ func TestLockedTableDelaysOnlyItsTurns(t *testing.T) {
 	check(t, lock.Rollback(t.Context()))
 	check(t, s.exec("a", locked, "last"))
 }
+
+func TestLockedRowFailsOnlyItsTurns(t *testing.T) {
+	t.Parallel()
+	s := startTills(t)
+	const update = "UPDATE seats SET seat = seat WHERE seat = $1"
+	query(t, s.server.Postgres, "INSERT INTO seats VALUES ('locked'), ('free')")
+	_, err := s.begin().Exec(t.Context(), update, "locked")
+	check(t, err)
+	var calls sync.WaitGroup
+	for i := range 10 {
+		calls.Go(func() {
+			for range 2 {
+				if e := ServerError(s.exec(fmt.Sprint("blocked", i), update, "locked")); e == nil || e.Code != "55P03" {
+					t.Errorf("got %v, want 55P03", e)
+				}
+			}
+		})
+	}
+	_ = s.exec("a", update, "locked")
+	if err := s.exec("a", update, "free"); err != nil {
+		t.Error(err)
+	}
+	calls.Wait()
+}

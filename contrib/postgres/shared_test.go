@@ -178,7 +178,7 @@ func TestCommitWithStatements(t *testing.T) {
 			t.Errorf("%v: got %#v, want the index %d", test.second, err, test.index)
 		}
 	}
-	w.next.Reads = []external.Row{{Key: privateKey}}
+	w.next.Reads = []external.Row{{Key: privateKey, Version: 1}}
 	check(t, w.write("conflict", insert(3)))
 	w.expect("first")
 	if got := query(t, s.Postgres, "SELECT n FROM own"); got != "1" {

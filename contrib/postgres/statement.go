@@ -64,7 +64,7 @@ func typedStatement(server *engine.Engine, sql string, args []any) (external.Sta
 	case rejected != nil:
 		s.Rejected = rejected
 		return s, nil
-	case len(oids) != len(args): // the server rejects that
+	case len(oids) != len(args): // the commit finds out why
 		return untypedStatement(sql, args)
 	}
 	types := typeMaps.Get().(*pgtype.Map)

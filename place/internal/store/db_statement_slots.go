@@ -5,6 +5,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"sync"
 	"time"
@@ -31,7 +32,26 @@ type statementSlots struct {
 	all, forBlocked chan struct{}
 
 	mu      sync.Mutex
-	blocked map[string]blockage // by SQL text
+	blocked map[blockedKey]blockage
+}
+
+// blockedKey is a statement with all arguments if its table is locked. A locked row must not affect the others.
+type blockedKey struct {
+	sql       string
+	arguments uint64 // their hash, or 0 for all
+}
+
+var argumentSeed = maphash.MakeSeed()
+
+// keysOf returns the key of a statement for a locked table, and for any other wait.
+func keysOf(s external.Statement) (ofTable, exact blockedKey) {
+	var hash maphash.Hash
+	hash.SetSeed(argumentSeed)
+	for _, p := range s.Params {
+		maphash.WriteComparable(&hash, len(p.Value))
+		_, _ = hash.Write(p.Value) // it cannot fail
+	}
+	return blockedKey{sql: s.SQL}, blockedKey{s.SQL, hash.Sum64() | 1}
 }
 
 // blockage is the last time that a statement has waited until a timeout.
@@ -44,7 +64,7 @@ func newStatementSlots() *statementSlots {
 	return &statementSlots{
 		all:        make(chan struct{}, maxStatementCommits),
 		forBlocked: make(chan struct{}, maxBlockedCommits),
-		blocked:    map[string]blockage{},
+		blocked:    map[blockedKey]blockage{},
 	}
 }
 
@@ -94,28 +114,43 @@ func (s *statementSlots) take(life context.Context, deadline time.Time) error {
 func (s *statementSlots) blockageOf(list []external.Statement) *RejectedError {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.blocked) == 0 {
+		return nil
+	}
 	for _, statement := range list {
-		if b, found := s.blocked[statement.SQL]; found && time.Since(b.at) < blockedTime {
-			return b.err
+		ofTable, exact := keysOf(statement)
+		for _, key := range []blockedKey{ofTable, exact} {
+			if b, found := s.blocked[key]; found && time.Since(b.at) < blockedTime {
+				return b.err
+			}
 		}
 	}
 	return nil
 }
 
 // waited marks a statement as blocked.
-func (s *statementSlots) waited(statement external.Statement, err *RejectedError) {
+func (s *statementSlots) waited(statement external.Statement, tableLocked bool, err *RejectedError) {
+	ofTable, key := keysOf(statement)
+	if tableLocked {
+		key = ofTable
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.blocked, func(_ string, b blockage) bool { return time.Since(b.at) >= blockedTime })
+	maps.DeleteFunc(s.blocked, func(_ blockedKey, b blockage) bool { return time.Since(b.at) >= blockedTime })
 	if len(s.blocked) < maxBlockedStatements {
-		s.blocked[statement.SQL] = blockage{time.Now(), err}
+		s.blocked[key] = blockage{time.Now(), err}
 	}
 }
 
 func (s *statementSlots) succeeded(list []external.Statement) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(s.blocked) == 0 {
+		return
+	}
 	for _, statement := range list {
-		delete(s.blocked, statement.SQL)
+		ofTable, exact := keysOf(statement)
+		delete(s.blocked, ofTable)
+		delete(s.blocked, exact)
 	}
 }

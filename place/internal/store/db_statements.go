@@ -82,7 +82,7 @@ func (d *DB) commitAlone(c *commit) error {
 		if rejected, ok := errors.AsType[*external.StatementError](err); ok {
 			explained := &RejectedError{d.SQL().Explain(rejected)}
 			if rejected.Waited && rejected.Index >= 0 {
-				d.statements.waited(c.statements[rejected.Index], explained)
+				d.statements.waited(c.statements[rejected.Index], rejected.TableLocked, explained)
 			}
 			return explained
 		}

@@ -28,8 +28,8 @@ const limitStatements = `SELECT set_config(name, most, true)
 // The user's statements run at the default isolation level of the database, and so does the rest of their commit. Above
 // READ COMMITTED, that sees the snapshot of the first statement, which precedes the locks of the commit.
 
-// lockReads fails with 40001 if a row that the commit has checked has changed since that snapshot. These commits read
-// only rows that exist.
+// lockReads fails with 40001 if a row that the commit has checked has changed since that snapshot. It cannot do that
+// for a row that was absent.
 const lockReads = `SELECT FROM @rows WHERE table_id = $1 AND key = $2
 	AND current_setting('transaction_isolation') <> 'read committed' FOR SHARE`
 
@@ -37,27 +37,30 @@ const lockReads = `SELECT FROM @rows WHERE table_id = $1 AND key = $2
 const avoidScans = `SELECT set_config('enable_seqscan', 'off', true) WHERE current_setting('transaction_isolation') = 'serializable'`
 
 const (
-	// A commit that fails with 40001 is repeated for retryTime, but at least minAttempts times.
-	retryTime   = time.Second
-	minAttempts = 3
-	firstRetry  = 2 * time.Millisecond
+	// A commit that fails with 40001 is repeated for retryTime.
+	retryTime  = time.Second
+	firstRetry = 2 * time.Millisecond
+	lastRetry  = 50 * time.Millisecond
 )
 
 // commitWithStatements sends a commit with the user's statements, and repeats it after a serialization failure.
 func (e *Engine) commitWithStatements(ctx context.Context, request []statement, c *external.Commit) ([]table, error) {
+	if len(c.Counts) > 0 || slices.ContainsFunc(c.Reads, func(r external.Row) bool { return r.Version == 0 }) {
+		return nil, refuse("a commit with statements cannot depend on rows that are absent") // see lockReads
+	}
 	for i, s := range c.Statements {
 		if s.Rejected != nil {
-			return nil, rejection(i, s.Rejected)
+			return nil, &external.StatementError{Index: i, Err: s.Rejected}
 		}
 	}
 	began := time.Now()
-	for attempt := 1; ; attempt++ {
+	for pause := firstRetry; ; pause = min(2*pause, lastRetry) {
 		results, err := e.sendStatements(ctx, request, c)
-		if code(err) != serializationFailure || attempt >= minAttempts && time.Since(began) > retryTime {
+		if code(err) != serializationFailure || time.Since(began) > retryTime {
 			return results, err
 		}
 		select {
-		case <-time.After(rand.N(firstRetry << attempt)):
+		case <-time.After(rand.N(pause)):
 		case <-ctx.Done():
 			return results, err
 		}
@@ -95,10 +98,19 @@ func (e *Engine) sendStatements(ctx context.Context, commit []statement, c *exte
 	case !ofUser || !causedByStatement(err):
 		return results, classify(err)
 	}
-	if index >= 0 && suggestsOtherTypes(code(err)) {
+	rejected := &external.StatementError{Index: index, Err: err}
+	switch {
+	case index < 0:
+	case suggestsOtherTypes(code(err)):
 		e.descriptions.forget(c.Statements[index].SQL)
+	case code(err) == queryCanceled:
+		rejected.Waited = true
+	case code(err) == lockNotAvailable:
+		_, probe := e.describe(ctx, c.Statements[index].SQL) // it locks tables, and no rows
+		rejected.Waited = true
+		rejected.TableLocked = code(probe) == lockNotAvailable
 	}
-	return nil, rejection(index, err)
+	return nil, rejected
 }
 
 // guards returns the statements that follow the commit's own, and fail unless that may take effect.
@@ -113,10 +125,6 @@ func (e *Engine) guards(c *external.Commit) []statement {
 		list[i].silent = true
 	}
 	return list
-}
-
-func rejection(index int, err error) error {
-	return &external.StatementError{Index: index, Err: err, Waited: code(err) == lockNotAvailable || code(err) == queryCanceled}
 }
 
 func bind(s external.Statement) statement {

@@ -3,6 +3,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -27,22 +28,50 @@ type connector struct {
 // configure changes a copy of the pool's configuration. It parses the URL again, which reads the files with passwords
 // and certificates.
 func (c *connector) configure(ctx context.Context, config *pgx.ConnConfig) error {
-	if fresh, err := pgconn.ParseConfig(c.url); err == nil { // otherwise a file is being replaced
+	// A file may be in the middle of its replacement. A change of the server needs a restart, which ends all leases.
+	if fresh, err := pgconn.ParseConfig(c.url); err == nil && sameDatabase(fresh, &config.Config) {
 		config.Config = withSettingsOf(fresh, &config.Config)
 	}
 	hosts := hostsOf(&config.Config)
 	if i := slices.IndexFunc(hosts, c.name.isLast); i > 0 { // a dead host before it would cost each connection a timeout
 		setHosts(&config.Config, slices.Concat(hosts[i:], hosts[:i]))
 	}
-	if c.hook == nil {
-		return nil
+	var err error
+	if c.hook != nil {
+		err = c.callHook(ctx, config)
 	}
-	return c.callHook(ctx, config)
+	addChecks(&config.Config)
+	return err
+}
+
+func sameDatabase(a, b *pgconn.Config) bool {
+	return a.Database == b.Database && slices.EqualFunc(hostsOf(a), hostsOf(b), func(x, y *pgconn.FallbackConfig) bool {
+		return x.Host == y.Host && x.Port == y.Port
+	})
+}
+
+// addChecks installs what durability depends on, in addition to the user's functions.
+func addChecks(c *pgconn.Config) {
+	validate, onNotice := c.ValidateConnect, c.OnNotice
+	c.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+		err := pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, conn) // a standby would serve stale rows
+		if err == nil && validate != nil {
+			err = validate(ctx, conn)
+		}
+		return err
+	}
+	c.OnNotice = func(conn *pgconn.PgConn, n *pgconn.Notice) {
+		noteCanceledWait(conn, n)
+		if onNotice != nil {
+			onNotice(conn, n)
+		}
+	}
 }
 
 // withSettingsOf returns fresh with what Open has set in old. The reverse would lose the client certificate, which pgx
 // keeps in an unexported field.
 func withSettingsOf(fresh, old *pgconn.Config) pgconn.Config {
+	fresh.Password = cmp.Or(fresh.Password, old.Password) // the program may have cleared its environment
 	fresh.RuntimeParams = old.RuntimeParams
 	fresh.ConnectTimeout = old.ConnectTimeout
 	fresh.ValidateConnect = old.ValidateConnect

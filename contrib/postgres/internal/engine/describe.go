@@ -67,7 +67,8 @@ func suggestsOtherTypes(code string) bool {
 	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "42")
 }
 
-// Describe returns the types of the parameters of a statement. rejected is the server's error for the statement itself.
+// Describe returns the types of the parameters of a statement, or none if the server cannot analyze it. It may still
+// run after the earlier statements of its turn. rejected is any other error of the server for the statement.
 func (e *Engine) Describe(sql string) (types []uint32, rejected, unavailable error) {
 	d := &e.descriptions
 	known, ok := d.get(sql)
@@ -87,6 +88,8 @@ func (e *Engine) Describe(sql string) (types []uint32, rejected, unavailable err
 	switch {
 	case err == nil:
 		return result.([]uint32), nil, nil
+	case causedByStatement(err) && suggestsOtherTypes(code(err)):
+		return nil, nil, nil
 	case causedByStatement(err):
 		return nil, err, nil
 	}

@@ -79,8 +79,7 @@ func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) 
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], prefix)
 	c.RuntimeParams["client_encoding"] = "UTF8"
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTime)
-	c.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite // a standby would serve stale rows
-	c.OnNotice = noteCanceledWait
+	c.ValidateConnect = nil // addChecks replaces target_session_attrs
 	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return false }
 	config.MaxConnIdleTime, config.HealthCheckPeriod = min(config.MaxConnIdleTime, idleTime), idleTime/3
 	if !strings.Contains(url, "pool_max_conns") {

@@ -35,7 +35,7 @@ func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (v credenti
 	if err != nil {
 		return v, err
 	}
-	if v, err = p.RetrieveWithCredContext(cc); err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+	if v, err = retrieve(p, cc); err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
 		err = errors.New("the access key or its secret is missing")
 	}
 	if err != nil {
@@ -43,6 +43,28 @@ func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (v credenti
 	}
 	c.current = p
 	return v, nil
+}
+
+// retrieveTime bounds a credential_process, which the client library runs without a timeout.
+const retrieveTime = time.Minute
+
+// retrieve abandons a provider that hangs. Its goroutine ends with the process that it waits for.
+func retrieve(p credentials.Provider, cc *credentials.CredContext) (credentials.Value, error) {
+	type result struct {
+		value credentials.Value
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := p.RetrieveWithCredContext(cc)
+		done <- result{value, err}
+	}()
+	select {
+	case r := <-done:
+		return r.value, r.err
+	case <-time.After(retrieveTime):
+		return credentials.Value{}, fmt.Errorf("no answer after %v", retrieveTime)
+	}
 }
 
 // provider returns the source that the environment selects, and the text that introduces its errors.
