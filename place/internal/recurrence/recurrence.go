@@ -45,34 +45,77 @@ func Next(spec string, last, now time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	const everyHour = 1<<24 - 1
-	if s, ok := schedule.(*cron.SpecSchedule); ok && s.Hour&everyHour != everyHour {
+	if s, ok := schedule.(*cron.SpecSchedule); ok {
 		return nextOnWallClock(*s, now), nil
 	}
 	return schedule.Next(now), nil
 }
 
-// nextOnWallClock maps each reading of the wall clock that s matches to one instant. The library's Next returns a
-// repeated time twice, and skips a day whose midnight does not exist.
+// nextOnWallClock searches the periods of the schedule's zone in order, each as a fixed offset from UTC. The library's
+// own handling of zones returns a repeated time twice, and skips a day whose midnight does not exist.
 func nextOnWallClock(s cron.SpecSchedule, now time.Time) time.Time {
 	zone := s.Location
 	s.Location = time.UTC
-	reading := func(t time.Time) time.Time {
-		_, offset := t.In(zone).Zone()
-		return t.UTC().Add(time.Duration(offset) * time.Second)
-	}
-	for wall := s.Next(reading(now)); !wall.IsZero(); wall = s.Next(wall) {
-		t := time.Date(wall.Year(), wall.Month(), wall.Day(), wall.Hour(), wall.Minute(), 0, 0, zone)
-		t = t.Add(max(wall.Sub(reading(t)), 0)) // a skipped time
-		if began, _ := t.ZoneBounds(); !began.IsZero() {
-			before := began.Add(-time.Second)
-			if first := before.Add(wall.Sub(reading(before))); first.Before(began) { // a repeated time
-				t = first
-			}
+	after := now
+	for p := periodAt(now.In(zone)); ; p = periodAt(p.end) {
+		next := p.next(&s, after)
+		if next.IsZero() || p.end.IsZero() || next.Before(p.end) {
+			return next
 		}
-		if t.After(now) {
-			return t
+		after = p.end.Add(-time.Nanosecond)
+	}
+}
+
+// period is a time during which the offset of a zone does not change.
+type period struct {
+	start, end time.Time // zero if there is none
+	offset     time.Duration
+	jump       time.Duration // of the clock at start; negative if it was set back
+}
+
+// periodAt returns the period of t's zone that contains t.
+func periodAt(t time.Time) period {
+	p := period{offset: offsetAt(t)}
+	p.start, p.end = t.ZoneBounds()
+	if !p.start.IsZero() {
+		p.jump = p.offset - offsetAt(p.start.Add(-time.Second))
+	}
+	// Beyond a zone's table of transitions, ZoneBounds ends each year after 365 days, also a leap year.
+	if !p.end.IsZero() && !p.end.After(t) {
+		p.end = p.end.Add(24 * time.Hour)
+	}
+	return p
+}
+
+func offsetAt(t time.Time) time.Duration {
+	_, seconds := t.Zone()
+	return time.Duration(seconds) * time.Second
+}
+
+// next returns the first occurrence after a time as if the period had no end, or zero. s must be in UTC.
+func (p period) next(s *cron.SpecSchedule, after time.Time) time.Time {
+	const everyHour = 1<<24 - 1
+	settled := p.start.Add(p.jump.Abs()) // the repeated or postponed times are before it
+	if p.jump == 0 || !after.Before(settled) {
+		return nextAtOffset(s, after, p.offset)
+	}
+	if p.jump < 0 && s.Hour&everyHour != everyHour {
+		after = settled.Add(-time.Nanosecond)
+	}
+	next := nextAtOffset(s, after, p.offset)
+	if p.jump > 0 { // a skipped time is due when the old clock would have shown it
+		skipped := nextAtOffset(s, after, p.offset-p.jump)
+		if !skipped.IsZero() && skipped.Before(settled) && (next.IsZero() || skipped.Before(next)) {
+			return skipped
 		}
 	}
-	return time.Time{}
+	return next
+}
+
+func nextAtOffset(s *cron.SpecSchedule, after time.Time, offset time.Duration) time.Time {
+	wall := s.Next(after.UTC().Add(offset))
+	if wall.IsZero() {
+		return wall
+	}
+	return wall.Add(-offset)
 }
