@@ -13,6 +13,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
@@ -137,6 +139,20 @@ func (o *office) announceCron(t *jobType) {
 	}
 }
 
+// warnOfOmittedCrons reports, once per process, each Cron that the node was started without. The mistake is easy to
+// make, because other jobs run without being passed to Start.
+func (o *office) warnOfOmittedCrons() {
+	if nodelocal.Get[placehook.OwnProgram](o.p.node) {
+		return
+	}
+	for name := range uncheckedCrons.Range {
+		if _, first := uncheckedCrons.LoadAndDelete(name); first && o.jobs[name.(string)] == nil {
+			logqueue.Of(o.p.node).Warn("cron job is not scheduled: the node was started without it", "job", name,
+				"remedy", "pass the result of place.Cron to service.Main or place.Start")
+		}
+	}
+}
+
 type setCron struct{ Job, Schedule string }
 
 func (setCron) Idempotent() bool { return true }
@@ -155,10 +171,17 @@ type cronTime struct{ Job string }
 
 func (m cronTime) Cast(_ *desk, self *banyan.Self) error {
 	a := activationOf(self)
-	t := a.tenure.p.office.jobs[m.Job]
+	p := a.tenure.p
+	t := p.office.jobs[m.Job]
 	if t == nil || t.cron == "" { // the reminder stays, since this may be the old build of a deploy
-		logqueue.Of(a.tenure.p.node).Info("cron job skipped: this build does not declare it", "job", m.Job)
+		logqueue.Of(p.node).Warn("cron job skipped: this build does not declare it", "job", m.Job,
+			"remedy", fmt.Sprintf("pass the Cron to service.Main on all nodes, or remove its schedule: banyan entity delete %q",
+				deskKind+"/"+deskKey("cron", m.Job)))
 		return nil
+	}
+	if want := t.d.want; len(want.Roles)+len(want.Zones) > 0 && len(p.candidates(t.d)) == 0 {
+		logqueue.Of(p.node).Warn("cron job is waiting: no node has its role or zone", "job", m.Job,
+			"roles", want.Roles, "zones", want.Zones)
 	}
 	job := &Job[time.Time]{t}
 	if at := a.cause.Load().catchesUp; at != 0 { // the next occurrence follows at once, and must not replace it

@@ -32,6 +32,9 @@ type jobType struct {
 // jobTypes has the latest declaration of each name.
 var jobTypes sync.Map
 
+// uncheckedCrons has the names that Cron has declared since a node last started: see warnOfOmittedCrons.
+var uncheckedCrons sync.Map
+
 // Jobs declares a type of job. [Job.Add] commits a job with a turn, and run is called after the commit: on the node
 // that has the process, or with [Role] or [Zone] on a node that suits. If run returns an error, panics or exceeds its
 // [JobTimeout], it is retried with exponential backoff, and after [MaxAttempts] the job becomes a [DeadLetter]. So does
@@ -75,6 +78,7 @@ func Cron(name, schedule string, run func(ctx context.Context, at time.Time) err
 	if t.cron = schedule; schedule == "" {
 		t.cron = " " // Start reports that it is invalid
 	}
+	uncheckedCrons.Store(name, true)
 	return t
 }
 

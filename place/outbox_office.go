@@ -99,6 +99,7 @@ func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
 		}
 		o.jobs[t.d.name] = t
 	}
+	o.warnOfOmittedCrons()
 	if len(o.jobs) > 0 {
 		o.desks = newDesks(rest)
 		rest = append(rest, o.desks)
