@@ -67,8 +67,7 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("read "+i.Path, Damaged(i.Details)) },
 		},
 	}
-	// The default scheduler polls ten times a second for a higher limit of concurrent compactions. Ours is always 1.
-	opts.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	opts.Experimental.CompactionScheduler = newScheduler()
 	if tune != nil {
 		tune(opts)
 	}
