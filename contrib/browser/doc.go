@@ -9,4 +9,5 @@
 //	go test -v . -run Pages -url http://127.0.0.1:4040/ -shots DIR    # of a program that runs
 //
 // Without them the tests say so, and are skipped; BANYAN_BROWSER=1 makes that a failure.
+// "bash .ci/nightly contrib" installs both, and sets the variable.
 package browser

@@ -13,9 +13,14 @@ inputs:
 runs:
   using: composite
   steps:
+    # go.mod names the oldest patch release that works, and go-version-file would install exactly that one.
+    - id: go
+      shell: bash
+      run: awk '$1 == "go" { split($2, v, "."); print "minor=" v[1] "." v[2] }' go.mod >>"$GITHUB_OUTPUT"
     - uses: actions/setup-go@v5
       with:
-        go-version-file: go.mod
+        go-version: ${{ steps.go.outputs.minor }}
+        check-latest: true
         cache-dependency-path: "**/go.sum"
     # Root installs Erlang and PostgreSQL, and creates network namespaces.
     - shell: bash
