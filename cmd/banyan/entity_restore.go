@@ -48,7 +48,11 @@ idempotency key, or by a reminder. For each key, standard error says what differ
 		Example: `  banyan entity restore cart --from /var/backups/shop --before 1h --prefix user- --dry-run --node a@127.0.0.1
   banyan entity restore cart --from shop.backup user-42 user-43 --node a@127.0.0.1`,
 		RunE: func(c *cobra.Command, args []string) (err error) {
-			kind, keys := args[0], args[1:]
+			kind, from := args[0], trimValue(from) // other commands take a key in --from
+			var keys []listedKey
+			for _, key := range args[1:] {
+				keys = append(keys, listedKey{key: key})
+			}
 			selectors := slices.DeleteFunc([]bool{len(keys) > 0, keyFile != "", prefix != "", all}, func(set bool) bool { return !set })
 			switch {
 			case from == "":
@@ -62,24 +66,24 @@ idempotency key, or by a reminder. For each key, standard error says what differ
 					return err
 				}
 			}
-			keys = slices.Compact(slices.Sorted(slices.Values(keys)))
 			return k.withKind(c, kind, func(ctx context.Context, client *kindClient) error {
 				if err := client.check(ctx); err != nil {
 					return err
 				}
 				x := restorer{client: client, options: options, out: c.OutOrStdout(), named: prefix == "" && !all}
-				match, listed := hasPrefix(prefix), client.keys(ctx, prefix, 0)
+				joined := joinKeys(s.entities(c, from, kind, hasPrefix(prefix)), client.keys(ctx, prefix, 0))
 				if x.named {
-					listed, match = withoutErrors(keys), func(key string) bool {
-						_, found := slices.BinarySearch(keys, key)
-						return found
+					selected, err := selectKeys(ctx, client, keys)
+					if err != nil {
+						return err
 					}
+					joined = selected.join(s.entities(c, from, kind, selected.match))
 				}
 				resume, err := x.pauseReminders(ctx, kind)
 				if err != nil {
 					return err
 				}
-				err = x.run(ctx, joinKeys(s.entities(c, from, kind, match), listed))
+				err = x.run(ctx, joined)
 				err = errors.Join(err, resume())
 				if err == nil && x.restored == 0 && s.before == "" && !s.taken.IsZero() {
 					client.log.print("warning: this backup has the same states as the service: to choose an earlier one, use --before")

@@ -72,6 +72,34 @@ func TestEntityRestore(t *testing.T) {
 	}
 }
 
+func TestKeyFileWithBlanks(t *testing.T) {
+	n := newWalletNode(t, "a@127.0.0.1")
+	n.open("a", "b", "b ", "c", "d", "d ", " e")
+	file, backup := n.backup()
+	for _, key := range []string{"a", "b", "b ", "c", "c ", "d", "d ", " e", "a  x"} {
+		n.overwrite("wallet", key, `{"Owner":"bob"}`)
+	}
+	n.entity(nil, 0, "", "delete", "wallet/d ")
+	lines := "a  \r\n\ta\r\nb \r\nc \r\nd \r\n e\r\n"
+	keys := filepath.Join(t.TempDir(), "keys")
+	if err := os.WriteFile(keys, []byte(lines), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	// "c " is only live, and "d " is only in the backup. Neither may stand for the key without the blank.
+	want := `changed         " e"
+changed         a
+changed         "b "
+only-in-backup  "d "
+dry run: would restore 4, unchanged 0, not in backup 1, failed 0
+`
+	for _, from := range []string{file + " ", "-"} {
+		got, _ := n.entity(bytes.NewReader(backup), exitNotFound, "", "restore", "wallet", "--from", from, "--keys", keys+" ", "--dry-run")
+		if got != want {
+			t.Errorf("--from %q: got\n%s", from, got)
+		}
+	}
+}
+
 func (n *walletNode) backup() (file string, content []byte) {
 	var b bytes.Buffer
 	if err := n.db.Backup(n.ctx, &b); err != nil {
@@ -135,11 +163,12 @@ func TestParseKeys(t *testing.T) {
 		for _, key := range want {
 			plain, asJSON = plain+keyLine(key)+end, asJSON+string(keyJSON(key))+end
 		}
-		if got, err := parseKeys(plain + asJSON); err != nil || !slices.Equal(got, slices.Concat(want, want)) {
+		same := func(k listedKey, key string) bool { return k == listedKey{key: key} }
+		if got, err := parseKeys(plain + asJSON); err != nil || !slices.EqualFunc(got, slices.Concat(want, want), same) {
 			t.Errorf("got %q, %v", got, err)
 		}
 	}
-	for _, line := range []string{"a ", `"a",`, "\xe9"} {
+	for _, line := range []string{`"a",`, "\xe9"} {
 		if _, err := parseKeys("ok\n" + line); err == nil || !strings.Contains(err.Error(), "line 2") {
 			t.Errorf("%q: %v", line, err)
 		}

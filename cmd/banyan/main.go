@@ -15,7 +15,9 @@ import (
 
 func main() {
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := root().ExecuteContext(ctx)
+	c := root()
+	c.SetArgs(withoutLineEnd(os.Args[1:]))
+	err := c.ExecuteContext(ctx)
 	cancel()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "banyan:", printableLines(strings.TrimPrefix(err.Error(), "banyan: ")))
@@ -35,5 +37,6 @@ func root() *cobra.Command {
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
 		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), demoPlainCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)
+	ignoreBlanks(c)
 	return strict(c)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan/cmd/banyan/internal/scaffold"
+	"github.com/banyan-go/banyan/internal/setting"
 )
 
 // newCommand writes a new service.
@@ -80,7 +81,7 @@ Exit codes: 0 success, 1 the files cannot be written, 2 invalid usage or no clon
 func chooseLibrary(p *scaffold.Project, source, fetched string) error {
 	origin := "--source"
 	if source == "" {
-		source, origin = os.Getenv("BANYAN_SOURCE"), "BANYAN_SOURCE"
+		source, origin = setting.Getenv("BANYAN_SOURCE"), "BANYAN_SOURCE"
 	}
 	if source == "" && fetched != "" {
 		if p.Postgres && pseudoVersion.MatchString(fetched) {

@@ -86,7 +86,7 @@ func understood(c *cobra.Command) (lines []string) {
 		}
 	}
 	c.InitDefaultHelpFlag()
-	for _, f := range append(all(c.LocalFlags().VisitAll), all(c.InheritedFlags().VisitAll)...) {
+	for _, f := range append(visited(c.LocalFlags().VisitAll), visited(c.InheritedFlags().VisitAll)...) {
 		lines = append(lines, fmt.Sprintf("%s --%s: by default %q", path, f.Name, f.DefValue))
 		if f.Shorthand != "" {
 			lines = append(lines, fmt.Sprintf("%s -%s: as --%s", path, f.Shorthand, f.Name))
@@ -104,12 +104,6 @@ func understood(c *cobra.Command) (lines []string) {
 		lines = append(lines, understood(sub)...)
 	}
 	return lines
-}
-
-// all collects what a function visits.
-func all[F any](visit func(func(F))) (list []F) {
-	visit(func(f F) { list = append(list, f) })
-	return list
 }
 
 // exits lists the exit codes of errors.
