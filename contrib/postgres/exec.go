@@ -19,8 +19,8 @@ import (
 // Transactional or Saved process on [Backend]. It keeps no reference to args.
 //
 // sql is one INSERT, UPDATE, DELETE, MERGE, WITH or SELECT, with $1, $2 and so on for args. Its rows are discarded.
-// The arguments are encoded as by pgx, for the types that the server expects. A node asks for those when it first sees a
-// statement, and again after a minute; otherwise Exec does not block.
+// The arguments are encoded as by pgx, for the types that the server expects. A node asks for those when it first sees
+// a statement, and again after a minute; otherwise Exec does not block.
 //
 // If Exec returns an error, the turn fails even if the handler ignores it. On the embedded database that error is
 // errors.ErrUnsupported: see [Stub].

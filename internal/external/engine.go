@@ -146,8 +146,8 @@ type Param struct {
 type StatementError struct {
 	Index int // in Commit.Statements, or -1 for a deferred constraint, which any of them may have violated
 	Err   error
-	// Waited says that it has held its connection until a timeout, as it probably will again. With TableLocked, so will the
-	// same statement with other arguments.
+	// Waited says that it has held its connection until a timeout, as it probably will again. With TableLocked, so will
+	// the same statement with other arguments.
 	Waited, TableLocked bool
 }
 

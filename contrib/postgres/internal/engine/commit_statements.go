@@ -67,8 +67,8 @@ func (e *Engine) commitWithStatements(ctx context.Context, request []statement, 
 	}
 }
 
-// sendStatements adds the user's statements to the request of a commit, and sends it. They come first, so that one which
-// waits for a lock holds none that other commits need.
+// sendStatements adds the user's statements to the request of a commit, and sends it. They come first, so that one
+// which waits for a lock holds none that other commits need.
 func (e *Engine) sendStatements(ctx context.Context, commit []statement, c *external.Commit) ([]table, error) {
 	conn, err := e.acquire(ctx, e.pool)
 	if err != nil {
