@@ -74,8 +74,8 @@ func TestCommitSeesChangeAfterItsSnapshot(t *testing.T) {
 			Puts:       []external.Put{{Key: external.Key{Table: 1, Bytes: []byte("state")}, Value: []byte{1}}},
 			Statements: []external.Statement{{SQL: "SELECT pg_sleep(1.5)"}},
 		})
-		if err != nil || out.Verdict != external.Conflict {
-			t.Errorf("got %+v, %v, want a conflict", out, err)
+		if e, _ := errors.AsType[*pgconn.PgError](err); e == nil || e.Code != "40001" { // it is too slow to be repeated
+			t.Errorf("got %+v, %v, want a serialization failure", out, err)
 		}
 	})
 	conformance.Eventually(t, func() error {
