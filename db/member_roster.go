@@ -25,7 +25,8 @@ type profileRow struct {
 	Zone       string
 	Copies     int
 	Phase      phase
-	NoReplicas bool `etf:",omitempty"`
+	NoReplicas bool   `etf:",omitempty"`
+	Machine    string `etf:",omitempty"`
 }
 
 // phase is how far a process is with stopping gracefully. It stays in the row until the node starts again.
@@ -53,6 +54,8 @@ type roster struct {
 	copies  int                        // of the default class
 	homes   map[uint64]uint64          // of its groups; nil unless modern
 	holders func() map[uint64][]string // computes internals.Holders once
+
+	byMachine bool // replicas are spread over machines; false unless modern
 }
 
 func newRoster(at uint64) *roster {
@@ -128,11 +131,26 @@ func (r *roster) derive(old *roster) {
 		return
 	}
 	r.copies = copies
+	r.byMachine = !slices.ContainsFunc(r.rows, r.lacksMachine)
 	if old != nil && old.modern && old.layout.Target == r.layout.Target && slices.Equal(old.rows, r.rows) {
 		r.homes = old.homes
 	} else {
 		r.homes = placement.Homes(r.groups(), r.nodes(txn.Disk.Groups()[0]))
 	}
+}
+
+// lacksMachine reports whether a node may lead a group and names no machine. Machines are ignored while there is such a
+// node: it may run an older build, which would place replicas differently. Also, all such nodes would count as one
+// machine, so the first node of a rollout would get a replica of every group.
+func (r *roster) lacksMachine(n nodeRow) bool {
+	if n.state == placement.Gone || n.state == placement.Dead {
+		return false
+	}
+	if n.ram == 0 { // it is joining, and has not written its profile yet
+		return false
+	}
+	p := r.profiles[n.number]
+	return p.Machine == "" && !p.NoReplicas
 }
 
 // groups are those of the default class, after the splits that are under way.
@@ -165,6 +183,9 @@ func (r *roster) nodes(group uint64) (list []placement.Node) {
 		}
 		if p := r.profiles[n.ID]; r.modern {
 			n.Zone, n.Ends, n.Done, n.Home = p.Zone, p.Phase >= stopping, p.Phase == stopped, r.homes[group] == n.ID
+			if r.byMachine {
+				n.Machine = p.Machine
+			}
 			if p.NoReplicas && n.State == placement.Up && r.stored { // which only learns the meta group
 				n.State = placement.Leaving
 			}
@@ -216,7 +237,7 @@ func (m *member) places(r *roster, group uint64) []placement.Node {
 // profile is this process's row.
 func (m *member) profile() profileRow {
 	return profileRow{RAM: m.db.ram.log().ID(), Zone: m.options.Zone, Copies: m.options.Copies, Phase: m.phase(),
-		NoReplicas: m.options.NoReplicas}
+		NoReplicas: m.options.NoReplicas, Machine: m.options.Machine}
 }
 
 func (m *member) tellProfile(tx *Tx) error {

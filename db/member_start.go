@@ -44,6 +44,9 @@ type Options struct {
 	Copies int
 	// Zone names the node's failure domain. The replicas of a group are spread evenly over the zones.
 	Zone string
+	// Machine names the host that the node runs on, for nodes that may share one. The replicas of a group are spread
+	// evenly over the machines, as far as the zones allow. It applies while all nodes that store rows have a Machine.
+	Machine string
 	// NoReplicas says that the node stores no rows and does not vote, so that its loss costs no quorum. It reads and
 	// writes through other nodes, and keeps a copy of the catalog. It needs all nodes to be newer than f29c4384.
 	NoReplicas bool

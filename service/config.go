@@ -33,6 +33,7 @@ type config struct {
 
 	port                            int
 	advertise, zone, roles, version string
+	machine                         string
 	noReplicas                      bool
 	copies, transferRate            int
 	replaceAfter, embeddedLease     time.Duration
@@ -82,6 +83,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.StringVar(&c.advertise, "advertise", "", "the `host` at which other nodes reach this one; by default the host in -node")
 	f.StringVar(&c.zone, "zone", "", "the node's failure `domain`; replicas are spread over the zones")
+	f.StringVar(&c.machine, "machine", "", "the `name` of the machine that runs this node; replicas are spread over the machines")
 	f.StringVar(&c.roles, "role", "", "comma-separated `roles` of this node, by which processes can be placed")
 	f.StringVar(&c.version, "version", "", "the `version` that this node reports; by default its VCS revision")
 

@@ -167,7 +167,7 @@ func (s *Service) startEmbedded(ctx context.Context, name string, c *config, n n
 	}
 	s.DB, err = db.Start(ctx, s.Node, db.Options{Dir: c.dataDir(), Expect: c.members(), Copies: c.copies, Zone: c.zone,
 		NoReplicas: c.noReplicas, ReplaceAfter: c.replaceAfter, SnapshotBytes: c.transferRate << 20, OnDamage: w.report,
-		Lease: c.embeddedLease})
+		Lease: c.embeddedLease, Machine: c.machine})
 	return err
 }
 

@@ -26,7 +26,7 @@
 //
 // The groups that hold most data have a home, the node that should lead them: see [Homes]. Their other replicas are on
 // the nodes that follow it on a ring. Other groups use rendezvous hashing. Either order yields to zones: no zone gets
-// another replica while one that has fewer could take it.
+// another replica while one that has fewer could take it. Where that leaves a choice, the same holds for machines.
 //
 // # Nodes that stop
 //

@@ -38,6 +38,7 @@ type Node struct {
 	ID, Store uint64
 	State     State
 	Zone      string
+	Machine   string
 	// Ends says that the node is stopping gracefully, or has. It keeps its replicas, but others vote if they can.
 	Ends bool
 	// Done says that it Ends and has saved all it had. It is kept waiting only as long as others need its vote.

@@ -29,17 +29,22 @@ func order(nodes []Node, group, home uint64) {
 	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID)) })
 }
 
-// pick appends nodes to chosen until it has n. Each is the first of those whose zone has the fewest so far.
+// pick appends nodes to chosen until it has n. Each is the first of those whose zone has the fewest so far, and among
+// these, whose machine has.
 func pick(chosen, nodes []Node, n int) []Node {
-	inZone := map[string]int{}
+	inZone, onMachine := map[string]int{}, map[string]int{}
 	for _, c := range chosen {
 		inZone[c.Zone]++
+		onMachine[c.Machine]++
 	}
 	left := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return slices.Contains(chosen, n) })
 	for len(chosen) < n && len(left) > 0 {
-		next := slices.MinFunc(left, func(a, b Node) int { return cmp.Compare(inZone[a.Zone], inZone[b.Zone]) })
+		next := slices.MinFunc(left, func(a, b Node) int {
+			return cmp.Or(cmp.Compare(inZone[a.Zone], inZone[b.Zone]), cmp.Compare(onMachine[a.Machine], onMachine[b.Machine]))
+		})
 		chosen, left = append(chosen, next), slices.DeleteFunc(left, func(n Node) bool { return n == next })
 		inZone[next.Zone]++
+		onMachine[next.Machine]++
 	}
 	return chosen
 }
