@@ -55,6 +55,10 @@ func TestNew(t *testing.T) {
 	for _, f := range []string{"deploy/kubernetes.yaml", "deploy/shop.service", "Dockerfile"} {
 		t.Run(f, func(t *testing.T) { settingsExist(t, "shop/"+f) })
 	}
+	const machine = "{ name: BANYAN_MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }"
+	if text, err := os.ReadFile("shop/deploy/kubernetes.yaml"); !bytes.Contains(text, []byte(machine)) {
+		t.Errorf("the manifest does not pass the machine's name: %v\n%s", err, text)
+	}
 	if out, err := run("store", "--postgres"); err != nil || strings.Contains(out, "rollout-policy") {
 		t.Fatal(out, err)
 	}
