@@ -104,6 +104,16 @@ func (k *candidates) tried(addr string, now time.Time, answered, refused bool) {
 	c.after = now.Add(pause)
 }
 
+// endBackoff makes the addresses that did not answer due now, and reports whether there are any.
+func (k *candidates) endBackoff(now time.Time) (found bool) {
+	for _, c := range k.of {
+		if c.fails > 0 {
+			c.after, found = now, true
+		}
+	}
+	return found
+}
+
 // only reports whether addr is the one candidate.
 func (k *candidates) only(addr string) bool { return len(k.of) == 1 && k.of[addr] != nil }
 

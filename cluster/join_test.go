@@ -80,6 +80,21 @@ func TestSilentSeeds(t *testing.T) {
 	}
 }
 
+// A connection to an unknown node ends the backoff of the seeds, as when the DNS records of new pods appear late.
+func TestConnectionEndsTheBackoffOfSeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		w.sim.Start("a@sim")
+		w.sim.Start("b@sim")
+		w.seeds = static{w.addr("b@sim")}
+		a := w.start("a@sim")
+		<-time.After(20 * time.Second) // virtual time, in which the backoff reaches its maximum
+		w.start("b@sim") // its only seed is itself
+		w.sim.Connect("a@sim", "b@sim")
+		w.await(a, time.Second, "both members", usable("a@sim", "b@sim"))
+	})
+}
+
 // A node that goes on alone says why its seeds were of no use.
 func TestLoneStartNamesTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -104,6 +104,10 @@ func (c *Cluster) linkIs(name banyan.Atom, up bool) {
 		if up {
 			c.catchUp(name)
 		}
+	} else if up && c.known.endBackoff(now) {
+		// The node may be a seed that was not in DNS yet. The database uses the connection at once, and calls fail
+		// until gossip knows the node too.
+		poke(c.nudged)
 	}
 }
 
