@@ -111,7 +111,7 @@ type (
 	podObject struct {
 		Metadata metadata
 		Spec     struct {
-			Subdomain                     string
+			NodeName, Subdomain           string
 			TerminationGracePeriodSeconds int
 			SecurityContext               struct{ RunAsUser, RunAsGroup, FSGroup int }
 			Containers                    []container

@@ -4,8 +4,10 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -62,7 +64,9 @@ func (k *kubelet) sync(object podObject) {
 	if err != nil || claim.Metadata.DeletionTimestamp != "" {
 		return // the pod stays pending
 	}
-	binding := fmt.Sprintf(`{"metadata":{"name":%q,"uid":%q},"target":{"name":"worker"}}`, meta.Name, meta.UID)
+	object.Spec.NodeName = k.schedule()
+	binding := fmt.Sprintf(`{"metadata":{"name":%q,"uid":%q},"target":{"name":%q}}`,
+		meta.Name, meta.UID, object.Spec.NodeName)
 	if _, err := k.api.do("POST", namespace+"pods/"+meta.Name+"/binding", binding); err != nil {
 		return // it was deleted meanwhile
 	}
@@ -76,6 +80,30 @@ func (k *kubelet) sync(object podObject) {
 		defer k.mu.Unlock()
 		k.records[p.fqdn()+"."] = net.ParseIP(p.ip)
 	})
+}
+
+// schedule returns a machine with the fewest pods, as the manifest's topology spread demands. Ties are broken at
+// random, so a rollout moves pods between machines.
+func (k *kubelet) schedule() string {
+	machines := []string{"worker-a", "worker-b", "worker-c"}
+	rand.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	return slices.MinFunc(machines, func(a, b string) int { return len(k.podsOn(a)) - len(k.podsOn(b)) })
+}
+
+// podsOn returns the pods of a machine that are not being deleted.
+func (k *kubelet) podsOn(machine string) (list []*pod) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, p := range k.current {
+		select {
+		case <-p.terminating:
+		default:
+			if p.Spec.NodeName == machine {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
 }
 
 func (k *kubelet) answer(w dns.ResponseWriter, query *dns.Msg) {

@@ -105,6 +105,12 @@ func (l *load) acknowledged() []write {
 	return slices.Clone(l.written)
 }
 
+// awaitWrites waits until n more writes have been acknowledged.
+func (l *load) awaitWrites(n int) {
+	goal := len(l.acknowledged()) + n
+	await("writes", func() error { return unless(len(l.acknowledged()) >= goal, "too few were acknowledged") })
+}
+
 // lost counts the writes that are not in their cart exactly once.
 func (l *load) lost(writes []write) (n int) {
 	stored, read := map[write]int{}, map[string]bool{}

@@ -84,7 +84,8 @@ func (p *pod) createSandbox() string {
 		mount --bind "$volume" data`, p.netns, p.ip, p.volume, user.FSGroup, k.firewall))
 
 	env := append(imageEnv(k.work), "PATH=/usr/local/bin")
-	fields, expansions := map[string]string{"metadata.name": name, "status.podIP": p.ip}, []string{}
+	fields := map[string]string{"metadata.name": name, "spec.nodeName": p.Spec.NodeName, "status.podIP": p.ip}
+	var expansions []string
 	for _, v := range p.Spec.Containers[0].Env {
 		value := strings.NewReplacer(expansions...).Replace(v.Value) + fields[v.ValueFrom.FieldRef.FieldPath]
 		env, expansions = append(env, v.Name+"="+value), append(expansions, "$("+v.Name+")", value)

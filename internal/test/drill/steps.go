@@ -68,11 +68,12 @@ func (o *operator) step(name string, planned bool, do func()) {
 	do()
 	took := time.Since(began).Round(time.Second)
 	<-time.After(2 * time.Second)
+	o.load.awaitWrites(1) // so that requests that hang are reported with their errors
 	r := o.load.take()
 	lost := o.load.lost(o.load.acknowledged())
 	log.Printf("%-26s %6v requests=%d failed=%d slowest=%v lost=%d", name, took, r.requests, len(r.failures),
 		r.slowest.Round(time.Millisecond), lost)
-	if lost > 0 || r.requests == 0 || planned && len(r.failures) > 0 {
+	if lost > 0 || planned && len(r.failures) > 0 {
 		log.Fatalf("%s: %s", name, strings.Join(r.failures[:min(len(r.failures), 10)], "\n"))
 	}
 	check(o.kubelet.failure())
@@ -91,6 +92,35 @@ func (o *operator) awaitMetric(pod, line string) {
 	})
 }
 
+func (o *operator) awaitOutput(command, text string) {
+	await(text, func() error {
+		out := o.run(command + " || true")
+		return unless(strings.Contains(out, text), out)
+	})
+}
+
+// loseMachine kills the two of four pods that share a machine, and checks that every group keeps a quorum.
+func (o *operator) loseMachine() {
+	machine := o.kubelet.pod("shop-3").Spec.NodeName
+	lost := o.kubelet.podsOn(machine)
+	check(unless(len(lost) == 2, "shop-3 does not share its machine with one other pod"))
+	survivor := "shop-0"
+	if o.kubelet.pod(survivor).Spec.NodeName == machine {
+		survivor = "shop-1"
+	}
+	for _, p := range lost {
+		p.hold(true)
+	}
+	o.awaitMetric(survivor, "banyan_db_nodes_absent 2")
+	o.awaitOutput("kubectl exec "+survivor+" -- banyan db status", "can take no more node failures")
+	o.awaitReady(2)
+	o.load.awaitWrites(200)
+	for _, p := range lost {
+		p.hold(false)
+	}
+	o.awaitReady(4)
+}
+
 func drill(work string) {
 	m := manual(must(os.ReadFile("docs/operations.md")))
 	api := startControlPlane(work)
@@ -104,6 +134,13 @@ func drill(work string) {
 		log.Printf("%s has logged %d INFO lines and %d others", name, lines, strings.Count(text, "\n")-lines)
 		check(unless(lines <= 5, text))
 	}
+	o.step("Grow to four nodes", true, func() {
+		o.run("kubectl scale statefulset/shop --replicas=4")
+		o.awaitReady(4)
+		o.awaitOutput("kubectl exec shop-0 -- banyan db status", "can take 1 more node failure")
+		<-time.After(10 * time.Second) // a leader that gives up its vote does so after the new pod is ready
+	})
+	o.step("Lose a machine", false, o.loseMachine)
 	o.planned("Grow to five nodes")
 	o.step("Apply the manifest again", true, func() {
 		o.run(`kubectl apply -f deploy/kubernetes.yaml
