@@ -158,7 +158,12 @@ type batchSize struct {
 	doubtful int
 }
 
-func (s *batchSize) failed(entries int) {
+func (s *batchSize) failed(entries int, took time.Duration) {
+	if took >= batchTime { // each further halving could cost as long, and deliver the same entries again
+		s.limit = 1
+		s.doubtful = 0
+		return
+	}
 	s.limit = max(entries/2, 1)
 	s.doubtful = entries
 }

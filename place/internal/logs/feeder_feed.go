@@ -190,7 +190,7 @@ func (f *Feeder) deliver(ctx context.Context) time.Duration {
 		f.pauseAll(setback)
 		return setback.After
 	case len(batch.entries) > 1:
-		f.size.failed(len(batch.entries))
+		f.size.failed(len(batch.entries), time.Since(began))
 		return f.fail(err, queue.FirstRetry)
 	case !f.setAside(&batch, setback, time.Since(began)):
 		return f.fail(err, longPause)

@@ -157,7 +157,7 @@ func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
 		return true
 	}
 	if len(batch.entries) > 1 {
-		h.size.failed(len(batch.entries))
+		h.size.failed(len(batch.entries), time.Since(began))
 		return true
 	}
 	_ = f.recordFailure(r, h, batch.entries[0], setback, time.Since(began)) // the next holder makes one more attempt
