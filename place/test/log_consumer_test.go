@@ -7,6 +7,7 @@ import (
 	"errors"
 	"flag"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -120,6 +121,34 @@ func TestErasingAFailingEntryReleasesItsKey(t *testing.T) {
 			t.Errorf("got the dead letters %+v", letters)
 		}
 	}, rooms.kind, rooms.log.Consume("sink", sink.load))
+}
+
+// A holder that stores its position before it knows all held keys would make the next one skip their entries.
+func TestHeldKeysSurviveMovesWithoutAnAttempt(t *testing.T) {
+	rooms := newChatRooms()
+	var sink pickySink
+	consumer := rooms.log.Consume("sink", func(ctx context.Context, batch []place.Logged[string]) error {
+		if slices.ContainsFunc(batch, func(e place.Logged[string]) bool { return e.Key == "z" }) && !sink.fixed.Load() {
+			return errors.New("try again")
+		}
+		return sink.load(ctx, batch)
+	})
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		ctx, operator := c.On(0), nodeOf(c, 0)
+		c.Move(rooms.kind, "a", 0)
+		rooms.say(t, c, "z", "retried")
+		rooms.say(t, c, "a", "bad")
+		c.Pass(10 * time.Second)
+		must(t, operator.PauseJobs(ctx, "consumer/sink"))
+		for node := range 3 {
+			c.Move(rooms.kind, "a", node)
+			c.Pass(10 * time.Second)
+		}
+		sink.fixed.Store(true)
+		must(t, operator.ResumeJobs(ctx, "consumer/sink"))
+		c.Pass(time.Minute)
+		sink.expect(t, "retried")
+	}, rooms.kind, consumer)
 }
 
 func TestSplitMovesTheLettersOfAConsumer(t *testing.T) {

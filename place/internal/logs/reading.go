@@ -66,7 +66,7 @@ func (b *Book) loadReadings() error {
 		}
 	}
 	for _, h := range holds {
-		if h.Listed && h.ListedIn != b.shard.Address() && h.ListedIn != (store.Address{}) { // inherit lists it here
+		if h.Listed && h.ListedIn != b.shard.Address() && h.ListedIn != (store.Address{}) { // reconcile lists it here
 			if err := b.shard.DeleteLetter(ctx, h.ListedIn, b.kind.Scheduler.Letter(h).ID); err != nil {
 				return err
 			}
@@ -78,10 +78,16 @@ func (b *Book) loadReadings() error {
 	for id, p := range positions {
 		b.readings[id] = &reading{b: b, id: id, progress: inherited(p.Progress), holds: map[string]*hold{}}
 	}
+	for _, h := range holds { // all of them before any commit, whose floor would otherwise pass those that are missing
+		if r := b.readings[store.Consumer{Log: h.Log, Name: h.Consumer}]; r != nil {
+			h.Progress = inherited(h.Progress)
+			r.holds[h.Key] = &hold{Hold: h, size: batchSize{limit: 1}}
+		}
+	}
 	for _, h := range holds {
 		id := store.Consumer{Log: h.Log, Name: h.Consumer}
 		if r := b.readings[id]; r != nil {
-			r.inherit(h, positions[id].Floor)
+			r.reconcile(r.holds[h.Key], positions[id].Floor)
 		}
 	}
 	for _, f := range b.kind.Feeders {
@@ -103,11 +109,9 @@ func inherited(p store.Progress) store.Progress {
 	return p
 }
 
-// inherit adds a stored hold. An earlier release may have advanced the floor beyond it, or discarded its letter.
-func (r *reading) inherit(stored store.Hold, floor store.Seq) {
-	h := &hold{Hold: stored, size: batchSize{limit: 1}}
-	h.Progress = inherited(h.Progress)
-	r.holds[h.Key] = h
+// reconcile corrects a stored hold. An earlier release may have advanced the floor beyond it, or discarded its letter.
+func (r *reading) reconcile(h *hold, floor store.Seq) {
+	wasListed := h.Listed
 	var rows store.ConsumerRows
 	if floor > h.Progress.After {
 		r.pass(h, floor, &rows)
@@ -117,7 +121,7 @@ func (r *reading) inherit(stored store.Hold, floor store.Seq) {
 		rows.SetHold(h.Hold)
 		rows.SetLetter(r.letter(h), true)
 	}
-	if stored.Listed {
+	if wasListed {
 		r.save(rows)
 	}
 }
