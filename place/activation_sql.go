@@ -75,7 +75,10 @@ func (w *turnWork) addStatement(r usersql.Request) error {
 			ErrStateTooLarge, maxTurnItems>>20)
 	case r.Stub != nil:
 		w.itemsSize += size
-		return r.Stub()
+		if err := r.Stub(); err != nil { // like a server, it answers after the handler has returned
+			w.refuseTurn(fmt.Errorf("place: %s: postgres.Exec: %w", a.name, err))
+		}
+		return nil
 	case a.tenure.p.store.SQL() == nil:
 		return fmt.Errorf("%w, or use postgres.Stub in a test", errNoSQL)
 	}

@@ -6,8 +6,11 @@ import (
 	"context"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"math"
+	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"sync"
@@ -20,6 +23,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 )
 
@@ -43,7 +47,10 @@ func with(sql string, args ...any) runWith {
 func (m runWith) Call(t *Till, self *banyan.Self) (int, error) {
 	args, _ := argumentLists.Load(m.Args)
 	t.Sales++
-	return t.Sales, Exec(self, m.SQL, args.([]any)...)
+	if err := Exec(self, m.SQL, args.([]any)...); err != nil {
+		return 0, errors.New("the handler has seen an error: " + strings.ReplaceAll(err.Error(), "SQL", ""))
+	}
+	return t.Sales, nil
 }
 
 func init() { banyan.RegisterCall[runWith]("%till_with") }
@@ -139,6 +146,10 @@ func TestStubRefusesWhatTheServerRefuses(t *testing.T) {
 			_, err := banyan.Call(ctx, tills.Of("a"), m, banyan.Timeout(time.Minute))
 			if e := ServerError(err); e != nil {
 				list = append(list, e.Code)
+				response := httptest.NewRecorder()
+				if service.Answer(response, nil, err); response.Code != http.StatusInternalServerError {
+					t.Errorf("%s: %v has the status %d", m.SQL, err, response.Code)
+				}
 			} else {
 				list = append(list, fmt.Sprint("refused: ", err != nil))
 			}

@@ -23,6 +23,8 @@ type RejectedError struct{ Err error }
 
 func (e *RejectedError) Error() string { return e.Err.Error() }
 
+func (e *RejectedError) Unwrap() error { return e.Err }
+
 // SQL returns the engine if the database can have tables of the user, and otherwise nil.
 func (d *DB) SQL() usersql.Engine { return hooks.SQL(d.db) }
 

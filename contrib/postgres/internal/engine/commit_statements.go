@@ -143,7 +143,6 @@ func bind(s external.Statement) statement {
 // PgBouncer's own errors name no routine.
 func causedByStatement(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
-	const protocolViolation = "08P01"
 	return ok && (e.Severity == "ERROR" || e.SeverityUnlocalized == "ERROR") && (e.Code != protocolViolation || e.Routine != "") &&
 		!slices.Contains([]string{readOnlyTransaction, diskFull}, e.Code)
 }

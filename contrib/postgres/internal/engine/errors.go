@@ -14,6 +14,7 @@ import (
 
 // SQLSTATE codes, from appendix A of PostgreSQL's manual. CockroachDB uses the same.
 const (
+	protocolViolation     = "08P01"
 	readOnlyTransaction   = "25006"
 	serializationFailure  = "40001"
 	deadlockDetected      = "40P01"

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/seam"
 	"github.com/banyan-go/banyan/internal/usersql"
 )
 
@@ -35,8 +36,12 @@ func Rejection(err error) error {
 	if !ok {
 		return err
 	}
-	return fmt.Errorf("SQL statement failed: %#.500q table=%q column=%q constraint=%q (SQLSTATE %s)",
+	err = fmt.Errorf("SQL statement failed: %#.500q table=%q column=%q constraint=%q (SQLSTATE %s)",
 		e.Message, e.TableName, e.ColumnName, e.ConstraintName, e.Code)
+	if e.Code == protocolViolation { // too few arguments, although its class is that of lost connections
+		return seam.ProgramError(err)
+	}
+	return err
 }
 
 const quotedText = `("(?:[^"\\]|\\.)*"|\x60[^\x60]*\x60)`
