@@ -89,7 +89,7 @@ func TestConnectionEndsTheBackoffOfSeeds(t *testing.T) {
 		w.seeds = static{w.addr("b@sim")}
 		a := w.start("a@sim")
 		<-time.After(20 * time.Second) // virtual time, in which the backoff reaches its maximum
-		w.start("b@sim") // its only seed is itself
+		w.start("b@sim")               // its only seed is itself
 		w.sim.Connect("a@sim", "b@sim")
 		w.await(a, time.Second, "both members", usable("a@sim", "b@sim"))
 	})

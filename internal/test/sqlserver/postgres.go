@@ -126,7 +126,9 @@ func (p *Postgres) Bouncer() (port int, err error) {
 // BouncerWithPassword is Bouncer for one user with a password. setPassword makes PgBouncer load another.
 func (p *Postgres) BouncerWithPassword(user, password string) (port int, setPassword func(string) error, err error) {
 	file := filepath.Join(p.site.Dir, "users")
-	write := func(password string) error { return os.WriteFile(file, fmt.Appendf(nil, "%q %q\n", user, password), 0o644) }
+	write := func(password string) error {
+		return os.WriteFile(file, fmt.Appendf(nil, "%q %q\n", user, password), 0o644)
+	}
 	if err := write(password); err != nil {
 		return 0, nil, err
 	}
