@@ -28,6 +28,7 @@ import (
 	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
@@ -51,13 +52,14 @@ func (m addItem) Call(c *cart, _ *banyan.Self) (int, error) {
 
 func init() { banyan.RegisterCall[addItem]("service test add") }
 
+// free reserves an address. A port that the system had chosen could go to any connection before the test listens.
 func free(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, lock, err := freeport.Reserve()
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Cleanup(func() { lock.Close() })
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 }
 
 func get(url string) (int, string) {

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -21,6 +22,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/freeport"
 	"github.com/banyan-go/banyan/internal/test/conformance"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
@@ -114,10 +116,10 @@ func (c *receiver) paths(trace string) (list []string) {
 }
 
 func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	port, lock, err := freeport.Reserve()
 	conformance.Check(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	t.Cleanup(func() { lock.Close() })
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
 }
 
 func TestOneTrace(t *testing.T) {
