@@ -40,6 +40,7 @@ func urlOfRole(port int) string {
 }
 
 func TestPasswordRotationFailsNoCall(t *testing.T) {
+	needs.Time(t)
 	for name, pooled := range map[string]bool{"direct": false, "pgbouncer": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

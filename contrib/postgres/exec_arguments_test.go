@@ -22,6 +22,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -111,6 +112,7 @@ func TestExecStoresWhatPgxStores(t *testing.T) {
 }
 
 func TestExecFollowsAChangedColumn(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := startTills(t)
 	const insert = "INSERT INTO notes (note) VALUES ($1)"

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan/contrib/postgres/internal/pgtest"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/test/conformance"
+	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
 func TestStatementsRunAtTheDefaultIsolationLevel(t *testing.T) {
@@ -103,6 +104,7 @@ func TestSerializationFailureReachesItsCaller(t *testing.T) {
 }
 
 func TestLockedTableDelaysOnlyItsTurns(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := startTills(t)
 	const locked = "INSERT INTO seats VALUES ($1)"
@@ -145,6 +147,7 @@ func TestLockedTableDelaysOnlyItsTurns(t *testing.T) {
 }
 
 func TestLockedRowFailsOnlyItsTurns(t *testing.T) {
+	needs.Time(t)
 	t.Parallel()
 	s := startTills(t)
 	const update = "UPDATE seats SET seat = seat WHERE seat = $1"
