@@ -4,6 +4,7 @@ package db
 
 import (
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
@@ -172,5 +174,15 @@ func machineLoss(t *testing.T, first, machines string) {
 		l.verify()
 		p.opts.Machine = machine
 		p.reboot(lost...)
+	}
+}
+
+func TestProfileRowFormat(t *testing.T) {
+	sample, err := os.ReadFile("testdata/profile-machine.etf")
+	noError(t, err)
+	var row profileRow
+	noError(t, etf.Unmarshal(sample, &row))
+	if want := (profileRow{RAM: 7, Zone: "east", Copies: 3, Machine: "host-1"}); row != want {
+		t.Errorf("decoded %+v, want %+v", row, want)
 	}
 }
