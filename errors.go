@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // Exit reasons. A process that ends with nil or ErrNormal, ErrShutdown or Shutdown(...) ended as it should; any other
@@ -152,8 +153,13 @@ type TermError struct {
 	Answer bool
 }
 
-// Error prints the term.
-func (e *TermError) Error() string { return plaintext.Of(fmt.Sprintf("%v", e.Term)) }
+// Error prints the term in Erlang's syntax. An atom, a binary or a charlist alone is printed as its text.
+func (e *TermError) Error() string {
+	if terms := typereg.Terms.Load(); terms != nil {
+		return plaintext.Of(terms.Text(e.Term))
+	}
+	return plaintext.Of(fmt.Sprintf("%v", e.Term))
+}
 
 // RemoteError is an error of another Go node whose type is not registered. Only its text has crossed the wire, and
 // for a reply what place.Classify says of it.

@@ -2,6 +2,8 @@
 
 package etf
 
+import "fmt"
+
 // TermOf returns the generic term that v travels as: what decoding it without a Go type would give. The result shares
 // nothing with v. Its errors are those of [Marshal].
 func TermOf(v any) (any, error) {
@@ -77,6 +79,25 @@ func genericTerm(v any) (t any, err error) { //lint:any terms
 		return err
 	})
 	return t, err
+}
+
+// errorText is Format, except that a term which is only a text has no quotes.
+func errorText(t any) string { //lint:any a term
+	p := printer{style: Strings | Unicode | AllPrintable}
+	switch t := t.(type) {
+	case []byte:
+		if text, _, ok := p.printableBytes(t); ok {
+			return text
+		}
+	case List:
+		if text, ok := p.printableList(t); ok && text != "" {
+			return text
+		}
+	case Tuple, Map, ImproperList, Bitstring:
+	default: // an atom, a number, or a Go value of this node
+		return fmt.Sprint(t)
+	}
+	return Format(t)
 }
 
 func structName(t any) string { //lint:any a term

@@ -87,6 +87,7 @@
 //	unix, unix_ms, unix_us,        a time.Time as an integer, in seconds, milliseconds, microseconds or nanoseconds
 //	  unix_ns                      since 1970
 //	s, ms, us                      a time.Duration in seconds, milliseconds, microseconds
+//	us                             a time.Time as a DateTime without the key nanosecond
 //
 // Values are truncated to the unit. Times are read in any form, but integers only with an option that says the unit.
 // Other options control the zero value (for slices and maps: of no elements):

@@ -169,7 +169,7 @@ func hintTimes(p *plan, unit time.Duration) {
 }
 
 // timeUnits is the precision of a time with each option.
-var timeUnits = map[string]time.Duration{"": time.Nanosecond, "datetime": time.Second,
+var timeUnits = map[string]time.Duration{"": time.Nanosecond, "datetime": time.Second, "us": time.Microsecond,
 	"unix": time.Second, "unix_ms": time.Millisecond, "unix_us": time.Microsecond, "unix_ns": time.Nanosecond}
 
 // hintDurations is hintTimes for a time.Duration that is counted in a unit.

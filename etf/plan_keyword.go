@@ -46,6 +46,9 @@ func (s *keywordPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	expect := 0
 	err := d.eachPair(func(key string) error {
 		i := findKey(s.fields, key, expect)
+		if i < 0 && d.strict {
+			return d.fail(d.pos, "unknown key %.80s: the keys are %s", key, keysOf(s.fields))
+		}
 		if i < 0 || seen[i] {
 			return d.Skip()
 		}

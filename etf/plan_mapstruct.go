@@ -91,7 +91,7 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			if key == structKey && s.names == 1 {
 				err = s.checkName(d)
 			} else if d.strict && !strings.HasPrefix(key, "__") { // such as Ecto's __meta__
-				err = d.fail(pos, "unknown key %.80s: the keys are %s", key, s.keys())
+				err = d.fail(pos, "unknown key %.80s: the keys are %s", key, keysOf(s.fields))
 			} else {
 				err = d.Skip()
 			}
@@ -120,8 +120,8 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	return nil
 }
 
-func (s *mapPlan) keys() (keys []Atom) {
-	for _, f := range s.fields {
+func keysOf(fields []fieldPlan) (keys []Atom) {
+	for _, f := range fields {
 		keys = append(keys, f.key)
 	}
 	return keys

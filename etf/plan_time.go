@@ -50,6 +50,8 @@ func timePlan(p *plan, as string) bool {
 		}
 	case as == "datetime":
 		write = encCalendar
+	case as == "us":
+		write = func(e *Encoder, t time.Time) error { return encDateTime(e, t.Truncate(time.Microsecond)) }
 	case as != "":
 		return false
 	}

@@ -14,6 +14,8 @@ type TermCodec struct {
 	Into func(v, into, env any) error //lint:any terms
 	// Strictly is Into, except that a key which is not a field of its struct is an error.
 	Strictly func(v, into, env any) error //lint:any terms
+	// Text prints a term for an error message.
+	Text func(t any) string //lint:any a term
 	// NeedsHints reports whether a message has hints. If typed is set, v points to it.
 	NeedsHints func(v any, typed bool) bool //lint:any any message
 }

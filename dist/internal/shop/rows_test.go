@@ -154,6 +154,9 @@ var table = []section{
 		typed("time.Time", noon, erlangNoon, "~U[2024-02-29 12:30:45.123456Z]", "in UTC; nanoseconds are stored in an additional key, `nanosecond`",
 			etf.Tuple{etf.Tuple{2024, 2, 29}, etf.Tuple{12, 30, 45}}).roughly(whole),
 		typed("time.Time", time.Time{}, "nil", "nil", "the zero Time", atom("undefined")),
+		tagged("time.Time", "us", struct {
+			F time.Time `etf:",us"`
+		}{noon}, erlangNoon, "~U[2024-02-29 12:30:45.123456Z]", "truncated to microseconds, so it has no additional key"),
 		tagged("time.Time", "datetime", struct {
 			F time.Time `etf:",datetime"`
 		}{whole}, "{{2024,2,29},{12,30,45}}", "{{2024, 2, 29}, {12, 30, 45}}", "calendar:datetime(), UTC", whole),
