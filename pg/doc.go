@@ -38,7 +38,8 @@
 //   - A member leaves when its process exits or the connection to its node closes.
 //   - Nodes that stay connected converge on the same members.
 //   - The processes of a draining node (banyan.Node.SetDraining, which package cluster calls) are in no group on any
-//     node, including Erlang nodes. They rejoin if the node returns to service.
+//     node, including Erlang nodes. They rejoin if the node returns to service. The scope of Phoenix.PubSub is an
+//     exception.
 //   - A process that joins several times must leave as many times.
 //   - Monitor returns a snapshot, and then every change in order.
 //   - Config limits the members per node. No message from a peer can crash a scope.

@@ -83,7 +83,7 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 	s.table.core = core
 	s.table.mu.Unlock()
 	self.MonitorNodes(true)
-	core.drain(n.Draining(n.Name()))
+	core.drain(n.Draining(n.Name()) && leavesInDrain(c.Scope))
 	visible := n.VisibleNodes()
 	for _, node := range n.Nodes() {
 		s.step(self, func() { core.nodeUp(node, !slices.Contains(visible, node)) })
@@ -96,6 +96,10 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 	s.startSeeking(self)
 	return s, nil
 }
+
+// leavesInDrain is false for the scope of Phoenix.PubSub. Its members take no work: they receive broadcasts for
+// subscribers that stay until the node stops.
+func leavesInDrain(scope Scope) bool { return scope != "Elixir.Phoenix.PubSub" }
 
 // unanswered returns the hidden Erlang nodes on which no scope is known.
 func (s *server) unanswered(self *banyan.Self) (nodes []banyan.Atom) {
@@ -209,7 +213,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	case banyan.NodeDown:
 		s.step(self, func() { s.core.nodeDown(m.Node) })
 	case banyan.NodeDraining: // what other nodes' scopes say of themselves is enough
-		if m.Node == self.Node().Name() {
+		if m.Node == self.Node().Name() && leavesInDrain(s.scope) {
 			s.step(self, func() { s.core.drain(m.On) })
 		}
 	case banyan.Down:
