@@ -88,11 +88,11 @@ func askedResult[R any](c *call, failure error) (r R, err error) {
 type typedSend func(ctx context.Context, to, m any, once string) (reply any, err error) //lint:any of the message's types
 
 // Typed converts a term to the call or cast that is registered for it with a type of state.
-func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (turn.Send, error) { //lint:any a term
+func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (typed turn.Typed, _ error) { //lint:any a term
 	terms := typereg.Terms.Load()
 	t, err := terms.Generic(message)
 	if err != nil {
-		return nil, err
+		return typed, err
 	}
 	mt := (&Target{state}).lookupTerm(isCall, t)
 	if mt == nil {
@@ -100,17 +100,22 @@ func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any)
 		if s := terms.StructName(t); s != "" {
 			name = "%" + s
 		} else if _, isTuple := t.(term.Tuple); !isTuple && reflect.TypeOf(t) != reflect.TypeFor[Atom]() {
-			return nil, errors.New("a message is a struct, a tuple or an atom: in Elixir, use Banyan.message/2")
+			return typed, errors.New("a message is a struct, a tuple or an atom: in Elixir, use Banyan.message/2")
 		}
 		if isCall {
 			register = "RegisterCall"
 		}
-		return nil, fmt.Errorf("%v has no message %s: check its name and form against banyan.%s", state, name, register)
+		return typed, fmt.Errorf("%v has no message %s: check its name and form against banyan.%s", state, name, register)
 	}
 	m := mt.New()
 	if err := terms.Strictly(t, m, node); err != nil {
-		return nil, err
+		return typed, err
 	}
 	send := mt.r.wire.Load().send
-	return func(ctx context.Context, to any, once string) (any, error) { return send(ctx, to, m, once) }, nil //lint:any likewise
+	typed.Send = func(ctx context.Context, to any, once string) (any, error) { return send(ctx, to, m, once) } //lint:any likewise
+	typed.Repeatable = func() bool {
+		reads, ok := m.(readOnlyMessage)
+		return idempotent(m) || ok && reads.ReadOnly()
+	}
+	return typed, nil
 }

@@ -17,14 +17,20 @@ type internals struct{}
 
 type grant = friend.Grant[internals]
 
-// TargetOf describes a declaration that takes messages.
-func (internals) TargetOf(placed Placed) (placehook.Target, bool) {
-	d := placed.placed()
-	k, keyed := placed.(interface{ kind() *entityKind })
-	if keyed {
-		d = k.kind().d
+// Targets describes the program's declarations that take messages, by their names.
+func (internals) Targets(placed []Placed) map[string]placehook.Target {
+	targets := map[string]placehook.Target{}
+	for _, x := range unbundled(placed) {
+		d := x.placed()
+		k, keyed := x.(interface{ kind() *entityKind })
+		if keyed {
+			d = k.kind().d
+		}
+		if d.dest != nil && d.name != runKind {
+			targets[d.name] = placehook.Target{Name: d.name, Keyed: keyed, State: d.state, Dest: d.dest}
+		}
 	}
-	return placehook.Target{Name: d.name, Keyed: keyed, State: d.state, Dest: d.dest}, d.dest != nil
+	return targets
 }
 
 // CommitsOf reports whether a node can save states.

@@ -36,22 +36,30 @@ import (
 // States are read as by [Kind.Peek], but all watchers on a node get the same value, so it must not be modified.
 func (k *Kind[S]) Watch(ctx context.Context, key string) iter.Seq2[S, error] {
 	return func(yield func(S, error) bool) {
-		var state S
-		r, err := k.reader(ctx)
-		if err == nil {
-			err = checkKey(k.d.name, key)
-		}
-		if err == nil {
-			err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, &stateSource{r: r, key: key}, func(v *version) bool {
-				state, _ = v.state.(S)
-				return yield(state, nil)
-			})
-		}
+		err := k.watch(ctx, key, func(v *version) bool {
+			state, _ := v.state.(S)
+			return yield(state, nil)
+		})
 		if err != nil {
 			var none S
-			yield(none, fmt.Errorf("place: watch %s: %w", k.entityName(key), err))
+			yield(none, err)
 		}
 	}
+}
+
+// watch calls yield with each version of a key's state, until that returns false.
+func (k *entityKind) watch(ctx context.Context, key string, yield func(*version) bool) error {
+	r, err := k.reader(ctx)
+	if err == nil {
+		err = checkKey(k.d.name, key)
+	}
+	if err == nil {
+		err = r.subscriptions().watch(ctx, r, watchedID{d: k.d, key: key}, &stateSource{r: r, key: key}, yield)
+	}
+	if err != nil {
+		return fmt.Errorf("place: watch %s: %w", k.entityName(key), err)
+	}
+	return nil
 }
 
 const (
@@ -124,13 +132,14 @@ func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error)
 	if stored.Exists {
 		decoded, err = s.r.decode(ctx, stored)
 	}
-	return &version{state: decoded.value}, false, err
+	return &version{state: decoded.value, digest: sync.OnceValue(stored.digest)}, false, err
 }
 
 // version is a published state, or the error that ends the subscription.
 type version struct {
-	state any //lint:any of the declaration's type, or a *logs.Window; nil if nothing is stored
-	err   error
+	state  any           //lint:any of the declaration's type, or a *logs.Window; nil if nothing is stored
+	digest func() string // of the stored state; nil for a log
+	err    error
 }
 
 // watcher waits on one channel of its own, and takes no lock. That keeps waking thousands of them cheap.

@@ -62,6 +62,13 @@ func (s *Server) run(req Request) outcome {
 	}
 	defer s.running.Add(-1)
 	f, ok := s.find(req.key())
+	if s.gate != nil && !f.ungated {
+		leave, reason := s.gate(ok)
+		if reason != nil {
+			return outcome{class: ClassError, value: reason, stack: etf.List{}}
+		}
+		defer leave()
+	}
 	if !ok {
 		return undefined(req.key(), req.Args)
 	}

@@ -17,11 +17,12 @@ import (
 // Function is a Go function under an Erlang name: Module:Function/Arity. Make one with Func0 to Func5 or Raw and register
 // it with a Server.
 type Function struct {
-	key    key
-	in     []reflect.Type // nil for Raw
-	out    reflect.Type
-	invoke func(c *call) (any, error)
-	pace   *banyan.Pace // set by Register
+	key     key
+	in      []reflect.Type // nil for Raw
+	out     reflect.Type
+	invoke  func(c *call) (any, error)
+	ungated bool         // see internals.SetGate
+	pace    *banyan.Pace // set by Register
 }
 
 type key struct {

@@ -29,6 +29,21 @@ func (internals) KeepRunning(s *Server, n *banyan.Node) error {
 	return err
 }
 
+// gate decides about a call. It returns a reason, which the caller gets as an error, or else a function to call
+// afterwards.
+type gate = func(registered bool) (leave func(), reason any) //lint:any a term
+
+// SetGate passes all calls through g, except those of the functions that are registered now. Call it before s starts.
+func (internals) SetGate(s *Server, g gate) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gate = g
+	for k, f := range s.functions {
+		f.ungated = true
+		s.functions[k] = f
+	}
+}
+
 // stopRestarting undoes KeepRunning, and waits for a restart in progress.
 func (s *Server) stopRestarting() {
 	s.mu.RLock()

@@ -42,6 +42,8 @@ type Server struct {
 	node      *banyan.Node
 	pid       banyan.PID
 
+	gate gate // nil for none; set before the server starts
+
 	stopRestarts func() // nil unless internals.KeepRunning has started the server; guarded by mu
 }
 

@@ -53,7 +53,7 @@ func (c *config) checkErlang() error {
 	return errors.Join(errs...)
 }
 
-// startErlang starts what Erlang nodes expect of a peer. All of it stops with the node.
+// startErlang starts what Erlang nodes expect of a peer. All of it stops with the node. The gateway is running.
 func (s *Service) startErlang(c *config) error {
 	s.RPC = rpc.New()
 	if c.erlang == erlangVisible {
@@ -65,5 +65,6 @@ func (s *Service) startErlang(c *config) error {
 	if err := errors.Join(rpc.RegisterErlang(s.RPC), erltools.Register(s.RPC)); err != nil {
 		return err
 	}
+	friend.Of[rpc.Server]().SetGate(s.RPC, s.gateway.Load().admitFunction)
 	return friend.Of[rpc.Server]().KeepRunning(s.RPC, s.Node)
 }

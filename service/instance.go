@@ -36,7 +36,7 @@ func (in *instance) startProcesses(ctx context.Context) (err error) {
 	s := in.s
 	setDependency(s.Node, s.DB)
 	s.Cluster.OnDrain(func(ctx context.Context) error { // it is registered first, so it runs last
-		s.streams.drain(ctx)
+		s.finishRequests(ctx)
 		return nil
 	})
 	for _, step := range in.parts.setups {
@@ -102,6 +102,12 @@ func (p *parts) newTestInstance(s *Service, placed []place.Placed) servicehook.I
 }
 
 func (in testInstance) Start(ctx context.Context) error {
+	if len(in.parts.exposed) > 0 {
+		if err := in.s.startGateway(in.parts.placed, in.parts.exposed); err != nil {
+			return err
+		}
+		in.s.gateway.Load().awaitClients(ctx)
+	}
 	if err := in.startProcesses(ctx); err != nil {
 		return err
 	}

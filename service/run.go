@@ -87,7 +87,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	if c.servesErlang() {
-		if err := errors.Join(s.startErlang(c), s.startGateway(p.placed)); err != nil {
+		if err := errors.Join(s.startGateway(p.placed, p.exposed), s.startErlang(c)); err != nil {
 			return fmt.Errorf("-erlang: %w", err)
 		}
 	}
@@ -110,6 +110,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 			return s.brokenOff(ctx, err)
 		}
 	}
+	s.gateway.Load().awaitClients(ctx)
 	s.waitsFor("its processes to start", p.systemd)
 	in := p.newInstance(s)
 	defer end(in.stop)
@@ -153,7 +154,10 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	case err := <-failed:
 		return err
 	}
-	_ = stopHTTP() // before placed processes stop; the deferred call returns its error
+	var requests sync.WaitGroup // finish before placed processes stop
+	requests.Go(func() { s.gateway.Load().stop(c.stopTimeout) })
+	_ = stopHTTP() // the deferred call returns its error
+	requests.Wait()
 	return nil
 }
 
@@ -267,6 +271,7 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 func (s *Service) beginShutdown() {
 	close(s.ending)
 	s.streams.stop()
+	s.gateway.Load().stopAccepting()
 }
 
 func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan os.Signal) {
@@ -285,13 +290,19 @@ func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan o
 		}
 	}()
 	if s.alone() {
-		s.streams.drain(ctx)
+		s.finishRequests(ctx)
 		return
 	}
 	logqueue.Of(s.Node).Info("draining", "grace", grace)
 	if err := s.Cluster.Drain(ctx); err != nil {
 		logqueue.Of(s.Node).Error("drained in part", "error", err)
 	}
+}
+
+// finishRequests is the last step of a drain.
+func (s *Service) finishRequests(ctx context.Context) {
+	s.streams.drain(ctx)
+	s.gateway.Load().finish(ctx)
 }
 
 // alone reports whether no other node could take over this one's work.

@@ -17,6 +17,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
@@ -46,6 +47,7 @@ type Service struct {
 	routes    http.Handler           // of HTTP; set before ready
 	ending    chan struct{}          // closed when the service is asked to stop
 	streams   streams
+	gateway   atomic.Pointer[gateway] // nil without -erlang
 }
 
 // Option is what Main takes besides placed processes.
@@ -64,6 +66,9 @@ type parts struct {
 	nodes   []banyan.Atom
 	node    []banyan.Option
 	signals []os.Signal
+
+	exposing []any //lint:any the arguments of Expose
+	exposed  map[exposed.ID]exposed.Operation
 
 	middleware func(*Service, http.Handler) http.Handler // of otel.Tracing, or nil
 	driver     *external.Driver                          // of postgres.Backend, or nil
@@ -196,5 +201,5 @@ func (p *parts) add(list []any) error { //lint:any place.Placed or Option
 			return fmt.Errorf("invalid argument of type %T: want a placed process or an Option", x)
 		}
 	}
-	return nil
+	return p.expose()
 }

@@ -102,7 +102,7 @@ func TestGatewayClassifiesTemporaryErrors(t *testing.T) {
 		io.ErrUnexpectedEOF:                                               classUnknown,
 		sql.ErrNoRows:                                                     classInternal,
 	} {
-		if got := etf.Format(gatewayResult(nil, err)); !strings.HasPrefix(got, "{error,{banyan,"+string(want)) {
+		if got := etf.Format((&gatewayRequest{verb: verbCall, isTuple: true}).result(nil, err)); !strings.HasPrefix(got, "{error,{banyan,"+string(want)) {
 			t.Errorf("%v: got %s, want %s", err, got, want)
 		}
 	}

@@ -77,6 +77,8 @@ func jobName(workflow string) string { return "workflow/" + workflow }
 
 // Option changes a workflow.
 type Option struct {
+	//lint:ignore U1000 friend.Of uses it
+	grant
 	keep time.Duration
 	jobs []place.Option
 }

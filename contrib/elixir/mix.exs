@@ -3,6 +3,8 @@ defmodule Banyan.MixProject do
   use Mix.Project
 
   def project do
-    [app: :banyan, version: "0.1.0", elixir: "~> 1.14", description: "Calls Banyan entities and singletons by key"]
+    [app: :banyan, version: "0.2.0", elixir: "~> 1.14", description: "A client of Banyan services"]
   end
+
+  def application, do: [extra_applications: [:logger]]
 end

@@ -21,7 +21,7 @@
 //	06-clients-and-fakes   test a client without its server
 //	07-state-machines      state machines
 //	08-rpc                 remote functions, also for Erlang
-//	09-elixir              Go and Elixir call each other
+//	09-elixir              a service for an Elixir application
 //	10-cluster             nodes that find each other, and leave
 //	11-bank                transactions that survive the loss of a node
 //	12-fleet               a process for every key

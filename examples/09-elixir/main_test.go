@@ -4,76 +4,114 @@ package main
 
 import (
 	"context"
-	"os/exec"
-	"strconv"
+	"fmt"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/test/erltest"
+	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/threenodes"
 )
 
-// What the chapter prints, with a real Elixir node.
-const want = `== Elixir calls Go
-Node.connect -> true
-take 2 tea -> 8
-what is left -> %{"cake" => 4, "tea" => 8}
-an order -> %Shop.Receipt{item: "tea", cents: 750, due: ~U[2024-03-01 12:30:00Z], status: :open}
-find -> ["tea"]
-take 99 tea -> {:error, :sold_out}
-take two tea -> {:error, {:"banyan.not_understood", "message not understood: etf: main.Take.Count: want integer, got atom two"}}
-what is this -> {:error, :"banyan.undelivered.not_understood"}
-count slowly -> :timeout
-drop -> {:panic, "oops, the tea"}
-monitor -> {:DOWN, "oops, the tea"}
-back again, with -> %{"cake" => 1, "tea" => 10}
-:erpc.call -> 500
-:rpc.call of another -> {:badrpc, {:EXIT, {:undef, [{:os, :cmd, ["id"], []}]}}}
-:erpc.multicall -> [ok: :"go@127.0.0.1", ok: :"till@127.0.0.1"]
-the till is open
-== Go calls Elixir
-pay: {Item:tea Cents:750 Due:<nil> Status:paid}
-total: {Cents:750}
-rate of the euro: {Cents:100}
-rate of the thaler: error: no_such_currency
-report: {Total:750 Currency:eur Tips:map[Joe:50]}
-a reply of another type: error: the reply cannot be decoded: etf: []string: want list, got a tuple of 2
-think: timed out: true
-ring: the same reference came back: true
-String.upcase: GRÜSSE <nil>
-String.to_integer: rpc call till@127.0.0.1 (Elixir.String:to_integer/1): error: badarg in erlang:binary_to_integer/1
-the till has closed: closing_time true
-nobody is there any more: true
-the Go node has gone
-`
+func TestMain(m *testing.M) {
+	if os.Getenv("SHOP_NODE") != "" {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+func startShop(t *testing.T, nodes int) *harness.Cluster {
+	needs.Elixir(t)
+	c, err := harness.New(t).NewCluster(harness.Self().WithEnv("SHOP_NODE=1", "BANYAN_ERLANG=hidden"), nodes, threenodes.Cookie)
+	harness.Check(t, err)
+	c.AdminOnly = true
+	harness.Check(t, c.Up(t.Context()))
+	return c
+}
+
+// elixir runs a script on a node that knows only the first node of the shop.
+func elixir(t *testing.T, c *harness.Cluster, name, script string) harness.Command {
+	home := t.TempDir()
+	cmd := harness.Cmd(needs.Elixir(t), "--name", name+"@127.0.0.1", "--cookie", threenodes.Cookie,
+		"--erl", "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}", script, c.Nodes[0].Name)
+	return cmd.WithEnv("HOME="+home, "MIX_INSTALL_DIR="+home, "MIX_QUIET=1", "LC_ALL=C.UTF-8", fmt.Sprint("ERL_EPMD_PORT=", c.EPMDPort))
+}
 
 func TestTour(t *testing.T) {
-	needs.Elixir(t)
-	port := erltest.FreePort(t)
-	// The Go node is the port mapper here; the Elixir node could start one of its own only if that had gone.
-	t.Cleanup(func() { _ = exec.Command("epmd", "-port", strconv.Itoa(port), "-kill").Run() })
-	n, err := start(port)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Stop(context.Background())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	var out strings.Builder
-	if err := tour(ctx, &out, n, port); err != nil {
-		t.Error(err)
-	}
-	if out.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
+	const want = `add: {:ok, 2}
+the same click again: {:ok, 2}
+add none: {:refused, :invalid_count}
+watched: %{"tea" => 2}
+followed: "tea"
+the largest cart: 2
+mailed: "Welcome"
+checkout: {:ok, 700}
+mailed: "Thank you"`
+	if got := harness.Run(t, elixir(t, startShop(t, 1), "web", "web/tour.exs")); strings.TrimSpace(got) != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
-// Without Elixir the chapter says what is missing.
-func TestWithoutElixir(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
-	_, _, err := startElixir(t.Context(), t.TempDir(), 0)
-	if err == nil || !strings.Contains(err.Error(), "https://elixir-lang.org/install.html") {
-		t.Error(err)
+// webTier is the Elixir nodes that run testdata/load.exs.
+type webTier struct {
+	t     *testing.T
+	nodes []*harness.Process
+	jobs  map[string]map[string]bool // the subjects of mails, by "enqueued" and "ran"
+}
+
+// do runs a command on all nodes.
+func (w *webTier) do(command string) {
+	for _, n := range w.nodes {
+		harness.Check(w.t, n.Send(command))
+		for line := ""; line != "done"; {
+			var err error
+			line, err = n.Line(harness.Timeout)
+			harness.Check(w.t, err)
+			event, subjects, _ := strings.Cut(line, ": ")
+			if w.jobs[event] == nil {
+				continue
+			}
+			for subject := range strings.SplitSeq(subjects, ",") {
+				w.jobs[event][subject] = true
+			}
+		}
 	}
+}
+
+func TestDeployAndPause(t *testing.T) {
+	needs.Time(t)
+	c := startShop(t, 3)
+	web := &webTier{t: t, jobs: map[string]map[string]bool{"enqueued": {}, "ran": {}}}
+	for _, name := range []string{"web1", "web2"} {
+		web.nodes = append(web.nodes, harness.Start(t, elixir(t, c, name, "testdata/load.exs")))
+	}
+
+	web.do("plain")
+	for _, n := range c.Nodes {
+		<-time.After(time.Second) // the load reaches the node that has just started
+		harness.Check(t, n.Stop(syscall.SIGTERM, harness.Timeout))
+		harness.Check(t, c.Up(t.Context()))
+	}
+	web.do("stop")
+	deployed := len(web.jobs["enqueued"])
+
+	web.do("once")
+	<-time.After(time.Second)
+	c.Nodes[0].Signal(syscall.SIGSTOP)
+	<-time.After(15 * time.Second) // longer than the timeout of a request
+	c.Nodes[0].Signal(syscall.SIGCONT)
+	harness.Check(t, c.Ready(t.Context()))
+	web.do("stop")
+
+	harness.Check(t, c.Await(t.Context(), "all jobs", func(context.Context) error {
+		web.do("mails")
+		if ran, all := len(web.jobs["ran"]), len(web.jobs["enqueued"]); ran != all {
+			return fmt.Errorf("%d of %d have run", ran, all)
+		}
+		return nil
+	}))
+	t.Logf("%d calls and as many jobs in the deploy, and %d in the pause", deployed, len(web.jobs["enqueued"])-deployed)
 }

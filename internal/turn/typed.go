@@ -6,5 +6,10 @@ import (
 	"context"
 )
 
-// Send sends one message to a banyan.Dest of its server, with an idempotency key or "".
-type Send func(ctx context.Context, to any, once string) (reply any, err error) //lint:any of the message's types
+// Typed is a registered message that was given as a term.
+type Typed struct {
+	// Send sends it to a banyan.Dest of its server, with an idempotency key or "".
+	Send func(ctx context.Context, to any, once string) (reply any, err error) //lint:any of the message's types
+	// Repeatable reports whether it says that it is read-only or idempotent.
+	Repeatable func() bool
+}

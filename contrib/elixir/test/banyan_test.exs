@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 defmodule BanyanTest do
   use ExUnit.Case
+  import Cluster
 
   defmodule Reset do
     defstruct [:tags, :notes, to: 0]
   end
 
-  defp nodes, do: "BANYAN_TEST_NODES" |> System.fetch_env!() |> String.split(",") |> Enum.map(&String.to_atom/1)
   defp add(n), do: Banyan.message(:add, by: n)
   defp count(key), do: Banyan.call(nodes(), {"counter", key}, :count)
 
@@ -44,13 +44,38 @@ defmodule BanyanTest do
     assert {:error, {:banyan, :unknown, _}} = Banyan.call(nodes(), {"counter", "conflict"}, add(409))
   end
 
+  # The gateway of a released node refuses everything but calls and casts.
+  defp released_gateway(answers) do
+    receive do
+      {:"$gen_call", from, {:call, "totals", nil, :count, %{once: "a"}}} ->
+        GenServer.reply(from, hd(answers))
+        released_gateway(tl(answers))
+
+      {:"$gen_call", from, _} ->
+        GenServer.reply(from, {:error, {:banyan, :invalid, "want {call, Name, Key, Message}"}})
+        released_gateway(answers)
+    end
+  end
+
   test "an unknown outcome is remembered, and an overloaded node is tried again" do
-    answers = [{:error, :"banyan.node_busy"}, {:error, {:banyan, :unknown, "cut"}}, {:error, {:banyan, :invalid, "older"}}]
-    args = Enum.map(~w"-setcookie #{Node.get_cookie()} -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}", &to_charlist/1)
+    answers = [
+      {:error, :"banyan.node_busy"},
+      {:error, {:banyan, :unknown, "cut"}},
+      {:error, {:banyan, :invalid, "older"}}
+    ]
+
+    args =
+      Enum.map(
+        ~w"-setcookie #{Node.get_cookie()} -start_epmd false -kernel inet_dist_use_interface {127,0,0,1}",
+        &to_charlist/1
+      )
+
     {:ok, _, peer} = :peer.start_link(%{name: :gateway, host: ~c"127.0.0.1", args: args})
-    serve = fn -> for answer <- answers, do: receive(do: ({:"$gen_call", from, _} -> GenServer.reply(from, answer))) end
-    server = spawn_link(serve)
-    {:ok, tokens, _} = :erl_scan.string(~c"register(banyan_gateway, self()), (fun L() -> receive M -> S ! M, L() end end)().")
+    server = spawn_link(fn -> released_gateway(answers) end)
+
+    {:ok, tokens, _} =
+      :erl_scan.string(~c"register(banyan_gateway, self()), (fun L() -> receive M -> S ! M, L() end end)().")
+
     {:ok, relay} = :erl_parse.parse_exprs(tokens)
     Node.spawn(peer, :erl_eval, :exprs, [relay, [S: server]])
     assert {:error, {:banyan, :unknown, "older"}} = Banyan.call(peer, "totals", :count, once: "a")
@@ -92,29 +117,33 @@ defmodule BanyanTest do
     assert use_keys.(21..220) - before < 20
   end
 
-  @tag :kills
+  @tag :faults
   test "nothing is lost or doubled while nodes are killed" do
-    done = System.fetch_env!("BANYAN_TEST_DONE")
-    IO.puts("incrementing")
+    done = :atomics.new(1, [])
 
-    counts =
-      1..8
-      |> Enum.map(fn client ->
+    clients =
+      for client <- 1..8 do
         Task.async(fn ->
           Stream.iterate(0, &(&1 + 1))
-          |> Stream.take_while(fn _ -> not File.exists?(done) end)
+          |> Stream.take_while(fn _ -> :atomics.get(done, 1) == 0 end)
           |> Enum.map(fn i ->
             key = "kill#{rem(i + client, 20)}"
             {:ok, _} = Banyan.call(nodes(), {"counter", key}, add(1), once: "#{client}/#{i}", timeout: 60_000)
             key
           end)
         end)
-      end)
-      |> Enum.flat_map(&Task.await(&1, :infinity))
-      |> Enum.frequencies()
+      end
 
+    for node <- nodes() do
+      Process.sleep(500)
+      command(:kill, node)
+      Process.sleep(3000)
+      command(:start, node)
+    end
+
+    :atomics.put(done, 1, 1)
+    counts = clients |> Enum.flat_map(&Task.await(&1, :infinity)) |> Enum.frequencies()
     assert map_size(counts) == 20
     for {key, n} <- counts, do: assert(count(key) == {:ok, n})
-    IO.puts("#{Enum.sum(Map.values(counts))} increments")
   end
 end

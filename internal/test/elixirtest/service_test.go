@@ -5,6 +5,7 @@ package elixirtest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"testing"
@@ -35,13 +36,18 @@ type (
 	}
 )
 
-var errNegative = errors.New("negative")
+var (
+	errNegative = errors.New("negative")
+	errSoldOut  = service.Error("sold_out", http.StatusConflict, "sold out")
+)
 
 func (m add) Call(c *counter, self *banyan.Self) (counter, error) {
 	c.Total, c.Last = c.Total+m.By, change{m.By, place.Key(self)}
 	switch {
 	case m.By < 0:
 		return *c, errNegative
+	case m.By == 7:
+		return *c, fmt.Errorf("adding 7: %w", errSoldOut)
 	case m.By == 13:
 		return *c, errors.New("13 is unlucky")
 	case m.By == 409:
@@ -72,6 +78,7 @@ func parts() []any { //lint:any the arguments of service.Main
 	}
 	return []any{place.Entities("counter", newCounter, place.Transactional(), place.Shards(12)), //lint:any likewise
 		place.Singleton("totals", newCounter, place.Transactional()), service.Start(createTable),
+		service.Start(registerFunctions), exposedParts,
 		service.HTTP(func(*service.Service) http.Handler { return http.NewServeMux() })}
 }
 

@@ -28,6 +28,7 @@ type Cluster struct {
 	EPMDPort   int
 	CookieFile string
 	Client     *http.Client
+	AdminOnly  bool // the program has no routes, so Node.Addr is its -admin address
 }
 
 // Node is a member of a cluster. Its name, address and data survive a restart.
@@ -84,7 +85,11 @@ func (c *Cluster) Ready(ctx context.Context) error {
 func (n *Node) Start(command Command) (err error) {
 	c := n.cluster
 	command.Name, command.Unset = n.Name, append([]string{"BANYAN_"}, command.Unset...)
-	command.Args = append(slices.Clone(command.Args), "-node", n.Name, "-http", n.Addr)
+	listen := "-http"
+	if c.AdminOnly {
+		listen = "-admin"
+	}
+	command.Args = append(slices.Clone(command.Args), "-node", n.Name, listen, n.Addr)
 	command = command.WithEnv("BANYAN_EPMD_PORT="+strconv.Itoa(c.EPMDPort), "BANYAN_COOKIE_FILE="+c.CookieFile,
 		"BANYAN_MEET="+filepath.Join(c.Dir, "meet"), "BANYAN_DATA="+filepath.Join(c.Dir, "data"))
 	var seeds []string

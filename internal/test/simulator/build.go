@@ -215,7 +215,11 @@ func declareJournal[F fields[F]](w *world, b *build, dropped string) []place.Opt
 	}
 	b.accounts.follow = func(ctx context.Context, key, cursor string) iter.Seq2[entry, error] {
 		return func(yield func(entry, error) bool) {
-			for e, err := range log.Follow(ctx, key, cursor) {
+			entries := log.Follow(ctx, key, cursor)
+			if isPolled(key, cursor) {
+				entries = pollLog(ctx, log, key, cursor)
+			}
+			for e, err := range entries {
 				if !yield(entryOf(e), err) {
 					return
 				}

@@ -175,7 +175,11 @@ func (p typedProcess[S, E]) peek(ctx context.Context, key string) (view, error) 
 
 func (p typedProcess[S, E]) watch(ctx context.Context, key string) iter.Seq2[view, error] {
 	return func(yield func(view, error) bool) {
-		for s, err := range p.kind.Watch(ctx, key) {
+		states := p.kind.Watch(ctx, key)
+		if isPolled(key, "") {
+			states = pollState(ctx, p.kind, key)
+		}
+		for s, err := range states {
 			var v view
 			var absent S
 			if state(s) != state(absent) {

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 #
 # What an Elixir node does with a Go node. The Go program of this chapter starts it; by hand it is, beside
-# `go run ./examples/09-elixir -serve`:
+# `go run ./examples/09-elixir/genserver -serve`:
 #
 #     elixir --name till@127.0.0.1 --cookie elixir-example -r shop.ex tour.exs go@127.0.0.1
 

@@ -1,0 +1,207 @@
+# SPDX-License-Identifier: Apache-2.0
+defmodule Banyan.Nodes do
+  @moduledoc false
+  # Keeps the connections to the nodes of a service, and knows which of them answer.
+  #
+  # Each node has a prober process, which connects and sends heartbeats. Both can block, so a node is silent if its last
+  # answer is old, whatever its prober is doing. Requests read the table, and never call this process.
+
+  use GenServer
+
+  @heartbeat 500
+  @silence 2_000
+  @max_reconnect 1_000
+  # How long a node is probed after it was last named by another node, or by a call of `Banyan`.
+  @memory 60_000
+  @shared_memory 600_000
+
+  @typedoc "The nodes that a request may use: all in the table, or only some."
+  @type view :: {client :: atom, [node] | :all}
+
+  # A row of the table is {node, status, protocol, heard_at}. Its status is the one that the node has
+  # reported, :connecting, or {:down, text}. The table has the name of the client.
+  # Protocol 1 is that of nodes which take only calls and casts.
+
+  def validate!(nodes) do
+    nodes = List.wrap(nodes)
+    if nodes == [], do: raise(ArgumentError, "no Banyan nodes were given")
+    unless Enum.all?(nodes, &is_atom/1), do: raise(ArgumentError, "node names must be atoms, got: #{inspect(nodes)}")
+    nodes
+  end
+
+  def start_link(config), do: GenServer.start_link(__MODULE__, config, name: Module.concat(config.name, __MODULE__))
+
+  @doc "Returns a view of some nodes in the table that all calls of `Banyan` share."
+  def shared(nodes) do
+    rows = list({Banyan, nodes})
+
+    cond do
+      length(rows) < length(nodes) ->
+        GenServer.start(__MODULE__, %{name: Banyan, nodes: [], workers: [], discovers: false}, name: __MODULE__)
+        GenServer.call(__MODULE__, {:named, nodes}, :infinity)
+
+      # Only a node that is down is ever forgotten.
+      Enum.any?(rows, &match?({_, {:down, _}, _}, &1)) ->
+        GenServer.cast(__MODULE__, {:named, nodes})
+
+      true ->
+        :ok
+    end
+
+    {Banyan, nodes}
+  end
+
+  @doc "Returns `{node, status, protocol}` for the nodes of a view. It is empty while the client restarts."
+  def list({table, nodes}) do
+    rows = if nodes == :all, do: :ets.tab2list(table), else: Enum.flat_map(nodes, &:ets.lookup(table, &1))
+    for {node, _, protocol, _} = row <- rows, do: {node, status(row), protocol}
+  rescue
+    ArgumentError -> []
+  end
+
+  defp status({_, status, _, heard_at}) do
+    if status in [:up, :draining, :stopping] and now() - heard_at > @silence, do: :silent, else: status
+  end
+
+  @doc "Waits until every node that is known has been tried."
+  def await(client, timeout), do: await_until(client, now() + timeout)
+
+  defp await_until(table, deadline) do
+    if now() < deadline and Enum.any?(list({table, :all}), &(elem(&1, 1) == :connecting)) do
+      Process.sleep(10)
+      await_until(table, deadline)
+    end
+  end
+
+  @impl true
+  def init(config) do
+    # The shared process must outlive the application whose call has started it.
+    unless config.discovers, do: Process.group_leader(self(), Process.whereis(:init))
+    Process.flag(:trap_exit, true)
+    table = :ets.new(config.name, [:named_table, read_concurrency: true])
+    Process.send_after(self(), :sweep, @heartbeat)
+    state = %{config: config, table: table, probers: %{}, named_at: %{}, reported: %{}}
+    {:ok, named(state, config.nodes)}
+  end
+
+  @impl true
+  def handle_call({:named, nodes}, _from, state), do: {:reply, :ok, named(state, nodes)}
+
+  @impl true
+  def handle_cast({:named, nodes}, state), do: {:noreply, named(state, nodes)}
+
+  @impl true
+  def handle_info({:probed, node, status, protocol, peers}, state) when is_map_key(state.probers, node) do
+    # The peers come first, so that await/2 sees them.
+    state = if state.config.discovers, do: named(state, peers), else: state
+    :ets.insert(state.table, {node, status, protocol, now()})
+    {:noreply, report(state, node)}
+  end
+
+  def handle_info({:banyan_gateway, node, :stopping}, state) do
+    :ets.update_element(state.table, node, {2, :stopping})
+    {:noreply, state}
+  end
+
+  def handle_info(:sweep, state) do
+    Process.send_after(self(), :sweep, @heartbeat)
+    nodes = Map.keys(state.probers)
+    state = Enum.reduce(nodes, state, &report(&2, &1))
+    {:noreply, nodes |> Enum.filter(&forgotten?(state, &1)) |> Enum.reduce(state, &forget(&2, &1))}
+  end
+
+  def handle_info({:EXIT, pid, reason}, state) do
+    if pid in Map.values(state.probers), do: {:stop, reason, state}, else: {:noreply, state}
+  end
+
+  def handle_info(_other, state), do: {:noreply, state}
+
+  defp named(state, nodes) do
+    Enum.reduce(nodes, state, fn node, state ->
+      state = put_in(state.named_at[node], now())
+      if is_map_key(state.probers, node), do: state, else: start_prober(state, node)
+    end)
+  end
+
+  defp start_prober(state, node) do
+    :ets.insert(state.table, {node, :connecting, 0, 0})
+    keeper = self()
+    config = state.config
+    put_in(state.probers[node], spawn_link(fn -> probe(keeper, config, node, 0) end))
+  end
+
+  defp forgotten?(state, node) do
+    memory = if state.config.discovers, do: @memory, else: @shared_memory
+
+    match?({:down, _}, state.reported[node]) and node not in state.config.nodes and
+      now() - state.named_at[node] > memory
+  end
+
+  defp forget(state, node) do
+    {prober, probers} = Map.pop(state.probers, node)
+    Process.exit(prober, :kill)
+    :ets.delete(state.table, node)
+    %{state | probers: probers, named_at: Map.delete(state.named_at, node), reported: Map.delete(state.reported, node)}
+  end
+
+  defp report(state, node) do
+    [{_, status, _}] = list({state.table, [node]})
+
+    if simple(status) != simple(state.reported[node]) do
+      Banyan.Telemetry.emit([:node, :status], %{}, %{client: state.config.name, node: node, status: simple(status)})
+    end
+
+    put_in(state.reported[node], status)
+  end
+
+  @doc "Returns a status without its cause."
+  def simple({:down, _}), do: :down
+  def simple(status), do: status
+
+  defp probe(keeper, config, node, failures) do
+    {status, protocol, peers} = hello(keeper, config, node)
+    send(keeper, {:probed, node, status, protocol, peers})
+
+    case status do
+      {:down, _} ->
+        Process.sleep(min(50 * (failures + 1), @max_reconnect))
+        probe(keeper, config, node, failures + 1)
+
+      _ ->
+        rest(keeper, node, if(status == :starting, do: 100, else: @heartbeat))
+        probe(keeper, config, node, 0)
+    end
+  end
+
+  # Ends early if the connection is lost, because broadcasts are lost until it is back.
+  defp rest(keeper, node, time) do
+    monitor = Process.monitor({:banyan_gateway, node})
+
+    receive do
+      {:DOWN, ^monitor, _, _, _} -> send(keeper, {:probed, node, {:down, "the connection to #{node} was lost"}, 0, []})
+    after
+      time -> Process.demonitor(monitor, [:flush])
+    end
+  end
+
+  defp hello(keeper, config, node) do
+    runner = Banyan.Runner.whereis(config.name)
+    workers = if runner, do: config.workers, else: []
+    hello = %{op: :hello, client: keeper, discovers: config.discovers, runner: runner, workers: workers}
+
+    with true <- Node.connect(node),
+         {:ok, %{status: status, nodes: peers}} <- GenServer.call({:banyan_gateway, node}, hello, :infinity) do
+      {status, 2, peers}
+    else
+      {:error, {:banyan, :invalid, _}} -> {:up, 1, []}
+      {:error, _} -> {{:down, "#{node} is overloaded"}, 0, []}
+      :ignored -> {{:down, "this node is not distributed: start it with --name or --sname"}, 0, []}
+      _ -> {{:down, "cannot connect to #{node}: check its name, the cookie and the port mapper"}, 0, []}
+    end
+  catch
+    :exit, {:noproc, _} -> {{:down, "#{node} is not running with -erlang"}, 0, []}
+    :exit, _ -> {{:down, "the connection to #{node} was lost"}, 0, []}
+  end
+
+  defp now, do: System.monotonic_time(:millisecond)
+end
