@@ -113,9 +113,9 @@ func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any)
 	}
 	send := mt.r.wire.Load().send
 	typed.Send = func(ctx context.Context, to any, once string) (any, error) { return send(ctx, to, m, once) } //lint:any likewise
-	typed.Repeatable = func() bool {
+	typed.ReadOnly = func() bool {
 		reads, ok := m.(readOnlyMessage)
-		return idempotent(m) || ok && reads.ReadOnly()
+		return ok && reads.ReadOnly()
 	}
 	return typed, nil
 }

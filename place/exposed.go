@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/exposed"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // exposable is a declaration that service.Expose accepts.
@@ -42,7 +43,11 @@ func (j *Job[T]) operations() ([]exposed.Operation, error) {
 		return nil, j.EnqueueOnce(ctx, Once(r.Once), *r.Value.(*T), opts...)
 	}
 	cancel := func(ctx context.Context, r exposed.Request) (any, error) { //lint:any likewise
-		return nil, j.Cancel(ctx, r.Key)
+		if r.Once == "" {
+			return nil, j.Cancel(ctx, r.Key)
+		}
+		// A copy of the request that arrives late must not cancel a later job of that name.
+		return nil, j.sendToDesk(ctx, store.Item{}, Named(r.Key), nil, Once(r.Once))
 	}
 	return []exposed.Operation{
 		{ID: exposed.ID{Verb: exposed.Enqueue, Name: j.d.name}, In: j.arg, Run: enqueue},

@@ -35,7 +35,7 @@ func (s *Server) executeCast(self *banyan.Self, args []any) error {
 }
 
 func (s *Server) cast(req Request) {
-	o := s.run(req)
+	o := s.execute(req) // its sender could not act on a refusal of the gate
 	if o.class == returned {
 		return
 	}
@@ -53,8 +53,31 @@ func requestOf(self *banyan.Self, mfa []any) (Request, bool) {
 
 func (r Request) key() key { return key{r.Module, r.Function, len(r.Args)} }
 
-// run runs a registered function in the process of req, and nothing else.
+// run is execute, if the gate admits the call.
 func (s *Server) run(req Request) outcome {
+	if s.gate == nil {
+		return s.execute(req)
+	}
+	f, registered := s.find(req.key())
+	if f.ungated {
+		return s.execute(req)
+	}
+	leave, reason := s.gate(registered)
+	if reason != nil {
+		return outcome{class: ClassError, value: reason, stack: etf.List{}}
+	}
+	defer leave()
+	o := s.execute(req)
+	// The function may pass on the refusal of another node's gate. But it has run, so its caller must not resend.
+	if t, ok := o.value.(etf.Tuple); ok && o.class == ClassError && len(t) == 3 &&
+		etf.Equal(t[:2], etf.Tuple{etf.Atom("banyan"), etf.Atom("unavailable")}) {
+		o.value = etf.Tuple{t[0], etf.Atom("unknown"), t[2]}
+	}
+	return o
+}
+
+// execute runs a registered function in the process of req, and nothing else.
+func (s *Server) execute(req Request) outcome {
 	if s.running.Add(1) > s.max {
 		s.running.Add(-1)
 		s.refused.Add(1)
@@ -62,13 +85,6 @@ func (s *Server) run(req Request) outcome {
 	}
 	defer s.running.Add(-1)
 	f, ok := s.find(req.key())
-	if s.gate != nil && !f.ungated {
-		leave, reason := s.gate(ok)
-		if reason != nil {
-			return outcome{class: ClassError, value: reason, stack: etf.List{}}
-		}
-		defer leave()
-	}
 	if !ok {
 		return undefined(req.key(), req.Args)
 	}

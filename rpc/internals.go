@@ -4,9 +4,11 @@ package rpc
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // internals is what the other packages of this module may use: see package friend. Server grants it.
@@ -42,6 +44,22 @@ func (internals) SetGate(s *Server, g gate) {
 		f.ungated = true
 		s.functions[k] = f
 	}
+}
+
+// Invoke calls a function in the process of req, which the caller kills at the deadline of ctx. It returns the result
+// as it is. invalid says that the function has not been called: it does not exist, or an argument does not fit.
+func (internals) Invoke(ctx context.Context, s *Server, req Request) (value any, invalid bool, err error) { //lint:any its result
+	f, registered := s.find(req.key())
+	if !registered {
+		return nil, true, fmt.Errorf("the service has no function %.200s: register it with Service.RPC", req.key())
+	}
+	c := &call{Self: req.Self, req: req}
+	c.deadline, _ = ctx.Deadline()
+	req.Self.Paced(f.pace)
+	if p := guard.Call(func() { value, err = f.invoke(c) }); p != nil {
+		return nil, false, (*banyan.PanicError)(p)
+	}
+	return value, c.bad != nil, err
 }
 
 // stopRestarting undoes KeepRunning, and waits for a restart in progress.

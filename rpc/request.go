@@ -4,6 +4,7 @@ package rpc
 
 import (
 	"context"
+	"time"
 
 	"github.com/banyan-go/banyan"
 )
@@ -40,6 +41,16 @@ type call struct {
 	*banyan.Self
 	req Request
 	bad error // the first argument that does not fit
+
+	deadline time.Time // at which the process is killed; zero for none
+}
+
+// Deadline implements context.Context.
+func (c *call) Deadline() (time.Time, bool) {
+	if c.deadline.IsZero() {
+		return c.Self.Deadline()
+	}
+	return c.deadline, true
 }
 
 // Value finds the call in contexts that derive from it.

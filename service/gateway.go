@@ -7,6 +7,7 @@ package service
 //
 //	gateway_request.go  turns a term into something to run
 //	gateway_result.go   turns the outcome into a term
+//	gateway_rpc.go      runs the functions of package rpc
 //	gateway_clients.go  knows the clients by their heartbeats
 //	gateway_drain.go    lets requests finish before the node stops
 
@@ -78,6 +79,7 @@ func (g *gatewayServer) TermCall(self *banyan.Self, request any) (any, error) { 
 		return okTerm(g.clients.discovering(time.Now())), nil
 	}
 	r, err := g.parse(request)
+	r.caller = self.Caller()
 	switch {
 	case err != nil:
 		return r.fail(classInvalid, err.Error()), nil
@@ -110,8 +112,8 @@ func (g *gatewayServer) beginWait(self *banyan.Self, r *gatewayRequest) any { //
 	g.waits.Add(1)
 	wait, endWait := UntilDrain(g.s.requestContext(context.Background()))
 	var monitor banyan.Reference
-	if caller := self.Caller(); !caller.IsZero() {
-		monitor = self.Monitor(caller)
+	if !r.caller.IsZero() {
+		monitor = self.Monitor(r.caller)
 		g.waiting[monitor] = endWait
 	}
 	pid := self.PID()
@@ -157,7 +159,7 @@ func (g *gateway) answer(ctx context.Context, r *gatewayRequest) (result any) { 
 	} else {
 		defer g.s.admission.leave(t)
 	}
-	if p := guard.Call(func() { result = r.run(ctx) }); p != nil {
+	if p := guard.Call(func() { result = g.run(ctx, r) }); p != nil {
 		return r.failure(r.classify((*banyan.PanicError)(p)))
 	}
 	return result

@@ -4,7 +4,6 @@ package service
 
 import (
 	"context"
-	"math"
 	"sync"
 	"time"
 
@@ -122,19 +121,4 @@ func (g *gateway) stop(timeout time.Duration) {
 	if n := g.calls.count(); n > 0 {
 		logqueue.Of(g.s.Node).Warn("stopping with unfinished requests of Erlang nodes", "requests", n, "after", timeout)
 	}
-}
-
-// admitFunction decides about a call of one of the program's functions of rpc. It returns the reason of a refusal, or
-// else a function to call afterwards.
-func (g *gateway) admitFunction(registered bool) (leave func(), reason any) { //lint:any a term
-	if !registered && !g.s.ready.Load() { // a Start option may still register it
-		return nil, failureTuple(classUnavailable, errStarting.Error())
-	}
-	if !registered {
-		return func() {}, nil
-	}
-	if refusal := g.calls.enter(math.MaxInt); refusal != "" { // package rpc has its own limit
-		return nil, failureTuple(classUnavailable, refusal)
-	}
-	return g.calls.leave, nil
 }

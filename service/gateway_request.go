@@ -32,7 +32,8 @@ const (
 const (
 	verbCall       exposed.Verb = "call"
 	verbCast       exposed.Verb = "cast"
-	verbRepeatable exposed.Verb = "repeatable" // asks whether a call may run twice
+	verbRepeatable exposed.Verb = "repeatable" // asks whether a call only reads
+	verbRPC        exposed.Verb = "rpc"
 	verbHello      exposed.Verb = "hello"
 	verbClients    exposed.Verb = "clients"
 )
@@ -42,6 +43,7 @@ type gatewayRequest struct {
 	exposed.Request // Value is a term until run decodes it
 	verb            exposed.Verb
 	part            string
+	caller          banyan.PID
 	timeout         time.Duration
 	isTuple         bool // its errors are tuples too
 
@@ -60,6 +62,9 @@ func verbOf(request any) exposed.Verb { //lint:any a term
 func (r *gatewayRequest) isMessage() bool {
 	return r.verb == verbCall || r.verb == verbCast || r.verb == verbRepeatable
 }
+
+// runsHandler reports whether the errors of a request may be those of the program.
+func (r *gatewayRequest) runsHandler() bool { return r.isMessage() || r.verb == verbRPC }
 
 func (r *gatewayRequest) waits() bool {
 	return r.verb == exposed.Await || r.verb == exposed.Watch || r.verb == exposed.Follow
@@ -88,9 +93,12 @@ func (g *gateway) parse(request any) (*gatewayRequest, error) { //lint:any a ter
 			continue
 		}
 		if err := r.set(name, f.Value); err != nil {
-			return r, fmt.Errorf("invalid option %.100s: %w", etf.Format(f.Key), err)
+			return r, fmt.Errorf("invalid %.100s => %.100s: %w", etf.Format(f.Key), briefTerm(f.Value), err)
 		}
 		hasKey = hasKey || name == "key"
+	}
+	if r.verb == verbRPC {
+		return r, nil
 	}
 	if r.isMessage() {
 		return r, g.findTarget(r, hasKey)
@@ -114,6 +122,15 @@ func (r *gatewayRequest) parseTuple(request any) (etf.Map, error) { //lint:any a
 		return nil, errors.New("the options must be a map")
 	}
 	return append(slices.Clone(options), fields...), nil
+}
+
+// briefTerm prints a term, unless that may be long.
+func briefTerm(t any) string { //lint:any a term
+	switch t.(type) {
+	case etf.Atom, int, float64:
+		return etf.Format(t)
+	}
+	return "..."
 }
 
 func isAbsent(t any) bool { //lint:any a term
@@ -154,7 +171,7 @@ func (r *gatewayRequest) set(name etf.Atom, value any) (err error) { //lint:any 
 }
 
 func (r *gatewayRequest) setOnce(value any) (err error) { //lint:any a term
-	if r.verb != verbCall && r.verb != exposed.Enqueue && r.verb != exposed.Signal {
+	if r.verb != verbCall && r.verb != exposed.Enqueue && r.verb != exposed.CancelJob && r.verb != exposed.Signal {
 		return errors.New("it is for calls, jobs and signals only")
 	}
 	r.Once, err = keyText(value)
@@ -231,7 +248,10 @@ func (g *gateway) operation(id exposed.ID) (exposed.Operation, error) {
 }
 
 // run returns the answer to a request.
-func (r *gatewayRequest) run(ctx context.Context) any { //lint:any a term
+func (g *gateway) run(ctx context.Context, r *gatewayRequest) any { //lint:any a term
+	if r.verb == verbRPC {
+		return g.callFunction(ctx, r)
+	}
 	if r.isMessage() {
 		return r.send(ctx)
 	}
@@ -249,7 +269,7 @@ func (r *gatewayRequest) send(ctx context.Context) any { //lint:any a term
 		return r.fail(classInvalid, err.Error())
 	}
 	if r.verb == verbRepeatable {
-		return okTerm(m.Repeatable())
+		return okTerm(m.ReadOnly())
 	}
 	return r.result(m.Send(ctx, r.target.Dest(r.Key), r.Once))
 }

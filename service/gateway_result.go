@@ -68,7 +68,7 @@ func (r *gatewayRequest) result(value any, err error) any { //lint:any a Go valu
 	if err != nil {
 		return r.failure(r.classify(err))
 	}
-	if r.verb != verbCall && r.operation.Out == nil {
+	if r.verb != verbCall && r.verb != verbRPC && r.operation.Out == nil {
 		return etf.Atom("ok")
 	}
 	t, err := etf.TermOf(value)
@@ -105,7 +105,7 @@ func (r *gatewayRequest) classOf(err error, o outcome) failureClass {
 	_, refused := refusal(err, placeHooks.Classify(err))
 	// A client resends what had no effect, so an error that a handler may have passed on does not count as such.
 	noEffect := errors.Is(err, banyan.ErrNotDelivered) || has[*turn.Temporary](err)
-	if !r.isMessage() { // no handler of the program has run
+	if !r.runsHandler() { // no handler of the program has run
 		noEffect = !o.maybe
 	}
 	switch {
@@ -117,9 +117,9 @@ func (r *gatewayRequest) classOf(err error, o outcome) failureClass {
 		return classUnknown
 	case o.status == http.StatusServiceUnavailable:
 		return classUnavailable
-	case !r.isMessage() && (o.status == http.StatusNotFound || o.status == http.StatusConflict): // of a run
+	case !r.runsHandler() && (o.status == http.StatusNotFound || o.status == http.StatusConflict): // of a run
 		return classRefused
-	case !r.isMessage(), refused && !has[*failure.Declared](err) && (noEffect || errors.Is(err, place.ErrKeyReused)):
+	case !r.runsHandler(), refused && !has[*failure.Declared](err) && (noEffect || errors.Is(err, place.ErrKeyReused)):
 		return classInvalid
 	}
 	return classRefused

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -88,7 +89,7 @@ func perform(ctx context.Context, job elixirJob) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		job.Timeout = max(time.Until(deadline), time.Millisecond)
 	}
-	outcome, err := job.runOn(ctx, runner)
+	outcome, err := inProcess(ctx, func(owner *banyan.Self) (jobOutcome, error) { return job.own(owner, runner) })
 	if errors.Is(err, errRunnerGone) {
 		clients.forgetRunner(runner)
 		return place.RetryAfter(err, 0)
@@ -96,7 +97,7 @@ func perform(ctx context.Context, job elixirJob) error {
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", moduleName(job.Worker), runner.Node, err)
 	}
-	reported := fmt.Errorf("%s on %s: %w", moduleName(job.Worker), runner.Node, &banyan.TermError{Term: []byte(outcome.Text)})
+	reported := fmt.Errorf("%s on %s: %s", moduleName(job.Worker), runner.Node, plaintext.Of(outcome.Text))
 	switch outcome.Kind {
 	case "ok":
 		return nil
@@ -118,53 +119,30 @@ func moduleName(worker etf.Atom) string { return strings.TrimPrefix(string(worke
 
 var errRunnerGone = errors.New("the Elixir node has stopped running jobs")
 
-// runOn waits for the outcome of an attempt. errRunnerGone means that it has not begun.
-func (job elixirJob) runOn(ctx context.Context, runner banyan.PID) (outcome jobOutcome, err error) {
-	done := make(chan struct{})
-	_, spawnErr := banyan.Go(banyan.NodeOf(ctx), func(owner *banyan.Self) error {
-		defer close(done)
-		err = banyan.ErrKilled // if the process is
-		outcome, err = job.own(ctx, owner, runner)
-		return nil
-	})
-	if spawnErr != nil {
-		return jobOutcome{}, spawnErr
-	}
-	select {
-	case <-done:
-		return outcome, err
-	case <-banyan.NodeOf(ctx).Done(): // the process may never have run
-		return jobOutcome{}, banyan.ErrNodeStopped
-	}
-}
-
-// own is the function of the owner. The runner monitors it, and kills the attempt when it exits.
-func (job elixirJob) own(ctx context.Context, owner *banyan.Self, runner banyan.PID) (outcome jobOutcome, _ error) {
-	wait, cancel := context.WithCancel(owner)
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
+// own waits for the outcome of an attempt. The runner monitors the owner, and kills the attempt when that exits.
+// errRunnerGone means that the attempt has not begun.
+func (job elixirJob) own(owner *banyan.Self, runner banyan.PID) (outcome jobOutcome, _ error) {
 	job.Owner = owner.PID()
 	owner.Monitor(runner)
-	err := banyan.Send(banyan.NoConnect(wait), runner, etf.Tuple{etf.Atom("perform"), job})
+	err := banyan.Send(banyan.NoConnect(owner), runner, etf.Tuple{etf.Atom("perform"), job})
 	if errors.Is(err, banyan.ErrNoConnection) {
 		return outcome, errRunnerGone
 	}
-	var answer any //lint:any a term or a Down
-	if err == nil {
-		answer, err = owner.Receive(wait)
+	if err != nil {
+		return outcome, err
 	}
+	answer, err := owner.Receive(owner)
 	down, isDown := answer.(banyan.Down)
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return outcome, fmt.Errorf("the process was killed: %w", context.Cause(ctx))
 	case err != nil:
 		return outcome, err
-	case isDown && errors.Is(down.Reason, banyan.ErrNoProcess):
-		return outcome, errRunnerGone
+	case isDown && (errors.Is(down.Reason, banyan.ErrNoProcess) || errors.Is(down.Reason, banyan.ErrShutdown)):
+		return outcome, errRunnerGone // one that stops has answered all that it has begun
 	case isDown:
 		return outcome, fmt.Errorf("the node or its runner has failed: %w", down.Reason)
 	}
-	return outcome, etf.FromTerm(answer, &outcome, nil)
+	err = etf.FromTerm(answer, &outcome, nil)
+	return outcome, err
 }
 
 // awaitWorker returns an error that puts the job back, so that its next attempt has the whole timeout.

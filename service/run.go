@@ -81,6 +81,8 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		}
 		stopHTTP = s.stopper(server, c.stopTimeout)
 		defer end(stopHTTP)
+	} else if c.sources["http"] != "" && c.admin == "" {
+		logqueue.Of(s.Node).Warn("-http is ignored: the service has no routes", "remedy", "set -admin for /health/ready and metrics")
 	}
 
 	if err := startScope(s.Node, pg.Default); err != nil {

@@ -10,6 +10,6 @@ import (
 type Typed struct {
 	// Send sends it to a banyan.Dest of its server, with an idempotency key or "".
 	Send func(ctx context.Context, to any, once string) (reply any, err error) //lint:any of the message's types
-	// Repeatable reports whether it says that it is read-only or idempotent.
-	Repeatable func() bool
+	// ReadOnly calls its method of that name, if it has one.
+	ReadOnly func() bool
 }

@@ -11,7 +11,9 @@ defmodule Banyan.Client do
 
   ## Errors and retries
 
-  Every error is `{:error, %Banyan.Error{}}`. A request that had no effect goes to another node, until its timeout. So
+  Every error is `{:error, %Banyan.Error{}}`, except that an unknown option or an invalid timeout raises.
+
+  A request that had no effect goes to another node, until its timeout. So
   does one whose outcome is unknown, if it has `:once`, only reads, or starts or cancels something.
 
   All requests take the option `:timeout`: the milliseconds for all attempts, 10,000 by default and 600,000 at most.
@@ -107,7 +109,7 @@ defmodule Banyan.Client do
   @doc "Calls a function of `Service.RPC` on any node."
   @spec rpc(client, module, atom, list, keyword) :: {:ok, term} | error
   def rpc(client, module, function, args, opts \\ []) when is_atom(module) and is_atom(function) and is_list(args) do
-    request(client, %{op: :rpc, name: module, value: {function, args}}, opts, [])
+    request(client, %{op: :rpc, name: Atom.to_string(module), part: Atom.to_string(function), value: args}, opts, [])
   end
 
   ## Jobs
@@ -130,7 +132,11 @@ defmodule Banyan.Client do
 
   @doc "Cancels the job that `enqueue/4` has given a name. It succeeds also if there is none."
   @spec cancel_job(client, String.t(), key, keyword) :: :ok | error
-  def cancel_job(client, type, name, opts \\ []), do: request(client, to(:cancel_job, {type, name}, nil), opts, [])
+  def cancel_job(client, type, name, opts \\ []) do
+    # With a key, an attempt that a paused node runs late cannot cancel a later job of this name.
+    once = Base.encode64(:erlang.md5(:erlang.term_to_binary({make_ref(), System.os_time()})))
+    request(client, Map.put(to(:cancel_job, {type, name}, nil), :once, once), opts, [])
+  end
 
   ## Workflows
 
@@ -267,19 +273,15 @@ defmodule Banyan.Client do
       raise ArgumentError, "the client #{inspect(client)} is not running: add Banyan.Client to a supervision tree"
     end
 
-    request(client, Enum.into(opts, fields))
+    result(Request.run({client, :all}, Enum.into(opts, fields)))
   end
 
   defp restarting?(client), do: is_atom(client) and Process.whereis(Module.concat(client, __MODULE__)) != nil
 
   @doc false
-  def request(client, fields) do
-    case Request.run({client, :all}, fields) do
-      {:ok, value} -> {:ok, native(value)}
-      {:error, error} -> {:error, struct(Banyan.Error, error)}
-      :ok -> :ok
-    end
-  end
+  def result({:ok, value}), do: {:ok, native(value)}
+  def result({:error, error}), do: {:error, struct(Banyan.Error, error)}
+  def result(:ok), do: :ok
 
   # Go adds a key for the nanoseconds of a time, with which a DateTime equals no other.
   @doc false

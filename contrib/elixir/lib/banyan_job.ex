@@ -5,7 +5,7 @@ defmodule Banyan.Job do
 
     * `:args` - the argument that was enqueued. A Go struct is a map with atoms as keys.
     * `:id` - the same in all attempts. Pass it to other systems as their idempotency key.
-    * `:attempt` - counts from 1. A snooze does not count.
+    * `:attempt` - from 1. Only failures count, so a job that was interrupted or snoozed repeats a number.
   """
 
   defstruct [:id, :worker, :args, :attempt]
@@ -32,13 +32,18 @@ defmodule Banyan.Worker do
   Runs one attempt.
 
     * `:ok` or `{:ok, value}` - the job is done. The value is ignored.
-    * `{:error, reason}`, an exception, a throw or an exit - the attempt has failed, and the job is retried.
-    * `{:snooze, seconds}` - the job runs again later. That is no failure.
+    * `{:error, reason}` or a longer such tuple, an exception, a throw or an exit - the job is retried.
+    * `{:snooze, seconds}`, or with a unit `{:snooze, {5, :minutes}}` - the job runs again later. That is no failure.
     * `{:cancel, reason}` - the job is dropped, and the service logs the reason.
     * `{:discard, reason}` - the job becomes a dead letter at once.
 
   Any other result counts as `:ok`, and is logged as a warning.
   """
   @callback perform(Banyan.Job.t()) ::
-              :ok | {:ok, term} | {:error, term} | {:snooze, non_neg_integer} | {:cancel, term} | {:discard, term}
+              :ok
+              | {:ok, term}
+              | {:error, term}
+              | {:snooze, number | {number, atom}}
+              | {:cancel, term}
+              | {:discard, term}
 end

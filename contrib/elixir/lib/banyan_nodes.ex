@@ -81,7 +81,7 @@ defmodule Banyan.Nodes do
     table = :ets.new(config.name, [:named_table, read_concurrency: true])
     Process.send_after(self(), :sweep, @heartbeat)
     state = %{config: config, table: table, probers: %{}, named_at: %{}, reported: %{}}
-    {:ok, named(state, config.nodes)}
+    {:ok, named(state, config.nodes ++ :persistent_term.get(memory_key(config), []))}
   end
 
   @impl true
@@ -93,7 +93,7 @@ defmodule Banyan.Nodes do
   @impl true
   def handle_info({:probed, node, status, protocol, peers}, state) when is_map_key(state.probers, node) do
     # The peers come first, so that await/2 sees them.
-    state = if state.config.discovers, do: named(state, peers), else: state
+    state = if state.config.discovers, do: learn(state, peers), else: state
     :ets.insert(state.table, {node, status, protocol, now()})
     {:noreply, report(state, node)}
   end
@@ -115,6 +115,19 @@ defmodule Banyan.Nodes do
   end
 
   def handle_info(_other, state), do: {:noreply, state}
+
+  # The nodes of the configuration may be gone when this process restarts, so the others are kept outside it.
+  defp learn(state, peers) do
+    learned = named(state, peers)
+
+    if map_size(learned.probers) > map_size(state.probers) do
+      :persistent_term.put(memory_key(state.config), Map.keys(learned.probers))
+    end
+
+    learned
+  end
+
+  defp memory_key(config), do: {__MODULE__, config.name, config.nodes}
 
   defp named(state, nodes) do
     Enum.reduce(nodes, state, fn node, state ->

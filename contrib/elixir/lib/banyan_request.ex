@@ -15,13 +15,21 @@ defmodule Banyan.Request do
   # An answer to a timeout needs time to arrive.
   @slack 100
   @silence_poll 250
+  # A node closes the connection over a message that exceeds its own limit, and that fails other requests.
+  @max_size 120 * 1024 * 1024
   # The node refused the request before the gateway saw it.
   @overloaded [:"banyan.mailbox_full", :"banyan.node_busy"]
   @waits [:await, :watch, :follow]
   @reads [:peek, :page, :page_log, :repeatable] ++ @waits
 
-  @doc "Runs a request of the gateway, which is a map. The op :rpc is run by :erpc instead."
+  @doc "Runs a request of the gateway, which is a map."
   def run({client, _} = view, fields) do
+    metadata = %{client: client, op: fields.op, name: fields[:name]}
+    Banyan.Telemetry.span(:request, metadata, fn -> outcome(run_quietly(view, fields)) end)
+  end
+
+  @doc "Runs a request without telemetry."
+  def run_quietly(view, fields) do
     {timeout, fields} = Map.pop(fields, :timeout, @default_timeout)
 
     unless is_integer(timeout) and timeout in 1..@max_timeout do
@@ -40,8 +48,11 @@ defmodule Banyan.Request do
       doubt: false
     }
 
-    metadata = %{client: client, op: fields.op, name: fields[:name]}
-    Banyan.Telemetry.span(:request, metadata, fn -> outcome(next(request)) end)
+    if :erlang.external_size(fields) > @max_size do
+      {:error, error(:invalid, "the request is too large: the limit is #{@max_size} bytes")}
+    else
+      next(request)
+    end
   end
 
   defp outcome({:error, error} = result), do: {result, %{result: error.class}}
@@ -50,7 +61,7 @@ defmodule Banyan.Request do
   # Only the service knows whether a message is read-only.
   defp repeatable(%{once: once}) when once != nil, do: true
   defp repeatable(%{op: :call}), do: :ask
-  defp repeatable(%{op: op}), do: op in [:start, :cancel, :cancel_job] or op in @reads
+  defp repeatable(%{op: op}), do: op in [:start, :cancel] or op in @reads
 
   defp next(request) do
     rows = Nodes.list(request.view)
@@ -72,7 +83,7 @@ defmodule Banyan.Request do
   end
 
   defp usable?({node, status, protocol}, request) do
-    status in [:up, :draining, :silent] and (protocol > 1 or request.fields.op in [:call, :cast, :rpc]) and
+    status in [:up, :draining, :silent] and (protocol > 1 or request.fields.op in [:call, :cast]) and
       node in Node.list(:connected)
   end
 
@@ -190,50 +201,18 @@ defmodule Banyan.Request do
     view = {client, if(among == :any, do: nodes, else: among)}
     question = %{request.fields | op: :repeatable}
 
-    if now() < request.deadline and Enum.any?(Nodes.list(view), &(elem(&1, 2) != 1)) do
-      deadline = min(request.deadline, now() + 5_000)
-      asking = %{request | view: view, fields: question, deadline: deadline, repeatable: true, attempts: 0, last: nil}
-      %{request | repeatable: next(asking) == {:ok, true}}
+    deadline = min(request.deadline, now() + 2_000)
+    asking = %{request | view: view, fields: question, deadline: deadline, repeatable: true, attempts: 0, last: nil}
+
+    with true <- now() < deadline and Enum.any?(Nodes.list(view), &usable?(&1, asking)),
+         {:ok, repeatable} <- next(asking) do
+      %{request | repeatable: repeatable}
     else
-      %{request | repeatable: false}
+      _ -> request
     end
   end
 
   defp ask_repeatable(request, _among), do: request
-
-  defp deliver(node, _protocol, %{op: :rpc, name: module, value: {function, args}}, _timeout) do
-    {:ok, :erpc.call(node, module, function, args)}
-  catch
-    :error, {:exception, :undef, _} ->
-      {:error, error(:invalid, "#{node} has no #{Exception.format_mfa(module, function, length(args))}")}
-
-    :error, {:exception, :badarg, [{_, _, _, [error_info: %{cause: text}]} | _]} ->
-      {:error, error(:invalid, text)}
-
-    :error, {:exception, {:panic, _}, _} ->
-      {:error, error(:internal, "internal error")}
-
-    :error, {:exception, {:panic, _, _}, _} ->
-      {:error, error(:internal, "internal error")}
-
-    :error, {:exception, reason, _} ->
-      {:error, error_of(reason)}
-
-    :error, {:erpc, :system_limit} ->
-      {:error, error(:unavailable, "#{node} is overloaded")}
-
-    :error, {:erpc, reason} ->
-      no_answer(node, reason)
-
-    :exit, {:exception, reason} ->
-      {:error, error_of(reason)}
-
-    :exit, reason ->
-      no_answer(node, reason)
-
-    :throw, value ->
-      {:error, error_of(value)}
-  end
 
   defp deliver(node, protocol, fields, timeout) do
     case GenServer.call({:banyan_gateway, node}, term(protocol, fields, timeout), :infinity) do
@@ -263,11 +242,11 @@ defmodule Banyan.Request do
 
   defp no_answer(node, reason), do: {:error, error(:unknown, "no answer from #{node}: #{inspect(reason)}")}
 
-  def error(class, text) do
+  defp error(class, text) do
     %{class: class, code: nil, message: text, retry_after: nil, reason: {:banyan, class, text}}
   end
 
-  # Reads the error of a function, or of a node with protocol 1.
+  # Reads the error of a node with protocol 1.
   defp error_of({:banyan, class, text}), do: error(class, text)
   defp error_of({:go_error, text} = reason), do: refusal(nil, text, reason)
   defp error_of({code, text} = reason) when is_atom(code) and is_binary(text), do: refusal(code, text, reason)

@@ -10,6 +10,11 @@ defmodule Banyan.Runner do
   require Logger
 
   @max_text 1_000
+  @seconds Map.new(
+             for {unit, seconds} <- [second: 1, minute: 60, hour: 3600, day: 86_400, week: 604_800],
+                 name <- [unit, :"#{unit}s"],
+                 do: {name, seconds}
+           )
   @max_snooze 100 * 365 * 24 * 3600
 
   def child_spec(config) do
@@ -61,15 +66,23 @@ defmodule Banyan.Runner do
     end
   end
 
-  defp handle({:EXIT, pid, {:shutdown, {:outcome, outcome}}}, state), do: close(state, pid, outcome)
-  defp handle({:EXIT, pid, reason}, state), do: close(state, pid, failure(:error, Exception.format_exit(reason)))
+  defp handle({:outcome, pid, outcome}, state), do: close(state, pid, outcome)
+  defp handle({:EXIT, pid, reason}, state) when is_map_key(state.attempts, pid), do: close(state, pid, exited(reason))
   defp handle({:timeout, pid}, state), do: kill(state, pid, failure(:error, "the process was killed at its timeout"))
   defp handle({:DOWN, monitor, _, _, _}, state), do: kill(state, state.by_monitor[monitor], nil)
   defp handle(_other, state), do: state
 
   defp start(state, job) do
     client = state.config.name
-    pid = spawn_link(fn -> exit({:shutdown, {:outcome, perform(client, job)}}) end)
+    runner = self()
+
+    pid =
+      spawn_link(fn ->
+        # The link does not stop a worker that traps exits.
+        Banyan.Request.exit_with(runner)
+        send(runner, {:outcome, self(), perform(client, job)})
+      end)
+
     monitor = Process.monitor(job.owner)
     timer = job.timeout && Process.send_after(self(), {:timeout, pid}, job.timeout)
     state = put_in(state.by_monitor[monitor], pid)
@@ -122,6 +135,12 @@ defmodule Banyan.Runner do
   defp outcome({kind, reason}, _job) when kind in [:error, :cancel, :discard], do: failure(kind, reason)
   defp outcome(kind, _job) when kind in [:error, :cancel, :discard], do: failure(kind, kind)
 
+  defp outcome(result, _job) when elem(result, 0) == :error, do: failure(:error, result)
+
+  defp outcome({:snooze, {count, unit}}, job) when is_number(count) and is_map_key(@seconds, unit) do
+    outcome({:snooze, count * @seconds[unit]}, job)
+  end
+
   defp outcome({:snooze, seconds}, _job) when is_number(seconds) and seconds >= 0 and seconds <= @max_snooze do
     {:snooze, "snoozed", round(seconds * 1000)}
   end
@@ -135,10 +154,20 @@ defmodule Banyan.Runner do
 
   defp stopping, do: {:stopping, "the Elixir node is stopping", 0}
 
-  defp failure(kind, reason), do: {kind, String.slice(text(reason), 0, @max_text), 0}
+  # Formatting a reason calls the worker's own code.
+  defp exited(reason) do
+    failure(:error, Exception.format_exit(reason))
+  catch
+    _, _ -> failure(:error, "the process has exited")
+  end
+
+  defp failure(kind, reason) do
+    text = text(reason)
+    {kind, binary_part(text, 0, min(byte_size(text), @max_text)), 0}
+  end
 
   defp text(reason) when is_exception(reason), do: Exception.message(reason)
-  defp text(reason) when is_binary(reason), do: if(String.valid?(reason), do: reason, else: inspect(reason))
+  defp text(reason) when is_binary(reason), do: reason
 
   defp text([_ | _] = reason),
     do: if(:io_lib.printable_unicode_list(reason), do: to_string(reason), else: inspect(reason))

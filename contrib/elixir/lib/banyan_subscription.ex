@@ -36,7 +36,7 @@ defmodule Banyan.Subscription do
   defp loop(client, owner, fields, cursor) do
     await_capacity(owner)
 
-    case Client.request(client, Map.put(fields, :cursor, cursor)) do
+    case Client.result(Request.run_quietly({client, :all}, Map.put(fields, :cursor, cursor))) do
       {:ok, %{state: state, cursor: cursor}} ->
         send(owner, {:banyan, self(), {:state, state}})
         loop(client, owner, fields, cursor)

@@ -11,6 +11,9 @@ defmodule Banyan.Telemetry do
 
   Requests and jobs are spans, so their ends have the measurement `:duration`. A request includes its retries. A job
   whose process is killed has no end.
+
+  `:op` is `:call`, `:cast`, `:rpc`, `:enqueue`, `:cancel_job`, `:start`, `:signal`, `:cancel`, `:await`, `:peek`, `:page`,
+  `:page_log` or `:watch`. Leave `:await` out of latency metrics. A running subscription emits nothing.
   """
 
   @compile {:no_warn_undefined, :telemetry}

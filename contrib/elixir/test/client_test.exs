@@ -11,6 +11,7 @@ defmodule ClientTest do
 
     @impl true
     def perform(%Banyan.Job{args: %{do: what}} = job) do
+      Process.flag(:trap_exit, true)
       send(ClientTest, {:performing, job.args.tag, job, self()})
 
       case {what, job.attempt} do
@@ -18,7 +19,7 @@ defmodule ClientTest do
         {"fail", _} -> {:error, ~c"no luck"}
         {"raise once", 1} -> raise "broken"
         {"raise once", _} -> {:ok, :ignored}
-        {"ask", _} -> receive(do: (result -> result))
+        {"ask", _} -> receive(do: (result when not is_tuple(result) or elem(result, 0) != :EXIT -> result))
       end
     end
 
@@ -77,6 +78,34 @@ defmodule ClientTest do
     assert {:error, %Error{class: :internal}} = Client.rpc(Shop, :shop, :nap, [-3])
     assert {:error, %Error{class: :invalid, message: "argument 1" <> _}} = Client.rpc(Shop, :shop, :nap, [:long])
     assert {:error, %Error{class: :invalid}} = Client.rpc(Shop, :shop, :walk, [])
+    assert {:error, %Error{class: :unknown}} = Client.rpc(Shop, :shop, :nap, [60_000], timeout: 100)
+    eventually(fn -> waits() == 0 end, 500)
+  end
+
+  test "a function that passes on a refusal is not sent again" do
+    assert {:error, %Error{class: :unknown}} = Client.rpc(Shop, :shop, :nap, [-4])
+    assert {:exception, {:banyan, :unknown, _}, _} = catch_error(:erpc.call(hd(nodes()), :shop, :nap, [-5]))
+  end
+
+  test "a cancellation that arrives again leaves a later job alone" do
+    cancel = %{op: :cancel_job, name: "task", key: "later", once: "c"}
+    :ok = GenServer.call({:banyan_gateway, hd(nodes())}, cancel)
+    :ok = enqueue("later", "ok", name: "later", delay: 500)
+    :ok = GenServer.call({:banyan_gateway, List.last(nodes())}, cancel)
+    assert_receive {:performing, "later", _, _}
+  end
+
+  test "a job does not outlive its runner, and a client remembers the nodes" do
+    :ok = enqueue("traps", "ask")
+    assert_receive {:performing, "traps", %{attempt: 1}, pid}
+    monitor = Process.monitor(pid)
+    Process.exit(Banyan.Runner.whereis(Shop), :kill)
+    assert_receive {:DOWN, ^monitor, _, _, :killed}
+    assert_receive {:performing, "traps", %{attempt: 2}, pid}
+    send(pid, {:error, :step, :reason, %{}})
+    assert_receive {:performing, "traps", %{attempt: 3}, pid}
+    send(pid, :ok)
+    assert Enum.sort(:persistent_term.get({Banyan.Nodes, Shop, [hd(nodes())]})) == nodes()
   end
 
   test "a state has its stored fields, and values are Elixir's own" do
@@ -97,6 +126,7 @@ defmodule ClientTest do
           {Client.enqueue(Shop, "tusk", %{}), ~s("task")},
           {enqueue("a", "ok", delay: -1), "milliseconds"},
           {enqueue("a", "ok", name: String.duplicate("n", 5000)), "name"},
+          {enqueue(:binary.copy("x", 130_000_000), "ok"), "too large"},
           {Client.cancel_job(Shop, "task", ""), "name"},
           {Client.start_workflow(Shop, {"approval", ""}, %{}), "invalid key"},
           {Client.await(Shop, {"approval", ""}), "invalid key"},
@@ -211,7 +241,7 @@ defmodule ClientTest do
 
     for _ <- 1..4 do
       assert_receive {:performing, "snoozes", %{attempt: 1}, pid}
-      send(pid, {:snooze, 0.1})
+      send(pid, {:snooze, {0.1, :seconds}})
     end
 
     :ok = enqueue("discards", "ask")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/pubsub"
 	"github.com/banyan-go/banyan/rpc"
@@ -140,6 +141,10 @@ func registerFunctions(_ context.Context, s *service.Service) error {
 			return 0, errors.New("no bed")
 		case -3:
 			panic("a defect")
+		case -4:
+			return banyan.Call(ctx, banyan.At[*counter]("nobody", ""), count{})
+		case -5:
+			return 0, &rpc.Error{Class: rpc.ClassError, Reason: etf.Tuple{etf.Atom("banyan"), etf.Atom("unavailable"), "stopping"}}
 		}
 		return ms, pause(ctx, ms)
 	}))
