@@ -146,7 +146,8 @@ func (l *remoteNode) carries(from caller, carried carry.Set) (carry.Set, error) 
 		w := newWaiter(from)
 		timer := time.AfterFunc(time.Millisecond, func() { w.wake(nil) })
 		err := w.waitInterruptibly(from)
-		if timer.Stop(); err != nil {
+		timer.Stop()
+		if err != nil {
 			return "", err
 		}
 	}

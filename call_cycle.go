@@ -74,7 +74,8 @@ func (p *Self) probe(path []waitingCaller) {
 			}
 			return
 		}
-		if p = to.proc; !p.follow(path, func() (*call, uint32, bool) { return p.locate(c, gen) }) {
+		p = to.proc
+		if !p.follow(path, func() (*call, uint32, bool) { return p.locate(c, gen) }) {
 			return
 		}
 	}
@@ -186,7 +187,8 @@ func (s *sweeper) lookForCycles(now int64) int64 {
 	s.nextLook = now + int64(max(probeEvery, time.Duration(len(s.all))*probeCost))
 	for _, c := range s.all {
 		if state, server := c.state.Load(), c.server.Load(); state&callOpen != 0 && server != nil {
-			if s.probing.Store(true); c.dueForProbe(uint32(state >> callGen)) {
+			s.probing.Store(true)
+			if c.dueForProbe(uint32(state >> callGen)) {
 				due = append(due, server)
 			}
 		}

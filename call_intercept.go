@@ -43,7 +43,8 @@ type Step struct {
 func WithInterceptor(i Interceptor) Option {
 	return option(func(c *config) {
 		outer := c.interceptor
-		if c.interceptor = i; outer != nil {
+		c.interceptor = i
+		if outer != nil {
 			c.interceptor = func(ctx context.Context, s Step, next func(context.Context) error) error {
 				return outer(ctx, s, func(ctx context.Context) error { return around(ctx, i, s, next) })
 			}
@@ -143,7 +144,8 @@ func interceptCast[S any, M Note[S]](ctx context.Context, i Interceptor, to Dest
 func (p *Self) observe(kind string, message any, a annotation, handle func() error) (err error) { //lint:any see Step
 	n, s := p.node, Step{Handling: true, Kind: kind, Message: message}
 	if n.observers.Load() != 0 {
-		if s.To = p.title(); a.arrived != 0 {
+		s.To = p.title()
+		if a.arrived != 0 {
 			s.Queued = time.Duration(n.sched.Exact() - a.arrived)
 		}
 		if done := n.traces.begin(p, s, a.carried); done != nil {

@@ -75,17 +75,21 @@ func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[
 	opts = append(append(last.opts[:0], opts...), &last.stamp)
 	if j := t.Journal(); j == nil {
 		r, err = callAttempts[S, R](ctx, n, via, q, opts, until, t)
-	} else if err = callerOf(ctx).flush(); err != nil { // a replayed call must release the same casts as the first
-		err = undeliveredOp("call", "", q, err)
 	} else {
-		reply, done := new(R), false
-		if done, err = j.Replay(reply); !done {
-			*reply, err = callAttempts[S, R](ctx, n, via, q, opts, until, t)
-			if err == nil || ctx.Err() == nil || errors.Is(err, ErrNotDelivered) { // else the caller has given up
-				j.Record(reply, err)
+		err = callerOf(ctx).flush()
+		if err != nil { // a replayed call must release the same casts as the first
+			err = undeliveredOp("call", "", q, err)
+		} else {
+			reply, done := new(R), false
+			done, err = j.Replay(reply)
+			if !done {
+				*reply, err = callAttempts[S, R](ctx, n, via, q, opts, until, t)
+				if err == nil || ctx.Err() == nil || errors.Is(err, ErrNotDelivered) { // else the caller has given up
+					j.Record(reply, err)
+				}
 			}
+			r = *reply
 		}
-		r = *reply
 	}
 	returned = true
 	return r, err
@@ -120,7 +124,8 @@ func (r *stampedReply) Result() (any, error) { //lint:any see turn.Stamped
 
 func (r *stampedReply) Set(fill func(any) error) { //lint:any see turn.Stamped
 	r.reply = envelope{ptr: r.payload.allocate()}
-	if r.err = Nested(fill(r.payload.pointerIn(&r.reply))); r.err != nil {
+	r.err = Nested(fill(r.payload.pointerIn(&r.reply)))
+	if r.err != nil {
 		r.reply = envelope{}
 	}
 }

@@ -59,7 +59,8 @@ func (n *Node) samples(complete bool, f func(s *Sample) bool) {
 			p.prefetch()
 		}
 		for _, p := range list {
-			if p.sample(&s, complete, &last); !f(&s) {
+			p.sample(&s, complete, &last)
+			if !f(&s) {
 				return false
 			}
 		}
@@ -95,7 +96,12 @@ func (p *Self) sample(s *Sample, complete bool, last *lastFunction) {
 	if s.Plain {
 		s.Kind, s.Runtime = last.of(p.plain.fn)
 	}
-	s.Parent, s.Name, s.Label, s.Restarts, s.Started, s.Suspended = PID{}, "", "", 0, time.Time{}, false
+	s.Parent = PID{}
+	s.Name = ""
+	s.Label = ""
+	s.Restarts = 0
+	s.Started = time.Time{}
+	s.Suspended = false
 	if complete {
 		p.completeLocked(s)
 	}

@@ -125,7 +125,8 @@ func (n *Node) stop(ctx context.Context) error {
 	n.sched.Close()
 	close(n.sweeper.stop)
 	<-n.sweeper.done
-	if stuck = append(stuck, n.stuckNames()...); len(stuck) > 0 {
+	stuck = append(stuck, n.stuckNames()...)
+	if len(stuck) > 0 {
 		return &OpError{Op: "stop", To: string(n.name), What: strings.Join(stuck, ", "), Err: ErrStuck}
 	}
 	return err

@@ -59,7 +59,8 @@ func (m pollTrace) Call(k *kernel, _ *Self) (carry.Events, error) {
 	}
 	events := t.events
 	t.events = carry.Events{}
-	if t.lease.Reset(carry.TraceLease); q.Stop {
+	t.lease.Reset(carry.TraceLease)
+	if q.Stop {
 		n.endTrace(t)
 	}
 	return events, nil
@@ -67,7 +68,8 @@ func (m pollTrace) Call(k *kernel, _ *Self) (carry.Events, error) {
 
 // endTrace is called with the mu of the table held.
 func (n *Node) endTrace(t *trace) {
-	if t.lease.Stop(); n.traces.byID[t.ID] == t {
+	t.lease.Stop()
+	if n.traces.byID[t.ID] == t {
 		delete(n.traces.byID, t.ID)
 		n.observers.Add(-1)
 		carry.Users.Add(-1)
@@ -86,7 +88,8 @@ func (table *traceTable) begin(p *Self, s Step, carried carry.Set) (done func(er
 		if now.Sub(t.second) >= time.Second {
 			t.second, t.taken = now, 0
 		}
-		if t.taken++; t.taken > t.Rate {
+		t.taken++
+		if t.taken > t.Rate {
 			t.events.Skipped++
 		} else {
 			takers = append(takers, t)
@@ -98,7 +101,8 @@ func (table *traceTable) begin(p *Self, s Step, carried carry.Set) (done func(er
 	}
 	e := carry.Event{At: now, Kind: s.Kind, Message: clip(fmt.Sprintf("%T%+[1]v", s.Message)), Queued: s.Queued, Values: string(carried)}
 	return func(err error) {
-		if e.Took = time.Since(now); err != nil {
+		e.Took = time.Since(now)
+		if err != nil {
 			e.Error = clip(guard.ErrorText(err))
 		}
 		table.mu.Lock()

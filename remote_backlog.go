@@ -48,7 +48,8 @@ var errBacklogFull = fmt.Errorf("more than %d MiB of replies are queued on the c
 // kept.
 func (l *remoteNode) control(s *Signal) {
 	if !l.waiting.Load() { // without the lock: what users wrote encodes their values
-		if s = l.post(s); s == nil {
+		s = l.post(s)
+		if s == nil {
 			return
 		}
 	}
@@ -61,7 +62,8 @@ func (l *remoteNode) control(s *Signal) {
 // controlLocked is control for who holds l.mu. The signal must hold nothing that users wrote.
 func (l *remoteNode) controlLocked(s *Signal) {
 	if !l.gone && len(l.backlog.list) == 0 {
-		if s = l.post(s); s == nil {
+		s = l.post(s)
+		if s == nil {
 			return
 		}
 	}
@@ -73,7 +75,8 @@ func (l *remoteNode) post(s *Signal) (left *Signal) {
 	err := l.Peer.Send(s)
 	if err != nil && err != ErrLinkFull && err != ErrNoConnection {
 		logqueue.Of(l.n).Error("signal cannot be sent", "to", string(l.Node()), "op", s.Op, "error", guard.ErrorText(err))
-		if s = s.unsendable(err); s == nil {
+		s = s.unsendable(err)
+		if s == nil {
 			return nil
 		}
 		err = l.Peer.Send(s)
@@ -237,7 +240,8 @@ func (l *remoteNode) forget(call Reference) {
 		b.uncount(w)
 		*w = waitingSignal{}
 		l.n.late.Add(1)
-		if b.dropped++; b.dropped > len(b.list)/2 {
+		b.dropped++
+		if b.dropped > len(b.list)/2 {
 			rest := slices.DeleteFunc(b.list[1:], func(w *waitingSignal) bool { return w.size == 0 })
 			b.list, b.dropped = b.list[:1+len(rest)], 0 // the first is the drain's
 		}

@@ -47,7 +47,8 @@ func (p *narrow) Send(s *Signal) error {
 
 func (p *narrow) OnRoom(wake func()) {
 	p.mu.Lock()
-	if p.waits++; p.waits > 10_000 {
+	p.waits++
+	if p.waits > 10_000 {
 		panic("somebody asks for room again and again")
 	}
 	if p.full && !p.gone {

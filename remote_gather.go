@@ -155,7 +155,8 @@ func (p *Self) takeAll(list []envelope) int {
 	if len(list) < 2 || p.queueLen()+len(list) > p.limits.Messages || p.bytes+size > p.limits.Bytes {
 		return 0
 	}
-	if p.bytes += size; p.unreserved() && !p.reserve() {
+	p.bytes += size
+	if p.unreserved() && !p.reserve() {
 		p.bytes -= size
 		return 0
 	}

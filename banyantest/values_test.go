@@ -226,7 +226,8 @@ func differ(want, got reflect.Value) string {
 			}
 		}
 	case want.Kind() == reflect.Slice || want.Kind() == reflect.Map || want.Kind() == reflect.Array:
-		if same = want.Len() == got.Len() && (want.Kind() == reflect.Array || want.IsNil() == got.IsNil()); !same {
+		same = want.Len() == got.Len() && (want.Kind() == reflect.Array || want.IsNil() == got.IsNil())
+		if !same {
 			break
 		}
 		for key, elem := range want.Seq2() {

@@ -77,7 +77,8 @@ func (c *comparison) run(only string, match *regexp.Regexp) int {
 		return complain(fmt.Errorf("no row of Banyan's matches -only %q: -list shows the names", only))
 	}
 	var err error
-	if c.source, err = findSource(ctx, c.commit); err != nil {
+	c.source, err = findSource(ctx, c.commit)
+	if err != nil {
 		return complain(err)
 	}
 	dir, err := os.MkdirTemp("", "banyan-against")
@@ -89,7 +90,8 @@ func (c *comparison) run(only string, match *regexp.Regexp) int {
 		return complain(err)
 	}
 	for _, r := range c.rows {
-		if c.fit(ctx, r); ctx.Err() != nil {
+		c.fit(ctx, r)
+		if ctx.Err() != nil {
 			return complain(ctx.Err())
 		}
 	}

@@ -33,7 +33,8 @@ func findSource(ctx context.Context, commit string) (*source, error) {
 	}
 	s := &source{}
 	var err error
-	if s.tree, err = git(ctx, ".", "rev-parse", "--show-toplevel"); err != nil {
+	s.tree, err = git(ctx, ".", "rev-parse", "--show-toplevel")
+	if err != nil {
 		return nil, fmt.Errorf("-against needs Banyan's git repository around the current folder: start it there with "+
 			"`go run -C bench . -against COMMIT` (%w)", err)
 	}
@@ -49,13 +50,16 @@ func findSource(ctx context.Context, commit string) (*source, error) {
 		return nil, fmt.Errorf("-against %q: this repository has no such commit; `git log --oneline` lists them, "+
 			"and `git fetch --unshallow` brings those that a shallow clone lacks", commit)
 	}
-	if s.commit, err = git(ctx, s.tree, "rev-parse", "--short", id); err != nil {
+	s.commit, err = git(ctx, s.tree, "rev-parse", "--short", id)
+	if err != nil {
 		return nil, err
 	}
-	if s.title, err = git(ctx, s.tree, "log", "-1", "--format=%s", id); err != nil {
+	s.title, err = git(ctx, s.tree, "log", "-1", "--format=%s", id)
+	if err != nil {
 		return nil, err
 	}
-	if s.head, err = git(ctx, s.tree, "log", "-1", "--format=%h %s"); err != nil {
+	s.head, err = git(ctx, s.tree, "log", "-1", "--format=%h %s")
+	if err != nil {
 		return nil, err
 	}
 	changed, err := git(ctx, s.tree, "status", "--porcelain")

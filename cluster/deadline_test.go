@@ -114,7 +114,8 @@ func TestDeadlinesOnASilentHost(t *testing.T) {
 							c, cancel := bound(c)
 							defer cancel()
 							began := time.Now()
-							if wait(c); time.Since(began) > 1200*time.Millisecond {
+							wait(c)
+							if time.Since(began) > 1200*time.Millisecond {
 								t.Errorf("%s from a %s with %s and %s link: %v", name, who, how, link, time.Since(began))
 							}
 						}

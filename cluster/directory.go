@@ -29,7 +29,8 @@ func (c *Cluster) addressOf(node string) (e clusterhook.Entry, ok bool) {
 	if x == nil {
 		return e, false
 	}
-	if e.Port = x.port; x.alive && !x.timedOut && !instances.ended(x) {
+	e.Port = x.port
+	if x.alive && !x.timedOut && !instances.ended(x) {
 		e.IP, _, _ = net.SplitHostPort(x.addr) // stays empty on an error
 	}
 	return e, true

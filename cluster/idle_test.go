@@ -124,7 +124,8 @@ func TestDetectionTimes(t *testing.T) {
 							return all[n-1].Name == banyan.Atom(victim) && !all[n-1].Usable()
 						})
 					}()
-					if synctest.Wait(); kind == "kill" {
+					synctest.Wait()
+					if kind == "kill" {
 						w.sim.Kill(victim)
 					} else {
 						w.sim.Isolate(victim)

@@ -67,7 +67,8 @@ func TestSilentSeeds(t *testing.T) {
 			w.sim.Start("b@sim")
 			ips, addrs := silentHosts(14)
 			hosts := map[string][]net.IP{"seeds": append(ips, w.sim.Host("n01@sim").IP())}
-			if w.seeds = append(addrs, w.addr("n01@sim")); byName {
+			w.seeds = append(addrs, w.addr("n01@sim"))
+			if byName {
 				w.seeds = static{"seeds"}
 			}
 			w.change = func(c *cluster.Config) { c.Network = names{&blackhole{Network: c.Network}, hosts} }

@@ -197,7 +197,8 @@ func TestNetworkThatHangs(t *testing.T) {
 			t.Errorf("the start took %v, and JoinTime is 5 s", d)
 		}
 		began = time.Now()
-		if c.Leave(t.Context()); time.Since(began) > 5*time.Second {
+		c.Leave(t.Context())
+		if time.Since(began) > 5*time.Second {
 			t.Errorf("the goodbye took %v", time.Since(began))
 		}
 		<-time.After(3 * time.Hour) // synctest wants all of it to end
@@ -331,7 +332,8 @@ func TestLogHandlerMayAsk(t *testing.T) {
 		synctest.Wait()
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		if h.c = nil; h.n < 10 {
+		h.c = nil
+		if h.n < 10 {
 			t.Errorf("%d records were logged", h.n)
 		}
 	})

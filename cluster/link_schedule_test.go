@@ -36,11 +36,13 @@ func TestScheduleOfChecks(t *testing.T) {
 func TestStallIsMeasuredFromTheSchedule(t *testing.T) {
 	e := newSilenceDetector(WAN.beat())
 	now := noon.Add(e.schedule(noon, nil, false))
-	if e.look(now); !e.from.IsZero() {
+	e.look(now)
+	if !e.from.IsZero() {
 		t.Error("a punctual check counts as a stall")
 	}
 	now = now.Add(e.schedule(now, nil, false) + lateBy + 1)
-	if e.look(now); !e.from.Equal(now) {
+	e.look(now)
+	if !e.from.Equal(now) {
 		t.Error("a late check does not count as a stall")
 	}
 }

@@ -49,7 +49,8 @@ func TestSilenceWithoutConfirmations(t *testing.T) {
 					w.awaitAll(settled)
 				})
 			}
-			if t.Log(all); slices.Max(all) > 3*time.Second {
+			t.Log(all)
+			if slices.Max(all) > 3*time.Second {
 				t.Error("that is too late")
 			}
 		})

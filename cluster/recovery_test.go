@@ -14,7 +14,12 @@ import (
 // Faults that overlap, after which clusters of other systems have stayed broken. In the end all use each other.
 func TestRecovery(t *testing.T) {
 	needs.Time(t)
-	const a, b, c, d = "n01@sim", "n02@sim", "n03@sim", "n04@sim"
+	const (
+		a = "n01@sim"
+		b = "n02@sim"
+		c = "n03@sim"
+		d = "n04@sim"
+	)
 	lost := func(w *world, name string) {
 		w.await(w.c[d], 3*time.Second, name+" unreachable", is(name, cluster.Up, cluster.Unreachable))
 	}

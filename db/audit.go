@@ -108,7 +108,8 @@ func (q auditCall) Call(d *rpcServer, self *banyan.Self) (auditPage, error) {
 func (q auditCall) read(tx *Tx) (page auditPage, _ error) {
 	size := 0
 	for r, err := range auditTable.Backward(tx, Range[auditKey]{To: &auditKey{q.Micros, q.ID}}) {
-		if page.More = size > pageBytes; err != nil || page.More {
+		page.More = size > pageBytes
+		if err != nil || page.More {
 			return page, err
 		}
 		page.Records, page.Micros, page.ID = append(page.Records, r.Value), r.Key.Micros, r.Key.ID

@@ -61,7 +61,8 @@ func (m *member) storeAudit(ctx context.Context) {
 		for batch := range slices.Chunk(rows, auditBatch) {
 			m.storeAuditBatch(ctx, trail, batch)
 		}
-		if done(); m.db.rest(ctx, auditPause) != nil {
+		done()
+		if m.db.rest(ctx, auditPause) != nil {
 			return
 		}
 	}
@@ -73,7 +74,8 @@ func (m *member) storeAuditBatch(ctx context.Context, trail *audit.Trail, rows [
 		bound, cancel := context.WithTimeout(ctx, auditTimeout)
 		err := m.db.Update(bound, func(tx *Tx) error { return appendAudit(tx, rows, auditMaxBytes) })
 		cancel()
-		if trail.SetStoring(err == nil); err == nil {
+		trail.SetStoring(err == nil)
+		if err == nil {
 			return
 		}
 		if attempt == 0 {

@@ -181,7 +181,8 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Read
 	writes, layout := map[uint64][]txn.Write{}, d.layout.get()
 	for size := 0; size < backupfile.FrameBytes; {
 		var r backupfile.Row
-		if r, more = in.NextRow(); !more {
+		r, more = in.NextRow()
+		if !more {
 			break
 		}
 		if r.Slot >= txn.Slots {

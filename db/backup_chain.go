@@ -37,13 +37,15 @@ func (c *backupChain) Next(ctx context.Context, full bool, save func(write func(
 			s.close()
 		}
 		var err error
-		if s, err = c.db.openBackup(ctx); err != nil {
+		s, err = c.db.openBackup(ctx)
+		if err != nil {
 			return err
 		}
 		marks, unready = c.findChanges(s)
 	}
 	defer s.close()
-	if s.header.Increment = !full; !full {
+	s.header.Increment = !full
+	if !full {
 		s.known = c.tables
 	}
 	err := save(s.write)
@@ -59,7 +61,8 @@ func (c *backupChain) findChanges(s *backupSnapshot) (marks map[uint64]state.Mar
 	for group, p := range s.tx.parts {
 		if v, ok := p.view.(trackedView); ok {
 			changed := v.changes(s.tx.ctx, c.marks[group])
-			if marks[group], unready = changed.Mark, unready || changed.Unready; changed.Complete {
+			marks[group], unready = changed.Mark, unready || changed.Unready
+			if changed.Complete {
 				s.changed[group] = changed.Keys
 			}
 		}
@@ -92,7 +95,8 @@ func (c *changedRows) until(end []byte, write func(key, value []byte, deleted bo
 		rows := c.read[group]
 		if len(rows) == 0 {
 			var err error
-			if rows, err = c.tx.parts[group].view.(trackedView).getMany(c.tx.ctx, c.unread[group]); err != nil {
+			rows, err = c.tx.parts[group].view.(trackedView).getMany(c.tx.ctx, c.unread[group])
+			if err != nil {
 				return err
 			}
 			c.unread[group] = c.unread[group][len(rows):]

@@ -93,7 +93,8 @@ func TestIncrementsAddUpToAFullBackup(t *testing.T) {
 			c.try(c.names[0], func(tx *Tx) (err error) {
 				for range n {
 					key, value := random.IntN(keys), make([]byte, 400)
-					if _, _ = source.Read(value); random.IntN(4) == 0 {
+					_, _ = source.Read(value)
+					if random.IntN(4) == 0 {
 						err = errors.Join(err, table.Delete(tx, key))
 					} else {
 						err = errors.Join(err, table.Put(tx, key, value))
@@ -137,7 +138,8 @@ func TestIncrementsAddUpToAFullBackup(t *testing.T) {
 				cheap++
 			}
 		}
-		if t.Logf("%d of %d increments are small", cheap, rounds); cheap < rounds/4 {
+		t.Logf("%d of %d increments are small", cheap, rounds)
+		if cheap < rounds/4 {
 			t.Fail()
 		}
 	})
@@ -170,7 +172,8 @@ func TestIncrementsAreConsistentUnderLoad(t *testing.T) {
 		c.check(err)
 		defer increment.Close()
 		plain, err := backupset.Decompress(increment)
-		if c.check(err); !errors.Is(c.d.Restore(ctx, plain), ErrBackup) {
+		c.check(err)
+		if !errors.Is(c.d.Restore(ctx, plain), ErrBackup) {
 			t.Error("an increment alone was not refused")
 		}
 	})

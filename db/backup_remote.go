@@ -110,7 +110,8 @@ func (q backupCall) Call(d *rpcServer, self *banyan.Self) (pieceAnswer, error) {
 		a = pieceAnswer{ID: id, Data: make([]byte, pieceBytes)}
 		n, err := io.ReadFull(x.in, a.Data)
 		a.Data = a.Data[:n]
-		if a.End = err == io.EOF || err == io.ErrUnexpectedEOF; a.End { // an error of Backup may wrap these
+		a.End = err == io.EOF || err == io.ErrUnexpectedEOF
+		if a.End { // an error of Backup may wrap these
 			err = nil
 		}
 		if a.End || err != nil {
@@ -170,7 +171,8 @@ func (i Inspector) Restore(ctx context.Context, r io.Reader) error {
 		q.Data = make([]byte, pieceBytes)
 		n, err := io.ReadFull(r, q.Data)
 		q.Data = q.Data[:n]
-		if q.End = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF); err != nil && !q.End {
+		q.End = errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+		if err != nil && !q.End {
 			return err
 		}
 		a, err := banyan.Call(ctx, i.server(), q)

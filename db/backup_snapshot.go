@@ -111,12 +111,14 @@ func (s *backupSnapshot) writeTable(out *backupfile.Writer, t backupTable) error
 	changed := newChangedRows(s.tx, keys)
 	var failed error
 	err := s.tx.rows(whole, false, func(key, value []byte) bool {
-		if failed = changed.until(key, write); failed == nil {
+		failed = changed.until(key, write)
+		if failed == nil {
 			failed = write(key, value, false)
 		}
 		return failed == nil
 	})
-	if err = errors.Join(err, failed); err != nil {
+	err = errors.Join(err, failed)
+	if err != nil {
 		return err
 	}
 	return changed.until(nil, write)

@@ -58,7 +58,8 @@ func readDataFiles(t *testing.T, disk vfs.FS, dir string) map[string][]byte {
 			t.Fatal(err)
 		}
 		data, err := io.ReadAll(f)
-		if err = errors.Join(err, f.Close()); err != nil {
+		err = errors.Join(err, f.Close())
+		if err != nil {
 			t.Fatal(err)
 		}
 		files[path] = bytes.TrimRight(data, "\x00")

@@ -21,7 +21,8 @@ func (d *DB) locally(f func(v view) error) error {
 		return nil
 	}
 	defer v.close()
-	if err = f(v); d.state().Err() != nil {
+	err = f(v)
+	if d.state().Err() != nil {
 		return nil
 	}
 	return err

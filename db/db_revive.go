@@ -81,7 +81,8 @@ func (d *DB) revive(c host.Config, t host.Transport) error {
 		if alone {
 			refused.errs = nil
 		}
-		if core, err = d.newCore(c, now); err == nil && alone {
+		core, err = d.newCore(c, now)
+		if err == nil && alone {
 			err = errors.Join(refused.errs...)
 		}
 	}

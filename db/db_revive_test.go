@@ -69,7 +69,8 @@ func TestFullDiskComesBack(t *testing.T) {
 	if err := d.Update(t.Context(), func(tx *Tx) error { return tab.Put(tx, -1, 1) }); !errors.Is(err, ErrDead) {
 		t.Errorf("on a full disk an update ends with %v", err)
 	}
-	if <-d.Done(); !errors.Is(d.Err(), syscall.ENOSPC) {
+	<-d.Done()
+	if !errors.Is(d.Err(), syscall.ENOSPC) {
 		t.Errorf("the reason is %v", d.Err())
 	}
 	disk.full.Store(false)

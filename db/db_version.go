@@ -95,7 +95,8 @@ func readsOf(rows []nodeRow, builds map[uint64]buildRow, want int) (reads []int,
 		if b := builds[r.number]; b.RAM == r.ram {
 			n = b.Reads
 		}
-		if reads = append(reads, n); n < want {
+		reads = append(reads, n)
+		if n < want {
 			old = append(old, string(r.name))
 		}
 	}
@@ -167,7 +168,8 @@ func (m *member) upgrade(rows []nodeRow) {
 func (d *DB) advanceVersion(ctx context.Context, next func(versionRow, []int) versionRow) (want versionRow, err error) {
 	err = d.Update(ctx, func(tx *Tx) error {
 		have, reads, _, err := versions(tx, 0)
-		if want = next(have, reads); err == nil && want != have {
+		want = next(have, reads)
+		if err == nil && want != have {
 			err = versionTable.Put(tx, versionKey, want)
 		}
 		return err

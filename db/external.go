@@ -101,7 +101,8 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 			err = fmt.Errorf("db: %w", errors.Join(err, d.Close()))
 		}
 	}()
-	if m.cluster, err = s.prepare(ctx); err != nil {
+	m.cluster, err = s.prepare(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := s.checkVersion(ctx); err != nil {
@@ -188,7 +189,8 @@ func (s *server) status() Status {
 		state = "unknown"
 	}
 	for _, l := range s.leases.known() {
-		if st.Nodes = append(st.Nodes, NodeStatus{Number: l.ID, Name: banyan.Atom(l.Node), State: state}); l.ID == s.leases.Term() {
+		st.Nodes = append(st.Nodes, NodeStatus{Number: l.ID, Name: banyan.Atom(l.Node), State: state})
+		if l.ID == s.leases.Term() {
 			st.Node = l.ID
 		}
 	}

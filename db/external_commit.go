@@ -163,7 +163,8 @@ func (s *server) writes(tx *Tx, p *part, c *external.Commit) error {
 	size := 0
 	for _, w := range p.writes {
 		k := externalKey(w.Key)
-		if size += len(w.Key) + len(w.Value); size > maxCommitBytes {
+		size += len(w.Key) + len(w.Value)
+		if size > maxCommitBytes {
 			return fmt.Errorf("db: %w: it writes more than %d bytes", ErrTooLarge, maxCommitBytes)
 		}
 		switch {
@@ -177,7 +178,8 @@ func (s *server) writes(tx *Tx, p *part, c *external.Commit) error {
 			return fmt.Errorf("db: %w: a key has %d bytes, and %s takes %d", ErrTooLarge, len(k.Bytes), s.engine.Name(), external.MaxKey)
 		case w.Add:
 			var err error
-			if w.Value, err = s.sum(tx, p, w); err != nil {
+			w.Value, err = s.sum(tx, p, w)
+			if err != nil {
 				return err
 			}
 		}
@@ -226,7 +228,10 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 	}
 	for attempt := 0; ; attempt++ {
 		session.seq++
-		c.Session, c.Seq, c.Applied, c.Witness = session.id, session.seq, session.applied, s.sessions.witnessFor(session)
+		c.Session = session.id
+		c.Seq = session.seq
+		c.Applied = session.applied
+		c.Witness = s.sessions.witnessFor(session)
 		out, err := s.attempt(ctx, c)
 		switch {
 		case errors.Is(err, ErrUnknown):
@@ -242,7 +247,8 @@ func (s *server) send(ctx context.Context, c *external.Commit) (external.Outcome
 				err = s.failure(err)
 			}
 		case err != nil:
-			if err = s.backOff(ctx, attempt, err); err == nil {
+			err = s.backOff(ctx, attempt, err)
+			if err == nil {
 				continue
 			}
 		}

@@ -27,7 +27,8 @@ func TestServerSessionsStayBounded(t *testing.T) {
 		s.seq++
 		p.committed(s)
 		p.put(s)
-		if updates[s.id]++; updates[s.id] > sessionCommits || len(updates) > 2*perSecond*int(witnessTime/time.Second)/sessionCommits {
+		updates[s.id]++
+		if updates[s.id] > sessionCommits || len(updates) > 2*perSecond*int(witnessTime/time.Second)/sessionCommits {
 			t.Fatalf("commit %d: %d rows, the last with %d updates", i, len(updates), updates[s.id])
 		}
 	}

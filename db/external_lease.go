@@ -166,17 +166,20 @@ func (l *serverLeases) keep() {
 			if h != nil {
 				former = h.id
 			}
-			if err = l.admit(&former); err == nil {
+			err = l.admit(&former)
+			if err == nil {
 				wait = 0
 			}
 		} else {
 			var b external.Beat
-			if b, err = l.renew(h); err == nil && b.Digest != digest {
+			b, err = l.renew(h)
+			if err == nil && b.Digest != digest {
 				digest = b.Digest
 				signal(l.stale)
 			}
 			// After an outage the other nodes get a moment to renew, too.
-			if answered++; err == nil && answered > 1 {
+			answered++
+			if err == nil && answered > 1 {
 				wait = min(wait, l.revoke(b.Leases))
 			}
 		}

@@ -43,7 +43,8 @@ func (l *serverLeases) awaitOwnLeases(ctx context.Context) error {
 			if before, ok := left[other.ID]; ok && other.Left > before {
 				return nil
 			}
-			if left[other.ID] = other.Left; other.Left > last.Left {
+			left[other.ID] = other.Left
+			if other.Left > last.Left {
 				last = other
 			}
 		}

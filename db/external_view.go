@@ -86,7 +86,8 @@ func (v *serverView) read(ctx context.Context, f func(context.Context, external.
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
-	if v.broken = true; errors.Is(err, external.ErrRefused) || ctx.Err() != nil {
+	v.broken = true
+	if errors.Is(err, external.ErrRefused) || ctx.Err() != nil {
 		return v.s.failure(err)
 	}
 	return fmt.Errorf("%w: %w", errViewOver, v.s.failure(err))

@@ -262,7 +262,8 @@ func (internals) Snapshot(ctx context.Context, d *DB, fn func(*Tx, func() error)
 	defer tx.end()
 	touched := time.Now()
 	return fn(tx, func() error {
-		if tx.forgetReads(); time.Since(touched) < touchEvery {
+		tx.forgetReads()
+		if time.Since(touched) < touchEvery {
 			return ctx.Err()
 		}
 		touched = time.Now()

@@ -96,7 +96,8 @@ func (m *member) removable(ctx context.Context, node banyan.Atom) (number uint64
 		if err != nil {
 			return 0, err
 		}
-		if err = m.needs(number, groups); err == nil {
+		err = m.needs(number, groups)
+		if err == nil {
 			return number, nil
 		}
 		if time.Since(began) > electionWait || m.db.rest(ctx, 5*tick) != nil {

@@ -41,7 +41,8 @@ func TestAllComeBackUnderOtherNames(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 				defer cancel()
 				var err error
-				if dbs[i], err = start(ctx, p.sim.Node(name), p.fs[old[i]], Options{Dir: "db", Expect: sims(now)}); err != nil {
+				dbs[i], err = start(ctx, p.sim.Node(name), p.fs[old[i]], Options{Dir: "db", Expect: sims(now)})
+				if err != nil {
 					t.Errorf("%s: %v", name, err)
 				}
 			})

@@ -131,8 +131,11 @@ func (m *member) allGroups(ctx context.Context) (map[uint64]ledGroup, error) {
 		var err error
 		if numbers[i] == m.number {
 			answers[i] = m.leads()
-		} else if answers[i], err = callPeer(ctx, m, numbers[i], leadsCall{m.cluster}); errors.Is(err, banyan.ErrNotUnderstood) {
-			answers[i], _ = m.leadsOfOldBuild(ctx, numbers[i])
+		} else {
+			answers[i], err = callPeer(ctx, m, numbers[i], leadsCall{m.cluster})
+			if errors.Is(err, banyan.ErrNotUnderstood) {
+				answers[i], _ = m.leadsOfOldBuild(ctx, numbers[i])
+			}
 		}
 		return nil // the others are asked all the same
 	})

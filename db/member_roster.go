@@ -112,7 +112,8 @@ func (m *member) roster() *roster {
 
 // derive sets the fields that follow from the rows.
 func (r *roster) derive(old *roster) {
-	if r.since = time.Now(); old != nil && len(old.rows) == len(r.rows) {
+	r.since = time.Now()
+	if old != nil && len(old.rows) == len(r.rows) {
 		r.since = old.since
 	}
 	r.modern = len(r.rows) > 0
@@ -182,7 +183,10 @@ func (r *roster) nodes(group uint64) (list []placement.Node) {
 			continue
 		}
 		if p := r.profiles[n.ID]; r.modern {
-			n.Zone, n.Ends, n.Done, n.Home = p.Zone, p.Phase >= stopping, p.Phase == stopped, r.homes[group] == n.ID
+			n.Zone = p.Zone
+			n.Ends = p.Phase >= stopping
+			n.Done = p.Phase == stopped
+			n.Home = r.homes[group] == n.ID
 			if r.byMachine {
 				n.Machine = p.Machine
 			}

@@ -142,7 +142,8 @@ func TestNameIsFreeInVirtualTime(t *testing.T) {
 				c.fail(s.sim, c.node)
 				var next db.Token
 				for {
-					if next, err = s.names[witness].Register(t.Context(), "till", heir); err == nil {
+					next, err = s.names[witness].Register(t.Context(), "till", heir)
+					if err == nil {
 						break
 					}
 					if time.Since(began) > time.Minute {

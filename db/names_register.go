@@ -107,7 +107,8 @@ func (n *Names) writeTogether(list []*registration) {
 	refused := make([]error, len(list))
 	err := n.db.Update(ctx, func(tx *Tx) (err error) {
 		done = tx
-		if steps, err = stepsOf(tx); err != nil {
+		steps, err = stepsOf(tx)
+		if err != nil {
 			return err
 		}
 		mine, err := livesTable.Get(tx, list[0].row.Node) // all are of this node
@@ -116,7 +117,8 @@ func (n *Names) writeTogether(list []*registration) {
 		}
 		for i, r := range list {
 			refused[i] = nil
-			if refused[i], err = n.put(tx, mine, r); err != nil {
+			refused[i], err = n.put(tx, mine, r)
+			if err != nil {
 				return err
 			}
 		}

@@ -63,7 +63,8 @@ func TestRegisterTogether(t *testing.T) {
 					}
 					return
 				}
-				if late = append(late, token); len(late) == 20 {
+				late = append(late, token)
+				if len(late) == 20 {
 					close(some)
 				}
 			}

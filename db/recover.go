@@ -104,7 +104,8 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 		}
 	}
 	if unanswered == nil { // else it is not known: what is here can be recovered all the same
-		if r.Empty, err = m.nowhere(others); err != nil {
+		r.Empty, err = m.nowhere(others)
+		if err != nil {
 			return r, err
 		}
 	}
@@ -204,7 +205,8 @@ func (m *member) otherReplicas(ctx context.Context, all bool) (list []GroupStatu
 	}
 	answers := make([]Status, len(heard))
 	err = m.db.world.Each(ctx, len(heard), func(ctx context.Context, i int) (err error) {
-		if answers[i], err = At(heard[i]).Status(m.node.Context(ctx)); err != nil {
+		answers[i], err = At(heard[i]).Status(m.node.Context(ctx))
+		if err != nil {
 			err = fmt.Errorf("db: node %s did not report its replicas: %w", heard[i], err)
 		}
 		return err
@@ -272,7 +274,8 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 	if err != nil {
 		return r, err
 	}
-	if r.Empty, err = m.nowhere(others); err != nil {
+	r.Empty, err = m.nowhere(others)
+	if err != nil {
 		return r, err
 	}
 	switch {

@@ -54,7 +54,8 @@ func TestRecover(t *testing.T) {
 		if _, err := At("n3@sim").Recover(ctx, "another"); !errors.Is(err, ErrNotLost) {
 			t.Errorf("with the name of another database: %v", err)
 		}
-		if r, err = At("n3@sim").Recover(ctx, r.Database); err != nil || !r.Done {
+		r, err = At("n3@sim").Recover(ctx, r.Database)
+		if err != nil || !r.Done {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		sum, err := total(t.Context(), d, counts)
@@ -125,7 +126,8 @@ func TestBeginEmpty(t *testing.T) {
 			}
 			time.Sleep(5 * time.Second) //lint:sleep virtual time
 		}
-		if r, err = left[0].BeginEmpty(t.Context(), r.Database); err != nil || !r.Done {
+		r, err = left[0].BeginEmpty(t.Context(), r.Database)
+		if err != nil || !r.Done {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		time.Sleep(5 * time.Second) //lint:sleep virtual time

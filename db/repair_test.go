@@ -190,7 +190,8 @@ func TestRepairSurvivesCrash(t *testing.T) {
 			want(t, disk.Replace(mem, "db", name, nil), nil)
 		}
 		done = setAside(errorfs.Wrap(mem, errorfs.InjectorFunc(func(errorfs.Op) error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errorfs.ErrInjected
 			}
 			return nil

@@ -83,7 +83,8 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 				if err != nil {
 					return err
 				}
-				if rows = append(rows, r); len(rows) > page {
+				rows = append(rows, r)
+				if len(rows) > page {
 					break
 				}
 			}
@@ -138,7 +139,8 @@ func (d *DB) closeTable(ctx context.Context, name string, key keyCodec, want def
 			return err
 		}
 		ref = have.ref(name)
-		if done = have.fits(want) == nil; done {
+		done = have.fits(want) == nil
+		if done {
 			return nil
 		}
 		if have.Key != key.sig || have.Fields != "" && moved(strings.Trim(have.Fields, "{}"), strings.Trim(key.names, "{}")) {

@@ -50,7 +50,8 @@ func (tx *Tx) publish(staged tableRef, name string) error {
 func inHalves[T any](list []T, write func([]T) error) error {
 	err := write(list)
 	if n := len(list) / 2; errors.Is(err, ErrTooLarge) && n > 0 {
-		if err = inHalves(list[:n], write); err == nil {
+		err = inHalves(list[:n], write)
+		if err == nil {
 			err = inHalves(list[n:], write)
 		}
 	}

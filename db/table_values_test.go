@@ -98,7 +98,8 @@ func putAndGet[V anything](t *testing.T, d *DB, v V) (got V, putErr error) {
 	if err != nil {
 		return got, err
 	}
-	if got, _, err = tb.viewed(t.Context(), 1); err != nil {
+	got, _, err = tb.viewed(t.Context(), 1)
+	if err != nil {
 		t.Errorf("%T was written and cannot be read: %.300v", v, err)
 	}
 	return got, nil

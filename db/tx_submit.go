@@ -56,7 +56,8 @@ func (internals) Submit(ctx context.Context, d *DB, n int, fn func(i int, tx *Tx
 	}
 	finish := func(s submission, r host.Result) {
 		out, _ := r.Value.(txn.Outcome)
-		if s.end(); out.Verdict != txn.Committed {
+		s.end()
+		if out.Verdict != txn.Committed {
 			out.Version = 0
 		}
 		done(s.index, out.Version)

@@ -77,7 +77,8 @@ func TestMessagesThatBeginAlike(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if ledgers[i], err = banyan.RefOf[*ledger](x, server.PID()); err != nil {
+		ledgers[i], err = banyan.RefOf[*ledger](x, server.PID())
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -26,7 +26,8 @@ func newCrossedCall(t *testing.T) *crossedCall {
 	x := &crossedCall{dialled: make(chan error, 1)}
 	x.node, x.port = begin(t, m, "b@h", noPoll)
 	var err error
-	if x.listener, err = m.Listen(""); err != nil {
+	x.listener, err = m.Listen("")
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { x.listener.Close() })

@@ -31,7 +31,8 @@ func takeSeat(port string) (net.Listener, error) {
 	var err error
 	for i := range maxDaemons {
 		var l net.Listener
-		if l, err = net.Listen("unix", fmt.Sprintf("@banyan-epmd-%s-%d", port, i)); err == nil {
+		l, err = net.Listen("unix", fmt.Sprintf("@banyan-epmd-%s-%d", port, i))
+		if err == nil {
 			return l, nil
 		}
 		if c, derr := net.DialTimeout("tcp", net.JoinHostPort(loopback, port), time.Second); derr == nil {

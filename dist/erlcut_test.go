@@ -136,7 +136,8 @@ func checkRuns(t *testing.T, heard *tape, runs []run) {
 				t.Fatalf("%+v: %d came, but not the %d before it", r, k, missing)
 			}
 		}
-		if lost += missing; r == end && missing > 0 {
+		lost += missing
+		if r == end && missing > 0 {
 			t.Errorf("%+v: %d are missing, and nobody has cut this one", r, missing)
 		}
 	}

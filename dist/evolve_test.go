@@ -121,7 +121,8 @@ func TestTupleAndMapOfOneNameCoexist(t *testing.T) {
 func TestSharedNameIsNotResolvedInAny(t *testing.T) {
 	var got any //lint:any the decoder chooses the type
 	data, err := etf.Marshal(newClear{})
-	if err = errors.Join(err, etf.Unmarshal(data, &got)); err != nil {
+	err = errors.Join(err, etf.Unmarshal(data, &got))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, ok := got.(etf.Map); !ok {

@@ -31,7 +31,8 @@ func (l *link) withoutFlags(s *banyan.Signal) (send bool, err error) {
 	case banyan.OpSendName:
 		return s.Name != kernelName, nil
 	case banyan.OpMonitor, banyan.OpDemonitor:
-		if need = handshake.DistMonitor; s.Name != "" {
+		need = handshake.DistMonitor
+		if s.Name != "" {
 			need |= handshake.DistMonitorName
 		}
 		return l.flags.Has(need), nil // the end of the link will tell

@@ -95,7 +95,8 @@ func (r *receiver) generic(s *banyan.Signal) (deliver bool, err error) {
 	if r.hinted && b.Nobody && b.Kind == banyan.BodyCast && s.Op == banyan.OpSend {
 		b.TagTerm = friend.Of[etf.Encoder]().Defer(d) // a cast has no tag; package place may know the type, and forward the cast
 	}
-	if b.Value, err = r.term(); err == nil || !r.hinted {
+	b.Value, err = r.term()
+	if err == nil || !r.hinted {
 		return true, err
 	}
 	d.SetPos(start)

@@ -24,7 +24,8 @@ func (l *link) Identity() (address, subject string) {
 		return address, ""
 	}
 	cert := state.PeerCertificates[0]
-	if subject = cert.Subject.String(); subject == "" {
+	subject = cert.Subject.String()
+	if subject == "" {
 		names := slices.Concat(cert.EmailAddresses, cert.DNSNames)
 		for _, uri := range cert.URIs {
 			names = append(names, uri.String())

@@ -45,7 +45,8 @@ func (p *inPlace) room() []byte { return p.data[p.have:min(len(p.data)+pieceHead
 
 // readInPlace counts n bytes that were read into room, and handles the message if it is whole then.
 func (rd *reader) readInPlace(n int) error {
-	if rd.piece.have += n; rd.piece.have < len(rd.piece.data) {
+	rd.piece.have += n
+	if rd.piece.have < len(rd.piece.data) {
 		return nil
 	}
 	p := rd.piece

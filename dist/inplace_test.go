@@ -52,7 +52,8 @@ func TestFragmentsAreReadInPlace(t *testing.T) {
 		return n, err
 	}
 	for err := error(nil); err != io.EOF; {
-		if err = rd.more(); err != nil && err != io.EOF {
+		err = rd.more()
+		if err != nil && err != io.EOF {
 			t.Fatal(err)
 		}
 	}

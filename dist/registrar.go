@@ -89,7 +89,8 @@ func (r *registrar) startServer(hangs bool) error {
 		return err
 	}
 	if hangs {
-		if r.seat, err = takeSeat(port); err != nil {
+		r.seat, err = takeSeat(port)
+		if err != nil {
 			return fmt.Errorf("dist: epmd at port %s does not answer, and this node cannot take its place: %w", port, err)
 		}
 	}
@@ -191,7 +192,8 @@ func (r *registrar) keep(reg *epmd.Registration) {
 			}
 		}
 		var err error
-		if reg, err = r.once(ctx); err != nil {
+		reg, err = r.once(ctx)
+		if err != nil {
 			reg = nil
 			t := time.NewTimer(retry)
 			select {

@@ -29,11 +29,13 @@ func TestShutdownDoesNotResetTheConnection(t *testing.T) {
 		t.Errorf("%d bytes, and then: %v", len(got), err)
 	}
 	written := l.bytesOut.Load()
-	if _ = l.Send(text(from, to, "too late")); l.bytesOut.Load() != written {
+	_ = l.Send(text(from, to, "too late"))
+	if l.bytesOut.Load() != written {
 		t.Error("it has written behind its end")
 	}
 	cancel() // the peer never closes
-	if <-over; l.reason != errStopped {
+	<-over
+	if l.reason != errStopped {
 		t.Errorf("the link's reason is %v", l.reason)
 	}
 }
@@ -74,7 +76,8 @@ func lastMessagesArrive(t *testing.T, change func(*Config)) {
 		t.Errorf("the stopping node has lost its link: %v", reason)
 	}
 	b.next(t, "down")
-	if <-talked; inTime && got != count {
+	<-talked
+	if inTime && got != count {
 		t.Errorf("%d of %d messages have arrived", got, count)
 	}
 }

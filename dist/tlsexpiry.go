@@ -74,7 +74,8 @@ func (t *Transport) FirstToExpire() (first *x509.Certificate) {
 		if err != nil {
 			continue // handshakes report it
 		}
-		if consider(chainOf(cfg)); first != nil {
+		consider(chainOf(cfg))
+		if first != nil {
 			consider(expiringAuthority(cfg, first.NotAfter))
 		}
 	}

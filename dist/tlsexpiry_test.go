@@ -101,7 +101,8 @@ func TestExpiringAuthority(t *testing.T) {
 	}
 	for days, want := range map[int]int{-15: 0, -13: 1, 1: 1} {
 		logged.Reset()
-		if k.remind(end.AddDate(0, 0, days)); strings.Count(logged.String(), "CN=authority") != want {
+		k.remind(end.AddDate(0, 0, days))
+		if strings.Count(logged.String(), "CN=authority") != want {
 			t.Errorf("%d days after its end: %s", days, &logged)
 		}
 	}

@@ -38,7 +38,8 @@ func TestExposedKeyIsLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 		logged.Reset()
-		if k.warnOfExposedKeys(c.group); strings.Count(logged.String(), cfg.KeyFile) != c.warnings {
+		k.warnOfExposedKeys(c.group)
+		if strings.Count(logged.String(), cfg.KeyFile) != c.warnings {
 			t.Errorf("%+v: %s", c, &logged)
 		}
 	}

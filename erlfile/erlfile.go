@@ -203,7 +203,8 @@ func atomOf(t term) etf.Atom {
 // readETS reads objects, and ['$end_of_table', Checks] if the header announces extended information.
 func (r *reader) readETS(header etf.Tuple, visit func(Row) error) error {
 	table := &Table{Name: atomOf(property(header, "name")), Type: atomOf(property(header, "type"))}
-	if table.KeyPos, _ = property(header, "keypos").(int); table.KeyPos < 1 {
+	table.KeyPos, _ = property(header, "keypos").(int)
+	if table.KeyPos < 1 {
 		return r.damaged("the header has no valid keypos")
 	}
 	r.tables[table.Name] = table

@@ -29,7 +29,8 @@ func TestETSFiles(t *testing.T) {
 			var name string
 			var d details
 			err := r.Scan(nil, &name, nil, &d)
-			if got[name] = d; r.Table.KeyPos != 2 || r.Table.Type != "ordered_set" {
+			got[name] = d
+			if r.Table.KeyPos != 2 || r.Table.Type != "ordered_set" {
 				t.Errorf("%+v", r.Table)
 			}
 			return err
@@ -50,7 +51,8 @@ func TestMnesiaBackups(t *testing.T) {
 			var record, name string
 			var joined time.Time
 			err := r.Scan(nil, &id, &name, &joined)
-			if record = string(r.Table.Record); record != "user" || r.Tuple[0] != r.Table.Record || name != "ann" || joined.Second() != id ||
+			record = string(r.Table.Record)
+			if record != "user" || r.Tuple[0] != r.Table.Record || name != "ann" || joined.Second() != id ||
 				!slices.Contains(r.Table.Attributes, "joined") {
 				t.Errorf("%v of %+v", r.Tuple, r.Table)
 			}

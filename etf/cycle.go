@@ -21,7 +21,10 @@ const cycleFrom = 32
 // found is told of each container that is entered, at a depth above cycleFrom.
 func (c *cycle) found(depth int, at unsafe.Pointer, n int, of *plan) bool {
 	if depth <= c.depth || depth >= 2*c.depth {
-		c.at, c.n, c.of, c.depth = at, n, of, depth
+		c.at = at
+		c.n = n
+		c.of = of
+		c.depth = depth
 		return false
 	}
 	return at != nil && at == c.at && n == c.n && of == c.of

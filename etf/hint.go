@@ -147,7 +147,8 @@ func hintTimes(p *plan, unit time.Duration) {
 		if e.hints == nil || err == nil && t.Location() == time.UTC && t.Nanosecond()%int(unit) == 0 {
 			return err
 		}
-		if e.hints.AddTime(start, t); err != nil { // out of range
+		e.hints.AddTime(start, t)
+		if err != nil { // out of range
 			e.buf = e.buf[:start]
 			e.nonFinite(math.NaN())
 		}
@@ -161,7 +162,8 @@ func hintTimes(p *plan, unit time.Duration) {
 		if !ok {
 			return dec(d, p)
 		}
-		if *(*time.Time)(p), ok = hint.ParseTime(payload); !ok {
+		*(*time.Time)(p), ok = hint.ParseTime(payload)
+		if !ok {
 			return d.fail(d.pos, "invalid hint for a time")
 		}
 		return d.Skip()

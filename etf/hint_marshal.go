@@ -24,7 +24,8 @@ func (internals) MarshalExact(p any) (data, exact []byte, err error) { //lint:an
 		return term, nil, err
 	}
 	exact = append(binary.AppendUvarint(nil, uint64(len(w.Bytes()))), w.Bytes()...)
-	if data, err = marshalPointer(p, nil); !bytes.Equal(data, term) {
+	data, err = marshalPointer(p, nil)
+	if !bytes.Equal(data, term) {
 		exact = append(exact, term...)
 	}
 	return data, exact, err

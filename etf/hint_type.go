@@ -128,7 +128,8 @@ func appendUnderlying(b []byte, t reflect.Type, depth int) (_ []byte, ok bool) {
 		}
 		b = binary.AppendUvarint(append(b, descArray), uint64(t.Len()))
 	case reflect.Map:
-		if b, ok = appendDescriptor(append(b, descMap), t.Key(), depth+1); !ok {
+		b, ok = appendDescriptor(append(b, descMap), t.Key(), depth+1)
+		if !ok {
 			return b, false
 		}
 	default:
@@ -178,7 +179,8 @@ func describedPlan(descriptor []byte) (*plan, error) {
 	}
 	c = describedType{names: names}
 	var t reflect.Type
-	if t, c.err = parseDescriptor(descriptor); t != nil {
+	t, c.err = parseDescriptor(descriptor)
+	if t != nil {
 		c.plan, _ = planFor(t) // a type that cannot travel here is as good as unknown
 	}
 	described.plans.Store(string(descriptor), c)
@@ -224,7 +226,8 @@ func (p *descriptorParser) name() string {
 // typ reads a type, and returns nil if it is unknown.
 func (p *descriptorParser) typ(depth int) reflect.Type {
 	code := p.number(descNone)
-	if p.failed = p.failed || depth > maxDescriptorDepth+1; p.failed {
+	p.failed = p.failed || depth > maxDescriptorDepth+1
+	if p.failed {
 		return nil
 	}
 	switch code {

@@ -62,7 +62,8 @@ func impliedRoundTrip[T any](t *testing.T, v T) (text string, back T) {
 		t.Fatal(err)
 	}
 	term, _, err := DecodeTerm(data, DefaultLimits())
-	if err = errors.Join(err, Unmarshal(data, &back)); err != nil {
+	err = errors.Join(err, Unmarshal(data, &back))
+	if err != nil {
 		t.Fatal(err)
 	}
 	return Format(term), back

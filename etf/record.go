@@ -43,10 +43,12 @@ func (d *Decoder) record() (r NativeRecord, err error) {
 		return r, err
 	}
 	r.Flags = flags
-	if r.Module, err = d.Atom(); err != nil {
+	r.Module, err = d.Atom()
+	if err != nil {
 		return r, err
 	}
-	if r.Name, err = d.Atom(); err != nil {
+	r.Name, err = d.Atom()
+	if err != nil {
 		return r, err
 	}
 	if err := d.owe(start, n); err != nil {
@@ -55,7 +57,8 @@ func (d *Decoder) record() (r NativeRecord, err error) {
 	r.Fields = make([]Atom, n)
 	for i := range r.Fields {
 		d.owed--
-		if r.Fields[i], err = d.Atom(); err != nil {
+		r.Fields[i], err = d.Atom()
+		if err != nil {
 			return r, err
 		}
 	}

@@ -270,7 +270,8 @@ func hasData(v reflect.Value, index []int) bool {
 
 // findUnreadable returns the path of the innermost part of v that does not decode, and the decoder's error.
 func findUnreadable(v reflect.Value, depth int) (path string, err error) {
-	if _, err = roundTrip(v); err == nil || depth == maxPathSteps {
+	_, err = roundTrip(v)
+	if err == nil || depth == maxPathSteps {
 		return "", err
 	}
 	for step, part := range parts(v) {

@@ -53,7 +53,8 @@ func (c *circle) area() int                      { return 3 * c.R * c.R }
 func (n quantity) GobEncode() ([]byte, error)    { return []byte{byte(n.N)}, nil }
 
 func (n *quantity) GobDecode(b []byte) error {
-	if n.N = int8(b[0]); n.N < 0 {
+	n.N = int8(b[0])
+	if n.N < 0 {
 		return errors.New("negative")
 	}
 	return nil

@@ -62,7 +62,8 @@ func TestRemoteTableMadeAnew(t *testing.T) {
 			stop := serveAnew(t, c.Node("b@sim"), ordered)
 			n := 0
 			err := ets.At[int, int]("anew", "b@sim").Each(c.Node("a@sim").Context(t.Context()), func(int, int) bool {
-				if n++; n == 1000 {
+				n++
+				if n == 1000 {
 					stop()
 					stop = serveAnew(t, c.Node("b@sim"), ordered)
 				}

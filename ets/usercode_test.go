@@ -78,7 +78,8 @@ func TestComparisonPanicsWhileSplitting(t *testing.T) {
 	for i := range 3000 {
 		_ = s.Insert(i, i)
 	}
-	if audit(t, s.core); s.Len() != 3000 {
+	audit(t, s.core)
+	if s.Len() != 3000 {
 		t.Error(s.Len())
 	}
 }
@@ -260,7 +261,8 @@ func testBusyHeir(t *testing.T, want error, budget int64) {
 		}
 		ctx := n.Context(t.Context())
 		for {
-			if err = banyan.Send(ctx, heir, 1); err != nil {
+			err = banyan.Send(ctx, heir, 1)
+			if err != nil {
 				break
 			}
 			waiting++

@@ -47,7 +47,8 @@ func hash(v ...any) uint64 {
 
 // toggle adds a name to the sums, or takes it out again.
 func (a *antiEntropy) toggle(key string, pid banyan.PID) {
-	if a.sums[pid.Node] ^= hash(key, string(pid.Node), pid.ID, pid.Serial, pid.Creation); a.sums[pid.Node] == 0 {
+	a.sums[pid.Node] ^= hash(key, string(pid.Node), pid.ID, pid.Serial, pid.Creation)
+	if a.sums[pid.Node] == 0 {
 		delete(a.sums, pid.Node)
 	}
 }

@@ -39,7 +39,8 @@ func TestReadyOverTheLifeOfADatabase(t *testing.T) {
 	} {
 		db.err = c.err
 		w := httptest.NewRecorder()
-		if h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil)); w.Body.String() != c.want {
+		h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil))
+		if w.Body.String() != c.want {
 			t.Errorf("after %v: %q, want %q", c.err, w.Body, c.want)
 		}
 	}

@@ -205,7 +205,8 @@ func storage(ctx context.Context, node *banyan.Node, s introspect.Storage, seen 
 	down, first := 0, ""
 	for _, g := range d.Groups {
 		if !g.Usable() {
-			if down++; first == "" {
+			down++
+			if first == "" {
 				first = g.Trouble()
 			}
 		}

@@ -20,7 +20,8 @@ import (
 func expectReady(t *testing.T, h http.Handler, want string) {
 	t.Helper()
 	w := httptest.NewRecorder()
-	if h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil)); w.Body.String() != want {
+	h.ServeHTTP(w, httptest.NewRequest("GET", "/health/ready", nil))
+	if w.Body.String() != want {
 		t.Errorf("%d %q, want %q", w.Code, w.Body, want)
 	}
 }

@@ -92,7 +92,8 @@ func (q actQuery) here(ctx context.Context, s *inspector) (banyan.Atom, error) {
 
 // note logs what somebody did by hand, or that it failed.
 func (s *inspector) note(e sysmon.Event, err error) {
-	if e.What = sysmon.Action; err != nil {
+	e.What = sysmon.Action
+	if err != nil {
 		e.Text += " failed: " + err.Error()
 	}
 	if m := sysmon.Of(s.node); m != nil {

@@ -65,7 +65,8 @@ func (q groupsQuery) here(ctx context.Context, s *inspector) (g Groups, err erro
 		if x.Kind != "*pg.server" {
 			return true
 		}
-		if s.node.Complete(x); x.Name != "" {
+		s.node.Complete(x)
+		if x.Name != "" {
 			scopes = append(scopes, pg.Scope(x.Name))
 		}
 		return true

@@ -141,7 +141,8 @@ func askAll[Q question[Q, R], R any](ctx context.Context, s *inspector, q Q, nod
 			})
 			select {
 			case e := <-ended:
-				if p.value, p.err = value, err; e != nil {
+				p.value, p.err = value, err
+				if e != nil {
 					p.err = fmt.Errorf("panic: %s", e.Value)
 				}
 			case <-time.After(longest): // not all that the own node does ends with ctx

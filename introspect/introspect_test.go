@@ -141,7 +141,8 @@ func TestOneAlarmForEachTrouble(t *testing.T) {
 			for _, a := range list {
 				got = append(got, fmt.Sprint(a.Kind, " ", a.Node, " ", a.On, " ", a.Text))
 			}
-			if slices.Sort(got); !slices.Equal(got, want) || err != nil {
+			slices.Sort(got)
+			if !slices.Equal(got, want) || err != nil {
 				t.Errorf("%s: %q, %v", what, got, err)
 			}
 		}

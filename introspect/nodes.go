@@ -229,11 +229,18 @@ func unknown(name banyan.Atom) Node {
 
 // addMember adds what the membership tells.
 func (n *Node) addMember(m cluster.Member) {
-	n.State, n.Reach, n.Zone, n.Version = m.State.String(), m.Reach.String(), m.Zone, m.Version
+	n.State = m.State.String()
+	n.Reach = m.Reach.String()
+	n.Zone = m.Zone
+	n.Version = m.Version
 	if n.Silent == "" || m.Load.At.IsZero() || m.State.Over() {
 		return
 	}
-	n.Processors, n.Runnable, n.Memory, n.Processes, n.QueueBytes = m.Load.Processors, m.Load.Runnable, int64(m.Load.Memory), m.Load.Processes, m.Load.Queued
+	n.Processors = m.Load.Processors
+	n.Runnable = m.Load.Runnable
+	n.Memory = int64(m.Load.Memory)
+	n.Processes = m.Load.Processes
+	n.QueueBytes = m.Load.Queued
 	n.Turns = m.Load.Turns
 }
 
@@ -267,7 +274,10 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	v.Queues, v.Busiest, v.Restarted = queues.sorted(), busiest.sorted(), restarted.sorted()
 	st, t := n.Stats(), n.Past()
 	t.Started = t.Crashed + t.Killed + t.Ended + uint64(st.Processes)
-	v.Began, v.OSPID, v.Go, v.Draining = programBegan, os.Getpid(), runtime.Version(), n.Draining(n.Name())
+	v.Began = programBegan
+	v.OSPID = os.Getpid()
+	v.Go = runtime.Version()
+	v.Draining = n.Draining(n.Name())
 	if b, ok := debug.ReadBuildInfo(); ok {
 		v.Program = b.Path
 	}
@@ -281,13 +291,22 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 	if x := m[1].Value; x.Kind() == metrics.KindUint64 {
 		v.Memory = int64(x.Uint64())
 	}
-	if v.MemoryLimit = debug.SetMemoryLimit(-1); v.MemoryLimit == math.MaxInt64 {
+	v.MemoryLimit = debug.SetMemoryLimit(-1)
+	if v.MemoryLimit == math.MaxInt64 {
 		v.MemoryLimit = 0
 	}
 	v.Processes, v.MaxProcesses, v.Stuck = st.Processes, n.MaxProcesses(), st.Stuck
-	v.Queue, v.QueueBytes, v.In, v.Out, v.Turns = sum.queue, sum.bytes, sum.in, sum.out, sum.turns
+	v.Queue = sum.queue
+	v.QueueBytes = sum.bytes
+	v.In = sum.in
+	v.Out = sum.out
+	v.Turns = sum.turns
 	v.Started, v.Crashed, v.Killed = int64(t.Started), int64(t.Crashed), int64(t.Killed)
-	v.Late, v.Expired, v.Unhandled, v.DeadLetters, v.Overflows = int64(st.Late), int64(st.Expired), int64(st.Unhandled), int64(st.DeadLetters), int64(st.Overflows)
+	v.Late = int64(st.Late)
+	v.Expired = int64(st.Expired)
+	v.Unhandled = int64(st.Unhandled)
+	v.DeadLetters = int64(st.DeadLetters)
+	v.Overflows = int64(st.Overflows)
 	members, _ := s.members(ctx)
 	for _, m := range members {
 		v.Sees = append(v.Sees, Belief{m.Name, m.State.String(), m.Reach.String()})

@@ -102,7 +102,10 @@ func (s *inspector) pool(ctx context.Context, pid banyan.PID) Pool {
 	if err != nil {
 		return p
 	}
-	p.Name, p.Size, p.Restarts, p.Why = x.Pool, x.Size, x.Restarts, ""
+	p.Name = x.Pool
+	p.Size = x.Size
+	p.Restarts = x.Restarts
+	p.Why = ""
 	on := map[banyan.Atom]int{}
 	for _, slot := range x.Slots {
 		if slot.PID.IsZero() {

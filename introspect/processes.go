@@ -259,7 +259,8 @@ func (f *first) add(r *row) {
 	if f.cut && !f.order.before(r, &f.list[f.n-1]) {
 		return
 	}
-	if f.list = append(f.list, processOf(r)); len(f.list) == 2*f.n {
+	f.list = append(f.list, processOf(r))
+	if len(f.list) == 2*f.n {
 		f.sorted()
 	}
 }

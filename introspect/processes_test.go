@@ -148,7 +148,8 @@ func TestOneAmongMany(t *testing.T) {
 		if err != nil || d.Stack != "" || d.NoStack == "" || !slices.Contains(d.Links, far) {
 			t.Errorf("%+v, %v", d, err)
 		}
-		if d, err = introspect.Through().Process(ctx, pid, introspect.WithStack); d.Stack == "" {
+		d, err = introspect.Through().Process(ctx, pid, introspect.WithStack)
+		if d.Stack == "" {
 			t.Errorf("%+v, %v", d, err)
 		}
 		if trees, err := introspect.Through().Trees(ctx, "b@sim"); err != nil || len(trees[0].Branches) != 3 {

@@ -122,7 +122,8 @@ func surveyOver(ctx context.Context, n *banyan.Node, window time.Duration, f fun
 			restarts[child{r.Parent, r.Label}] = r.Restarts
 		}
 	})
-	if sleep(ctx, window); ctx.Err() != nil {
+	sleep(ctx, window)
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	from.compare(n, complete, nil, func(r *row) {
@@ -153,7 +154,8 @@ func (from snapshot) compare(n *banyan.Node, how mode, next *snapshot, f func(*r
 		i := int(s.PID.ID)
 		if known {
 			var old counters // of a process that is new: it began at nothing
-			if x.old = i < len(from.list) && from.list[i].serial == s.PID.Serial; x.old {
+			x.old = i < len(from.list) && from.list[i].serial == s.PID.Serial
+			if x.old {
 				old = from.list[i]
 			}
 			x.in, x.out, x.turns = float64(s.In-old.in)*perSecond, float64(s.Out-old.out)*perSecond, float64(s.Turns-old.turns)*perSecond

@@ -82,7 +82,8 @@ func (q routersQuery) here(_ context.Context, s *inspector) (all Routers, err er
 			Failed: int64(r.Stats.Failed), Silent: int64(r.Stats.Silent), GivenUp: int64(r.Stats.GivenUp), Retried: int64(r.Stats.Retried), Hedged: int64(r.Stats.Hedged)}
 		on := map[banyan.Atom]int{}
 		for _, t := range r.Targets {
-			switch x.Out += t.Out; {
+			x.Out += t.Out
+			switch {
 			case !t.Open:
 				x.Away++
 			case t.Ejected:

@@ -57,7 +57,8 @@ func SettledReplicas(ctx context.Context, s Storage, node banyan.Atom) (Database
 		if err != nil || time.Since(began) >= leaderTime || !slices.ContainsFunc(d.Groups, leaderless) {
 			return d, err
 		}
-		if sleep(ctx, leaderPoll); ctx.Err() != nil {
+		sleep(ctx, leaderPoll)
+		if ctx.Err() != nil {
 			return d, nil
 		}
 	}

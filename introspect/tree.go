@@ -168,7 +168,8 @@ func (t *Tree) survey(ctx context.Context, s *inspector) map[banyan.PID]*parent 
 		}
 		var self *parent
 		if r.Runtime && supervising[r.Kind] != "" {
-			if self = found.add(r.PID); self != nil {
+			self = found.add(r.PID)
+			if self != nil {
 				self.self, self.above = *branchOf(r), r.Parent
 				self.self.Supervisor = true
 			}
@@ -180,7 +181,8 @@ func (t *Tree) survey(ctx context.Context, s *inspector) map[banyan.PID]*parent 
 			return
 		}
 		up.users = up.users || !r.Runtime
-		switch up.count++; {
+		up.count++
+		switch {
 		case self != nil:
 			up.children = append(up.children, new(self.self))
 		case len(up.children) < maxChildren, len(up.children) < 2*maxChildren && justRestarted(int64(r.Restarts), r.Started):
@@ -263,7 +265,10 @@ func (s *inspector) describeAll(ctx context.Context, all map[banyan.PID]*parent,
 func (p *parent) follow() {
 	d := p.said
 	p.self.Name = cmp.Or(p.self.Name, clip(d.Name, maxName))
-	p.self.Strategy, p.self.Recent, p.self.Intensity, p.self.Period = d.Strategy.String(), d.Restarts, d.Intensity, d.Period
+	p.self.Strategy = d.Strategy.String()
+	p.self.Recent = d.Restarts
+	p.self.Intensity = d.Intensity
+	p.self.Period = d.Period
 	p.count = max(p.count, d.Size)
 	run := make(map[banyan.PID]*Branch, len(p.children))
 	for _, b := range p.children {

@@ -86,7 +86,8 @@ func ask[R any, Q banyan.Query[*inspector, R]](ctx context.Context, node banyan.
 	to := banyan.At[*inspector](inspectorName, node)
 	r, err := banyan.Call(ctx, to, q)
 	if errors.Is(err, banyan.ErrNoProcess) {
-		if _, err = banyan.SpawnAt[*inspector](ctx, node, string(inspectorName)); err == nil || errors.Is(err, banyan.ErrNormal) { // normal: another question has just started it
+		_, err = banyan.SpawnAt[*inspector](ctx, node, string(inspectorName))
+		if err == nil || errors.Is(err, banyan.ErrNormal) { // normal: another question has just started it
 			r, err = banyan.Call(ctx, to, q)
 		} else if !troubled(err) && ctx.Err() == nil {
 			err = fmt.Errorf("%s: %w (%w)", node, ErrCannotTell, err)

@@ -278,7 +278,8 @@ func (c *collector) links(out sink) {
 	}
 	n := 0
 	for _, l := range t.Links() {
-		if n++; sysmon.Guest(l.Node) || n > maxPeers {
+		n++
+		if sysmon.Guest(l.Node) || n > maxPeers {
 			continue
 		}
 		peer := string(l.Node)
@@ -361,7 +362,8 @@ func (c *collector) commits(groups []introspect.DatabaseGroup) uint64 {
 	indexes := make(map[uint64]uint64, len(groups))
 	for _, g := range groups {
 		old := c.indexes[g.Number]
-		if indexes[g.Number] = max(old, g.Committed); old > 0 {
+		indexes[g.Number] = max(old, g.Committed)
+		if old > 0 {
 			c.committed += indexes[g.Number] - old
 		}
 	}

@@ -122,7 +122,8 @@ func TestDeploy(t *testing.T) {
 					n = whole
 				}
 			}
-			if list[n] = true; !exported[n] {
+			list[n] = true
+			if !exported[n] {
 				t.Errorf("%s has %s, which no node exports", file, n)
 			}
 		}

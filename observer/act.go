@@ -74,32 +74,39 @@ func deedOf(get func(string) string) (d deed, err error) {
 	d.Do = introspect.Action(get("do"))
 	switch d.Do {
 	case introspect.Exit, introspect.Kill, introspect.Suspend, introspect.Resume:
-		if d.PID, err = introspect.ParsePID(get("pid")); err != nil {
+		d.PID, err = introspect.ParsePID(get("pid"))
+		if err != nil {
 			return d, errNoDeed
 		}
 	case introspect.Drain, introspect.Undrain:
-		if d.Node = banyan.Atom(get("node")); d.Node == "" {
+		d.Node = banyan.Atom(get("node"))
+		if d.Node == "" {
 			return d, errNoDeed
 		}
 	case move:
-		if d.Placed, d.Node = get("placed"), banyan.Atom(get("node")); d.Placed == "" {
+		d.Placed, d.Node = get("placed"), banyan.Atom(get("node"))
+		if d.Placed == "" {
 			return d, errNoDeed
 		}
 	case retry, discard:
-		if d.Letter = get("letter"); d.Letter == "" {
+		d.Letter = get("letter")
+		if d.Letter == "" {
 			return d, errNoDeed
 		}
 	case retryAll, discardAll:
 		d.Until, _ = strconv.ParseInt(get("until"), 10, 64) // only the confirmed form has it
-		if d.Filter = filterOf(get); d.Do == discardAll && !searches(d.Filter) {
+		d.Filter = filterOf(get)
+		if d.Do == discardAll && !searches(d.Filter) {
 			return d, errDiscardAll
 		}
 	case retryRun, cancelRun:
-		if d.Run = get("run"); !workflowops.ValidName(d.Run) {
+		d.Run = get("run")
+		if !workflowops.ValidName(d.Run) {
 			return d, errNoDeed
 		}
 	case pauseJobs, resumeJobs:
-		if d.Job = get("job"); d.Job == "" {
+		d.Job = get("job")
+		if d.Job == "" {
 			return d, errNoDeed
 		}
 	default:
@@ -243,7 +250,8 @@ func (o *Observer) confirmMove(ctx context.Context, want deed) (any, error) {
 		return nil, errNoDeed
 	}
 	var err error
-	if c.Choices, err = o.opts.Storage.Candidates(ctx, o.view.Via(), want.Placed); err != nil {
+	c.Choices, err = o.opts.Storage.Candidates(ctx, o.view.Via(), want.Placed)
+	if err != nil {
 		return nil, trouble{What: "Cannot move this process", Why: reason(err), Link: "groups", Text: "See all placed processes"}
 	}
 	if !slices.ContainsFunc(c.Choices, func(n introspect.Candidate) bool { return n.Fits && !n.Here }) {

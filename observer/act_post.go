@@ -96,7 +96,8 @@ func (o *Observer) logged(ctx context.Context, on, text string, do func() error)
 	var result error
 	select {
 	case p := <-guard.Go(func() { defer o.acting.Add(-1); result = do() }):
-		if err = result; p != nil {
+		err = result
+		if p != nil {
 			err = (*banyan.PanicError)(p)
 		}
 	case <-ctx.Done():

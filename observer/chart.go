@@ -156,7 +156,8 @@ func drawn(values []float64, top float64) string {
 			continue
 		}
 		fmt.Fprintf(&b, "%s%d %.1f", pen, i, 99-98*min(v/top, 1))
-		if pen = "L"; i == len(values)-1 || values[i+1] < 0 {
+		pen = "L"
+		if i == len(values)-1 || values[i+1] < 0 {
 			b.WriteString("h.1") // one that stands alone is seen, too
 		}
 	}

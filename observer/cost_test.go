@@ -163,7 +163,8 @@ func watch(t *testing.T, n *banyan.Node, viewers int) (start, turn float64) {
 		firstLook := time.After(costStart)
 		sysmon.Start(n)
 		var err error
-		if s, err = observer.Start(n, "127.0.0.1:0", observer.Options{}); err != nil {
+		s, err = observer.Start(n, "127.0.0.1:0", observer.Options{})
+		if err != nil {
 			t.Fatal(err)
 		}
 		<-firstLook
@@ -187,7 +188,8 @@ func view(t *testing.T, s *observer.Server, viewers int) {
 					return
 				}
 				_, err = io.Copy(io.Discard, r.Body)
-				if err = errors.Join(err, r.Body.Close()); err != nil || r.StatusCode != http.StatusOK {
+				err = errors.Join(err, r.Body.Close())
+				if err != nil || r.StatusCode != http.StatusOK {
 					t.Error(page, r.Status, err)
 				}
 				<-next

@@ -70,7 +70,8 @@ func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor
 	if err != nil && len(list) == 0 && !v.Filtered() {
 		return nil, err
 	}
-	if v.Letters, v.More = list[:min(len(list), maxLetters)], len(list) > maxLetters; err != nil {
+	v.Letters, v.More = list[:min(len(list), maxLetters)], len(list) > maxLetters
+	if err != nil {
 		v.Incomplete = reason(err)
 	}
 	slices.SortStableFunc(v.Letters, func(a, b entityview.DeadLetter) int { return b.Failed.Compare(a.Failed) })
@@ -103,7 +104,8 @@ func (o *Observer) confirmLetter(ctx context.Context, want deed) (confirmation, 
 	}
 	if i >= 0 {
 		l := list[i]
-		if c.Name = "the job " + l.Name; l.To != "" {
+		c.Name = "the job " + l.Name
+		if l.To != "" {
 			c.Name = fmt.Sprintf("the post %s to %s", l.Name, l.To)
 		}
 		c.Consequence = []string{"Its last error: " + cut(l.Error)}
@@ -144,7 +146,8 @@ func (o *Observer) confirmLetters(ctx context.Context, want deed) (confirmation,
 			Why: "They may have been retried or discarded already."})
 	}
 	c.Name = number(len(list)) + plural(len(list), " dead letter", " dead letters")
-	if c.Until = slices.MaxFunc(list, byFailure).Failed.UnixMicro(); c.Until == 0 {
+	c.Until = slices.MaxFunc(list, byFailure).Failed.UnixMicro()
+	if c.Until == 0 {
 		c.Until = 1 // a damaged letter has no time
 	}
 	if err != nil {

@@ -80,7 +80,8 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 	var v entitiesPage
 	list, silent, err := s.AllEntities(ctx, o.view.Via(), 0)
 	if err == nil && who.role >= Inspector {
-		if v.HotSkipped = !q.Has("hot") && mostRunning(list) > maxAutoHot; !v.HotSkipped {
+		v.HotSkipped = !q.Has("hot") && mostRunning(list) > maxAutoHot
+		if !v.HotSkipped {
 			list, silent, err = s.AllEntities(ctx, o.view.Via(), maxHotKeys)
 		}
 	}
@@ -97,7 +98,8 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 		wg.Go(func() {
 			k := &v.Kinds[i]
 			var err error
-			if k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name); err != nil {
+			k.Indexes, err = o.entities.Indexes(ctx, o.via(), k.Name)
+			if err != nil {
 				k.IndexError = reasonFor(who, err)
 			}
 		})
@@ -105,7 +107,8 @@ func loadEntities(ctx context.Context, o *Observer, q url.Values, who visitor) (
 	var consumers []entityview.Consumer
 	var noConsumers []entityview.Silent
 	wg.Go(func() { consumers, noConsumers = o.entities.Consumers(ctx, nodesOfKinds(list)) })
-	if v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, list); err != nil {
+	v.DeadLetters, v.MoreDeadLetters, err = o.countDeadLetters(ctx, list)
+	if err != nil {
 		v.DeadLettersError = reasonFor(who, err)
 	}
 	wg.Wait()
@@ -161,13 +164,15 @@ func (o *Observer) countDeadLetters(ctx context.Context, kinds []introspect.Enti
 	for i, node := range nodes {
 		wg.Go(func() {
 			stats, err := s.Outbox(ctx, node)
-			if counts[i] = stats.DeadLetters; err != nil && !errors.Is(err, banyan.ErrNoProcess) {
+			counts[i] = stats.DeadLetters
+			if err != nil && !errors.Is(err, banyan.ErrNoProcess) {
 				counts[i], errs[i] = -1, err
 			}
 		})
 	}
 	wg.Wait()
-	if n = slices.Max(counts); n < 0 {
+	n = slices.Max(counts)
+	if n < 0 {
 		return n, false, errs[0]
 	}
 	return n, n >= maxDeadCount || n > 0 && slices.Min(counts) < n, nil

@@ -230,7 +230,8 @@ func TestEntityKeysArePagedAndEscaped(t *testing.T) {
 				body := s.get(observer.Inspector, next[0], 200)
 				for _, link := range links(body, `class="key"`) {
 					key := httptest.NewRequest("GET", link, nil).FormValue("key")
-					if keys = append(keys, key); slices.Contains(odd, key) {
+					keys = append(keys, key)
+					if slices.Contains(odd, key) {
 						s.get(observer.Operator, link, 200, "Version")
 					}
 				}
@@ -295,7 +296,8 @@ func TestRetryAndDiscardDeadLetters(t *testing.T) {
 		s.act(observer.Inspector, "retry", before[0], "same-origin", 403)
 		s.act(observer.Operator, "retry", before[0], "cross-site", 403)
 		s.act(observer.Operator, "retry", "", "same-origin", 400)
-		if s.Pass(5 * time.Second); len(ids()) != 2 || mailed.Load() != 0 {
+		s.Pass(5 * time.Second)
+		if len(ids()) != 2 || mailed.Load() != 0 {
 			t.Error("a refused action took effect")
 		}
 
@@ -304,7 +306,8 @@ func TestRetryAndDiscardDeadLetters(t *testing.T) {
 		if left := ids(); len(left) != 0 {
 			t.Errorf("dead letters = %q, want none", left)
 		}
-		if s.Pass(10 * time.Second); mailed.Load() != 1 {
+		s.Pass(10 * time.Second)
+		if mailed.Load() != 1 {
 			t.Errorf("the job ran %d times, want 1", mailed.Load())
 		}
 		s.act(observer.Operator, "retry", before[0], "same-origin", 409)

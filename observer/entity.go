@@ -55,7 +55,8 @@ func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (an
 			Why: fmt.Sprintf("A key has 1 to %d bytes of UTF-8.", entityview.MaxKey)}
 	}
 	var err error
-	if v.Status, err = o.entities.Status(ctx, o.via(), v.Kind, v.Key); err != nil {
+	v.Status, err = o.entities.Status(ctx, o.via(), v.Kind, v.Key)
+	if err != nil {
 		return nil, kindError(v.Kind, err)
 	}
 	switch s, err := o.entities.Stored(ctx, o.via(), v.Kind, v.Key); {
@@ -71,7 +72,10 @@ func loadEntity(ctx context.Context, o *Observer, q url.Values, who visitor) (an
 }
 
 func (v *entityPage) setStored(s entityview.Stored) {
-	v.Stored, v.Changed, v.Reminders, v.Outbox = s.Version != "", s.Changed, s.Reminders, s.Outbox
+	v.Stored = s.Version != ""
+	v.Changed = s.Changed
+	v.Reminders = s.Reminders
+	v.Outbox = s.Outbox
 	if !v.Redacted {
 		v.Version, v.StateBytes, v.Problem = s.Version, len(s.JSON), s.Problem
 		v.State, v.StateCut = indentState(s.JSON)

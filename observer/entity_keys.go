@@ -36,7 +36,8 @@ func loadKeys(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 	}
 	v := keysPage{Kind: q.Get("kind"), Prefix: q.Get("prefix"), After: q.Get("after"), Redacted: who.role < Operator}
 	var err error
-	switch v.Keys, err = o.entities.Keys(ctx, o.via(), v.Kind, v.Prefix, v.After, maxKeys+1); {
+	v.Keys, err = o.entities.Keys(ctx, o.via(), v.Kind, v.Prefix, v.After, maxKeys+1)
+	switch {
 	case errors.Is(err, entityview.ErrNotSaved):
 		v.NotSaved = err.Error()
 	case err != nil:

@@ -77,7 +77,8 @@ func (o *Observer) jobNodes(ctx context.Context) (nodes []string, _ error) {
 	}
 	names, err := o.view.Names(ctx)
 	for _, name := range names {
-		if nodes = append(nodes, string(name)); name == o.view.Via() {
+		nodes = append(nodes, string(name))
+		if name == o.view.Via() {
 			nodes[0], nodes[len(nodes)-1] = string(name), nodes[0]
 		}
 	}
@@ -102,7 +103,8 @@ func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 	v.Types, noTypes = o.entities.Jobs(ctx, nodes)
 	wg.Wait()
 
-	if v.Work, v.More = work.List, work.More; v.Redacted {
+	v.Work, v.More = work.List, work.More
+	if v.Redacted {
 		for i := range v.Work {
 			v.Work[i].Payload = ""
 		}

@@ -73,7 +73,8 @@ func TestPauseAndResumeJobs(t *testing.T) {
 
 		resume := links(s.get(observer.Operator, "/job-queues", 200), `class="button small"`)[0]
 		s.post(observer.Operator, hiddenFields(s.get(observer.Operator, resume, 200, "1 waiting")), "same-origin", 303)
-		if s.Pass(10 * time.Second); mailed.Load() != 2 {
+		s.Pass(10 * time.Second)
+		if mailed.Load() != 2 {
 			t.Errorf("%d jobs ran, want 2", mailed.Load())
 		}
 		s.get(observer.Viewer, "/events", 200, "pause of job type", "resume of job type")
@@ -113,7 +114,8 @@ func TestResolveDeadLettersByFilter(t *testing.T) {
 
 		mailWorks.Store(true)
 		s.post(observer.Operator, hiddenFields(s.get(observer.Operator, "/act?do=retry-all", 200)), "same-origin", 303)
-		if s.Pass(10 * time.Second); mailed.Load() != 2 {
+		s.Pass(10 * time.Second)
+		if mailed.Load() != 2 {
 			t.Errorf("%d jobs ran, want 2", mailed.Load())
 		}
 		s.get(observer.Operator, "/act?do=retry-all", 404, "No dead letters match")

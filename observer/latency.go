@@ -43,7 +43,8 @@ func loadLatency(ctx context.Context, o *Observer, q url.Values, _ visitor) (any
 	v := latencyPage{Node: q.Get("node"), Missing: silent}
 	var chosen []latency.Report
 	for _, r := range reports {
-		if v.Nodes = append(v.Nodes, r.Node); v.Node == "" || v.Node == r.Node {
+		v.Nodes = append(v.Nodes, r.Node)
+		if v.Node == "" || v.Node == r.Node {
 			chosen, v.Period = append(chosen, r), max(v.Period, r.Period)
 		}
 	}

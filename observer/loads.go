@@ -39,7 +39,8 @@ func (v overview) FirstAlarms() (list []sysmon.Alarm) {
 	const few = 3
 	seen := map[sysmon.Kind]int{}
 	for _, a := range v.Alarms {
-		if seen[a.Kind]++; seen[a.Kind] <= few {
+		seen[a.Kind]++
+		if seen[a.Kind] <= few {
 			list = append(list, a)
 		}
 	}
@@ -59,7 +60,8 @@ func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (an
 	wg.Go(func() { v.Nodes, err = o.view.Nodes(ctx) })
 	wg.Go(func() { events, err2 = o.view.Events(ctx, "", 12) })
 	wg.Wait()
-	if err = cmp.Or(err, err2); err != nil {
+	err = cmp.Or(err, err2)
+	if err != nil {
 		return nil, err
 	}
 	o.alarms.complete(&events, time.Now())
@@ -189,7 +191,8 @@ func loadProcesses(ctx context.Context, o *Observer, q url.Values, _ visitor) (a
 		v.Query.Sort = introspect.ByQueue
 	}
 	var err error
-	if v.Query.Window, err = parseWindow(q.Get("window")); err != nil {
+	v.Query.Window, err = parseWindow(q.Get("window"))
+	if err != nil {
 		return nil, err
 	}
 	if v.Query.Window > 0 {
@@ -333,7 +336,8 @@ func folded(list []introspect.Placement) (short []placement) {
 	copies, on := map[string]int{}, map[string]map[banyan.Atom]int{}
 	for _, p := range list {
 		c, _, _ := childname.Split(p.Name)
-		if copies[c]++; on[c] == nil {
+		copies[c]++
+		if on[c] == nil {
 			on[c] = map[banyan.Atom]int{}
 		}
 		on[c][p.Node]++

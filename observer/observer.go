@@ -142,7 +142,8 @@ func (s *Server) Close() (err error) {
 		s.cancel()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		if err = s.http.Shutdown(ctx); err != nil {
+		err = s.http.Shutdown(ctx)
+		if err != nil {
 			err = s.http.Close()
 		}
 	})

@@ -72,7 +72,8 @@ func TestFirstVisit(t *testing.T) {
 					t.Errorf("%s: %d, %v", path, w.Code, err)
 				}
 			}
-			if t.Logf("%s: %d bytes", page, size); size > 60_000 {
+			t.Logf("%s: %d bytes", page, size)
+			if size > 60_000 {
 				t.Error("that is more than 60 kB")
 			}
 		}

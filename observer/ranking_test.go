@@ -56,7 +56,8 @@ func TestProcessesOverAWindow(t *testing.T) {
 		says(t, h, path, http.StatusOK, "cover the 10 s")
 
 		<-time.After(time.Minute)
-		if h.rankings.mu.Lock(); h.rankings.running != 0 {
+		h.rankings.mu.Lock()
+		if h.rankings.running != 0 {
 			t.Error("it measures while nobody looks")
 		}
 		h.rankings.mu.Unlock()

@@ -53,7 +53,8 @@ func loadTable(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, 
 	v.Ordered = slices.ContainsFunc(all, func(t ets.Stats) bool { return t.Name == v.Name && t.Kind == "ordered_set" })
 	err = i.Rows(ctx, v.Name, ets.Window{From: v.From, Bytes: rowBytes}, func(r ets.RowText) bool {
 		if len(v.Rows) >= maxRows {
-			if v.More = true; v.Ordered && len(r.Key) < rowBytes { // a longer one may be cut
+			v.More = true
+			if v.Ordered && len(r.Key) < rowBytes { // a longer one may be cut
 				v.Next = r.Key
 			}
 			return false
@@ -93,7 +94,8 @@ func loadRows(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 		return nil, errPlaceRows
 	}
 	var err error
-	if v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.view.Via(), v.Table, v.From, maxRows); err != nil {
+	v.Rows, v.Next, err = o.opts.Storage.Rows(ctx, o.view.Via(), v.Table, v.From, maxRows)
+	if err != nil {
 		return nil, trouble{What: "Cannot show these rows", Why: reason(err), Link: "database", Text: "See all tables"}
 	}
 	for i, r := range v.Rows {

@@ -247,7 +247,8 @@ func TestLastAlarmsEnd(t *testing.T) {
 		var last lastAlarms
 		last.complete(&introspect.Events{Alarms: []sysmon.Alarm{{Node: "b@sim"}}}, now)
 		e := introspect.Events{Silent: after.silent}
-		if last.complete(&e, now.Add(after.time)); len(e.Alarms) != after.want {
+		last.complete(&e, now.Add(after.time))
+		if len(e.Alarms) != after.want {
 			t.Errorf("%+v: %v", after, e.Alarms)
 		}
 	}

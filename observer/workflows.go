@@ -60,7 +60,8 @@ func loadRuns(ctx context.Context, o *Observer, q url.Values, _ visitor) (any, e
 	if errors.Is(err, workflowops.ErrInvalidPage) {
 		return nil, runTrouble("Page not found", "The status or the cursor is invalid.")
 	}
-	if v.NoWorkflows = errors.Is(err, workflowops.ErrNoWorkflows); v.NoWorkflows {
+	v.NoWorkflows = errors.Is(err, workflowops.ErrNoWorkflows)
+	if v.NoWorkflows {
 		return v, nil
 	}
 	return v, err

@@ -74,7 +74,8 @@ func parseUpdate(term any) (changes []change, ok bool) { //lint:any a term
 func parseLocalData(t etf.Tuple) (h heard, ok bool) {
 	groups, isMap := t[3].(etf.Map)
 	h.what = atomSync
-	if h.peer, ok = t[1].(banyan.PID); !ok || !isMap {
+	h.peer, ok = t[1].(banyan.PID)
+	if !ok || !isMap {
 		return h, false
 	}
 	for _, g := range groups {

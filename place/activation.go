@@ -280,7 +280,10 @@ func (a *activation) stop(saveBy time.Time) {
 	if x := a.exiting(); x.saveBy.IsZero() {
 		x.saveBy = saveBy
 	}
-	first, was, gated, pid := !a.asked, a.phase, a.self != nil, a.pid
+	first := !a.asked
+	was := a.phase
+	gated := a.self != nil
+	pid := a.pid
 	a.asked = true
 	switch {
 	case !first:

@@ -190,7 +190,8 @@ func (a *activation) Flush() error {
 	changed := false
 	if early {
 		var err error
-		if changed, err = a.updateRecord(); err != nil {
+		changed, err = a.updateRecord()
+		if err != nil {
 			return fmt.Errorf("place: %q: %w", a.name, err)
 		}
 		a.calls.encodeReplies(nil, true)
@@ -313,12 +314,14 @@ func (a *activation) rejectTurn(cause error) {
 	for i, o := range a.pending {
 		switch {
 		case o.turn == a.turn:
-			if a.pending[i].reply = (replaced{o.reply, cause}); o.call != nil {
+			a.pending[i].reply = (replaced{o.reply, cause})
+			if o.call != nil {
 				o.call.outcome = outcome
 			}
 		case !o.outside:
 			err := fmt.Errorf("%w: it was given in a turn that rolled back: %s", banyan.ErrReplyLost, guard.ErrorText(cause))
-			if a.pending[i].reply = (replaced{o.reply, err}); o.call != nil {
+			a.pending[i].reply = (replaced{o.reply, err})
+			if o.call != nil {
 				o.call.outcome = []byte{outcomeRetry}
 			}
 		}
@@ -442,7 +445,8 @@ func (a *activation) takeReady() []output {
 		n++
 	}
 	ready := a.queue[:n:n]
-	if a.queue = a.queue[n:]; len(a.queue) == 0 {
+	a.queue = a.queue[n:]
+	if len(a.queue) == 0 {
 		a.queue = nil
 	}
 	a.releasing = n > 0

@@ -109,7 +109,8 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	c := &stampedCall{text: r.Stamp()}
 	var err error
 	c.stamp, err = parseStamp(c.text)
-	if a.tenure.p.acked.add(c.caller, c.acks); err != nil {
+	a.tenure.p.acked.add(c.caller, c.acks)
+	if err != nil {
 		err = fmt.Errorf("invalid stamp: %w", err)
 	} else if rows := a.asTarget().hasRows(); !rows && (c.resent || c.sort == stampOnce) {
 		err = a.asTarget().checkRows("a call that takes effect once")
@@ -120,7 +121,8 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 	var found store.Receipt
 	if err == nil {
 		var waits bool
-		if found, waits, err = l.findCall(c, r); waits {
+		found, waits, err = l.findCall(c, r)
+		if waits {
 			return true
 		}
 	}
@@ -235,7 +237,8 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		}
 		l.noteResent(number)
 	}
-	if waits, err = l.waitForFirst(c, r); waits || err != nil {
+	waits, err = l.waitForFirst(c, r)
+	if waits || err != nil {
 		return found, waits, err
 	}
 	found, err = l.findReceipt(c.receiptID(), &c.stamp)
@@ -402,7 +405,8 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 	case c.outcome[0] == outcomeValue:
 		c.outcome = append([]byte{outcomeUnchanged}, c.outcome[1:]...)
 	}
-	if c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry; c.stored && !c.inRecord {
+	c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry
+	if c.stored && !c.inRecord {
 		changes.add(c, c.outcome)
 	}
 	for _, r := range c.waiters {
@@ -444,13 +448,15 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 	}
 	first := len(r.list) == 0 && len(outcome) <= maxInlineOutcome // store.MaxCommit leaves that much
 	if !first && r.entry.ReceiptSize(receipt) > r.room/2 {
-		if receipt.Outcome = unknownOutcome; c.recorded && c.reply != nil { // that is stored already
+		receipt.Outcome = unknownOutcome
+		if c.recorded && c.reply != nil { // that is stored already
 			return
 		}
 	}
 	r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
 	if c.stableID != "" { // for a holder or a caller of release f29c4384, during a rolling update
-		if receipt.ID, receipt.Detail = c.legacyReceiptID(), ""; len(outcome) > maxLegacyOutcome {
+		receipt.ID, receipt.Detail = c.legacyReceiptID(), ""
+		if len(outcome) > maxLegacyOutcome {
 			receipt.Outcome = unknownOutcome
 		}
 		r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)

@@ -46,13 +46,15 @@ func (st *startup) load(ctx context.Context) error {
 	var deletes bool
 	var receipts []store.Receipt
 	if a.purpose == forDelete {
-		if deletes, receipts, err = st.checkRequest(ctx); err != nil {
+		deletes, receipts, err = st.checkRequest(ctx)
+		if err != nil {
 			return fmt.Errorf("place: %s: load state: %w", a.name, err)
 		}
 	}
 	gone := deletes || a.expired(r)
 	a.mu.Lock()
-	if a.erased = gone; deletes {
+	a.erased = gone
+	if deletes {
 		a.left = nil
 	} else if gone {
 		a.left = withoutTimers(a.left)
@@ -60,7 +62,8 @@ func (st *startup) load(ctx context.Context) error {
 	a.mu.Unlock()
 	orphaned := false
 	if !r.Exists {
-		if orphaned, err = st.hasOrphanedLog(ctx); err != nil {
+		orphaned, err = st.hasOrphanedLog(ctx)
+		if err != nil {
 			return fmt.Errorf("place: %s: load state: %w", a.name, err)
 		}
 	}
@@ -69,7 +72,8 @@ func (st *startup) load(ctx context.Context) error {
 	} else if receipts != nil {
 		return st.saveWithoutProcess(r, store.Changes{Receipts: receipts})
 	}
-	if st.elements, err = entry.Elements(ctx, r); err != nil {
+	st.elements, err = entry.Elements(ctx, r)
+	if err != nil {
 		return fmt.Errorf("place: %s: load state: %w", a.name, err)
 	}
 	if a.kind == nil && a.format.mayHaveTables() && a.format.db.Upgraded() {
@@ -103,7 +107,8 @@ func (st *startup) saveWithoutProcess(r store.Record, changes store.Changes) err
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result
 	a.tenure.logbook.Committed(changes.Log)
-	if a.watched.changed(a.key); err != nil {
+	a.watched.changed(a.key)
+	if err != nil {
 		return err
 	}
 	a.mu.Lock()

@@ -72,7 +72,8 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	}
 	differs := false
 	if stored.Exists {
-		if differs, err = loadState(saved, stored, a.start.elements); err != nil {
+		differs, err = loadState(saved, stored, a.start.elements)
+		if err != nil {
 			return fail(codecError{fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err)})
 		}
 	}
@@ -212,7 +213,8 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 	a.noteExistence()
 	a.deleting, a.saveNow = false, false
 	a.releaseWork()
-	if a.cause.Store(nil); a.visiting.Load() {
+	a.cause.Store(nil)
+	if a.visiting.Load() {
 		a.endVisit()
 	}
 	return err
@@ -320,7 +322,8 @@ func (a *activation) updateRecord() (changed bool, err error) {
 	if force := changed || reminded || appended && !r.Exists; force || !a.readOnly {
 		var index []store.IndexEntry
 		if a.kind != nil {
-			if index, err = a.d.indexEntries(a.state); err != nil && (force || a.saved.changed()) {
+			index, err = a.d.indexEntries(a.state)
+			if err != nil && (force || a.saved.changed()) {
 				return false, refusedChange{err}
 			}
 			if len(newValues(r.Index, index)) > 0 && (force || a.saved.changed()) {
@@ -337,22 +340,29 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		if err != nil {
 			return false, unsavable(err)
 		}
-		if changed = changed || differs; differs || force {
-			r.Version, r.Data, r.Tables, r.Index, a.work().changes.Elements = c.version, c.Data, c.Tables, index, c.Rows
+		changed = changed || differs
+		if differs || force {
+			r.Version = c.version
+			r.Data = c.Data
+			r.Tables = c.Tables
+			r.Index = index
+			a.work().changes.Elements = c.Rows
 			a.format.noteSize(a.name, a.saved, len(c.Data))
 		}
 	}
 	if !changed && !reminded && a.work().itemsSize > 0 && r.Size()+a.work().itemsSize > store.MaxCommit { // else the capture has checked
 		return false, refusedChange{fmt.Errorf("%w: the state, posts and jobs of the turn exceed the size limit of a commit", ErrStateTooLarge)}
 	}
-	if changed = changed || appended; changed && !a.outlived || reminded && r.Changed == 0 {
+	changed = changed || appended
+	if changed && !a.outlived || reminded && r.Changed == 0 {
 		r.Changed = a.clock().Now().UnixMicro()
 	}
 	if reminded {
 		r.Reminders = a.reminders.all()
 		a.reminderSet().arm()
 	}
-	if changed = changed || reminded; changed {
+	changed = changed || reminded
+	if changed {
 		r.Exists = true
 		a.record, a.dirty = new(r), false
 	}
@@ -420,7 +430,8 @@ func (a *activation) Terminating(reason error) {
 	x.lastTurn = hasTerminate && !a.frozen
 	if a.phase < terminating {
 		a.phase, x.checkpoint = terminating, checkpoint
-		if a.after(0, nil); a.asked || a.key != "" {
+		a.after(0, nil)
+		if a.asked || a.key != "" {
 			a.after(a.d.shutdown, a.overdue)
 		}
 	}

@@ -172,7 +172,8 @@ func (a *agent) enter(t *tenure) {
 func (a *agent) leave(t *tenure) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if delete(a.here, t); len(a.here) == 0 && a.none != nil {
+	delete(a.here, t)
+	if len(a.here) == 0 && a.none != nil {
 		a.none.Open()
 		a.none = nil
 	}

@@ -237,7 +237,8 @@ func (k *keeper) begin(self *banyan.Self) {
 	if err == nil && !pid.IsZero() {
 		c.run, c.left, c.waiting = a, nil, time.Time{}
 		c.failure.set(nil)
-		if a.launched(pid); t.valid() {
+		a.launched(pid)
+		if t.valid() {
 			k.say(planner.ChildStarted, nil)
 		} else {
 			t.kill()

@@ -27,7 +27,8 @@ func ReadBackup(r io.Reader, kind string, match func(key string) bool) iter.Seq2
 	return func(yield func(BackupEntity, error) bool) {
 		err := store.ReadBackup(r, kind, match, func(s store.BackedUp) bool {
 			state, err := expand(s.Record, s.Elements)
-			if err = cmp.Or(s.Err, err); err != nil {
+			err = cmp.Or(s.Err, err)
+			if err != nil {
 				yield(BackupEntity{}, fmt.Errorf("key %q in the backup: %w", s.Key, err))
 				return false
 			}

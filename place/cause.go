@@ -183,7 +183,8 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if n.series = c.nested.series[prefix]; n.series == nil {
+	n.series = c.nested.series[prefix]
+	if n.series == nil {
 		n.series = &series{}
 		c.nested.series[prefix] = n.series
 	}
@@ -197,7 +198,8 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 		n.series.last++
 		n.number = n.series.last
 	}
-	if n.id = fmt.Sprintf("%x.%d", prefix, n.number); legacy != id {
+	n.id = fmt.Sprintf("%x.%d", prefix, n.number)
+	if legacy != id {
 		n.stableID, n.id = n.id, fmt.Sprintf("%x.%d", digestOf(a.name, legacy, to, message), n.number)
 	}
 	n.instance = c.instance

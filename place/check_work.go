@@ -93,7 +93,8 @@ func (internals) Work(ctx context.Context, d *db.DB, placed []Placed, visit func
 		w := placehook.Work{ID: i.ID, What: fmt.Sprintf("post %q", i.Name), Owner: i.From, Due: time.UnixMicro(i.Due),
 			Missing: all.missing(i.From, i.To)}
 		if i.To == "" {
-			if w.What = fmt.Sprintf("job %q", i.Name); all.jobs[i.Name] == nil || w.Missing == deskKind {
+			w.What = fmt.Sprintf("job %q", i.Name)
+			if all.jobs[i.Name] == nil || w.Missing == deskKind {
 				w.Missing = i.Name
 			}
 		}

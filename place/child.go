@@ -103,7 +103,8 @@ func tryChild[S any](ctx context.Context, at soughtChild, a banyan.Attempt) (ban
 	defer w.end()
 	for {
 		node, err := w.next(ctx)
-		if c = at.now(); err != nil {
+		c = at.now()
+		if err != nil {
 			return nil, c.failure.explain(err)
 		}
 		ref, err := banyan.At[S](banyan.Atom(c.d.key()), node).Resolve(ctx)

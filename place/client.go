@@ -178,10 +178,12 @@ func ask[R any, Q banyan.Query[*remoteServer, R]](ctx context.Context, c *client
 		c.mu.Lock()
 		member, members := c.members[0], len(c.members)
 		c.mu.Unlock()
-		if err = c.connect(ctx, member); err == nil {
+		err = c.connect(ctx, member)
+		if err == nil {
 			r, err = banyan.Call(ctx, At(member).at, m, banyan.Timeout(each))
 			if errors.Is(err, ErrNotStarted) || errors.Is(err, banyan.ErrNotUnderstood) { // another build may know it
-				if undeclared++; undeclared >= members {
+				undeclared++
+				if undeclared >= members {
 					return r, err
 				}
 			} else if err == nil || !isUnavailable(err) && !errors.Is(err, banyan.ErrDied) {
@@ -244,7 +246,8 @@ func tryFromClient[S any](ctx context.Context, c *client, to clientTarget, a ban
 		if err != nil {
 			return nil, turn.Verdict{Err: fmt.Errorf("place: %s: %w: %w", receiverName(m.Name, m.Key), banyan.ErrNotDelivered, err)}
 		}
-		if err = c.connect(ctx, pid.Node); err == nil {
+		err = c.connect(ctx, pid.Node)
+		if err == nil {
 			c.remember(to, pid)
 			return trialOf[S](c.node, pid)
 		}

@@ -56,7 +56,8 @@ func letterID(l store.Letter) string { return fmt.Sprintf("%s.%d.%s", l.ID, l.Sl
 func parseLetterID(id string) (l store.Letter, err error) {
 	if parts := strings.SplitN(id, ".", 3); len(parts) == 3 {
 		l.ID, l.Space = parts[0], parts[2]
-		if l.Slot, err = strconv.Atoi(parts[1]); err == nil {
+		l.Slot, err = strconv.Atoi(parts[1])
+		if err == nil {
 			return l, nil
 		}
 	}
@@ -81,7 +82,8 @@ func lettersBy(page func(after string) ([]DeadLetter, error)) iter.Seq2[DeadLett
 				return
 			}
 			for _, l := range list {
-				if after = l.ID; !yield(l, nil) {
+				after = l.ID
+				if !yield(l, nil) {
 					return
 				}
 			}

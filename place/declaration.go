@@ -112,7 +112,8 @@ type option struct {
 }
 
 func (o option) apply(d *declaration) {
-	if o.set(d); o.name != "" {
+	o.set(d)
+	if o.name != "" {
 		d.given = append(d.given, o.name)
 	}
 }

@@ -87,10 +87,13 @@ func (k *entityKind) delete(ctx context.Context, m deleteEntity) (deleted bool, 
 	to := target{d: k.d, key: m.Key}
 	if s, failed := k.shardOn(ctx, m.Key); failed == nil {
 		dest, to.p = s, s.p
-	} else if to.c = clientOf(banyan.NodeOf(ctx)); to.c != nil {
-		dest = clientShard{to.c, clientTarget{k.d, m.Key, true}}
 	} else {
-		err = failed
+		to.c = clientOf(banyan.NodeOf(ctx))
+		if to.c != nil {
+			dest = clientShard{to.c, clientTarget{k.d, m.Key, true}}
+		} else {
+			err = failed
+		}
 	}
 	switch {
 	case err != nil:
@@ -132,7 +135,8 @@ var errMoving = fmt.Errorf("its shard is moving: %w", ErrNowhere)
 func callShard[Q banyan.Query[*shard, bool]](ctx context.Context, dest banyan.Dest[*shard], m Q, opts ...banyan.CallOption) (ok bool, err error) {
 	const maxMoves = 5
 	for range maxMoves {
-		if ok, err = banyan.Call(ctx, dest, m, opts...); !errors.Is(err, errMoving) {
+		ok, err = banyan.Call(ctx, dest, m, opts...)
+		if !errors.Is(err, errMoving) {
 			break
 		}
 	}
@@ -161,7 +165,8 @@ func (m deleteOnce) Call(s *shard, _ *banyan.Self) (bool, error) {
 
 // queueStamped is queueDeletion for a request with an encoded stamp, which may be empty.
 func (s *shard) queueStamped(key string, encoded []byte, d deletion) error {
-	if d.retries = true; len(encoded) > 0 {
+	d.retries = true
+	if len(encoded) > 0 {
 		parsed, err := parseStamp(string(encoded))
 		if err != nil {
 			return fmt.Errorf("invalid stamp: %w", err)
@@ -245,7 +250,8 @@ func (k *entityKind) pruneShard(ctx context.Context, to *Destination[*shard], co
 				count.Add(1)
 			}
 		}
-		if after = page.Last; after == "" {
+		after = page.Last
+		if after == "" {
 			return nil
 		}
 	}

@@ -203,7 +203,10 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 	if recorder := routehint.From(ctx); recorder != nil {
 		recorder.Record(l.shardOf(e.key).whereIs)
 	}
-	p, known, tries, unknown := l.p, &l.known, len(a.Tried), false
+	p := l.p
+	known := &l.known
+	tries := len(a.Tried)
+	unknown := false
 	if tries > 0 {
 		if self, ok := ctx.(*banyan.Self); ok && a.Tried[tries-1] == self.PID() {
 			return nil, fmt.Errorf("place: %s: %w", e.name(), banyan.ErrCallingSelf) // it will not get better
@@ -214,7 +217,8 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		at := e.at.Load()
 		ok := at != nil && at.by == l && !at.gone.Load()
 		if !ok {
-			if at, ok = known.get(e.key); ok {
+			at, ok = known.get(e.key)
+			if ok {
 				e.at.Store(at)
 			}
 			unknown = at == nil
@@ -240,7 +244,8 @@ func (e *Entity[S]) try(ctx context.Context, a banyan.Attempt, cached bool) (ban
 		}
 		wake.Urgent = sender.urgent()
 	}
-	if wake.Visit = unknown && !a.Cast && e.kind.d.saving.gated() && p.recentKeys.add(e.kind, e.key); wake.Visit && sender == nil {
+	wake.Visit = unknown && !a.Cast && e.kind.d.saving.gated() && p.recentKeys.add(e.kind, e.key)
+	if wake.Visit && sender == nil {
 		if t := byName[S](ctx, l, e.key, a); t != nil {
 			return t, nil
 		}
@@ -297,7 +302,8 @@ func trialOf[S any](n *banyan.Node, pid banyan.PID) (banyan.Trial[S], error) {
 
 // send asks the shard for the entity's process.
 func (m wakeForProcess) send(ctx context.Context, to keyShard) (pid banyan.PID, err error) {
-	if err = banyan.ErrNotUnderstood; m.Urgent || m.Cast || m.Blocked || m.Visit {
+	err = banyan.ErrNotUnderstood
+	if m.Urgent || m.Cast || m.Blocked || m.Visit {
 		pid, err = banyan.Call(ctx, to, m)
 	}
 	if errors.Is(err, banyan.ErrNotUnderstood) { // as from a node with an older build

@@ -124,7 +124,8 @@ func (l *localKind) show(ctx context.Context, r store.Record, elements []store.E
 		e.JSON, err = state.toJSON(stored)
 	}
 	if err != nil {
-		if e.JSON = codec.JSON(stored.Data); e.JSON == nil {
+		e.JSON = codec.JSON(stored.Data)
+		if e.JSON == nil {
 			e.JSON = snapshotJSON(r.Version, r.Data)
 		}
 		e.Version, e.Problem = versionOf(e.JSON), err.Error()
@@ -206,7 +207,8 @@ func olderHolder(err error) error {
 
 // parse returns the state that JSON describes, and the JSON that Get would return for it.
 func (l *localKind) parse(ctx context.Context, json []byte) (state decodedState, canonical []byte, err error) {
-	if state, err = l.decode(ctx, storedState{}); err != nil {
+	state, err = l.decode(ctx, storedState{})
+	if err != nil {
 		return state, nil, err
 	}
 	stored, err := state.fromJSON(json)
@@ -273,7 +275,8 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if _, fields := next.saved.(*fieldState); fields && old != nil { // its tracker keeps the fields of other builds
 		state = *old
 	}
-	if err = state.saved.begin(); err != nil {
+	err = state.saved.begin()
+	if err != nil {
 		return unsavable(err)
 	}
 	reflect.ValueOf(state.value).Elem().Set(reflect.ValueOf(next.value).Elem())
@@ -284,12 +287,14 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	}
 	r := *a.record
 	r.Version, r.Data, r.Tables = c.version, c.Data, c.Tables
-	if r.Index, err = a.d.indexEntries(state.value); err != nil {
+	r.Index, err = a.d.indexEntries(state.value)
+	if err != nil {
 		return err
 	}
 	log := logqueue.Of(a.tenure.p.node).With("name", a.name, "by", m.By, "old_version", was.Version, "new_version", versionOf(json))
 	changes := func() (store.Changes, error) { return store.Changes{Elements: c.Rows, Receipts: receipts}, nil }
-	if err = a.start.commitReplacement(ctx, r, log, changes); errors.Is(err, ErrTaken) {
+	err = a.start.commitReplacement(ctx, r, log, changes)
+	if errors.Is(err, ErrTaken) {
 		return fmt.Errorf("%w: %w", ErrInvalidState, err)
 	}
 	return err

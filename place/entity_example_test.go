@@ -23,7 +23,8 @@ type Wallet struct{ Balance int }
 type Adjust struct{ By int }
 
 func (m Adjust) Call(w *Wallet, _ *banyan.Self) (int, error) {
-	if w.Balance += m.By; w.Balance < 0 {
+	w.Balance += m.By
+	if w.Balance < 0 {
 		return 0, errors.New("insufficient funds") // rolls the change back
 	}
 	return w.Balance, nil

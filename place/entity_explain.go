@@ -84,7 +84,11 @@ func (k *entityKind) describe(ctx context.Context, key string) (EntityInfo, erro
 		i.State = "its shard did not answer: " + e.State
 		return i, nil
 	}
-	i.State, i.PID, i.Started, i.Messages, i.Queue = s.State, s.PID, micro(s.Started), s.Messages, s.Queue
+	i.State = s.State
+	i.PID = s.PID
+	i.Started = micro(s.Started)
+	i.Messages = s.Messages
+	i.Queue = s.Queue
 	i.Remind, i.LastError, i.LastErrorAt = micro(s.Remind), s.LastError, micro(s.LastErrorAt)
 	return i, nil
 }

@@ -128,7 +128,8 @@ func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
 			list, err := At(m.Name).Entities(ctx, hottest)
 			mu.Lock()
 			defer mu.Unlock()
-			if r.List = append(r.List, list...); err != nil {
+			r.List = append(r.List, list...)
+			if err != nil {
 				r.Silent = append(r.Silent, m.Name)
 			}
 		})

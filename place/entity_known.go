@@ -130,7 +130,8 @@ func (k *knownEntities) get(key string) (e *knownEntity, there bool) {
 	if !young { // it is in use
 		k.mu.Lock()
 		added := k.young[key] == nil && k.old[key] == e && k.add(e)
-		if k.mu.Unlock(); added {
+		k.mu.Unlock()
+		if added {
 			k.limit.added()
 		}
 	}
@@ -146,7 +147,8 @@ func (k *knownEntities) put(e *knownEntity) {
 	if before := k.slot(e.key).Swap(e); before != nil && before.key == e.key { // it may have outlived both generations
 		before.gone.Store(true)
 	}
-	if k.mu.Unlock(); added {
+	k.mu.Unlock()
+	if added {
 		k.limit.added()
 	}
 }

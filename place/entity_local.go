@@ -60,7 +60,8 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 	}
 	l := &localKind{logs: p.logsOf(d), p: p, kind: k, format: f, dueSlots: make(chan struct{}, dueStarts)}
 	kind := store.Kind{Name: d.name, Shards: d.shards, Saved: d.saving != unsaved, Simple: d.simpleStore(l.uniqueName), Expire: d.expire}
-	if l.indexes, err = p.checkIndexes(k); err != nil {
+	l.indexes, err = p.checkIndexes(k)
+	if err != nil {
 		return err
 	}
 	kind.Indexes = l.indexes
@@ -71,7 +72,8 @@ func (p *Placer) addKind(ctx context.Context, k *entityKind) (err error) {
 		return p.checkShards(ctx, d, recorded)
 	}
 	var shards int
-	if l.space, shards, err = p.store.Entities(ctx, kind); err != nil {
+	l.space, shards, err = p.store.Entities(ctx, kind)
+	if err != nil {
 		return err
 	}
 	if err := p.addTree(ctx, k.shards, shards); err != nil {

@@ -102,7 +102,8 @@ func (p *Placer) watchMemory(ctx context.Context) {
 		}
 		evict(ctx, list[:n])
 		for _, c := range list[:n] {
-			if c.turn++; c.a.d.saving.lazy() {
+			c.turn++
+			if c.a.d.saving.lazy() {
 				saving = append(saving, c)
 			}
 		}
@@ -167,7 +168,8 @@ func (a *activation) stopIfIdle(turn uint64) {
 	if a.d.saving.lazy() && a.saved != nil && !a.frozen {
 		a.readOnly = false
 		changed, err := a.updateRecord()
-		if a.readOnly = true; err != nil {
+		a.readOnly = true
+		if err != nil {
 			return // memory has the only copy
 		}
 		if changed {

@@ -78,7 +78,8 @@ func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (
 	}
 	if reply.LogMissing && !o.DryRun && err == nil {
 		var caveat string
-		if caveat, err = r.restoreLog(ctx, e); caveat != "" {
+		caveat, err = r.restoreLog(ctx, e)
+		if caveat != "" {
 			reply.Caveats = append(reply.Caveats, caveat)
 		}
 	}
@@ -106,7 +107,8 @@ func (m restoreQuery) Call(s *remoteServer, self *banyan.Self) (restoreReply, er
 		if err != nil {
 			return reply, err
 		}
-		if reply, err = m.Restore.describe(ctx, l, live, elements); err == nil && reply.Differed {
+		reply, err = m.Restore.describe(ctx, l, live, elements)
+		if err == nil && reply.Differed {
 			_, err = m.Restore.Backup.index(ctx, l) // before the entity is stopped for nothing
 		}
 		if protected != nil {
@@ -158,7 +160,8 @@ func (m restoreEntity) describe(ctx context.Context, l *localKind, live store.Re
 		return reply, err
 	}
 	missing, laterEntries, err := l.compareLogs(ctx, m.Key, m.Backup.LogEnds)
-	if reply.Differed, reply.LogMissing = differs, missing; err != nil || !differs {
+	reply.Differed, reply.LogMissing = differs, missing
+	if err != nil || !differs {
 		return reply, err
 	}
 	say := func(applies bool, caveat string, names ...string) {
@@ -278,13 +281,18 @@ func (m restoreEntity) apply(ctx context.Context, a *activation) error {
 	}
 	c := codec.Capture{Data: m.Backup.State.Data}
 	if m.Backup.HasTables {
-		if c, err = codec.Separate(c.Data); err != nil {
+		c, err = codec.Separate(c.Data)
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrInvalidState, err)
 		}
 	}
 	r := *a.record
-	r.Version, r.Data, r.Tables, r.Reminders = m.Backup.State.Version, c.Data, c.Tables, m.reminders(r, a.clock().Now())
-	if r.Index, err = m.Backup.index(ctx, a.kind); err != nil {
+	r.Reminders = m.reminders(r, a.clock().Now())
+	r.Version = m.Backup.State.Version
+	r.Data = c.Data
+	r.Tables = c.Tables
+	r.Index, err = m.Backup.index(ctx, a.kind)
+	if err != nil {
 		return err
 	}
 	if r.Size() > store.MaxCommit {

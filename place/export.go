@@ -74,7 +74,8 @@ func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 		}
 		stored, err := expand(s.Record, s.Elements)
 		var state decodedState
-		if err = errors.Join(s.Err, err); err == nil {
+		err = errors.Join(s.Err, err)
+		if err == nil {
 			state, err = l.decode(ctx, stored)
 		}
 		var text []byte
@@ -87,7 +88,8 @@ func (l *localKind) writeExport(ctx context.Context, w io.Writer) error {
 		if warning := state.inexact(); warning != "" {
 			fmt.Fprintf(&line, `"warning":%q,`, warning)
 		}
-		if fmt.Fprintf(&line, `"key":%s,"state":`, key); err == nil {
+		fmt.Fprintf(&line, `"key":%s,"state":`, key)
+		if err == nil {
 			err = json.Compact(&line, text)
 		}
 		if err != nil {
@@ -171,7 +173,8 @@ func (m exportQuery) Call(s *remoteServer, self *banyan.Self) (exportPiece, erro
 		if !m.Stop {
 			data, err = io.ReadAll(io.LimitReader(e, exportPieceSize))
 		}
-		if e.idle.Reset(exportIdle); err != nil || len(data) < exportPieceSize {
+		e.idle.Reset(exportIdle)
+		if err != nil || len(data) < exportPieceSize {
 			all.close(id)
 			id = 0
 		}

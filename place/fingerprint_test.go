@@ -54,7 +54,8 @@ func TestFingerprintComparesCommonFields(t *testing.T) {
 		if now.matches(old) != c.same || old.matches(now) != c.same {
 			t.Errorf("%s: got %v and %v", name, now.matches(old), old.matches(now))
 		}
-		if old.detail = ""; now.matches(old) != c.byDigest || old.matches(now) != c.byDigest {
+		old.detail = ""
+		if now.matches(old) != c.byDigest || old.matches(now) != c.byDigest {
 			t.Errorf("%s, by digest: got %v and %v", name, now.matches(old), old.matches(now))
 		}
 	}
@@ -73,7 +74,8 @@ func TestFingerprintOfWideMessageIsExact(t *testing.T) {
 		first := nestedFingerprint(v)
 		v.Field(width - 1).SetInt(1)
 		d := parseDetail(first.detail)
-		if d.request = digestOf(); nestedFingerprint(v).matches(first) || len(d.encode()) > maxDetail {
+		d.request = digestOf()
+		if nestedFingerprint(v).matches(first) || len(d.encode()) > maxDetail {
 			t.Errorf("%d fields: another message matches, or the detail has %d bytes", width, len(d.encode()))
 		}
 	}

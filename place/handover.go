@@ -129,7 +129,8 @@ func (s *slot) arrival() (sources []banyan.Atom, lost error) {
 		sources = append(sources, s.p.node.Name())
 	}
 	m := s.came
-	if s.came = nil; m == nil {
+	s.came = nil
+	if m == nil {
 		return sources, nil
 	}
 	if m.Casts != "" {

@@ -248,12 +248,14 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 	var described []byte
 	if name == "" {
 		var err error
-		if described, err = codec.Content(content, turn.CauseOf(ctx) == nil); err != nil {
+		described, err = codec.Content(content, turn.CauseOf(ctx) == nil)
+		if err != nil {
 			described = item.Data
 		}
 	}
 	sort := digestOf(root, "detached", item.To, item.Key, item.Name, name, string(described))
-	if item.Instance = newInstance(); tx != nil {
+	item.Instance = newInstance()
+	if tx != nil {
 		item.ID = added.nextIn(tx, sort)
 	} else {
 		item.ID = added.next(sort)

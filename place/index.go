@@ -84,7 +84,8 @@ func isNaN[V cmp.Ordered](v V) bool {
 func (k *KeyIndex[V]) apply(d *declaration) { k.x.addTo(d) }
 
 func (x *index) addTo(d *declaration) {
-	if d.indexes = append(d.indexes, x); !slices.Contains(d.given, "Index") {
+	d.indexes = append(d.indexes, x)
+	if !slices.Contains(d.given, "Index") {
 		d.given = append(d.given, "Index")
 	}
 }
@@ -124,7 +125,8 @@ func (k *KeyIndex[V]) query(ctx context.Context, q store.Query) iter.Seq2[Hit[V]
 func readerAmong(ctx context.Context, kinds []*entityKind) (r reader, err error) {
 	err = errors.New("no kind has it: pass it to place.Entities")
 	for _, k := range kinds {
-		if r, err = k.reader(ctx); !errors.Is(err, ErrNotStarted) {
+		r, err = k.reader(ctx)
+		if !errors.Is(err, ErrNotStarted) {
 			break
 		}
 	}
@@ -258,7 +260,8 @@ func (st *startup) completeIndexes(ctx context.Context) error {
 		}
 	}
 	defer a.settleClaims()
-	if err = a.claimValues(ctx, a.record.Index, r.Index, true); err == nil {
+	err = a.claimValues(ctx, a.record.Index, r.Index, true)
+	if err == nil {
 		err = st.saveWithoutProcess(r, store.Changes{})
 	}
 	if err != nil {

@@ -122,7 +122,8 @@ func IndexBy[S any](name string, columns ...Column[S]) *PageIndex[S] {
 		if c.value == nil {
 			continue
 		}
-		if p.columns, p.x.id = append(p.columns, c.columnType), p.x.id+"+"+c.sort; c.descending {
+		p.columns, p.x.id = append(p.columns, c.columnType), p.x.id+"+"+c.sort
+		if c.descending {
 			p.x.id += "-"
 		}
 	}
@@ -155,8 +156,11 @@ func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefi
 		sort, encoded := encodeColumn(reflect.ValueOf(value))
 		if i >= len(p.columns) {
 			err = fmt.Errorf("the prefix has %d values, and the index has %d columns", len(prefix), len(p.columns))
-		} else if q.Prefix = append(q.Prefix, p.columns[i].directed(encoded)...); sort != p.columns[i].sort {
-			err = fmt.Errorf("value %d of the prefix is a %T, and its column has the type %s", i+1, value, p.columns[i].sort)
+		} else {
+			q.Prefix = append(q.Prefix, p.columns[i].directed(encoded)...)
+			if sort != p.columns[i].sort {
+				err = fmt.Errorf("value %d of the prefix is a %T, and its column has the type %s", i+1, value, p.columns[i].sort)
+			}
 		}
 	}
 	var page rowsPage
@@ -167,7 +171,8 @@ func (p *PageIndex[S]) Page(ctx context.Context, cursor string, limit int, prefi
 	rows = make([]Row[S], len(page.Keys))
 	for i := 0; i < len(rows) && err == nil; i++ {
 		var decoded decodedState
-		if decoded, err = r.decode(ctx, page.States[i]); err != nil {
+		decoded, err = r.decode(ctx, page.States[i])
+		if err != nil {
 			err = fmt.Errorf("key %q: %w", page.Keys[i], err)
 		}
 		rows[i].Key = page.Keys[i]
@@ -216,8 +221,10 @@ func (l *localKind) rows(ctx context.Context, m rowsQuery) (page rowsPage, err e
 		return page, err
 	}
 	q := store.Query{Index: m.Index, From: store.Position{Name: string(m.Prefix)}, To: prefixEnd(m.Prefix), Limit: m.Limit + 1}
-	if q.Bounded = q.To != ""; m.Cursor != "" {
-		if q.From, err = l.openCursor(ctx, m); err != nil {
+	q.Bounded = q.To != ""
+	if m.Cursor != "" {
+		q.From, err = l.openCursor(ctx, m)
+		if err != nil {
 			return page, err
 		}
 	}
@@ -234,7 +241,8 @@ func (l *localKind) rows(ctx context.Context, m rowsQuery) (page rowsPage, err e
 		list, err := l.space.PeekAll(ctx, keys, l.partOf, true)
 		for i := 0; i < len(list) && err == nil && size < maxPageSize; i, done = i+1, done+1 {
 			r, listed := list[i].Record, store.IndexEntry{Index: m.Index, Listed: true, Value: found[done].Name}
-			if err = list[i].Err; err != nil || !slices.Contains(r.Index, listed) || l.expired(r) { // it has changed meanwhile
+			err = list[i].Err
+			if err != nil || !slices.Contains(r.Index, listed) || l.expired(r) { // it has changed meanwhile
 				continue
 			}
 			var state storedState

@@ -53,7 +53,8 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	}
 	current, err := c.IsCurrent(p.Parcel)
 	run.ID, run.Node = fmt.Sprintf("%016x", rand.Uint64()), c.p.node.Name()
-	switch c.p.step("before job", p.From); {
+	c.p.step("before job", p.From)
+	switch {
 	case c.Context().Err() != nil || !c.t.valid():
 	case err != nil:
 		r.requeue(p, pace.ScanRetry)
@@ -122,7 +123,8 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 			continue
 		}
 		r.refusals.Store(0)
-		if started(); err == nil && result.State != runRunning {
+		started()
+		if err == nil && result.State != runRunning {
 			r.record(p, result)
 			c.Work(-1)
 			r.outwait(run, result)
@@ -180,7 +182,8 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 			continue
 		}
 		member, known := o.p.cluster.Member(run.Node)
-		if failures++; member.State == cluster.Left {
+		failures++
+		if member.State == cluster.Left {
 			return jobResult{State: runInterrupted}
 		}
 		if !known && failures > 3 || member.State.Over() || member.Reach >= cluster.Unreachable || failures > 30 {
@@ -217,7 +220,8 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	var dead bool
 	switch result.State {
 	case runSucceeded:
-		if r.o.ran.Add(1); result.Reply != nil {
+		r.o.ran.Add(1)
+		if result.Reply != nil {
 			c.Replace(p.Parcel, c.toSender(item, *result.Reply), queue.AsNew)
 		} else if r.d.job.runsSteps {
 			c.RemoveLater(p.Parcel)
@@ -226,12 +230,14 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
-		if item.Deaths = 0; result.Setback.Asked {
+		item.Deaths = 0
+		if result.Setback.Asked {
 			item.Rounds++
 		}
 		wait, dead = c.failed(&item, result.Setback, r.d)
 	case runUnknown:
-		if item.Deaths++; r.deaths(item) >= maxDeaths {
+		item.Deaths++
+		if r.deaths(item) >= maxDeaths {
 			wait, dead = c.failed(&item, setbackOf(errKillsNodes), r.d)
 		}
 	}

@@ -81,7 +81,8 @@ func (t *jobType) sendToDesk(ctx context.Context, item store.Item, o PostOption,
 	} else {
 		desks = office.desks
 	}
-	if err = cmp.Or(err, o.check()); err == nil {
+	err = cmp.Or(err, o.check())
+	if err == nil {
 		c := liveCause(ctx)
 		spread := item.Data
 		switch { // a repeat of the call must reach the same desk, whatever the build makes of the argument
@@ -199,7 +200,10 @@ func (c *courier) answerable() bool {
 func (c *courier) toSender(job, m store.Item) store.Item {
 	at := c.t.store.Address()
 	identifyResult(job, &m)
-	m.From, m.To, m.ToSpace, m.ToSlot = job.From, c.d.name, at.Space, at.Slot
+	m.From = job.From
+	m.To = c.d.name
+	m.ToSpace = at.Space
+	m.ToSlot = at.Slot
 	if job.From != c.d.name {
 		m.Key = job.Owner(at.Space)
 	}

@@ -272,7 +272,8 @@ func (x *executor) forget(e *execution, after time.Duration) {
 		return
 	}
 	x.mu.Lock()
-	if e.fetched = true; isClosed(e.returned) {
+	e.fetched = true
+	if isClosed(e.returned) {
 		delete(x.runs, e.id)
 	}
 	x.mu.Unlock()

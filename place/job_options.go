@@ -70,7 +70,8 @@ func Limit(n int) Option {
 // over the period, after a small burst.
 func Rate(n int, period time.Duration) Option {
 	return option{"Rate", func(d *declaration) {
-		if d.job.limits.Starts, d.job.limits.Period = n, period; n <= 0 || period <= 0 {
+		d.job.limits.Starts, d.job.limits.Period = n, period
+		if n <= 0 || period <= 0 {
 			d.job.limits.Starts = 0
 		}
 	}}

@@ -123,7 +123,8 @@ func (r *jobRunner) nextReport() permit.Report {
 	r.unused = 0
 	at := map[fair.Lane]int{}
 	for lane, jobs := range r.queue.Lanes() {
-		if lane.Key = r.permitKey(lane.Key); report.Free <= 0 || len(at) == maxWants {
+		lane.Key = r.permitKey(lane.Key)
+		if report.Free <= 0 || len(at) == maxWants {
 			break
 		}
 		i, ok := at[lane]
@@ -131,7 +132,8 @@ func (r *jobRunner) nextReport() permit.Report {
 			i, at[lane] = len(at), len(at)
 			report.Wants = append(report.Wants, permit.Want{Key: lane.Key, Urgent: lane.Urgent})
 		}
-		if report.Wants[i].N += len(jobs); lane.Key == "" && report.Wants[i].N >= report.Free {
+		report.Wants[i].N += len(jobs)
+		if lane.Key == "" && report.Wants[i].N >= report.Free {
 			break
 		}
 	}
@@ -148,14 +150,17 @@ func (r *jobRunner) askForPermits() {
 		r.mu.Lock()
 		report := r.nextReport()
 		idle := len(report.Running)+len(report.Wants) == 0
-		if r.asking = !idle || !settled; !r.asking {
+		r.asking = !idle || !settled
+		if !r.asking {
 			r.mu.Unlock()
 			return
 		}
 		r.mu.Unlock()
 		answer, err := banyan.Call(ctx, to, askPermits{r.name, limits, report, r.remote()}, banyan.Timeout(permitTime))
-		if settled = idle; err != nil {
-			if failures++; failures%60 == 10 {
+		settled = idle
+		if err != nil {
+			failures++
+			if failures%60 == 10 {
 				logqueue.Of(o.p.node).Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
 			}
 			pace.Sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))

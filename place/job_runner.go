@@ -177,7 +177,8 @@ func (r *jobRunner) dispatch(news bool) {
 // start begins an attempt. With mu held.
 func (r *jobRunner) start(p dueJob) {
 	key := r.permitKey(p.Lane())
-	if r.active++; r.running != nil {
+	r.active++
+	if r.running != nil {
 		r.running[key]++
 	}
 	rated := r.d.job.limits.Starts > 0 && p.Run == ""

@@ -75,7 +75,8 @@ func Jobs[T any](name string, run func(context.Context, T) error, opts ...Option
 // has not started or is waiting for a retry. The node that has started last determines the schedule.
 func Cron(name, schedule string, run func(ctx context.Context, at time.Time) error, opts ...Option) Placed {
 	t := Jobs(name, run, opts...).jobType
-	if t.cron = schedule; schedule == "" {
+	t.cron = schedule
+	if schedule == "" {
 		t.cron = " " // Start reports that it is invalid
 	}
 	uncheckedCrons.Store(name, true)
@@ -135,7 +136,8 @@ func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o 
 		failed = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
 	}
 	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
-	if err = j.sendToDesk(ctx, item, o, err, key...); err != nil {
+	err = j.sendToDesk(ctx, item, o, err, key...)
+	if err != nil {
 		failed()
 	}
 	return err

@@ -142,7 +142,8 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 		return r, err
 	}
 	j, done := n.journal(), false
-	if done, err = j.Replay(&r); !done {
+	done, err = j.Replay(&r)
+	if !done {
 		r, err = do()
 		if !classify(err).Maybe {
 			j.Record(&r, err)

@@ -57,7 +57,8 @@ func (p *Placer) addLatenciesOfOthers(all placehook.LatencyReports) placehook.La
 			one, err := banyan.Call(ctx, At(m.Name).at, latencyQuery{})
 			mu.Lock()
 			defer mu.Unlock()
-			if all.Nodes = append(all.Nodes, one.Nodes...); err != nil {
+			all.Nodes = append(all.Nodes, one.Nodes...)
+			if err != nil {
 				all.Silent = append(all.Silent, string(m.Name))
 			}
 		})

@@ -110,7 +110,8 @@ func (p *Placer) leaveCastsFor(name string, t *tenure, left map[string][]banyan.
 				continue
 			}
 			last := len(b.parts) - 1
-			if size += note.size(); last < 0 || len(b.parts[last]) == partNotes || size > partBytes {
+			size += note.size()
+			if last < 0 || len(b.parts[last]) == partNotes || size > partBytes {
 				b.parts, size, last = append(b.parts, nil), note.size(), last+1
 			}
 			b.parts[last] = append(b.parts[last], note)
@@ -161,7 +162,8 @@ func (e *bundles) part(q leftQuery) []leftNote {
 
 // remove deletes bundles. With mu held.
 func (e *bundles) remove(name string, which func(*bundle) bool) {
-	if e.list[name] = slices.DeleteFunc(e.list[name], which); len(e.list[name]) == 0 {
+	e.list[name] = slices.DeleteFunc(e.list[name], which)
+	if len(e.list[name]) == 0 {
 		delete(e.list, name)
 	}
 }
@@ -272,7 +274,8 @@ func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
 	if n.Timer {
 		n.In = time.Until(l.Due).Microseconds()
 	}
-	if n.Name, n.Fields = l.Name(); n.Name == "" {
+	n.Name, n.Fields = l.Name()
+	if n.Name == "" {
 		return n, fmt.Errorf("call banyan.RegisterCast for %T", l.Note)
 	}
 	err = n.encode(l.Note)
@@ -281,7 +284,8 @@ func noteOf(key string, l banyan.Leftover) (n leftNote, err error) {
 
 // encode stores the cast that p points to. One that can be encoded only with hints, such as a NaN, has no Data.
 func (n *leftNote) encode(p any) (err error) { //lint:any a pointer to a cast
-	if n.Data, n.Exact, err = friend.Of[etf.Encoder]().MarshalExact(p); n.Exact != nil {
+	n.Data, n.Exact, err = friend.Of[etf.Encoder]().MarshalExact(p)
+	if n.Exact != nil {
 		return nil
 	}
 	return err
@@ -295,7 +299,8 @@ func (p *Placer) readNote(name string, n leftNote, newLeftover leftoverFunc) (ba
 		err = friend.Of[etf.Encoder]().UnmarshalExact(n.Data, n.Exact, l.Note, p.node)
 	} else if ok {
 		var term any //lint:any a term
-		if term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits()); err == nil {
+		term, _, err = etf.DecodeTerm(n.Data, etf.DefaultLimits())
+		if err == nil {
 			err = etf.FromTerm(term, l.Note, p.node)
 		}
 	}

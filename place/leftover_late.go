@@ -59,7 +59,8 @@ func (f *formerEntities) put(pid banyan.PID, id entityID) {
 func (f *formerEntities) get(pid banyan.PID) (id entityID, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if id, ok = f.young[pid]; !ok {
+	id, ok = f.young[pid]
+	if !ok {
 		id, ok = f.old[pid]
 	}
 	return id, ok
@@ -127,7 +128,8 @@ func (p *Placer) sendAfter(life context.Context) {
 					break
 				}
 				to := p.kinds[n.to.kind].tree.shardOf(n.to.key)
-				if shards[to] = append(shards[to], n); len(shards[to]) == lateBatch {
+				shards[to] = append(shards[to], n)
+				if len(shards[to]) == lateBatch {
 					break
 				}
 				select {
@@ -230,7 +232,8 @@ func lateNoteOf(l lateNote) (n leftNote, err error) {
 			return n, err
 		}
 	}
-	if n, err = lateTermOf(l); err != nil || !hinted {
+	n, err = lateTermOf(l)
+	if err != nil || !hinted {
 		return n, err
 	}
 	// A cast that this build cannot decode is forwarded as its term: the next holder may know it.
@@ -243,7 +246,8 @@ func lateNoteOf(l lateNote) (n leftNote, err error) {
 // lateTermOf reads the name of a cast from its term.
 func lateTermOf(l lateNote) (n leftNote, err error) {
 	n.Key, n.Carried = l.to.key, string(l.carried)
-	if n.Data, err = etf.Marshal(l.note); err != nil {
+	n.Data, err = etf.Marshal(l.note)
+	if err != nil {
 		return n, err
 	}
 	term, _, err := etf.DecodeTerm(n.Data, etf.DefaultLimits())

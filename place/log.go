@@ -82,7 +82,8 @@ func Log[T any](name string, opts ...LogOption) *KeyLog[T] {
 }
 
 func (k *KeyLog[T]) apply(d *declaration) {
-	if d.logs = append(d.logs, k.l); !slices.Contains(d.given, "Log") {
+	d.logs = append(d.logs, k.l)
+	if !slices.Contains(d.given, "Log") {
 		d.given = append(d.given, "Log")
 	}
 }
@@ -117,7 +118,8 @@ func (d *declaration) checkLogs(owner string) (map[*logType]*storedType, error) 
 		s.dropped, s.restores = d.droppedUnder(s.prefix), l.restores()
 		_, named := l.receiver().MethodByName("Restore")
 		var err error
-		switch s.typ, err = codec.ValueType(l.entry); {
+		s.typ, err = codec.ValueType(l.entry)
+		switch {
 		case err != nil:
 			err = fmt.Errorf("its entries cannot be saved: %w", err)
 		case validName(l.name) != nil:
@@ -135,7 +137,8 @@ func (d *declaration) checkLogs(owner string) (map[*logType]*storedType, error) 
 		default:
 			err = errors.Join(slices.Concat(s.typ.Lossy, s.typ.Unregistered())...)
 		}
-		if found[l] = s; err != nil {
+		found[l] = s
+		if err != nil {
 			return nil, fmt.Errorf("log %q: %w", l.name, err)
 		}
 	}

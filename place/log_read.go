@@ -26,7 +26,8 @@ import (
 func (k *KeyLog[T]) Page(ctx context.Context, key, cursor string, limit int, order Order) (page []Logged[T], next string, err error) {
 	r, q, err := k.l.query(ctx, key, cursor)
 	var found store.LogPage
-	if q.Backward, q.Limit = order == Newest, limit; err == nil {
+	q.Backward, q.Limit = order == Newest, limit
+	if err == nil {
 		err = checkLimit(limit)
 	}
 	if err == nil {
@@ -85,7 +86,8 @@ func (l *logType) query(ctx context.Context, key, cursor string) (reader, store.
 func (k *KeyLog[T]) decodeAll(ctx context.Context, r reader, entries []store.LogEntry) (list []Logged[T], err error) {
 	list = make([]Logged[T], len(entries))
 	for i, e := range entries {
-		if list[i], err = k.decode(ctx, r, e); err != nil {
+		list[i], err = k.decode(ctx, r, e)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -109,7 +111,8 @@ func (l *logType) decode(r reader, e store.LogEntry, v reflect.Value, wait block
 		s := local.format.logs[l]
 		restores = s.restores
 		var gaps []codec.Gap
-		if gaps, err = s.typ.UnmarshalEntry(e.Data, v, s.rules, s.earlier, restores); err == nil {
+		gaps, err = s.typ.UnmarshalEntry(e.Data, v, s.rules, s.earlier, restores)
+		if err == nil {
 			err = local.format.judgeGaps(s, gaps, false, wait)
 		}
 	} else { // a client does not know the history of the type
@@ -198,7 +201,8 @@ func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f
 	f = &logs.Follower{}
 	if count, fromEnd := strings.CutPrefix(cursor, lastPrefix); fromEnd {
 		f.FromEnd, cursor = true, ""
-		if f.Last, err = strconv.Atoi(count); err != nil || f.Last < 0 || f.Last > maxPageRows {
+		f.Last, err = strconv.Atoi(count)
+		if err != nil || f.Last < 0 || f.Last > maxPageRows {
 			return nil, nil, fmt.Errorf("%w: place.Last takes 0 to %d, not %.20q", ErrInvalidPage, maxPageRows, count)
 		}
 	}

@@ -52,7 +52,8 @@ func (r Remote) Log(ctx context.Context, kind, log, key, cursor string, limit in
 		return nil, "", errForeignCursor
 	}
 	for _, e := range found.Entries {
-		if page = append(page, Logged[json.RawMessage]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Entry: e.Data}); found.More {
+		page = append(page, Logged[json.RawMessage]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Entry: e.Data})
+		if found.More {
 			next = string(e.Seq)
 		}
 	}

@@ -351,7 +351,8 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes], resends: resends}
 	t.sort, t.caller, t.ttl = stampNumbered, from.id, time.Until(deadline)+clockSkew
 	t.causeOnly, t.idempotent = readOnly || !to.hasRows(), idempotent
-	if t.pending = from.acksFor(to.node); t.pending != nil {
+	t.pending = from.acksFor(to.node)
+	if t.pending != nil {
 		t.acks = t.pending.take(nil) // before the call gets its number, which must be higher
 	}
 	t.seq, t.window = t.lane.begin(from)

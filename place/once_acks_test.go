@@ -41,7 +41,8 @@ func TestNoAcknowledgementWhileAnAttemptMayArrive(t *testing.T) {
 		if !call(0) || call(time.Minute) || call(0) {
 			t.Error("want only the call before the abandoned one acknowledged")
 		}
-		if <-time.After(time.Minute + 1); !call(0) {
+		<-time.After(time.Minute + 1)
+		if !call(0) {
 			t.Error("no acknowledgement after the abandoned call has expired")
 		}
 	})

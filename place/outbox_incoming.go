@@ -58,7 +58,8 @@ func addIncomingJob(ctx context.Context, tx usersql.Tx, desk stamped, item store
 // watchIncoming polls until the office is closed.
 func (o *office) watchIncoming() {
 	for wait := time.Duration(0); pace.Sleep(o.life, firstIncomingPoll); {
-		if wait = min(2*wait+firstIncomingPoll, lastIncomingPoll); o.moveIncoming() {
+		wait = min(2*wait+firstIncomingPoll, lastIncomingPoll)
+		if o.moveIncoming() {
 			wait = 0
 		}
 		select {

@@ -54,7 +54,8 @@ func (p *Placer) Outbox() OutboxStats {
 		s.Posts, s.Oldest = s.Posts+n, max(s.Oldest, oldest)
 	}
 	for _, j := range o.jobStats(o.pauses.known()) {
-		if s.Jobs += j.Waiting + j.Running; !j.Paused {
+		s.Jobs += j.Waiting + j.Running
+		if !j.Paused {
 			s.OldestJob = max(s.OldestJob, j.Oldest)
 		}
 	}
@@ -271,7 +272,8 @@ func (s *workSearch) add(i store.Item, state WorkState, node banyan.Atom, at tim
 func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) {
 	for from := start; s.Complete; {
 		page, err := c.t.store.Items(ctx, from, queue.Page)
-		if s.scanned += len(page); err != nil || s.scanned > maxWorkScan {
+		s.scanned += len(page)
+		if err != nil || s.scanned > maxWorkScan {
 			s.Complete = false
 		}
 		if err != nil || len(page) == 0 {
@@ -281,7 +283,8 @@ func (s *workSearch) addRange(ctx context.Context, c *courier, start store.Key) 
 			if start == store.FirstReady && q.Seq() == "" || q.Waits() && q.Queue().First() != start {
 				return
 			}
-			if from = q.Row.Next(); q.Named != "" {
+			from = q.Row.Next()
+			if q.Named != "" {
 				if holder, err := c.t.store.Item(ctx, c.NameRow(q.Item)); err == nil && !holder.Names(q.Item) {
 					continue
 				}

@@ -41,7 +41,8 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if wait := c.p.clock.Until(p.RetryAt); p.RetryAt != 0 && r.Retries == 0 && wait > 0 { // an earlier holder has set it
 		return min(wait, pace.MaxSleep)
 	}
-	if c.p.step("before post", p.From); !c.t.valid() {
+	c.p.step("before post", p.From)
+	if !c.t.valid() {
 		return lastUnreachedRetry
 	}
 	if current, err := c.IsCurrent(p); err != nil {
@@ -59,7 +60,8 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			return lastUnreachedRetry
 		}
 		defer c.Work(-1)
-		if ctx = c.Running(); c.Note(p, "post", "") != nil {
+		ctx = c.Running()
+		if c.Note(p, "post", "") != nil {
 			r.Retries++
 			return pace.ScanRetry
 		}
@@ -88,7 +90,8 @@ func (c *courier) judge(p *queue.Parcel, err error, noted bool) {
 		return
 	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered), classify(err).Withheld:
 	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
-		if p.Inherited = true; noted {
+		p.Inherited = true
+		if noted {
 			c.Update(p, func(i *store.Item) { i.Deaths++ })
 		}
 	case fromRuntime: // the handler may still be running
@@ -165,7 +168,10 @@ func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait t
 	if s.Repeats(*i) {
 		wait = max(wait, queue.LongerPause(now.Sub(time.UnixMicro(i.Failed))))
 	}
-	i.Attempts, i.FirstFailed, i.Error, i.Failed = history.Count, history.First, s.Text, now.UnixMicro()
+	i.Attempts = history.Count
+	i.FirstFailed = history.First
+	i.Error = s.Text
+	i.Failed = now.UnixMicro()
 	if s.After == 0 {
 		o.failures.Add(1)
 	}

@@ -52,7 +52,10 @@ func (b *backlog) admits(now, waited, left time.Duration, queued int) bool {
 		b.since, b.admitted, b.queued = now, 0, queued
 	case took >= paceWindow:
 		b.samples = [3]time.Duration{took / time.Duration(b.admitted), b.samples[0], b.samples[1]}
-		b.since, b.admitted, b.queued, b.growing = now, 0, queued, queued >= b.queued
+		b.growing = queued >= b.queued
+		b.since = now
+		b.admitted = 0
+		b.queued = queued
 	}
 	pace, timeout := b.pace(), waited+left
 	work := pace * time.Duration(queued)

@@ -143,7 +143,8 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if err := p.recordSchemas(ctx); err != nil {
 		return fail(err)
 	}
-	if p.restored, err = friend.Of[db.DB]().RestoredAt(ctx, d); err != nil {
+	p.restored, err = friend.Of[db.DB]().RestoredAt(ctx, d)
+	if err != nil {
 		return fail(err)
 	}
 	p.findSharedNames()
@@ -156,7 +157,8 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 			logqueue.Of(p.node).Warn(w.message, "name", w.name, "option", w.option, "reason", w.reason)
 		}
 	}
-	if p.names, err = db.StartNames(d, p.node); err != nil {
+	p.names, err = db.StartNames(d, p.node)
+	if err != nil {
 		return fail(err)
 	}
 	p.life, p.cancel = context.WithCancel(context.Background())
@@ -226,7 +228,8 @@ func (p *Placer) closeBy(jobs context.Context) {
 	}
 	defer close(p.closed)
 	finishJobs, _ := p.office.executor.stop(jobs)
-	if finishJobs(); jobs.Err() != nil {
+	finishJobs()
+	if jobs.Err() != nil {
 		p.office.cancel()
 	}
 	p.cancel()

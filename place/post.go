@@ -149,7 +149,8 @@ func combine(opts []PostOption) (all PostOption) {
 			all.delay = o.delay
 		}
 		all.overtakes = all.overtakes || o.overtakes
-		if all.urgent = all.urgent || o.urgent; o.named {
+		all.urgent = all.urgent || o.urgent
+		if o.named {
 			all.name, all.named = o.name, true
 		}
 	}
@@ -165,7 +166,8 @@ func (o PostOption) check() error {
 
 // applyTo changes an item, whose From is set if it has a sender.
 func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
-	if item.Named, item.Urgent = o.name, o.urgent || o.overtakes; o.delay > 0 {
+	item.Named, item.Urgent = o.name, o.urgent || o.overtakes
+	if o.delay > 0 {
 		item.Due = storedTime(clock.Now().Add(o.delay))
 	}
 	switch {
@@ -186,7 +188,8 @@ func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, err
 	if err != nil {
 		return item, err
 	}
-	switch item.Data, err = encodeItem(v); {
+	item.Data, err = encodeItem(v)
+	switch {
 	case err != nil:
 		return item, codecError{err}
 	case len(item.Data) > maxItem:
@@ -200,7 +203,8 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 	if !ok {
 		return t, item, fmt.Errorf("the destination is a %T: use an entity or a singleton", to)
 	}
-	if t, err = r.locate(ctx); err != nil {
+	t, err = r.locate(ctx)
+	if err != nil {
 		return t, item, err
 	}
 	if t.c != nil {
@@ -216,7 +220,10 @@ func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m 
 	}
 	item, err = newMessage[S](ctx, reflect.ValueOf(m))
 	shard := t.space.Address(t.part)
-	item.To, item.Key, item.ToSpace, item.ToSlot = t.d.name, t.key, shard.Space, shard.Slot
+	item.To = t.d.name
+	item.Key = t.key
+	item.ToSpace = shard.Space
+	item.ToSlot = shard.Slot
 	return t, item, err
 }
 
@@ -249,7 +256,8 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err e
 	if err == nil {
 		err = a.asTarget().checkRows("a " + what)
 	}
-	if item.From = a.name; err == nil {
+	item.From = a.name
+	if err == nil {
 		err = o.applyTo(&item, a.clock())
 	}
 	if err == nil && item.ID == "" {

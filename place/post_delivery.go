@@ -123,7 +123,8 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	var second bool
 	var receipts []store.Receipt
 	if m.Own {
-		if second, receipts, err = a.calls.isSecondCopy(m.ID); err != nil {
+		second, receipts, err = a.calls.isSecondCopy(m.ID)
+		if err != nil {
 			return fmt.Errorf("%w: %s", errInbox, guard.ErrorText(err))
 		}
 	}

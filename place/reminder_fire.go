@@ -197,7 +197,8 @@ func (s *reminderSet) fire(tick uint64) error {
 	}
 	if err == nil && history.givenUp == nil {
 		var ended func()
-		if ended, err = s.noteAttempt(r); err == errKillsNodes {
+		ended, err = s.noteAttempt(r)
+		if err == errKillsNodes {
 			history.givenUp = new(setbackOf(err))
 		}
 		defer ended()
@@ -216,10 +217,12 @@ func (s *reminderSet) fire(tick uint64) error {
 		s.arm()
 		return nil
 	}
-	if a.work().attempt = history.Count + 1; history.Count > 0 {
+	a.work().attempt = history.Count + 1
+	if history.Count > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
-	if a.work().causedBy(id, inherited); catchesUp {
+	a.work().causedBy(id, inherited)
+	if catchesUp {
 		a.cause.Load().catchesUp = r.At
 	}
 	before := s.list

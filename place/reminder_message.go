@@ -93,7 +93,8 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 	typ, _, _ := f.codecOf(t)
 	strict := typ != nil && f.d.saving == transactional
 	if typ != nil {
-		if data, err = typ.Marshal(message); f.db.Upgraded() && err == nil || strict && err != nil {
+		data, err = typ.Marshal(message)
+		if f.db.Upgraded() && err == nil || strict && err != nil {
 			return t.name, data, asCodecError(err)
 		}
 	}

@@ -120,10 +120,12 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, cause error, message strin
 	} else if giveUp {
 		wait = queue.LastRetry
 	}
-	if b.until = now.Add(wait).UnixMicro(); rb.retries == nil {
+	b.until = now.Add(wait).UnixMicro()
+	if rb.retries == nil {
 		rb.retries = map[string]retry{}
 	}
-	if rb.retries[r.Name] = b; s.After > 0 {
+	rb.retries[r.Name] = b
+	if s.After > 0 {
 		return
 	}
 	o.failures.Add(1)

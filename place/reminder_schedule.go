@@ -73,7 +73,8 @@ func (w *wakeups) reschedule(ctx context.Context, name, spec string) {
 				pace.Sleep(ctx, pace.ScanRetry)
 				continue
 			}
-			if w.start(ctx, keys, true); last == "" {
+			w.start(ctx, keys, true)
+			if last == "" {
 				return
 			}
 			after = last

@@ -64,7 +64,8 @@ func (d *declaration) checkState(t reflect.Type, key store.SchemaKey, warn func(
 		}
 		return s, nil
 	}
-	if s.typ, err = codec.StateType(t); err != nil {
+	s.typ, err = codec.StateType(t)
+	if err != nil {
 		return nil, err
 	}
 	if _, named := t.MethodByName("Restore"); named && !s.restores && len(s.dropped) > 0 {
@@ -101,7 +102,8 @@ func (d *declaration) checkReminders(owner string, warn func(error)) (map[*remin
 			title: fmt.Sprintf("reminder %q (%v)", r.name, r.message)}
 		s.dropped = d.droppedUnder(s.prefix)
 		var err error
-		if s.typ, err = codec.ValueType(r.message); err == nil {
+		s.typ, err = codec.ValueType(r.message)
+		if err == nil {
 			found[r] = s
 		} else if err := d.tolerate([]error{fmt.Errorf("%s cannot be saved: %w", s.title, err)}, warn); err != nil {
 			return nil, err
@@ -150,7 +152,8 @@ func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
 		return nil
 	}
 	h, lastRun := codec.History{Prefix: s.prefix}, 0
-	if h.All, err = parseSchemas(earlier); err != nil {
+	h.All, err = parseSchemas(earlier)
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.title, err)
 	}
 	for i, e := range earlier {
@@ -159,7 +162,8 @@ func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
 		}
 	}
 	s.earlier = h.All
-	if s.rules, err = s.typ.Rules(s.dropped, h.All); err != nil {
+	s.rules, err = s.typ.Rules(s.dropped, h.All)
+	if err != nil {
 		return fmt.Errorf("%s: place.Drop: %w", s.title, err)
 	}
 	if len(earlier) == 0 || slices.ContainsFunc(earlier, func(e store.Schema) bool { return bytes.Equal(e.Data, own) }) {
@@ -172,7 +176,8 @@ func (s *storedType) admit(own []byte, earlier []store.Schema) (err error) {
 		}
 	}
 	h.Recent = []codec.Schema{h.All[len(h.All)-1], h.All[lastRun]}
-	if err = s.typ.Check(h, s.rules); !s.restores && slices.ContainsFunc(h.All, codec.Schema.IsSnapshot) {
+	err = s.typ.Check(h, s.rules)
+	if !s.restores && slices.ContainsFunc(h.All, codec.Schema.IsSnapshot) {
 		err = errors.Join(err, errors.New("an earlier build saved it with Snapshot: keep a Restore method that reads that"))
 	}
 	if err != nil {
@@ -185,7 +190,8 @@ func parseSchemas(recorded []store.Schema) ([]codec.Schema, error) {
 	list := make([]codec.Schema, len(recorded))
 	for i, r := range recorded {
 		var err error
-		if list[i], err = codec.ParseSchema(r.Data); err != nil {
+		list[i], err = codec.ParseSchema(r.Data)
+		if err != nil {
 			return nil, fmt.Errorf("schema number %d: %w", i, err)
 		}
 	}

@@ -383,7 +383,10 @@ func (s *shard) start(e *entity, why purpose) {
 	if why >= forDelete {
 		replacement, a.start.request = e.todo().deletions[0].replacement, e.todo().deletions[0].stamp
 	}
-	e.a, e.ready, e.began, e.todo().retries = a, false, time.Now(), nil
+	e.a = a
+	e.ready = false
+	e.began = time.Now()
+	e.todo().retries = nil
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
@@ -455,7 +458,8 @@ func (s *shard) stopped(e *entity) {
 	case !a.started:
 		e.todo().err, e.todo().failures = nil, 0
 	case banyan.Abnormal(a.reason) && len(e.todo().left) > 0:
-		if e.todo().crashes++; e.todo().crashes > maxCrashes {
+		e.todo().crashes++
+		if e.todo().crashes > maxCrashes {
 			s.dropCasts(e, a.reason)
 		}
 	default:
@@ -486,7 +490,8 @@ func (s *shard) failedToStart(e *entity, err error) {
 	s.local.figures.failed.Add(1)
 	logqueue.Of(s.p.node).Error("entity failed to start", "name", s.kind.entityName(e.key), "error", err)
 	e.todo().err, e.todo().failedAt = err, time.Now()
-	if e.todo().failures++; e.todo().failures >= maxFailedStarts && len(e.todo().left) > 0 {
+	e.todo().failures++
+	if e.todo().failures >= maxFailedStarts && len(e.todo().left) > 0 {
 		s.dropCasts(e, err)
 	}
 	for _, w := range e.waiting {

@@ -48,7 +48,8 @@ func (w *wakeups) wakeHeld(ctx context.Context) (next int64) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.heldFrom = store.Earlier(w.heldFrom, from); w.heldFrom == 0 {
+	w.heldFrom = store.Earlier(w.heldFrom, from)
+	if w.heldFrom == 0 {
 		return 0
 	}
 	return clock.Now().Add(wallclock.Recheck).UnixMicro()

@@ -116,7 +116,8 @@ func (w *wakeups) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-upgraded: // the first read also writes the shard's fence
-			if upgraded, restart = nil, true; w.s.local.format.mayHaveTables() {
+			upgraded, restart = nil, true
+			if w.s.local.format.mayHaveTables() {
 				w.s.tenure.store.Sweep()
 			}
 		case <-migrated:
@@ -133,7 +134,8 @@ func (w *wakeups) run(ctx context.Context) {
 			return
 		}
 		next := store.Earlier(w.wakeHeld(ctx), w.wakeFromMemory(ctx))
-		if next = store.Earlier(next, w.wakeFromIndex(ctx)); next == 0 {
+		next = store.Earlier(next, w.wakeFromIndex(ctx))
+		if next == 0 {
 			timer.Stop()
 		} else {
 			timer.ResetDeadline(w.s.p.clock.Until(next), pace.MaxSleep)
@@ -168,7 +170,8 @@ func (w *wakeups) wakeFromMemory(ctx context.Context) (next int64) {
 			next = first.At
 			continue
 		}
-		if heap.Pop(&w.queue); current {
+		heap.Pop(&w.queue)
+		if current {
 			delete(w.times, first.Key)
 			keys = append(keys, first.Key)
 		}
@@ -181,7 +184,8 @@ func (w *wakeups) wakeFromMemory(ctx context.Context) (next int64) {
 // wakeFromIndex wakes the keys whose rows are due, and returns when to call it again.
 func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
 	w.mu.Lock()
-	if next = w.next; next == 0 || next > w.s.p.clock.Now().UnixMicro() {
+	next = w.next
+	if next == 0 || next > w.s.p.clock.Now().UnixMicro() {
 		w.mu.Unlock()
 		return next
 	}
@@ -239,7 +243,8 @@ func (w *wakeups) start(ctx context.Context, keys []string, refresh bool) {
 			asleep := e.a == nil
 			e.refresh = refresh && asleep
 			e.woken = s.tenure.store != nil && (asleep || !refresh) || refresh && e.woken
-			if s.advance(e); asleep && e.a != nil {
+			s.advance(e)
+			if asleep && e.a != nil {
 				e.todo().unblock = unblock
 			} else {
 				unblock()

@@ -168,7 +168,8 @@ func (s *slot) compete(self *banyan.Self) (token db.Token, wait time.Duration, e
 	if shy := s.began.Add(shyTime); r > 0 && turn.Before(shy) {
 		turn = shy
 	}
-	if wait = turn.Sub(now); wait > 0 {
+	wait = turn.Sub(now)
+	if wait > 0 {
 		return token, wait, nil
 	}
 	token, err = s.p.names.Register(self, s.d.key(), self.PID())
@@ -242,7 +243,8 @@ func (s *slot) hold(self *banyan.Self, token db.Token) error {
 	}
 	s.holds.Store(false)
 	s.moved(s.failure.explain(errors.New("it failed to start on that node")))
-	if s.back = !token.Valid(); !s.back { // who has lost it may take it back
+	s.back = !token.Valid()
+	if !s.back { // who has lost it may take it back
 		s.p.leaveCasts(t, map[string][]banyan.Leftover{"": left})
 		s.letGo(self, t)
 	}
@@ -268,20 +270,25 @@ func (s *slot) keep(self *banyan.Self, t *tenure) (left []banyan.Leftover, err e
 		starts = append(starts, time.Now())
 		_, startErr := s.d.spawn(self, a.spawnOptions(s.d.name)...)
 		s.start.Store(nil)
-		if failed++; startErr == nil {
+		failed++
+		if startErr == nil {
 			failed = 0
 			s.failure.set(nil)
 			s.settled(moveErr)
 			moveErr = nil
-		} else if a.Exit(startErr); t.valid() && a.reason != errStartAborted {
-			s.failure.set(a.reason)
-			logqueue.Of(s.p.node).Error("place: process failed to start", "name", s.d.name, "error", a.reason)
+		} else {
+			a.Exit(startErr)
+			if t.valid() && a.reason != errStartAborted {
+				s.failure.set(a.reason)
+				logqueue.Of(s.p.node).Error("place: process failed to start", "name", s.d.name, "error", a.reason)
+			}
 		}
 		err = s.watch(self, a)
 		if errors.Is(a.reason, errRestart) {
 			starts = starts[:len(starts)-1]
 		}
-		if left = a.leftovers(); len(starts) < runs {
+		left = a.leftovers()
+		if len(starts) < runs {
 			continue
 		}
 		if took := time.Since(starts[0]); took < crashTime || failed >= runs {

@@ -67,7 +67,8 @@ func outlineUnsaved(state reflect.Value) (fields []reflect.StructField, outlines
 	if err != nil {
 		return nil, nil
 	}
-	if fields = t.Unsaved(); len(fields) == 0 {
+	fields = t.Unsaved()
+	if len(fields) == 0 {
 		return nil, nil
 	}
 	v := state.Elem()
@@ -92,7 +93,8 @@ type tryLocker interface {
 
 // lockIn returns the mutex that an addressable field is or points to, or nil.
 func lockIn(v reflect.Value) tryLocker {
-	if v = reflect.Indirect(v); !v.IsValid() {
+	v = reflect.Indirect(v)
+	if !v.IsValid() {
 		return nil
 	}
 	switch v.Type() {
@@ -120,7 +122,8 @@ func appendOutline(b []byte, v reflect.Value, depth int) []byte {
 	case reflect.Map:
 		b = fmt.Appendf(b, "%x %d,", v.Pointer(), v.Len())
 	case reflect.Interface:
-		if b = fmt.Append(b, v.IsNil()); !v.IsNil() && v.Elem().Kind() == reflect.Pointer {
+		b = fmt.Append(b, v.IsNil())
+		if !v.IsNil() && v.Elem().Kind() == reflect.Pointer {
 			b = fmt.Appendf(b, "%x,", v.Elem().Pointer())
 		} else if !v.IsNil() && v.NumMethod() == 0 {
 			b = appendOutline(b, v.Elem(), depth-1)

@@ -84,7 +84,8 @@ func (s *snapshotState) capture(to codec.Target, _ bool) (c captured, changed bo
 	if err != nil {
 		return c, false, err
 	}
-	if changed = !now.equal(s.last); changed && len(now.data) > to.Limit {
+	changed = !now.equal(s.last)
+	if changed && len(now.data) > to.Limit {
 		return c, false, fmt.Errorf("%w: Snapshot returned %d bytes, and the limit is %d: save its fields instead, "+
 			"and keep the largest collection in a place.Map", ErrStateTooLarge, len(now.data), to.Limit)
 	}

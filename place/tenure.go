@@ -132,7 +132,8 @@ func (t *tenure) takeLoss() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	err := t.unsaved
-	if t.unsaved = nil; err == nil {
+	t.unsaved = nil
+	if err == nil {
 		return ""
 	}
 	return err.Error()
@@ -161,7 +162,8 @@ type losses struct {
 func (l *losses) add(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.count++; l.first == nil {
+	l.count++
+	if l.first == nil {
 		l.first = err
 	}
 }
@@ -171,7 +173,8 @@ func (l *losses) take() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	err, count := l.first, l.count
-	if l.first, l.count = nil, 0; count > 1 {
+	l.first, l.count = nil, 0
+	if count > 1 {
 		return errors.Join(err, fmt.Errorf("and %d more, which the log lists", count-1))
 	}
 	return err

@@ -108,7 +108,8 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor, shards int) (*l
 				return nil, fmt.Errorf("child %q: its state: %w", d.spec.ID, err)
 			}
 			c := &localChild{tree: l, id: id, number: i, spec: d.spec, d: &own, space: space, format: f}
-			if l.children[id] = c; shards > 0 {
+			l.children[id] = c
+			if shards > 0 {
 				c.part, l.shards = store.Part{Number: n, Of: shards}, append(l.shards, c)
 			}
 		}
@@ -122,7 +123,8 @@ func (p *Placer) addTree(ctx context.Context, t *Supervisor, shards int) (err er
 		return t.err
 	}
 	if p.agent == nil {
-		if p.treeRows, err = treeTable(ctx, p.db); err != nil {
+		p.treeRows, err = treeTable(ctx, p.db)
+		if err != nil {
 			return err
 		}
 		p.agent = newAgent(p)

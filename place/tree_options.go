@@ -10,7 +10,8 @@ import (
 // Count has a child of a tree run so many times. The copies are numbered from 0.
 func Count(n int) Option {
 	return option{"Count", func(d *declaration) {
-		if d.copies = n; n == 0 {
+		d.copies = n
+		if n == 0 {
 			d.copies = -1 // Tree says that it is wrong
 		}
 	}}

@@ -51,7 +51,8 @@ func (o *outbox[L]) take() []L {
 		list[i] = o.letters[about]
 		delete(o.letters, about)
 	}
-	if o.order = o.order[n:]; len(o.order) == 0 {
+	o.order = o.order[n:]
+	if len(o.order) == 0 {
 		o.order = nil
 	}
 	return list

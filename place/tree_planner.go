@@ -149,11 +149,13 @@ func (pl *treePlanner) settle(self *banyan.Self) error {
 		pl.tell(orders)
 		if len(changes) == 0 && pl.local.t.wave > 0 {
 			var busy bool
-			if changes, busy = pl.state.Reshard(see, func(c *planner.Child, into int, step planner.SplitStep) { pl.split(self, c, into, step) }); !busy {
+			changes, busy = pl.state.Reshard(see, func(c *planner.Child, into int, step planner.SplitStep) { pl.split(self, c, into, step) })
+			if !busy {
 				changes = pl.state.Balance(see, time.Now())
 			}
 		}
-		if all += len(changes); len(changes) == 0 {
+		all += len(changes)
+		if len(changes) == 0 {
 			if all > 0 {
 				logqueue.Of(pl.p.node).Debug("placement plan changed", "tree", pl.store.tree, "changes", all)
 			}

@@ -195,7 +195,8 @@ func (s *claimSet) claim(ctx context.Context, x store.IndexEntry, share bool) er
 			if i := slices.IndexFunc(c.Owners, isMe); i >= 0 && c.Owners[i].Token > me.Token { // this holder is stale
 				return nil, false
 			}
-			if next = owners; share && len(c.Owners) > 1 { // joining drops nobody, so nobody need be asked
+			next = owners
+			if share && len(c.Owners) > 1 { // joining drops nobody, so nobody need be asked
 				next = append(slices.DeleteFunc(slices.Clone(c.Owners), isMe), me)
 				return next, true
 			}
@@ -375,7 +376,8 @@ func (r *registrar) stateOf(ctx context.Context, o store.Owner, x store.IndexEnt
 func (r *registrar) release(abandoned ...store.Release) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.wanted = true; len(r.abandoned) < maxAbandoned { // sweep finds the rest
+	r.wanted = true
+	if len(r.abandoned) < maxAbandoned { // sweep finds the rest
 		r.abandoned = append(r.abandoned, abandoned...)
 	}
 	if !r.working {

@@ -169,11 +169,13 @@ func (all *subscriptions) watch(ctx context.Context, r reader, id watchedID, fro
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { w.canceled.Store(true); w.signal() })()
 	for last := (*version)(nil); ; {
-		if <-w.wake; w.canceled.Load() {
+		<-w.wake
+		if w.canceled.Load() {
 			return context.Cause(ctx)
 		}
 		if v := s.current.Load(); v != last {
-			if last = v; v.err != nil || !yield(v) {
+			last = v
+			if v.err != nil || !yield(v) {
 				return v.err
 			}
 		}
@@ -268,7 +270,8 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		}
 		all.mu.Unlock()
 		for i, w := range due {
-			if w.signal(); i%wakeBatch == wakeBatch-1 {
+			w.signal()
+			if i%wakeBatch == wakeBatch-1 {
 				runtime.Gosched()
 			}
 		}

@@ -94,7 +94,8 @@ func brokerFor(ctx context.Context, k key) (*broker, error) {
 	}
 	b := v.(*broker)
 	if !ok {
-		if b.ref, b.err = banyan.Spawn(node, b.start, banyan.Name(brokerName)); b.err != nil {
+		b.ref, b.err = banyan.Spawn(node, b.start, banyan.Name(brokerName))
+		if b.err != nil {
 			brokers.CompareAndDelete(node, b)
 		} else {
 			node.AtStopUntil(b.done, b.flush)

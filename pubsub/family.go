@@ -93,7 +93,8 @@ func encodeMessage[T any](k key, v T) (m message, err error) {
 		m.Data, err = encode("message", v, maxMessage)
 		return m, err
 	}
-	if m.Data, m.Exact, err = friend.Of[etf.Encoder]().MarshalExact(&v); err != nil {
+	m.Data, m.Exact, err = friend.Of[etf.Encoder]().MarshalExact(&v)
+	if err != nil {
 		return m, fmt.Errorf("encode message: %w", err)
 	}
 	if err := checkSize("the encoded message", len(m.Data), maxMessage); err != nil {

@@ -87,7 +87,8 @@ func collect[T any](sub *pubsub.Subscription[T]) *inbox[T] {
 	go func() {
 		for msg, err := range sub.All() {
 			in.mu.Lock()
-			if in.err = err; err == nil {
+			in.err = err
+			if err == nil {
 				in.got = append(in.got, msg)
 			}
 			in.mu.Unlock()

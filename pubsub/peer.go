@@ -147,7 +147,10 @@ func (b *broker) dropPeer(p *peer) {
 // restartStream runs with mu held.
 func (b *broker) restartStream(p *peer) {
 	b.serial++
-	p.stream, p.first, p.adds, p.removes = b.serial, true, maps.Clone(b.local), nil
+	p.stream = b.serial
+	p.first = true
+	p.adds = maps.Clone(b.local)
+	p.removes = nil
 	p.ready.notify()
 }
 
@@ -254,7 +257,8 @@ func (p *peer) nextBatch(from banyan.PID) (batch, bool) {
 	}
 	size := 0
 	for id, e := range p.adds {
-		if size += e.size(); size > maxBatchBytes {
+		size += e.size()
+		if size > maxBatchBytes {
 			m.More = true
 			break
 		}

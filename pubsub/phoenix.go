@@ -39,7 +39,8 @@ const (
 //
 // It panics if the name is empty or longer than 200 bytes, or if T cannot be encoded.
 func NewPhoenixTopics[T any](name string) *Topics[T] {
-	if name = strings.TrimPrefix(name, "Elixir."); name == "" || len(name) > maxPhoenixName {
+	name = strings.TrimPrefix(name, "Elixir.")
+	if name == "" || len(name) > maxPhoenixName {
 		panic(fmt.Sprintf("pubsub: NewPhoenixTopics(%q): the name must have 1 to %d bytes", name, maxPhoenixName))
 	}
 	declare[T]("NewPhoenixTopics", name)
@@ -71,7 +72,8 @@ func (b *broker) bridgeFor(ctx context.Context, family string) (*bridge, error) 
 	}
 	br := v.(*bridge)
 	if !ok {
-		if _, br.err = banyan.Spawn(b.node, br.start, banyan.Name(br.adapter())); br.err != nil {
+		_, br.err = banyan.Spawn(b.node, br.start, banyan.Name(br.adapter()))
+		if br.err != nil {
 			b.bridges.CompareAndDelete(family, br)
 		}
 		br.started.Open()
@@ -97,7 +99,8 @@ func (br *bridge) start(_ context.Context, self *banyan.Self) (*bridge, error) {
 		}
 	})
 	var err error
-	if br.sender, err = banyan.SpawnState(self, &bridgeSender{br, map[banyan.Atom]bool{}}, banyan.Linked()); err != nil {
+	br.sender, err = banyan.SpawnState(self, &bridgeSender{br, map[banyan.Atom]bool{}}, banyan.Linked())
+	if err != nil {
 		return nil, err
 	}
 	if err := br.attach(self); err != nil {

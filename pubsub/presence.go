@@ -44,7 +44,8 @@ type Member[M any] struct {
 func (f *Presence[M]) Join(ctx context.Context, topic, id string, meta M) (leave func(), err error) {
 	e := &entry{Key: key{f.name, topic}, Member: id}
 	b, err := brokerFor(ctx, e.Key)
-	if err = cmp.Or(err, ctx.Err(), checkSize("the member ID", len(id), maxName)); err == nil {
+	err = cmp.Or(err, ctx.Err(), checkSize("the member ID", len(id), maxName))
+	if err == nil {
 		e.Meta, err = encode("metadata", meta, maxMeta)
 	}
 	if err == nil {

@@ -102,7 +102,8 @@ func TestChangeCostsTheSameWithManyMembers(t *testing.T) {
 		leave()
 		settle()
 		for node, n := range w.sent(0) {
-			if n -= before[node]; n > 1000 {
+			n -= before[node]
+			if n > 1000 {
 				t.Errorf("a join and a leave sent %d bytes to %s", n, node)
 			}
 		}

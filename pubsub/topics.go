@@ -46,7 +46,8 @@ func (f *Topics[T]) Publish(ctx context.Context, topic string, msg T) error {
 	case err != nil:
 	case f.phoenix:
 		var br *bridge
-		if br, err = b.bridgeFor(ctx, f.name); err == nil {
+		br, err = b.bridgeFor(ctx, f.name)
+		if err == nil {
 			err = banyan.Cast(ctx, br.sender, broadcast(m))
 		}
 	default:

@@ -152,7 +152,12 @@ func TestEachSubscriberOwnsItsCopy(t *testing.T) {
 				Lines: []line{{"tea", []string{"green"}}}, Totals: map[string]int64{"eur": math.MaxInt64},
 				Gift: &line{SKU: "cup"}, Raw: []byte{0, 255}, Shape: square{2}}
 		}
-		modify := func(o *order) { o.Lines[0].Tags[0], o.Totals["eur"], o.Gift.SKU, o.Raw[0] = "", 0, "", 1 }
+		modify := func(o *order) {
+			o.Lines[0].Tags[0] = ""
+			o.Totals["eur"] = 0
+			o.Gift.SKU = ""
+			o.Raw[0] = 1
+		}
 		var subs []*pubsub.Subscription[*order]
 		for _, i := range []int{0, 0, 1, 1} {
 			sub, err := orders.Subscribe(w.On(i), "a")
@@ -169,7 +174,8 @@ func TestEachSubscriberOwnsItsCopy(t *testing.T) {
 			n := 0
 			for got, err := range sub.All() {
 				check(t, err)
-				if n++; got == nil {
+				n++
+				if got == nil {
 					break
 				}
 				_, err = banyan.Call(w.On(i/2), got.Server, forward{})

@@ -81,7 +81,8 @@ var errMoody = errors.New("not today")
 func newMoody(_ context.Context, self *banyan.Self) (*moody, error) {
 	closing.mu.Lock()
 	defer closing.mu.Unlock()
-	if closing.ended--; closing.ended < 0 {
+	closing.ended--
+	if closing.ended < 0 {
 		return nil, errMoody
 	}
 	self.TrapExits(true)

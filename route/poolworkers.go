@@ -30,7 +30,8 @@ func (w workers[S]) ResolveAll(ctx context.Context) ([]banyan.Ref[S], error) {
 	}
 	if !known {
 		var err error
-		if pids, err = banyan.Call(ctx, banyan.At[*PoolServer](w.pool, w.node), members{}); err != nil {
+		pids, err = banyan.Call(ctx, banyan.At[*PoolServer](w.pool, w.node), members{})
+		if err != nil {
 			return nil, err
 		}
 	}

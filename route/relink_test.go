@@ -18,7 +18,8 @@ func TestRouterMakesALostLinkAgain(t *testing.T) {
 		a := c.Node("a@sim")
 		r := route.New(a, banyan.Refs(far(t, a, clerks(t, c.Node("b@sim"), 1))...))
 		c.Reset("a@sim", "b@sim")
-		if sleep(time.Minute); len(a.Nodes()) != 0 {
+		sleep(time.Minute)
+		if len(a.Nodes()) != 0 {
 			t.Fatal("a router that nobody uses has made a link")
 		}
 		c.Partition("a@sim", "b@sim")

@@ -109,7 +109,8 @@ func TestRouterWithASlowList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if seen[pid]++; time.Since(began) > 0 {
+			seen[pid]++
+			if time.Since(began) > 0 {
 				held++
 			}
 		}
@@ -258,7 +259,8 @@ type lateList struct {
 
 func (l *lateList) List() []route.NodeInfo {
 	list, f := l.Static.List(), l.meanwhile
-	if l.meanwhile = nil; f != nil {
+	l.meanwhile = nil
+	if f != nil {
 		f()
 	}
 	return list

@@ -48,7 +48,8 @@ func TestErlCall(t *testing.T) {
 	}
 	path := strings.Trim(e.Eval(t, `filename:join([code:lib_dir(erl_interface), "bin", "erl_call"])`), `"`)
 	if _, err := os.Stat(path); err != nil {
-		if path, err = exec.LookPath("erl_call"); err != nil {
+		path, err = exec.LookPath("erl_call")
+		if err != nil {
 			if os.Getenv("BANYAN_REQUIRE") == "all" {
 				t.Fatal(err)
 			}

@@ -164,7 +164,8 @@ func TestAdmissionQueueIsOrderedAndBounded(t *testing.T) {
 		if began := time.Now(); a.enter(t.Context(), time.Now()) != 0 || time.Since(began) != 0 {
 			t.Error("a full queue did not refuse at once")
 		}
-		if cancel(); <-results[0] {
+		cancel()
+		if <-results[0] {
 			t.Error("a canceled request was admitted")
 		}
 		a.leave(first)

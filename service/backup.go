@@ -112,7 +112,8 @@ func (b *backupSchedule) readings(now time.Time) (list []sysmon.Reading) {
 	if began := b.began.Load(); began != nil && now.Sub(*began) > overdue {
 		text = new(fmt.Sprintf("it has not finished after %v", overdue))
 	}
-	if text = cmp.Or(text, b.pruneFailure(now)); text != nil {
+	text = cmp.Or(text, b.pruneFailure(now))
+	if text != nil {
 		list = append(list, sysmon.Reading{Kind: backupFailed, On: "database", Over: true, Text: "the scheduled backup failed: " + *text,
 			Advice: "Check that -backup-dir is reachable and writable. If it is full, add space or lower -backup-keep. " +
 				"Backups within the retention are kept."})
@@ -144,7 +145,8 @@ func (b *backupSchedule) run(ctx context.Context) {
 		cancel()
 		b.startPruning(ctx)
 		b.began.Store(nil)
-		if wait = min(due.Sub(b.now()), poll); err == nil {
+		wait = min(due.Sub(b.now()), poll)
+		if err == nil {
 			b.checkProgress()
 			failures = 0
 		} else if ctx.Err() == nil {
@@ -157,7 +159,8 @@ func (b *backupSchedule) run(ctx context.Context) {
 }
 
 func (b *backupSchedule) notePoint(t time.Time) {
-	if b.found(t); t.After(b.newest) {
+	b.found(t)
+	if t.After(b.newest) {
 		b.newest = t
 	}
 }
@@ -245,7 +248,8 @@ func (b *backupSchedule) take(ctx context.Context, full bool) error {
 	}
 	b.failedAt = time.Time{}
 	level := slog.LevelDebug
-	if b.last = p; full {
+	b.last = p
+	if full {
 		b.base, level = p, slog.LevelInfo
 		b.pruner.intact.Store(new(p.Name()))
 		b.pruner.due.Store(true)

@@ -91,13 +91,15 @@ func (c *config) checkBackups() (errs []error) {
 		report("backup-increments", errors.New("not available with -postgres: use the server's point-in-time recovery"))
 	}
 	var err error
-	if c.backupStore = backupset.Dir(c.backupDir); backupset.Scheme(c.backupDir) != "" {
+	c.backupStore = backupset.Dir(c.backupDir)
+	if backupset.Scheme(c.backupDir) != "" {
 		c.backupStore, err = c.backupStores.open(c.backupDir)
 		report("backup-dir", err)
 	} else if _, missing := os.Stat(c.backupDir); missing != nil && strings.HasPrefix(strings.ToLower(c.backupDir), "s3:") {
 		report("backup-dir", errors.New("invalid URL: want s3://BUCKET/PREFIX"))
 	}
-	if c.restoreSource = c.backupSource(c.restore); backupset.Scheme(c.restore) != "" {
+	c.restoreSource = c.backupSource(c.restore)
+	if backupset.Scheme(c.restore) != "" {
 		_, _, err = c.restoreSource.Store()
 		report("restore", err)
 	}
@@ -108,7 +110,8 @@ func (c *config) checkBackups() (errs []error) {
 	}
 	if c.restoreBefore != "" {
 		c.restoreSource.Before, err = backupset.ParseTime(c.restoreBefore, time.Now())
-		if report("restore-before", err); c.restore == "" || c.restore == "-" {
+		report("restore-before", err)
+		if c.restore == "" || c.restore == "-" {
 			report("restore-before", errors.New("it needs -restore with a directory or a URL"))
 		}
 	}

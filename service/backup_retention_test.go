@@ -48,7 +48,8 @@ func (s *bucketStore) Put(ctx context.Context, name string, r io.Reader) error {
 	}
 	began := time.Now()
 	data, err := io.ReadAll(r)
-	if err = errors.Join(err, pause(ctx, 40*time.Millisecond)); err == nil {
+	err = errors.Join(err, pause(ctx, 40*time.Millisecond))
+	if err == nil {
 		s.objects.Store(name, memoryObject{backup.Object{Name: name, Modified: began}, data})
 	}
 	return err

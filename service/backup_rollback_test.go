@@ -34,7 +34,8 @@ func TestURLCannotBecomePath(t *testing.T) {
 	if err := asOlderBuild(used); err != nil {
 		t.Fatal(err)
 	}
-	if blockURLAsPath(used, url, logger); !strings.Contains(log.String(), "local directory") {
+	blockURLAsPath(used, url, logger)
+	if !strings.Contains(log.String(), "local directory") {
 		t.Errorf("the log has %q, want a warning", &log)
 	}
 }

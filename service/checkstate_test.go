@@ -172,7 +172,8 @@ func TestCheckStateUsage(t *testing.T) {
 	var out strings.Builder
 	c := newConfig("shop", nil, &out)
 	err := c.read(nil, os.LookupEnv)
-	if c.show(&out); err != nil || c.checkState != "" || strings.Contains(out.String(), "check-state") {
+	c.show(&out)
+	if err != nil || c.checkState != "" || strings.Contains(out.String(), "check-state") {
 		t.Errorf("-check-state is treated as a setting: %q, %v\n%s", c.checkState, err, &out)
 	}
 }

@@ -310,7 +310,8 @@ func validAdvertise(address string) bool {
 
 func commaList(text string) (list []string) {
 	for item := range strings.SplitSeq(text, ",") {
-		if item = strings.TrimSpace(item); item != "" {
+		item = strings.TrimSpace(item)
+		if item != "" {
 			list = append(list, item)
 		}
 	}

@@ -90,7 +90,8 @@ func Dial(ctx context.Context, o DialOptions) (c *Client, err error) {
 		return nil, err
 	}
 	c = &Client{node}
-	if err = checkAdmission(ctx, node, o.Nodes); err == nil {
+	err = checkAdmission(ctx, node, o.Nodes)
+	if err == nil {
 		err = placeHooks.Dial(node.Context(ctx), o.Nodes)
 	}
 	if err != nil {
@@ -120,7 +121,8 @@ func (o *DialOptions) readEnvironment() (err error) {
 	}
 	o.CookieFile, o.TLS = cmp.Or(o.CookieFile, setting.Getenv(variable("cookie-file"))), cmp.Or(o.TLS, setting.Getenv(variable("tls")))
 	if text := setting.Getenv(variable("cookie-group")); text != "" && !o.CookieGroup {
-		if o.CookieGroup, err = strconv.ParseBool(text); err != nil {
+		o.CookieGroup, err = strconv.ParseBool(text)
+		if err != nil {
 			return fmt.Errorf("%s=%s: want true or false", variable("cookie-group"), text)
 		}
 	}
@@ -129,7 +131,8 @@ func (o *DialOptions) readEnvironment() (err error) {
 	}
 	for flag, port := range map[string]*int{"epmd": &o.EPMDPort, "port": &o.Port} {
 		if text := setting.Getenv(variable(flag)); text != "" && *port == 0 && !isServiceLink(text) {
-			if *port, err = strconv.Atoi(text); err != nil {
+			*port, err = strconv.Atoi(text)
+			if err != nil {
 				return fmt.Errorf("%s=%s: want a port", variable(flag), text)
 			}
 		}

@@ -50,7 +50,8 @@ func (s *Service) startExternal(ctx context.Context, name string, c *config, n n
 	stats := new(external.Stats)
 	s.stats.Server.Store(stats)
 	s.waitsFor(engine.Name(), n)
-	if s.DB, err = dbHooks.StartExternal(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease, Stats: stats}); err != nil {
+	s.DB, err = dbHooks.StartExternal(ctx, s.Node, external.Options{Engine: engine, Lease: c.lease, Stats: stats})
+	if err != nil {
 		return err
 	}
 	stats.Available.Store(new(func() bool { return dbHooks.Unavailable(s.DB) == nil }))

@@ -82,7 +82,8 @@ func (g *gateway) parse(request any) (*gatewayRequest, error) { //lint:any a ter
 	fields, isMap := request.(etf.Map)
 	if !isMap {
 		var err error
-		if fields, err = r.parseTuple(request); err != nil {
+		fields, err = r.parseTuple(request)
+		if err != nil {
 			return r, err
 		}
 	}
@@ -257,7 +258,8 @@ func (g *gateway) run(ctx context.Context, r *gatewayRequest) any { //lint:any a
 	}
 	request := r.Request
 	var err error
-	if request.Value, err = r.decodeValue(banyan.NodeOf(ctx)); err != nil {
+	request.Value, err = r.decodeValue(banyan.NodeOf(ctx))
+	if err != nil {
 		return r.fail(classInvalid, err.Error())
 	}
 	return r.result(r.operation.Run(ctx, request))

@@ -44,7 +44,8 @@ func (in *instance) startProcesses(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if s.Placer, err = place.Start(ctx, s.Cluster, s.DB, in.parts.placed...); err != nil {
+	s.Placer, err = place.Start(ctx, s.Cluster, s.DB, in.parts.placed...)
+	if err != nil {
 		return err
 	}
 	in.stops = append(in.stops, func() error { s.Placer.Close(); return nil })
@@ -73,7 +74,8 @@ func (in *instance) startServing(ctx context.Context) error {
 		}
 	}
 	if in.parts.http != nil {
-		if in.s.routes = in.parts.http(in.s); in.s.routes == nil {
+		in.s.routes = in.parts.http(in.s)
+		if in.s.routes == nil {
 			return errors.New("the function passed to service.HTTP returned a nil handler")
 		}
 		if wrap := in.parts.middleware; wrap != nil {

@@ -113,7 +113,10 @@ func (x *exchange) lift() {
 	if x.write > 0 {
 		_ = x.conn.SetWriteDeadline(time.Time{})
 	}
-	x.maxBody, x.read, x.write, x.lifted = 0, 0, 0, true
+	x.maxBody = 0
+	x.read = 0
+	x.write = 0
+	x.lifted = true
 }
 
 // beforeWrite renews both deadlines, because the server reads the rest of the body before it sends the header.
@@ -268,10 +271,12 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 		return 0, b.err
 	}
 	n, err = b.ReadCloser.Read(p)
-	if b.waited += time.Since(began); (b.read+int64(n))/readQuantum > b.read/readQuantum {
+	b.waited += time.Since(began)
+	if (b.read+int64(n))/readQuantum > b.read/readQuantum {
 		b.waited = 0
 	}
-	switch b.read += int64(n); {
+	b.read += int64(n)
+	switch {
 	case limit > 0 && b.read > limit:
 		n, err = n-int(b.read-limit), &http.MaxBytesError{Limit: limit}
 	case err == io.EOF:

@@ -180,7 +180,8 @@ func (s *Service) watchGossip(m *sysmon.Monitor) {
 		if lasting && known == 1 && len(d.Groups) > 0 {
 			isolated = new(errors.New(text))
 		}
-		if s.isolated.Store(isolated); !lasting {
+		s.isolated.Store(isolated)
+		if !lasting {
 			return nil
 		}
 		return []sysmon.Reading{{Kind: noGossip, On: "cluster", Over: true, Text: text,

@@ -93,7 +93,8 @@ func (k *keyedRequest) read(p []byte) (n int, _ error) {
 	}
 	n, k.err = k.body.Read(p)
 	k.hash.Write(p[:n])
-	if k.hashed += int64(n); k.err == io.EOF {
+	k.hashed += int64(n)
+	if k.err == io.EOF {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.sum = string(k.hash.Sum(nil))

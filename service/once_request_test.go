@@ -98,7 +98,8 @@ func TestOnceIdentifiesTheRequest(t *testing.T) {
 			if w.Code == http.StatusUnprocessableEntity {
 				got = reused
 			}
-			if c.Pass(time.Millisecond); got != step.want {
+			c.Pass(time.Millisecond)
+			if got != step.want {
 				t.Errorf("step %d, %s: got %s, want %s", i, step.url, got, step.want)
 			}
 		}

@@ -85,7 +85,8 @@ func TestOnce(t *testing.T) {
 			r, w := httptest.NewRequest("POST", "/", nil), httptest.NewRecorder()
 			r.Header["Idempotency-Key"] = c.header
 			cents, err := banyan.Call(ctx, tills.Of("ann"), c.message, Once(r))
-			if Answer(w, cents, err); w.Code != c.status || !strings.Contains(w.Body.String(), c.body) {
+			Answer(w, cents, err)
+			if w.Code != c.status || !strings.Contains(w.Body.String(), c.body) {
 				t.Errorf("request %d: got %d %s, want %d %s", i, w.Code, w.Body, c.status, c.body)
 			}
 		}

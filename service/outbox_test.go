@@ -33,7 +33,8 @@ func TestOutboxReadings(t *testing.T) {
 	} {
 		var got []string
 		for _, r := range outboxReadings(c.stats) {
-			if got = append(got, string(r.Kind)+": "+r.Text); !r.Over || r.Advice == "" {
+			got = append(got, string(r.Kind)+": "+r.Text)
+			if !r.Over || r.Advice == "" {
 				t.Errorf("%+v sets no alarm, or has no advice", r)
 			}
 		}

@@ -67,7 +67,8 @@ func (w *replicaWatch) answered(now time.Time, d introspect.Database, err error)
 	}
 	unusable, behind := 0, uint64(0)
 	for _, g := range d.Groups {
-		if behind = max(behind, g.Behind); len(g.Voters) > 0 && g.Alive*2 <= len(g.Voters) {
+		behind = max(behind, g.Behind)
+		if len(g.Voters) > 0 && g.Alive*2 <= len(g.Voters) {
 			unusable++
 		}
 	}

@@ -48,7 +48,8 @@ type responseTotals struct{ all, failed int64 }
 func (s *Service) responseTotals() (t responseTotals) {
 	for status := range s.stats.Responses {
 		n := int64(s.stats.Responses[status].Load())
-		if t.all += n; status >= http.StatusInternalServerError {
+		t.all += n
+		if status >= http.StatusInternalServerError {
 			t.failed += n
 		}
 	}

@@ -36,7 +36,8 @@ func runAll(t *testing.T, names []string, then func(context.Context, *Service) e
 				mu.Lock()
 				defer mu.Unlock()
 				count = max(count, n)
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					end()
 				}
 				return err

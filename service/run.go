@@ -46,7 +46,8 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer stopWatching()
 
 	directory := &clusterhook.Directory{Port: uint16(c.port)}
-	if s.Node, err = p.startNode(c, directory); err != nil {
+	s.Node, err = p.startNode(c, directory)
+	if err != nil {
 		return err
 	}
 	defer dependencies.Delete(s.Node)

@@ -168,7 +168,8 @@ func TestStartThatFails(t *testing.T) {
 	stacks := ""
 	for until := time.Now().Add(10 * time.Second); time.Now().Before(until); <-time.After(10 * time.Millisecond) {
 		all := make([]byte, 4<<20)
-		if stacks = string(all[:runtime.Stack(all, true)]); !strings.Contains(stacks, "(*Service).life") {
+		stacks = string(all[:runtime.Stack(all, true)])
+		if !strings.Contains(stacks, "(*Service).life") {
 			return
 		}
 	}
@@ -180,7 +181,8 @@ func TestStatsAreWithdrawnOnStop(t *testing.T) {
 	stop := errors.New("stop")
 	var node *banyan.Node
 	err := Run(t.Context(), "stopping", alone(t), Start(func(_ context.Context, s *Service) error {
-		if node = s.Node; servicehook.StatsOf(node) == nil {
+		node = s.Node
+		if servicehook.StatsOf(node) == nil {
 			t.Error("a running service has no statistics")
 		}
 		return stop

@@ -53,7 +53,8 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 			for state, err := range sequence {
 				var data []byte
 				if err == nil {
-					if data, err = json.Marshal(state); err != nil {
+					data, err = json.Marshal(state)
+					if err != nil {
 						err = fmt.Errorf("%w: the state cannot be written as JSON: %w", banyan.ErrReplyLost, err)
 					}
 				}
@@ -92,7 +93,8 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 				ok, last = out.write("id: "+id+"\ndata: "+string(n.data)+"\n\n"), id
 			}
 		case <-quiet.C:
-			if quiet.Reset(quietTime); time.Since(began) >= quietTime {
+			quiet.Reset(quietTime)
+			if time.Since(began) >= quietTime {
 				ok = out.write(":\n\n")
 			} else {
 				ok = out.write("")

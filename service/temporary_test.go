@@ -124,7 +124,8 @@ func TestShortBodyIsTheClientsFault(t *testing.T) {
 		if strings.Contains(body, "=") {
 			r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		}
-		if h.ServeHTTP(w, r); w.Code != want {
+		h.ServeHTTP(w, r)
+		if w.Code != want {
 			t.Errorf("body %q: status %d, want %d", body, w.Code, want)
 		}
 	}
@@ -136,7 +137,8 @@ func FuzzJSONProgress(f *testing.F) {
 		var j jsonProgress
 		split = min(max(split, 0), len(data))
 		j.scan(data[:split])
-		if j.scan(data[split:]); json.Valid(data) && j.nests() && !j.complete() {
+		j.scan(data[split:])
+		if json.Valid(data) && j.nests() && !j.complete() {
 			t.Errorf("%q is complete", data)
 		}
 	})

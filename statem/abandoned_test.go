@@ -86,7 +86,8 @@ func TestAbandonedCallIsNoEvent(t *testing.T) {
 				if err := c.do(ctx, s); err != nil {
 					t.Fatal(err)
 				}
-				if <-time.After(time.Hour); expired.Load() != c.expires {
+				<-time.After(time.Hour)
+				if expired.Load() != c.expires {
 					t.Errorf("the event time-out came: %v", expired.Load())
 				}
 			})

@@ -39,7 +39,8 @@ func (s *Server) checkSoon(self *banyan.Self) {
 	if s.checking {
 		return
 	}
-	if _, s.checking = self.Node().Whereis(monitorName); s.checking {
+	_, s.checking = self.Node().Whereis(monitorName)
+	if s.checking {
 		self.SendAfter(time.Second, checkIntensity{})
 	}
 }

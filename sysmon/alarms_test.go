@@ -123,7 +123,8 @@ func TestSupervisorGivesUp(t *testing.T) {
 			t.Error(on)
 		}
 		expect(t, m, 70*time.Second)
-		if m.Stop(); sysmon.Of(n) != nil {
+		m.Stop()
+		if sysmon.Of(n) != nil {
 			t.Error("it is still there")
 		}
 	})

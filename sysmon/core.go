@@ -58,7 +58,11 @@ func (c *core) step(now time.Time, list []Reading) (set, cleared []Alarm) {
 			set = append(set, a.Alarm)
 		}
 		if r.Over || !over[k] { // of several with one name, the alarm tells of one that is beyond the limit
-			a.Text, a.Advice, a.PID, a.last, over[k] = r.Text, r.Advice, r.PID, now, r.Over
+			a.Text = r.Text
+			a.Advice = r.Advice
+			a.PID = r.PID
+			a.last = now
+			over[k] = r.Over
 		}
 	}
 	for k, a := range c.active {

@@ -18,7 +18,8 @@ func TestEventsEndInAFlood(t *testing.T) {
 		events, read := m.Events(ctx), 0
 		m.Note(sysmon.Event{What: sysmon.Action})
 		for range events {
-			if read++; read > 10 {
+			read++
+			if read > 10 {
 				t.Fatal("it goes on after its context has ended")
 			}
 			cancel()

@@ -24,7 +24,8 @@ func TestKeepLog(t *testing.T) {
 	for i := range 1500 {
 		l.Info(fmt.Sprint("number ", i))
 	}
-	if got = sysmon.Records(slog.LevelDebug, 5000); len(got) != 1000 || got[999].Text != "number 1499" || got[0].Text != "number 500" {
+	got = sysmon.Records(slog.LevelDebug, 5000)
+	if len(got) != 1000 || got[999].Text != "number 1499" || got[0].Text != "number 500" {
 		t.Errorf("%d records, from %q", len(got), got[0].Text)
 	}
 }

@@ -68,7 +68,8 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 			list = g.busy(list, s, running, now, l)
 		}
 		if k.kind != s.Kind {
-			if k = loads[s.Kind]; k == nil {
+			k = loads[s.Kind]
+			if k == nil {
 				k = &load{kind: s.Kind}
 				loads[s.Kind] = k
 			}
@@ -80,7 +81,8 @@ func (g *gauges) processes(now time.Time, l *Limits) (list []Reading) {
 		}
 		if old := g.in[i]; old.serial == s.PID.Serial {
 			d := s.In - old.n
-			if k.sum += d; d > k.most {
+			k.sum += d
+			if d > k.most {
 				k.most, k.top = d, *s
 			}
 		}
@@ -134,7 +136,8 @@ func (g *gauges) busy(list []Reading, s *banyan.Sample, running map[banyan.PID]r
 		waited = now.Sub(r.queued) + jitter
 		if d := now.Sub(r.since) + jitter; l.Handler > 0 && d >= l.Handler {
 			hangs := d >= patience*l.Handler
-			if list = append(list, g.stuck(s, d, now, hangs)); hangs {
+			list = append(list, g.stuck(s, d, now, hangs))
+			if hangs {
 				return list // that it hangs is why messages wait, and that alarm counts them
 			}
 		}

@@ -48,7 +48,8 @@ const (
 
 // lasts counts looks in a row that are beyond a limit, and reports whether they are enough.
 func lasts(looks *int, over bool) bool {
-	if *looks++; !over {
+	*looks++
+	if !over {
 		*looks = 0
 	}
 	return *looks >= slowLooks

@@ -23,7 +23,8 @@ func BenchmarkCallAllOfMany(b *testing.B) {
 	defer n.Stop(context.Background())
 	refs := make([]banyan.Ref[*oneOfMany], 50_000)
 	for i := range refs {
-		if refs[i], err = banyan.SpawnState(n, &oneOfMany{}); err != nil {
+		refs[i], err = banyan.SpawnState(n, &oneOfMany{})
+		if err != nil {
 			b.Fatal(err)
 		}
 	}

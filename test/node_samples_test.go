@@ -78,7 +78,8 @@ func TestSamplesAndTotals(t *testing.T) {
 			_ = banyan.Cast(outside(n), r, breakDown{})
 			gone(t, n, r.PID())
 		}
-		if list = n.Crashes(); len(list) != 64 || list[0].PID == ref.PID() {
+		list = n.Crashes()
+		if len(list) != 64 || list[0].PID == ref.PID() {
 			t.Errorf("%d are remembered, the first %v", len(list), list[0].PID)
 		}
 	})

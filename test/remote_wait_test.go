@@ -59,16 +59,19 @@ func TestOneDeadlineForTheWholeCall(t *testing.T) {
 			try := func(ctx context.Context) {
 				begin := time.Now()
 				_, err := banyan.Call(ctx, to, fetch{1}, banyan.Timeout(time.Second))
-				if took(t, what, begin, time.Second); !errors.Is(err, banyan.ErrTimeout) || !errors.Is(err, banyan.ErrNotDelivered) {
+				took(t, what, begin, time.Second)
+				if !errors.Is(err, banyan.ErrTimeout) || !errors.Is(err, banyan.ErrNotDelivered) {
 					t.Errorf("%s: %v", what, err)
 				}
 				begin = time.Now()
 				_, err = banyan.Call(banyan.Within(ctx, 2*time.Second), to, fetch{1})
-				if took(t, what, begin, 2*time.Second); !errors.Is(err, banyan.ErrTimeout) {
+				took(t, what, begin, 2*time.Second)
+				if !errors.Is(err, banyan.ErrTimeout) {
 					t.Errorf("%s: %v", what, err)
 				}
 				// The attempt to connect is shared, and may end sooner.
-				if _, err = banyan.Call(ctx, to, fetch{1}); !errors.Is(err, banyan.ErrTimeout) {
+				_, err = banyan.Call(ctx, to, fetch{1})
+				if !errors.Is(err, banyan.ErrTimeout) {
 					t.Errorf("%s, by default: %v", what, err)
 				}
 			}
@@ -159,11 +162,15 @@ func TestCallAllSideBySide(t *testing.T) {
 			for r := range banyan.CallAll(ctx, banyan.Refs(refs...), fetch{1}, banyan.Timeout(3*time.Second)) {
 				n++
 				if r.From == s.PID() {
-					if took(t, "the one that lives", begin, 0); r.Err != nil {
+					took(t, "the one that lives", begin, 0)
+					if r.Err != nil {
 						t.Error(r.Err)
 					}
-				} else if took(t, "the others", begin, 3*time.Second); !errors.Is(r.Err, banyan.ErrTimeout) || !errors.Is(r.Err, banyan.ErrNotDelivered) {
-					t.Error(r.Err)
+				} else {
+					took(t, "the others", begin, 3*time.Second)
+					if !errors.Is(r.Err, banyan.ErrTimeout) || !errors.Is(r.Err, banyan.ErrNotDelivered) {
+						t.Error(r.Err)
+					}
 				}
 			}
 			if n != len(refs) {
@@ -181,7 +188,8 @@ func TestCallAllSideBySide(t *testing.T) {
 				nobody++
 			}
 		}
-		if took(t, "a connection that is made", begin, 0); nobody != 1 {
+		took(t, "a connection that is made", begin, 0)
+		if nobody != 1 {
 			t.Errorf("%d say that there is no process", nobody)
 		}
 	})

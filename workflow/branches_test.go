@@ -124,7 +124,8 @@ func TestSelect(t *testing.T) {
 			var n int
 			var s string
 			i, err := workflow.Select(r, fmt.Sprint(round), 30*time.Second, number.Into(&n), word.Into(&s))
-			if all += fmt.Sprintf("%d:%d%s ", i, n, s); errors.Is(err, workflow.ErrTimeout) {
+			all += fmt.Sprintf("%d:%d%s ", i, n, s)
+			if errors.Is(err, workflow.ErrTimeout) {
 				return all, nil
 			} else if err != nil {
 				return "", err
@@ -150,7 +151,8 @@ func TestContinueKeepsSignals(t *testing.T) {
 	}
 	flow := workflow.Define("flow", func(r *workflow.Run, read int) (int, error) {
 		_, err := workflow.Step(r, "note", note, 0)
-		if err = errors.Join(err, w.steps(r, fmt.Sprint(read))); err != nil {
+		err = errors.Join(err, w.steps(r, fmt.Sprint(read)))
+		if err != nil {
 			return 0, err
 		}
 		for i := range perCall {
@@ -158,7 +160,8 @@ func TestContinueKeepsSignals(t *testing.T) {
 			if err != nil || n != read {
 				return n, err
 			}
-			if read++; read == signals {
+			read++
+			if read == signals {
 				return read, nil
 			}
 		}

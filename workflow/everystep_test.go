@@ -31,7 +31,8 @@ func (a *agency) book(ctx context.Context, what string) (string, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	id := workflow.StepID(ctx)
-	if a.attempts[id]++; a.attempts[id] == 1 {
+	a.attempts[id]++
+	if a.attempts[id] == 1 {
 		a.effects = append(a.effects, what)
 	}
 	return what, nil
@@ -62,7 +63,8 @@ func (a *agency) build(first ...string) []any {
 			_, err := workflow.Child(r, "hotel", hotel, "hotel", workflow.Undo(a.cancel))
 			return err
 		}, func(r *workflow.Run) (err error) {
-			if _, err = workflow.Call(r, "bonus", ann, add{10}, workflow.UndoCall(ann, add{-3})); err == nil {
+			_, err = workflow.Call(r, "bonus", ann, add{10}, workflow.UndoCall(ann, add{-3}))
+			if err == nil {
 				price, err = workflow.Await(r, number, 0)
 			}
 			return err

@@ -91,7 +91,8 @@ func TestStepThatDoesNotReturn(t *testing.T) {
 	})
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "panics", "panics"), flow.Start(c.On(0), "exits", "exits"))
-		if c.Pass(2 * time.Minute); exits.Load() > 6 {
+		c.Pass(2 * time.Minute)
+		if exits.Load() > 6 {
 			t.Errorf("%d attempts: the parked run does not back off", exits.Load())
 		}
 		expectStatus(t, c, flow.Of("panics"), workflow.Parked, "without its outcome")

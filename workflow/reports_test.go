@@ -48,7 +48,8 @@ func TestLoopOverTwoSignals(t *testing.T) {
 	flow := workflow.Define("flow", func(r *workflow.Run, n int) (all string, _ error) {
 		for i := range n {
 			v, err := workflow.Await(r.Scope(fmt.Sprint(i)), signals[i%2], 0)
-			if all += v; err != nil {
+			all += v
+			if err != nil {
 				return "", err
 			}
 		}

@@ -41,7 +41,8 @@ func sampleFlow(w *world, restored bool) *workflow.Workflow[string, int] {
 	return workflow.Define("sample", func(r *workflow.Run, how string) (int, error) {
 		own := wallets.Of(how)
 		_, err := workflow.Call(r, "bonus", own, add{10}, workflow.UndoCall(own, add{-3}))
-		if err = errors.Join(err, w.steps(r, "a")); err != nil {
+		err = errors.Join(err, w.steps(r, "a"))
+		if err != nil {
 			return 0, err
 		}
 		switch how {

@@ -70,7 +70,8 @@ const number workflow.Signal[int] = "number"
 var errBroke = errors.New("broke")
 
 func (m add) Call(w *wallet, _ *banyan.Self) (int, error) {
-	if w.Cents += m.Cents; w.Cents < 0 {
+	w.Cents += m.Cents
+	if w.Cents < 0 {
 		return 0, errBroke
 	}
 	return w.Cents, nil
@@ -98,7 +99,8 @@ var wallets = place.Entities("wallet", func(context.Context, *banyan.Self) (*wal
 var sum = workflow.Define("sum", func(r *workflow.Run, n int) (total int, _ error) {
 	for i := range n {
 		digit, err := workflow.Await(r.Scope(fmt.Sprint(i)), number, 48*time.Hour)
-		if total = 10*total + digit; err != nil {
+		total = 10*total + digit
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -159,7 +161,8 @@ func TestSignalsTimeoutsAndExpiry(t *testing.T) {
 		}
 		var last workflow.Info
 		for info, err := range a.Watch(c.On(2)) {
-			if must(t, err); last.Status == "" {
+			must(t, err)
+			if last.Status == "" {
 				must(t, number.Send(ctx, a, 3))
 			}
 			last = info
@@ -194,7 +197,8 @@ func TestCompensation(t *testing.T) {
 	})
 	flow := workflow.Define("flow", func(r *workflow.Run, cents int) (int, error) {
 		_, err := workflow.Call(r, "gift", wallets.Of("ann"), add{5}, workflow.UndoCall(wallets.Of("ann"), add{-5}))
-		if err = errors.Join(err, w.steps(r, "a", "b")); err == nil {
+		err = errors.Join(err, w.steps(r, "a", "b"))
+		if err == nil {
 			err = workflow.Parallel(r,
 				func(r *workflow.Run) error { return workflow.Sleep(r, "rest", time.Minute) },
 				func(r *workflow.Run) error { _, err := workflow.Child(r, "child", child, 0); return err })

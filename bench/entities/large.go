@@ -42,7 +42,8 @@ func (m restock) Call(s *stock, _ *banyan.Self) (int, error) {
 	s.Writes++
 	for i := m.From; i < m.To; i++ {
 		line, _ := s.line(i)
-		if line = (stockLine{"item " + strconv.Itoa(i), line.Count + 1, time.Now().UTC()}); m.Plain {
+		line = (stockLine{"item " + strconv.Itoa(i), line.Count + 1, time.Now().UTC()})
+		if m.Plain {
 			s.Plain[sku(i)] = line
 		} else {
 			s.Rows.Set(sku(i), line)

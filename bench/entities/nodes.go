@@ -40,7 +40,8 @@ func open(n int, placed ...place.Placed) (*site, error) {
 	}
 	s := &site{epmd: epmd, nodes: make([]*banyan.Node, n), members: make([]*cluster.Cluster, n),
 		dbs: make([]*db.DB, n), placers: make([]*place.Placer, n)}
-	if s.dir, err = os.MkdirTemp("", "banyan-entities"); err != nil {
+	s.dir, err = os.MkdirTemp("", "banyan-entities")
+	if err != nil {
 		return nil, err
 	}
 	for i := range n {
@@ -49,7 +50,8 @@ func open(n int, placed ...place.Placed) (*site, error) {
 	errs := make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {
-		if errs[i] = s.node(i); errs[i] == nil {
+		errs[i] = s.node(i)
+		if errs[i] == nil {
 			wg.Go(func() { errs[i] = s.join(i, placed...) })
 		}
 	}
@@ -72,11 +74,13 @@ func (s *site) node(i int) (err error) {
 
 func (s *site) join(i int, placed ...place.Placed) (err error) {
 	ctx := s.nodes[i].Context(context.Background())
-	if s.members[i], err = cluster.Start(ctx, s.nodes[i], cluster.Config{Secret: "bench", Listen: "127.0.0.1:0",
-		Discovery: []cluster.Discovery{discover.Dir(s.dir)}, JoinTime: 2 * time.Second}); err != nil {
+	s.members[i], err = cluster.Start(ctx, s.nodes[i], cluster.Config{Secret: "bench", Listen: "127.0.0.1:0",
+		Discovery: []cluster.Discovery{discover.Dir(s.dir)}, JoinTime: 2 * time.Second})
+	if err != nil {
 		return err
 	}
-	if s.dbs[i], err = db.Start(ctx, s.nodes[i], db.Options{Dir: filepath.Join(s.dir, string(s.names[i])), Expect: s.names}); err != nil {
+	s.dbs[i], err = db.Start(ctx, s.nodes[i], db.Options{Dir: filepath.Join(s.dir, string(s.names[i])), Expect: s.names})
+	if err != nil {
 		return err
 	}
 	s.placers[i], err = place.Start(ctx, s.members[i], s.dbs[i], placed...)

@@ -136,7 +136,8 @@ func (a *audience) read(ctx context.Context, l *listener, conn *websocket.Conn) 
 	var frame bytes.Buffer
 	for {
 		_, r, err := conn.Reader(context.Background())
-		if frame.Reset(); err == nil {
+		frame.Reset()
+		if err == nil {
 			_, err = frame.ReadFrom(r)
 		}
 		if err != nil {
@@ -153,7 +154,8 @@ func (a *audience) receive(l *listener, message []byte) {
 	if err != nil { // the reply to connect
 		return
 	}
-	if l.received++; number != l.received {
+	l.received++
+	if number != l.received {
 		a.fail(fmt.Errorf("socket %d got message %d in place of %d", l.number, number, l.received))
 	}
 	sent, _ := strconv.ParseInt(field(message, `"sent":"`), 10, 64) // a message with a number has it

@@ -138,7 +138,8 @@ func (s *servers) profile(ctx context.Context, cfg config, r row) (save func() e
 		saving.Go(func() {
 			url := fmt.Sprintf("http://%s/profile?seconds=%.0f", s.addrs[i], cfg.duration.Seconds())
 			profile, err := harness.Request(ctx, http.DefaultClient, "GET", url)
-			if errs[i] = err; err == nil {
+			errs[i] = err
+			if err == nil {
 				errs[i] = os.WriteFile(filepath.Join(cfg.profileDir, fmt.Sprintf("%s.%v.node%d.pprof", s.side, r, i+1)), profile, 0o644)
 			}
 		})

@@ -57,7 +57,8 @@ func (a *audience) restart(ctx context.Context, number int) error {
 	for last, running := before, true; running; {
 		select {
 		case err := <-stopped:
-			if running = false; err != nil {
+			running = false
+			if err != nil {
 				return err
 			}
 		case <-time.After(time.Second):

@@ -56,7 +56,8 @@ func run(args []string) (err error) {
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	deploy := flags.Bool("deploy", false, "restart the Banyan nodes in turn, and check every socket for gaps and repeats")
 	_ = flags.Parse(args) // exits on error
-	if cfg.only, err = regexp.Compile(*only); err != nil {
+	cfg.only, err = regexp.Compile(*only)
+	if err != nil {
 		return fmt.Errorf("-only: %w", err)
 	}
 	if flags.NArg() > 0 || cfg.sockets < smallRoom || cfg.sockets%smallRoom != 0 || min(cfg.deliveries, cfg.rounds) < 1 {

@@ -60,7 +60,8 @@ func withServers(ctx context.Context, side string, f func(*servers) error) (err 
 }
 
 func (s *servers) startBanyan(ctx context.Context) (err error) {
-	if s.cluster, err = s.NewCluster(harness.Self(banyanSide), nodes, "a cookie for the benchmark of fan-out"); err != nil {
+	s.cluster, err = s.NewCluster(harness.Self(banyanSide), nodes, "a cookie for the benchmark of fan-out")
+	if err != nil {
 		return err
 	}
 	for _, n := range s.cluster.Nodes {

@@ -65,7 +65,8 @@ func firstPage[T any](results iter.Seq2[T, error]) (time.Duration, error) {
 			if err != nil {
 				return 0, err
 			}
-			if n++; n == 100 {
+			n++
+			if n == 100 {
 				break
 			}
 		}

@@ -64,7 +64,8 @@ func watchRound(nodes []context.Context, key string, watchers, writers int) (rat
 			first := sync.OnceFunc(ready.Done)
 			defer first()
 			for w, err := range wallets.Watch(nodes[i%len(nodes)], key) {
-				if first(); err != nil {
+				first()
+				if err != nil {
 					fail(err)
 				} else if w != nil && i%sampled == 0 {
 					seen[i] = append(seen[i], delivery{w.Cents, time.Now()})

@@ -64,7 +64,8 @@ func settle(ctx context.Context, placer *place.Placer, timeout time.Duration) bo
 		busy := cpuPercent(time.Second) >= quietPercent
 		now := placer.Entities(ctx, 0)[0]
 		changed := now.Shards != previous.Shards || now.Awake != previous.Awake
-		if quiet++; busy || changed || now.Shards == 0 || placer.Ready() != nil {
+		quiet++
+		if busy || changed || now.Shards == 0 || placer.Ready() != nil {
 			quiet = 0
 		}
 		previous = now

@@ -43,7 +43,10 @@ func (s scenario) run(ctx context.Context, t task) (r report, err error) {
 	t.ServiceArgs = []string{
 		"-data", filepath.Join(g.Dir, "data"), "-cookie-file", cookie, "-epmd", strconv.Itoa(g.Port()),
 	}
-	t.Entities, t.Reminders, t.Runs, t.Phase = s.entities, s.reminders, s.runs, fillAndMeasure
+	t.Entities = s.entities
+	t.Reminders = s.reminders
+	t.Runs = s.runs
+	t.Phase = fillAndMeasure
 	if s.reminders > 0 {
 		t.Phase = fillOnly
 		if _, err := runTask(ctx, t); err != nil {

@@ -36,7 +36,8 @@ func startThree(all ...place.Placed) (*three, error) {
 		return nil, err
 	}
 	t := &three{dbs: make([]*db.DB, len(names)), placers: make([]*place.Placer, len(names))}
-	if t.dir, err = os.MkdirTemp("", "banyan-placement"); err != nil {
+	t.dir, err = os.MkdirTemp("", "banyan-placement")
+	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
@@ -90,7 +91,8 @@ func compareCalls(rounds int) error {
 			return err
 		}
 		if at > 0 {
-			if plain, err = banyan.At[*counter]("plain", names[at]).Resolve(ctx); err != nil {
+			plain, err = banyan.At[*counter]("plain", names[at]).Resolve(ctx)
+			if err != nil {
 				return err
 			}
 		}
@@ -158,7 +160,8 @@ func compareSaved(rounds int) error {
 	}
 	tables := make([]*db.Table[int, []byte], len(names))
 	for i, d := range t.dbs {
-		if tables[i], err = db.NewTable[int, []byte](context.Background(), d, "plain", db.Partitioned()); err != nil {
+		tables[i], err = db.NewTable[int, []byte](context.Background(), d, "plain", db.Partitioned())
+		if err != nil {
 			return err
 		}
 	}
@@ -197,7 +200,10 @@ func compareSaved(rounds int) error {
 		if err := errors.Join(e1, e2); err != nil {
 			return err
 		}
-		a, b, cpuA, cpuB = append(a, x), append(b, y), append(cpuA, cpuX), append(cpuB, cpuY)
+		a = append(a, x)
+		b = append(b, y)
+		cpuA = append(cpuA, cpuX)
+		cpuB = append(cpuB, cpuY)
 	}
 	figures.Ratio("calls that are stored", a, b, "/s")
 	figures.Ratio("processor time of each", cpuA, cpuB, "µs")

@@ -97,7 +97,8 @@ func failover(how string, rounds, count int) error {
 	}
 	defer g.Close()
 	f := &fleet{Group: g, epmd: g.Port(), count: count}
-	if f.driver, err = start("driver@127.0.0.1", f.epmd); err != nil {
+	f.driver, err = start("driver@127.0.0.1", f.epmd)
+	if err != nil {
 		return err
 	}
 	defer f.driver.Stop(context.Background())
@@ -155,7 +156,8 @@ func failover(how string, rounds, count int) error {
 		} else {
 			lost.Kill()
 		}
-		if f.seats[r%len(f.seats)], err = f.launch(lost.name); err != nil {
+		f.seats[r%len(f.seats)], err = f.launch(lost.name)
+		if err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,10 @@ type watch struct{ Lost banyan.Atom }
 func (m watch) Call(o *observer, _ *banyan.Self) (bool, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.lost, o.failed, o.overlaps, o.said = m.Lost, 0, 0, ""
+	o.lost = m.Lost
+	o.failed = 0
+	o.overlaps = 0
+	o.said = ""
 	clear(o.back)
 	clear(o.longest)
 	return true, nil

@@ -47,7 +47,8 @@ func overloaded(status int, body []byte) bool {
 
 func (c *client) roundTrip(op operation, key string) (status int, body []byte, err error) {
 	if c.conn == nil {
-		if c.conn, err = net.DialTimeout("tcp", c.addr, requestTimeout); err != nil {
+		c.conn, err = net.DialTimeout("tcp", c.addr, requestTimeout)
+		if err != nil {
 			return 0, nil, err
 		}
 		c.reader = bufio.NewReader(c.conn)

@@ -41,7 +41,8 @@ func TestLedger(t *testing.T) {
 				opIncrement: func(_ context.Context, key string) (reply int64, err error) {
 					mu.Lock()
 					defer mu.Unlock()
-					if handled++; handled == increments {
+					handled++
+					if handled == increments {
 						values[key], reply, err = tt.last(values[key])
 						return reply, err
 					}

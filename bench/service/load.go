@@ -30,7 +30,8 @@ type failures struct {
 func (f *failures) add(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.count++; f.first == nil {
+	f.count++
+	if f.first == nil {
 		f.first = err
 	}
 }

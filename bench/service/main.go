@@ -115,7 +115,8 @@ func parseFlags(args []string) (cfg config, err error) {
 	}
 	if *nodes != "" && !cfg.scaling.enabled {
 		*sides = "banyan"
-		if cfg.scales, err = parseScales(*nodes, *stored); err != nil {
+		cfg.scales, err = parseScales(*nodes, *stored)
+		if err != nil {
 			return cfg, err
 		}
 	}
@@ -137,7 +138,8 @@ func parseFlags(args []string) (cfg config, err error) {
 		return cfg, fmt.Errorf("invalid -only: %w", err)
 	}
 	if cfg.profileDir != "" {
-		if cfg.profileDir, err = filepath.Abs(cfg.profileDir); err != nil {
+		cfg.profileDir, err = filepath.Abs(cfg.profileDir)
+		if err != nil {
 			return cfg, err
 		}
 	}

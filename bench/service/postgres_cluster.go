@@ -137,7 +137,10 @@ func (pg *postgres) startServer(d *deployment, name string) (port int, err error
 // stops the backends and releases shared memory.
 func (pg *postgres) command(d *deployment, program string, args ...string) harness.Command {
 	c := harness.Cmd(filepath.Join(pg.binDir, program), args...)
-	c.Dir, c.Unset, c.User, c.Abort = d.Dir, notInherited, pg.account, syscall.SIGQUIT
+	c.Dir = d.Dir
+	c.Unset = notInherited
+	c.User = pg.account
+	c.Abort = syscall.SIGQUIT
 	return c
 }
 

@@ -50,7 +50,8 @@ func launchDBOS(requests *pgxpool.Pool) (map[operation]counterFunc, error) {
 func dbosWorkflow(ctx dbos.Context, n int64) (_ int64, err error) {
 	for _, name := range stepNames {
 		step := func(ctx context.Context) (int64, error) { return addOne(ctx, n) }
-		if n, err = dbos.RunAsStep(ctx, step, dbos.WithStepName(name)); err != nil {
+		n, err = dbos.RunAsStep(ctx, step, dbos.WithStepName(name))
+		if err != nil {
 			return 0, err
 		}
 	}

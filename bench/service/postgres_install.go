@@ -30,7 +30,8 @@ func findPostgres() (*postgres, error) {
 		return nil, errors.New("PostgreSQL not found: no initdb in PATH or /usr/lib/postgresql/*/bin; " +
 			`install it ("apt-get install postgresql") or use -sides banyan`)
 	}
-	if initdb, err = filepath.EvalSymlinks(initdb); err != nil {
+	initdb, err = filepath.EvalSymlinks(initdb)
+	if err != nil {
 		return nil, err
 	}
 	pg := &postgres{binDir: filepath.Dir(initdb)}
@@ -40,7 +41,8 @@ func findPostgres() (*postgres, error) {
 	}
 	pg.version = strings.TrimSpace(strings.Replace(string(version), "postgres (PostgreSQL)", "PostgreSQL", 1))
 	if os.Geteuid() == 0 {
-		if pg.account, err = harness.LookupUser("postgres"); err != nil {
+		pg.account, err = harness.LookupUser("postgres")
+		if err != nil {
 			return nil, fmt.Errorf("PostgreSQL cannot run as root: %w; create that user or run as another", err)
 		}
 	}

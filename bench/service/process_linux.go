@@ -64,7 +64,12 @@ func readHostTime() (t hostTime) {
 	line, _, _ := strings.Cut(string(stat), "\n")
 	fields := strings.Fields(line)
 	// These are the indexes in the first line. The fields after steal are already included in earlier ones.
-	const user, idle, iowait, steal = 1, 4, 5, 8
+	const (
+		user   = 1
+		idle   = 4
+		iowait = 5
+		steal  = 8
+	)
 	for i := user; i <= steal && i < len(fields); i++ {
 		ticks, _ := strconv.ParseInt(fields[i], 10, 64)
 		t.total += time.Duration(ticks) * clockTick
@@ -87,7 +92,8 @@ func readStat(pid int) (parent int, cpu time.Duration, ok bool) {
 	if len(fields) <= cstime {
 		return 0, 0, false
 	}
-	if cpu, ok = ownCPUTime(pid); !ok {
+	cpu, ok = ownCPUTime(pid)
+	if !ok {
 		return 0, 0, false
 	}
 	for _, field := range fields[cutime : cstime+1] {

@@ -85,7 +85,8 @@ func median(sorted []float64) float64 {
 // errors returns the number of errors in all rounds, and the first of them.
 func (s series) errors() (count int, first error) {
 	for _, m := range s {
-		if count += m.failures.count; first == nil {
+		count += m.failures.count
+		if first == nil {
 			first = m.failures.first
 		}
 	}

@@ -120,7 +120,8 @@ func (s scale) run(ctx context.Context, cfg config) (r scaleResult, err error) {
 	if cfg.profileDir != "" {
 		profile = fmt.Sprintf("%s/nodes%d", cfg.profileDir, s.nodes)
 	}
-	if r.load, err = measure(ctx, d, w, cfg.duration, profile); err != nil || r.load.failures.count > 0 {
+	r.load, err = measure(ctx, d, w, cfg.duration, profile)
+	if err != nil || r.load.failures.count > 0 {
 		return r, errors.Join(err, r.load.failures.first)
 	}
 	for _, p := range d.Running() {
@@ -172,7 +173,8 @@ func fill(ctx context.Context, d *deployment, w workload) (err error) {
 	const step, attempts = 10_000, 5
 	for from := 0; from < w.keys && err == nil; from += step {
 		for range attempts {
-			if err = fillRange(ctx, d, w, from, min(from+step, w.keys)); err == nil {
+			err = fillRange(ctx, d, w, from, min(from+step, w.keys))
+			if err == nil {
 				break
 			}
 			fmt.Fprintln(os.Stderr, "fill:", err)

@@ -53,7 +53,8 @@ func runScaling(ctx context.Context, cfg config) error {
 	var results scalingResults
 	var err error
 	for _, side := range cfg.scaling.sides {
-		if err = side.run(ctx, cfg, &results); err != nil {
+		err = side.run(ctx, cfg, &results)
+		if err != nil {
 			err = fmt.Errorf("%s: %w", side.name, err)
 			break
 		}

@@ -40,7 +40,8 @@ func requestWorkflow(c *client, op operation, id string) error {
 func defineWorkflow() (*workflow.Workflow[int64, int64], map[operation]counterFunc) {
 	w := workflow.Define("steps", func(r *workflow.Run, n int64) (_ int64, err error) {
 		for _, name := range stepNames {
-			if n, err = workflow.Step(r, name, addOne, n); err != nil {
+			n, err = workflow.Step(r, name, addOne, n)
+			if err != nil {
 				return 0, err
 			}
 		}

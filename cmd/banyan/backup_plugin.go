@@ -107,7 +107,8 @@ type pluginOutput struct {
 
 func (o *pluginOutput) Read(b []byte) (n int, _ error) {
 	if o.err == nil {
-		if n, o.err = o.out.Read(b); o.err == io.EOF {
+		n, o.err = o.out.Read(b)
+		if o.err == io.EOF {
 			o.err = cmp.Or(o.wait(), io.EOF)
 		}
 	}

@@ -33,7 +33,8 @@ func (s *backupSource) at(c *cobra.Command, location string) (source backupset.S
 	source = backupset.Source{Location: location, Service: s.service, Database: s.database, OpenURL: openPlugin}
 	if c.Flags().Changed("before") { // an unset shell variable must not select the newest backup
 		now := time.Now()
-		if source.Before, err = backupset.ParseTime(s.before, now); err != nil {
+		source.Before, err = backupset.ParseTime(s.before, now)
+		if err != nil {
 			return source, usage("--before: %w", err)
 		}
 		if source.Before.After(now) {

@@ -64,7 +64,8 @@ Ls reads only names; "banyan backup kinds" verifies the content of a restore poi
 		Example: "  banyan backup ls s3://backups/shop",
 		RunE: func(c *cobra.Command, args []string) error {
 			source, err := s.at(c, args[0])
-			if err = errors.Join(err, f.check()); err != nil {
+			err = errors.Join(err, f.check())
+			if err != nil {
 				return err
 			}
 			_, objects, err := listBackups(c.Context(), source)

@@ -98,7 +98,8 @@ restored in that case.`,
 	return dbDoes(c, longTime, func(ctx context.Context, i db.Inspector, args []string) error {
 		err := source.read(ctx, c, args[0], func(r io.Reader) (err error) {
 			if paused {
-				if r, err = friend.Of[place.Placer]().PausedBackup(r); err != nil {
+				r, err = friend.Of[place.Placer]().PausedBackup(r)
+				if err != nil {
 					return err
 				}
 			}

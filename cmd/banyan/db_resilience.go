@@ -25,7 +25,8 @@ type dbCatchUp struct {
 // addResilience completes a node with what the leaders of all groups have said.
 func (n *dbNode) addResilience(r db.Resilience) {
 	name := banyan.Atom(n.Name)
-	if n.Tolerates = &r.Tolerates; n.State == "gone" { // its name may be in use again
+	n.Tolerates = &r.Tolerates
+	if n.State == "gone" { // its name may be in use again
 		return
 	}
 	if r.Tolerates >= 0 { // otherwise some groups have no leader to ask

@@ -138,7 +138,8 @@ func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Se
 					if err != nil {
 						return cmp.Or(errors.Unwrap(err), err) // the other commands do not repeat the operation either
 					}
-					if batch, after = append(batch, key), key; len(batch) == want {
+					batch, after = append(batch, key), key
+					if len(batch) == want {
 						break
 					}
 				}
@@ -153,7 +154,8 @@ func (c *kindClient) keys(ctx context.Context, prefix string, limit int) iter.Se
 					return
 				}
 			}
-			if done += len(batch); len(batch) < want {
+			done += len(batch)
+			if len(batch) < want {
 				return
 			}
 		}

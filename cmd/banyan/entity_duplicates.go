@@ -29,7 +29,8 @@ Change or delete all but one of them. It lists up to 1,000 values. While an inde
 				var list []place.Duplicate
 				err := client.request(ctx, func(ctx context.Context, at place.Remote) (err error) {
 					// The indexes are read first: one that is complete by then hides no duplicates.
-					if indexes, err = at.Indexes(ctx, client.kind); err == nil {
+					indexes, err = at.Indexes(ctx, client.kind)
+					if err == nil {
 						list, err = at.Duplicates(ctx, client.kind)
 					}
 					return err

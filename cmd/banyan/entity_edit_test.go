@@ -65,7 +65,8 @@ func newWalletNode(t *testing.T, name string) *walletNode {
 	n := &walletNode{testCluster: newTestCluster(t, name), name: name}
 	n.ctx = n.nodes[name].Context(t.Context())
 	var err error
-	if n.db, err = db.Start(n.ctx, n.nodes[name], db.Options{Expect: []banyan.Atom{banyan.Atom(name)}}); err != nil {
+	n.db, err = db.Start(n.ctx, n.nodes[name], db.Options{Expect: []banyan.Atom{banyan.Atom(name)}})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -80,7 +81,8 @@ func (n *walletNode) startPlacer() {
 	n.wallets = place.Entities("wallet", func(context.Context, *banyan.Self) (*wallet, error) { return &wallet{}, nil },
 		place.Transactional(), place.Shards(3), place.Index("owner", func(w *wallet) (string, bool) { return w.Owner, true }))
 	var err error
-	if n.placer, err = place.Start(n.ctx, n.c[n.name], n.db, n.wallets); err != nil {
+	n.placer, err = place.Start(n.ctx, n.c[n.name], n.db, n.wallets)
+	if err != nil {
 		n.t.Fatal(err)
 	}
 }

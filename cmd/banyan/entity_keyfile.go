@@ -74,7 +74,8 @@ func parseKeys(text string) (keys []listedKey, _ error) {
 		case key[0] != '"' && key != line:
 			padded = line
 		case key[0] == '"' && json.Unmarshal([]byte(key), &key) != nil:
-			if key, err = strconv.Unquote(key); err != nil {
+			key, err = strconv.Unquote(key)
+			if err != nil {
 				return nil, fmt.Errorf("line %d: invalid quoted key %.200s: want one key per line", number, line)
 			}
 		}

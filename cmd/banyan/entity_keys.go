@@ -62,7 +62,8 @@ func printKeyCount(w io.Writer, keys iter.Seq2[string, error], log *progressLog)
 		if err != nil {
 			return err
 		}
-		if n++; n%keysPerRequest == 0 {
+		n++
+		if n%keysPerRequest == 0 {
 			log.periodic(fmt.Sprintf("counted %d so far", n))
 		}
 	}

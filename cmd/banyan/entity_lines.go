@@ -64,7 +64,8 @@ func readEntityLines(r io.Reader) iter.Seq2[entityLine, error] {
 				return
 			}
 			line := entityLine{number: number}
-			if line.key, line.state, line.err = parseEntityLine(text); line.err == nil {
+			line.key, line.state, line.err = parseEntityLine(text)
+			if line.err == nil {
 				line.err = seen.add(line.key, number)
 			}
 			if !yield(line, nil) {

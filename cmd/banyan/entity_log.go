@@ -41,12 +41,14 @@ cursor of each entry. For a long log, use -n 0 -o jsonl: the other formats hold 
 			if err := f.check(); err != nil {
 				return err
 			}
-			if q.key = key; len(args) == 3 {
+			q.key = key
+			if len(args) == 3 {
 				q.log = args[2]
 			}
 			return k.withKind(c, kind, func(ctx context.Context, client *kindClient) (err error) {
 				if q.log == "" {
-					if q.log, err = client.onlyLog(ctx); err != nil {
+					q.log, err = client.onlyLog(ctx)
+					if err != nil {
 						return err
 					}
 				}
@@ -129,7 +131,8 @@ func (c *kindClient) readLog(ctx context.Context, q logRequest, each func([]plac
 		if err == nil {
 			err = each(page)
 		}
-		if done += len(page); err != nil || next == "" || done == q.most {
+		done += len(page)
+		if err != nil || next == "" || done == q.most {
 			return next, err
 		}
 	}

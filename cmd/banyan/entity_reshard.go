@@ -58,7 +58,8 @@ func reshard(ctx context.Context, at place.Remote, kind string, shards int, out 
 		if count.Failure != "" && count.Failure != last.Failure {
 			fmt.Fprintln(out, "retrying after:", printable(count.Failure))
 		}
-		if last = count; count.Now == count.Target {
+		last = count
+		if count.Now == count.Target {
 			return nil
 		}
 		select {

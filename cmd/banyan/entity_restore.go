@@ -62,7 +62,8 @@ idempotency key, or by a reminder. For each key, standard error says what differ
 			case from == "-" && keyFile == "-":
 				return usage("--from and --keys cannot both read standard input")
 			case keyFile != "":
-				if keys, err = readKeyFile(c, keyFile); err != nil {
+				keys, err = readKeyFile(c, keyFile)
+				if err != nil {
 					return err
 				}
 			}
@@ -218,7 +219,8 @@ func (x *restorer) finish(j joinedKey, o restoreOutcome) (err error) {
 		return fmt.Errorf("key %q: %w; it and the next %d keys may have been restored", j.Key, o.err, pipelineItems-1)
 	case o.err != nil:
 		x.client.log.print(fmt.Sprintf("key %q: %v", j.Key, cause(o.err)))
-		if x.failed++; x.failed == maxRejectedLines {
+		x.failed++
+		if x.failed == maxRejectedLines {
 			return fmt.Errorf("stopped after %d failed keys: check that the backup is of this service", x.failed)
 		}
 	case o.Differed:

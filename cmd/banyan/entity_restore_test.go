@@ -64,7 +64,8 @@ func TestEntityRestore(t *testing.T) {
 			n.overwrite("wallet", "same", `{"Owner":"bob"}`)
 			ctx, cancel := context.WithTimeout(turn.WithAttempt(n.ctx, turn.Attempt{ID: 7, Resent: i > 0}), time.Minute)
 			_, err := place.At(banyan.Atom(n.name)).Restore(ctx, e, place.RestoreOptions{})
-			if cancel(); err != nil {
+			cancel()
+			if err != nil {
 				t.Fatal(err)
 			}
 			n.entity(nil, 0, want, "state", "wallet/same")

@@ -127,7 +127,10 @@ func kindsOf(list []place.EntityFigures, hottest int) (kinds []kindJSON) {
 			kinds = append(kinds, kindJSON{Kind: e.Kind, Nodes: []kindNodeJSON{}, Hottest: []hotJSON{}})
 		}
 		k := &kinds[len(kinds)-1]
-		k.Awake, k.Starts, k.Failed, k.Moves = k.Awake+e.Awake, k.Starts+e.Starts, k.Failed+e.Failed, k.Moves+e.Moves
+		k.Awake = k.Awake + e.Awake
+		k.Starts = k.Starts + e.Starts
+		k.Failed = k.Failed + e.Failed
+		k.Moves = k.Moves + e.Moves
 		k.Nodes = append(k.Nodes, kindNodeJSON{string(e.Node), e.Shards, e.Awake, e.Starts, e.Failed, e.Moves})
 		for _, h := range e.Hot {
 			k.Hottest = append(k.Hottest, hotJSON{h.Key, string(e.Node), h.Rate, h.Queue})

@@ -74,7 +74,8 @@ func eventsCommand() *cobra.Command {
 			on := banyan.Atom("")
 			if len(args) > 0 {
 				var err error
-				if on, err = fullName(args[0]); err != nil {
+				on, err = fullName(args[0])
+				if err != nil {
 					return err
 				}
 			}

@@ -46,11 +46,13 @@ func (f feed[T]) run(ctx context.Context, remarks io.Writer, most int, follow bo
 		if err != nil && first {
 			return err
 		}
-		if err = cmp.Or(err, partly(silent)); err != nil && !troubled {
+		err = cmp.Or(err, partly(silent))
+		if err != nil && !troubled {
 			_, _ = fmt.Fprintf(remarks, "banyan: %v; retrying\n", err) // a remark
 		}
 		troubled = err != nil
-		if list = f.fresh(seen, list); first {
+		list = f.fresh(seen, list)
+		if first {
 			list = list[max(0, len(list)-max(most, 0)):]
 		}
 		if first || len(list) > 0 {
@@ -85,7 +87,8 @@ func (f feed[T]) fresh(seen map[banyan.Atom]*cursor, list []T) (fresh []T) {
 		if next[node] == nil {
 			next[node] = &cursor{at, map[string]bool{}}
 		}
-		if next[node].had[key] = true; !old.had[key] {
+		next[node].had[key] = true
+		if !old.had[key] {
 			fresh = append(fresh, x)
 		}
 	}

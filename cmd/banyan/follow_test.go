@@ -27,7 +27,8 @@ func TestFollow(t *testing.T) {
 					cancel()
 					return nil, nil, ctx.Err()
 				}
-				if list, answers = strings.Fields(answers[0]), answers[1:]; len(list) == 0 {
+				list, answers = strings.Fields(answers[0]), answers[1:]
+				if len(list) == 0 {
 					err = banyan.ErrNoConnection
 				}
 				return list, nil, err

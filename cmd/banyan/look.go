@@ -48,7 +48,8 @@ func about(ctx context.Context, v introspect.View, node banyan.Atom, do func() e
 		return err
 	}
 	via := v.Via()
-	switch err = do(); {
+	err = do()
+	switch {
 	case exitCode(err) != exitUnreachable || node == via:
 		return err
 	case !slices.Contains(names, node):

@@ -132,7 +132,8 @@ func countNodes(list []placementJSON) string {
 	if have[""] > 0 {
 		text = append(text, fmt.Sprintf("%d unplaced", have[""]))
 	}
-	if delete(have, ""); len(have) > manyNodes {
+	delete(have, "")
+	if len(have) > manyNodes {
 		counts := slices.Sorted(maps.Values(have))
 		each := fmt.Sprint(counts[0])
 		if most := counts[len(counts)-1]; most > counts[0] {

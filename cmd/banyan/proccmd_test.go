@@ -96,7 +96,8 @@ func TestLookAtSuccessor(t *testing.T) {
 	first := spawnTill(t, n, "printer")
 	var asked []banyan.PID
 	c := withProcess("info", "", nil, lookTries, func(_ context.Context, _ *cobra.Command, _ introspect.View, pid banyan.PID) error {
-		if asked = append(asked, pid); pid != first {
+		asked = append(asked, pid)
+		if pid != first {
 			return nil
 		}
 		n.Unregister("printer")

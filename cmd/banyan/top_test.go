@@ -69,7 +69,8 @@ func TestTop(t *testing.T) {
 	has("the same process stays chosen", "> <6.1>")
 	press("s", "/", "c", "a", "r", "backspace")
 	has("a filter", "by in, with /ca_")
-	if press("esc"); m.query.Filter != "" || m.typing {
+	press("esc")
+	if m.query.Filter != "" || m.typing {
 		t.Errorf("the filter is still %q", m.query.Filter)
 	}
 	if do := press("k"); do != doNothing {
@@ -84,10 +85,12 @@ func TestTop(t *testing.T) {
 	moved := seen()
 	moved.list.Rows = moved.list.Rows[1:]
 	m.see(moved)
-	if has("it asks about the one that was chosen", "kill till"); press("y") != doKill || m.victim.Name != "till" {
+	has("it asks about the one that was chosen", "kill till")
+	if press("y") != doKill || m.victim.Name != "till" {
 		t.Errorf("%q is killed", m.victim.Name)
 	}
-	if press("n"); m.query.Node != "a@host" {
+	press("n")
+	if m.query.Node != "a@host" {
 		t.Errorf("the next node is %q", m.query.Node)
 	}
 	if press("enter") != doDetail {

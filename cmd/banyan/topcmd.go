@@ -107,7 +107,8 @@ func (p picture) missing() []introspect.Failure {
 func take(ctx context.Context, v introspect.View, q introspect.ProcessQuery, patience time.Duration) (p picture) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if p.nodes, p.err = v.Nodes(ctx); p.err == nil {
+	p.nodes, p.err = v.Nodes(ctx)
+	if p.err == nil {
 		p.list, p.err = processes(ctx, v, q)
 	}
 	p.taken = time.Now()

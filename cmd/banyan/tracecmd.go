@@ -131,7 +131,8 @@ func (t *tracer) poll(ctx context.Context, nodes []banyan.Atom) error {
 		if errs[i] != nil && !t.silent[node] {
 			fmt.Fprintf(t.remarks, "%s is not traced: %v\n", node, errs[i])
 		}
-		if t.silent[node] = errs[i] != nil; results[i].Skipped > 0 {
+		t.silent[node] = errs[i] != nil
+		if results[i].Skipped > 0 {
 			fmt.Fprintf(t.remarks, "%d messages over --rate on %s\n", results[i].Skipped, node)
 		}
 		for _, e := range results[i].List {

@@ -29,7 +29,8 @@ messages. Of more than ten similar children it prints only the first; -o wide pr
 			on := banyan.Atom("")
 			if len(args) > 0 {
 				var err error
-				if on, err = fullName(args[0]); err != nil {
+				on, err = fullName(args[0])
+				if err != nil {
 					return err
 				}
 			}

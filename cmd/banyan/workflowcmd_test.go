@@ -31,7 +31,8 @@ func TestWorkflowCommands(t *testing.T) {
 		if err != nil {
 			out += err.Error()
 		}
-		if t.Logf("%q:\n%s", args, out); got != code || !strings.Contains(out, text) || strings.Contains(out, "\x1b") {
+		t.Logf("%q:\n%s", args, out)
+		if got != code || !strings.Contains(out, text) || strings.Contains(out, "\x1b") {
 			t.Errorf("exit code %d, want %d and %q", got, code, text)
 		}
 		return out
@@ -69,7 +70,8 @@ func TestWorkflowCommands(t *testing.T) {
 	await := func(id string, status workflow.Status) {
 		t.Helper()
 		for info, err := range order.Of(id).Watch(ctx) {
-			if check(err); info.Status == status {
+			check(err)
+			if info.Status == status {
 				return
 			}
 		}

@@ -56,10 +56,12 @@ func (s Service) agent() (*agent, error) {
 		scheme = "https" // also where http:// is said, as Consul's clients do
 	}
 	a := &agent{query: url.Values{}, client: s.Client}
-	if a.url, err = url.Parse(scheme + "://" + strings.TrimSuffix(rest, "/")); err != nil || a.url.Host == "" {
+	a.url, err = url.Parse(scheme + "://" + strings.TrimSuffix(rest, "/"))
+	if err != nil || a.url.Host == "" {
 		return nil, fmt.Errorf("the agent's address %q: %w", text, cmp.Or(err, errors.New("it names no host")))
 	}
-	if a.token, err = s.token(); err != nil {
+	a.token, err = s.token()
+	if err != nil {
 		return nil, err
 	}
 	if auth := os.Getenv("CONSUL_HTTP_AUTH"); auth != "" {
@@ -75,7 +77,8 @@ func (s Service) agent() (*agent, error) {
 		return a, nil
 	}
 	t := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true}
-	if t.TLSClientConfig, err = tlsConfig(); err != nil {
+	t.TLSClientConfig, err = tlsConfig()
+	if err != nil {
 		return nil, err
 	}
 	if socket != "" {

@@ -76,7 +76,8 @@ func traced(ctx context.Context, tracer trace.Tracer, s banyan.Step, next func(c
 	ctx, span := tracer.Start(ctx, name, options...)
 	err = errPanic
 	defer func() { end(span, err) }()
-	if err = next(ctx); s.Handling && s.Kind != "job" && s.Kind != "step" && span.IsRecording() {
+	err = next(ctx)
+	if s.Handling && s.Kind != "job" && s.Kind != "step" && span.IsRecording() {
 		parent, began := trace.ContextWithSpanContext(context.Background(), span.SpanContext()), time.Now()
 		seam.AfterCommit(ctx, func(err error) {
 			_, commit := tracer.Start(parent, "commit", trace.WithTimestamp(began))
@@ -108,7 +109,8 @@ func describe(s banyan.Step) (name string, kind trace.SpanKind, attributes []att
 		return "step " + name, trace.SpanKindInternal, []attribute.KeyValue{attribute.String("banyan.kind", s.Kind), receiver}
 	}
 	if s.Kind == "call" {
-		if kind = trace.SpanKindClient; s.Handling {
+		kind = trace.SpanKindClient
+		if s.Handling {
 			kind = trace.SpanKindServer
 		}
 		return message, kind, []attribute.KeyValue{attribute.String("rpc.system.name", "banyan"), attribute.String("rpc.method", message), receiver}

@@ -166,7 +166,8 @@ func TestOneTrace(t *testing.T) {
 	r.Header.Set("traceparent", "00-"+trace+"-00f067aa0ba902b7-01")
 	response, err := http.DefaultClient.Do(r)
 	check(t, err)
-	if response.Body.Close(); response.StatusCode != http.StatusOK {
+	response.Body.Close()
+	if response.StatusCode != http.StatusOK {
 		t.Fatal(response.Status)
 	}
 	<-mailed

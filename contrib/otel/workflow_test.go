@@ -47,7 +47,8 @@ func TestWorkflowRunIsOneTrace(t *testing.T) {
 	check(t, order.Start(buyer, "1", 0))
 	root.End()
 	for info, err := range order.Of("1").Watch(ctx) { // so that the signal is what wakes the run
-		if check(t, err); len(info.Steps) == 4 && info.Status == workflow.Waiting {
+		check(t, err)
+		if len(info.Steps) == 4 && info.Status == workflow.Waiting {
 			break
 		}
 	}

@@ -149,7 +149,8 @@ func TestStubRefusesWhatTheServerRefuses(t *testing.T) {
 			if e := ServerError(err); e != nil {
 				list = append(list, e.Code)
 				response := httptest.NewRecorder()
-				if service.Answer(response, nil, err); response.Code != http.StatusInternalServerError {
+				service.Answer(response, nil, err)
+				if response.Code != http.StatusInternalServerError {
 					t.Errorf("%s: %v has the status %d", m.SQL, err, response.Code)
 				}
 			} else {

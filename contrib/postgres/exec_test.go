@@ -32,7 +32,8 @@ func (m runSQL) Call(t *Till, self *banyan.Self) (int, error) {
 	if m.Remind {
 		return 0, place.Remind(self, "sale", time.Now(), sellLater{m.SQL})
 	}
-	if t.Sales++; m.SQL != "" {
+	t.Sales++
+	if m.SQL != "" {
 		_ = Exec(self, m.SQL)
 	}
 	if m.Delete {
@@ -225,7 +226,10 @@ func TestPostsAndJobsInOwnTransaction(t *testing.T) {
 	t.Parallel()
 	s := startTills(t)
 	ctx, till := s.on(1), s.tills.Of("a")
-	late, orphan, undone, tx := s.begin(), s.begin(), s.begin(), s.begin()
+	late := s.begin()
+	orphan := s.begin()
+	undone := s.begin()
+	tx := s.begin()
 	check(t, PostTx(ctx, late, till, sellLater{"late"}))
 	check(t, EnqueueTx(ctx, orphan, s.job, "job"))
 	check(t, PostTx(ctx, undone, till, sellLater{"undone"}))

@@ -45,7 +45,8 @@ func TestRefusedCommitIsNotMaybe(t *testing.T) {
 	for node := range c.Nodes { // one of them calls across the network
 		conformance.Eventually(t, func() error { // the shard may be moving
 			var err error
-			if before, err = banyan.Call(c.On(node), c.Bank.Accounts.Of("ann"), conformance.Deposit{}); err != nil {
+			before, err = banyan.Call(c.On(node), c.Bank.Accounts.Of("ann"), conformance.Deposit{})
+			if err != nil {
 				return err
 			}
 			query(t, s.Postgres, "CREATE PUBLICATION p FOR TABLE banyan_bank_rows WHERE (kind IS NOT NULL)")

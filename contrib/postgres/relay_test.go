@@ -91,7 +91,8 @@ func (r *relay) serve(client net.Conn, port int) {
 		if t != nil && bytes.Contains(request, []byte(t.marks[0])) && bytes.Contains(request, []byte(t.marks[1])) && r.trap.CompareAndSwap(t, nil) {
 			muted.Store(true)
 			deliver := sync.OnceValue(func() error { return finish(request) })
-			if t.caught <- deliver; t.atOnce {
+			t.caught <- deliver
+			if t.atOnce {
 				_ = deliver() // the test gets the error
 			}
 			return

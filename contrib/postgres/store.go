@@ -132,7 +132,8 @@ func (s *Store) Load(ctx context.Context, name string, token uint64) (*place.Sta
 		return s.pool.QueryRow(ctx, s.load, storeMode, name, int64(token), lastSeq.Add(1)).
 			Scan(&seq, &saved, &state.Version, &state.Data, &reminders)
 	})
-	switch raiseSeq(seq); {
+	raiseSeq(seq)
+	switch {
 	case errors.Is(err, pgx.ErrNoRows):
 		return nil, place.ErrStale
 	case err != nil:
@@ -153,7 +154,8 @@ func (s *Store) Save(ctx context.Context, name string, token uint64, state place
 	var reminders []byte
 	if len(state.Reminders) > 0 {
 		var err error
-		if reminders, err = json.Marshal(state.Reminders); err != nil {
+		reminders, err = json.Marshal(state.Reminders)
+		if err != nil {
 			return fmt.Errorf("postgres: save %q: %w", name, err)
 		}
 	}

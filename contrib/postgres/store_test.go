@@ -49,7 +49,8 @@ func TestStore(t *testing.T) {
 	}
 	want := place.State{Version: 1, Data: []byte(`{"items":["tea"]}`), Reminders: []place.Reminder{{Name: "pay", At: 7, Message: "pay", Data: []byte{131}}}}
 	must(store.Save(ctx, "cart:ann", 5, want))
-	if got, err = store.Load(ctx, "cart:ann", 6); err != nil || !reflect.DeepEqual(*got, want) {
+	got, err = store.Load(ctx, "cart:ann", 6)
+	if err != nil || !reflect.DeepEqual(*got, want) {
 		t.Errorf("%+v %v", got, err)
 	}
 	for what, err := range map[string]error{

@@ -55,7 +55,8 @@ var (
 func scanStatement(sql string) (used map[int]bool, several bool) {
 	used = map[int]bool{}
 	for ended := false; ; {
-		if sql = skipComments(sql); sql == "" {
+		sql = skipComments(sql)
+		if sql == "" {
 			return used, several
 		}
 		next := token.FindString(sql)

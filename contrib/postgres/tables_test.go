@@ -151,7 +151,8 @@ func TestTablesStayBounded(t *testing.T) {
 		}
 		all.Wait()
 		size, err := strconv.Atoi(query(t, s.Postgres, "SELECT sum(pg_total_relation_size(relid)) FROM pg_stat_user_tables"))
-		if t.Logf("%d bytes after %d commits", size, (part+1)**commits/parts); err != nil || size > 4<<20 {
+		t.Logf("%d bytes after %d commits", size, (part+1)**commits/parts)
+		if err != nil || size > 4<<20 {
 			t.Fatalf("the tables have grown: %v", err)
 		}
 	}

@@ -121,7 +121,8 @@ func (d *drill) each(step int, f func(key int)) {
 			}
 		})
 	}
-	if running.Wait(); d.t.Failed() {
+	running.Wait()
+	if d.t.Failed() {
 		d.t.FailNow()
 	}
 }
@@ -243,7 +244,8 @@ func TestDrill(t *testing.T) {
 	for _, acked := range lost {
 		oldest = max(oldest, began.Sub(acked))
 	}
-	if t.Logf("%d deposits of the last %v are missing", len(lost), oldest); oldest > *interval+uploadTime {
+	t.Logf("%d deposits of the last %v are missing", len(lost), oldest)
+	if oldest > *interval+uploadTime {
 		t.Errorf("more than the last interval of %v is missing", *interval)
 	}
 }

@@ -83,7 +83,8 @@ func awaitPoints(t *testing.T, url string, ok func([]backupset.Point) bool) []ba
 	defer cancel()
 	for poll := time.Tick(100 * time.Millisecond); ; <-poll {
 		points, err := backupset.List(ctx, store, "bank")
-		if check(t, err); len(points) > 0 && ok(points) {
+		check(t, err)
+		if len(points) > 0 && ok(points) {
 			return points
 		}
 	}

@@ -17,7 +17,8 @@ type Buy struct{ Seats int } // a message
 var errSoldOut = service.Error("sold_out", http.StatusConflict, "the show is sold out")
 
 func (m Buy) Call(s *Show, _ *banyan.Self) (int, error) { // one at a time for each show
-	if s.Sold += m.Seats; s.Sold > 100 {
+	s.Sold += m.Seats
+	if s.Sold > 100 {
 		return 0, errSoldOut // rolls the change back
 	}
 	return s.Sold, nil

@@ -86,7 +86,8 @@ func TestFleet(t *testing.T) {
 			value = int(f.ask(node, "GET", "/device/door")["value"].(float64))
 			return
 		}
-		if value++; got["value"] != float64(value) {
+		value++
+		if got["value"] != float64(value) {
 			t.Fatalf("%v, want %d", got, value)
 		}
 	}
@@ -118,7 +119,8 @@ func TestFleet(t *testing.T) {
 	other = map[string]string{"a": "b", "b": "c", "c": "a"}[where]
 	f.nodes[where].Signal(syscall.SIGTERM)
 	for range 20 {
-		if add(other); t.Failed() {
+		add(other)
+		if t.Failed() {
 			return
 		}
 	}

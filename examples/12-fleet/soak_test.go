@@ -153,7 +153,10 @@ func TestSoak(t *testing.T) {
 	var took []time.Duration
 	calls, bad, sum := 0, 0, 0
 	for _, l := range ledgers {
-		took, calls, bad, sum = append(took, l.took...), calls+l.calls, bad+l.bad, sum+l.value
+		took = append(took, l.took...)
+		calls = calls + l.calls
+		bad = bad + l.bad
+		sum = sum + l.value
 	}
 	slices.Sort(took)
 	t.Logf("%d faults; %d requests, %d of them not answered or refused; %d reports counted; p50 %v, p99 %v, longest %v",

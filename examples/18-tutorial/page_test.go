@@ -94,7 +94,8 @@ func TestThreeNodesOfTheManual(t *testing.T) {
 				continue // it is starting
 			}
 			answer.Body.Close()
-			if status = answer.StatusCode; status != http.StatusServiceUnavailable {
+			status = answer.StatusCode
+			if status != http.StatusServiceUnavailable {
 				break
 			}
 		}

@@ -268,7 +268,8 @@ func TestNoGapThroughKillAndDeploy(t *testing.T) {
 func TestPlumbingIsSmall(t *testing.T) {
 	plumbing := linesOfCode(t, "main.go", "socket.go")
 	rules := linesOfCode(t, "user.go", "room.go", "presence.go", "assistant.go", "erasure.go", "moderation.go")
-	if t.Logf("%d lines of plumbing, %d of rules", plumbing, rules); 3*plumbing > rules {
+	t.Logf("%d lines of plumbing, %d of rules", plumbing, rules)
+	if 3*plumbing > rules {
 		t.Error("the plumbing exceeds a third of the rules")
 	}
 }
@@ -281,11 +282,13 @@ func linesOfCode(t *testing.T, files ...string) (n int) {
 			t.Fatal(err)
 		}
 		var file *ast.File
-		if file, err = parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly); err != nil {
+		file, err = parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
+		if err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(text[file.Decls[0].End():])) {
-			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
+			line = strings.TrimSpace(line)
+			if line != "" && !strings.HasPrefix(line, "//") {
 				n++
 			}
 		}

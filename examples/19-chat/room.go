@@ -92,7 +92,8 @@ func (r *Room) admit(user, text string) error {
 // publish adds a message to the history, and notifies the members that it mentions.
 func (r *Room) publish(self *banyan.Self, m Message) (cursor string, err error) {
 	r.Messages++
-	if cursor, err = history.Add(self, m); err != nil {
+	cursor, err = history.Add(self, m)
+	if err != nil {
 		return "", err
 	}
 	var notified []string

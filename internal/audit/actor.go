@@ -84,7 +84,8 @@ func (c Claim) Remote(peer string, conn Connection) Actor {
 		return a
 	}
 	var subject string
-	if a.Address, subject = conn.Identity(); subject != "" {
+	a.Address, subject = conn.Identity()
+	if subject != "" {
 		a.User, a.Proof, a.Claimed = subject, "certificate", c.User
 	}
 	return a

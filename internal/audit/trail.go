@@ -161,7 +161,10 @@ func (t *Trail) Take() (entries []Entry, done func()) {
 			Error: "the queue was full: these actions are only in the node's log"}
 		entries = append(entries, Entry{Event: gap, Time: time.Now(), Count: t.dropped})
 	}
-	t.queue, t.dropped, t.stored, t.taken = nil, 0, nil, stored
+	t.queue = nil
+	t.dropped = 0
+	t.stored = nil
+	t.taken = stored
 	return entries, func() { close(stored) }
 }
 

@@ -56,7 +56,8 @@ func (b *Writer) Table(t Table) error {
 
 // Row adds the next row of the current table.
 func (b *Writer) Row(r Row) error {
-	if b.rows++; r.Deleted {
+	b.rows++
+	if r.Deleted {
 		r.Slot |= deletedBit
 	}
 	b.pending = binary.BigEndian.AppendUint16(b.pending, r.Slot)

@@ -32,7 +32,8 @@ func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) err
 	var incomplete error // a store may take it for the end of the data
 	r := produce(ctx, func(_ context.Context, w io.Writer) (err error) {
 		defer func() { incomplete = err }()
-		if w = io.MultiWriter(w, sent); p.Chain == "" {
+		w = io.MultiWriter(w, sent)
+		if p.Chain == "" {
 			return write(w)
 		}
 		return compress(w, write)
@@ -40,7 +41,8 @@ func Put(ctx context.Context, s backup.Store, p Point, write func(io.Writer) err
 	if err := errors.Join(s.Put(ctx, p.Name(), r), r.Close()); err != nil {
 		return 0, err
 	}
-	if r, err = s.Get(ctx, p.Name()); err == nil {
+	r, err = s.Get(ctx, p.Name())
+	if err == nil {
 		defer r.Close()
 		size, err = io.Copy(stored, r)
 	}
@@ -140,7 +142,8 @@ func openObject(ctx context.Context, s backup.Store, name string) (io.ReadCloser
 			_ = object.Close() // it was only read
 		}
 	}}
-	if r.Reader, err = Decompress(object); err != nil {
+	r.Reader, err = Decompress(object)
+	if err != nil {
 		r.close()
 		return nil, err
 	}
@@ -167,7 +170,8 @@ func openChain(ctx context.Context, s backup.Store, chain []Point) io.ReadCloser
 				return fmt.Errorf("%w: set TMPDIR to a writable directory", err)
 			}
 			defer os.RemoveAll(dir)
-			if increments, err = combine(ctx, Dir(dir), increments); err != nil {
+			increments, err = combine(ctx, Dir(dir), increments)
+			if err != nil {
 				return err
 			}
 		}

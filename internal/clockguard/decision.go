@@ -96,7 +96,8 @@ func (g *Guard) survey(now wallclock.Snapshot) *survey {
 		}
 	}
 	if server := g.clock.Server(); server != nil {
-		if s.noServer = server.At.IsZero(); !s.noServer {
+		s.noServer = server.At.IsZero()
+		if !s.noServer {
 			machine, _ := server.Offsets(now)
 			s.Server = &machine
 		}
@@ -129,7 +130,8 @@ func (s *survey) setting(v wallclock.Verdict) *wallclock.Setting {
 		next.Time = s.now.Time.Add(v.Time.By)
 	}
 	step := next.Time.Sub(s.now.Time)
-	if next.Lags = s.lags.Shift(step).With(); s.status.Revision > 0 {
+	next.Lags = s.lags.Shift(step).With()
+	if s.status.Revision > 0 {
 		next.Lags = next.Lags.With(wallclock.Lag{By: step, Until: s.now.At})
 	}
 	next.Checked = v.Agreed && !v.Wrong[0] && !s.noServer && !s.blind()

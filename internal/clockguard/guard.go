@@ -168,7 +168,8 @@ func (g *Guard) run(ctx context.Context, decided func()) {
 	timer := polls.NewTimer(tick)
 	defer timer.Stop()
 	for {
-		if g.step(ctx); g.waiting || g.clock.Setting() == nil {
+		g.step(ctx)
+		if g.waiting || g.clock.Setting() == nil {
 			timer.Reset(roundPoll)
 		} else {
 			decided()
@@ -193,7 +194,8 @@ func (g *Guard) step(ctx context.Context) {
 	if refresh {
 		g.refreshed = time.Now()
 	}
-	if g.undecided = g.undecided || refresh || g.waiting || g.clock.Server() != nil; g.undecided {
+	g.undecided = g.undecided || refresh || g.waiting || g.clock.Server() != nil
+	if g.undecided {
 		g.track(g.host.Members(), refresh)
 		g.waiting = g.waiting && time.Since(g.round) < roundLimit && !g.roundComplete()
 	}
@@ -259,7 +261,8 @@ func (g *Guard) track(members []Member, refresh bool) {
 		if !p.absent.IsZero() {
 			p.absent, p.answered, p.due = time.Time{}, time.Time{}, true
 		}
-		if present[m.Name] = true; oldest == nil || p.asked.Before(oldest.asked) {
+		present[m.Name] = true
+		if oldest == nil || p.asked.Before(oldest.asked) {
 			oldest = p
 		}
 	}
@@ -294,7 +297,8 @@ func (g *Guard) ask(ctx context.Context, name banyan.Atom, p *peer) {
 		g.mu.Lock()
 		defer g.mu.Unlock()
 		was := p.standing()
-		switch p.asking = false; {
+		p.asking = false
+		switch {
 		case err == nil:
 			r.refine(p.reply)
 			p.reply, p.old, p.answered = r, false, p.asked

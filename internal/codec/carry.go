@@ -72,7 +72,8 @@ func (n node) open() (p *plan, keys []string, children []node) {
 	add := func(key string, p *plan, data []byte) {
 		keys, children = append(keys, key), append(children, node{p, data, n.kept.child(key)})
 	}
-	switch p = n.plan.pointee(); {
+	p = n.plan.pointee()
+	switch {
 	case p.class == classStruct && r.major() == majorMap:
 		for i, e := range r.entries() {
 			add(string(e.key), p.fields[i].plan, e.value)

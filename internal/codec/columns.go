@@ -131,14 +131,16 @@ func (s *splitter) splitMap(column int, p *plan, v reflect.Value) bool {
 	}
 	elements := make([]element, 0, v.Len())
 	for it := v.MapRange(); it.Next(); {
-		if s.buf = nil; s.value(p.key, addressable(it.Key())) != nil {
+		s.buf = nil
+		if s.value(p.key, addressable(it.Key())) != nil {
 			return false
 		}
 		elements = append(elements, element{s.buf, addressable(it.Value())})
 	}
 	slices.SortFunc(elements, func(a, b element) int { return bytes.Compare(a.key, b.key) })
 	for _, e := range elements {
-		if s.columns[column].Values = append(s.columns[column].Values, e.key...); !s.split(column, p.elem, e.value) {
+		s.columns[column].Values = append(s.columns[column].Values, e.key...)
+		if !s.split(column, p.elem, e.value) {
 			return false
 		}
 	}
@@ -191,7 +193,8 @@ func EarlierContents(v reflect.Value, times bool, limit int) (list [][]byte) {
 
 	lacking := [][]*field{nil}
 	for i := range written {
-		if lacking = append(lacking, written[len(written)-1-i:][:1]); i+2 <= len(direct) {
+		lacking = append(lacking, written[len(written)-1-i:][:1])
+		if i+2 <= len(direct) {
 			lacking = append(lacking, direct[len(direct)-2-i:])
 		}
 	}

@@ -128,8 +128,11 @@ func (d *decoder) scalar(p *plan, v reflect.Value) error {
 		data := d.bytes()
 		if v.Kind() == reflect.Slice {
 			v.SetBytes(append([]byte{}, data...))
-		} else if copy(v.Bytes(), data); len(data) != v.Len() {
-			return fmt.Errorf("the stored value has %d bytes, which does not fit %v", len(data), p.typ)
+		} else {
+			copy(v.Bytes(), data)
+			if len(data) != v.Len() {
+				return fmt.Errorf("the stored value has %d bytes, which does not fit %v", len(data), p.typ)
+			}
 		}
 	default:
 		return d.mismatch(p)
@@ -226,7 +229,8 @@ func (d *decoder) mapping(p *plan, v reflect.Value) (k *kept, err error) {
 		if err != nil {
 			return nil, at(keyStep(key), err)
 		}
-		if m.SetMapIndex(key, elem); below != nil {
+		m.SetMapIndex(key, elem)
+		if below != nil {
 			var e encoder
 			if err := e.value(p.key, key); err != nil {
 				return nil, at("[key]", err)
@@ -243,7 +247,8 @@ func (d *decoder) key(p *plan, key reflect.Value) error {
 	was := d.inKey
 	d.inKey = true
 	_, err := d.value(p, key)
-	if d.inKey = was; err == nil && (d.damaged || p.class != classString && p.class != classInt && !key.Comparable()) {
+	d.inKey = was
+	if err == nil && (d.damaged || p.class != classString && p.class != classInt && !key.Comparable()) {
 		err = errDamaged
 	}
 	if err != nil {
@@ -268,7 +273,8 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 		if next == len(p.fields) || !bytes.Equal(p.fields[next].key, key) {
 			i, ok := slices.BinarySearchFunc(p.fields, key, func(f *field, key []byte) int { return bytes.Compare(f.key, key) })
 			if !ok {
-				if k, err = d.unknown(p, k, key); err != nil {
+				k, err = d.unknown(p, k, key)
+				if err != nil {
 					return nil, err
 				}
 				if d.rules.drops(p, stringOf(key)) && len(dropped) < maxGaps {
@@ -282,7 +288,8 @@ func (d *decoder) structure(p *plan, v reflect.Value) (k *kept, err error) {
 		if found[next] {
 			return nil, errDamaged
 		}
-		if found[next] = true; f.hidden && d.peek() != itemAbsent {
+		found[next] = true
+		if f.hidden && d.peek() != itemAbsent {
 			d.hidden = append(d.hidden, f)
 		}
 		next++

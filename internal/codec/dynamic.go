@@ -148,7 +148,8 @@ func appendType(b []byte, t reflect.Type, depth int) (_ []byte, err error) {
 	case kind == reflect.Slice:
 		return appendType(word(wordSlice, 1), t.Elem(), depth+1)
 	case kind == reflect.Map:
-		if b, err = appendType(word(wordMap, 2), t.Key(), depth+1); err != nil {
+		b, err = appendType(word(wordMap, 2), t.Key(), depth+1)
+		if err != nil {
 			return nil, err
 		}
 		return appendType(b, t.Elem(), depth+1)
@@ -161,7 +162,8 @@ func (r *reader) contentPlan(iface *plan) (*plan, error) {
 	t := naturalType(r.peek())
 	if r.acceptTag(tagTyped) && r.accept(majorArray|2) {
 		var err error
-		if t, err = r.typ(iface.typ, 0); err != nil {
+		t, err = r.typ(iface.typ, 0)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -252,7 +254,8 @@ func (d *decoder) dynamic(iface *plan, v reflect.Value) (*kept, error) {
 	if p.typ.Implements(iface.typ) {
 		content = content.Elem()
 	}
-	if v.Set(content); typed && k != nil {
+	v.Set(content)
+	if typed && k != nil {
 		k = new(kept).with(indexKey(1), k)
 	}
 	return k, nil

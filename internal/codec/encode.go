@@ -211,7 +211,8 @@ func (e *encoder) mapping(p *plan, v reflect.Value) error {
 		hints := e.hints
 		e.hints = false // a key must not have unknown fields
 		err := e.value(p.key, key)
-		if e.hints = hints; err != nil {
+		e.hints = hints
+		if err != nil {
 			return at("[key]", err)
 		}
 		s.value = len(e.buf) - start

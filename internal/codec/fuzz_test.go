@@ -40,7 +40,8 @@ func FuzzLoad(f *testing.F) {
 			d.save(t, tr, unlimited)
 			d.save(t, d.open(t, reflect.New(typ).Interface()), unlimited)
 			second := bytes.Clone(d.data) // a zone or a marshaler may have normalized the first
-			if d.save(t, d.open(t, reflect.New(typ).Interface()), unlimited); !bytes.Equal(second, d.data) {
+			d.save(t, d.open(t, reflect.New(typ).Interface()), unlimited)
+			if !bytes.Equal(second, d.data) {
 				t.Errorf("%v: %x is saved as %x", typ, second, d.data)
 			}
 		}

@@ -222,7 +222,8 @@ func (p *typeParser) named(iface reflect.Type) reflect.Type {
 	}
 	var goName string
 	if p.accept("(") {
-		if goName, _ = p.name(); !p.accept(")") {
+		goName, _ = p.name()
+		if !p.accept(")") {
 			return nil
 		}
 	}

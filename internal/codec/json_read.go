@@ -163,7 +163,8 @@ func (r *jsonReader) complex(p *plan, v reflect.Value) error {
 			return err
 		}
 		var ok bool
-		if parts[i], ok = floatOf(tok, p.typ.Bits()/2); !ok {
+		parts[i], ok = floatOf(tok, p.typ.Bits()/2)
+		if !ok {
 			return at(fmt.Sprintf("[%d]", i), unexpected(tok, fmt.Sprintf("a number that fits float%d", p.typ.Bits()/2)))
 		}
 	}
@@ -282,7 +283,8 @@ func (r *jsonReader) mapping(p *plan, v reflect.Value) error {
 	v.Set(reflect.MakeMap(p.typ))
 	return r.entries(p, func(_ string, key, elem reflect.Value) error {
 		before := v.Len()
-		if v.SetMapIndex(key, elem); v.Len() == before { // 0 and -0 differ only in their encoding
+		v.SetMapIndex(key, elem)
+		if v.Len() == before { // 0 and -0 differ only in their encoding
 			return errDuplicateKey
 		}
 		return nil
@@ -318,7 +320,8 @@ func (r *jsonReader) entries(p *plan, add func(encodedKey string, key, elem refl
 		if err == nil && seen[encoded] {
 			err = errDuplicateKey
 		}
-		if seen[encoded] = true; err == nil {
+		seen[encoded] = true
+		if err == nil {
 			err = r.value(p.elem, elem)
 		}
 		if err == nil {

@@ -28,7 +28,8 @@ type shade int
 
 func (s shade) MarshalText() ([]byte, error) { return []byte([]string{"red", "green"}[s]), nil }
 func (s *shade) UnmarshalText(b []byte) error {
-	if *s = shade(slices.Index([]string{"red", "green"}, string(b))); *s < 0 {
+	*s = shade(slices.Index([]string{"red", "green"}, string(b)))
+	if *s < 0 {
 		return errors.New("no such shade")
 	}
 	return nil

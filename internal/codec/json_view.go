@@ -96,7 +96,8 @@ func (r *reader) tagBytes(b []byte, s Shape) []byte {
 // child returns the shape of an element, or of the field with the given encoded name.
 func (s Shape) child(key []byte) (child Shape) {
 	for _, p := range s {
-		if p = p.pointee(); p.elem != nil {
+		p = p.pointee()
+		if p.elem != nil {
 			child = append(child, p.elem)
 		} else if i := slices.IndexFunc(p.fields, func(f *field) bool { return bytes.Equal(f.key, key) }); i >= 0 {
 			child = append(child, p.fields[i].plan)

@@ -243,7 +243,8 @@ func (w *jsonWriter) table(p *plan, t *Table) error {
 // entries sorts numbers by value, and other keys by name.
 func (w *jsonWriter) entries(p *plan, entries []jsonEntry) (err error) {
 	for i := range entries {
-		if entries[i].name, err = w.keyName(p.key, entries[i].key); err != nil {
+		entries[i].name, err = w.keyName(p.key, entries[i].key)
+		if err != nil {
 			return at("[key]", err)
 		}
 	}
@@ -264,7 +265,8 @@ func (w *jsonWriter) entries(p *plan, entries []jsonEntry) (err error) {
 			e.elem = reflect.New(p.elem.typ).Elem()
 			_, err = new(decoder).decode(p.elem, e.elem, e.encoded)
 		}
-		if w.member(i, e.name); err == nil {
+		w.member(i, e.name)
+		if err == nil {
 			err = w.value(p.elem, e.elem)
 		}
 		if err != nil {

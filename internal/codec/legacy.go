@@ -71,7 +71,8 @@ func unwrap(data []byte) (item []byte, legacy []legacyField, err error) {
 	if item, ok := bytes.CutPrefix(data, []byte(magic)); ok {
 		return item, nil, nil
 	}
-	if legacy, err = legacyFields(data); err != nil {
+	legacy, err = legacyFields(data)
+	if err != nil {
 		return nil, nil, err
 	}
 	for _, f := range legacy {

@@ -161,7 +161,8 @@ func TestStateThatFittedAsTuplesStillFits(t *testing.T) {
 	}
 	d := &disk{}
 	d.save(t, tr, Target{Limit: len(writeReleased(t, s).data)})
-	if equal(t, read[verbose](t, d), *s); warnings != 1 {
+	equal(t, read[verbose](t, d), *s)
+	if warnings != 1 {
 		t.Errorf("%d warnings", warnings)
 	}
 }

@@ -111,7 +111,8 @@ func (t *transcoder) value(p *plan, decl *reflect.StructField) error {
 		t.buf = append(t.buf, itemNull)
 		return t.d.Skip()
 	}
-	if t.depth++; t.depth > maxDepth {
+	t.depth++
+	if t.depth > maxDepth {
 		return errDamaged
 	}
 	defer func() { t.depth-- }()
@@ -202,7 +203,8 @@ func (t *transcoder) fields(typ reflect.Type, layout []member, earlier [][]strin
 			}
 		}
 		var key etf.Atom
-		if key, err = t.d.Atom(); err != nil {
+		key, err = t.d.Atom()
+		if err != nil {
 			return 0, fmt.Errorf("the stored value is a map, which does not fit %v", typ)
 		}
 		if key == "__struct__" {
@@ -265,7 +267,8 @@ func (t *transcoder) member(m *member, name string, top bool) (n int, err error)
 		return 1, t.leaf()
 	}
 	pos, size := t.d.Pos(), len(t.buf)
-	if n, err = t.declared(m, top); err == nil || top || options(&m.decl) == "" {
+	n, err = t.declared(m, top)
+	if err == nil || top || options(&m.decl) == "" {
 		return n, err
 	}
 	t.d.SetPos(pos) // the tag may have overridden the form that the struct is registered with
@@ -282,7 +285,8 @@ func (t *transcoder) declared(m *member, top bool) (n int, err error) {
 		return t.fields(m.decl.Type, m.embedded, nil)
 	}
 	decl := &m.decl
-	if t.buf = append(t.buf, m.field.key...); top {
+	t.buf = append(t.buf, m.field.key...)
+	if top {
 		decl = nil
 	}
 	if err := t.value(m.field.plan, decl); err != nil {

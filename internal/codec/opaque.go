@@ -204,7 +204,8 @@ func (d *decoder) opaque(p *plan, v reflect.Value) error {
 	if err := list[i].read(v.Addr(), d.bytes()); err != nil || !amended {
 		return err
 	}
-	if d.depth++; d.depth > maxDepth {
+	d.depth++
+	if d.depth > maxDepth {
 		return errDamaged
 	}
 	defer func() { d.depth-- }()

@@ -164,7 +164,8 @@ func (c *compiler) structure(p *plan) (err error) {
 		p.class = classBytes
 	case k == reflect.Slice || k == reflect.Array:
 		p.class = classList
-		if p.elem, err = c.plan(t.Elem()); err != nil {
+		p.elem, err = c.plan(t.Elem())
+		if err != nil {
 			return at("[]", err)
 		}
 	case k == reflect.Map:
@@ -189,10 +190,12 @@ func (c *compiler) structure(p *plan) (err error) {
 const remedyExclude = "tag the field `place:\"-\"` and set it in the constructor"
 
 func (c *compiler) keyed(p *plan, key, elem reflect.Type) (err error) {
-	if p.key, err = c.plan(key); err != nil {
+	p.key, err = c.plan(key)
+	if err != nil {
 		return at("[key]", err)
 	}
-	if p.elem, err = c.plan(elem); err != nil {
+	p.elem, err = c.plan(elem)
+	if err != nil {
 		return at("[]", err)
 	}
 	return nil

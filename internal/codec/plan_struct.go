@@ -76,7 +76,8 @@ func (p *plan) fieldNamed(name string) *field {
 
 func (c *compiler) fields(p *plan) (err error) {
 	p.class = classStruct
-	if p.layout, err = c.members(p, p.typ, nil, "", p.root); err != nil {
+	p.layout, err = c.members(p, p.typ, nil, "", p.root)
+	if err != nil {
 		return err
 	}
 	if err := nameFields(p.fields); err != nil {
@@ -112,7 +113,8 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 		case decl.IsExported() || decl.Anonymous && (tag != "" || !private || pointsToFields(decl.Type)):
 			m.field = &field{name: storedName(decl), goPath: path, index: index, decl: decl}
 			m.field.hidden = tag == "" && (hidden || private && prefix != "")
-			if m.field.plan, err = c.plan(decl.Type); err == nil && hidden && tag == "" && pointsToLock(decl.Type) {
+			m.field.plan, err = c.plan(decl.Type)
+			if err == nil && hidden && tag == "" && pointsToLock(decl.Type) {
 				err = fmt.Errorf("it has a mutex, so it seems to be shared: %s", remedyExclude)
 			}
 			if err != nil {

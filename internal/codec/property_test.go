@@ -74,7 +74,8 @@ func (g *generator) structs(depth int) (old, next reflect.Type) {
 		case i > 0:
 			f.Type, n.Type = g.types(depth)
 		}
-		if nexts = append(nexts, n); i == 0 || g.IntN(3) > 0 {
+		nexts = append(nexts, n)
+		if i == 0 || g.IntN(3) > 0 {
 			olds = append(olds, f)
 		}
 	}
@@ -159,7 +160,8 @@ func TestRoundTripIsEqualOrRefused(t *testing.T) {
 		}
 		want, got := g.value(typ).Addr().Interface(), reflect.New(typ).Interface()
 		d := stored(t, want)
-		if d.open(t, got); !reflect.DeepEqual(got, want) || !bytes.Equal(stored(t, got).data, d.data) {
+		d.open(t, got)
+		if !reflect.DeepEqual(got, want) || !bytes.Equal(stored(t, got).data, d.data) {
 			t.Fatalf("seed %d:\ngot  %+v\nwant %+v", seed, got, want)
 		}
 	}
@@ -264,7 +266,8 @@ func TestBuildsLoseNothing(t *testing.T) {
 		check := func(step string, d *disk, want reflect.Value) {
 			t.Helper()
 			got := reflect.New(want.Type())
-			if d.open(t, got.Interface()); !reflect.DeepEqual(got.Elem().Interface(), want.Interface()) {
+			d.open(t, got.Interface())
+			if !reflect.DeepEqual(got.Elem().Interface(), want.Interface()) {
 				t.Fatalf("seed %d: %s:\ngot  %s\nwant %s", seed, step, JSON(d.data), JSON(stored(t, want.Addr().Interface()).data))
 			}
 		}
@@ -276,7 +279,8 @@ func TestBuildsLoseNothing(t *testing.T) {
 		old := reflect.New(oldType)
 		tr := d.open(t, old.Interface())
 		for turn := range 12 {
-			if g.edit(old.Elem(), model); g.IntN(4) == 0 { // a failed turn follows this one
+			g.edit(old.Elem(), model)
+			if g.IntN(4) == 0 { // a failed turn follows this one
 				d.save(t, tr, unlimited)
 				old.Elem().Set(g.value(oldType))
 				if err := tr.RollBack(); err != nil {

@@ -94,7 +94,8 @@ func (c *checker) report(path, text string) {
 	if path == "" {
 		subject = "it"
 	}
-	if text = subject + " " + text; !slices.ContainsFunc(c.problems, func(err error) bool { return err.Error() == text }) {
+	text = subject + " " + text
+	if !slices.ContainsFunc(c.problems, func(err error) bool { return err.Error() == text }) {
 		c.problems = append(c.problems, errors.New(text))
 	}
 }

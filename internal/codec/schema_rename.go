@@ -104,7 +104,8 @@ func (s Schema) alike(i int, p *plan, depth int) bool {
 	was := s.shapes[s.pointee(i)]
 	collection := func(c class) bool { return c == classList || family(c) == classMap }
 	scalar := func(c class) bool { return family(c) == classFloat || c == classString }
-	switch p = p.pointee(); {
+	p = p.pointee()
+	switch {
 	case depth == 8:
 		return true
 	case was.Class == classOpaque && scalar(p.class), p.class == classOpaque && scalar(was.Class): // a decimal, for example

@@ -232,7 +232,8 @@ func (d *decoder) table(p *plan, v reflect.Value) (err error) {
 func (d *decoder) element(t *Table, p *plan, scratch reflect.Value, data []byte, rewrite bool) ([]byte, error) {
 	scratch.SetZero()
 	k, err := d.decode(p, scratch, data)
-	if t.foreign = t.foreign || k != nil; err != nil || !rewrite {
+	t.foreign = t.foreign || k != nil
+	if err != nil || !rewrite {
 		return bytes.Clone(data), err
 	}
 	var e encoder

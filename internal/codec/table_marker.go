@@ -20,7 +20,8 @@ func (r *reader) marker() (m marker) {
 	if major != majorUint {
 		r.fail()
 	}
-	if m.id = id; expanded {
+	m.id = id
+	if expanded {
 		m.elements = r.entries()
 	}
 	return m

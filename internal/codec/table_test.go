@@ -29,7 +29,8 @@ func TestTablesMatchMaps(t *testing.T) {
 				case op == 0:
 					*tables[i], model[i] = tableOf[int, string]{}, map[int]string{}
 				case op == 1:
-					s.A, s.B, model[0], model[1] = s.B, s.A, model[1], model[0]
+					s.A, s.B = s.B, s.A
+					model[0], model[1] = model[1], model[0]
 				case op < 10:
 					Delete(tables[i].t, key)
 					delete(model[i], key)
@@ -55,7 +56,8 @@ func TestTablesMatchMaps(t *testing.T) {
 				model, err = before, tr.RollBack()
 				c = d.save(t, tr, unlimited)
 			}
-			if d.apply(c); err != nil {
+			d.apply(c)
+			if err != nil {
 				t.Fatal(err)
 			}
 			switch g.IntN(8) {
@@ -104,7 +106,8 @@ func TestCaptureHasOnlyChangedRows(t *testing.T) {
 	if c := d.save(t, tr, limited(1000)); len(c.Rows) != 1000 || len(d.rows) != 1000 {
 		t.Errorf("%d rows were written, and %d are stored", len(c.Rows), len(d.rows))
 	}
-	if d.save(t, d.open(t, &struct{ N int }{}, "A"), unlimited); len(d.rows) != 0 {
+	d.save(t, d.open(t, &struct{ N int }{}, "A"), unlimited)
+	if len(d.rows) != 0 {
 		t.Errorf("a dropped table has %d rows", len(d.rows))
 	}
 }

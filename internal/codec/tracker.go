@@ -62,7 +62,8 @@ func (t *Tracker) Load(data []byte, convert func([]byte) error) (Loaded, error) 
 		return Loaded{}, err
 	}
 	d := decoder{rules: t.rules}
-	if t.kept, err = t.typ.read(&d, item, t.state); err != nil {
+	t.kept, err = t.typ.read(&d, item, t.state)
+	if err != nil {
 		return Loaded{}, err
 	}
 	t.absent = slices.DeleteFunc(t.absent, func(f *field) bool { return slices.Contains(d.hidden, f) }) // once saved, always
@@ -100,11 +101,13 @@ func (t *Tracker) Begin() (err error) {
 		if *slot != nil && ((*slot).id == 0 && (*slot).unsaved == nil || slices.Contains(t.tables, *slot) || t.hasID((*slot).id)) {
 			*slot = (*slot).detached() // a constructor may give all its states the same one
 		}
-		if t.tables[i] = *slot; *slot != nil && (*slot).err != nil {
+		t.tables[i] = *slot
+		if *slot != nil && (*slot).err != nil {
 			return at("."+pathName(t.typ.tables[i]), (*slot).err)
 		}
 	}
-	if t.known, err = t.encode(); err != nil {
+	t.known, err = t.encode()
+	if err != nil {
 		return err
 	}
 	t.kept = t.carry(t.known, t.tables) // for the elements that Restore has set

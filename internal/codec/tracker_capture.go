@@ -41,8 +41,10 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 		return c, false, err
 	}
 	k := t.carry(known, tables)
-	if changed = t.differs(known); changed || force {
-		if c, err = t.store(k.splice([]byte(magic), known), k, tables, to); err != nil {
+	changed = t.differs(known)
+	if changed || force {
+		c, err = t.store(k.splice([]byte(magic), known), k, tables, to)
+		if err != nil {
 			return Capture{}, false, err
 		}
 		t.known, t.kept = known, k
@@ -83,7 +85,8 @@ func (t *Tracker) currentTables() ([]*Table, error) {
 		if *slot != nil && (!slices.Contains(t.tables, *slot) || slices.Contains(tables[:i], *slot)) {
 			*slot = (*slot).detached()
 		}
-		if tables[i] = *slot; *slot != nil && (*slot).err != nil {
+		tables[i] = *slot
+		if *slot != nil && (*slot).err != nil {
 			return nil, at("."+pathName(t.typ.tables[i]), (*slot).err)
 		}
 	}
@@ -172,7 +175,8 @@ func (t *Tracker) split(p *plan, data []byte) node {
 // store completes a capture of data, which has placeholders for tables. It changes the tables only if it succeeds.
 func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Capture, err error) {
 	if to.Legacy || len(data) > to.Limit && t.lossy != nil && len(tables) == 0 {
-		if c.Data = t.legacy(data, k, to); c.Data != nil {
+		c.Data = t.legacy(data, k, to)
+		if c.Data != nil {
 			return c, nil
 		}
 	}
@@ -186,7 +190,8 @@ func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Cap
 	ids := make([]uint64, len(tables))
 	for i, table := range tables {
 		var rows []Row
-		if ids[i], rows, err = table.changes(to, &room); err != nil {
+		ids[i], rows, err = table.changes(to, &room)
+		if err != nil {
 			return c, at("."+pathName(t.typ.tables[i]), err)
 		}
 		c.Rows = append(c.Rows, rows...)

@@ -110,7 +110,8 @@ func newType(root *plan) (*Type, error) {
 		}
 		if where >= inKey && p.class == classPointer || where == inTableKey && p.class == classTime {
 			err := at(path, fmt.Errorf("a key with a %v is not found again after a restart: use an id or a number", p.typ))
-			if t.Lossy = append(t.Lossy, err); where == inTableKey {
+			t.Lossy = append(t.Lossy, err)
+			if where == inTableKey {
 				refused = err
 			}
 		}

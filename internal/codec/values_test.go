@@ -193,7 +193,8 @@ func TestValuesReadBackEqual(t *testing.T) {
 		t.Error("equal states have different bytes")
 	}
 	before := bytes.Clone(d.data)
-	if got.Amount.buf[0], got.IP[0] = 'x', 99; !bytes.Equal(before, d.data) {
+	got.Amount.buf[0], got.IP[0] = 'x', 99
+	if !bytes.Equal(before, d.data) {
 		t.Error("the state shares memory with the stored data")
 	}
 	if !json.Valid(JSON(d.data)) {

@@ -178,7 +178,8 @@ func (c *Clock) doze(d time.Duration) {
 	defer retry.Stop()
 	for {
 		wait, resumed := c.tryPause()
-		if retry.Stop(); resumed == nil {
+		retry.Stop()
+		if resumed == nil {
 			retry.Reset(wait)
 		}
 		select {
@@ -194,7 +195,8 @@ func (c *Clock) doze(d time.Duration) {
 func (c *Clock) tryPause() (wait time.Duration, resumed <-chan struct{}) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch wait = time.Until(c.runUntil); {
+	wait = time.Until(c.runUntil)
+	switch {
 	case c.paused():
 	case wait > 0:
 		return wait, nil

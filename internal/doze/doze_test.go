@@ -75,7 +75,8 @@ func TestPauseKeepsUnreadTick(t *testing.T) {
 		timer := c.NewTimer(time.Second)
 		c.Pass(day)
 		<-timer.C
-		if timer.Stop(); len(c.timers) != 0 {
+		timer.Stop()
+		if len(c.timers) != 0 {
 			t.Errorf("%d timers are left", len(c.timers))
 		}
 	})

@@ -112,7 +112,8 @@ func (t *Timer) set(d time.Duration, deadline time.Time) {
 func (t *Timer) arm() {
 	wait := t.due.Sub(t.clock.now())
 	stalls := t.clock.paused() && wait > 0
-	switch t.parked = stalls && t.deadline.IsZero(); {
+	t.parked = stalls && t.deadline.IsZero()
+	switch {
 	case t.parked:
 		t.timer.Stop()
 	case t.deadline.IsZero():

@@ -73,7 +73,8 @@ func ResolveAll(ctx context.Context, letters []DeadLetter, ordered bool, resolve
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxResolving)
 	for _, lane := range lanes {
-		if slots <- struct{}{}; !proceed(ctx.Err()) {
+		slots <- struct{}{}
+		if !proceed(ctx.Err()) {
 			break
 		}
 		wg.Go(func() {

@@ -28,7 +28,8 @@ type Sorter[T any] struct {
 // Add adds a value that occupies size bytes.
 func (s *Sorter[T]) Add(v T, size int) error {
 	s.pending = append(s.pending, v)
-	if s.size += size; s.size < s.Memory {
+	s.size += size
+	if s.size < s.Memory {
 		return nil
 	}
 	return s.spill()
@@ -45,7 +46,8 @@ func (s *Sorter[T]) spill() error {
 
 func (s *Sorter[T]) writeRun() (err error) {
 	if s.file == nil {
-		if s.file, err = os.CreateTemp("", "banyan-sort-"); err != nil {
+		s.file, err = os.CreateTemp("", "banyan-sort-")
+		if err != nil {
 			return err
 		}
 		_ = os.Remove(s.file.Name()) // so that a crash leaves no data; on Windows, Close does it

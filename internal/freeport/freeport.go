@@ -21,11 +21,13 @@ const (
 func Reserve() (port int, lock io.Closer, err error) {
 	for range 1000 {
 		port = First + 2*rand.IntN((Last+1-First)/2)
-		if lock, err = listen(port + 1); err != nil {
+		lock, err = listen(port + 1)
+		if err != nil {
 			continue
 		}
 		var probe io.Closer
-		if probe, err = listen(port); err == nil {
+		probe, err = listen(port)
+		if err == nil {
 			probe.Close()
 			return port, lock, nil
 		}

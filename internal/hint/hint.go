@@ -136,7 +136,8 @@ func (r *Reader) Reset(list []byte, base, end int) error {
 		if !ok || h.delta >= uint64(end-at) || h.code >= firstTypeIndex && int(h.code-firstTypeIndex) >= len(r.types) {
 			return errInvalid
 		}
-		if stacked++; h.delta != 0 {
+		stacked++
+		if h.delta != 0 {
 			stacked = 1
 		}
 		if stacked > maxStacked {
@@ -164,7 +165,8 @@ func (r *Reader) Clone(start int) *Reader {
 func (r *Reader) Take(at int, c Code) (payload []byte, ok bool) {
 	for rest, last := r.rest, r.last; len(rest) > 0; {
 		h, _ := parse(rest)
-		if rest, last = h.rest, last+int(h.delta); last > at {
+		rest, last = h.rest, last+int(h.delta)
+		if last > at {
 			break
 		}
 		switch {

@@ -49,7 +49,8 @@ func ParseTime(payload []byte) (t time.Time, ok bool) {
 	var v [4]int64
 	for i := range v {
 		var n int
-		if v[i], n = binary.Varint(payload); n <= 0 {
+		v[i], n = binary.Varint(payload)
+		if n <= 0 {
 			return t, false
 		}
 		payload = payload[n:]

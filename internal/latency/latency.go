@@ -119,7 +119,8 @@ func (r *Recorder) histogram(l Labels) *histogram {
 	old := r.load()
 	l.Name, l.Detail = strings.ToValidUTF8(l.Name, "?"), strings.ToValidUTF8(l.Detail, "?")
 	if old[l] == nil && r.series[l.Operation] >= MaxSeries {
-		if l.Name = Other; l.Operation == Call {
+		l.Name = Other
+		if l.Operation == Call {
 			l.Detail = Other
 		}
 	}

@@ -106,7 +106,8 @@ func TestStaticcheck(t *testing.T) {
 			mod = path.Dir(mod)
 		}
 		dir, _ := filepath.Rel(mod, path.Dir(name)) // both are relative
-		if dir = "./" + filepath.ToSlash(dir); !slices.Contains(folders[mod], dir) {
+		dir = "./" + filepath.ToSlash(dir)
+		if !slices.Contains(folders[mod], dir) {
 			folders[mod] = append(folders[mod], dir)
 		}
 	}

@@ -71,7 +71,8 @@ func readExemptions(t *testing.T) map[string]string {
 	}
 	reasons := map[string]string{}
 	for line := range strings.Lines(string(text)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			name, reason, _ := strings.Cut(line, " ")
 			reasons[name] = strings.TrimSpace(reason)
 		}

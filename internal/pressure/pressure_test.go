@@ -66,7 +66,8 @@ func TestBudgetFollowsDelay(t *testing.T) {
 		const round = time.Second
 		g.Inject(round - probeInterval)
 		<-time.After(5 * round)
-		if _, took = starts(&g.WakeUps, 10*Least); took < 8*round || took > 10*round {
+		_, took = starts(&g.WakeUps, 10*Least)
+		if took < 8*round || took > 10*round {
 			t.Errorf("under pressure, ten times the least budget took %v", took)
 		}
 	})

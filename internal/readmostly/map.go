@@ -25,7 +25,8 @@ func (m *Map[K, V]) Load(key K) (v V, ok bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.reads++; m.reads > len(m.entries) { // these reads pay for the copy that the next write makes
+	m.reads++
+	if m.reads > len(m.entries) { // these reads pay for the copy that the next write makes
 		m.published.Store(new(m.entries))
 	}
 	v, ok = m.entries[key]

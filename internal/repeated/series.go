@@ -39,7 +39,8 @@ func (s *Series) Count(text string, now time.Time) (times int, say bool) {
 	}
 	s.times++
 	s.last = now
-	if say = s.times <= atFirst || s.times&(s.times-1) == 0 || now.Sub(s.said) >= atLeast; say {
+	say = s.times <= atFirst || s.times&(s.times-1) == 0 || now.Sub(s.said) >= atLeast
+	if say {
 		s.said = now
 	}
 	return s.times, say

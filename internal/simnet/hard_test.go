@@ -52,7 +52,8 @@ func TestOneWayCutStallsTheOther(t *testing.T) {
 			all, buf := 0, make([]byte, 64<<10)
 			for {
 				k, err := a.Read(buf)
-				if all += k; err != nil {
+				all += k
+				if err != nil {
 					got <- all
 					return
 				}

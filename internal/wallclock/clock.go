@@ -68,7 +68,8 @@ func (c *Clock) Read() (now Snapshot, jumped bool) { return c.read(c.setting.Loa
 func (c *Clock) read(s *Setting) (now Snapshot, jumped bool) {
 	now.At = time.Now()
 	now.Machine = now.At.Round(0).Add(time.Duration(c.offset.Load()))
-	if now.Time = now.Machine; s == nil {
+	now.Time = now.Machine
+	if s == nil {
 		return now, false
 	}
 	elapsed := now.At.Sub(s.At)

@@ -80,7 +80,8 @@ func Decide(v View) Verdict {
 			limit = readmitAt
 		}
 		far := !n.Machine.within(verdict.Time, limit)
-		if verdict.Wrong = append(verdict.Wrong, far); far {
+		verdict.Wrong = append(verdict.Wrong, far)
+		if far {
 			wrong++
 		}
 	}
@@ -135,7 +136,8 @@ func (v View) timeInUse() (used Offset, support int) {
 		total += int64(n.Support)
 	}
 	for _, n := range nodes {
-		if sum += int64(n.Support); 2*sum >= total {
+		sum += int64(n.Support)
+		if 2*sum >= total {
 			used = n.Time
 			break
 		}

@@ -27,10 +27,12 @@ func (c Client) First(ctx context.Context, status string, limit int) (list []Run
 		statuses = []string{status}
 	}
 	for page := (Page{}); len(statuses) > 0; {
-		if page, err = c.List(ctx, statuses[0], page.Next, min(limit-len(list), MaxPage-1)+1); err != nil {
+		page, err = c.List(ctx, statuses[0], page.Next, min(limit-len(list), MaxPage-1)+1)
+		if err != nil {
 			return nil, false, err
 		}
-		if list = append(list, page.Runs...); len(list) > limit {
+		list = append(list, page.Runs...)
+		if len(list) > limit {
 			return list[:limit], true, nil
 		}
 		if page.Next == "" {

@@ -80,7 +80,8 @@ func (s entitySource) Keys(ctx context.Context, via, kind, prefix, after string,
 		if err != nil {
 			return nil, notSaved(err)
 		}
-		if keys = append(keys, key); len(keys) >= limit {
+		keys = append(keys, key)
+		if len(keys) >= limit {
 			break
 		}
 	}

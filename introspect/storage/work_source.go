@@ -84,7 +84,8 @@ func (s entitySource) Work(ctx context.Context, nodes []string, f entityview.Fil
 		if seen[w.ID] {
 			continue
 		}
-		if seen[w.ID] = true; len(all.List) == limit {
+		seen[w.ID] = true
+		if len(all.List) == limit {
 			all.More = true
 			break
 		}

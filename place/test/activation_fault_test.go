@@ -196,7 +196,8 @@ func TestExpireAfterIgnoresSingleton(t *testing.T) {
 		single := place.Singleton("purse", newPurse, place.Transactional(), place.ExpireAfter(time.Second))
 		s := open(t, single)
 		s.must(single, addCents(1))
-		if s.redeclare(single); s.must(single, peek).Cents != 1 {
+		s.redeclare(single)
+		if s.must(single, peek).Cents != 1 {
 			t.Error("the state has expired")
 		}
 	})
@@ -214,7 +215,8 @@ func TestCrashBeforeReminderBacksOff(t *testing.T) {
 		}, place.Saved(), place.Shards(1), place.Idle(time.Second))
 		s := open(t, purses)
 		s.must(purses.Of("ann"), withReminder(1, 5*time.Second, addCents(1)))
-		if pass(10 * time.Second); starts.Load() < 3 || starts.Load() > 8 {
+		pass(10 * time.Second)
+		if starts.Load() < 3 || starts.Load() > 8 {
 			t.Errorf("%d starts within 5 s of the reminder", starts.Load())
 		}
 	})

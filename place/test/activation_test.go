@@ -163,7 +163,8 @@ func TestLeavingShardServesNestedCalls(t *testing.T) {
 		chain = func(depth int) scripted {
 			return do(func(p *purse, self *banyan.Self) (err error) {
 				pass(200 * time.Millisecond)
-				if p.Cents++; depth < 2 {
+				p.Cents++
+				if depth < 2 {
 					_, err = banyan.Call(self, purses.Of(strconv.Itoa(depth+1)), chain(depth+1))
 				}
 				return err

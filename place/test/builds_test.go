@@ -62,7 +62,8 @@ func edit[S any](t *testing.T, c *servicetest.Cluster, node int, k *place.Kind[*
 func expectState[S any](t *testing.T, c *servicetest.Cluster, node int, k *place.Kind[*S], want S) {
 	t.Helper()
 	var got S
-	if edit(t, c, node, k, func(s *S) { got = *s }); !reflect.DeepEqual(got, want) {
+	edit(t, c, node, k, func(s *S) { got = *s })
+	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }

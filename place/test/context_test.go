@@ -69,7 +69,8 @@ type visitDesks struct {
 }
 
 func (m visitDesks) Call(_ *desk, self *banyan.Self) (string, error) {
-	if <-time.After(m.Pause); len(m.Next) == 0 {
+	<-time.After(m.Pause)
+	if len(m.Next) == 0 {
 		return tenantOf(self), nil
 	}
 	return banyan.Call(self, service.Use[*desks](self).kind.Of(m.Next[0]), visitDesks{Next: m.Next[1:]})
@@ -100,7 +101,8 @@ type deskBreak struct {
 }
 
 func (m deskBreak) Cast(*desk, *banyan.Self) error {
-	if <-time.After(m.For); m.Stop {
+	<-time.After(m.For)
+	if m.Stop {
 		return banyan.ErrShutdown
 	}
 	return nil
@@ -419,7 +421,8 @@ func TestInterceptorKeepsTurnsWhole(t *testing.T) {
 		if err == nil { // bob is busy, so the sweeper probes this system message
 			_, err = banyan.Call(ctx, d.kind.Of("dan"), inspectSlow{bob.PID()})
 		}
-		if c.Pass(time.Second); err != nil || d.take() != "added <nil>" {
+		c.Pass(time.Second)
+		if err != nil || d.take() != "added <nil>" {
 			t.Errorf("a nested call did not keep its own timeout: %v", err)
 		}
 	}, append(parts, service.With(banyan.WithInterceptor(intercept)))...)

@@ -82,7 +82,8 @@ func TestDeleteRemovesStateAndReminders(t *testing.T) {
 						t.Errorf("%s: %d cents after the deletion and a deposit of 1", key, got)
 					}
 				}
-				if pass(2 * time.Minute); fired.Load() != 0 {
+				pass(2 * time.Minute)
+				if fired.Load() != 0 {
 					t.Errorf("%d deleted reminders fired", fired.Load())
 				}
 			})

@@ -178,7 +178,8 @@ func TestDrainUnderCalls(t *testing.T) {
 					began := time.Now()
 					f := s.add(three[i%2], carts, key, 1)
 					longest[i] = max(longest[i], time.Since(began))
-					if sum++; f.Items != sum {
+					sum++
+					if f.Items != sum {
 						t.Errorf("%s: %d after %d calls", key, f.Items, sum)
 						return
 					}

@@ -29,7 +29,8 @@ func TestRollingUpdateMovesEntitiesOnce(t *testing.T) {
 				if at[key] != "" && at[key] != string(f.Where) {
 					moves++
 				}
-				if at[key] = string(f.Where); f.Items != items {
+				at[key] = string(f.Where)
+				if f.Items != items {
 					t.Fatalf("%+v", f)
 				}
 			}

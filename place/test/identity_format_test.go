@@ -102,7 +102,8 @@ func TestBackupHasIdentities(t *testing.T) {
 			boothTurns.expect(t, "attempt 3")
 		})
 	}
-	if jobs.expectDistinctIDs(t, 1); len(jobs.all()) != 3 {
+	jobs.expectDistinctIDs(t, 1)
+	if len(jobs.all()) != 3 {
 		t.Errorf("got the jobs %q, want one in each cluster", jobs.all())
 	}
 }

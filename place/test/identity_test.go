@@ -78,7 +78,8 @@ func TestNamedJobsOfJobAreIdentifiedByName(t *testing.T) {
 		c.Pass(5 * time.Second)
 		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), "child"))
 		c.Pass(5 * time.Second)
-		if ran.expectDistinctIDs(t, 2); len(ran.all()) != 2 {
+		ran.expectDistinctIDs(t, 2)
+		if len(ran.all()) != 2 {
 			t.Errorf("got %q: a name has not replaced its earlier job", ran.all())
 		}
 	}, parent, child)
@@ -119,7 +120,8 @@ func TestDetachedJobsOfRerun(t *testing.T) {
 			return err
 		})))
 		c.Pass(5 * time.Second)
-		if ran.expectDistinctIDs(t, 3); len(ran.all()) != 3 {
+		ran.expectDistinctIDs(t, 3)
+		if len(ran.all()) != 3 {
 			t.Errorf("got %q, want each job once", ran.all())
 		}
 	}, funds, job)
@@ -258,7 +260,8 @@ func TestFailuresAndDelaysSurviveRestart(t *testing.T) {
 		var ran events
 		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 			add(c, func(_ *fund, self *banyan.Self) error {
-				if ran.add(place.Attempt(self)); len(ran.all()) == 3 {
+				ran.add(place.Attempt(self))
+				if len(ran.all()) == 3 {
 					return place.RetryAfter(errors.New("later"), time.Minute)
 				}
 				return errors.New("failed")

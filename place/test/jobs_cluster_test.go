@@ -249,7 +249,8 @@ func TestJobsRunOnWorkers(t *testing.T) {
 		c.Kill(first)
 		c.Pass(90 * time.Second)
 		ids := ran.all()
-		if slices.Sort(ids); len(ids) != 24 || len(slices.Compact(ids)) != 24 {
+		slices.Sort(ids)
+		if len(ids) != 24 || len(slices.Compact(ids)) != 24 {
 			t.Errorf("%d finished; dead letters: %v", len(ran.all()), deadLetters(t, c))
 		}
 		for node, want := range []int{0, 0, 0, 3, 3} {
@@ -290,7 +291,8 @@ func TestBacklogIsFair(t *testing.T) {
 		check := func(when string) {
 			before := len(small.all())
 			addJobs(t, c, kind.Of("other"), job, "small", 1)
-			if c.Pass(1100 * time.Millisecond); len(small.all()) != before+1 {
+			c.Pass(1100 * time.Millisecond)
+			if len(small.all()) != before+1 {
 				t.Errorf("%s: the job of another tenant has not run", when)
 			}
 			if left := backlog - int(big.Load()); due() < left-50 || due() > left+50 {
@@ -309,7 +311,8 @@ func TestBacklogIsFair(t *testing.T) {
 		c.Pass(30 * time.Second)
 		check("after a split")
 		slow.Store(false)
-		if c.Pass(30 * time.Second); big.Load() != backlog || due() != 0 {
+		c.Pass(30 * time.Second)
+		if big.Load() != backlog || due() != 0 {
 			t.Errorf("%d of %d jobs ran, and %d are due", big.Load(), backlog, due())
 		}
 	}, kind, job)

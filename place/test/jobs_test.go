@@ -129,7 +129,8 @@ func TestOneRetryPolicy(t *testing.T) {
 		t.Run(sort, func(t *testing.T) {
 			var ran events
 			work := func(ctx context.Context) error {
-				switch ran.add(place.Attempt(ctx)); len(ran.all()) {
+				ran.add(place.Attempt(ctx))
+				switch len(ran.all()) {
 				case 1:
 					return errors.New("[banyan:retry -1] is only text")
 				case 2:

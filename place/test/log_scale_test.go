@@ -144,7 +144,8 @@ func TestPageTimes(t *testing.T) {
 	cursor := ""
 	t.Logf("a page among %d keys: %v", *pageKeys, medians(t, 50, 0, func() error {
 		rows, next, err := index.Page(ctx, cursor, 50, "1")
-		if cursor = next; err == nil && len(rows) != 50 {
+		cursor = next
+		if err == nil && len(rows) != 50 {
 			err = fmt.Errorf("a page has %d rows", len(rows))
 		}
 		return err

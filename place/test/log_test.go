@@ -97,7 +97,8 @@ func TestLogCommitsWithItsTurn(t *testing.T) {
 			t.Error("a kind without the log appended to it")
 		}
 		newest := entriesOf(t, c.Dial("cli@sim"), log, "a", place.Newest)
-		if slices.Reverse(newest); !slices.Equal(newest, upTo(20)) || !slices.Equal(entriesOf(t, c.On(1), log, "a", place.Oldest), upTo(20)) {
+		slices.Reverse(newest)
+		if !slices.Equal(newest, upTo(20)) || !slices.Equal(entriesOf(t, c.On(1), log, "a", place.Oldest), upTo(20)) {
 			t.Error(newest)
 		}
 		if _, _, err := log.Page(c.On(0), "a", "x", 1, place.Oldest); !errors.Is(err, place.ErrInvalidPage) {
@@ -158,7 +159,8 @@ func TestLogThroughKillsAndSplits(t *testing.T) {
 							return
 						}
 						got, cursor = append(got, e.Entry), e.Cursor
-						if pass(time.Duration(i) * 50 * time.Millisecond); len(got)%150 == 0 || len(got) == n { // some are slow, and all reconnect
+						pass(time.Duration(i) * 50 * time.Millisecond)
+						if len(got)%150 == 0 || len(got) == n { // some are slow, and all reconnect
 							break
 						}
 					}
@@ -214,7 +216,8 @@ func TestRetentionWaitsForConsumers(t *testing.T) {
 		warehouse.failing.Store(false)
 		c.Pass(time.Minute)
 		expect("afterwards", nil)
-		if stats, _ = nodeOf(c, 0).Consumers(c.On(0)); stats[0].Lag != 0 || !slices.Equal(warehouse.of("a"), upTo(3)) || !slices.Equal(warehouse.of("gone"), upTo(3)) {
+		stats, _ = nodeOf(c, 0).Consumers(c.On(0))
+		if stats[0].Lag != 0 || !slices.Equal(warehouse.of("a"), upTo(3)) || !slices.Equal(warehouse.of("gone"), upTo(3)) {
 			t.Error(stats, warehouse.of("a"), warehouse.of("gone"))
 		}
 		must(t, c.Update(0, kind))

@@ -88,7 +88,8 @@ func TestMapHoldsCopiesAndRollsBack(t *testing.T) {
 			t.Errorf("%d rows, want 2", n)
 		}
 		edit(t, c, 0, ledgers, func(s *ledger) { *s = ledger{} })
-		if c.Pass(time.Second); mapRows(t, c) != 0 {
+		c.Pass(time.Second)
+		if mapRows(t, c) != 0 {
 			t.Error("a replaced Map has left rows")
 		}
 	}, ledgers)
@@ -125,7 +126,8 @@ func TestMapExceedsOneCommit(t *testing.T) {
 			s.Orders.Set("7", purchase{Notes: slices.Repeat(note, 1000)})
 			return nil
 		})
-		if expectError(t, err, "field Orders: ", "an element has"); !errors.Is(err, place.ErrStateTooLarge) {
+		expectError(t, err, "field Orders: ", "an element has")
+		if !errors.Is(err, place.ErrStateTooLarge) {
 			t.Errorf("an element of 5 MB: %v", err)
 		}
 		edit(t, c, 1, ledgers, payAll) // 6 MB in one turn
@@ -141,7 +143,8 @@ func TestMapExceedsOneCommit(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.Kill(2)
-		if c.Pass(10 * time.Second); mapRows(t, c) != 0 {
+		c.Pass(10 * time.Second)
+		if mapRows(t, c) != 0 {
 			t.Error("a deleted entity has left rows")
 		}
 	}, ledgers)
@@ -162,7 +165,8 @@ func TestMapSurvivesFaults(t *testing.T) {
 					for i := 0; time.Now().Before(end); i++ {
 						id := fmt.Sprint(client, "/", i)
 						err := turnOf(c.On(0), ledgers.Of("ann"), func(s *ledger, _ *banyan.Self) error {
-							if s.Orders.Set(id, purchase{Cents: int64(i)}); i%7 == 0 {
+							s.Orders.Set(id, purchase{Cents: int64(i)})
+							if i%7 == 0 {
 								s.Orders.Delete(id)
 								return errDeclined
 							}

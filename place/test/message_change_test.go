@@ -115,7 +115,8 @@ func TestUntaggedRenameIsNotReadAsZero(t *testing.T) {
 		_, err := banyan.Call(c.On(0), v1.Of("ann"), takeV1{1}, place.Once("a"))
 		must(t, errors.Join(err, place.Post(c.On(0), v1.Of("ann"), giveV1{10}, place.After(20*time.Second))))
 		update(t, c, 0, v4)
-		if _, err = banyan.Call(c.On(0), v4.Of("ann"), takeV4{1}, place.Once("a")); !errors.Is(err, banyan.ErrReplyLost) {
+		_, err = banyan.Call(c.On(0), v4.Of("ann"), takeV4{1}, place.Once("a"))
+		if !errors.Is(err, banyan.ErrReplyLost) {
 			t.Errorf("the repeat: %v", err)
 		}
 		expectError(t, err, "Count", "Amount", "rename")
@@ -125,7 +126,8 @@ func TestUntaggedRenameIsNotReadAsZero(t *testing.T) {
 			must(t, err)
 			dead++
 		}
-		if expectState(t, c, 0, v4, binV4{1}); dead != 1 {
+		expectState(t, c, 0, v4, binV4{1})
+		if dead != 1 {
 			t.Errorf("%d dead letters", dead)
 		}
 	}, v1)

@@ -59,7 +59,8 @@ func init() {
 }
 
 func (m deposit) Call(f *fund, self *banyan.Self) (statement, error) {
-	if f.Cents += m.Cents; f.Cents < 0 {
+	f.Cents += m.Cents
+	if f.Cents < 0 {
 		return statement{}, fmt.Errorf("%d cents short: %w", -f.Cents, errDeclined)
 	}
 	if m.Via != "" {
@@ -253,7 +254,8 @@ func TestOnceRepeatsAfterTemporaryError(t *testing.T) {
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		runs := 0
 		handlers.Store(int64(-1), func(*fund, *banyan.Self) error {
-			if runs++; runs == 1 {
+			runs++
+			if runs == 1 {
 				return fmt.Errorf("ask the bank: %w", context.DeadlineExceeded)
 			}
 			return nil
@@ -310,7 +312,8 @@ func TestDeletionKeepsCallsFromRepeating(t *testing.T) {
 		c.Sim.Reset("n1@sim", "n0@sim")
 		work.Wait()
 		must(t, hasCents(c, funds.Of("ann"), 0))
-		if c.Pass(3 * time.Minute); familyRows(t, c, "receipt") != 0 {
+		c.Pass(3 * time.Minute)
+		if familyRows(t, c, "receipt") != 0 {
 			t.Error("the receipt has not expired")
 		}
 	}, funds)

@@ -48,7 +48,8 @@ func TestFullShardDrains(t *testing.T) {
 		for range 70 {
 			must(t, place.Post(c.On(0), kind.Of("a"), m))
 		}
-		if c.Pass(2 * time.Minute); ran.Load() != 70 {
+		c.Pass(2 * time.Minute)
+		if ran.Load() != 70 {
 			t.Errorf("%d jobs ran, want 70: %+v", ran.Load(), c.Service(0).Placer.Outbox())
 		}
 	}, kind, job)
@@ -64,7 +65,8 @@ func TestPostToReceiverThatCannotStart(t *testing.T) {
 		}))
 		c.Kill(0)
 		must(t, c.Restart(0))
-		if c.Pass(6 * time.Minute); len(deadLetters(t, c)) != 1 {
+		c.Pass(6 * time.Minute)
+		if len(deadLetters(t, c)) != 1 {
 			t.Errorf("no dead letter: %+v", c.Service(0).Placer.Outbox())
 		}
 	}, kind, reserve)
@@ -113,7 +115,8 @@ func TestFullOutboxMakesPostWait(t *testing.T) {
 			t.Errorf("want one post that waits, and no failure: %+v", s)
 		}
 		blocked.Store(false)
-		if c.Pass(20 * time.Second); ran.Load() != turns*perTurn {
+		c.Pass(20 * time.Second)
+		if ran.Load() != turns*perTurn {
 			t.Errorf("%d jobs ran, want %d: %+v", ran.Load(), turns*perTurn, c.Service(0).Placer.Outbox())
 		}
 	}, kind, job)

@@ -349,7 +349,8 @@ func TestJobs(t *testing.T) {
 		n := attempts[to]
 		mu.Unlock()
 		defer func() { mu.Lock(); running--; mu.Unlock() }()
-		switch pass(time.Second); {
+		pass(time.Second)
+		switch {
 		case to == "flaky" && n == 1, to == "dead" && n <= 3:
 			return errors.New("refused")
 		case to == "flaky" && n == 2:
@@ -403,7 +404,8 @@ func TestJobsRunAfterCrashAndOnceInDrain(t *testing.T) {
 			node := c.Where(funds, "ann")
 			stop(node)
 			must(t, c.Restart(node))
-			if c.Pass(10 * time.Second); began.Load() != int64(1+2*i) || finished.Load() != int64(1+i) {
+			c.Pass(10 * time.Second)
+			if began.Load() != int64(1+2*i) || finished.Load() != int64(1+i) {
 				t.Errorf("%d runs began, and %d finished", began.Load(), finished.Load())
 			}
 		}

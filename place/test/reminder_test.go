@@ -109,7 +109,8 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 		var attempts atomic.Int64
 		s.must(purses.Of("ann"), do(func(_ *purse, self *banyan.Self) error {
 			failing := do(func(p *purse, _ *banyan.Self) error {
-				if p.Cents += 1000; attempts.Add(1) < 8 {
+				p.Cents += 1000
+				if attempts.Add(1) < 8 {
 					panic("injected")
 				}
 				return nil
@@ -126,7 +127,8 @@ func TestFailingReminderDoesNotBlockEntity(t *testing.T) {
 		if got := s.must(purses.Of("ann"), peek); got.Cents != 100 || len(got.Log) != 1 || attempts.Load() > 7 {
 			t.Errorf("after 10 s: %+v and %d attempts", got, attempts.Load())
 		}
-		if pass(time.Minute); s.must(purses.Of("ann"), peek).Cents != 1100 {
+		pass(time.Minute)
+		if s.must(purses.Of("ann"), peek).Cents != 1100 {
 			t.Error("the reminder did not take effect exactly once")
 		}
 	})
@@ -151,11 +153,13 @@ func TestHangingConstructorsDelayOnlyTheirKeys(t *testing.T) {
 		}
 		s.must(purses.Of("healthy"), withReminder(0, time.Until(due)+time.Second, fire))
 		hang.Store(true)
-		if pass(time.Until(due) + 2*time.Second); fired.Load() != 1 {
+		pass(time.Until(due) + 2*time.Second)
+		if fired.Load() != 1 {
 			t.Errorf("%d reminders fired, want that of the healthy key", fired.Load())
 		}
 		hang.Store(false)
-		if pass(35 * time.Second); fired.Load() != hanging+1 {
+		pass(35 * time.Second)
+		if fired.Load() != hanging+1 {
 			t.Errorf("%d reminders fired after the constructors timed out, want %d", fired.Load(), hanging+1)
 		}
 	})

@@ -528,7 +528,8 @@ func TestReportedDeleteRacesWithCalls(t *testing.T) {
 			pass(14 * time.Millisecond)
 		}
 		work.Wait()
-		if total += w.do("a", nil).N; total != 160 {
+		total += w.do("a", nil).N
+		if total != 160 {
 			w.t.Errorf("the incarnations counted %d calls, want 160", total)
 		}
 	})

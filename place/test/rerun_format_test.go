@@ -36,7 +36,8 @@ var (
 )
 
 func (m meterStep) Call(s *meter, _ *banyan.Self) (int, error) {
-	if meterSteps.Add(1); m.By < 0 {
+	meterSteps.Add(1)
+	if m.By < 0 {
 		return 0, errDeclined
 	}
 	s.Count += m.By
@@ -88,7 +89,8 @@ func TestBackupHasNestedOutcomes(t *testing.T) {
 		meterBills.Store(0)
 		synctest.Test(t, func(t *testing.T) {
 			restored(t, three, backup, meters, lazyMeters)
-			if pass(20 * time.Second); meterBills.Load() != 1 || meterSteps.Load() != 0 {
+			pass(20 * time.Second)
+			if meterBills.Load() != 1 || meterSteps.Load() != 0 {
 				t.Errorf("%s: %d bills, which repeated %d calls", name, meterBills.Load(), meterSteps.Load())
 			}
 		})

@@ -115,7 +115,8 @@ func TestRestoredKeyHandlesItsOwnMessagesOnce(t *testing.T) {
 				must(t, nodeOf(c, 0).PauseJobs(c.On(0), "charge"))
 				inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
 					return remindWith(self, time.Second, func(f *fund, self *banyan.Self) error {
-						if f.Log = append(f.Log, "billed"); !fixed.Load() {
+						f.Log = append(f.Log, "billed")
+						if !fixed.Load() {
 							return place.Permanent(errors.New("a bug"))
 						}
 						return charge.Add(self, 1)
@@ -191,7 +192,8 @@ func TestRecreatedKeyGetsItsLogBack(t *testing.T) {
 				for _, e := range page {
 					list = append(list, e.Cursor)
 				}
-				if cursor = next; next == "" {
+				cursor = next
+				if next == "" {
 					return list
 				}
 			}

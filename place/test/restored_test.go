@@ -40,7 +40,8 @@ func restored(t *testing.T, names []string, backup []byte, placed ...place.Place
 				}
 			})
 		}
-		if work.Wait(); t.Failed() {
+		work.Wait()
+		if t.Failed() {
 			t.FailNow()
 		}
 	}
@@ -100,7 +101,8 @@ func TestRestoredIntoNewDatabase(t *testing.T) {
 					t.Errorf("round %d: the singleton has %+v, %v; want %d, and a token above %d", round, r, err, want, last)
 				}
 				highest = max(highest, r.Token)
-				if r, err = banyan.Call(ctx, place.To[*till](tree, "till", 0), pay{1, want}, banyan.Timeout(10*time.Second)); err != nil || r.Money != want {
+				r, err = banyan.Call(ctx, place.To[*till](tree, "till", 0), pay{1, want}, banyan.Timeout(10*time.Second))
+				if err != nil || r.Money != want {
 					t.Errorf("round %d: the child has %+v, %v; want %d", round, r, err, want)
 				}
 				if f := s.add(from, carts, "a", 1); f.Items != want {

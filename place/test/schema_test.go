@@ -205,7 +205,8 @@ func TestUnsavableTurnIsRolledBack(t *testing.T) {
 			}
 			for _, from := range three {
 				err := write(from, func(p *page) { p.Text = strings.Repeat("x", 4<<20) })
-				if expectError(t, err, "place.Map"); !errors.Is(err, place.ErrStateTooLarge) || errors.Is(err, banyan.ErrDied) {
+				expectError(t, err, "place.Map")
+				if !errors.Is(err, place.ErrStateTooLarge) || errors.Is(err, banyan.ErrDied) {
 					t.Errorf("from %s: %v", from, err)
 				}
 			}

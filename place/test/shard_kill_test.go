@@ -40,7 +40,8 @@ func TestShardKilledWhileItsEntitySaves(t *testing.T) {
 		pass(10 * time.Millisecond)
 		next := s.add("n1@sim", carts, "a", 100)
 		pass(5 * time.Second)
-		if pid, ok = node.Whereis("place/cart:a"); !ok {
+		pid, ok = node.Whereis("place/cart:a")
+		if !ok {
 			t.Fatal("the entity is not there")
 		}
 		if err := banyan.SendExit(node.Context(t.Context()), pid, banyan.ErrKill); err != nil { // it reads what is stored

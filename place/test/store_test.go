@@ -249,7 +249,8 @@ func TestKilledWhileSaving(t *testing.T) {
 		saving := make(chan struct{})
 		first := true
 		m.failWith(func(context.Context) error { // it does not look at its context, and comes late
-			if m.mu.Lock(); !first {
+			m.mu.Lock()
+			if !first {
 				m.mu.Unlock()
 				return nil
 			}

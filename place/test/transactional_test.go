@@ -71,7 +71,10 @@ func TestErrorRollsBackTurn(t *testing.T) {
 				return errors.Join(place.Delete(self), castTo(self, watcher, notify), errDeclined)
 			})
 			for _, before := range []scripted{peek, do(func(p *purse, _ *banyan.Self) error {
-				p.Cents, p.Tags["old"], p.Log, p.Owner = 5, 2, []string{"kept"}, &purseOwner{"ann", time.Unix(1e9, 0).UTC()}
+				p.Cents = 5
+				p.Tags["old"] = 2
+				p.Log = []string{"kept"}
+				p.Owner = &purseOwner{"ann", time.Unix(1e9, 0).UTC()}
 				return nil
 			})} {
 				s.must(p.dest, before)
@@ -114,7 +117,8 @@ type appendSealed struct {
 func (m appendSealed) ReadOnly() bool { return m.Text == "" }
 
 func (m appendSealed) Call(p *sealedPurse, _ *banyan.Self) (string, error) {
-	if p.lines = append(p.lines, m.Text...); m.Fail {
+	p.lines = append(p.lines, m.Text...)
+	if m.Fail {
 		return "", errDeclined
 	}
 	return string(p.lines), nil
@@ -248,7 +252,8 @@ func TestOutputWaitsForCommit(t *testing.T) {
 			if r, f := <-read, <-failed; len(r.Tags) != 10 || !errors.Is(f.err, errDeclined) {
 				t.Errorf("read %+v, failed call %v", r, f.err)
 			}
-			if pass(time.Second); saves.Load() != 2 || notified.Load() != 10 {
+			pass(time.Second)
+			if saves.Load() != 2 || notified.Load() != 10 {
 				t.Errorf("%d saves and %d casts, want 2 and 10", saves.Load(), notified.Load())
 			}
 		})
@@ -279,7 +284,8 @@ func TestDeferredReplyWaitsForCommit(t *testing.T) {
 					go func() { done <- later.Reply(purseView{Cents: 7}) }()
 					return <-done
 				}))
-				if pass(time.Second); len(deferred) > 0 {
+				pass(time.Second)
+				if len(deferred) > 0 {
 					t.Error("the deferred reply left before the commit")
 				}
 				release()
@@ -310,7 +316,8 @@ func TestCallFromHandlerKeepsOrder(t *testing.T) {
 			}
 			return err
 		}))
-		if pass(time.Second); len(s.must(payees.Of("bob"), peek).Log) != 0 {
+		pass(time.Second)
+		if len(s.must(payees.Of("bob"), peek).Log) != 0 {
 			t.Error("a message left before the earlier turn was committed")
 		}
 		release()
@@ -393,11 +400,13 @@ func TestHeldOutputIsBounded(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if pass(10 * time.Millisecond); handled.Load() > 1024 {
+		pass(10 * time.Millisecond)
+		if handled.Load() > 1024 {
 			t.Errorf("%d turns ran while no commit finished, want at most 1024", handled.Load())
 		}
 		release()
-		if pass(time.Second); notified.Load() != sent {
+		pass(time.Second)
+		if notified.Load() != sent {
 			t.Errorf("%d casts arrived, want %d", notified.Load(), sent)
 		}
 	})

@@ -27,7 +27,8 @@ func (s *shop) expectCopiesOn(tree *place.Supervisor, child string, copies int, 
 			got = append(got, string(why.Node))
 		}
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		s.t.Errorf("%s runs on %v, want %v", child, got, want)
 	}
 }

@@ -150,7 +150,8 @@ func TestTreeDrains(t *testing.T) {
 				}
 				select {
 				case err := <-drained:
-					if done = true; err != nil {
+					done = true
+					if err != nil {
 						t.Error(err)
 					}
 				default:

@@ -56,7 +56,8 @@ func TestTwoNodes(t *testing.T) {
 			s.sim.Kill(gone)
 			pass(10 * time.Second) // more than leases last
 			r, err := banyan.Call(s.sim.Node(left).Context(t.Context()), drawer, pay{1, money + 1}, banyan.Timeout(time.Second))
-			if money++; err != nil || r.Money != money || r.Where != banyan.Atom(left) {
+			money++
+			if err != nil || r.Money != money || r.Where != banyan.Atom(left) {
 				t.Fatalf("without %s: %+v, %v", gone, r, err)
 			}
 			if err := s.placers[left].Ready(); err != nil {

@@ -35,7 +35,8 @@ type setSignup struct {
 }
 
 func (m setSignup) Call(s *signup, self *banyan.Self) (bool, error) {
-	if *s = m.State; m.Delete {
+	*s = m.State
+	if m.Delete {
 		return true, place.Delete(self)
 	}
 	return true, nil
@@ -262,7 +263,8 @@ func TestPagesOfSeveralColumns(t *testing.T) {
 		for i := range 200 {
 			s := signup{Slug: slugs[random.IntN(len(slugs))], Due: random.Int64N(7) - 3, Since: time.Unix(random.Int64N(3)-1, random.Int64N(2)).UTC()}
 			_, err := banyan.Call(c.On(0), kind.Of(fmt.Sprint(i)), setSignup{State: s})
-			if must(t, err); s.Due != 0 {
+			must(t, err)
+			if s.Due != 0 {
 				all = append(all, place.Row[*signup]{Key: fmt.Sprint(i), State: &s})
 			}
 		}

@@ -33,7 +33,8 @@ type ringByPost struct{}
 var meterKind atomic.Pointer[place.Kind[*parkingMeter]]
 
 func (m insertCoins) Call(p *parkingMeter, self *banyan.Self) (parkingMeter, error) {
-	if p.Coins += m.N; m.Ring == 0 {
+	p.Coins += m.N
+	if m.Ring == 0 {
 		return *p, nil
 	}
 	if err := place.Remind(self, "ring", time.Now().Add(m.Ring), ringMeter{}); err != nil {
@@ -128,7 +129,8 @@ func (p *parking) expect(want string) {
 		if state != 'x' {
 			continue
 		}
-		if ready = p.Service(i).Ready(p.On(i)); !strings.Contains(fmt.Sprint(ready), "wall clock is") {
+		ready = p.Service(i).Ready(p.On(i))
+		if !strings.Contains(fmt.Sprint(ready), "wall clock is") {
 			p.t.Errorf("node %d has the readiness %v", i, ready)
 		}
 		for _, placed := range p.Service(0).Placer.List() {
@@ -167,7 +169,8 @@ func TestWrongClockGetsNoWork(t *testing.T) {
 			}
 			p.offsets.Set(2, 0)
 			p.Pass(20 * time.Second)
-			if p.expect("+++"); !p.holds(2) {
+			p.expect("+++")
+			if !p.holds(2) {
 				t.Error("the node has no shard after its clock was set")
 			}
 		})
@@ -252,7 +255,8 @@ func TestPausedExpiryResumes(t *testing.T) {
 		}
 		p.set(0, 0)
 		p.Pass(2*wallclock.Recheck + meterNotice)
-		if p.expect("++"); p.stored() != 2 {
+		p.expect("++")
+		if p.stored() != 2 {
 			t.Errorf("%d meters are stored, want 2", p.stored())
 		}
 	})

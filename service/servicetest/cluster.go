@@ -141,7 +141,8 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 		return true
 	})
 	var err error
-	if parts.Parts, err = friend.Of[service.Service]().Parse(list); err != nil {
+	parts.Parts, err = friend.Of[service.Service]().Parse(list)
+	if err != nil {
 		t.Fatalf("servicetest: %v", err)
 	}
 	return parts

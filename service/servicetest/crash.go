@@ -159,7 +159,8 @@ func (test *crashTest) run(t *testing.T, at step) *crashRun {
 	run(t, crashNodes, test.parts, r, func(c *Cluster) {
 		defer func() {
 			r.finish()
-			if test.runFailed = c.t.Failed(); test.failed() {
+			test.runFailed = c.t.Failed()
+			if test.failed() {
 				c.t.Error(r.report(test.t.Name()))
 			}
 		}()

@@ -223,7 +223,8 @@ func TestEveryCrashReportsScenarioError(t *testing.T) {
 		return
 	}
 	out := runChild(t)
-	if wantText(t, out, "before commit small:k #1  <- KILLED"); strings.Count(out, "KILLED") != 1 {
+	wantText(t, out, "before commit small:k #1  <- KILLED")
+	if strings.Count(out, "KILLED") != 1 {
 		t.Errorf("want one report, got:\n%s", out)
 	}
 }

@@ -44,7 +44,8 @@ func (in *incarnation) serve(h http.Handler, r *http.Request) *httptest.Response
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(in.calls, cancel)()
-	if r = r.WithContext(in.service.Node.Context(ctx)); r.Body == nil {
+	r = r.WithContext(in.service.Node.Context(ctx))
+	if r.Body == nil {
 		r.Body = http.NoBody
 	}
 	w, alive := httptest.NewRecorder(), !in.killed.Load()

@@ -52,7 +52,8 @@ func (c *Cluster) Where(kind Kind, key string) int {
 			continue
 		}
 		var holder banyan.Atom
-		if holder, err = kind.Where(c.On(i), key); err == nil {
+		holder, err = kind.Where(c.On(i), key)
+		if err == nil {
 			return c.Number(holder)
 		}
 	}

@@ -55,7 +55,8 @@ type credited struct {
 }
 
 func (m credited) Cast(a *account, _ *banyan.Self) error {
-	if a.Received++; m.Number <= a.Last[m.From] {
+	a.Received++
+	if m.Number <= a.Last[m.From] {
 		a.Disorder++
 	}
 	a.Last[m.From] = m.Number

@@ -152,7 +152,8 @@ func (m plan) Call(s *subscriber, self *banyan.Self) (ok bool, err error) {
 }
 
 func (m happen) Cast(s *subscriber, self *banyan.Self) error {
-	if s.Events++; !place.Token(self).Valid() {
+	s.Events++
+	if !place.Token(self).Valid() {
 		m.What += " without a lease"
 	}
 	service.Use[*diary](self).record(m.What)

@@ -266,7 +266,8 @@ func TestIndexesAndWatchersUnderFaults(t *testing.T) {
 					}
 				}
 				node := 1 + random.IntN(4)
-				switch c.Pass(time.Duration(random.IntN(500)) * time.Millisecond); random.IntN(4) {
+				c.Pass(time.Duration(random.IntN(500)) * time.Millisecond)
+				switch random.IntN(4) {
 				case 0:
 					c.Kill(node)
 				case 1:

@@ -150,7 +150,8 @@ func (r *rehearsal) restore(ctx context.Context, d *db.DB) error {
 		return err
 	}
 	return placeHooks.Work(ctx, d, r.placed, func(w placehook.Work) {
-		if r.work[w.ID] = w.Due; w.Missing != "" {
+		r.work[w.ID] = w.Due
+		if w.Missing != "" {
 			r.findings.problem(fmt.Sprintf("%s needs %q, which this build does not declare", w.What, w.Missing), w.Owner)
 		}
 	})

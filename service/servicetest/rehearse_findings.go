@@ -67,13 +67,15 @@ func (f *findings) add(to groups, title, example, stack string) {
 		title = "others"
 	}
 	g, clean := to[title], len(f.problems) == 0
-	if g.count++; len(g.examples) < maxExamples && !slices.Contains(g.examples, example) {
+	g.count++
+	if len(g.examples) < maxExamples && !slices.Contains(g.examples, example) {
 		g.examples = append(g.examples, example)
 	}
 	if g.stack == "" {
 		g.stack = stack
 	}
-	if to[title] = g; clean && len(f.problems) > 0 {
+	to[title] = g
+	if clean && len(f.problems) > 0 {
 		close(f.first)
 	}
 }
@@ -92,7 +94,8 @@ func (f *findings) close() {
 }
 
 func (f *findings) report(t *testing.T) {
-	if f.close(); len(f.notes) > 0 {
+	f.close()
+	if len(f.notes) > 0 {
 		t.Logf("servicetest: notes of the rehearsal:%v", f.notes)
 	}
 	if f.failed() {
@@ -126,7 +129,10 @@ func (f *findings) Handle(ctx context.Context, r slog.Record) error {
 	if r.Level < slog.LevelWarn || !keepRecord(r, false) {
 		return f.log.Handle(ctx, r)
 	}
-	to, title, example, stack := f.notes, r.Message, r.Time.UTC().Format(time.RFC3339), ""
+	to := f.notes
+	title := r.Message
+	example := r.Time.UTC().Format(time.RFC3339)
+	stack := ""
 	inMessage := func(part string) bool { return strings.Contains(r.Message, part) }
 	if _, own := origin(r.PC); own && (r.Level >= slog.LevelError || slices.ContainsFunc(failureWarnings, inMessage)) {
 		to = f.problems

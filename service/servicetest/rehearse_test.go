@@ -93,7 +93,8 @@ func TestRehearse(t *testing.T) {
 	var end time.Time
 	check := func(*servicetest.Cluster) { end = time.Now() }
 	servicetest.Rehearse(t, backup, 30*24*time.Hour, check, parts, fake)
-	if events.check(t); !end.Truncate(time.Minute).Equal(leasesBegin.Add(30 * fullDay)) {
+	events.check(t)
+	if !end.Truncate(time.Minute).Equal(leasesBegin.Add(30 * fullDay)) {
 		t.Errorf("check was called at %v", end)
 	}
 }
@@ -145,7 +146,8 @@ func TestRehearseFindsProblems(t *testing.T) {
 			child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
 			child.Env = append(os.Environ(), childVariable+"="+backup)
 			out, err := child.CombinedOutput()
-			if t.Logf("%s", out); child.ProcessState.ExitCode() != 1 || strings.Contains(string(out), escaped) {
+			t.Logf("%s", out)
+			if child.ProcessState.ExitCode() != 1 || strings.Contains(string(out), escaped) {
 				t.Fatalf("want a clean failure, got %v", err)
 			}
 			wantText(t, string(out), c.want...)

@@ -103,7 +103,8 @@ func TestThreeNodesGrowToSevenAndBack(t *testing.T) {
 		c.Pass(20 * time.Second)
 		r, groups := resilience(t, c, 0), 0
 		for node := range 7 {
-			if groups += r.Leads[name(node)]; r.Leads[name(node)] == 0 {
+			groups += r.Leads[name(node)]
+			if r.Leads[name(node)] == 0 {
 				t.Errorf("node %d leads no group: %+v", node, r)
 			}
 			if err := c.Service(node).Ready(context.Background()); err != nil {
@@ -308,7 +309,8 @@ func TestReshardAndGrowUnderFaults(t *testing.T) {
 			if planner := c.Service(0).Placer.List()[0].Node; faults%3 == 0 && c.Number(planner) > 0 {
 				node = c.Number(planner)
 			}
-			if faults++; faults%2 == 0 {
+			faults++
+			if faults%2 == 0 {
 				c.Sim.Isolate(string(name(node)))
 				c.Pass(3 * time.Second)
 				c.Sim.HealAll()

@@ -122,7 +122,8 @@ func (s *shop) addNew(node int, wantBuild string) {
 
 func (s *shop) check(r oldReceipt, err error, wantBuild string) {
 	s.t.Helper()
-	if s.items++; err != nil || r.Items != s.items || wantBuild != "" && r.Build != wantBuild {
+	s.items++
+	if err != nil || r.Items != s.items || wantBuild != "" && r.Build != wantBuild {
 		s.t.Errorf("add returned %+v, %v; want %d items from build %q", r, err, s.items, wantBuild)
 	}
 }

@@ -36,7 +36,8 @@ func (b patronBuild) watch(t *testing.T, ctx context.Context, key string) *watch
 	go func() { // exits with the test's context
 		for p, err := range b.Watch(ctx, key) {
 			w.mu.Lock()
-			if w.err = err; err == nil {
+			w.err = err
+			if err == nil {
 				w.seen = append(w.seen, p)
 			}
 			w.mu.Unlock()
@@ -86,7 +87,8 @@ func TestWatchFollowsSleepMovesFailuresAndDeletion(t *testing.T) {
 		step(func() {})
 		step(visits(visit{Cents: 1}))
 		step(visits(visit{Book: "Emma"})) // only an element changes
-		if c.Pass(time.Minute); awake(c, 5) != 0 {
+		c.Pass(time.Minute)
+		if awake(c, 5) != 0 {
 			t.Error("watching keeps the entity awake")
 		}
 		step(visits(visit{Cents: 1}))
@@ -121,7 +123,8 @@ func TestWatchBeginsAfterAcknowledgedWritesAndSkips(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if seen = append(seen, p.Cents); len(seen) == 3 {
+			seen = append(seen, p.Cents)
+			if len(seen) == 3 {
 				break
 			}
 			for range 10 {

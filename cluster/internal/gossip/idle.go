@@ -34,7 +34,11 @@ const (
 	versionSize, gcmNonceSize, tagSize = 1, 12, 16
 	checksumSize                       = 5 // with its own type byte
 
-	pingType, ackType, compoundType, userType, checksumType = 0, 2, 7, 8, 12
+	pingType     = 0
+	ackType      = 2
+	compoundType = 7
+	userType     = 8
+	checksumType = 12
 
 	packetSize = 1400
 	// gossipLimit is the limit of a GetBroadcasts call by the gossip loop when memberlist has nothing to send itself: a

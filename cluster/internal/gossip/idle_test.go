@@ -156,7 +156,8 @@ func TestGossipSleepsWithoutNews(t *testing.T) {
 		sum := 0
 		for _, o := range nodes {
 			between, all := o.unaligned()
-			if sum += all; between > 0 {
+			sum += all
+			if between > 0 {
 				t.Errorf("%s sent %d packets between aligned times", o.Name(), between)
 			}
 		}

@@ -48,7 +48,10 @@ func TestAdvertisedAddress(t *testing.T) {
 	if ip, _, err := advertised(t.Context(), n, "", "[fe80::1%eth0]:7946", "web2", 7946, card); err == nil || !strings.Contains(err.Error(), "set Advertise") {
 		t.Errorf("an address that needs a zone: %v, %v", ip, err)
 	}
-	lo, a, b, c := net.ParseIP("127.0.1.1"), net.ParseIP("10.0.0.1"), net.ParseIP("10.0.0.2"), net.ParseIP("2001:db8::1")
+	lo := net.ParseIP("127.0.1.1")
+	a := net.ParseIP("10.0.0.1")
+	b := net.ParseIP("10.0.0.2")
+	c := net.ParseIP("2001:db8::1")
 	for _, tc := range []struct {
 		four, six []net.IP
 		want      net.IP

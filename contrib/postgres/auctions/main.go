@@ -94,7 +94,8 @@ func (s *server) bid(ctx context.Context, item, bidder string, amount int) (Stat
 	if !errors.Is(err, pgx.ErrNoRows) {
 		return state, err
 	}
-	if state, err = s.look(ctx, item); err != nil {
+	state, err = s.look(ctx, item)
+	if err != nil {
 		return state, err
 	}
 	if !time.Now().Before(state.Ends) {

@@ -49,7 +49,8 @@ func LockFolder(dir string) (*Lock, error) {
 // owner reads who has a lock.
 func owner(text string) string {
 	host, _ := os.Hostname()
-	switch text = strings.TrimSpace(text); text {
+	text = strings.TrimSpace(text)
+	switch text {
 	case "":
 		return "another process"
 	case fmt.Sprintf("process %d on %s", os.Getpid(), host):

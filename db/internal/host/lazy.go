@@ -93,7 +93,8 @@ func (c *Core) chooseEager(r *replica) {
 		if i := slices.IndexFunc(before, func(old *follower) bool { return old.id == m.Replica }); i >= 0 {
 			f = before[i]
 		}
-		if f.voter = r.conf.Voter(m.Replica); f.voter {
+		f.voter = r.conf.Voter(m.Replica)
+		if f.voter {
 			voters++
 		}
 		if m.Replica != r.id {
@@ -109,7 +110,8 @@ func (c *Core) chooseEager(r *replica) {
 	far := false
 	for i, f := range r.followers {
 		f.eager = f.voter && (i < voters/2 || r.conf.Joint() || !far && !near(f))
-		if far = far || f.eager && !near(f); f.eager && len(f.held.GetEntries()) > 0 {
+		far = far || f.eager && !near(f)
+		if f.eager && len(f.held.GetEntries()) > 0 {
 			c.sendHeld(r, f)
 		}
 	}
@@ -258,7 +260,8 @@ func (c *Core) applySoon(r *replica, m *pb.Message) {
 	} else {
 		m.Entries = slices.Clip(m.Entries)
 	}
-	if r.unapplied = m; r.leading || r.quiet || len(r.reads) > 0 || r.queued < r.prompt ||
+	r.unapplied = m
+	if r.leading || r.quiet || len(r.reads) > 0 || r.queued < r.prompt ||
 		len(m.Entries) >= maxLazyEntries || r.unappliedBytes >= maxLazyBytes {
 		r.unapplied, r.unappliedBytes = nil, 0
 		c.apply(r, m)
@@ -277,7 +280,8 @@ func (c *Core) outrun(r *replica, m *pb.Message) {
 	earlier := slices.DeleteFunc(slices.Clone(r.conf.Members), func(o state.Member) bool {
 		return o.Replica >= r.id || o.Replica == r.former || o.Replica == m.GetFrom() || !r.conf.Voter(o.Replica)
 	})
-	if r.timeout = min(r.timeout, r.elapsed+len(earlier)); len(earlier) == 0 {
+	r.timeout = min(r.timeout, r.elapsed+len(earlier))
+	if len(earlier) == 0 {
 		c.campaign(r)
 	}
 }

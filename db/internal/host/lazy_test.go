@@ -71,7 +71,8 @@ func TestLazyFollowerGetsOneBatch(t *testing.T) {
 	if got, want := g.status(g.lazy).Applied.Index, g.last(g.lead); got != want {
 		t.Errorf("the lazy follower has applied up to %d, want %d", got, want)
 	}
-	if g.ticks(30); g.quiet(1) != 3 {
+	g.ticks(30)
+	if g.quiet(1) != 3 {
 		t.Error("the group does not become quiet")
 	}
 }
@@ -97,7 +98,8 @@ func TestSlowFollowerDelaysOneCommit(t *testing.T) {
 			t.Fatalf("%s: committed with one copy: %v; awaited: %d", fault, *committed, leader.Awaited())
 		}
 		leader.Hurry()
-		if g.settle(); !*committed {
+		g.settle()
+		if !*committed {
 			t.Fatalf("%s: not committed after Hurry", fault)
 		}
 		g.write(10)
@@ -163,7 +165,8 @@ func TestLazyFollowerCatchesUpOnDemand(t *testing.T) {
 		g := newLazyGroup(t)
 		want := g.last(g.lead)
 		demand(g)
-		if g.settle(); g.status(g.lazy).Applied.Index < want {
+		g.settle()
+		if g.status(g.lazy).Applied.Index < want {
 			t.Errorf("%s: the follower has applied up to %d, want %d", name, g.status(g.lazy).Applied.Index, want)
 		}
 	}

@@ -34,7 +34,8 @@ func TestBrokenOffInstallation(t *testing.T) {
 				r := host.Result{Err: errors.New("hangs")}
 				core.Propose(1, []byte("x"), func(x host.Result) { r = x })
 				alone.ticks(1)
-				if entries++; r.Err != nil || r.Value != entries {
+				entries++
+				if r.Err != nil || r.Value != entries {
 					t.Fatalf("entry %d: %v %v", entries, r.Value, r.Err)
 				}
 			}
@@ -60,7 +61,8 @@ func TestBrokenOffInstallation(t *testing.T) {
 		open()
 		alone.ticks(30)
 		put(3)
-		if st, _ = core.Status(1); st.Applied.Index != next.Index || st.Applied.Term != next.Term {
+		st, _ = core.Status(1)
+		if st.Applied.Index != next.Index || st.Applied.Term != next.Term {
 			t.Fatalf("it has come to %v, not to %v", st.Applied, next)
 		}
 		if left {

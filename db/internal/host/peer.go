@@ -73,7 +73,8 @@ func (c *Core) tickPeers() {
 		case waits || c.trusted(node):
 			c.frame(node)
 		}
-		if p.silent++; p.silent == c.cfg.ElectionTicks {
+		p.silent++
+		if p.silent == c.cfg.ElectionTicks {
 			p.up = false
 			c.missed(node)
 		}
@@ -103,7 +104,8 @@ func (c *Core) Rest(ticks int) {
 	c.ticks += uint64(ticks)
 	for _, node := range sortedKeys(c.peers) {
 		if p := c.peers[node]; p.silent >= c.cfg.ElectionTicks {
-			if p.silent += ticks; ticks > 0 && c.trusted != nil && c.trusted(node) {
+			p.silent += ticks
+			if ticks > 0 && c.trusted != nil && c.trusted(node) {
 				c.frame(node)
 			}
 		}
@@ -154,7 +156,10 @@ func (c *Core) heard(f *Frame) bool {
 	}
 	run := mix(f.Store, f.Boot)
 	back := !p.up || p.run != run
-	p.up, p.run, p.silent, p.origin = true, run, 0, f.Origin
+	p.up = true
+	p.run = run
+	p.silent = 0
+	p.origin = f.Origin
 	if !back {
 		return true
 	}

@@ -57,7 +57,8 @@ func (c *Core) confirmRemoval(r *replica, from uint64) {
 			m.informed = append(m.informed, id)
 		}
 		if !p.IsLearner {
-			if voters++; id == r.id || slices.Contains(m.informed, id) {
+			voters++
+			if id == r.id || slices.Contains(m.informed, id) {
 				informed++
 			}
 		}

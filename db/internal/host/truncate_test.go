@@ -37,7 +37,8 @@ func TestTruncateWaitsForFollowers(t *testing.T) {
 			if attempt() {
 				t.Fatal("the leader truncated entries that a reachable follower lacks")
 			}
-			if lagging = !recovers; recovers {
+			lagging = !recovers
+			if recovers {
 				tr.ticks(3)
 			} else {
 				tr.ticks(host.FollowerTicks)

@@ -45,7 +45,8 @@ func TestLongSupportIsStoredFirstAndRemembered(t *testing.T) {
 		t.Errorf("sent %+v", sent)
 	}
 
-	if c, err = New(Config{Node: 1}, 1, saved); err != nil {
+	c, err = New(Config{Node: 1}, 1, saved)
+	if err != nil {
 		t.Fatal(err)
 	}
 	c.Learn(1, view)

@@ -48,7 +48,8 @@ func (u *Use) Look(leader uint64, uses map[uint64]int) {
 	case all >= stayBusy && u.recent[leader] >= stayShare*all:
 		u.most, u.idle = leader, 0
 	case all < busy:
-		if u.idle++; u.idle >= calm {
+		u.idle++
+		if u.idle >= calm {
 			u.most = 0
 		}
 	case u.recent[top] >= share*all:

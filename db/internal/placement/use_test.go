@@ -64,7 +64,10 @@ func TestUseToAndFro(t *testing.T) {
 			return nil
 		},
 	} {
-		leader, moves, u, since := spread, 0, Use{}, 0
+		leader := spread
+		moves := 0
+		u := Use{}
+		since := 0
 		for look := range 3000 { // ten minutes
 			u.Look(leader, uses(look))
 			if to := u.Preferred(group, voters); to != leader && look-since >= settled {

@@ -20,7 +20,8 @@ func (s *Store) Seal() (n uint64, err error) {
 	if err := s.Err(); err != nil {
 		return 0, err
 	}
-	if n, err = s.Seals(); err != nil {
+	n, err = s.Seals()
+	if err != nil {
 		return 0, err
 	}
 	return n + 1, s.db.Set(sealKey, numbers(n+1), s.durable)

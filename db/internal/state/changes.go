@@ -64,7 +64,8 @@ func (s *Store) Changes(group uint64, since Mark, at uint64, tracked func(key []
 		all.groups[group] = t
 	}
 	c.Mark, c.Unready = Mark{t.id, at}, at < t.floor
-	if c.Complete = since.Tracker == t.id && t.floor <= since.Index && since.Index <= at && at <= t.last; !c.Complete {
+	c.Complete = since.Tracker == t.id && t.floor <= since.Index && since.Index <= at && at <= t.last
+	if !c.Complete {
 		return c
 	}
 	kept := map[string]uint64{} // a map never shrinks

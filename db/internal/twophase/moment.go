@@ -25,7 +25,8 @@ func (c *Coordinator) Moment(ctx context.Context, groups []uint64, open func(ctx
 	var all []uint64 // that may be held
 	for next := groups; len(next) > 0 && err == nil; {
 		all = append(all, next...)
-		if held, err = c.holdAll(ctx, next, id); err != nil || !held {
+		held, err = c.holdAll(ctx, next, id)
+		if err != nil || !held {
 			break
 		}
 		next, err = c.records(ctx, next, all)

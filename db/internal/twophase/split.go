@@ -22,7 +22,8 @@ func (c *Coordinator) Split(ctx context.Context, group uint64, level uint8) (out
 	groups := []uint64{group}
 	held, err := c.holdAll(ctx, groups, id)
 	for attempt := 0; held && err == nil && attempt < splitAttempts; attempt++ {
-		if err = c.drain(ctx, group, txn.Holder{Session: id.Session, Seq: id.Seq}); err == nil {
+		err = c.drain(ctx, group, txn.Holder{Session: id.Session, Seq: id.Seq})
+		if err == nil {
 			out, err = c.proposeIn(ctx, group, &txn.Entry{Kind: txn.KindSplit, Session: id.Session, Seq: id.Seq, Level: level})
 		}
 		held = out.Verdict == txn.Prepared

@@ -44,7 +44,8 @@ func TestManyReads(t *testing.T) {
 		r := &e.Reads[at]
 		for _, version := range []uint64{6, 0} {
 			was := r.Version
-			if r.Version = version; version == was {
+			r.Version = version
+			if version == was {
 				r.Version = 3
 			}
 			if key, err := Check(e, db, false); string(key) != string(r.Key) || err != nil {

@@ -39,7 +39,8 @@ func (n *Spinner) look(try func() bool) (found bool) {
 	start := time.Now()
 	inTime := true
 	for i := 0; inTime && i < maxLooks; i++ {
-		if found = try(); found {
+		found = try()
+		if found {
 			break
 		}
 		yieldProcessor()

@@ -31,7 +31,8 @@ type fakeMailer struct {
 func (m *fakeMailer) Send(_ context.Context, id string, _ Order) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.ids = append(m.ids, id); len(m.ids) <= m.failures {
+	m.ids = append(m.ids, id)
+	if len(m.ids) <= m.failures {
 		return errors.New("the mail server is down")
 	}
 	return nil
@@ -275,7 +276,8 @@ func TestPurchaseLogicIsShort(t *testing.T) {
 	_, code, ok := strings.Cut(string(text), "\n)\n") // after the imports
 	lines := 0
 	for line := range strings.Lines(code) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "//") {
 			lines++
 		}
 	}

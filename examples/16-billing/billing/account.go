@@ -69,7 +69,10 @@ func (m SignUp) Call(a *Account, self *banyan.Self) (string, error) {
 	case a.exists():
 		return "", ErrExists
 	}
-	a.Email, a.Slug, a.Plan, a.Status = m.Email, m.Slug, m.Plan, "trial"
+	a.Email = m.Email
+	a.Slug = m.Slug
+	a.Plan = m.Plan
+	a.Status = "trial"
 	a.PeriodEnd = time.Now().Add(time.Duration(service.Use[Trial](self)))
 	return a.Status, errors.Join(audit(self, "signed up for %s", a.Plan), place.Remind(self, "period", a.PeriodEnd, EndPeriod{}))
 }

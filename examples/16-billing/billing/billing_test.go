@@ -45,7 +45,8 @@ func (p *fakeProvider) expect(want ...string) error {
 	for _, call := range p.calls.Range {
 		got = append(got, call.(string))
 	}
-	if slices.Sort(got); !slices.Equal(got, want) {
+	slices.Sort(got)
+	if !slices.Equal(got, want) {
 		return fmt.Errorf("the provider got %q, want %q", got, want)
 	}
 	return nil
@@ -96,7 +97,8 @@ func expectList[T any](c *servicetest.Cluster, path string, text func(T) string,
 		for _, item := range p.Items {
 			got = append(got, text(item))
 		}
-		if cursor = p.Next; cursor == "" {
+		cursor = p.Next
+		if cursor == "" {
 			break
 		}
 	}

@@ -38,7 +38,8 @@ func importCSV(r *http.Request) (Imported, error) {
 		wg.Go(func() {
 			for i := first; i < len(records) && ctx.Err() == nil; i += importers {
 				f := records[i]
-				if _, errs[i] = banyan.Call(ctx, accounts.Of(f[0]), SignUp{f[1], f[2], f[3]}); errs[i] != nil && !rejected(errs[i]) {
+				_, errs[i] = banyan.Call(ctx, accounts.Of(f[0]), SignUp{f[1], f[2], f[3]})
+				if errs[i] != nil && !rejected(errs[i]) {
 					fail(errs[i])
 				}
 			}

@@ -97,7 +97,8 @@ func (m Charged) Cast(a *Account, self *banyan.Self) error {
 		}
 		return audit(self, "declined %s", inv.ID)
 	}
-	if inv.Paid = true; a.due() == 0 {
+	inv.Paid = true
+	if a.due() == 0 {
 		a.Status = "active"
 	}
 	return errors.Join(audit(self, "paid %s", inv.ID),

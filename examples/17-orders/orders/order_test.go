@@ -33,7 +33,8 @@ func (p *fakePartner) call(_ context.Context, key string, r Request) (string, er
 	if r.Order == "no-"+r.Action {
 		return "", place.Permanent(ErrDeclined)
 	}
-	if p.calls[key]++; p.calls[key] == 1 {
+	p.calls[key]++
+	if p.calls[key] == 1 {
 		p.applied[r.Order] = append(p.applied[r.Order], r.Action)
 	}
 	if r.Order == "lost-"+r.Action && p.calls[key] <= 7 {

@@ -108,7 +108,8 @@ func (b *Browser) send(session, method string, params object) (result, error) {
 			Result result
 			Error  *struct{ Message string }
 		}
-		if text, err = b.reader.ReadBytes(0); err == nil {
+		text, err = b.reader.ReadBytes(0)
+		if err == nil {
 			err = json.Unmarshal(text[:len(text)-1], &reply)
 		}
 		switch {

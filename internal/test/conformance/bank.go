@@ -90,7 +90,8 @@ type transfer struct {
 }
 
 func (m transfer) Call(a *Account, self *banyan.Self) (int64, error) {
-	if a.Balance -= m.Cents; a.Balance < 0 {
+	a.Balance -= m.Cents
+	if a.Balance < 0 {
 		return 0, errFunds
 	}
 	b := service.Use[*Bank](self)

@@ -52,7 +52,8 @@ func Run(t *testing.T, b Backend) {
 
 func (c *Cluster) verifyAuditTrail(action string) {
 	for r, err := range db.At(c.Nodes[1].Node.Name()).Audit(c.On(1), time.Time{}) {
-		if Check(c.t, err); r.Action == action && r.Result == "ok" {
+		Check(c.t, err)
+		if r.Action == action && r.Result == "ok" {
 			return
 		}
 	}
@@ -74,7 +75,8 @@ func Move(t *testing.T, from, to Backend) {
 	c.StopAll()
 
 	c = Start(t, to, 3, "-restore", name)
-	if c.Verify(); !early {
+	c.Verify()
+	if !early {
 		c.awaitStatement("move")
 	}
 	if now := c.Token("moved"); now <= token {
@@ -142,7 +144,8 @@ func (c *Cluster) Verify() {
 	}))
 	var listed, inOslo, want []string
 	for key, err := range kind.Keys(c.On(1), "") {
-		if Check(t, err); strings.Contains(key, "é") {
+		Check(t, err)
+		if strings.Contains(key, "é") {
 			listed = append(listed, key)
 		}
 	}

@@ -115,7 +115,8 @@ func testSerializable(t *testing.T, c *Cluster) {
 				sum := 0
 				for k := range 5 {
 					v, err := table.Get(tx, k)
-					if sum += v; err != nil {
+					sum += v
+					if err != nil {
 						return err
 					}
 				}

@@ -56,7 +56,8 @@ func (p *pod) metricsURL() string {
 }
 
 func (p *pod) hold(on bool) {
-	if p.held.Store(on); on {
+	p.held.Store(on)
+	if on {
 		p.kill <- struct{}{}
 	}
 }
@@ -159,13 +160,17 @@ func (p *pod) probe(spec probe, over <-chan struct{}, changed func(ok bool)) {
 		case <-time.After(seconds(spec.PeriodSeconds)):
 		}
 		if r, err := client.Get(p.url(spec.HTTPGet.Port) + spec.HTTPGet.Path); err == nil && r.Body.Close() == nil && r.StatusCode < 400 {
-			if failures = 0; !ok {
+			failures = 0
+			if !ok {
 				ok = true
 				changed(true)
 			}
-		} else if failures++; failures == spec.FailureThreshold {
-			ok = false
-			changed(false)
+		} else {
+			failures++
+			if failures == spec.FailureThreshold {
+				ok = false
+				changed(false)
+			}
 		}
 	}
 }

@@ -92,7 +92,8 @@ type lineWriter struct {
 
 func (w *lineWriter) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
-		if w.partial = append(w.partial, part...); part[len(part)-1] == '\n' || len(w.partial) >= maxLog {
+		w.partial = append(w.partial, part...)
+		if part[len(part)-1] == '\n' || len(w.partial) >= maxLog {
 			w.flush()
 		}
 	}

@@ -139,7 +139,8 @@ func (p *Process) run(started chan<- struct{}) (err error) {
 	defer stdout.flush()
 	defer stderr.flush()
 	p.cmd.Stdout, p.cmd.Stderr = stdout, stderr
-	if p.input, err = p.cmd.StdinPipe(); err != nil {
+	p.input, err = p.cmd.StdinPipe()
+	if err != nil {
 		return err
 	}
 	if err := p.cmd.Start(); err != nil {

@@ -186,7 +186,8 @@ func (o oddText) MarshalText() ([]byte, error) {
 }
 
 func (o *oddText) UnmarshalText(b []byte) error {
-	if o.Mood = string(b); o.Mood == "UnmarshalText" {
+	o.Mood = string(b)
+	if o.Mood == "UnmarshalText" {
 		panic(o.Mood)
 	}
 	return nil
@@ -261,7 +262,8 @@ func stepRouter(w *world, r *rand.Rand) {
 		}
 		s.pid, s.ref = ref.PID(), ref
 		w.add(s)
-		if ref, err = banyan.RefOf[*server](a, s.pid); err == nil {
+		ref, err = banyan.RefOf[*server](a, s.pid)
+		if err == nil {
 			refs = append(refs, ref)
 		}
 	}

@@ -48,7 +48,10 @@ func stepCall(w *world, r *rand.Rand) {
 }
 
 func stepCallInside(w *world, r *rand.Rand) {
-	by, to, m, d := w.some(r, r.IntN(2) == 0), w.some(r, true), w.newWork(r, kind(r.IntN(int(kinds)))), time.Duration(1+r.IntN(2000))*time.Millisecond
+	by := w.some(r, r.IntN(2) == 0)
+	to := w.some(r, true)
+	m := w.newWork(r, kind(r.IntN(int(kinds))))
+	d := time.Duration(1+r.IntN(2000)) * time.Millisecond
 	if by == to {
 		return
 	}
@@ -138,7 +141,10 @@ func stepStop(w *world, r *rand.Rand) {
 }
 
 func stepMonitor(w *world, r *rand.Rand) {
-	by, of, then, wait := w.some(r, r.IntN(2) == 0), w.pick(r), r.IntN(4), time.Duration(r.IntN(100))*time.Millisecond
+	by := w.some(r, r.IntN(2) == 0)
+	of := w.pick(r)
+	then := r.IntN(4)
+	wait := time.Duration(r.IntN(100)) * time.Millisecond
 	if of == nil || by == of {
 		return
 	}

@@ -173,7 +173,10 @@ func stepSupervisorKilled(w *world, r *rand.Rand) {
 }
 
 func stepTask(w *world, r *rand.Rand) {
-	n, takes, how, why := w.nodes[r.IntN(len(w.nodes))], time.Duration(r.IntN(400))*time.Millisecond, r.IntN(3), reason(r)
+	n := w.nodes[r.IntN(len(w.nodes))]
+	takes := time.Duration(r.IntN(400)) * time.Millisecond
+	how := r.IntN(3)
+	why := reason(r)
 	t, err := task.Async(n, func(context.Context) (int, error) {
 		rest(takes)
 		switch how {

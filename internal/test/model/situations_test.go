@@ -62,7 +62,8 @@ func TestDynamicChildDeclinesItsRestart(t *testing.T) {
 	inScene(t, func(s scene) {
 		ctx, sup, starts := outside(s.a), sure(supervisor.New("", supervisor.Dynamic).Start(s.a)), 0
 		pid := sure(supervisor.StartChild(ctx, sup, supervisor.Worker("", func(context.Context, *banyan.Self) (*child, error) {
-			if starts++; starts > 1 {
+			starts++
+			if starts > 1 {
 				return nil, supervisor.ErrIgnore
 			}
 			return &child{}, nil

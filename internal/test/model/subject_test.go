@@ -350,7 +350,8 @@ func (s *subject) receive(self *banyan.Self, match banyan.Matcher) (m any, err e
 			if _, ok := v.(odd); !ok {
 				panic(v)
 			}
-			if m, err = self.Receive(banyan.Within(self, time.Millisecond), banyan.OfType[odd]()); errors.Is(err, banyan.ErrTimeout) {
+			m, err = self.Receive(banyan.Within(self, time.Millisecond), banyan.OfType[odd]())
+			if errors.Is(err, banyan.ErrTimeout) {
 				s.w.broke("a message whose matcher panicked is still there: it is lost")
 				m, err = nil, nil
 			}

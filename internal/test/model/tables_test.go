@@ -203,14 +203,15 @@ func stepHeir(w *world, r *rand.Rand) {
 		}
 	}
 	made, why := make(chan error, 1), reason(r)
-	if _, err = banyan.Go(n, func(self *banyan.Self) error {
+	_, err = banyan.Go(n, func(self *banyan.Self) error {
 		s, err := ets.NewSet[int, int](self, name, ets.Heir(heir, nil))
 		if err == nil {
 			err = s.Insert(1, 1)
 		}
 		made <- err
 		return why
-	}); err != nil {
+	})
+	if err != nil {
 		return
 	}
 	if err := <-made; err != nil {
@@ -265,12 +266,17 @@ func stepFarRows(w *world, r *rand.Rand) {
 		}
 		return func() { close(gate); <-down }
 	}
-	stop, at, k, seen := start(), r.IntN(rows), 0, map[int]int{}
+	stop := start()
+	at := r.IntN(rows)
+	k := 0
+	seen := map[int]int{}
 	err := ets.At[int, int](name, b.Name()).Each(outside(a), func(key, _ int) bool {
-		if k++; k == at {
+		k++
+		if k == at {
 			stop()
 			for range 3000 { // its server ends with it, and has a name; either may stand still meanwhile
-				if rest(100 * time.Millisecond); !served(b, name) {
+				rest(100 * time.Millisecond)
+				if !served(b, name) {
 					break
 				}
 			}

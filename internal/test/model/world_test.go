@@ -221,7 +221,8 @@ func (w *world) one(steps []step, r *rand.Rand) {
 	}
 	k := r.IntN(sum)
 	for _, s := range steps {
-		if k -= s.weight; k >= 0 {
+		k -= s.weight
+		if k >= 0 {
 			continue
 		}
 		if s.rare {

@@ -200,7 +200,8 @@ func checkRows(t *testing.T, d *db.DB) {
 			if row.Key != keys || !row.Value.At.Equal(want.At) {
 				return fmt.Errorf("order %d is %d: %v", keys, row.Key, row.Value)
 			}
-			if row.Value.At = want.At; !reflect.DeepEqual(row.Value, want) {
+			row.Value.At = want.At
+			if !reflect.DeepEqual(row.Value, want) {
 				return fmt.Errorf("order %d is %v, want %v", keys, row.Value, want)
 			}
 			keys++

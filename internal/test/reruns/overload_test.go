@@ -47,8 +47,11 @@ func TestOverloadedEntityKeepsAnswering(t *testing.T) {
 					confirmed++
 					bySending[i/100]++
 					byReply[min(time.Since(began)/time.Second, 11)]++
-				} else if slowestRefusal = max(slowestRefusal, time.Since(sent)); !errors.Is(err, place.ErrOverloaded) || !errors.Is(err, banyan.ErrNotDelivered) {
-					t.Errorf("call %d: %v", i, err)
+				} else {
+					slowestRefusal = max(slowestRefusal, time.Since(sent))
+					if !errors.Is(err, place.ErrOverloaded) || !errors.Is(err, banyan.ErrNotDelivered) {
+						t.Errorf("call %d: %v", i, err)
+					}
 				}
 			})
 			c.Pass(10 * time.Millisecond)
@@ -93,7 +96,8 @@ func TestBurstUsesWholeDeadline(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if c.Pass(time.Second); succeeded < 95 || sold(t, c) != succeeded+3 {
+		c.Pass(time.Second)
+		if succeeded < 95 || sold(t, c) != succeeded+3 {
 			t.Errorf("%d calls succeeded, and %d took effect", succeeded, sold(t, c)-3)
 		}
 	}, orders)
@@ -137,7 +141,8 @@ func TestAbandonedCallIsNotRun(t *testing.T) {
 			}
 		}
 		must(t, <-busy)
-		if c.Pass(time.Second); sold(t, c) != 100 {
+		c.Pass(time.Second)
+		if sold(t, c) != 100 {
 			t.Errorf("%d abandoned calls ran", sold(t, c)-100)
 		}
 	}, orders)

@@ -70,7 +70,8 @@ func TestUnsatisfiedHandlerAsksAgain(t *testing.T) {
 		}))
 		c.Pass(time.Second)
 		inStock.Store(true)
-		if c.Pass(5 * time.Second); sold(t, c) != 1 {
+		c.Pass(5 * time.Second)
+		if sold(t, c) != 1 {
 			t.Errorf("%d reservations, want 1", sold(t, c))
 		}
 	}, orders)
@@ -98,7 +99,8 @@ func TestJournalSurvivesGivingUp(t *testing.T) {
 			second = err
 			return nil
 		}))
-		if c.Pass(2 * time.Second); effects.Load() != 1 || runs.Load() != 2 || !errors.Is(second, banyan.ErrReplyLost) {
+		c.Pass(2 * time.Second)
+		if effects.Load() != 1 || runs.Load() != 2 || !errors.Is(second, banyan.ErrReplyLost) {
 			t.Errorf("%d effects in %d runs, and the second got %v", effects.Load(), runs.Load(), second)
 		}
 		expectAccount(t, c.On(0), wallets.Of("ann"), "x", Account{Cents: 10, TopUps: 1})
@@ -127,7 +129,8 @@ func testFallback(t *testing.T, key string) {
 		}))
 		c.Pass(100 * time.Millisecond)
 		must(t, topUp(c.On(0), wallets.Of("first"), "x"))
-		if c.Pass(2 * time.Second); runs.Load() != 2 {
+		c.Pass(2 * time.Second)
+		if runs.Load() != 2 {
 			t.Errorf("the reminder ran %d times, want 2", runs.Load())
 		}
 		expectAccount(t, c.On(0), wallets.Of("first"), "x", Account{Cents: 10, TopUps: 1})
@@ -201,7 +204,8 @@ func TestRetriedKeyKeepsNestedOutcomes(t *testing.T) {
 				place.Temporary(errors.New("later")))
 		})
 		for i := range 20 {
-			if <-goCall(c.On(0), brief.Of("o"), m, place.Once("key")); i == 0 {
+			<-goCall(c.On(0), brief.Of("o"), m, place.Once("key"))
+			if i == 0 {
 				must(t, topUp(c.On(0), wallets.Of("bob"), "x"))
 			}
 			c.Pass(20 * time.Second)
@@ -255,7 +259,8 @@ func TestPostponedReminderIsKept(t *testing.T) {
 		for _, key := range []string{"awake", "restarted"} {
 			_, err := banyan.Call(c.On(0), doors.Of(key), SetBell{})
 			must(t, err)
-			if c.Pass(time.Second); key == "restarted" {
+			c.Pass(time.Second)
+			if key == "restarted" {
 				must(t, c.Restart(0))
 				c.Pass(time.Second)
 			}
@@ -275,7 +280,8 @@ func TestEqualRemindersAreDifferentCauses(t *testing.T) {
 		for _, kind := range []*place.Kind[*Order]{orders, stored} {
 			remindNow(t, c, kind.Of("o"), handle(t, "again", func(o *Order, self *banyan.Self) error {
 				err := topUp(self, wallets.Of("ann"), kind.Name())
-				if o.Done++; o.Done < 3 && err == nil {
+				o.Done++
+				if o.Done < 3 && err == nil {
 					err = place.Remind(self, "now", time.Time{}, Reminded{"again"})
 				}
 				return err

@@ -176,7 +176,8 @@ func (o operator) checkLast(s *snapshot, key string, all []entry) error {
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
 		}
-		if got = append(got, e); len(got) == len(want) {
+		got = append(got, e)
+		if len(got) == len(want) {
 			break
 		}
 	}

@@ -212,10 +212,12 @@ func (l *load) do(ctx context.Context, request, key string) (r response) {
 		for node == l.avoid {
 			node = rand.IntN(nodeCount)
 		}
-		if r = send(ctx, l.client, l.addrs[node], request, key); r.status != 0 && r.status != 503 {
+		r = send(ctx, l.client, l.addrs[node], request, key)
+		if r.status != 0 && r.status != 503 {
 			return nil
 		}
-		if l.retries.Add(1); l.avoid != anyNode {
+		l.retries.Add(1)
+		if l.avoid != anyNode {
 			l.record(fmt.Errorf("a client of living node %s got an error: %w", name(node), r))
 		}
 		return r

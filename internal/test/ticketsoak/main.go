@@ -92,7 +92,8 @@ func run(ctx context.Context, c config) (err error) {
 		return err
 	}
 	defer func() {
-		if g.Keep = err != nil; g.Keep {
+		g.Keep = err != nil
+		if g.Keep {
 			err = fmt.Errorf("%w\nseed %d; logs and data are in %s", err, c.seed, g.Dir)
 		}
 		err = errors.Join(err, g.Close())
@@ -102,7 +103,8 @@ func run(ctx context.Context, c config) (err error) {
 	if c.onServer() {
 		build = harness.Cmd("go", "build", "-C", "contrib/postgres", "-o", program, "./tickets")
 	}
-	if _, err = build.Run(ctx); err == nil && slices.Contains(c.faults, "reshard") {
+	_, err = build.Run(ctx)
+	if err == nil && slices.Contains(c.faults, "reshard") {
 		_, err = harness.Cmd("go", "build", "-o", g.Dir, "github.com/banyan-go/banyan/cmd/banyan").Run(ctx)
 	}
 	if err != nil {
@@ -113,12 +115,14 @@ func run(ctx context.Context, c config) (err error) {
 		return err
 	}
 	defer func() {
-		if g.KillAll(); n.store != nil {
+		g.KillAll()
+		if n.store != nil {
 			_ = n.store.site.Close()
 		}
 	}()
 	if c.onServer() {
-		if n.store, err = newStore(c.store); err != nil {
+		n.store, err = newStore(c.store)
+		if err != nil {
 			return err
 		}
 	}

@@ -38,22 +38,29 @@ type store struct {
 
 func newStore(kind string) (s *store, err error) {
 	s = &store{}
-	if s.site, err = sqlserver.NewSite(); err != nil {
+	s.site, err = sqlserver.NewSite()
+	if err != nil {
 		return nil, err
 	}
 	if kind == "cockroach" {
-		if s.cockroach, err = s.site.Cockroach(); err == nil {
+		s.cockroach, err = s.site.Cockroach()
+		if err == nil {
 			s.ports = s.cockroach.Ports[:]
 		}
 	} else if kind == "pgbouncer" {
-		if s.primary, err = s.site.Postgres(); err == nil {
+		s.primary, err = s.site.Postgres()
+		if err == nil {
 			s.ports = make([]int, 1)
 			s.ports[0], err = s.primary.Bouncer()
 		}
-	} else if s.primary, err = s.site.Postgres("synchronous_standby_names=*", "max_connections=200",
-		"wal_retrieve_retry_interval=100ms"); err == nil {
-		if s.standby, err = s.primary.Standby(); err == nil {
-			s.ports = []int{s.primary.Port, s.standby.Port}
+	} else {
+		s.primary, err = s.site.Postgres("synchronous_standby_names=*", "max_connections=200",
+			"wal_retrieve_retry_interval=100ms")
+		if err == nil {
+			s.standby, err = s.primary.Standby()
+			if err == nil {
+				s.ports = []int{s.primary.Port, s.standby.Port}
+			}
 		}
 	}
 	if err != nil {
@@ -65,7 +72,8 @@ func newStore(kind string) (s *store, err error) {
 func (s *store) inject(fault string, victim int) error {
 	switch fault {
 	case "restart":
-		if s.restarts++; s.restarts%2 == 0 {
+		s.restarts++
+		if s.restarts%2 == 0 {
 			s.primary.Stop()
 		} else {
 			s.primary.Crash()
@@ -90,7 +98,8 @@ func (s *store) inject(fault string, victim int) error {
 
 func (s *store) restore() error {
 	undo := s.undo
-	if s.undo = nil; undo == nil {
+	s.undo = nil
+	if undo == nil {
 		return nil
 	}
 	return undo()

@@ -85,11 +85,15 @@ func Read(r io.Reader) (Summary, error) {
 
 // The fields that are read.
 const (
-	profileSample, profileLocation, profileFunction, profileText = 2, 4, 5, 6
-	sampleLocation, sampleValue, sampleLabel                     = 1, 2, 3
-	labelKey, labelText                                          = 1, 2
-	anyID                                                        = 1
-	locationLine, lineFunction, functionName                     = 4, 1, 2
+	profileSample   = 2
+	profileLocation = 4
+	profileFunction = 5
+	profileText     = 6
+
+	sampleLocation, sampleValue, sampleLabel = 1, 2, 3
+	labelKey, labelText                      = 1, 2
+	anyID                                    = 1
+	locationLine, lineFunction, functionName = 4, 1, 2
 )
 
 func (c *contents) read(b []byte) error {

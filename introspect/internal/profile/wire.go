@@ -28,7 +28,8 @@ func fields(b []byte, f func(field int, n uint64, part []byte) error) error {
 		n, part := uint64(0), []byte(nil)
 		switch key & 7 {
 		case wireNumber, wireBytes:
-			if n, size = binary.Uvarint(b); size <= 0 {
+			n, size = binary.Uvarint(b)
+			if size <= 0 {
 				return errBroken
 			}
 			b = b[size:]
@@ -39,7 +40,8 @@ func fields(b []byte, f func(field int, n uint64, part []byte) error) error {
 				part, b = b[:n], b[n:]
 			}
 		case wire64, wire32:
-			if size = 8; key&7 == wire32 {
+			size = 8
+			if key&7 == wire32 {
 				size = 4
 			}
 			if size > len(b) {

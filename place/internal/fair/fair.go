@@ -70,7 +70,8 @@ func (q *Queue[T]) PopKey(key string) (v T, ok bool) {
 func (q *Queue[T]) pop(e *list.Element) (v T) {
 	l := e.Value.(*lane[T])
 	v, l.values[0] = l.values[0], v
-	if l.values = l.values[1:]; len(l.values) == 0 {
+	l.values = l.values[1:]
+	if len(l.values) == 0 {
 		q.drop(e)
 	} else {
 		q.turnsOf(l.Lane).MoveToBack(e)
@@ -128,7 +129,8 @@ func (q *Queue[T]) Remove(from Lane, v T) bool {
 func (q *Queue[T]) DeleteFunc(del func(T) bool) {
 	for _, e := range q.lanes {
 		l := e.Value.(*lane[T])
-		if l.values = slices.DeleteFunc(l.values, del); len(l.values) == 0 {
+		l.values = slices.DeleteFunc(l.values, del)
+		if len(l.values) == 0 {
 			q.drop(e)
 		}
 	}

@@ -211,7 +211,8 @@ func (b *Book) Run(ready <-chan struct{}) {
 		}
 		began := time.Now()
 		next, err := b.clean()
-		if timer.Stop(); err != nil {
+		timer.Stop()
+		if err != nil {
 			timer.ResetDeadline(time.Second, pace.MaxSleep)
 		} else if next != 0 {
 			timer.ResetDeadline(b.kind.Clock.Until(next), pace.MaxSleep)

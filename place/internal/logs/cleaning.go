@@ -93,7 +93,8 @@ func (p *cleaning) sweep() (left bool, _ error) {
 		}
 		for _, after = range cuts {
 			done, err := p.shard.SweepCut(p.tenure.Context(), after, p.free)
-			if left = left || !done; err != nil {
+			left = left || !done
+			if err != nil {
 				return true, err
 			}
 		}

@@ -58,7 +58,8 @@ func (b *batch) take(r *reading, h *hold, entries []store.LogEntry, limit int) (
 			continue
 		}
 		suspect := e.Seq <= progress.Suspects
-		if full = suspect && p.count+len(b.parts) > 0; full {
+		full = suspect && p.count+len(b.parts) > 0
+		if full {
 			break
 		}
 		b.entries = append(b.entries, e)
@@ -66,7 +67,8 @@ func (b *batch) take(r *reading, h *hold, entries []store.LogEntry, limit int) (
 		p.count++
 		p.last = e.Seq
 		p.noted = p.noted || e.Seq < r.b.first
-		if full = suspect || len(b.entries) == limit; full {
+		full = suspect || len(b.entries) == limit
+		if full {
 			break
 		}
 	}

@@ -134,7 +134,8 @@ func (f *Feeder) read(s *share, of int) {
 	after := s.b.readings[f.ID].progress.After
 	s.b.mu.Unlock()
 	var feed []store.LogEntry
-	if feed, s.more, s.err = s.b.feed(f.ID.Log, after, maxBatch/of); s.err != nil || len(feed) == 0 {
+	feed, s.more, s.err = s.b.feed(f.ID.Log, after, maxBatch/of)
+	if s.err != nil || len(feed) == 0 {
 		return
 	}
 	s.entries, s.err = s.b.shard.WithData(ctx, feed, maxBatchSize/of)
@@ -216,7 +217,8 @@ func (f *Feeder) passBatch(batch *batch) {
 		advance(&p.r.progress, last.Seq)
 		p.r.save(store.ConsumerRows{})
 		s.b.mu.Unlock()
-		switch s.entries = s.entries[p.count:]; {
+		s.entries = s.entries[p.count:]
+		switch {
 		case len(s.entries) > 0:
 			f.setArrears(s.b, time.UnixMicro(s.entries[0].At))
 		case s.more:

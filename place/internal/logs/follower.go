@@ -154,7 +154,8 @@ func (f *Follower) begin(ctx context.Context, w *Window) error {
 			return err
 		}
 		q.From = page.Entries[len(page.Entries)-1].Seq
-		if left -= len(page.Entries); left == 0 {
+		left -= len(page.Entries)
+		if left == 0 {
 			f.Query.From = q.From
 		}
 		if left == 0 || !page.More {

@@ -70,7 +70,8 @@ func (l *followed) advance() {
 	for more := true; more; {
 		w, again, err := l.tail.Advance(l.t.Context())
 		must(l.t, err)
-		if more = again; w != nil {
+		more = again
+		if w != nil {
 			l.windows = append(l.windows, w)
 		}
 	}

@@ -61,7 +61,8 @@ func (b *Book) loadReadings() error {
 	}
 	var holds []store.Hold
 	if len(positions) > 0 {
-		if holds, err = b.shard.HeldKeys(ctx); err != nil {
+		holds, err = b.shard.HeldKeys(ctx)
+		if err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,8 @@ func Open() *Meter {
 func (m *Meter) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.users--; m.users == 0 && m.setLimit(-1) == m.applied {
+	m.users--
+	if m.users == 0 && m.setLimit(-1) == m.applied {
 		m.apply(noLimit)
 	}
 }
@@ -76,7 +77,8 @@ func (m *Meter) update(u Usage, mapped uint64) Usage {
 	defer m.mu.Unlock()
 	// To the runtime, GOMEMLIMIT=off is the same as no setting.
 	if limit := m.setLimit(-1); limit != m.applied || os.Getenv("GOMEMLIMIT") != "" {
-		if u.Explicit = true; limit != noLimit {
+		u.Explicit = true
+		if limit != noLimit {
 			u.Budget = uint64(limit)
 		}
 		return u
@@ -84,7 +86,8 @@ func (m *Meter) update(u Usage, mapped uint64) Usage {
 	if m.reads%capacityReads == 0 {
 		m.detected = m.capacity()
 	}
-	if m.reads++; m.detected == 0 {
+	m.reads++
+	if m.detected == 0 {
 		return u
 	}
 	foreign := max(m.resident(), mapped) - mapped

@@ -48,7 +48,8 @@ func TestDefaultBudget(t *testing.T) {
 		if u.Explicit || u.Budget != c.budget*mib || uint64(h.limit) != c.limit*mib {
 			t.Errorf("%s: %+v, soft limit %d", c.name, u, h.limit)
 		}
-		if m.Close(); h.limit != noLimit {
+		m.Close()
+		if h.limit != noLimit {
 			t.Errorf("%s: the soft limit is %d after Close", c.name, h.limit)
 		}
 	}
@@ -91,7 +92,8 @@ func TestExplicitLimitWins(t *testing.T) {
 		}
 		h.limit = c.limit
 		u := m.update(Usage{}, 0)
-		if m.Close(); !u.Explicit || u.Budget != c.budget || h.limit != c.limit {
+		m.Close()
+		if !u.Explicit || u.Budget != c.budget || h.limit != c.limit {
 			t.Errorf("%s: %+v, soft limit %d", c.name, u, h.limit)
 		}
 	}

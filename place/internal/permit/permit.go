@@ -101,7 +101,10 @@ func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down 
 		}
 		return a, nil
 	}
-	n.seq, n.seen, n.wants, n.free = r.Seq, t.age, slices.Clone(r.Wants), r.Free
+	n.seq = r.Seq
+	n.seen = t.age
+	n.wants = slices.Clone(r.Wants)
+	n.free = r.Free
 	if ended := held.Starting - r.Starting; ended > 0 {
 		book.started(limits, max(ended-r.Unused, 0), now)
 		book.refund(limits, min(ended, r.Unused))
@@ -124,7 +127,8 @@ func (t *Table) Sync(book *Ledger, limits Limits, r Report, now time.Time, down 
 	if limits.Starts == 0 {
 		starting = 0
 	}
-	switch n.reserved = nil; {
+	n.reserved = nil
+	switch {
 	case len(keys) == 0:
 		delete(book.Held, r.Node)
 	case len(a.Granted) > 0 || starting != held.Starting || !maps.Equal(keys, held.Keys):
@@ -213,7 +217,10 @@ func (t *Table) allocate(book *Ledger, limits Limits, r Report, now time.Time) (
 		}
 		t.turn++
 		starting++
-		t.served[next.Key], n.served, used[next.Key], total = t.turn, t.turn, used[next.Key]+1, total+1
+		t.served[next.Key] = t.turn
+		n.served = t.turn
+		used[next.Key] = used[next.Key] + 1
+		total = total + 1
 		n.reserve(next, now)
 	}
 	return wake, Renew

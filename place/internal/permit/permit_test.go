@@ -41,7 +41,8 @@ func TestLimitsHold(t *testing.T) {
 			case event < 10 && len(sent) > 0:
 				table.Sync(&book, limits, sent[len(sent)-1-random.IntN(min(len(sent), 10))], now, never)
 			case event < 50 && n.running[key] > 0:
-				if n.running[key]--; n.running[key] == 0 {
+				n.running[key]--
+				if n.running[key] == 0 {
 					delete(n.running, key)
 				}
 			case n.answer != nil:

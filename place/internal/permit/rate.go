@@ -53,7 +53,8 @@ func (b *Ledger) take(limits Limits, starting int, now time.Time) (wait time.Dur
 	}
 	burst, interval := time.Duration(max(2, limits.Starts/16)), limits.Period/time.Duration(limits.Starts)
 	ahead := min(max(time.Duration(b.Paced-at), 0), burst*interval)
-	if wait = ahead - (burst-1)*interval; wait <= 0 {
+	wait = ahead - (burst-1)*interval
+	if wait <= 0 {
 		ahead += interval
 	}
 	b.Paced = at + int64(ahead)

@@ -64,7 +64,8 @@ func (s *Tree) Balance(see *View, now time.Time) (changes []Change) {
 	moves := evenOut(held, members, b.burdens.less, max(want.Size, 1), see.Rows)
 	if len(moves) == 0 && want.Apart == Anywhere {
 		maps.DeleteFunc(held, func(node banyan.Atom, _ []int) bool { return !slices.Contains(nodes, node) })
-		if moves = see.Rows.swaps(held); len(moves) == 0 {
+		moves = see.Rows.swaps(held)
+		if len(moves) == 0 {
 			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.Rows)
 		}
 	}

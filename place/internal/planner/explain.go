@@ -114,7 +114,11 @@ func (p *Process) words(m *Member, o obstacle) string {
 
 // difference says in what a node suits less than another.
 func (t *table) difference(process, less, more int, scores []score) string {
-	p, a, b, x, y := &t.processes[process], &t.members[less], &t.members[more], scores[less], scores[more]
+	p := &t.processes[process]
+	a := &t.members[less]
+	b := &t.members[more]
+	x := scores[less]
+	y := scores[more]
 	switch {
 	case x.failed != y.failed:
 		return fmt.Sprintf("it has failed on %s", a.Name)

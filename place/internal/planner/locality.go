@@ -70,7 +70,8 @@ func (l Locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
 	take := func(from banyan.Atom, group uint64, to banyan.Atom) {
 		list := cells[from][group]
 		moves = append(moves, shardMove{list[0], to})
-		if cells[from][group] = list[1:]; len(list) == 1 {
+		cells[from][group] = list[1:]
+		if len(list) == 1 {
 			delete(cells[from], group)
 		}
 	}
@@ -103,7 +104,8 @@ func (s *Tree) gather(l Locality, lost map[*Child]bool, list []*Child, nodes []b
 	}
 	group, held := map[*Child]uint64{}, map[cell]int{}
 	for i, c := range s.Children {
-		if group[c] = l.groupOf(i); s.placed(c) && !lost[c] {
+		group[c] = l.groupOf(i)
+		if s.placed(c) && !lost[c] {
 			held[cell{group[c], c.Row.Node}]++
 		}
 	}
@@ -127,7 +129,8 @@ func (s *Tree) gather(l Locality, lost map[*Child]bool, list []*Child, nodes []b
 			}
 			nodes[i] = node
 			held[cell{g, node}]++
-			if quota[node]--; quota[node] == 0 {
+			quota[node]--
+			if quota[node] == 0 {
 				names = slices.DeleteFunc(names, func(n banyan.Atom) bool { return n == node })
 			}
 			return true

@@ -92,7 +92,8 @@ func (s *Tree) Text(c *Child) string {
 func (s *Tree) Homeless() (first *Child, n int) {
 	for _, c := range s.Children {
 		if c.nowhere && c.wanted() && !s.placed(c) {
-			if n++; first == nil {
+			n++
+			if first == nil {
 				first = c
 			}
 		}

@@ -178,7 +178,8 @@ func (s *Tree) Next(see *View) (changes []Change, orders []Order) {
 		head.Round++
 		return []Change{{nil, head}}, nil
 	}
-	if moving = s.wave(moving); len(moving) > 0 {
+	moving = s.wave(moving)
+	if len(moving) > 0 {
 		return s.restartWithDependents(moving, false), nil
 	}
 	orders, stopping := s.stop(on)
@@ -214,7 +215,8 @@ func (s *Tree) restartWithDependents(causes []*Child, crash bool) (changes []Cha
 			continue
 		}
 		row := c.Row
-		if row.Again = true; crash && row.Rest == RestEnded {
+		row.Again = true
+		if crash && row.Rest == RestEnded {
 			row.Rest = RestNone
 		}
 		if row.Rest == RestNone {
@@ -278,7 +280,8 @@ func (s *Tree) place(see *View, lost map[*Child]bool, stopping bool) (changes []
 	}
 	nodes := s.plan(see, lost, list)
 	for i, c := range list {
-		if c.nowhere = nodes[i] == ""; !c.nowhere {
+		c.nowhere = nodes[i] == ""
+		if !c.nowhere {
 			// The planner's token rises across a restore and a new database, where the rows go back.
 			row := TreeRow{Node: nodes[i], Agent: see.Agents[nodes[i]], Token: max(c.Row.Token+1, s.Head.Token, see.Agents[nodes[i]]), Round: s.Head.Round}
 			if !lost[c] {

@@ -339,7 +339,8 @@ func (m *model) run() {
 func TestPlannersAndNodesEnd(t *testing.T) {
 	for seed := range uint64(600) {
 		m := newModel(rand.New(rand.NewPCG(seed, 1)), supervisor.Strategy(seed%3), noBug)
-		if m.run(); len(m.faults) > 0 {
+		m.run()
+		if len(m.faults) > 0 {
 			t.Fatalf("seed %d, %v: %v", seed, m.tree.Rules.Strategy, m.faults)
 		}
 	}
@@ -423,7 +424,8 @@ func TestNodesBefore(t *testing.T) {
 		want string
 	}{{"a", "a"}, {"b", "a b"}, {"a", "b a"}, {"", "b a"}, {"c", "b a c"}} {
 		row.From = c.from
-		if row.Before = row.before(); row.Before != c.want {
+		row.Before = row.before()
+		if row.Before != c.want {
 			t.Errorf("behind %q: %q", c.from, row.Before)
 		}
 	}

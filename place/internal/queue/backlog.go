@@ -115,7 +115,8 @@ func (q *queueState) count(p *Parcel, sign int) bool {
 	}
 	laneWas, totalWas := v.below(q.lane.half()), q.loaded.below(q.window.half())
 	v.add(sign, p.size)
-	if total.add(sign, p.size); v.count == 0 {
+	total.add(sign, p.size)
+	if v.count == 0 {
 		delete(q.lanes, lane)
 	}
 	return q.waits && (v.count == 0 || !laneWas && v.below(q.lane.half()) || !totalWas && q.loaded.below(q.window.half()))
@@ -123,14 +124,16 @@ func (q *queueState) count(p *Parcel, sign int) bool {
 
 // hunger has the whole backlog considered for a refill.
 func (q *queueState) hunger() {
-	if q.laps = 1; q.cursor != (store.Key{}) {
+	q.laps = 1
+	if q.cursor != (store.Key{}) {
 		q.laps = 2
 	}
 }
 
 // spilled notes a row of the backlog whose commit has ended, and reports whether a refill is now due.
 func (q *queueState) spilled(row store.Queued, committed bool) bool {
-	if q.waits = true; row.Row.Compare(q.floor) < 0 {
+	q.waits = true
+	if row.Row.Compare(q.floor) < 0 {
 		q.floor = row.Row
 	}
 	if committed {
@@ -169,7 +172,8 @@ func (c *Outbox) countBacklog() error {
 	defer c.mu.Unlock()
 	c.uncounted = store.Key{}
 	for _, row := range page {
-		if c.uncounted = row.Row.Next(); !c.own(row.Row) {
+		c.uncounted = row.Row.Next()
+		if !c.own(row.Row) {
 			c.queue(row.Queue()).stored++
 			c.countSpilled(row.Item, 1)
 		}
@@ -198,7 +202,8 @@ func (c *Outbox) refillPage(q *queueState) error {
 	c.mu.Lock()
 	from, end := q.cursor, q.id.End()
 	fromFloor := from == store.Key{}
-	if q.page = max(q.page, Page/8); fromFloor {
+	q.page = max(q.page, Page/8)
+	if fromFloor {
 		from, q.floor = q.floor, end // spilled lowers it again
 	}
 	limit := q.page

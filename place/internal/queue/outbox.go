@@ -216,7 +216,8 @@ func (c *Outbox) Stage(items []store.Queued, ofTurn bool) (parcels []*Parcel) {
 		default:
 			items[i] = q.Ready(seq)
 			p := c.newParcel(items[i], q.Waits())
-			if parcels = append(parcels, p); c.loaded {
+			parcels = append(parcels, p)
+			if c.loaded {
 				c.enqueue(p)
 			} else {
 				c.early = append(c.early, p)
@@ -244,13 +245,17 @@ func (c *Outbox) count(p *Parcel, sign int) {
 	}
 	if p.To != "" {
 		c.inMemory.add(sign, p.size)
-	} else if c.jobsOf[p.From] += sign; c.jobsOf[p.From] == 0 {
-		delete(c.jobsOf, p.From)
+	} else {
+		c.jobsOf[p.From] += sign
+		if c.jobsOf[p.From] == 0 {
+			delete(c.jobsOf, p.From)
+		}
 	}
 	if !c.limitsSender(p.Item) {
 		return
 	}
-	if c.bySender[p.From] += sign; c.bySender[p.From] == 0 {
+	c.bySender[p.From] += sign
+	if c.bySender[p.From] == 0 {
 		delete(c.bySender, p.From)
 	}
 }
@@ -284,7 +289,8 @@ func (c *Outbox) forget(p *Parcel) {
 	c.count(p, -1)
 	if wasStaged := p.state == parcelStaged; p.inPosts != nil {
 		c.posts.Remove(p.inPosts)
-		if p.state = parcelGone; wasStaged {
+		p.state = parcelGone
+		if wasStaged {
 			c.schedule(c.route(p))
 		}
 	}
@@ -371,7 +377,8 @@ func (c *Outbox) Load() error {
 			break
 		}
 		for _, q := range page {
-			if from = q.Row; q.Seq() == "" {
+			from = q.Row
+			if q.Seq() == "" {
 				due = q.Row.At
 				break
 			}
@@ -427,7 +434,8 @@ func (c *Outbox) resolveDoubts() error {
 			return err
 		}
 		c.mu.Lock()
-		if c.doubts = c.doubts[1:]; stored {
+		c.doubts = c.doubts[1:]
+		if stored {
 			p.state = parcelReady
 			c.release(p)
 		} else {
@@ -475,7 +483,8 @@ func (c *Outbox) promote() error {
 	page, err := c.cfg.Shard.Items(c.ctx, store.DelayedFrom(from), Page)
 	var next int64
 	for i, q := range page {
-		if next = q.Row.At; next > c.cfg.Clock.Now().UnixMicro() {
+		next = q.Row.At
+		if next > c.cfg.Clock.Now().UnixMicro() {
 			page = page[:i]
 			break
 		}
@@ -488,7 +497,8 @@ func (c *Outbox) promote() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.due = store.Earlier(c.due, next); len(page) == Page && err == nil {
+	c.due = store.Earlier(c.due, next)
+	if len(page) == Page && err == nil {
 		c.poke()
 	}
 	return err
@@ -501,7 +511,8 @@ func (c *Outbox) take(items []store.Queued) error {
 	}
 	from := make([]store.Key, len(items))
 	for i := range items {
-		if from[i] = items[i].Row; items[i].Due <= c.cfg.Clock.Now().UnixMicro() {
+		from[i] = items[i].Row
+		if items[i].Due <= c.cfg.Clock.Now().UnixMicro() {
 			items[i].Due = 0
 		}
 	}

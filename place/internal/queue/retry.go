@@ -54,7 +54,8 @@ func (r RetryPolicy) Next(id string, f *Failures, s Setback, now time.Time) (wai
 	if s.After > 0 {
 		return s.After, false
 	}
-	if f.Count++; f.First == 0 {
+	f.Count++
+	if f.First == 0 {
 		f.First = now.UnixMicro()
 	}
 	left := time.Duration(math.MaxInt64)

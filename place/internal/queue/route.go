@@ -82,7 +82,8 @@ func (c *Outbox) resume(r *postRoute, finished bool) {
 	if finished {
 		r.parcels[0], r.parcels, r.tries = nil, r.parcels[1:], Tries{}
 	}
-	if r.active = false; c.ctx.Err() == nil {
+	r.active = false
+	if c.ctx.Err() == nil {
 		c.schedule(r)
 	}
 }

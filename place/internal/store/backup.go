@@ -122,7 +122,8 @@ func (x backupIndex) addShardRow(row backupfile.Row, kind string, visit func(bac
 		if etf.Unmarshal(row.Value, &value) != nil || len(value) != 8 {
 			return errBackupRow
 		}
-		if x.splits[id] = int(binary.BigEndian.Uint64(value)); x.splits[id] > Buckets || x.splits[id] <= id.slot/Buckets {
+		x.splits[id] = int(binary.BigEndian.Uint64(value))
+		if x.splits[id] > Buckets || x.splits[id] <= id.slot/Buckets {
 			return errBackupRow
 		}
 	case k.Family == familyState:
@@ -198,7 +199,8 @@ func ReadBackup(r io.Reader, kind string, match func(key string) bool, yield fun
 		if row.Family == familyReceipt {
 			return receipts.addReceipt(row)
 		}
-		if found = true; match != nil && !match(row.Key) {
+		found = true
+		if match != nil && !match(row.Key) {
 			return nil
 		}
 		if row.Family == familyState {
@@ -291,7 +293,8 @@ func assemble(rows []backupRow) (s Stored) {
 		return b
 	}
 	for _, row := range rows {
-		switch s.Key = row.Key; row.Family {
+		s.Key = row.Key
+		switch row.Family {
 		case "":
 			var old legacyRow
 			s.Err = etf.Unmarshal(row.Value, &old)

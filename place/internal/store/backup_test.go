@@ -54,7 +54,8 @@ func TestReadBackupDuringSplit(t *testing.T) {
 			round++
 			for i := range 12 {
 				key := fmt.Sprint("k", i)
-				if want[key] = record(fmt.Sprint(round)); i == round {
+				want[key] = record(fmt.Sprint(round))
+				if i == round {
 					delete(want, key)
 				}
 				writes, err := want[key].writes(key, 0, nil)

@@ -50,7 +50,8 @@ func (s *Space) claimKey(space string, x IndexEntry) rowKey {
 
 func decodeClaim(value []byte, exists bool) (c Claim, err error) {
 	if exists {
-		if err = etf.Unmarshal(value, &c); err != nil {
+		err = etf.Unmarshal(value, &c)
+		if err != nil {
 			err = fmt.Errorf("the claim of a unique value is damaged: %w", err)
 		}
 	}
@@ -78,11 +79,13 @@ func (s *Space) Claim(ctx context.Context, x IndexEntry) (c Claim, err error) {
 func (s *Space) SetClaim(ctx context.Context, x IndexEntry, change func(Claim) ([]Owner, bool)) (old Claim, set bool, err error) {
 	d := s.d
 	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
-		if old, err = s.readClaim(tx, x); err != nil {
+		old, err = s.readClaim(tx, x)
+		if err != nil {
 			return err
 		}
 		var owners []Owner
-		if owners, set = change(old); !set {
+		owners, set = change(old)
+		if !set {
 			return nil
 		}
 		hooks.Lazy(tx)
@@ -199,7 +202,8 @@ func (d *DB) Secret(ctx context.Context) (secret []byte, err error) {
 	}
 	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
 		key := rowKey{Space: "secret"}
-		if secret, err = d.shards.Get(tx, key); err != nil || len(secret) > 0 {
+		secret, err = d.shards.Get(tx, key)
+		if err != nil || len(secret) > 0 {
 			return err
 		}
 		secret = make([]byte, 32)

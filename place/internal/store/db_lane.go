@@ -89,7 +89,8 @@ func (d *DB) add(c *commit) {
 
 // want has the lane take part in a round soon. With queues held.
 func (l *lane) want() {
-	if l.wanted = true; l.busy {
+	l.wanted = true
+	if l.busy {
 		return
 	}
 	pace.Poke(l.d.kick)
@@ -127,7 +128,8 @@ func (l *lane) rehome() {
 func (l *lane) free() {
 	l.d.queues.Lock()
 	defer l.d.queues.Unlock()
-	if l.busy = false; l.wanted {
+	l.busy = false
+	if l.wanted {
 		l.want()
 	}
 }
@@ -136,13 +138,15 @@ func (l *lane) free() {
 func (l *lane) next() []*commit {
 	n, size := 0, 0
 	for n < len(l.waiting) && n < batchCommits {
-		if size += l.waiting[n].size(); n > 0 && size > batchBytes {
+		size += l.waiting[n].size()
+		if n > 0 && size > batchBytes {
 			break
 		}
 		n++
 	}
 	batch := l.waiting[:n:n]
-	if l.waiting = l.waiting[n:]; len(l.waiting) == 0 {
+	l.waiting = l.waiting[n:]
+	if len(l.waiting) == 0 {
 		l.waiting, l.wanted = nil, false
 	}
 	return batch

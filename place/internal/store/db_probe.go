@@ -77,7 +77,8 @@ func (d *DB) probe(slot int) error {
 	for _, row := range []Row{{Value: []byte{1}}, {Value: []byte{2}}, {Delete: true}} {
 		ctx, cancel := context.WithTimeout(d.life, Timeout)
 		err := d.db.Update(ctx, func(tx *db.Tx) error { return d.write(tx, id, []Row{row}) })
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 	}

@@ -26,7 +26,8 @@ func TestRefusedCommitsRecoverWithoutTraffic(t *testing.T) {
 		sim.Drop(nodeName(0), nodeName(1))
 		sim.Drop(nodeName(0), nodeName(2))
 		<-begin(r, row("a", "v"))
-		if pass(15 * time.Second); s.CommitsRefused() == nil {
+		pass(15 * time.Second)
+		if s.CommitsRefused() == nil {
 			t.Error("refused commits were not noticed")
 		}
 		sim.HealAll()

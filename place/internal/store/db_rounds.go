@@ -47,7 +47,8 @@ func (d *DB) runRounds() {
 		}
 		hooks.Submit(d.life, d.db, r.open, func(i int, tx *db.Tx) error { return r.attempts[i].fill(tx) },
 			func(i int, version uint64) { r.results <- submitted{i, version} })
-		if overdue.Reset(maxRound); !d.collect(r, overdue.C) {
+		overdue.Reset(maxRound)
+		if !d.collect(r, overdue.C) {
 			d.work.Go(func() { d.finishSlow(r) })
 		}
 	}

@@ -93,7 +93,8 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 		return nil, false, err
 	}
 	if r.local(k) {
-		if value, ok, err = r.d.shards.Dirty(ctx, r.id.key(k)); err == nil && r.local(k) { // the replica is still there
+		value, ok, err = r.d.shards.Dirty(ctx, r.id.key(k))
+		if err == nil && r.local(k) { // the replica is still there
 			return value, ok, nil
 		}
 	}
@@ -139,7 +140,8 @@ func readPage(tx *db.Tx, t *db.Table[rowKey, []byte], from, end rowKey, limit in
 			return nil, err
 		}
 		page = append(page, row)
-		if size += len(row.Value); len(page) == limit || size > scanBytes {
+		size += len(row.Value)
+		if len(page) == limit || size > scanBytes {
 			break
 		}
 	}

@@ -88,7 +88,8 @@ func (d *DB) commitAlone(c *commit) error {
 			}
 			return explained
 		}
-		if r.fence.CompareAndSwap(fence, 0); err != errFenceChanged { // a new fence bars a late copy of this commit
+		r.fence.CompareAndSwap(fence, 0)
+		if err != errFenceChanged { // a new fence bars a late copy of this commit
 			d.ProbeCommits()
 			if errors.Is(err, external.ErrRefused) {
 				return fmt.Errorf("%w: %w", ErrCommitRefused, err)

@@ -114,7 +114,8 @@ func (e *Entry) saveTables(r Record, changes Changes, done func(error)) {
 		if !slices.Contains(fresh, c.Table) {
 			continue
 		}
-		if size += e.ElementSize(c); size > batchBytes {
+		size += e.ElementSize(c)
+		if size > batchBytes {
 			commits, size = append(commits, nil), e.ElementSize(c)
 		}
 		commits[len(commits)-1] = append(commits[len(commits)-1], e.elementRow(c))

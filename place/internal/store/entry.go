@@ -62,7 +62,8 @@ func (e *Entry) loadRows(ctx context.Context, rows Rows) (r Record, err error) {
 	migrated := space.Indexed() // before the read: the last row may be moved in between
 	value, ok, err := rows.Get(ctx, stateKey(e.key))
 	if err == nil && !ok && !migrated {
-		if err = space.adopt(ctx, []string{space.simpleName(e.key)}); err == nil {
+		err = space.adopt(ctx, []string{space.simpleName(e.key)})
+		if err == nil {
 			value, ok, err = rows.Get(ctx, stateKey(e.key))
 		}
 	}
@@ -71,7 +72,10 @@ func (e *Entry) loadRows(ctx context.Context, rows Rows) (r Record, err error) {
 		r, wake, err = decodeRecord(value)
 	}
 	if err == nil {
-		e.rows, e.indexed, e.tables, e.listed = rows, []int64{wake}, r.Tables, r.Index
+		e.rows = rows
+		e.indexed = []int64{wake}
+		e.tables = r.Tables
+		e.listed = r.Index
 	}
 	return r, err
 }

@@ -43,7 +43,8 @@ func (s *Space) PeekAll(ctx context.Context, keys []string, partOf func(key stri
 				if err != nil {
 					return err
 				}
-				if list[i], err = d.lookup(tx, id, keys[i], tables); err != nil {
+				list[i], err = d.lookup(tx, id, keys[i], tables)
+				if err != nil {
 					return err
 				}
 			}
@@ -69,14 +70,17 @@ func (s *Space) Snapshot(ctx context.Context, visit func(Stored) error) error {
 				page, err := readPage(tx, d.shards, from, *id.from(stateKey("")).To, 4*pageSize)
 				for i := 0; i < len(page) && err == nil; i++ {
 					var found Stored
-					if found, err = d.stored(tx, id, page[i].Key.Name, page[i].Value); err == nil {
+					found, err = d.stored(tx, id, page[i].Key.Name, page[i].Value)
+					if err == nil {
 						err = visit(found)
 					}
-					if from = id.key(page[i].Key.within().Next()); err == nil {
+					from = id.key(page[i].Key.within().Next())
+					if err == nil {
 						err = progress()
 					}
 				}
-				if more = len(page) > 0; err != nil {
+				more = len(page) > 0
+				if err != nil {
 					return err
 				}
 			}

@@ -70,7 +70,8 @@ func openCluster(t *testing.T, n int) (*banyantest.Sim, []*db.DB) {
 			t.Cleanup(func() { must(t, d.Close()) })
 		})
 	}
-	if work.Wait(); t.Failed() {
+	work.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 	pass(3 * time.Second) // every node has its replicas

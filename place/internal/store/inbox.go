@@ -95,12 +95,14 @@ func (s *Shard) readInbox(ctx context.Context) error {
 			break
 		}
 		for _, row := range page {
-			if from = row.Key; streams[from.Name] == nil {
+			from = row.Key
+			if streams[from.Name] == nil {
 				streams[from.Name] = &stream{}
 			}
 			streams[from.Name].add(row)
 		}
-		if rows += len(page); rows == inboxPage {
+		rows += len(page)
+		if rows == inboxPage {
 			unread = from.Name
 			delete(streams, unread)
 		}
@@ -161,7 +163,8 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 		}
 		more = len(page) > 0
 		for _, row := range page {
-			if from = row.Key; from.Name == name {
+			from = row.Key
+			if from.Name == name {
 				st.add(row)
 			} else {
 				more = false

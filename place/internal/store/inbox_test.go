@@ -29,7 +29,8 @@ func TestInboxLargerThanOnePage(t *testing.T) {
 			for n := range each + 1 {
 				want, isNew := stream < streams && n < each, s.IsNew(post(stream, n), "")
 				got, err := s.Delivered(t.Context(), post(stream, n), "")
-				if must(t, err); got != want || isNew && want || n == each && !isNew {
+				must(t, err)
+				if got != want || isNew && want || n == each && !isNew {
 					t.Fatalf("%+v: delivered %v, new %v; want delivered %v", post(stream, n), got, isNew, want)
 				}
 			}
@@ -49,7 +50,8 @@ func TestLateCommitSharesTheNextOneOrIsMadeAlone(t *testing.T) {
 				must(t, save(e, record("b")))
 				want = 0
 			}
-			if must(t, <-done); time.Since(began) != want {
+			must(t, <-done)
+			if time.Since(began) != want {
 				t.Errorf("with another commit: %v; took %v, want %v", company, time.Since(began), want)
 			}
 		}

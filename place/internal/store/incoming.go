@@ -55,7 +55,8 @@ func (d *DB) MoveIncoming(ctx context.Context, earliest func() int64) (moved map
 			}
 			to, key := shardID{space: spaceIncoming}, Key{Family: familyDead, Name: row.Key.Name}
 			if q, err := decodeItem(Row{Value: row.Value}); err == nil { // else it becomes a dead letter
-				if to, err = d.locate(tx, Address{q.ToSpace, q.ToSlot}, q.Owner(q.ToSpace)); err != nil {
+				to, err = d.locate(tx, Address{q.ToSpace, q.ToSlot}, q.Owner(q.ToSpace))
+				if err != nil {
 					return err
 				}
 				key.Family, key.At, moved[to.address()] = familyPosted, max(row.Key.At, earliest()), q.Item

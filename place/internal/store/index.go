@@ -167,7 +167,8 @@ func (s *Shard) Backfill(ctx context.Context, load func(keys []string)) (missing
 	}
 	for after, more := "", true; more; more = after != "" {
 		var keys []string
-		if keys, after, err = s.Keys(ctx, after, func(r Record, _ int64) bool { return !r.Evaluated(indexes) }); err != nil {
+		keys, after, err = s.Keys(ctx, after, func(r Record, _ int64) bool { return !r.Evaluated(indexes) })
+		if err != nil {
 			return missing, err
 		}
 		missing += len(keys)

@@ -56,11 +56,13 @@ func (d *DB) Records(ctx context.Context, name string, entities bool, visit func
 			return err
 		}
 		for _, row := range page {
-			if from = row.Key; from.Family == familyState {
+			from = row.Key
+			if from.Family == familyState {
 				found := Stored{Key: from.Name}
 				found.Record, _, found.Err = decodeRecord(row.Value)
 				rows := &dbRows{d: d, id: shardID{space, from.Slot}}
-				if found.Elements, err = scanner(rows.read).elements(ctx, found.Key, found.Record); err != nil {
+				found.Elements, err = scanner(rows.read).elements(ctx, found.Key, found.Record)
+				if err != nil {
 					return err
 				}
 				visit(found)
@@ -75,7 +77,8 @@ func (s *Space) legacyRecords(ctx context.Context, visit func(Stored)) error {
 	for after := ""; ; after = names[len(names)-1] {
 		var err error
 		if s.shards > 0 {
-			if names, err = s.legacyNames(ctx, after, pageSize); err != nil || len(names) == 0 {
+			names, err = s.legacyNames(ctx, after, pageSize)
+			if err != nil || len(names) == 0 {
 				return err
 			}
 		}

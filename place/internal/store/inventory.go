@@ -62,7 +62,8 @@ func eachRow[K comparable, V any](ctx context.Context, d *db.DB, t *db.Table[K, 
 		err := d.View(ctx, func(tx *db.Tx) error {
 			page = nil
 			for row, err := range t.All(tx, rest) {
-				if page = append(page, row); err != nil || len(page) > pageSize {
+				page = append(page, row)
+				if err != nil || len(page) > pageSize {
 					return err
 				}
 			}

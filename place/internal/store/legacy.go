@@ -38,7 +38,8 @@ func (s legacyStore) Load(ctx context.Context, key string, token uint64) (r Reco
 	name := s.simpleName(key)
 	err = s.d.db.Update(ctx, func(tx *db.Tx) error {
 		row, err := s.d.legacy.Get(tx, name)
-		if r = (Record{}); err != nil || slices.Contains(row.Copied, s.id()) {
+		r = (Record{})
+		if err != nil || slices.Contains(row.Copied, s.id()) {
 			return err
 		}
 		if row.Token > token {

@@ -179,7 +179,8 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 	done = true
 	for from := (Key{Family: familyLog, Name: cut.Key}); ; {
 		rows, err := s.scan(ctx, from, sweepPage)
-		if rows = slices.DeleteFunc(rows, func(r Row) bool { return r.Key.Name != cut.Key }); err != nil {
+		rows = slices.DeleteFunc(rows, func(r Row) bool { return r.Key.Name != cut.Key })
+		if err != nil {
 			return false, err
 		}
 		if len(rows) == 0 && done {
@@ -190,7 +191,8 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 		var list []LogEntry
 		for _, row := range rows {
 			e := decodeLogEntry(cut.Key, row.Key.Sub, row.Value)
-			if from = row.Key.Next(); e.Seq > cut.Seq || !free(e) {
+			from = row.Key.Next()
+			if e.Seq > cut.Seq || !free(e) {
 				if e.IsEdit() && e.Seq <= cut.Seq { // edits come first, and a consumer needs the entry that one replaces
 					return false, s.Drop(ctx, list)
 				}

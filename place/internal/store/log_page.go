@@ -40,7 +40,8 @@ func (s *Space) Log(ctx context.Context, q LogQuery) (page LogPage, err error) {
 	err = s.viewShardOf(ctx, q.Key, func(tx *db.Tx, id shardID) (err error) {
 		page = LogPage{}
 		if q.Verify && q.From != "" {
-			if page.Foreign, err = d.isForeign(tx, id, q.From); err != nil || page.Foreign {
+			page.Foreign, err = d.isForeign(tx, id, q.From)
+			if err != nil || page.Foreign {
 				return err
 			}
 		}
@@ -137,7 +138,8 @@ func (d *DB) scanLog(tx *db.Tx, id shardID, q LogQuery, after, before Seq) (page
 	end := LogEntry{Log: q.Log, Key: q.Key, Seq: before}.row()
 	size := 0
 	for row, err := range scan(tx, db.Within(id.key(first), id.key(end))) {
-		if page.More = len(page.Entries) == q.Limit || size > scanBytes; err != nil || page.More {
+		page.More = len(page.Entries) == q.Limit || size > scanBytes
+		if err != nil || page.More {
 			return page, err
 		}
 		page.Entries = append(page.Entries, decodeLogEntry(q.Key, row.Key.Sub, row.Value))

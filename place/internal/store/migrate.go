@@ -36,10 +36,12 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 		var tooLarge error // such a row must not keep the others from moving
 		for err == nil {
 			var names []string
-			if names, err = s.legacyNames(ctx, after, migrationBatch); len(names) == 0 {
+			names, err = s.legacyNames(ctx, after, migrationBatch)
+			if len(names) == 0 {
 				break
 			}
-			if err = s.adopt(ctx, names); errors.Is(err, db.ErrTooLarge) {
+			err = s.adopt(ctx, names)
+			if errors.Is(err, db.ErrTooLarge) {
 				tooLarge, err = err, nil
 			}
 			if err == nil {
@@ -100,7 +102,8 @@ func (s *Space) legacyNames(ctx context.Context, after string, limit int) (names
 			if err != nil {
 				return err
 			}
-			if names = append(names, row.Key); len(names) == limit {
+			names = append(names, row.Key)
+			if len(names) == limit {
 				break
 			}
 		}
@@ -161,7 +164,8 @@ func (s *Space) adopt(ctx context.Context, names []string) error {
 	case half == 0:
 		return fmt.Errorf("move the state of %q to the table of shards: %w", names[0], err)
 	default:
-		if err = s.adopt(ctx, names[:half]); err != nil && !errors.Is(err, db.ErrTooLarge) {
+		err = s.adopt(ctx, names[:half])
+		if err != nil && !errors.Is(err, db.ErrTooLarge) {
 			return err
 		}
 		return cmp.Or(s.adopt(ctx, names[half:]), err)
@@ -195,7 +199,8 @@ func (s *Space) adoptRow(tx *db.Tx, name string, sharers []string) error {
 	_, stored, err := d.shards.Lookup(tx, shard.key(stateKey(key)))
 	if err == nil && r.Exists && !stored {
 		var writes []Row
-		if writes, err = r.writes(key, r.wakeTime(s.expire, 0, r.Changed), nil); err == nil {
+		writes, err = r.writes(key, r.wakeTime(s.expire, 0, r.Changed), nil)
+		if err == nil {
 			err = d.write(tx, shard, writes)
 		}
 	}

@@ -68,7 +68,8 @@ func migrate(t *testing.T, s *Space) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var log strings.Builder
-	if s.Migrate(ctx, slog.New(slog.NewTextHandler(&log, nil))); !s.Indexed() {
+	s.Migrate(ctx, slog.New(slog.NewTextHandler(&log, nil)))
+	if !s.Indexed() {
 		t.Fatalf("the migration of %q did not finish:\n%.500s", s.name, log.String())
 	}
 }
@@ -200,7 +201,8 @@ func TestMigrationResumes(t *testing.T) {
 			f.Context, f.cancel = context.WithTimeout(t.Context(), time.Minute)
 			f.left.Store(calls)
 			space.Migrate(f, slog.New(slog.DiscardHandler))
-			if f.cancel(); f.left.Load() > 0 && !space.Indexed() {
+			f.cancel()
+			if f.left.Load() > 0 && !space.Indexed() {
 				t.Fatal("the migration did not finish without an interruption")
 			}
 			old, moved := dump(t, d, d.legacy), storedKeys(t, space)
@@ -220,7 +222,8 @@ func TestMigrationResumes(t *testing.T) {
 		}
 		restored := openDB(t)
 		must(t, restored.Restore(t.Context(), &backup))
-		if space = declare(t, openStore(t, restored), carts); space.Indexed() {
+		space = declare(t, openStore(t, restored), carts)
+		if space.Indexed() {
 			t.Fatal("the restored kind counts as migrated")
 		}
 		h = hold(space, 4)

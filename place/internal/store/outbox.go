@@ -235,7 +235,8 @@ func (d *DB) Backlog(ctx context.Context, shards []Address, maxDead int) (b Back
 			from = rowKey{Space: k.Space, Slot: k.Slot, Family: k.Family + "\x00", At: math.MinInt64}
 		}
 		incoming, err := d.readIncoming(tx, 1)
-		if b.Incoming = len(incoming) > 0; err != nil {
+		b.Incoming = len(incoming) > 0
+		if err != nil {
 			return err
 		}
 		size := 0
@@ -300,7 +301,8 @@ func (d *DB) present(ctx context.Context, rows []db.Row[rowKey, []byte]) ([]db.R
 	err := inParallel(slices.Collect(maps.Values(groups)), func(group []int) error {
 		return d.db.View(ctx, func(tx *db.Tx) (err error) {
 			for _, i := range group {
-				if _, exists[i], err = d.shards.Lookup(tx, rows[i].Key); err != nil {
+				_, exists[i], err = d.shards.Lookup(tx, rows[i].Key)
+				if err != nil {
 					break
 				}
 			}
@@ -340,6 +342,12 @@ func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) (Item, err
 	if err != nil {
 		return Item{}, err
 	}
-	q.Attempts, q.Error, q.Failed, q.FirstFailed, q.Deaths, q.Due, q.RetryAt = 0, "", 0, 0, 0, 0, 0
+	q.Attempts = 0
+	q.Error = ""
+	q.Failed = 0
+	q.FirstFailed = 0
+	q.Deaths = 0
+	q.Due = 0
+	q.RetryAt = 0
 	return q.Item, d.Post(tx, shard, d.now(), q.Item)
 }

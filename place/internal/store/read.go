@@ -39,7 +39,8 @@ func (s *Space) peek(ctx context.Context, key string, tables bool) (Record, []El
 
 func (d *DB) lookup(tx *db.Tx, id shardID, key string, tables bool) (s Stored, _ error) {
 	value, ok, err := d.shards.Lookup(tx, id.key(stateKey(key)))
-	switch s.Key = key; {
+	s.Key = key
+	switch {
 	case err != nil || !ok:
 		return s, err
 	case tables:
@@ -59,7 +60,8 @@ func (s *Space) Outbox(ctx context.Context, key string, limit int) (items []Item
 		scanned := 0
 		for _, first := range []Key{FirstReady, FirstBacklog} {
 			for row, err := range s.d.shards.All(tx, id.from(first)) {
-				if scanned++; err != nil || len(items) == limit || scanned > maxOutboxScan {
+				scanned++
+				if err != nil || len(items) == limit || scanned > maxOutboxScan {
 					return err
 				}
 				if q, err := decodeItem(Row{Value: row.Value}); err == nil && q.From == s.simpleName(key) {
@@ -78,7 +80,8 @@ func (s *Space) viewShardOf(ctx context.Context, key string, read func(*db.Tx, s
 		id := s.partID(PartOf(key, of))
 		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
 			hooks.Narrow(tx)
-			if of, err = s.d.splitInto(tx, id); err != nil || of != 0 {
+			of, err = s.d.splitInto(tx, id)
+			if err != nil || of != 0 {
 				return err
 			}
 			return read(tx, id)
@@ -148,7 +151,8 @@ func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	if page.More {
 		page.Rows = slices.DeleteFunc(page.Rows, func(p Position) bool { return p.compare(page.Next) >= 0 })
 	}
-	if slices.SortFunc(page.Rows, Position.compare); len(page.Rows) > q.Limit {
+	slices.SortFunc(page.Rows, Position.compare)
+	if len(page.Rows) > q.Limit {
 		page.Rows, page.More, page.Next = page.Rows[:q.Limit], true, page.Rows[q.Limit]
 	}
 	return page, nil
@@ -259,7 +263,8 @@ func inParallel[T any](list []T, f func(T) error) (first error) {
 	next := func(err error) (x T, ok bool) {
 		mu.Lock()
 		defer mu.Unlock()
-		if first = cmp.Or(first, err); first != nil || len(list) == 0 {
+		first = cmp.Or(first, err)
+		if first != nil || len(list) == 0 {
 			return x, false
 		}
 		x, list = list[0], list[1:]
@@ -297,7 +302,8 @@ func (s *Space) countPart(ctx context.Context, p Part) (n int, err error) {
 		q := Query{From: page.Next}
 		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
 			hooks.Narrow(tx)
-			if into, err = s.d.splitInto(tx, s.partID(p)); err == nil && into == 0 {
+			into, err = s.d.splitInto(tx, s.partID(p))
+			if err == nil && into == 0 {
 				page, err = s.d.listShard(tx, s.partID(p), q, MaxPage)
 			}
 			return err
@@ -312,7 +318,8 @@ func (s *Space) countPart(ctx context.Context, p Part) (n int, err error) {
 	n = 0
 	for _, successor := range p.Successors(into) {
 		part, failed := s.countPart(ctx, successor)
-		if n, err = n+part, errors.Join(err, failed); err != nil {
+		n, err = n+part, errors.Join(err, failed)
+		if err != nil {
 			break
 		}
 	}

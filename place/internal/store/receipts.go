@@ -70,7 +70,8 @@ func withDetails(writes []Row) []Row {
 func decodeReceipt(row Row) (Receipt, error) {
 	in := Varints{Rest: row.Value}
 	r := Receipt{ID: row.Key.Sub, Expires: int64(in.Next()), Digest: string(in.Bytes())}
-	if r.Outcome = in.Rest; in.Err != nil {
+	r.Outcome = in.Rest
+	if in.Err != nil {
 		return r, fmt.Errorf("the stored receipt is damaged: %w", in.Err)
 	}
 	return r, nil
@@ -78,7 +79,8 @@ func decodeReceipt(row Row) (Receipt, error) {
 
 // Receipt returns a committed receipt, even if it has expired.
 func (e *Entry) Receipt(ctx context.Context, id string) (r Receipt, ok bool, err error) {
-	if r, ok, err = e.receiptRow(ctx, id); !ok || r.Digest == "" {
+	r, ok, err = e.receiptRow(ctx, id)
+	if !ok || r.Digest == "" {
 		return r, ok, err
 	}
 	detail, ok, err := e.receiptRow(ctx, detailPrefix+id)

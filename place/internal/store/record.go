@@ -89,7 +89,8 @@ type recordRow struct {
 func decodeRecord(value []byte) (r Record, wake int64, err error) {
 	var row recordRow
 	var calls Calls
-	if err = etf.Unmarshal(value, &row); err == nil {
+	err = etf.Unmarshal(value, &row)
+	if err == nil {
 		calls, err = decodeCalls(row.Calls)
 	}
 	var index []IndexEntry
@@ -113,7 +114,8 @@ func (r Record) writes(key string, wake int64, indexed []int64) ([]Row, error) {
 	if r.Exists {
 		var err error
 		row := recordRow{r.Version, r.Data, r.Reminders, r.Changed, wake, r.Tables, r.Calls.encode(), encodeIndex(r.Index), r.Retries, r.Restored}
-		if state.Value, err = etf.Marshal(row); err != nil {
+		state.Value, err = etf.Marshal(row)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -56,7 +56,8 @@ func (d *DB) OpenSchemas(ctx context.Context) (err error) {
 	if _, err := d.confirmUpgraded(ctx); err != nil {
 		return err
 	}
-	if d.schemas, err = db.NewTable[schemaKey, Schema](ctx, d.db, "banyan_place_schemas"); err == nil {
+	d.schemas, err = db.NewTable[schemaKey, Schema](ctx, d.db, "banyan_place_schemas")
+	if err == nil {
 		d.watchUpgrade()
 	}
 	return err

@@ -88,7 +88,8 @@ func (s *Shard) enter(ctx context.Context) (Rows, error) {
 func (s *Shard) leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.simpleOps--; s.simpleOps == 0 && s.drained != nil {
+	s.simpleOps--
+	if s.simpleOps == 0 && s.drained != nil {
 		close(s.drained)
 		s.drained = nil
 	}

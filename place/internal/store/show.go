@@ -41,7 +41,8 @@ func showRow(key, encoded []byte) (s external.Shown) {
 		value = codec.ViewOf(e.Data, func() codec.Shape { return shapeOf(kind, e.Log, (*codec.Type).Shape) })
 	case k.Family != familyState:
 		element := codec.ItemView([]byte(k.Sub), func() codec.Shape { return nil })
-		if s.Element, s.TypedElement = element.Plain, element.Typed; s.Element == nil {
+		s.Element, s.TypedElement = element.Plain, element.Typed
+		if s.Element == nil {
 			return external.Shown{}
 		}
 		value = codec.ItemView(stored, func() codec.Shape { return shapeOf(kind, "", (*codec.Type).ElementShape) })

@@ -80,7 +80,8 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err err
 		return nil, 0, err
 	}
 	row, err := s.record(ctx, k, inDB)
-	switch s.shards = row.Shards; {
+	s.shards = row.Shards
+	switch {
 	case err != nil || !k.Saved:
 		return nil, s.shards, err
 	case inDB && row.Migrated:
@@ -101,14 +102,16 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err err
 func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err error) {
 	d := s.d
 	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
-		if row, err = d.kinds.Get(tx, k.Name); err != nil {
+		row, err = d.kinds.Get(tx, k.Name)
+		if err != nil {
 			return err
 		}
 		if !slices.Contains(row.counts(), k.Shards) {
 			if err := k.Check(row.counts()[len(row.Raised)], len(row.Raised) > 0); err != nil {
 				return err
 			}
-			if row.Shards = k.Shards; row.InDB { // stored rows depend on the number, so it is not recorded
+			row.Shards = k.Shards
+			if row.InDB { // stored rows depend on the number, so it is not recorded
 				return nil
 			}
 		} else if row.InDB || !inDB {

@@ -112,7 +112,8 @@ func (sp *Split) Finish(ctx context.Context) error {
 	})
 	for err == nil {
 		var page []Row
-		if page, err = (&dbRows{d: d, id: sp.from}).read(ctx, FirstPosted, itemPage); len(page) == 0 {
+		page, err = (&dbRows{d: d, id: sp.from}).read(ctx, FirstPosted, itemPage)
+		if len(page) == 0 {
 			break
 		}
 		err = d.db.Update(ctx, func(tx *db.Tx) error { return sp.movePosted(tx, page) })
@@ -187,11 +188,13 @@ func (sp *Split) eachPage(ctx context.Context, f func([]Row) error) error {
 		}
 		var rows []Row
 		for _, row := range page {
-			if from = row.Key; !slices.Contains([]string{familyFence, familyJournal, familySplit}, from.Family) {
+			from = row.Key
+			if !slices.Contains([]string{familyFence, familyJournal, familySplit}, from.Family) {
 				rows = append(rows, Row{Key: Key{from.Family, from.At, from.Name, from.Sub}, Value: row.Value})
 			}
 		}
-		if from.Sub += "\x00"; len(rows) > 0 {
+		from.Sub += "\x00"
+		if len(rows) > 0 {
 			if err := f(rows); err != nil {
 				return err
 			}
@@ -222,7 +225,8 @@ func (sp *Split) replay(ctx context.Context, all bool) error {
 				}
 				return nil
 			})
-			if keys = keys[len(rows):]; err == nil {
+			keys = keys[len(rows):]
+			if err == nil {
 				err = sp.write(ctx, rows)
 			}
 		}
@@ -267,7 +271,8 @@ func journalKeys(journal []Row) (keys []Key, err error) {
 			if k.Family == "" {
 				k.Family, k.Name = last.Family, last.Name
 			}
-			if last = k; !seen[k] {
+			last = k
+			if !seen[k] {
 				seen[k], keys = true, append(keys, k)
 			}
 		}
@@ -328,7 +333,8 @@ func (sp *Split) write(ctx context.Context, rows []Row) error {
 		for len(list) > 0 {
 			n := 0
 			for size := 0; n < len(list); n++ {
-				if size += list[n].size(); n > 0 && size > batchBytes {
+				size += list[n].size()
+				if n > 0 && size > batchBytes {
 					break
 				}
 			}

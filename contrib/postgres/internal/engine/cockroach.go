@@ -27,7 +27,8 @@ func guardedStatements(e *Engine, c *external.Commit) []statement {
 	checks, end := fmt.Sprintf(`UPDATE @sessions SET seq = %s, applied = %[1]s, version = nextval('@versions'), used = now()
 		WHERE id = %s AND seq < %[1]s AND applied = %[3]s`, bind(c.Seq), bind(c.Session), bind(c.Applied)), ""
 	require := func(condition string) {
-		if checks += " AND (" + condition + ")"; len(p) > rowsPerStatement {
+		checks += " AND (" + condition + ")"
+		if len(p) > rowsPerStatement {
 			add(checks + end) // a further statement takes the advance back if one of its checks fails
 			checks, end = fmt.Sprintf("UPDATE @sessions SET applied = %s WHERE %s AND NOT (true", bind(c.Applied), advanced()), ")"
 		}

@@ -63,8 +63,9 @@ func (e *Engine) RaiseVersions(ctx context.Context, floor uint64) error {
 	}
 	target := max(stored, int64(floor))
 	if stored == 0 || next <= stored { // otherwise the sequence is past the last commit, which saves a full scan
-		if stored, err = e.number(ctx, `SELECT greatest((SELECT coalesce(max(version), 0) FROM @rows),
-			(SELECT coalesce(max(id), 0) FROM @leases))`); err != nil {
+		stored, err = e.number(ctx, `SELECT greatest((SELECT coalesce(max(version), 0) FROM @rows),
+			(SELECT coalesce(max(id), 0) FROM @leases))`)
+		if err != nil {
 			return err
 		}
 		target = max(target, stored)

@@ -100,10 +100,12 @@ func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) 
 		config.AfterConnect = noteDirect
 	}
 	leases.MaxConns, leases.MinConns, leases.MinIdleConns = leaseConnections, 0, 0
-	if e.pool, err = pgxpool.NewWithConfig(context.Background(), config); err != nil {
+	e.pool, err = pgxpool.NewWithConfig(context.Background(), config)
+	if err != nil {
 		return nil, err
 	}
-	if e.leasePool, err = pgxpool.NewWithConfig(context.Background(), leases); err != nil {
+	e.leasePool, err = pgxpool.NewWithConfig(context.Background(), leases)
+	if err != nil {
 		e.pool.Close()
 		return nil, err
 	}
@@ -161,7 +163,8 @@ func (e *Engine) release(pool *pgxpool.Pool, conn *pgxpool.Conn, err error) {
 	}
 	now, last := time.Now().UnixNano(), e.lastReset.Load()
 	if broken && now-last > int64(time.Second) && e.lastReset.CompareAndSwap(last, now) {
-		if e.pool.Reset(); pool == e.leasePool {
+		e.pool.Reset()
+		if pool == e.leasePool {
 			pool.Reset()
 		}
 	}

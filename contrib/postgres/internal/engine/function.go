@@ -118,9 +118,15 @@ var commitArrays = [...]arrayType{
 
 func callCommitFunction(e *Engine, c *external.Commit) []statement {
 	var arrays [len(commitArrays)]array
-	locks, reads, counts, clears, deletes, puts := arrays[:2], arrays[2:5], arrays[5:9], &arrays[9], arrays[10:12], arrays[12:]
+	locks := arrays[:2]
+	reads := arrays[2:5]
+	counts := arrays[5:9]
+	clears := &arrays[9]
+	deletes := arrays[10:12]
+	puts := arrays[12:]
 	for _, l := range locksOf(e.prefix, c) {
-		if locks[0].bigint(l.id); l.exclusive {
+		locks[0].bigint(l.id)
+		if l.exclusive {
 			locks[1].integer(1)
 		} else {
 			locks[1].integer(0)

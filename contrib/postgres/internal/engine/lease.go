@@ -77,7 +77,8 @@ func (e *Engine) Renew(ctx context.Context, l external.Lease, seen external.Seen
 	if b.Renewed {
 		f := fields{columns: results[0][0]}
 		seconds, err := strconv.ParseFloat(string(f.next()), 64)
-		if b.Version = uint64(f.number()); err != nil || f.invalid {
+		b.Version = uint64(f.number())
+		if err != nil || f.invalid {
 			return b, errResult
 		}
 		b.Now = time.UnixMicro(int64(seconds * 1e6)).Add(-l.Left)

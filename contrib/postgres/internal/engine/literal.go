@@ -23,7 +23,8 @@ func shownColumns(s external.Shown) (columns [4][]byte) {
 	if s.Kind == "" || len(s.Kind) > external.MaxKey/2 || s.Element != nil && !jsonb.Accepts(s.Element) {
 		return columns
 	}
-	if columns = [4][]byte{textBytes(s.Kind), textBytes(s.Key), s.Element, nil}; jsonb.Accepts(s.JSON) {
+	columns = [4][]byte{textBytes(s.Kind), textBytes(s.Key), s.Element, nil}
+	if jsonb.Accepts(s.JSON) {
 		columns[3] = s.JSON
 	}
 	if s.Cursor != "" {

@@ -56,7 +56,8 @@ func locksOf(prefix string, c *external.Commit) (list []lock) {
 	base, modes := lockBase(prefix), map[int64]bool{}
 	for table, t := range tables {
 		id, whole := base^int64(table)<<17, t.whole || len(t.slots) > maxSlotLocks
-		if modes[id^1<<16] = whole; !whole {
+		modes[id^1<<16] = whole
+		if !whole {
 			for slot, write := range t.slots {
 				modes[id^int64(slot)] = write
 			}

@@ -51,7 +51,8 @@ const arrayHeader = 20
 
 // element begins an element of the given size, or adds NULL for -1.
 func (a *array) element(size int) []byte {
-	if a.length++; a.data == nil {
+	a.length++
+	if a.data == nil {
 		a.data = make([]byte, arrayHeader, 64+size)
 	}
 	return binary.BigEndian.AppendUint32(a.data, uint32(size))

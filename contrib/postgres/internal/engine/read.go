@@ -50,7 +50,8 @@ func (r reader) Get(ctx context.Context, k external.Key) (external.Row, error) {
 		return row, err
 	}
 	f := fields{columns: found[0]}
-	if row.Version, row.Value = uint64(f.number()), f.bytes(); f.invalid {
+	row.Version, row.Value = uint64(f.number()), f.bytes()
+	if f.invalid {
 		return row, errResult
 	}
 	return row, nil
@@ -76,7 +77,8 @@ func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limi
 		}
 		f := fields{columns: columns}
 		row := external.Row{Key: external.Key{Table: in.Table, Bytes: f.bytes(), Slot: uint16(f.number())}}
-		if row.Version, row.Value = uint64(f.number()), f.bytes(); f.invalid {
+		row.Version, row.Value = uint64(f.number()), f.bytes()
+		if f.invalid {
 			return nil, false, errResult
 		}
 		rows = append(rows, row)
@@ -104,7 +106,8 @@ func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.S
 			return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
 		}
 	}
-	if s.conn, err = e.acquire(ctx, s.pool); err != nil {
+	s.conn, err = e.acquire(ctx, s.pool)
+	if err != nil {
 		s.leave()
 		return nil, err
 	}

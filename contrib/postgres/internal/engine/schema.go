@@ -35,7 +35,8 @@ func (e *Engine) prepareSchema(ctx context.Context) (uint64, error) {
 		return 0, errResult
 	}
 	f := fields{columns: results[0][0]}
-	if e.dialect = postgreSQL; strings.Contains(string(f.next()), "CockroachDB") {
+	e.dialect = postgreSQL
+	if strings.Contains(string(f.next()), "CockroachDB") {
 		e.dialect = cockroachDB
 	}
 	if encoding := string(f.next()); encoding != "UTF8" {
@@ -98,7 +99,10 @@ func (e *Engine) readSchema(ctx context.Context) (applied int, id uint64, err er
 	}
 	for _, columns := range results[0] {
 		f := fields{columns: columns}
-		version, needs, service, own := f.number(), f.number(), string(f.next()), f.number()
+		version := f.number()
+		needs := f.number()
+		service := string(f.next())
+		own := f.number()
 		switch {
 		case f.invalid:
 			return 0, 0, errResult

@@ -51,7 +51,8 @@ func (e *Engine) watchWrite(ctx context.Context) (done func(error)) {
 		if err != nil && (pgconn.Timeout(err) || code(err) == lockNotAvailable || code(err) == queryCanceled) {
 			e.stalls.suspected.Store(true)
 		}
-		if cancel(); timer.Stop() {
+		cancel()
+		if timer.Stop() {
 			e.closing.Done()
 		}
 	}

@@ -77,7 +77,8 @@ func (c *config) set(name, value string) (err error) {
 		}
 		c.endpoint = u
 	case "region":
-		if c.region = value; strings.ContainsAny(value, "?=/, ") {
+		c.region = value
+		if strings.ContainsAny(value, "?=/, ") {
 			return errors.New(`invalid region: separate options with "&"`)
 		}
 	case "addressing":
@@ -90,11 +91,13 @@ func (c *config) set(name, value string) (err error) {
 			return errors.New(`invalid addressing: want "path" or "virtual"`)
 		}
 	case "timeout":
-		if c.timeout, err = time.ParseDuration(value); err != nil || c.timeout <= 0 {
+		c.timeout, err = time.ParseDuration(value)
+		if err != nil || c.timeout <= 0 {
 			return errors.New("invalid timeout: want a duration such as 30s")
 		}
 	case "attempts":
-		if c.attempts, err = strconv.Atoi(value); err != nil || c.attempts < 1 {
+		c.attempts, err = strconv.Atoi(value)
+		if err != nil || c.attempts < 1 {
 			return errors.New("invalid attempts: want 1 or more")
 		}
 	case "part-size":

@@ -35,7 +35,8 @@ func (c *chain) RetrieveWithCredContext(cc *credentials.CredContext) (v credenti
 	if err != nil {
 		return v, err
 	}
-	if v, err = retrieve(p, cc); err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
+	v, err = retrieve(p, cc)
+	if err == nil && (v.AccessKeyID == "" || v.SecretAccessKey == "") {
 		err = errors.New("the access key or its secret is missing")
 	}
 	if err != nil {

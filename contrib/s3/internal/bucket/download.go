@@ -59,7 +59,8 @@ func (d *download) Read(p []byte) (n int, eof error) {
 				return err
 			}
 		}
-		switch n, err = d.body.Read(p); {
+		n, err = d.body.Read(p)
+		switch {
 		case err == io.EOF:
 			eof = err
 		case err != nil:

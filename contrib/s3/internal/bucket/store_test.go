@@ -92,7 +92,8 @@ func TestSmallObjectTakesOneRequest(t *testing.T) {
 		requests.Add(1)
 		next.ServeHTTP(w, r)
 	})
-	if put(t, open(t, b.URL("")), "a", 1000); requests.Load() != 1 {
+	put(t, open(t, b.URL("")), "a", 1000)
+	if requests.Load() != 1 {
 		t.Errorf("%d requests", requests.Load())
 	}
 }

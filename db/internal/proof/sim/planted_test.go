@@ -97,7 +97,8 @@ func hunt(t *testing.T, bugs []bug, options func(seed uint64) Options) {
 		}
 		for i := b.from + *first; i < b.from+*first+*enough; i++ {
 			o := options(i)
-			if o.Bug = name; b.with != nil {
+			o.Bug = name
+			if b.with != nil {
 				b.with(&o)
 			}
 			s := New(o)

@@ -20,7 +20,8 @@ func NewWallet(ctx context.Context, self *banyan.Self) (*Wallet, error) { return
 type Charge struct{ Cents int64 }
 
 func (m Charge) Call(w *Wallet, self *banyan.Self) (int64, error) {
-	if w.Cents -= m.Cents; w.Cents < 0 {
+	w.Cents -= m.Cents
+	if w.Cents < 0 {
 		return 0, ErrLimit // rolls back the turn
 	}
 	return w.Cents, nil

@@ -26,7 +26,10 @@ type FlowOrder struct {
 
 func OrderWorkflow(f Flows) place.Placed {
 	type Order = FlowOrder
-	charge, ship, refund, recall := f.Charge, f.Ship, f.Refund, f.Recall
+	charge := f.Charge
+	ship := f.Ship
+	refund := f.Refund
+	recall := f.Recall
 	ErrRejected := errors.New("rejected")
 
 	const approval workflow.Signal[bool] = "approval"

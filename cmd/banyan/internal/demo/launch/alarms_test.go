@@ -35,7 +35,11 @@ type eventRow struct {
 func eventsOf(t *testing.T, length time.Duration, change func(*Options)) (list []eventRow) {
 	out := &output{want: regexp.MustCompile(`(?s)status page +(\S+)job.*indexing`), seen: make(chan []string, 1)}
 	o := options(t, out)
-	o.Dir, o.Shards, o.Readers, o.Least = goSource(t), 12, 2, max(10*time.Minute, length+time.Minute) // as the command's
+	// as the command's
+	o.Dir = goSource(t)
+	o.Shards = 12
+	o.Readers = 2
+	o.Least = max(10*time.Minute, length+time.Minute)
 	change(&o)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
