@@ -99,6 +99,10 @@ type JobStats struct {
 	// Oldest is the longest time for which a waiting job has been in the node's memory.
 	Oldest time.Duration
 	Paused bool
+	// Retrying jobs have failed, and their next attempt is not due yet. After a shard has moved or its node has
+	// restarted, its jobs count from their next failure. A canceled job counts until it would have been due. Counting
+	// stops at 100,000 per shard and priority. An older build reports 0.
+	Retrying int
 }
 
 // Jobs returns the job types that the node was started with, has had jobs of, or that are paused, by name.
@@ -144,6 +148,7 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 			j := of(job)
 			j.Waiting, j.Running = j.Waiting+waiting, j.Running+running
 		})
+		c.Retrying(func(job string, n int) { of(job).Retrying += n })
 	}
 	for _, r := range o.runners.Range {
 		r := r.(*jobRunner)

@@ -205,6 +205,9 @@ func (c *Outbox) Replace(p *Parcel, item store.Item, as Succession) {
 	}
 	c.mu.Lock()
 	c.forget(p)
+	if as == AsRetry {
+		c.countRetry(item)
+	}
 	c.mu.Unlock()
 	c.Committed(with, parcels, nil)
 }

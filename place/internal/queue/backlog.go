@@ -77,6 +77,8 @@ type queueState struct {
 	cursor store.Key // where the next refill begins; zero: at floor
 	laps   int       // how often the refill must still reach the end
 	page   int
+
+	retries dueTimes // of the jobs that wait for a retry
 }
 
 // queue returns the state of a queue. With mu held.
