@@ -34,10 +34,10 @@ type page struct {
 	sheet *Sheet
 }
 
-// pages in the order of the menu.
+// pages are the built-in pages. menuLayout orders those in the menu.
 var pages = []page{
 	{path: "", menu: "Overview", load: loadOverview},
-	{path: "map", menu: "Cluster", load: loadMap},
+	{path: "map", menu: "Network", load: loadMap},
 	{path: "load", menu: "Load", load: loadLoad},
 	{path: "tree", menu: "Supervision", load: loadTree},
 	{path: "processes", menu: "Processes", load: loadProcesses},
@@ -47,8 +47,8 @@ var pages = []page{
 	{path: jobsPath, menu: "Jobs", load: loadJobs},
 	{path: runsPath, menu: "Workflows", needs: Inspector, load: loadRuns},
 	{path: "latency", menu: "Latency", load: loadLatency},
-	{path: "groups", menu: "Groups, pools, names", load: loadGroups},
-	{path: "events", menu: "Alarms and events", load: loadEvents},
+	{path: "groups", menu: "Names", load: loadGroups},
+	{path: "events", menu: "Alarms", load: loadEvents},
 	{path: "logs", menu: "Logs", needs: Inspector, load: loadLogs},
 	{path: "node", load: loadNode},
 	{path: "process", load: loadProcess},
@@ -95,12 +95,7 @@ func (o *Observer) routes() {
 		p := page{path: s.Path, menu: s.Title, sheet: &s, load: func(ctx context.Context, _ *Observer, _ url.Values, _ visitor) (any, error) { return s.Show(ctx) }}
 		list = slices.Insert(slices.Clone(list), 1, p) // behind the overview
 	}
-	var menu []page
-	for _, p := range list {
-		if p.menu != "" && (p.path != "database" || o.opts.Storage != nil) && (p.path != "entities" && p.path != jobsPath && p.path != runsPath && p.path != "latency" || o.entities != nil) {
-			menu = append(menu, p)
-		}
-	}
+	menu := o.menuOf(list)
 	for _, p := range list {
 		at := "GET /" + p.path
 		if p.path == "" {
@@ -152,7 +147,7 @@ func (o *Observer) guard(needs Role, h func(http.ResponseWriter, *http.Request, 
 // frame is what the layout needs.
 type frame struct {
 	Title, Cluster, Prefix string
-	Menu                   []page
+	Menu                   []menuGroup
 	Path                   string
 	Who                    visitor
 	Live                   time.Duration // see page.pause
@@ -173,7 +168,7 @@ func (v visitor) May(role string) bool {
 	return v.role >= map[string]Role{"inspect": Inspector, "act": Operator}[role]
 }
 
-func (o *Observer) show(p page, menu []page) func(http.ResponseWriter, *http.Request, visitor) {
+func (o *Observer) show(p page, menu []menuGroup) func(http.ResponseWriter, *http.Request, visitor) {
 	return func(w http.ResponseWriter, r *http.Request, v visitor) {
 		q := r.URL.Query()
 		switch {
@@ -344,5 +339,5 @@ func (o *Observer) refuse(w http.ResponseWriter, _ *http.Request, why string) {
 func (o *Observer) problem(w http.ResponseWriter, v visitor, code int, what, why string) {
 	var b bytes.Buffer
 	_ = templates["sheet"].ExecuteTemplate(&b, "trouble", input{Prefix: o.opts.Prefix, Data: trouble{What: what, Why: why}}) // it is made of text
-	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: pages[:1]})
+	o.write(w, code, frame{Title: what, Who: v, Body: template.HTML(b.String()), Menu: []menuGroup{{Pages: pages[:1]}}})
 }
