@@ -16,6 +16,8 @@ import (
 
 // BackupKinds reads a backup that db.DB.Backup wrote, and returns the number of entities of each kind. For entities
 // that had not been migrated, the kind ends at its first colon. A damaged backup is db.ErrBackup.
+//
+// Deprecated: Only the banyan command needs it. Run "banyan backup kinds", or use [ReadBackup] to read a kind.
 func BackupKinds(r io.Reader) (map[string]int, error) { return store.BackupKinds(r) }
 
 // ReadBackup yields the entities of a kind in a backup that db.DB.Backup wrote, in key order. match selects keys, and

@@ -103,7 +103,8 @@ func (d *declaration) key() string { return registeredName(d.name) }
 // claim is the name in the database of who is to have it next.
 func (d *declaration) claim() string { return "placing/" + d.name }
 
-// Option changes how a process is placed.
+// Option configures a declaration: [Entities], [Singleton], [Child], [Jobs] or [Cron]. Each option says first which of
+// these it applies to. [Start] logs a warning for one that has no effect.
 type Option interface{ apply(*declaration) }
 
 type option struct {
@@ -118,8 +119,9 @@ func (o option) apply(d *declaration) {
 	}
 }
 
-// StartTimeout limits how long the constructor may take. Then its context is canceled and the start fails; it is
-// retried like any failed start. The default is 30 seconds for entities, and no limit otherwise. 0 means no limit.
+// StartTimeout applies to [Entities], [Singleton] and [Child]. It limits how long the constructor may take. Then its
+// context is canceled and the start fails; it is retried like any failed start. The default is 30 seconds for entities,
+// and no limit otherwise. 0 means no limit.
 func StartTimeout(d time.Duration) Option {
 	return option{"StartTimeout", func(decl *declaration) { decl.startTimeout = d }}
 }

@@ -58,9 +58,9 @@ func writingTurn(self *banyan.Self) (*activation, error) {
 	return a, nil
 }
 
-// ExpireAfter deletes an entity, with its reminders, when its state has not changed for the given time. Reads do not
-// extend it. The constructor is not called for that. The option also applies to states that are stored already. It
-// needs the database as the store, and takes effect once the database has been upgraded.
+// ExpireAfter applies to [Entities] that are saved in the database. It deletes an entity, with its reminders, when its
+// state has not changed for d. Reads do not extend that time, and the deletion does not call the constructor. States
+// that are already stored expire too. The option takes effect once the database has been upgraded.
 func ExpireAfter(d time.Duration) Option {
 	return option{"ExpireAfter", func(decl *declaration) { decl.expire = d }}
 }

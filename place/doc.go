@@ -5,12 +5,31 @@
 //
 //	var carts = place.Entities("cart", NewCart, place.Transactional())
 //
-//	p, err := place.Start(ctx, c, d, carts)                    // on every node, with its cluster and database
+//	func main() { service.Main("shop", carts) } // on every node
+//
 //	n, err := banyan.Call(ctx, carts.Of("ann"), AddItem{"tea"}) // from any node
 //
-// Package service calls [Start] for you. A constructor has the same form as for banyan.Spawn, and ctx comes from
-// Node.Context or is the self of a handler. Every node must make the same declarations with the same options: only
-// names are sent between nodes.
+// # Start here
+//
+// Most programs need only these names:
+//
+//   - Run a process for every key: [Entities], [Kind.Of], [Key], [Idle], [Delete].
+//   - Run one process in the cluster: [Singleton].
+//   - Save its state: [Transactional].
+//   - Send it a message later: [Remind], [RegisterReminder].
+//   - Change another entity exactly once: [Post].
+//   - Make a call safe to repeat: [Once].
+//   - Call an external system: [Jobs], [Job.Add], [JobID].
+//   - Run a job on a schedule: [Cron].
+//   - Read a state: [Kind.Peek], [Kind.Watch].
+//   - Find entities: [IndexBy], [Unique].
+//   - Keep a history: [Log], [KeyLog.Append], [KeyLog.Page], [KeyLog.Consume].
+//
+// Pass the declarations to service.Main, which calls [Start]. A constructor has the same form as for banyan.Spawn, and
+// ctx comes from Node.Context or is the self of a handler. Every node must make the same declarations with the same
+// options: only names are sent between nodes. Each [Option] says first which declarations it applies to.
+//
+// This package needs the database. For a node without one, see package boot.
 //
 // # Run a process for every key
 //
@@ -29,10 +48,10 @@
 //
 // # Save state
 //
-// With [Transactional], each message is a transaction: its replies and casts are sent when its changes are durable, and
-// an error rolls them back. [Saved] also waits for the commit, but does not roll back. With [SavedEvery] and
-// [SavedOnMove], replies do not wait and a crash loses recent changes. Without any of these, each start begins from the
-// constructor. Each option accepts a [Store] in place of the database.
+// Use [Transactional]. Each message is then a transaction: its replies and casts are sent when its changes are durable,
+// and an error rolls them back. If replies must not wait for a commit, and a crash may lose recent changes, use
+// [SavedEvery] or [SavedOnMove]. [Saved] is for existing programs: it waits for the commit, but does not roll back.
+// Without any of these, each start begins from the constructor. Each option accepts a [Store] in place of the database.
 //
 // The state is the exported fields, or the result of a Snapshot method. The constructor runs first; then the fields are
 // set, or Restore is called. A stored state that cannot be read fails the start and is left unchanged. A turn that
@@ -56,15 +75,25 @@
 // # Make a message take effect exactly once
 //
 // [Once] gives a call an idempotency key. [Post] sends a message to another entity or singleton; it commits with the
-// sender's turn and takes effect exactly once. [Jobs] run external work after the commit, with retries. A post or job
-// that keeps failing becomes a [DeadLetter]. See docs/exactly-once.md and docs/jobs.md.
+// sender's turn and takes effect exactly once. A post that keeps failing becomes a [DeadLetter]. See
+// docs/exactly-once.md.
+//
+// # Run a job
+//
+// [Jobs] declares external work, which runs at least once, with retries. In a handler, call [Job.Add]: the job commits
+// with the turn, and runs afterwards. Anywhere else, call [Job.Enqueue]. [Cron] adds a job on a schedule. A job that
+// keeps failing becomes a [DeadLetter]. See docs/jobs.md, and package workflow for work of several steps.
 //
 // # Query and watch
 //
-// [Log] gives each entity a history, [Unique] keeps a value to one entity, and [IndexBy] lists entities in pages.
-//
 // [Kind.Peek], [Kind.Keys], [Kind.Count] and [Kind.Watch] read committed states from any node, without starting a
-// process. [Index] finds keys by a value in their state. See docs/queries.md.
+// process. [IndexBy] lists entities in pages, and [Unique] keeps a value to one entity. Use [Index] only to query a
+// range of values. See docs/queries.md.
+//
+// # Keep a history
+//
+// [Log] gives each entity a list of entries. [KeyLog.Append] adds one with the turn. [KeyLog.Page] and [KeyLog.Follow]
+// read the entries of one key, and [KeyLog.Consume] processes those of all keys. See docs/logs.md.
 //
 // # Supervise processes across nodes
 //
@@ -118,4 +147,16 @@
 //
 // [Placer.List] and "banyan place ls" show which node holds what. docs/troubleshooting.md explains errors and log
 // messages.
+//
+// # Names for operators' tools
+//
+// An application does not need the following names. The banyan command and the observer are built on them, and your own
+// tools can be too.
+//
+//   - Operate a running cluster: [At] and the methods of [Remote].
+//   - Inspect placement: [Placement], [Explanation], [Candidate], [ShardCount].
+//   - Inspect and edit entities: [EntityInfo], [EntityReport], [EntityFigures], [HotEntity], [StoredEntity],
+//     [Scheduled], [AnyVersion], [IndexStatus], [Duplicate].
+//   - Inspect and pause work: [Work], [WorkFilter], [WorkState], [AllWork], [JobStats], [OutboxStats], [ConsumerStats].
+//   - Restore single entities from a backup: [ReadBackup], [BackupEntity], [RestoreOptions], [RestoreResult].
 package place

@@ -69,14 +69,14 @@ func Entities[S any](name string, start func(context.Context, *banyan.Self) (S, 
 	return kind
 }
 
-// Idle stops an entity that has received no message for this duration, and runs its Terminate. The next message starts
-// it again. Timers count as messages. Without Idle an entity keeps running, unless its state is saved and memory is
-// short.
+// Idle applies to [Entities]. It stops an entity that has received no message for this duration, and runs its
+// Terminate. The next message starts it again. Timers count as messages. Without Idle an entity keeps running, unless
+// its state is saved and memory is short.
 func Idle(after time.Duration) Option { return option{"Idle", func(d *declaration) { d.idle = after }} }
 
-// Shards is in how many parts the keys of Entities are shared out; 256 if it is not given. A shard moves as a
-// whole, so take some twenty for each node that there will be. For a saved kind the number is stored, and a node
-// that declares another is refused at start. [Remote.Reshard] raises it while the service runs.
+// Shards applies to [Entities]. It sets the number of shards over which the keys are distributed. The default is 256. A
+// shard moves as a whole, so plan about twenty for each node. For a saved kind the number is stored, and a node that
+// declares another is refused at start. [Remote.Reshard] raises it while the service runs.
 func Shards(n int) Option { return option{"Shards", func(d *declaration) { d.shards = n }} }
 
 const (

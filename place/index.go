@@ -49,7 +49,8 @@ const (
 	maxIndexName = 64
 )
 
-// Index declares an index of a kind of entities. Pass it to [Entities], and query it by its methods:
+// Index applies to [Entities]. It declares an index on one value, for range queries that return keys. To list states in
+// pages, use [IndexBy].
 //
 //	var inDebt = place.Index("debt", func(w *Wallet) (int64, bool) { return w.Cents, w.Cents < 0 })
 //	var wallets = place.Entities("wallet", NewWallet, place.Transactional(), inDebt)

@@ -44,7 +44,7 @@ func Asc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, false)
 // Desc is a column in descending order.
 func Desc[S any, V Sortable](of func(S) V) Column[S] { return columnOf(of, true) }
 
-// Where is no column: it lists only the entities for which it returns true.
+// Where applies to [IndexBy]. It adds no column, but lists only the entities for which listed returns true.
 func Where[S any](listed func(S) bool) Column[S] { return Column[S]{filter: listed} }
 
 func columnOf[S any, V Sortable](of func(S) V, descending bool) Column[S] {
@@ -107,8 +107,9 @@ type Row[S any] struct {
 	State S      `json:"state"`
 }
 
-// IndexBy declares an [Index] with several columns, which together can have 512 bytes. Entities that are equal in all
-// are in the order of their keys.
+// IndexBy applies to [Entities]. It declares an index that lists entities with their states, in pages. Its columns
+// together can have 512 bytes, and entities that are equal in all are in the order of their keys. The rules of [Index]
+// apply; use that only to query a range of values.
 //
 //	var byDue = place.IndexBy("due",
 //		place.Asc(func(a *Account) string { return a.Status }),

@@ -12,6 +12,8 @@ import (
 
 // Encode returns v as the argument of a job is stored, for a state that keeps values of types that it does not know.
 // With T = error, the result decodes like an error from another node.
+//
+// Deprecated: Only package workflow needs it. Store the value in a typed field of the state, or use encoding/json.
 func Encode[T any](v T) ([]byte, error) {
 	data, err := encodeItem(reflect.ValueOf(&v).Elem())
 	if stored, isError := any(&v).(*error); isError && err == nil && *stored != nil { //lint:any to test T
@@ -22,6 +24,8 @@ func Encode[T any](v T) ([]byte, error) {
 
 // Decode is the reverse of [Encode]. T may have gained or lost fields since. Any change that would misread a value,
 // such as another type or a renamed field, is an error.
+//
+// Deprecated: Use it only for data that [Encode] has written. Store new values in typed fields, or use encoding/json.
 func Decode[T any](data []byte) (v T, err error) {
 	err = decodeItem(data, reflect.ValueOf(&v))
 	if stored, isError := any(&v).(*error); isError { //lint:any to test T

@@ -37,37 +37,39 @@ const (
 	maxTenant          = 100
 )
 
-// JobTimeout limits one attempt at a job: its context is canceled then. The default is a minute.
+// JobTimeout applies to [Jobs] and [Cron]. It cancels the context of an attempt after d. The default is a minute.
 func JobTimeout(d time.Duration) Option {
 	return option{"JobTimeout", func(decl *declaration) { decl.job.timeout = d }}
 }
 
-// Grace is how long a job may continue once its node drains or stops, within the deadline of the drain. Its context is
-// then canceled, and another node runs it again. That does not count as a failure. The default is five seconds.
+// Grace applies to [Jobs] and [Cron]. It sets how long a job may continue once its node drains or stops, within the
+// deadline of the drain. Its context is then canceled, and another node runs it again. That does not count as a
+// failure. The default is five seconds.
 func Grace(d time.Duration) Option {
 	return option{"Grace", func(decl *declaration) { decl.job.grace = d }}
 }
 
-// Interruptible applies to a job type. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or
+// Interruptible applies to [Jobs] and [Cron]. When a running job is canceled or replaced, by [Cancel], [Job.Cancel] or
 // [Named], its context is canceled too. The error that it then returns is no failure, and [OnFailure] is not called. If
 // it returns nil, its [Reply] is still posted.
 func Interruptible() Option {
 	return option{"Interruptible", func(d *declaration) { d.job.interruptible = true }}
 }
 
-// Concurrency limits how many jobs of a type run at a time on each node. The default is 16.
+// Concurrency applies to [Jobs] and [Cron]. It limits how many jobs of a type run at a time on each node. The default
+// is 16.
 func Concurrency(n int) Option {
 	return option{"Concurrency", func(d *declaration) { d.job.concurrency = n }}
 }
 
-// Limit limits how many jobs of a type run at a time in the whole cluster. Jobs on a node that has been cut off for
-// more than a few seconds no longer count.
+// Limit applies to [Jobs] and [Cron]. It limits how many jobs of a type run at a time in the whole cluster. Jobs on a
+// node that has been cut off for more than a few seconds no longer count.
 func Limit(n int) Option {
 	return option{"Limit", func(d *declaration) { d.job.limits.Total = max(n, 0) }}
 }
 
-// Rate limits how many attempts at jobs of a type start in the cluster in any period. The starts are spread
-// over the period, after a small burst.
+// Rate applies to [Jobs] and [Cron]. It lets at most n attempts start in the whole cluster in any period. After a small
+// burst, the starts are spread evenly over the period.
 func Rate(n int, period time.Duration) Option {
 	return option{"Rate", func(d *declaration) {
 		d.job.limits.Starts, d.job.limits.Period = n, period
@@ -77,9 +79,11 @@ func Rate(n int, period time.Duration) Option {
 	}}
 }
 
-// LimitBy is [Limit] for the jobs that have the same key, such as a tenant. The keys also take turns, so that the
-// backlog of one does not delay the others. If n is 0, they only take turns. Without LimitBy, the processes that have
-// added the jobs take turns.
+// LimitBy applies to [Jobs] and [Cron]. It groups jobs by a key, such as their tenant, and lets at most n jobs with the
+// same key run at a time in the whole cluster. If n is 0, there is no such limit.
+//
+// With any n, waiting jobs start round-robin by key, so that the backlog of one key does not delay the others. Without
+// LimitBy, they start round-robin by the process that added them.
 func LimitBy[T any](key func(T) string, n int) Option {
 	return option{"LimitBy", func(d *declaration) {
 		d.job.limits.PerKey, d.job.args = max(n, 0), append(d.job.args, reflect.TypeFor[T]())
@@ -98,8 +102,9 @@ func LimitBy[T any](key func(T) string, n int) Option {
 	}}
 }
 
-// OnFailure makes the final failure of a job a post to the entity or singleton that added it, instead of a
-// [DeadLetter]. The error has only the text of the last one. See [Reply] for the result of a job that succeeds.
+// OnFailure applies to [Jobs] that an entity or a singleton adds. When a job has failed for good, the result of message
+// is posted to that process, and the job does not become a [DeadLetter]. err has only the text of the last error. See
+// [Reply] for the result of a job that succeeds.
 func OnFailure[T any, M banyan.Note[S], S any](message func(arg T, err error) M) Option {
 	return option{"OnFailure", func(d *declaration) {
 		d.job.args = append(d.job.args, reflect.TypeFor[T]())

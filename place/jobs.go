@@ -89,6 +89,8 @@ func (t *jobType) job() *jobType { return t }
 
 // Add adds a job to the turn of a [Transactional] or [Saved] process. If it fails, so does the turn, even if the
 // handler ignores the error. An argument can have 1 MiB.
+//
+// Use Add in a handler, and [Job.Enqueue] anywhere else. Add never adds a job that does not commit with the turn.
 func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	if a, _ := hooks.Sender(self).(*activation); a == nil {
 		return fmt.Errorf("place: add job %q: call it from a handler of a placed process, or use Enqueue", j.d.name)
@@ -96,8 +98,8 @@ func (j *Job[T]) Add(self *banyan.Self, arg T, opts ...PostOption) error {
 	return j.intercepted(self, arg, opts, true)
 }
 
-// Enqueue adds a job from anywhere on a node, and returns when it is durable. With the self of a [Transactional] or
-// [Saved] process as ctx, Enqueue is Add.
+// Enqueue adds a job from outside a handler, such as from an HTTP request, and returns when it is durable. In a
+// handler, use [Job.Add]. With the self of a [Transactional] or [Saved] process as ctx, Enqueue is Add.
 func (j *Job[T]) Enqueue(ctx context.Context, arg T, opts ...PostOption) error {
 	return j.intercepted(ctx, arg, opts, InTurn(ctx) && usersql.TxOf(ctx) == nil)
 }

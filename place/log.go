@@ -43,11 +43,11 @@ type Logged[T any] struct {
 // LogCursor returns Cursor. service.Stream sends it as the id of the event.
 func (e Logged[T]) LogCursor() string { return e.Cursor }
 
-// LogOption changes a [Log].
+// LogOption configures a [Log].
 type LogOption struct{ keep time.Duration }
 
-// Keep deletes the entries of a log some time after they have reached this age, but not before its consumers have had
-// them. Without it they stay as long as their entity.
+// Keep applies to a [Log]. It deletes entries some time after they have reached the age d, but not before all consumers
+// have processed them. Without Keep, entries stay as long as their entity.
 func Keep(d time.Duration) LogOption { return LogOption{d} }
 
 // Order is the direction of [KeyLog.Page].
@@ -65,7 +65,7 @@ const (
 	maxPageRows = 1000
 )
 
-// Log declares a log for each entity of a kind. Pass it to [Entities], which must be [Transactional] or [Saved]:
+// Log applies to [Entities] that are [Transactional] or [Saved]. It declares a log for each entity of the kind:
 //
 //	var history = place.Log[Entry]("history", place.Keep(90*24*time.Hour))
 //	var accounts = place.Entities("account", NewAccount, place.Transactional(), history)

@@ -17,12 +17,15 @@ func init() { banyan.RegisterError("place.no_entry", ErrNoEntry) }
 
 // Append adds an entry of up to 256 KiB to the log of the calling entity, and stores the entity if it is new. If it
 // fails, so does the turn, even if the handler ignores the error.
+//
+// Use [KeyLog.Add] only if you need the cursor of the entry, for example to edit it later.
 func (k *KeyLog[T]) Append(self *banyan.Self, entry T) error {
 	return k.l.write(self, "append to", func(w *turnWork) error { return w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()) })
 }
 
-// Add is [KeyLog.Append] that returns the cursor of the entry. A turn that runs again gets another one. The consumers
-// of the entity's shard wait from the call until the turn has committed, so call it after any slow work.
+// Add is [KeyLog.Append] that returns the cursor of the entry. Use Append unless you need that. A turn that runs again
+// gets another one. The consumers of the entity's shard wait from the call until the turn has committed, so call it
+// after any slow work.
 func (k *KeyLog[T]) Add(self *banyan.Self, entry T) (cursor string, err error) {
 	err = k.l.write(self, "append to", func(w *turnWork) error {
 		if err := w.appendEntry(k.l, reflect.ValueOf(&entry).Elem()); err != nil {

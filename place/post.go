@@ -40,6 +40,8 @@ func Post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 
 // InTurn reports whether ctx is the self of a handler of a saved process, or derives from it. A [Post] with such a
 // context commits with the turn.
+//
+// Deprecated: Only package workflow needs it. Call [Post] or [Job.Enqueue], which join the turn if there is one.
 func InTurn(ctx context.Context) bool {
 	a, _ := hooks.Sender(ctx).(*activation)
 	return a != nil && a.d.saving != unsaved
@@ -120,7 +122,7 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 	return nil
 }
 
-// PostOption changes one post or job.
+// PostOption configures one post or one job. [Post], [PostTx], [Job.Add], [Job.Enqueue] and [Job.EnqueueOnce] take it.
 type PostOption struct {
 	delay         time.Duration
 	name          string
@@ -128,15 +130,16 @@ type PostOption struct {
 	overtakes     bool // see UrgentPost
 }
 
-// After delays a post or a job by d from when it is added. A post takes its place in the order of its sender's posts
-// when it is due.
+// After applies to a post or a job. It delays it by d from when it is added. A delayed post is ordered among the posts
+// of its sender by the time at which it is due.
 func After(d time.Duration) PostOption { return PostOption{delay: d} }
 
-// Named gives a job, or a post of a turn, a name of up to 200 bytes. It replaces the job or post to which the same
-// process has given that name, as if by [Cancel].
+// Named applies to a job, or to a post that is sent in a turn. It gives it a name of up to 200 bytes, by which [Cancel]
+// or [Job.Cancel] finds it. An earlier job or post of the same process with that name is canceled.
 func Named(name string) PostOption { return PostOption{name: name, named: true} }
 
-// Urgent lets a job start before all waiting jobs of its type that are not urgent.
+// Urgent applies to a job; a post with it fails. It lets the job start before all waiting jobs of its type that are not
+// urgent.
 func Urgent() PostOption { return PostOption{urgent: true} }
 
 // UrgentPost lets a post overtake those of its sender that do not have this option.

@@ -69,7 +69,8 @@ func RemindEvery(self *banyan.Self, name string, interval time.Duration, message
 }
 
 // RemindCron is [RemindEvery] for a cron schedule: five fields, such as "0 9 * * MON-FRI", or a descriptor such as
-// "@daily". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 * * *".
+// "@daily" or "@every 10s". Times are in UTC unless the schedule begins with a zone, as in "CRON_TZ=Europe/Berlin 0 9 *
+// * *".
 //
 // A constructor that sets another schedule replaces the stored one, and sleeping entities are woken to do the same.
 //

@@ -13,13 +13,15 @@ import (
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
-// MaxAttempts sets after how many failures a job, or a post or reminder of the declared process, becomes a
-// [DeadLetter]. The pause between attempts doubles from 100 ms to a minute, with jitter. The default for posts and jobs
-// is 20 attempts, which take about ten minutes. Reminders have no limit by default.
+// MaxAttempts applies to [Jobs] and [Cron], and to the posts and reminders that [Entities] or a [Singleton] receive. It
+// sets after how many failures one of them becomes a [DeadLetter]. The pause between attempts doubles from 100 ms to a
+// minute, with jitter. The default for posts and jobs is 20 attempts, which take about ten minutes. Reminders have no
+// limit by default.
 func MaxAttempts(n int) Option { return option{"MaxAttempts", func(d *declaration) { d.attempts = n }} }
 
-// RetryFor is like [MaxAttempts], but limits the time since the first failure. The pause between attempts grows to a
-// hundredth of the period, but to at least a minute and at most an hour. With both options, the first limit applies.
+// RetryFor applies to jobs, posts and reminders, as [MaxAttempts] does. It limits the time since the first failure. The
+// pause between attempts grows to a hundredth of the period, but to at least a minute and at most an hour. With both
+// options, the first limit applies.
 func RetryFor(period time.Duration) Option {
 	return option{"RetryFor", func(d *declaration) { d.retryFor = period }}
 }

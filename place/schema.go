@@ -16,9 +16,9 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Drop declares that fields were removed from the saved state on purpose. Their stored values are discarded when an
-// entity is next written. Without Drop, the value of a removed field is kept, and [Start] refuses a build that removes
-// one field and adds a similar one, because that looks like a rename.
+// Drop applies to [Entities], [Singleton] and [Child]. It declares that fields were removed from the saved state on
+// purpose. Their stored values are discarded when an entity is next written. Without Drop, the value of a removed field
+// is kept, and [Start] refuses a build that removes one field and adds a similar one, because that looks like a rename.
 //
 // A path has the stored names with dots between them, through any pointers and containers: "Balance", "Lines.Tax". For
 // the message of a reminder it begins with the registered name and a colon: "%cart_expire:Reason". A field is

@@ -15,15 +15,16 @@ import (
 // Placed is what Start places: what Singleton gives.
 type Placed interface{ placed() *declaration }
 
-// Prefer names nodes that get it before others, in this order, when it has to be started. One that comes back does
-// not take it from the node that has it.
+// Prefer applies to [Singleton] and [Child]. It names the nodes on which the process starts if it can, best first. A
+// running process does not move when a preferred node returns, unless it has [Takeover].
 func Prefer(nodes ...banyan.Atom) Option {
 	nodes = append([]banyan.Atom(nil), nodes...)
 	return option{"Prefer", func(d *declaration) { d.prefer = nodes }}
 }
 
-// Takeover lets a node that Prefer names take the process from one that it names later, or not at all, when it comes
-// back: after its start, and after a drain that was undone. The process stops there first; a saved state travels.
+// Takeover applies to a [Singleton] or [Child] that has [Prefer]. It moves the process to a preferred node when that
+// has started, or its drain was undone, if Prefer names the current node later or not at all. The process stops before
+// it starts on the new node, and keeps its saved state.
 func Takeover() Option { return option{"Takeover", func(d *declaration) { d.want.Takeover = true }} }
 
 // Single is a server of which the cluster has one. It is a destination for Call and Cast on every node for which

@@ -60,8 +60,8 @@ func (s saving) gated() bool { return s == onChange || s == transactional }
 // lazy reports whether changes are acknowledged before they are saved.
 func (s saving) lazy() bool { return s == onTime || s == onMove }
 
-// Transactional makes each turn, the handling of one message, a transaction. The state is kept in the database, or in
-// the given store.
+// Transactional applies to [Entities], [Singleton] and [Child]. It makes each turn, the handling of one message, a
+// transaction. The state is kept in the database, or in the given store.
 //
 // If the handler of a call returns an error, the saved fields, the reminders and the casts of the turn are rolled back.
 // Otherwise replies, deferred ones included, and casts leave when the turn has been committed. The process handles its
@@ -77,21 +77,23 @@ func (s saving) lazy() bool { return s == onTime || s == onMove }
 // encode the state. This holds for Saved, too. Package servicetest fails a test in which the promise is broken.
 func Transactional(store ...Store) Option { return saved("Transactional", transactional, 0, store) }
 
-// Saved stores the state after each message that changed it, also if the handler returned an error: in the database, or
-// in the given store. The reply, deferred or not, and the next message wait for the commit. Casts do not. The
-// constructor's state is stored with the first message unless it is empty; what Terminate changes is not stored. All
-// nodes must use the same store. New programs should prefer [Transactional].
+// Saved applies to [Entities], [Singleton] and [Child]. It stores the state after each message that changed it, also if
+// the handler returned an error: in the database, or in the given store. The reply, deferred or not, and the next
+// message wait for the commit. Casts do not. The constructor's state is stored with the first message unless it is
+// empty; what Terminate changes is not stored. All nodes must use the same store. New programs should prefer
+// [Transactional].
 func Saved(store ...Store) Option { return saved("Saved", onChange, 0, store) }
 
-// SavedEvery stores the state within the given time after a message changed it, and when the process stops gracefully,
-// after Terminate. Replies do not wait: a crash of the process or its node loses the changes of that time. A failed
-// save is retried.
+// SavedEvery applies to [Entities], [Singleton] and [Child]. It stores the state within the given time after a message
+// changed it, and when the process stops gracefully, after Terminate. Replies do not wait: a crash of the process or
+// its node loses the changes of that time. A failed save is retried.
 func SavedEvery(most time.Duration, store ...Store) Option {
 	return saved("SavedEvery", onTime, most, store)
 }
 
-// SavedOnMove stores the state only when the process stops gracefully, after Terminate: for a drain, a move or sleep.
-// A crash loses all changes since then. A failed save is retried; see [ErrNotSaved].
+// SavedOnMove applies to [Entities], [Singleton] and [Child]. It stores the state only when the process stops
+// gracefully, after Terminate: for a drain, a move or sleep. A crash loses all changes since then. A failed save is
+// retried; see [ErrNotSaved].
 func SavedOnMove(store ...Store) Option { return saved("SavedOnMove", onMove, 0, store) }
 
 func saved(name string, when saving, every time.Duration, stores []Store) Option {

@@ -7,7 +7,7 @@ import (
 	"github.com/banyan-go/banyan/route"
 )
 
-// Count has a child of a tree run so many times. The copies are numbered from 0.
+// Count applies to [Child]. It runs n copies of the child, which are numbered from 0. The default is one.
 func Count(n int) Option {
 	return option{"Count", func(d *declaration) {
 		d.copies = n
@@ -17,12 +17,15 @@ func Count(n int) Option {
 	}}
 }
 
-// Spread puts the copies of a child where the fewest of them are: on nodes, or in zones first.
+// Spread applies to a [Child] with a [Count], and to the shards of [Entities]. It puts each copy on the node that has
+// the fewest. With route.Zone, it first chooses the zone that has the fewest. Shards are spread over nodes by default.
 func Spread(over route.Domain) Option {
 	return option{"Spread", func(d *declaration) { d.want.Spread = domain(over) }}
 }
 
-// Apart lets no node, or no zone, have two copies of a child. Those for which there is none left run nowhere.
+// Apart applies to a [Child] with a [Count], and to the shards of [Entities]. It never puts two copies on the same
+// node, or with route.Zone in the same zone. If there are more copies than nodes or zones, the rest do not run, so use
+// [Spread] for shards.
 func Apart(in route.Domain) Option {
 	return option{"Apart", func(d *declaration) { d.want.Apart = domain(in) }}
 }
@@ -34,27 +37,31 @@ func domain(d route.Domain) planner.Domain {
 	return planner.Node
 }
 
-// Near puts a child on a node that has one of these children of its tree, or into its zone, if that can be.
+// Near applies to [Child]. It prefers a node that runs one of the named children of the same tree, and then a node in
+// the same zone as one of them.
 func Near(children ...string) Option {
 	return option{"Near", func(d *declaration) { d.want.Near = children }}
 }
 
-// Role puts a process, or runs a job, on nodes that have all of these roles, and on no others: see cluster.Config.
+// Role applies to all processes and job types. It runs them only on nodes that have all of these roles: see
+// cluster.Config.
 func Role(roles ...string) Option {
 	return option{"Role", func(d *declaration) { d.want.Roles = roles }}
 }
 
-// Zone puts a process, or runs a job, on nodes of one of these zones, and on no others: see cluster.Config.
+// Zone applies to all processes and job types. It runs them only on nodes in one of these zones: see cluster.Config.
 func Zone(zones ...string) Option {
 	return option{"Zone", func(d *declaration) { d.want.Zones = zones }}
 }
 
-// Capacity is how much of a node's capacity each copy takes, 1 if it is not given.
+// Capacity applies to [Child] and [Entities]. It sets how much of a node's cluster.Config.Capacity each copy or shard
+// uses. The default is 1.
 func Capacity(n int) Option {
 	return option{"Capacity", func(d *declaration) { d.want.Size = n }}
 }
 
-// Priority has the children with the higher ones placed and started first when many are to be.
+// Priority applies to [Child]. When several children of a tree need a node, as after a node failure, those with a
+// higher priority are placed and started first. The default is 0.
 func Priority(n int) Option {
 	return option{"Priority", func(d *declaration) { d.want.First = n }}
 }

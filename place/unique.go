@@ -24,7 +24,7 @@ func init() { // they may get fields
 // UniqueIndex gives each value to one entity of a kind. It is an [Option] of [Entities]. See [Unique].
 type UniqueIndex[V cmp.Ordered] struct{ x *index }
 
-// Unique declares an [Index] whose values no two entities can have:
+// Unique applies to [Entities]. It declares an [Index] whose values no two entities can share:
 //
 //	var byMail = place.Unique("mail", func(a *Account) (string, bool) { return a.Mail, a.Mail != "" })
 //

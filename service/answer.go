@@ -41,7 +41,7 @@ type Problem struct {
 // logged. A response that asks the client to slow down has a Retry-After header, unless w has one already: 1,
 // or the delay of [place.RetryAfter].
 //
-// An HTTP handler calls Answer last:
+// Prefer [Handle]. Use Answer in a handler that needs w, for example to set a header, and call it last:
 //
 //	total, err := banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1})
 //	service.Answer(w, total, err)

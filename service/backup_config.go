@@ -13,8 +13,8 @@ import (
 	"github.com/banyan-go/banyan/internal/backupset"
 )
 
-// BackupStore lets -backup-dir, -restore and -check-state take URLs with the given scheme, such as "s3". open checks a
-// URL and returns its store, without using the network.
+// BackupStore applies to -backup-dir, -restore and -check-state. It lets them take URLs with the given scheme, such as
+// "s3". open checks a URL and returns its store, without using the network.
 func BackupStore(scheme string, open func(url string) (backup.Store, error)) Option {
 	return option(func(p *parts) {
 		if p.backupStores == nil {

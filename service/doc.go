@@ -6,6 +6,24 @@
 //
 //	func main() { service.Main("shop", carts, service.HTTP(routes)) }
 //
+// # Start here
+//
+// Most programs need only these names:
+//
+//   - Run the service: [Main].
+//   - Serve HTTP: [HTTP], [Handle], [Error].
+//   - Make a request safe to repeat: [Once].
+//   - Push changes to a browser: [Stream].
+//   - Inject a dependency: [Provide], [Use].
+//   - Run a node within your own server: [Open].
+//   - Call the service from another Go program: [Dial].
+//   - Work with Elixir: [Expose], [Perform].
+//
+// Package place declares the entities and jobs of a service, package workflow its workflows, and package servicetest
+// tests it. A service always has a database. For a node without one, use package boot.
+//
+// # Start and stop
+//
 // [Main] starts the node, membership, process groups, the database, placed processes, and an HTTP server with
 // /health/live and /health/ready. It logs what it is waiting for, and responds with 503 until everything is ready. On
 // SIGTERM or Ctrl-C the node shuts down gracefully: its processes move to other nodes, requests in flight finish, and
@@ -28,13 +46,15 @@
 //
 // # Handle HTTP requests
 //
-// Pass r.Context() to calls. [Handle] and [Answer] write a result or an error as the response, and [Error] declares an
-// error with its status. [Once] makes a call idempotent by the request's Idempotency-Key header. [Events] and [Stream]
-// send server-sent events.
+// Pass r.Context() to calls. [Handle] writes a result or an error as the response, and [Error] declares an error with
+// its status. [Once] makes a call idempotent by the request's Idempotency-Key header.
 //
 //	mux.Handle("POST /carts/{user}/{item}", service.Handle(func(r *http.Request) (int, error) {
 //		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{r.PathValue("item")}, service.Once(r))
 //	}))
+//
+// A handler that needs the http.ResponseWriter calls [Answer] instead. [Stream] sends the states of an entity, or the
+// entries of a log, as server-sent events. [Events] does so for a channel.
 //
 // # Inject dependencies
 //
@@ -49,6 +69,11 @@
 //
 // [Open] starts a node in a program that has its own server. [Dial] connects a program that is not a member of the
 // cluster. See docs/embedding.md.
+//
+// # Work with Elixir
+//
+// With -erlang, Erlang and Elixir nodes can call entities and singletons. [Expose] also lets them read states and logs,
+// enqueue jobs and start workflows. [Perform] runs the jobs of a type in an Elixir module. See docs/elixir.md.
 //
 // # Customize startup
 //

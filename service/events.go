@@ -14,9 +14,11 @@ const (
 	writeTime = 10 * time.Second // a reader who takes nothing for so long has gone
 )
 
-// Events answers with server-sent events, which a page reads by EventSource: each value that comes from news, as
-// JSON. It returns when news is closed, when the reader has gone, and when the node drains: see [UntilDrain]. A browser
-// then connects again.
+// Events serves each value from a channel as a server-sent event in JSON, which a page reads with EventSource. It
+// returns when news is closed, when the client has disconnected, and when the node drains: see [UntilDrain]. A browser
+// then reconnects.
+//
+// Use Events for a channel, whose values may repeat. For the states of an entity or the entries of a log, use [Stream].
 //
 //	mux.HandleFunc("GET /prices", func(w http.ResponseWriter, r *http.Request) { service.Events(w, r, prices) })
 func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// Expose lets Erlang and Elixir use declarations, if the service runs with -erlang. See docs/elixir.md.
+// Expose applies to a service that runs with -erlang. It lets Erlang and Elixir use declarations. See docs/elixir.md.
 //
 //	a kind of place.Entities    peek and watch its states
 //	a place.IndexBy             page through the states that it lists

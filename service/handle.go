@@ -17,6 +17,8 @@ import (
 //	mux.Handle("POST /carts/{user}", service.Handle(func(r *http.Request) (int, error) {
 //		return banyan.Call(r.Context(), carts.Of(r.PathValue("user")), AddItem{1}, service.Once(r))
 //	}))
+//
+// Use Handle for each route that returns JSON, unless it needs the http.ResponseWriter.
 func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		value, err := f(r)

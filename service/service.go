@@ -50,7 +50,8 @@ type Service struct {
 	gateway   atomic.Pointer[gateway] // nil without -erlang
 }
 
-// Option is what Main takes besides placed processes.
+// Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations. Each option says
+// first which part of the service it applies to.
 type Option interface{ apply(*parts) }
 
 type option func(*parts)
@@ -81,13 +82,14 @@ type parts struct {
 	running     chan<- *Service // Open: receives the service when it is ready
 }
 
-// HTTP has the service answer requests by the handler that routes makes. Their contexts are for calls: r.Context()
-// knows the node. /health/ is the service's own.
+// HTTP applies to the HTTP server. It serves the handler that routes returns. The context of each request carries the
+// node, so pass r.Context() to calls. The service itself handles /health/.
 func HTTP(routes func(*Service) http.Handler) Option {
 	return option(func(p *parts) { p.http = routes })
 }
 
-// Start has f called when all runs, before the first request. An error ends the service.
+// Start applies to the startup of each node. It calls f when everything else has started, before the first request. An
+// error from f stops the service.
 func Start(f func(context.Context, *Service) error) Option {
 	return option(func(p *parts) { p.start = append(p.start, f) })
 }
@@ -99,29 +101,33 @@ type Running interface {
 	Stop(context.Context) error // ends it, and waits
 }
 
-// Before has f called when the database is there, before this node gets placed processes: to open tables that they
-// need, and to start what every node has. Placer is not there yet. If that ends by itself the service ends, with its
-// error; else it is stopped when the placed processes have ended. f may give nil for it.
+// Before applies to the startup of each node. It calls f when the database is open, and before the node runs placed
+// processes, so Service.Placer is still nil. Use it to open tables that they need, and to start processes that every
+// node runs.
+//
+// f returns what it has started, or nil. If that exits on its own, the service stops with its error. Otherwise it is
+// stopped after the placed processes.
 func Before(f func(context.Context, *Service) (Running, error)) Option {
 	run := func(ctx context.Context, in *instance) error { return in.before(ctx, f) }
 	return option(func(p *parts) { p.setups = append(p.setups, setup{run: run}) })
 }
 
-// With adds options of the node, as banyan.WithWorkers. With a transport of its own the service takes no notice of
-// -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
+// With applies to the node. It passes options such as banyan.WithWorkers to banyan.Start. If they include a transport,
+// the service ignores -cookie-file, -other-cookie-file, -cookie-group, -tls, -port and -epmd.
 func With(opts ...banyan.Option) Option {
 	return option(func(p *parts) { p.node = append(p.node, opts...) })
 }
 
-// Signals are those that tell the service to end, instead of SIGTERM and Ctrl-C's. If there are none only the context
-// of Run does.
+// Signals applies to the shutdown of [Main] and [Run]. It sets the signals that stop the service, in place of SIGTERM
+// and Ctrl-C. With an empty list no signal is handled: cancel the context of Run instead.
 func Signals(list ...os.Signal) Option { return option(func(p *parts) { p.signals = list }) }
 
-// Nodes are the names for -nodes if nobody gives others.
+// Nodes applies to the flag -nodes. It sets its default.
 func Nodes(names ...banyan.Atom) Option { return option(func(p *parts) { p.nodes = names }) }
 
-// Main runs a service until the program is told to end, and ends it. parts are placed processes (place.Singleton,
-// place.Entities, place.Tree) and Options. To repair a damaged database file, it restarts the program.
+// Main runs a service until it is signaled to stop, and then exits the program. parts are declarations, such as those
+// of place.Entities, place.Jobs and workflow.Define, and [Option] values. To repair a damaged database file, Main
+// restarts the program.
 func Main(name string, parts ...any) { //lint:any place.Placed or Option
 	p := standalone()
 	p.ownsProgram = true

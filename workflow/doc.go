@@ -12,7 +12,25 @@
 //		return workflow.Step(r, "ship", ship, o)
 //	})
 //
-// Pass the workflow to service.Main, and begin a run with [Workflow.Start].
+// # Start here
+//
+// Most programs need only these names:
+//
+//   - Declare a workflow: [Define]. Pass the result to service.Main.
+//   - Begin a run, and get its result: [Workflow.Start], [Workflow.Wait].
+//   - Call an external system: [Step], [StepID].
+//   - Call an entity or a singleton: [Call].
+//   - Reverse a step if the run fails: [Undo], or [UndoCall] to call an entity.
+//   - Wait for some time: [Sleep].
+//   - Wait for an event: [Signal], [Await], [Signal.Send].
+//   - Inspect or cancel a run: [Workflow.Of], [Ref.Get], [Ref.Cancel].
+//
+// For a single step with retries, use place.Jobs instead. To start workflows from Elixir, see service.Expose.
+//
+// # Larger workflows
+//
+// [Parallel] runs steps concurrently, [Select] waits for one of several signals, and [Child] runs another workflow. In
+// a loop, [Run.Scope] keeps the names of steps unique, and [Continue] keeps the run within the limit on steps.
 //
 // # Replay
 //

@@ -44,6 +44,7 @@ func (w *Workflow[I, O]) operations() []exposed.Operation {
 		if o.Failure != nil {
 			return nil, exposed.RunFailure{Err: o.Failure.err()}
 		}
+		//lint:ignore SA1019 it is deprecated for users, not for this package
 		return place.Decode[O](o.Value)
 	}
 	return []exposed.Operation{

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// StepOption changes a step.
+// StepOption configures one step. Each option says first which steps it applies to.
 type StepOption struct{ p policy }
 
 // policy has zero for a default.
@@ -25,15 +25,17 @@ const (
 	firstRetry      = 100 * time.Millisecond
 )
 
-// Timeout limits one attempt: its context is canceled then. If the function has not returned a second later, the
-// attempt fails without it, and counts toward the limits of the workflow until it does. The default is a minute.
+// Timeout applies to [Step], [Call], [Undo] and [UndoCall]. It cancels the context of an attempt after d. If the
+// function has not returned a second later, the attempt fails without it, and counts toward the limits of the workflow
+// until it does. The default is a minute.
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
-// MaxAttempts sets after how many failures a step gives up. The default is 20, which take about ten minutes.
+// MaxAttempts applies to [Step], [Call], [Undo] and [UndoCall]. It sets after how many failures the step gives up. The
+// default is 20, which take about ten minutes.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
-// RetryFor is like [MaxAttempts], but limits the time since the step began. With both, the first limit applies.
-// Neither ends a step that keeps returning place.RetryAfter.
+// RetryFor applies to [Step], [Call], [Undo] and [UndoCall]. It stops retrying when d has passed since the step began.
+// With [MaxAttempts] too, the first limit applies. Neither stops a step that keeps returning place.RetryAfter.
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
 
 // policyOf merges options. Of two of the same sort, the later applies.

@@ -24,8 +24,9 @@ type undo struct {
 	run func(*Run, entry)
 }
 
-// Undo reverses a step that has succeeded, if its run fails or is canceled. f gets the step's input and result, and is
-// a step itself, with opts and its own [StepID]. If it gives up, the run is parked.
+// Undo applies to [Step], [Call] and [Child]. It reverses the step if that has succeeded and its run fails or is
+// canceled. f gets the step's input and result, and is a step itself, with opts and its own [StepID]. If it gives up,
+// the run is parked.
 func Undo[I, O any](f func(ctx context.Context, input I, result O) error, opts ...StepOption) StepOption {
 	u := &undo{signature: reflect.TypeOf(f)}
 	u.callee = func(*Run) string { return "" }
@@ -39,7 +40,8 @@ func Undo[I, O any](f func(ctx context.Context, input I, result O) error, opts .
 	return StepOption{policy{undo: u}}
 }
 
-// UndoCall is [Undo] by a [Call].
+// UndoCall applies to [Step], [Call] and [Child]. It is like [Undo], but reverses the step with a [Call] of m to an
+// entity or a singleton.
 func UndoCall[S, R any, Q banyan.Query[S, R]](to banyan.Dest[S], m Q, opts ...StepOption) StepOption {
 	u := &undo{}
 	u.callee = func(r *Run) string { return addressOf(r, to) }

@@ -34,6 +34,7 @@ type failure struct {
 
 func failed(err error) outcome {
 	f := &failure{Text: shorten(guard.ErrorText(err))}
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	data, _ := place.Encode(err) // without it, the text remains
 	if len(data) <= maxEncodedError {
 		f.Encoded = data
@@ -54,6 +55,7 @@ func shorten(text string) string {
 }
 
 func (f *failure) err() error {
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	stored, err := place.Decode[error](f.Encoded)
 	if err != nil || stored == nil {
 		return errors.New(f.Text)
@@ -69,6 +71,7 @@ func (f *failure) text() string {
 }
 
 func encodeValue[T any](v T) ([]byte, error) {
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	data, err := place.Encode(v)
 	if len(data) > maxValue {
 		return nil, fmt.Errorf("%w: a %T has %d bytes, and the limit is %d: store it elsewhere, and pass a reference",
@@ -87,6 +90,7 @@ func encode[T any](r *Run, what string, v T) []byte {
 }
 
 func decode[T any](r *Run, what string, data []byte) T {
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	v, err := place.Decode[T](data)
 	if err != nil {
 		r.fault("%s does not fit its type in this build; restore the type, or use a new name: %v", what, err)

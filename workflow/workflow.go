@@ -75,7 +75,7 @@ var definitions sync.Map
 
 func jobName(workflow string) string { return "workflow/" + workflow }
 
-// Option changes a workflow.
+// Option configures a workflow. [Define] takes it.
 type Option struct {
 	//lint:ignore U1000 friend.Of uses it
 	grant
@@ -83,10 +83,11 @@ type Option struct {
 	jobs []place.Option
 }
 
-// Keep sets how long a finished run is stored, and so how long its id cannot start another. The default is seven days.
+// Keep applies to [Define]. It sets how long a finished run is stored, and so how long its id cannot start another. The
+// default is seven days.
 func Keep(d time.Duration) Option { return Option{keep: max(d, time.Second)} }
 
-// Jobs applies the options of a job type to each step of a workflow.
+// Jobs applies to [Define]. It gives each step of the workflow the options of a job type.
 //
 // place.Concurrency, Limit, LimitBy, Rate, Grace, Role and Zone treat a step as they treat a job. The default
 // Concurrency is 256, and the function of LimitBy takes the workflow's input. place.JobTimeout, MaxAttempts and
@@ -138,11 +139,13 @@ func (d *definition) declareJob(opts []place.Option) {
 		panic(fmt.Sprintf("workflow: Define %q: the function of place.LimitBy takes a %v: use the input, a %v", d.name, forSteps.KeyArg, d.input))
 	}
 	all := []place.Option{
+		//lint:ignore SA1019 it is deprecated for users, not for this package
 		place.Defaults(place.Concurrency(defaultConcurrency)),
 		forJob,
 		place.OnFailure(func(t ticket, err error) jobFailed { return jobFailed{t.Epoch, err.Error()} }),
 	}
 	if forSteps.Key != nil {
+		//lint:ignore SA1019 it is deprecated for users, not for this package
 		all = append(all, place.Defaults(place.LimitBy(func(t ticket) string { return t.Tenant }, forSteps.PerKey)))
 	}
 	d.options = forSteps
@@ -173,6 +176,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 		return run.wrap("start", err)
 	}
 	m := start{Input: data, Keep: w.keep, Carried: carried, Nonce: placeHooks.DeriveID(ctx, run.String())}
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	if place.InTurn(ctx) {
 		m.Posted = now()
 	}
@@ -191,6 +195,7 @@ func (w *Workflow[I, O]) Wait(ctx context.Context, id string) (out O, _ error) {
 	if o.Failure != nil {
 		return out, o.Failure.err()
 	}
+	//lint:ignore SA1019 it is deprecated for users, not for this package
 	out, err = place.Decode[O](o.Value)
 	return out, run.wrap("wait for", err)
 }

@@ -30,6 +30,7 @@ func backupKindsCommand() *cobra.Command {
 				return err
 			}
 			return s.read(c.Context(), c, args[0], func(r io.Reader) error {
+				//lint:ignore SA1019 it is deprecated in favor of this command
 				counts, err := place.BackupKinds(r)
 				if err != nil {
 					return err

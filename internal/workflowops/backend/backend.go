@@ -15,6 +15,8 @@ import (
 )
 
 // Declared reports whether the node of ctx has workflows.
+//
+//lint:ignore SA1019 it is deprecated for users, not for this package
 func Declared(ctx context.Context) bool { return place.Declared(ctx, "banyan_workflow") }
 
 // Runs works on the node of each context.
