@@ -29,10 +29,21 @@ func (a *analysis) checkDelays() {
 		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.suspected(began) || a.undone(account, 0, began) || a.scenario.does(allClocksFault) {
 			continue
 		}
+		if a.replacedBefore(e, due+lateStart) {
+			continue
+		}
 		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
 			a.report(startedLate, append(a.factsOf(e.token), a.noiseFacts(due, began)...), "%v is due at %v, but there is %v", e, due, runs[0])
 		}
 	}
+}
+
+// replacedBefore reports whether a retry of its sender has added a named job again before a time. The new job has its
+// own delay, which is checked.
+func (a *analysis) replacedBefore(e *effect, at Duration) bool {
+	return e.op.Do == Enqueue && e.op.has(Named) && slices.ContainsFunc(a.effects, func(later *effect) bool {
+		return later.token == e.token && later.op == e.op && later.period.from > e.period.from && later.period.from < at && a.durable(later)
+	})
 }
 
 // suspected reports whether a node has died before a time. Work that was under way then may run one piece at a time.
