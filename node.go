@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unsafe"
@@ -32,6 +33,7 @@ type Node struct {
 	cfg      config
 	logger   *slog.Logger
 	trail    *audit.Trail
+	arrivals sync.Map // of reflect.Type to *arrival
 
 	sched     *sched.Scheduler
 	procs     processTable

@@ -100,12 +100,23 @@ func (p *Self) runPlain() {
 }
 
 // Matcher picks messages in Receive.
-type Matcher interface{ match(m any) bool }
+type Matcher interface {
+	match(m any) bool
+	// matchRecord returns the struct for a message that is its Erlang record, if that matches.
+	matchRecord(n *Node, m any) (value any, ok bool)
+}
 
 // ofType is a type of its own because a closure in generic code is allocated each time.
 type ofType[T any] struct{}
 
 func (ofType[T]) match(m any) bool { _, ok := m.(T); return ok }
+
+func (ofType[T]) matchRecord(n *Node, m any) (any, bool) {
+	if v, ok := fromRecord[T](n, m); ok {
+		return v, true
+	}
+	return nil, false
+}
 
 func (ofType[T]) byTypeAlone() {}
 
@@ -113,7 +124,15 @@ type when[T any] func(T) bool
 
 func (f when[T]) match(m any) bool { v, ok := m.(T); return ok && f(v) }
 
-// OfType matches messages of type T.
+func (f when[T]) matchRecord(n *Node, m any) (any, bool) {
+	if v, ok := fromRecord[T](n, m); ok && f(v) {
+		return v, true
+	}
+	return nil, false
+}
+
+// OfType matches messages of type T. If T is registered as a record, such as "ping", it also matches the tuple that
+// comes from another node, and Receive returns it as a T.
 func OfType[T any]() Matcher { return ofType[T]{} }
 
 // When matches messages of type T for which f is true.
@@ -195,12 +214,14 @@ func (p *Self) scan(from int, match []Matcher) (any, bool) {
 		if e.rec == nil {
 			continue
 		}
-		m := infoPeek(e)
-		if !picks(match, m) {
+		m, ok := p.picks(match, infoPeek(e))
+		if !ok {
 			continue
 		}
 		p.took(e)
-		m = infoValue(e)
+		if m == nil {
+			m = infoValue(e)
+		}
 		*e = envelope{}
 		p.batch.Add(-1)
 		for b.pos < len(b.env) && b.env[b.pos].rec == nil {
@@ -215,13 +236,19 @@ func (p *Self) scan(from int, match []Matcher) (any, bool) {
 	return nil, false
 }
 
-func picks(match []Matcher, m any) bool {
+// picks reports whether a message is wanted. converted is nil if it is wanted as it is.
+func (p *Self) picks(match []Matcher, m any) (converted any, ok bool) {
 	for _, f := range match {
 		if f.match(m) {
-			return true
+			return nil, true
 		}
 	}
-	return len(match) == 0
+	for _, f := range match {
+		if converted, ok := f.matchRecord(p.node, m); ok {
+			return converted, true
+		}
+	}
+	return nil, len(match) == 0
 }
 
 // infoPeek is the value without taking it.
@@ -253,14 +280,18 @@ func (p *Self) takeFirst(match []Matcher) (any, bool) {
 	room := p.takeRoom()
 	p.mu.Unlock()
 	room.wakeAll(nil)
-	if picked || p.picksOrKeeps(match, &e) {
+	var converted any
+	if !picked {
+		converted, picked = p.picksOrKeeps(match, &e)
+	}
+	if picked && converted == nil {
 		return infoValue(&e), true
 	}
-	return nil, false
+	return converted, picked
 }
 
 // picksOrKeeps puts a message into the empty save queue if nobody picks it, or if a matcher panics.
-func (p *Self) picksOrKeeps(match []Matcher, e *envelope) (picked bool) {
+func (p *Self) picksOrKeeps(match []Matcher, e *envelope) (converted any, picked bool) {
 	defer func() {
 		if picked {
 			p.took(e)
@@ -270,7 +301,7 @@ func (p *Self) picksOrKeeps(match []Matcher, e *envelope) (picked bool) {
 		p.inner = newBuffer()
 		p.inner.env = append(p.inner.env, *e)
 	}()
-	return picks(match, infoPeek(e))
+	return p.picks(match, infoPeek(e))
 }
 
 // took notes that a message has left the save queue. The mailbox learns it at the next look there, or at once if it is much.

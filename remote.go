@@ -326,6 +326,9 @@ func (n *Node) sendTerm(ctx context.Context, from caller, s *Signal) error {
 	if err == nil && !l.greeting.known.Load() && s.Op <= OpSendAlias {
 		err = l.awaitHints(ctx, from, s.Body.Value, s.Body.Typed, 0)
 	}
+	if err == nil && s.Op <= OpSendAlias && s.Body.Kind == BodyTerm && !s.Body.Typed {
+		l.checkArrival(s.Body.Value)
+	}
 	if err == nil && s.Body.Carried != "" {
 		var carried carry.Set
 		carried, err = l.carries(from, carry.Set(s.Body.Carried))

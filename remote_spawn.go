@@ -6,12 +6,14 @@ import (
 	"context"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/typereg"
 )
 
 // spawnModule is the Erlang module under which registered constructors are known: spawn(Node, banyan, stock, []).
@@ -115,7 +117,7 @@ func (c *constructor) missing(args bool) error {
 	return fmt.Errorf("%w: the constructor takes %d arguments, the fields of %v", ErrBadArgument, c.args.arity(), c.args.typ)
 }
 
-// SpawnFunc starts a process on another node that runs a function of Erlang's kind, spawn(Node, Module, Function, Args), and
+// SpawnFunc starts a process on another node, or on this one, that runs a function of Erlang's kind, spawn(Node, Module, Function, Args), and
 // waits until it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout.
 // A function that is not there is no error: the process starts, and ends with *UndefinedError.
 func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opts ...SpawnOption) (PID, error) { //lint:any terms
@@ -123,11 +125,39 @@ func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opt
 	if n == nil {
 		return PID{}, &OpError{Op: "spawn", To: string(node), What: string(function), Err: ErrNoNode}
 	}
-	pid, err := n.spawnRemote(ctx, callerOf(ctx), node, SpawnRequest{Module: module, Function: function, Args: args}, opts)
+	req := SpawnRequest{Module: module, Function: function, Args: args}
+	var pid PID
+	var err error
+	if node == n.name || node == "" {
+		pid, err = n.spawnHere(callerOf(ctx), req, opts)
+	} else {
+		pid, err = n.spawnRemote(ctx, callerOf(ctx), node, req, opts)
+	}
 	if err != nil {
 		return PID{}, &OpError{Op: "spawn", To: string(node), What: string(module) + ":" + string(function), Err: err}
 	}
 	return pid, nil
+}
+
+// spawnHere is SpawnFunc on this node. The function gets a copy of the arguments, as terms if package etf is linked.
+func (n *Node) spawnHere(from caller, req SpawnRequest, opts []SpawnOption) (PID, error) {
+	args := slices.Clone(req.Args)
+	if terms := typereg.Terms.Load(); terms != nil {
+		if err := terms.Into(req.Args, &args, n); err != nil {
+			return PID{}, err
+		}
+	}
+	by := Spawner(n)
+	if from.self != nil {
+		by = from.self
+	}
+	f := n.functions.find(req.Module, req.Function, len(args))
+	return Go(by, func(self *Self) error {
+		if f == nil {
+			return &UndefinedError{req.Module, req.Function, args}
+		}
+		return f.run(self, args)
+	}, opts...)
 }
 
 // RunAt starts a process on another node that runs a function of Erlang's kind, and waits until it has ended: reason is why,

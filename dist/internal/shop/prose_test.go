@@ -28,7 +28,8 @@ Complex numbers cannot be sent. Two pointers to one value arrive as two values.
 
 A plain message follows the tables above: a string arrives as a ~[]byte~, and an error as an ~etf.Tuple~. Plain messages are
 those of ~Send~, ~SendName~ and ~SendAlias~, and the events of an ~event.Manager[any]~. If the message itself is a struct that is
-registered with a ~__struct__~ name, it arrives as that struct, and its fields have hints.
+registered with a ~__struct__~ name, it arrives as that struct, and its fields have hints. One that is registered as a record, such as ~"ping"~,
+arrives as a tuple, which ~ReceiveOf~, ~OfType~ and ~When~ convert. The sender logs each type that changes, once.
 
 These have no hints either: the contents of ~etf.Tuple~, ~etf.List~ and ~etf.Map~; the result of ~MarshalTerm~; ~Ask~, ~Tell~
 and their replies; the replies of ~TermCall~ and ~Request.Reply~; the arguments and results of ~rpc~; the arguments of a remote
