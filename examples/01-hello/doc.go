@@ -31,4 +31,6 @@
 //	16-billing             unique values, a history, lists and exports
 //	17-orders              a workflow with approval and refund
 //	18-tutorial            the shop of the tutorial
+//	19-chat                WebSockets, presence and erasure
+//	basics                 eight short programs on several nodes
 package main

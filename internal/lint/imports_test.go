@@ -58,6 +58,7 @@ var rooms = []room{
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
+	{"boot", []string{"", "dist", "cluster", "pg", "sysmon"}, "it starts a node for programs without a database"},
 	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
 	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},

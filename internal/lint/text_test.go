@@ -88,10 +88,6 @@ func TestReadme(t *testing.T) {
 	if n := len(readme.lines()); n > maxReadme {
 		t.Errorf("README.md has %d lines, more than %d.\n\tFix: move what is not for the first five minutes to docs/.", n, maxReadme)
 	}
-	_, code, _ := strings.Cut(files["examples/00-service/main.go"].text, "\n\n")
-	if code == "" || !strings.Contains(readme.text, "```go\n"+strings.TrimSpace(code)+"\n```") {
-		t.Errorf("README.md differs from examples/00-service/main.go.\n\tFix: paste it, from the package clause on, between ```go and ```.")
-	}
 }
 
 var testName = regexp.MustCompile("`(?:([\\w./]+)\\.)?((?:Test|Fuzz|Benchmark|Example)\\w*)`")

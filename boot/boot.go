@@ -1,0 +1,177 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package boot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/cluster/discover"
+	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/setting"
+	"github.com/banyan-go/banyan/pg"
+	"github.com/banyan-go/banyan/sysmon"
+)
+
+// Config describes a node. Every field has a default.
+type Config struct {
+	// Name is name@host. Without a host it is name@127.0.0.1, which only this machine can reach. The default is the
+	// name of the program.
+	Name string
+	// Cluster is a name that all nodes share. The default is the name of the program.
+	Cluster string
+	// CookieFile has the secret that all nodes share. The default is ~/.erlang.cookie, which is created if necessary.
+	CookieFile string
+	// Join lists the hosts of other nodes, each with an optional port of gossip. One running node is enough.
+	Join []string
+	// Gossip is the address at which the node waits for others to join. The default is port 7946, or for a loopback
+	// name any free port.
+	Gossip string
+	// EPMDPort is the port of the port mapper. The default is that of ERL_EPMD_PORT, or else 4369.
+	EPMDPort int
+}
+
+const (
+	gossipPort  = "7946"
+	connectTime = 5 * time.Second
+)
+
+// Start starts a node with membership, the default scope of process groups, and a system monitor. It returns when the
+// node is connected to the members that it has found. Nodes of one user on one machine find each other without Join.
+//
+// The node is that of Cluster.Node. Call Cluster.Drain to leave gracefully, and then Node.Stop.
+func Start(ctx context.Context, c Config) (*cluster.Cluster, error) {
+	name := cmp.Or(c.Name, program())
+	if !strings.Contains(name, "@") {
+		name += "@127.0.0.1"
+	}
+	members, err := c.start(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("boot: start %s: %w", name, err)
+	}
+	return members, nil
+}
+
+func (c Config) start(ctx context.Context, name string) (*cluster.Cluster, error) {
+	host := listenHost(name)
+	membership, err := c.membership(host)
+	if err != nil {
+		return nil, err
+	}
+	port, err := c.epmdPort()
+	if err != nil {
+		return nil, err
+	}
+	transport := dist.New(dist.Config{
+		CookieFile: c.CookieFile,
+		Listen:     net.JoinHostPort(host, "0"),
+		Names:      &dist.EPMD{Port: port, Listen: host},
+	})
+	node, err := banyan.Start(name, banyan.WithTransport(transport))
+	if err != nil {
+		return nil, err
+	}
+	sysmon.Start(node)
+	var members *cluster.Cluster
+	_, err = pg.Start(node, pg.Default)
+	if err == nil {
+		members, err = cluster.Start(ctx, node, membership)
+	}
+	if err != nil {
+		return nil, errors.Join(err, node.Stop(context.Background()))
+	}
+	connect(ctx, members)
+	return members, nil
+}
+
+func program() string {
+	return strings.TrimSuffix(filepath.Base(os.Args[0]), filepath.Ext(os.Args[0]))
+}
+
+const allInterfaces = "0.0.0.0"
+
+// listenHost keeps a node with a loopback name off the network.
+func listenHost(name string) string {
+	_, host, _ := strings.Cut(name, "@")
+	switch {
+	case host == "localhost":
+		return "127.0.0.1"
+	case net.ParseIP(host).IsLoopback():
+		return host
+	}
+	return allInterfaces
+}
+
+func (c Config) epmdPort() (int, error) {
+	text := setting.Getenv("ERL_EPMD_PORT")
+	if c.EPMDPort != 0 || text == "" {
+		return c.EPMDPort, nil
+	}
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0, fmt.Errorf("invalid ERL_EPMD_PORT %q: use a port number", text)
+	}
+	return int(port), nil
+}
+
+func (c Config) membership(host string) (cluster.Config, error) {
+	m := cluster.Config{Cluster: cmp.Or(c.Cluster, program()), Listen: c.Gossip}
+	if m.Listen == "" && host == allInterfaces {
+		m.Listen = net.JoinHostPort(host, gossipPort)
+	}
+	var seeds []string
+	for _, seed := range c.Join {
+		if _, address, isName := strings.Cut(seed, "@"); isName {
+			seed = address
+		}
+		if _, _, err := net.SplitHostPort(seed); err != nil {
+			seed = net.JoinHostPort(seed, gossipPort)
+		}
+		seeds = append(seeds, seed)
+	}
+	if len(seeds) > 0 {
+		m.Discovery = append(m.Discovery, discover.Static(seeds...))
+	}
+	dir, err := meetingPlace(m.Cluster)
+	switch {
+	case err == nil:
+		m.Discovery = append(m.Discovery, discover.Dir(dir))
+	case len(seeds) == 0 && host != allInterfaces: // nothing else could find the node
+		return m, fmt.Errorf("nodes on one machine meet in the cache directory: set XDG_CACHE_HOME to a writable one: %w", err)
+	}
+	return m, nil
+}
+
+// meetingPlace returns the directory in which the nodes of a cluster on this machine leave their addresses.
+func meetingPlace(cluster string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "banyan", "meet", fmt.Sprintf("%x", cluster))
+	return dir, os.MkdirAll(dir, 0o700)
+}
+
+// connect waits for the connections that package cluster makes in the background. It keeps trying those that fail.
+func connect(ctx context.Context, members *cluster.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	var connecting sync.WaitGroup
+	for m := range members.Members() {
+		if m.Usable() {
+			connecting.Go(func() { _ = members.Node().Connect(ctx, m.Name) }) // package cluster logs a failure
+		}
+	}
+	connecting.Wait()
+}

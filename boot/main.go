@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package boot
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/setting"
+)
+
+const drainTime = 20 * time.Second
+
+// Main calls [Start] with the settings of the command line, and runs a function as the node's first process. It defines
+// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that.
+//
+// After run has returned nil, its process stays, with its links and tables, and discards messages. On SIGTERM or Ctrl-C
+// the node drains for up to 20 seconds, and the program exits with 0. It exits with 1 if run returns an error or
+// panics, or if a link ends the process.
+func Main(run func(self *banyan.Self) error) {
+	var c Config
+	flag.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
+	flag.StringVar(&c.Cluster, "cluster", "", "a `name` that all nodes share (default: the program's name)")
+	flag.StringVar(&c.CookieFile, "cookie-file", "", "the `file` with the secret of all nodes (default ~/.erlang.cookie)")
+	flag.StringVar(&c.Gossip, "gossip", "", "the listen `address` for nodes that join (default: port 7946)")
+	flag.IntVar(&c.EPMDPort, "epmd", 0, "the `port` of the port mapper (default: ERL_EPMD_PORT, or 4369)")
+	join := flag.String("join", "", "comma-separated `hosts` of nodes on other machines")
+	flag.Parse()
+	c.Join = setting.Nodes(*join)
+	if err := serve(c, run); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+func serve(c Config, run func(*banyan.Self) error) error {
+	members, err := Start(context.Background(), c)
+	if err != nil {
+		return err
+	}
+	node := members.Node()
+	drained := members.DrainOn(context.Background(), drainTime, os.Interrupt, syscall.SIGTERM)
+	exited := make(chan error, 1)
+	_, err = banyan.Go(node, func(self *banyan.Self) error {
+		exited <- watch(self, run)
+		return nil
+	})
+	if err == nil {
+		select {
+		case err = <-exited:
+		case <-drained.Done():
+		}
+	}
+	return errors.Join(err, node.Stop(context.Background()))
+}
+
+// watch starts the first process, and returns why it has exited.
+func watch(self *banyan.Self, run func(*banyan.Self) error) error {
+	var monitor banyan.Reference
+	_, err := banyan.Go(self, func(first *banyan.Self) error {
+		err := run(first)
+		for err == nil {
+			_, err = first.Receive(first)
+		}
+		return err
+	}, banyan.Monitored(&monitor))
+	if err != nil {
+		return err
+	}
+	down, err := banyan.ReceiveOf[banyan.Down](self, self)
+	if err == nil && banyan.Abnormal(down.Reason) {
+		return down.Reason
+	}
+	return err
+}
