@@ -5,6 +5,7 @@ package place_test
 import (
 	"context"
 	"fmt"
+	"log"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -28,7 +29,7 @@ func (Next) Call(n *Numbers, _ *banyan.Self) (int, error) {
 // Every node declares the same.
 var numbers = place.Singleton("numbers", func(context.Context, *banyan.Self) (*Numbers, error) {
 	return &Numbers{Last: 100}, nil // of the first one ever: afterwards Last is set to what was saved
-}, place.Saved())
+}, place.Transactional())
 
 func init() { banyan.RegisterCall[Next]("%next") } // it travels between nodes
 
@@ -67,4 +68,24 @@ func Example() {
 	// Output:
 	// 101 <nil>
 	// 102 <nil>
+}
+
+// The cluster runs one process with this name. If its node dies, it fails over with its state.
+func ExampleSingleton() {
+	invoices := place.Singleton("invoice_numbers", func(context.Context, *banyan.Self) (*Numbers, error) {
+		return &Numbers{}, nil
+	}, place.Transactional())
+	ctx, stop := startWallets(invoices) // in a program: service.Main("shop", invoices)
+	defer stop()
+
+	for range 2 {
+		n, err := banyan.Call(ctx, invoices, Next{}) // from any node
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println("invoice", n)
+	}
+	// Output:
+	// invoice 1
+	// invoice 2
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
@@ -63,4 +64,25 @@ func ExampleJobs() {
 	}
 	fmt.Println(<-sent)
 	// Output: ann@example.com
+}
+
+// The job is added once in the cluster at each time of its schedule. A nightly one would have "0 2 * * *".
+func ExampleCron() {
+	reports := make(chan string)
+	report := place.Cron("report", "@every 1s", func(ctx context.Context, _ time.Time) error {
+		n, err := wallets.Count(ctx)
+		if err != nil {
+			return err // the job is retried
+		}
+		select {
+		case reports <- fmt.Sprint(n, " wallets"):
+		default: // the example takes only one report
+		}
+		return nil
+	})
+	_, stop := startWallets(report) // in a program: service.Main("shop", wallets, report)
+	defer stop()
+
+	fmt.Println(<-reports)
+	// Output: 0 wallets
 }

@@ -72,6 +72,45 @@ func ExampleIndex() {
 	// wolf ann
 }
 
+// Page returns entities with their states, and a cursor for the next page.
+func ExampleIndexBy() {
+	byNick := place.IndexBy("nick",
+		place.Asc(func(p *Player) string { return p.Nick }),
+		place.Where(func(p *Player) bool { return p.Nick != "" }))
+	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), byNick)
+	ctx, stop := startWallets(players)
+	defer stop()
+
+	for key, nick := range map[string]string{"ann": "wolf", "bob": "bear", "eve": "owl"} {
+		if _, err := banyan.Call(ctx, players.Of(key), Rename{Nick: nick}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	cursor := ""
+	for {
+		rows, next, err := byNick.Page(ctx, cursor, 2)
+		if errors.Is(err, place.ErrIndexIncomplete) { // a new index is built in the background
+			continue
+		}
+		if err != nil {
+			log.Fatal(err)
+		}
+		for _, row := range rows {
+			fmt.Println(row.State.Nick, row.Key)
+		}
+		if next == "" {
+			break
+		}
+		fmt.Println("next page")
+		cursor = next
+	}
+	// Output:
+	// bear bob
+	// owl eve
+	// next page
+	// wolf ann
+}
+
 // A turn that takes the value of another entity is rolled back.
 func ExampleUnique() {
 	byNick := place.Unique("nick", func(p *Player) (string, bool) { return p.Nick, p.Nick != "" })
@@ -112,6 +151,37 @@ func ExampleLog() {
 	// bye
 	// good game
 	// more: true
+}
+
+// A consumer gets the entries of all keys, at least once. Those of one key come in order.
+func ExampleKeyLog_Consume() {
+	entries := make(chan place.Logged[string])
+	archive := chat.Consume("archive", func(ctx context.Context, batch []place.Logged[string]) error {
+		for _, e := range batch {
+			select {
+			case entries <- e: // a real consumer writes to another system, and recognizes a repeat by Key and Cursor
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		return nil
+	})
+	players := place.Entities("player", newPlayer, place.Transactional(), place.Shards(1), chat)
+	ctx, stop := startWallets(players, archive) // in a program: service.Main("game", players, archive)
+	defer stop()
+
+	for _, text := range []string{"hello", "bye"} {
+		if _, err := banyan.Call(ctx, players.Of("ann"), Say{Text: text}); err != nil {
+			log.Fatal(err)
+		}
+	}
+	for range 2 {
+		e := <-entries
+		fmt.Println(e.Key, e.Entry)
+	}
+	// Output:
+	// ann hello
+	// ann bye
 }
 
 // Watch yields the current state, and then the newest one after each change.
