@@ -221,6 +221,7 @@ func (a *activation) Flush() error {
 	if err := a.drain(); err != nil {
 		return err
 	}
+	// The blocking call that follows is an effect, and a former holder must have none.
 	if !a.tenure.valid() {
 		return ErrStale
 	}
@@ -253,7 +254,7 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 	if next != nil && !next.Exists {
 		a.tenure.outbox.expireSoon(changes.Receipts)
 	}
-	if !changes.Empty() {
+	if !changes.Empty() { // changes are saved only with a record, even if that is the same
 		next = record
 	}
 	if next != nil && a.phase < flushing { // a killed process may still be running
@@ -285,6 +286,8 @@ func (a *activation) stage(r *store.Record, changes store.Changes) {
 	if len(changes.Items) > 0 {
 		b.parcels = a.tenure.outbox.Stage(changes.Items, true)
 	}
+	// Joining the last batch lets one commit cover many turns. A record without changes needs no batch of its own,
+	// because advance saves the newest record once the batches are done.
 	if n := len(a.batches) - 1; n >= 0 && !a.batches[n].begun && a.batches[n].size+b.size+r.Size() <= store.MaxCommit {
 		last := &a.batches[n]
 		last.sequenced, last.parcels, last.size = b.sequenced, append(last.parcels, b.parcels...), last.size+b.size
@@ -319,6 +322,7 @@ func (a *activation) rejectTurn(cause error) {
 				o.call.outcome = outcome
 			}
 		case !o.outside:
+			// This is a deferred reply to an earlier call. It may show state that is being rolled back.
 			err := fmt.Errorf("%w: it was given in a turn that rolled back: %s", banyan.ErrReplyLost, guard.ErrorText(cause))
 			a.pending[i].reply = (replaced{o.reply, err})
 			if o.call != nil {
@@ -403,13 +407,13 @@ func (a *activation) advance() {
 	a.mu.Lock()
 	next := batch{sequenced: a.staged}
 	save := !a.saving && a.failed == nil && next.seq > a.durable.seq
-	if save && len(a.batches) > 0 {
+	if save && len(a.batches) > 0 { // the newest record must not be durable before the changes that led to it
 		a.batches[0].begun = true
 		next = a.batches[0]
 	}
 	a.saving = a.saving || save
 	var ready []output
-	if !a.releasing {
+	if !a.releasing { // one goroutine sends at a time, which keeps the outputs in order
 		ready = a.takeReady()
 	}
 	finish := a.phase == flushing && !a.saving && !a.releasing
@@ -440,6 +444,7 @@ func (a *activation) advance() {
 // takeReady takes the outputs that no longer wait for a save. The caller must release them. With mu held.
 func (a *activation) takeReady() []output {
 	n := 0
+	// After a failed save, no output will become durable. All are taken, so that release fails them.
 	for n < len(a.queue) && (a.queue[n].seq <= a.durable.seq || a.failed != nil) {
 		a.queueSize -= a.queue[n].size
 		n++
@@ -522,7 +527,7 @@ func (a *activation) committed(r batch, err error) {
 	}
 	failed, failures := a.failed, a.exit.failedSaves()
 	a.mu.Unlock()
-	a.watched.changed(a.key)
+	a.watched.changed(a.key) // also after an error: the save may have taken effect
 	if err == nil {
 		a.tenure.logbook.Committed(r.Log)
 	}

@@ -80,7 +80,7 @@ func verdictOf(err error) failure.Verdict {
 	if directed, ok := errors.AsType[*directedError](err); ok {
 		v.Permanent, v.After = directed.permanent, directed.after
 	} else if v.After == 0 && !v.Permanent && errors.Is(err, ErrOutboxFull) {
-		v.After = backPressurePause
+		v.After = backPressurePause // with a delay, back pressure uses up no attempts
 	}
 	return withMaybe(v, err)
 }
@@ -90,8 +90,9 @@ func withMaybe(v failure.Verdict, err error) failure.Verdict {
 	switch {
 	case errors.Is(err, banyan.ErrReplyLost):
 		v.Maybe = v.Doubt != failure.NoDoubt
-	case errors.Is(err, banyan.ErrNotDelivered):
+	case errors.Is(err, banyan.ErrNotDelivered): // no handler has run
 	case v.Doubt == failure.DoubtIfPassed:
+		// ticket.End adds this wrapper if the call has a key, and its failed turn has had no effect.
 		v.Maybe = !has[*turn.Temporary](err)
 	default:
 		v.Maybe = v.Doubt == failure.AlwaysDoubt
@@ -203,12 +204,15 @@ var refusedCommit = outage(textNoDatabase, failure.NoDoubt)
 
 // causeOf classifies err by the failure of the runtime or of I/O that it wraps.
 func causeOf(err error, remote failure.Verdict) failure.Verdict {
+	// A mark in the reason of an exit may come from the handler of another message.
 	marked := !has[*banyan.ProcessError](err) && isMarkedTemporary(err)
 	v, found := remote, remote.Class != failure.Refusal
 	switch {
 	case !found:
 		v, found = runtimeFailure(err, marked)
 	case v == refusedCommit && failure.MarkUnavailable.On(err):
+		// The refused commit was that of a nested call. The turn that made the call may still have had an effect: see
+		// ticket.End.
 		v.Doubt = failure.AlwaysDoubt
 	case errors.Is(err, banyan.ErrNotDelivered) && v.Class == failure.Internal && v.Doubt != failure.NoDoubt:
 		v = outage(textUnavailable, failure.NoDoubt) // as of a constructor

@@ -46,6 +46,7 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 		return
 	}
 	run := queue.Run{ID: p.Run, Node: banyan.Atom(p.RunOn), Began: time.Now()}
+	// The attempt that the row names may still be running, or have a result. A new one would repeat the job.
 	if run.ID != "" {
 		r.checkInherited(p, run)
 		r.follow(p, run)
@@ -55,7 +56,7 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 	run.ID, run.Node = fmt.Sprintf("%016x", rand.Uint64()), c.p.node.Name()
 	c.p.step("before job", p.From)
 	switch {
-	case c.Context().Err() != nil || !c.t.valid():
+	case c.Context().Err() != nil || !c.t.valid(): // the job is left to the next holder
 	case err != nil:
 		r.requeue(p, pace.ScanRetry)
 	case !current:
@@ -92,6 +93,7 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 	run.Local = e
 	if p.Inherited || p.Deaths > 0 {
 		e.onAcquit = func() { c.Acquit(p.Parcel) }
+		// Without the note, the job could kill this node and the death would not be counted.
 		if c.Note(p.Parcel, run.ID, run.Node) != nil {
 			e.Interrupt()
 		}
@@ -104,7 +106,7 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 		if r.finish(p, run, e.result) || !c.HandsOver() {
 			x.forget(e, 0)
 		} else {
-			x.forget(e, keepResult)
+			x.forget(e, keepResult) // the next holder fetches the result
 		}
 	})
 }
@@ -113,12 +115,14 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	c, item := p.c, p.Item
 	for _, run.Node = range r.shuffledWorkers() {
+		// A job that kills this node leaves no holder to note it afterwards, so here a suspect is noted first.
 		if here := run.Node == c.p.node.Name(); here && (p.Inherited || p.Deaths > 0) &&
 			(!r.o.executor.hasCapacity(r.t, r.deaths(item) > 0) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
 			continue
 		}
 		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Suspect: r.deaths(item) > 0, Wait: firstWait}
 		result, err := banyan.Call(r.o.context, At(run.Node).at, start)
+		// After any other error the job may be running on that worker, so no other may be offered it.
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
 			continue
 		}
@@ -151,7 +155,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 func (r *jobRunner) follow(p dueJob, run queue.Run) {
 	p.c.Track(p.Parcel, run)
 	result := r.await(run, runJob{Accused: p.Deaths > 0})
-	if result.State == runRunning {
+	if result.State == runRunning { // await returns this state only for an acquittal
 		p.c.Acquit(p.Parcel)
 		result = r.await(run, runJob{})
 	}
@@ -183,7 +187,7 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 		}
 		member, known := o.p.cluster.Member(run.Node)
 		failures++
-		if member.State == cluster.Left {
+		if member.State == cluster.Left { // a graceful stop is not a death
 			return jobResult{State: runInterrupted}
 		}
 		if !known && failures > 3 || member.State.Over() || member.Reach >= cluster.Unreachable || failures > 30 {
@@ -230,7 +234,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
-		item.Deaths = 0
+		item.Deaths = 0 // only deaths in a row count, and the node has survived this attempt
 		if result.Setback.Asked {
 			item.Rounds++
 		}
@@ -241,11 +245,13 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 			wait, dead = c.failed(&item, setbackOf(errKillsNodes), r.d)
 		}
 	}
+	// This includes an interrupted attempt, which is neither a failure nor a death, and is due again immediately.
 	if !dead {
 		item.Due = storedTime(c.p.clock.Now().Add(wait))
 		c.Replace(p.Parcel, item, queue.AsRetry)
 		return
 	}
+	// A job that was canceled or replaced while it ran must not be reported as failed.
 	if current, err := c.IsCurrent(p.Parcel); err == nil && !current {
 		c.Remove(p.Parcel)
 		return

@@ -196,6 +196,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	case err == nil:
 		e.result = jobResult{State: runSucceeded, Reply: job.reply.Load()}
 	case e.ctx.Err() != nil, errors.Is(err, placehook.ErrYield):
+		// JobTimeout cancels only a child of e.ctx, so a timeout is a failure, not an interruption.
 		e.result = jobResult{State: runInterrupted}
 	default:
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
@@ -210,6 +211,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		close(e.returned)
 	}
 	x.endIsolationOf(e)
+	// A function that has not returned keeps its slot. Otherwise such functions could pile up beyond Concurrency.
 	if stuck == nil {
 		release()
 	}
@@ -245,6 +247,7 @@ func (x *executor) call(e *execution, job *runningJob, item store.Item) (stuck <
 	ctx, cancel := context.WithTimeout(ctx, positiveOr(e.t.d.job.timeout, defaultJobTimeout))
 	defer cancel()
 	var err error
+	// The function gets its own goroutine, so that the attempt can fail even if the function ignores its context.
 	returned := guard.Go(func() { err = e.t.run(ctx, item.Data) })
 	var panicked *guard.Panic
 	select {
@@ -273,7 +276,7 @@ func (x *executor) forget(e *execution, after time.Duration) {
 	}
 	x.mu.Lock()
 	e.fetched = true
-	if isClosed(e.returned) {
+	if isClosed(e.returned) { // a stuck one stays, because its holder polls it to keep the permit
 		delete(x.runs, e.id)
 	}
 	x.mu.Unlock()
@@ -290,6 +293,7 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 	for _, e := range x.runs {
 		grace := positiveOr(e.t.d.job.grace, defaultGrace)
 		if deadline, ok := ctx.Deadline(); ok {
+			// Leave time for the function to return, and for a holder to fetch the result.
 			grace = min(grace, time.Until(deadline)-jobCancelTime-fetchTime/2)
 		}
 		timers = append(timers, time.AfterFunc(grace, func() { e.cancel(errInterrupted) }))
@@ -323,6 +327,7 @@ func isClosed(c chan struct{}) bool {
 // await returns when all executions satisfy a condition, or ctx is done.
 func (x *executor) await(ctx context.Context, satisfies func(*execution) bool) {
 	for {
+		// Subscribe before the scan, so that a change right after it is not missed.
 		changed, all := x.changed.Wait(), true
 		x.mu.Lock()
 		for _, e := range x.runs {
@@ -369,6 +374,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 		o.spawn(func() { x.run(e, *m.Item, m.Answerable, func() { x.forget(e, keepResult) }) })
 	}
 	e.polled.Store(true)
+	// The wait must not block this process, which serves all requests of Remote on the node.
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
 		defer cancel()

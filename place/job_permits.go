@@ -150,6 +150,7 @@ func (r *jobRunner) askForPermits() {
 		r.mu.Lock()
 		report := r.nextReport()
 		idle := len(report.Running)+len(report.Wants) == 0
+		// A runner that has become idle sends one more report, which is empty, so that the desk frees its permits.
 		r.asking = !idle || !settled
 		if !r.asking {
 			r.mu.Unlock()
@@ -167,7 +168,7 @@ func (r *jobRunner) askForPermits() {
 			continue
 		}
 		failures = 0
-		if idle || !r.usePermits(report, answer) {
+		if idle || !r.usePermits(report, answer) { // report unused permits immediately: other nodes may want them
 			continue
 		}
 		timer.Reset(answer.Again)

@@ -42,6 +42,8 @@ func (o *office) runner(name string) *jobRunner {
 	if r, ok := o.runners.Load(name); ok {
 		return r.(*jobRunner)
 	}
+	// Reports are numbered from the clock. The desk remembers the last number, and would take lower ones from a
+	// restarted node for repeats.
 	r := &jobRunner{o: o, name: name, t: o.jobType(name), d: &declaration{}, report: make(chan struct{}, 1),
 		reports: uint64(o.p.clock.Now().UnixNano())}
 	if r.t != nil {

@@ -195,7 +195,7 @@ func (w *turnWork) findEntry(l *logType, cursor string) (store.LogEntry, error) 
 	if cursor == "" {
 		return store.LogEntry{}, fmt.Errorf("%w: the cursor is empty", ErrInvalidPage)
 	}
-	for _, e := range slices.Backward(w.changes.Log) {
+	for _, e := range slices.Backward(w.changes.Log) { // the turn may have edited the entry, and its last edit counts
 		if e.Seq != number || e.Log != l.name {
 			continue
 		}
@@ -210,7 +210,7 @@ func (w *turnWork) findEntry(l *logType, cursor string) (store.LogEntry, error) 
 	var entry, edit *store.LogEntry
 	err := aside(a.self, func(ctx context.Context) (err error) {
 		entry, err = a.kind.logEntry(ctx, l.name, a.key, number)
-		if err == nil && entry == nil {
+		if err == nil && entry == nil { // only to tell a wrong cursor from a deleted entry
 			edit, err = a.kind.logEntry(ctx, store.EditsOf(l.name), a.key, number)
 		}
 		return err
@@ -228,6 +228,7 @@ func (w *turnWork) findEntry(l *logType, cursor string) (store.LogEntry, error) 
 
 // logEntry returns the stored entry with a number, or nil.
 func (l *localKind) logEntry(ctx context.Context, log, key string, number store.Seq) (*store.LogEntry, error) {
+	// A page excludes From, so read backward from just above the number.
 	page, err := l.log(ctx, store.LogQuery{Log: log, Key: key, From: number + "\x00", Backward: true, Limit: 1})
 	if err != nil || len(page.Entries) == 0 || page.Entries[0].Seq != number {
 		return nil, err

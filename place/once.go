@@ -123,6 +123,7 @@ const maxTTL = 100 * 365 * 24 * time.Hour
 func parseStamp(text string) (s stamp, err error) {
 	in := store.Varints{Rest: []byte(text)}
 	s.sort, s.resent = stampSort(in.Next()), in.Next() == 1
+	// The value comes from another node, and the multiplication must not overflow.
 	s.ttl = time.Duration(min(in.Next(), uint64(maxTTL.Milliseconds()))) * time.Millisecond
 	switch s.sort {
 	case stampNumbered:
@@ -221,6 +222,7 @@ func (t *ticket) Journal() turn.Journal {
 func (t *ticket) End(err error) error {
 	if t.lane != nil {
 		var stray time.Duration
+		// An attempt may still be in transit. The server must then recognize it: see callLane.strayUntil.
 		if t.resent || err != nil && isUndecided(err) {
 			stray = t.ttl
 		}
@@ -277,6 +279,7 @@ func (l *callLane) begin(c *caller) (seq uint64, w store.Window) {
 	defer l.mu.Unlock()
 	seq = c.last.Add(1)
 	l.open = append(l.open, seq)
+	// The oldest open calls are listed as exceptions, so that a few slow ones do not keep the floor from rising.
 	n := min(len(l.open)-1, maxOpen)
 	return seq, store.Window{Floor: l.open[n], Open: append([]uint64(nil), l.open[:n]...)}
 }
@@ -345,12 +348,13 @@ func stampCall(ctx context.Context, dest stamped, query any, key turn.Key, deadl
 	}
 	readOnly, idempotent := markersOf(query)
 	resends := to.d.saving == transactional && to.hasRows()
-	if !resends && !idempotent {
+	if !resends && !idempotent { // the call is never resent, so there is no repeat to recognize
 		return nil, nil
 	}
 	from := to.caller()
 	t := &ticket{lane: &from.lanes[(maphash.String(laneSeed, to.d.name)+maphash.String(laneSeed, to.key))%callLanes], resends: resends}
 	t.sort, t.caller, t.ttl = stampNumbered, from.id, time.Until(deadline)+clockSkew
+	// A read can simply run again, and a process without rows has nowhere to store a reply.
 	t.causeOnly, t.idempotent = readOnly || !to.hasRows(), idempotent
 	t.pending = from.acksFor(to.node)
 	if t.pending != nil {

@@ -54,6 +54,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if p.Run != "" && r.Retries == 0 { // the note of an earlier holder
 		c.Update(p, func(i *store.Item) { i.Run, i.Deaths = "", i.Deaths+1 })
 	}
+	// A note costs a commit before the attempt, so only a post that may have killed a node gets one: see maxDeaths.
 	noted, ctx := p.Inherited || p.Deaths > 0, c.Context()
 	if noted { // finish interrupts it, and waits until the note is gone
 		if !c.Begin() {
@@ -89,13 +90,14 @@ func (c *courier) judge(p *queue.Parcel, err error, noted bool) {
 	case c.Context().Err() != nil:
 		return
 	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered), classify(err).Withheld:
+		// The attempt was interrupted, or has not reached the handler, so it proves nothing.
 	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
-		p.Inherited = true
+		p.Inherited = true // so that the next attempt is noted
 		if noted {
 			c.Update(p, func(i *store.Item) { i.Deaths++ })
 		}
 	case fromRuntime: // the handler may still be running
-	default:
+	default: // the receiver has answered, so its node has survived
 		p.Inherited = false
 		c.Update(p, func(i *store.Item) { i.Deaths = 0 })
 	}
@@ -114,6 +116,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	}
 	switch {
 	case c.Running().Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
+		// The post may have taken effect, so this attempt must not bring it closer to being a dead letter.
 		p.Uncertain = time.Now()
 		wait := again()
 		switch {
@@ -172,7 +175,7 @@ func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait t
 	i.FirstFailed = history.First
 	i.Error = s.Text
 	i.Failed = now.UnixMicro()
-	if s.After == 0 {
+	if s.After == 0 { // RetryAfter and back pressure are not failures
 		o.failures.Add(1)
 	}
 	if s.After == 0 && !dead {

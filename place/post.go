@@ -270,7 +270,7 @@ func (w *turnWork) enqueueItem(what string, item store.Item, o PostOption, err e
 		err = fmt.Errorf("%w: the posts and jobs of one turn can have %d MiB, and each counts about 400 bytes more: send the "+
 			"rest from a later turn", ErrStateTooLarge, maxTurnItems>>20)
 	}
-	if err == nil && item.Due == 0 {
+	if err == nil && item.Due == 0 { // a delayed item does not add to the backlog until it is due
 		if full := a.tenure.outbox.Admits(item, w.due, w.atomic); full != nil {
 			err = fmt.Errorf("%w: %v", ErrOutboxFull, full)
 		}
@@ -296,6 +296,7 @@ const maxTurnItems = 3 << 20
 func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) error {
 	err := p.db.Update(ctx, func(tx *db.Tx) error { return p.postIn(tx, to, item) })
 	if unknown, ok := errors.AsType[*db.UnknownError](err); ok {
+		// The caller's context may have expired, and that may be why the outcome is unknown.
 		ctx, cancel := context.WithTimeout(p.life, store.Timeout)
 		defer cancel()
 		switch committed, failed := p.db.Outcome(ctx, unknown.ID); {
@@ -347,6 +348,8 @@ func Cancel(self *banyan.Self, name string) error {
 // rename gives a name to an item of the open turn, or with a zero item to none.
 func (w *turnWork) rename(name string, to store.Item) {
 	a := w.a
+	// An item changes rows as it progresses, so a turn cannot be sure to delete it. The row of the name has the id of
+	// the current item instead, and any other is dropped before its next attempt.
 	row := store.NameRow(a.key, name)
 	rows := []store.Queued{{Item: store.Item{ID: to.ID, Instance: to.Instance, Due: to.Due}, Row: row, Direct: true, Delete: to.ID == ""}}
 	_ = aside(a.self, func(ctx context.Context) error { // if that fails, a delayed item takes up space until it is due

@@ -167,7 +167,7 @@ func (s *shard) wake(m wakeForProcess, deadline time.Time, later func() pidReply
 	if m.Cast && starting && e.used.Sub(e.began) > slowStart { // the sender's later output waits behind it
 		return banyan.PID{}, fmt.Errorf("it has been starting for %v", e.used.Sub(e.began).Round(time.Second))
 	}
-	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 {
+	if pid, ok := s.serves(e, m); ok && len(e.waiting) == 0 { // it must not overtake callers that wait
 		return pid, nil
 	}
 	if w := (waiter{later(), deadline, m}); !s.lendStandIn(e, w) {
@@ -196,7 +196,7 @@ func newShard(self *banyan.Self, k *entityKind) (*shard, error) {
 	self.Go(func(ctx context.Context) error {
 		s.wakeups.run(ctx)
 		s.local.figures.shards.Add(-1)
-		s.local.watched.CompareAndDelete(s.part, s.watched)
+		s.local.watched.CompareAndDelete(s.part, s.watched) // a restarted shard may have stored its own by now
 		s.local.running.CompareAndDelete(s.part, s)
 		s.watched.close()
 		s.checks.timer.Stop()
@@ -229,7 +229,7 @@ func (s *shard) collected(left map[string][]banyan.Leftover) {
 	s.collecting = false
 	for key, list := range left {
 		e := s.entity(key)
-		e.todo().left = append(list, e.todo().left...)
+		e.todo().left = append(list, e.todo().left...) // those of the earlier holder are older
 	}
 	for _, e := range s.entities {
 		s.advance(e)
@@ -319,6 +319,7 @@ func (s *shard) serve(e *entity) {
 		}
 		e.todo().left = e.todo().left[1:]
 	}
+	// A deletion runs in an activation of its own, which cannot start before this one has stopped.
 	if len(e.todo().deletions) > 0 && s.leaving == nil {
 		e.a.stop(time.Time{})
 	}
@@ -352,7 +353,7 @@ func (s *shard) rest(e *entity) {
 	case casts:
 		s.wakeups.add(e.key, storedTime(s.p.clock.At(castAt)))
 	case e.todo().failures > 0 && now.Before(e.todo().failedAt.Add(2*lastStartRetry)):
-		s.checkIn(e, 2*lastStartRetry)
+		s.checkIn(e, 2*lastStartRetry) // forgetting it now would reset its backoff
 	case len(e.todo().retries) == 0:
 		s.forget(e)
 	}
@@ -395,7 +396,7 @@ func (s *shard) start(e *entity, why purpose) {
 			err = replacement.apply(ctx, a)
 		}
 		if err == nil && (why == forDelete || why == forReplace || why == forReminder && !a.reminderDue() && !(a.start.refresh && a.record.Exists)) {
-			err = banyan.ErrNormal
+			err = banyan.ErrNormal // nothing needs a process, so the constructor does not run
 		}
 		if err == nil {
 			_, err = s.kind.d.spawn(s.p.node, a.spawnOptions(s.local.uniqueName(e.key))...)
@@ -536,6 +537,7 @@ func (s *shard) checkAwake(e *entity) {
 		if i, ok := s.p.node.Info(e.a.pid); ok && atRest(i) {
 			since = later(i.Active, e.used)
 		}
+		// However short Idle is, a caller that was just given the PID needs time to send to it.
 		wait = min(wait, later(since.Add(d.idle), e.used.Add(minAwake)).Sub(now))
 	}
 	if wait > 0 {

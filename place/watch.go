@@ -197,6 +197,8 @@ func (all *subscriptions) join(r reader, id watchedID, from source) (*subscripti
 		s.work.Go(func() { s.listen(ctx, changed) })
 		s.work.Go(func() { all.fail(s, all.run(ctx, s, changed)) })
 	}
+	// The published version may be older than a write that the caller has seen acknowledged. So a new watcher does not
+	// get it, but asks for a read that begins after it has joined.
 	w := &watcher{wake: make(chan struct{}, 1), after: s.reads, index: len(s.watchers)}
 	s.watchers = append(s.watchers, w)
 	pace.Poke(s.joined)
@@ -209,7 +211,7 @@ func (all *subscriptions) leave(s *subscription, w *watcher) {
 	s.watchers[n].index, s.watchers[w.index] = w.index, s.watchers[n]
 	s.watchers = slices.Delete(s.watchers, n, n+1)
 	last := n == 0
-	if last && all.keys[s.watchedID] == s {
+	if last && all.keys[s.watchedID] == s { // after a failure, the key may have a new subscription
 		delete(all.keys, s.watchedID)
 	}
 	all.mu.Unlock()
@@ -264,6 +266,8 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		due = due[:0]
 		all.mu.Lock()
 		for _, w := range s.watchers {
+			// A watcher that joined just before this read needs its first value, even if nothing has changed. One that
+			// joined during the read waits for the next.
 			if w.after == s.reads-1 || differs && w.after < s.reads {
 				due = append(due, w)
 			}
@@ -309,6 +313,7 @@ func (s *subscription) listen(ctx context.Context, changed chan<- struct{}) {
 		if err == nil {
 			failures = 0
 		} else {
+			// The shard may have moved. No stamp is 0, so its holder answers the next query immediately.
 			node, m.Seen, failures = "", 0, failures+1
 			pace.Sleep(ctx, backoff(failures, minWatchPause, lastListenWait))
 		}

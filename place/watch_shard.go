@@ -66,6 +66,7 @@ func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (uint64, error) {
 	}
 	k := w.keys[m.Key]
 	if k == nil {
+		// The stamp must differ from one that the caller has from an earlier holder, and from the 0 of a first query.
 		k = &watchedKey{stamp: rand.Uint64()>>1 + 1}
 		k.timer = time.AfterFunc(watchPoll, func() { w.expire(m.Key, k) })
 		if w.keys == nil {

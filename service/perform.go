@@ -87,12 +87,13 @@ func perform(ctx context.Context, job elixirJob) error {
 	}
 	defer clients.releaseRunner(runner)
 	if deadline, ok := ctx.Deadline(); ok {
+		// Zero would be sent as nil, which means no timeout.
 		job.Timeout = max(time.Until(deadline), time.Millisecond)
 	}
 	outcome, err := inProcess(ctx, func(owner *banyan.Self) (jobOutcome, error) { return job.own(owner, runner) })
 	if errors.Is(err, errRunnerGone) {
 		clients.forgetRunner(runner)
-		return place.RetryAfter(err, 0)
+		return place.RetryAfter(err, 0) // the attempt has not begun, so it does not count
 	}
 	if err != nil {
 		return fmt.Errorf("%s on %s: %w", moduleName(job.Worker), runner.Node, err)

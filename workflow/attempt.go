@@ -74,6 +74,8 @@ func (a activity[I, O]) run(r *Run, e entry) (O, error) {
 		case e.State == stepNew:
 			e = r.attempt(e, a.policy, a.bind(r, e, a.input))
 		default:
+			// A retry has the same StepID, so it uses the first input if that is stored: a new build may compute
+			// another.
 			e = r.attempt(e, a.policy, a.bind(r, e, a.storedInput(r, e)))
 		}
 	}

@@ -67,9 +67,10 @@ const jobRetry = time.Second
 func (d *definition) execute(ctx context.Context, t ticket) error {
 	s, err := banyan.Call(ctx, runs.Of(t.Key), load{t})
 	if err != nil {
+		// An unreachable entity is not a failure of the run. RetryAfter uses up none of the attempts of the job.
 		return place.RetryAfter(err, jobRetry)
 	}
-	if !s.Valid {
+	if !s.Valid { // the run no longer expects this job
 		return nil
 	}
 	life, cancel := untilNodeStops(ctx)
@@ -133,12 +134,12 @@ func (x *execution) end(complete commit) error {
 	switch {
 	case h.retry != nil:
 		return place.RetryAfter(h.retry, jobRetry)
-	case h.problem != "":
+	case h.problem != "": // the run is parked, so this job is done
 		return nil
 	case h.yielded:
 		return placehook.ErrYield
 	case h.next != nil:
-		return place.RetryAfter(x.journal.restart(h.next), jobRetry)
+		return place.RetryAfter(x.journal.restart(h.next), jobRetry) // nil if the restart succeeds
 	}
 	return nil
 }
@@ -156,6 +157,7 @@ func (x *execution) conclusion(h halt, complete commit) commit {
 	canceled := x.journal.isCanceled()
 	switch {
 	case h.retry != nil:
+		// Store the steps, but no end: the entity must still accept the ticket when the job is repeated.
 		return commit{}
 	case h.faulty && canceled && complete.End == endReturn:
 		// The function would never get to return ErrCanceled, so the run compensates without it.
@@ -214,6 +216,7 @@ func (x *execution) hasUndo() bool {
 
 // id identifies a step among those of all runs.
 func (x *execution) id(e entry) string {
+	// The nonce separates runs that have had the same id, and the calls of the function before and after Continue.
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", x.ticket.Key, x.ticket.Nonce, e.Name, e.Round))
 	return fmt.Sprintf("%x", sum[:16])
 }

@@ -57,6 +57,7 @@ func newJournal(life context.Context, t ticket, s snapshot, acquit func()) *jour
 	}
 	for _, e := range s.Entries {
 		if e.State == stepRunning {
+			// The job that began the step has not stored its result, so the step may have taken effect.
 			e.State = stepReady
 			e.Uncertain = true
 			j.cutOff[e.Name] = true
@@ -207,6 +208,7 @@ func (j *journal) nextBatch(last commit) (m commit, more, needed bool) {
 	}
 	more = len(j.pending) > 0
 	if !more {
+		// Only the final batch has the end, after which the entity would accept no more steps from this job.
 		m = last
 		m.Interrupt = j.interrupts // their waits have begun by now
 		j.interrupts = nil

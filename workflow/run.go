@@ -155,6 +155,7 @@ func (r *Run) enter(name string, kind stepKind) entry {
 	case r.searching() && before > 2*maxSteps: // a loop does not end on zero values
 		r.stop()
 	case r.searching():
+		// A search must have no effect, so a step that has never run returns a zero value instead of beginning.
 		return entry{State: stepDone}
 	case r.pass.mode == forward:
 		r.checkNew(name, before)
