@@ -26,7 +26,7 @@ type jobRunner struct {
 	d      *declaration // never nil
 	report chan struct{}
 
-	mu       sync.Mutex // taken with the lock of a courier held
+	mu       sync.Mutex // taken with queue.Outbox.mu held
 	queue    fair.Queue[dueJob]
 	active   int            // attempts under way
 	running  map[string]int // the same by permitKey, if the type has limits

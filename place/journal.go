@@ -43,6 +43,11 @@ func (j *journalEntry) receipt(outcome []byte) store.Receipt {
 // begin returns the entry of an earlier run. If there is none, it commits one and returns nil.
 func (j *journalEntry) begin() (outcome []byte, err error) {
 	a, intent := j.cause.a, j.receipt(unknownOutcome)
+	release, err := a.calls.reserveEntry(intent.ID)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	found, err := a.calls.findReceipt(intent.ID, &j.stamp)
 	switch {
 	case err != nil:
@@ -59,6 +64,32 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 	err = a.calls.awaitReceipt(intent)
 	j.begun = err == nil
 	return nil, err
+}
+
+// reserveEntry lets one run at a time begin an entry. A goroutine of an earlier run may make its call together with the
+// rerun, and both would find no entry.
+func (l *callLedger) reserveEntry(id string) (release func(), _ error) {
+	a := l.a
+	a.mu.Lock()
+	for other := l.journaling[id]; other != nil; other = l.journaling[id] {
+		a.mu.Unlock()
+		if err := other.Wait(context.WithoutCancel(a.self)); err != nil {
+			return nil, err
+		}
+		a.mu.Lock()
+	}
+	released := new(banyan.Latch)
+	if l.journaling == nil {
+		l.journaling = map[string]*banyan.Latch{}
+	}
+	l.journaling[id] = released
+	a.mu.Unlock()
+	return func() {
+		a.mu.Lock()
+		delete(l.journaling, id)
+		a.mu.Unlock()
+		released.Open()
+	}, nil
 }
 
 // awaitReceipt is commitReceipt that waits for the commit.

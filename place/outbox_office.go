@@ -41,7 +41,7 @@ type office struct {
 	watchesIncoming sync.Once
 	incoming        chan struct{} // an item was written in a transaction of the user
 
-	// Leaves: they are taken with the lock of a courier held.
+	// Leaves: they are taken with queue.Outbox.mu held.
 	workMu  sync.Mutex
 	work    sync.WaitGroup
 	runners sync.Map // name to *jobRunner

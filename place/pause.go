@@ -93,7 +93,7 @@ type pauseList struct {
 	o    *office
 	news pace.News // that a read has ended
 
-	mu    sync.Mutex // a leaf
+	mu    sync.Mutex // office.workMu is taken under it
 	names []string
 	read  time.Time // when the last read ended; zero: none has succeeded
 	// current is false until the first read, and from an announcement until the next. No job starts meanwhile.
