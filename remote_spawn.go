@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
@@ -195,6 +196,10 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 	}
 	if err := from.over(ctx); err != nil {
 		return PID{}, undelivered(err)
+	}
+	if c.name != "" { // the protocol cannot carry it, and released programs pass it
+		logqueue.Of(n).Warn("the option Name is ignored on another node", "name", string(c.name), "target", string(node),
+			"remedy", "call self.Node().Register in the constructor")
 	}
 	req.Link, req.Monitor = c.linked, c.monitored != nil
 	if c.timeout > 0 {

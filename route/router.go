@@ -174,6 +174,9 @@ func (r *Router[S]) pick(ctx context.Context, v uint64, req balance.Request[bany
 			closed++
 		}
 	}
+	if all == 0 {
+		return nil, fmt.Errorf("%w: its group or list is empty", ErrNoTarget)
+	}
 	return nil, fmt.Errorf("%w: of %d, %d are on nodes that leave or are lost; the others were tried", ErrNoTarget, all, closed)
 }
 

@@ -242,7 +242,8 @@ func Process(id string, run func(*banyan.Self) error, opts ...ChildOption) Spec 
 
 // WorkerAt is a child on another node: a server whose constructor was registered there under that name (see
 // banyan.RegisterSpawn). Each start tries the nodes in order and takes the first that works, so that a child whose node is
-// lost comes back on the next. This is no promise that the lost one has ended: package place keeps that.
+// lost comes back on the next. In a partition the old one may still be running: use package place if that matters.
+// The option banyan.Name applies only on the supervisor's own node; [Which] returns the child's current PID.
 func WorkerAt(id string, nodes []banyan.Atom, constructor string, opts ...ChildOption) Spec {
 	c := newConfig(id, KindWorker, opts)
 	nodes = append([]banyan.Atom(nil), nodes...)
