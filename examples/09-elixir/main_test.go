@@ -37,7 +37,7 @@ func elixir(t *testing.T, c *harness.Cluster, name, script string) harness.Comma
 	home := t.TempDir()
 	cmd := harness.Cmd(needs.Elixir(t), "--name", name+"@127.0.0.1", "--cookie", threenodes.Cookie,
 		"--erl", "-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}", script, c.Nodes[0].Name)
-	return cmd.WithEnv("HOME="+home, "MIX_INSTALL_DIR="+home, "MIX_QUIET=1", "LC_ALL=C.UTF-8", fmt.Sprint("ERL_EPMD_PORT=", c.EPMDPort))
+	return cmd.WithEnv("HOME="+home, "MIX_INSTALL_DIR="+home, "LC_ALL=C.UTF-8", fmt.Sprint("ERL_EPMD_PORT=", c.EPMDPort))
 }
 
 func TestTour(t *testing.T) {
@@ -50,7 +50,8 @@ the largest cart: 2
 mailed: "Welcome"
 checkout: {:ok, 700}
 mailed: "Thank you"`
-	if got := harness.Run(t, elixir(t, startShop(t, 1), "web", "web/tour.exs")); strings.TrimSpace(got) != want {
+	got := harness.Run(t, elixir(t, startShop(t, 1), "web", "web/tour.exs"))
+	if !strings.HasSuffix(strings.TrimSpace(got), want) { // Mix first reports what it compiles
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
