@@ -155,7 +155,8 @@ func (p *Self) absent(message any) error { //lint:any of the user's type
 // admit opens the turn of a claimed call. If the gate refuses, the caller is told that the call was not delivered.
 func (p *Self) admit(g gate, c *call, gen uint32, kept bool) bool {
 	readOnly := c.rec.mayBeReadOnly && isReadOnly(c.rec, &c.query)
-	m := turn.Message{Type: c.rec.name, NewCall: !kept, ReadOnly: readOnly, WireError: c.rec.wireError(), Stamp: c.stamp}
+	m := turn.Message{Type: c.rec.name, NewCall: !kept, KeptCall: kept, ReadOnly: readOnly,
+		WireError: c.rec.wireError(), Stamp: c.stamp}
 	if deadline := c.deadline.Load(); deadline != 0 && !kept {
 		now := p.node.sched.Now()
 		m.Now, m.Waited, m.Left = time.Duration(now), time.Duration(now-c.sent), time.Duration(deadline-now)

@@ -128,7 +128,8 @@ func (a *activation) Begin(m turn.Message) error {
 	}
 	a.mu.Lock()
 	wasOpen := a.open
-	refused := m.NewCall && a.phase != running
+	// The turn that has deleted the key may release a postponed call, whose changes would not be saved.
+	refused := m.NewCall && a.phase != running || m.KeptCall && a.erased
 	if !wasOpen && !refused {
 		a.open, a.called = true, false
 		a.turn++

@@ -23,7 +23,7 @@ type Gate[P any] interface {
 	// refuses, it must have killed the server.
 	Detach() (allowed bool)
 
-	// Begin opens a turn, or adds a message to the open one. It may refuse a new call, which then fails as not
+	// Begin opens a turn, or adds a message to the open one. It may refuse a call, which then fails as not
 	// delivered, with that error.
 	Begin(m Message) (refusal error)
 	// Repeated is called for a call with a stamp, after Begin. If it returns true, the gate answers the call, and its
@@ -70,7 +70,9 @@ var ErrStopping = errors.New("the process is stopping")
 type Message struct {
 	Type string // for errors
 	// NewCall is a call that no handler has seen yet.
-	NewCall  bool
+	NewCall bool
+	// KeptCall is one that a banyan.Behaviour has postponed, and now runs again.
+	KeptCall bool
 	ReadOnly bool
 	// Continues is what a banyan.Behaviour does after a handler. It is read-only if that handler was.
 	Continues bool

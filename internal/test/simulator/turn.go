@@ -155,6 +155,7 @@ func (t *turn) describe() {
 	failsFirst := !traits.atomic && e.op.Do == Call && e.outcome != Success && !e.op.has(Deferred) || e.outcome == Postpone
 	e.changes = declarationOf(e.process) != relay && !t.message.ReadOnly && !t.message.Idempotent && !failsFirst
 	e.previous = found.head
+	w.joinDeletingTurn(e)
 	e.cause = cause
 	w.checkHolder(t.node, place.Token(t.self))
 	w.checkCarried(e, carried)
@@ -261,4 +262,20 @@ func (w *world) lastNote(e *execution) int {
 		}
 	}
 	return 0
+}
+
+// joinDeletingTurn handles a postponed cast or reminder that a deleting handler has released. It is part of that
+// handler's turn, so the deletion follows it: see place.Delete. mu must be held.
+func (w *world) joinDeletingTurn(e *execution) {
+	if e.previous == 0 || !e.changes || e.op.Do != Remind && e.op.Do != Cast {
+		return
+	}
+	releaser := w.executions[e.previous-1]
+	postponed := slices.ContainsFunc(w.byToken[e.token], func(earlier *execution) bool {
+		return earlier.outcome == Postpone && earlier.node == e.node && earlier.id < releaser.id
+	})
+	if postponed && releaser.deletes && releaser.node == e.node && releaser.period.to == e.period.from {
+		releaser.deletes = false
+		e.deletes = true
+	}
 }
