@@ -142,7 +142,8 @@ func (m *member) place(r *roster, known map[uint64]*leadership, lost strays) map
 			known[st.Group] = l
 		}
 		uses := m.usesOf(st.Group)
-		for range min(max(time.Since(l.looked)/(placeEvery*tick), 1), restEvery/(placeEvery*tick)) { // as if tend had not rested
+		missed := min(time.Since(l.looked), sparseRests*restEvery) / (placeEvery * tick)
+		for range max(missed, 1) { // as if tend had not rested
 			l.use.Look(m.number, uses)
 			uses = nil
 		}
