@@ -214,7 +214,7 @@ func TestRetentionWaitsForConsumers(t *testing.T) {
 			t.Error(stats, err)
 		}
 		warehouse.failing.Store(false)
-		c.Pass(time.Minute)
+		c.Pass(3 * time.Minute) // the pause before a retry has grown to a minute, plus jitter
 		expect("afterwards", nil)
 		stats, _ = nodeOf(c, 0).Consumers(c.On(0))
 		if stats[0].Lag != 0 || !slices.Equal(warehouse.of("a"), upTo(3)) || !slices.Equal(warehouse.of("gone"), upTo(3)) {
