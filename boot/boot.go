@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/sysmon"
@@ -42,10 +43,7 @@ type Config struct {
 	EPMDPort int
 }
 
-const (
-	gossipPort  = "7946"
-	connectTime = 5 * time.Second
-)
+const connectTime = 5 * time.Second
 
 // Start starts a node with membership, the default scope of process groups, and a system monitor. It returns when the
 // node is connected to the members that it has found. Nodes of one user on one machine find each other without Join.
@@ -64,7 +62,7 @@ func Start(ctx context.Context, c Config) (*cluster.Cluster, error) {
 }
 
 func (c Config) start(ctx context.Context, name string) (*cluster.Cluster, error) {
-	host := listenHost(name)
+	host := listen.Host(name)
 	membership, err := c.membership(host)
 	if err != nil {
 		return nil, err
@@ -99,20 +97,6 @@ func program() string {
 	return strings.TrimSuffix(filepath.Base(os.Args[0]), filepath.Ext(os.Args[0]))
 }
 
-const allInterfaces = "0.0.0.0"
-
-// listenHost keeps a node with a loopback name off the network.
-func listenHost(name string) string {
-	_, host, _ := strings.Cut(name, "@")
-	switch {
-	case host == "localhost":
-		return "127.0.0.1"
-	case net.ParseIP(host).IsLoopback():
-		return host
-	}
-	return allInterfaces
-}
-
 func (c Config) epmdPort() (int, error) {
 	text := setting.Getenv("ERL_EPMD_PORT")
 	if c.EPMDPort != 0 || text == "" {
@@ -127,8 +111,8 @@ func (c Config) epmdPort() (int, error) {
 
 func (c Config) membership(host string) (cluster.Config, error) {
 	m := cluster.Config{Cluster: cmp.Or(c.Cluster, program()), Listen: c.Gossip}
-	if m.Listen == "" && host == allInterfaces {
-		m.Listen = net.JoinHostPort(host, gossipPort)
+	if m.Listen == "" && host == listen.AllInterfaces {
+		m.Listen = net.JoinHostPort(host, listen.GossipPort)
 	}
 	var seeds []string
 	for _, seed := range c.Join {
@@ -136,7 +120,7 @@ func (c Config) membership(host string) (cluster.Config, error) {
 			seed = address
 		}
 		if _, _, err := net.SplitHostPort(seed); err != nil {
-			seed = net.JoinHostPort(seed, gossipPort)
+			seed = net.JoinHostPort(seed, listen.GossipPort)
 		}
 		seeds = append(seeds, seed)
 	}
@@ -147,7 +131,7 @@ func (c Config) membership(host string) (cluster.Config, error) {
 	switch {
 	case err == nil:
 		m.Discovery = append(m.Discovery, discover.Dir(dir))
-	case len(seeds) == 0 && host != allInterfaces: // nothing else could find the node
+	case len(seeds) == 0 && host != listen.AllInterfaces: // nothing else could find the node
 		return m, fmt.Errorf("nodes on one machine meet in the cache directory: set XDG_CACHE_HOME to a writable one: %w", err)
 	}
 	return m, nil

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/health"
+	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/proxy"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/introspect/storage"
@@ -111,7 +112,7 @@ func requireRole(users []observer.User, least observer.Role, next http.Handler) 
 func localOnly(next http.Handler) http.Handler {
 	isLocal := func(address string) bool {
 		host, _, err := net.SplitHostPort(address)
-		return err == nil && loopback(host) || loopback(address)
+		return err == nil && listen.Loopback(host) || listen.Loopback(address)
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !isLocal(r.RemoteAddr) || !isLocal(r.Host) || proxy.Forwarded(r) {

@@ -20,6 +20,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/external"
+	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
 )
@@ -78,7 +79,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 	f.StringVar(&c.nodes, "nodes", strings.Join(list, ","),
 		"comma-separated `names` of the nodes that create the database; by default this node alone")
 	f.StringVar(&c.meet, "meet", "", "a `directory` in which nodes on one machine find each other")
-	f.StringVar(&c.gossip, "gossip", "", "the listen `address` for gossip; :"+gossipPort+" unless the node's host is a loopback address")
+	f.StringVar(&c.gossip, "gossip", "", "the listen `address` for gossip; :"+listen.GossipPort+" unless the node's host is a loopback address")
 	f.IntVar(&c.port, "port", 0, "a fixed `port` for connections between nodes; no port mapper runs then, unless -epmd is set")
 	f.IntVar(&c.epmd, "epmd", 4369, "the `port` of the port mapper")
 	f.StringVar(&c.advertise, "advertise", "", "the `host` at which other nodes reach this one; by default the host in -node")

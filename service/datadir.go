@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/listen"
 )
 
 // dataDir is the directory of this node's part of the database.
@@ -36,7 +37,7 @@ func (c *config) warnOfOtherData(log *slog.Logger) (warned bool) {
 		}
 		// Nodes of one machine may share -data.
 		member := slices.Contains(c.members(), banyan.Atom(owner))
-		neighbor := hostOf(owner) == hostOf(c.node) || loopback(hostOf(owner)) && loopback(hostOf(c.node))
+		neighbor := hostOf(owner) == hostOf(c.node) || listen.Loopback(hostOf(owner)) && listen.Loopback(hostOf(c.node))
 		if neighbor && (member || c.nodes != "" && hasDatabase(c.dataDir())) {
 			continue
 		}

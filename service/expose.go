@@ -77,7 +77,7 @@ func allowAsTerm(t reflect.Type) error {
 		return nil
 	}
 	typereg.Imply(t)
-	if _, err := etf.TermOf(reflect.New(t).Interface()); err != nil {
+	if err := etf.Check(t); err != nil {
 		return fmt.Errorf("it has no form as an Erlang term: exclude the field with the tag `etf:\"-\"`: %w", err)
 	}
 	return nil

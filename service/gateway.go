@@ -154,7 +154,7 @@ func (g *gateway) answer(ctx context.Context, r *gatewayRequest) (result any) { 
 	if t == 0 {
 		return r.fail(classUnavailable, overloadedText)
 	}
-	if r.waits() { // like a stream, it is no load once it has begun
+	if r.waits() { // like a stream, it stops counting once it has begun
 		g.s.admission.leave(t)
 	} else {
 		defer g.s.admission.leave(t)

@@ -58,7 +58,7 @@ func (r *gatewayRequest) failure(f gatewayFailure) any { //lint:any a term
 		return etf.Tuple{etf.Atom("error"), f.Reason}
 	}
 	t, err := etf.TermOf(f)
-	if err != nil { // a code that is too long for an atom, or a reason that is no term
+	if err != nil { // a code that is too long for an atom, or a reason that cannot be encoded
 		return r.failure(gatewayFailure{Class: f.Class, Message: f.Message, Reason: dist.ReasonTerm(errors.New(f.Message))})
 	}
 	return etf.Tuple{etf.Atom("error"), t}

@@ -16,43 +16,24 @@ import (
 	"github.com/banyan-go/banyan/cluster/discover"
 	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/sysmon"
 )
-
-// gossipPort is where nodes on different machines look for each other.
-const gossipPort = "7946"
 
 func hostOf(node string) string {
 	_, host, _ := strings.Cut(node, "@")
 	return host
 }
 
-func loopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
-}
-
-// listenHost is the loopback address in the node's name, or else the address for all interfaces and both IP versions.
-func (c *config) listenHost() string {
-	switch host := hostOf(c.node); {
-	case !loopback(host):
-		return "0.0.0.0"
-	case host == "localhost":
-		return "127.0.0.1"
-	default:
-		return host
-	}
-}
-
 func (c *config) transport(directory *clusterhook.Directory) *dist.Transport {
-	listen := c.listenHost()
-	mapper := &dist.EPMD{Port: c.epmd, Listen: listen}
+	host := listen.Host(c.node)
+	mapper := &dist.EPMD{Port: c.epmd, Listen: host}
 	useMapper := c.port == 0 || c.servesErlang() || c.sources["epmd"] != "" && c.sources["epmd"] != erlangEPMDPort
 	t := dist.Config{Visible: c.erlang == erlangVisible, Keep: c.erlangPeers(), RetryMax: 5 * time.Second,
 		CookieFile: c.cookieFile, OtherCookieFile: c.otherCookieFile, CookieGroup: c.cookieGroup,
-		Listen: net.JoinHostPort(listen, strconv.Itoa(c.port)),
+		Listen: net.JoinHostPort(host, strconv.Itoa(c.port)),
 		Names:  names{directory, mapper, useMapper, hostOf(c.node)}}
 	if c.tls != "" {
 		t.TLS = &dist.TLS{OptFile: c.tls}
@@ -77,7 +58,7 @@ func (n names) Register(ctx context.Context, name string, port uint16, hidden bo
 
 func (n names) Lookup(ctx context.Context, host, name string) (string, error) {
 	switch e, known := n.directory.Lookup(name + "@" + host); {
-	case e.Port != 0 && loopback(host):
+	case e.Port != 0 && listen.Loopback(host):
 		return dist.FixedPort(e.Port).Lookup(ctx, host, name)
 	case e.Port != 0: // gossip knows the address of a new pod before DNS does
 		return dist.FixedPort(e.Port).Lookup(ctx, cmp.Or(e.IP, host), name)
@@ -92,8 +73,8 @@ func (n names) Lookup(ctx context.Context, host, name string) (string, error) {
 func (c *config) membership(service string) cluster.Config {
 	m := cluster.Config{Cluster: service, Listen: c.gossip, Advertise: c.advertise, Zone: c.zone, Roles: commaList(c.roles),
 		Version: cmp.Or(c.version, build())}
-	if m.Listen == "" && !loopback(hostOf(c.node)) {
-		m.Listen = net.JoinHostPort(c.listenHost(), gossipPort)
+	if m.Listen == "" && !listen.Loopback(hostOf(c.node)) {
+		m.Listen = net.JoinHostPort(listen.Host(c.node), listen.GossipPort)
 	}
 	if c.meet != "" {
 		m.Discovery = append(m.Discovery, discover.Dir(c.meet))
@@ -112,10 +93,10 @@ func (c *config) seeds() (list []string) {
 		if string(n) == c.node {
 			continue
 		}
-		if !loopback(host) {
-			list = append(list, net.JoinHostPort(host, gossipPort))
+		if !listen.Loopback(host) {
+			list = append(list, net.JoinHostPort(host, listen.GossipPort))
 		}
-		if ownPort != "" && ownPort != "0" && host != hostOf(c.node) && (ownPort != gossipPort || loopback(host)) {
+		if ownPort != "" && ownPort != "0" && host != hostOf(c.node) && (ownPort != listen.GossipPort || listen.Loopback(host)) {
 			list = append(list, net.JoinHostPort(host, ownPort))
 		}
 	}

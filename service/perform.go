@@ -24,7 +24,7 @@ import (
 //	var mails = place.Jobs("mail", service.Perform[Mail]("Shop.Mailer"), place.JobTimeout(10*time.Second))
 //
 // The attempt goes to a connected Elixir node whose client lists the module in its option :workers. Its process is
-// killed when the job's context is done. While no node runs the module, jobs wait, and that is no failure. See
+// killed when the job's context is done. While no node runs the module, jobs wait without using up attempts. See
 // docs/elixir.md.
 //
 // Perform panics if the name of the module is empty, or if T has no form as an Erlang term.

@@ -33,7 +33,7 @@ defmodule Banyan.Worker do
 
     * `:ok` or `{:ok, value}` - the job is done. The value is ignored.
     * `{:error, reason}` or a longer such tuple, an exception, a throw or an exit - the job is retried.
-    * `{:snooze, seconds}`, or with a unit `{:snooze, {5, :minutes}}` - the job runs again later. That is no failure.
+    * `{:snooze, seconds}`, or with a unit `{:snooze, {5, :minutes}}` - the job runs again later, as the same attempt.
     * `{:cancel, reason}` - the job is dropped, and the service logs the reason.
     * `{:discard, reason}` - the job becomes a dead letter at once.
 

@@ -34,7 +34,7 @@ defmodule Banyan.Runner do
   @impl true
   def handle_info(message, state), do: {:noreply, handle(message, state)}
 
-  # Running attempts get the grace period. Those that are killed then run again elsewhere, which is no failure.
+  # Running attempts get the grace period. Those that are killed then run again elsewhere, as the same attempt.
   @impl true
   def terminate(_reason, state) do
     Process.unregister(Module.concat(state.config.name, __MODULE__))
