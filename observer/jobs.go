@@ -32,7 +32,6 @@ var workStates = []string{"running", "waiting", "delayed"}
 // jobsPage lists the job types and, for an Inspector, the pending jobs and posts.
 type jobsPage struct {
 	Types    []entityview.JobType
-	Retrying map[string]int // by job type: the jobs that wait for a retry
 	Filter   entityview.Filter
 	Work     []entityview.Work
 	More     bool
@@ -86,20 +85,6 @@ func (o *Observer) jobNodes(ctx context.Context) (nodes []string, _ error) {
 	return nodes, err
 }
 
-// retrySource is an entityview.Source that counts the jobs that wait for a retry, as that of package storage does.
-type retrySource interface {
-	JobsWithRetries(ctx context.Context, nodes []string) ([]entityview.JobType, map[string]int, []entityview.Silent)
-}
-
-// jobTypes returns the job types, and how many jobs of each wait for a retry.
-func (o *Observer) jobTypes(ctx context.Context, nodes []string) ([]entityview.JobType, map[string]int, []entityview.Silent) {
-	if s, ok := o.entities.(retrySource); ok {
-		return s.JobsWithRetries(ctx, nodes)
-	}
-	types, silent := o.entities.Jobs(ctx, nodes)
-	return types, nil, silent
-}
-
 func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any, error) { //lint:any page.load
 	nodes, err := o.jobNodes(ctx)
 	if err != nil {
@@ -115,7 +100,7 @@ func loadJobs(ctx context.Context, o *Observer, q url.Values, who visitor) (any,
 	if who.role >= Inspector {
 		wg.Go(func() { work, noWork = o.entities.Work(ctx, nodes, v.Filter, maxWork) })
 	}
-	v.Types, v.Retrying, noTypes = o.jobTypes(ctx, nodes)
+	v.Types, noTypes = o.entities.Jobs(ctx, nodes)
 	wg.Wait()
 
 	v.Work, v.More = work.List, work.More

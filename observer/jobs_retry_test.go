@@ -42,7 +42,7 @@ func TestJobsPageCountsRetries(t *testing.T) {
 			call(s, wallets.Of(fmt.Sprint(i)), addWebhooks{})
 		}
 		s.Pass(35 * time.Second)
-		s.get(observer.Viewer, "/job-queues?format=json", 200, `"webhook": 12`)
+		s.get(observer.Viewer, "/job-queues?format=json", 200, `"retrying": 12`)
 		body := s.get(observer.Viewer, "/job-queues", 200, `<span class="badge warn">12</span>`)
 		if strings.Contains(body, "secret-error") {
 			t.Errorf("the page shows a viewer an error:\n%s", body)

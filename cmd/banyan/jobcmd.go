@@ -92,7 +92,8 @@ func jobListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls", Aliases: []string{"list"}, Short: "List job types with their backlog", Args: cobra.NoArgs,
 		Long: `Ls lists the job types, summed over all nodes. WAITING counts the jobs that are due, also those on disk, but not
-those that are delayed or wait for a retry. OLDEST is the longest time that a waiting job has been in a node's memory.`,
+those that are delayed or wait for a retry. OLDEST is the longest time that a waiting job has been in a node's memory.
+RETRYING counts the jobs that have failed and wait for their next attempt.`,
 		Example: "  banyan job ls --node a@127.0.0.1",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return k.askJobs(c.Context(), &f, func(ctx context.Context, s entityview.Source, nodes []string) error {
@@ -108,26 +109,27 @@ those that are delayed or wait for a retry. OLDEST is the longest time that a wa
 
 // jobTypeJSON is the output for a job type. Its fields are a contract.
 type jobTypeJSON struct {
-	Name    string  `json:"name"`
-	Waiting int     `json:"waiting"`
-	Running int     `json:"running"`
-	Oldest  float64 `json:"oldest_seconds"`
-	Paused  bool    `json:"paused"`
+	Name     string  `json:"name"`
+	Waiting  int     `json:"waiting"`
+	Running  int     `json:"running"`
+	Oldest   float64 `json:"oldest_seconds"`
+	Paused   bool    `json:"paused"`
+	Retrying int     `json:"retrying"`
 }
 
 func printJobTypes(types []entityview.JobType, out io.Writer, f format) error {
 	now := time.Now()
-	r := rows[jobTypeJSON]{narrow: 5, name: func(j jobTypeJSON) string { return j.Name },
-		head: []string{"NAME", "WAITING", "RUNNING", "OLDEST", "PAUSED"},
+	r := rows[jobTypeJSON]{narrow: 6, name: func(j jobTypeJSON) string { return j.Name },
+		head: []string{"NAME", "WAITING", "RUNNING", "OLDEST", "PAUSED", "RETRYING"},
 		cols: func(j jobTypeJSON) []string {
 			oldest := ""
 			if j.Oldest > 0 {
 				oldest = age(now.Add(-time.Duration(j.Oldest*float64(time.Second))), now)
 			}
-			return []string{j.Name, fmt.Sprint(j.Waiting), fmt.Sprint(j.Running), oldest, yes(j.Paused)}
+			return []string{j.Name, fmt.Sprint(j.Waiting), fmt.Sprint(j.Running), oldest, yes(j.Paused), fmt.Sprint(j.Retrying)}
 		}}
 	for _, j := range types {
-		r.list = append(r.list, jobTypeJSON{j.Name, j.Waiting, j.Running, j.Oldest.Seconds(), j.Paused})
+		r.list = append(r.list, jobTypeJSON{j.Name, j.Waiting, j.Running, j.Oldest.Seconds(), j.Paused, j.Retrying})
 	}
 	return r.print(out, f)
 }

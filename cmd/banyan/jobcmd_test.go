@@ -86,6 +86,7 @@ func TestJobCommands(t *testing.T) {
 		}
 	}
 	awaitType(jobTypeJSON{Name: "mail", Waiting: 3, Paused: true})
+	awaitType(jobTypeJSON{Name: "fax", Retrying: 1})
 	w := httptest.NewRecorder()
 	metrics.Handler(k.nodes[a], metrics.Options{Storage: storage.New(k.nodes[a])}).ServeHTTP(w, httptest.NewRequest("GET", "/metrics", nil))
 	for _, line := range []string{`banyan_jobs_waiting{name="mail"} 3`, `banyan_jobs_paused{name="mail"} 1`, `banyan_jobs_paused{name="fax"} 0`} {

@@ -21,6 +21,7 @@ type Silent struct {
 type JobType struct {
 	Name             string
 	Waiting, Running int
+	Retrying         int // failed, and waiting for the next attempt
 	Oldest           time.Duration
 	Paused           bool
 }

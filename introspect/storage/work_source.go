@@ -47,26 +47,22 @@ func askEach[R any](nodes []string, ask func(place.Remote) (R, error)) (answers 
 }
 
 func (s entitySource) Jobs(ctx context.Context, nodes []string) ([]entityview.JobType, []entityview.Silent) {
-	types, _, silent := s.JobsWithRetries(ctx, nodes)
-	return types, silent
-}
-
-// JobsWithRetries is Jobs, and also returns the number of jobs that wait for a retry, for the types that have any.
-func (s entitySource) JobsWithRetries(ctx context.Context, nodes []string) ([]entityview.JobType, map[string]int, []entityview.Silent) {
 	ctx = s.node.Context(ctx)
 	answers, silent := askEach(nodes, func(r place.Remote) ([]place.JobStats, error) { return r.Jobs(ctx) })
 	sums := map[string]entityview.JobType{}
-	retrying := map[string]int{}
 	for _, j := range slices.Concat(answers...) {
 		sum := sums[j.Name]
-		sums[j.Name] = entityview.JobType{Name: j.Name, Waiting: sum.Waiting + j.Waiting, Running: sum.Running + j.Running,
-			Oldest: max(sum.Oldest, j.Oldest), Paused: sum.Paused || j.Paused}
-		if j.Retrying > 0 {
-			retrying[j.Name] += j.Retrying
+		sums[j.Name] = entityview.JobType{
+			Name:     j.Name,
+			Waiting:  sum.Waiting + j.Waiting,
+			Running:  sum.Running + j.Running,
+			Retrying: sum.Retrying + j.Retrying,
+			Oldest:   max(sum.Oldest, j.Oldest),
+			Paused:   sum.Paused || j.Paused,
 		}
 	}
 	byName := func(a, b entityview.JobType) int { return cmp.Compare(a.Name, b.Name) }
-	return slices.SortedFunc(maps.Values(sums), byName), retrying, silent
+	return slices.SortedFunc(maps.Values(sums), byName), silent
 }
 
 func (s entitySource) Work(ctx context.Context, nodes []string, f entityview.Filter, limit int) (entityview.WorkList, []entityview.Silent) {
