@@ -38,7 +38,8 @@ type gauges struct {
 
 	throttling cpu.Throttling
 
-	links map[banyan.Atom]*peer
+	links  map[banyan.Atom]*peer
+	drains drains
 
 	moment moment // what this look measures
 	sums   sums
@@ -67,7 +68,7 @@ func since(old, now uint64, took float64) float64 {
 type peer struct {
 	began  time.Time
 	up     bool
-	drains bool // as of the last look at which it was up: its connection is about to close
+	drains bool // it has announced that its connection is about to close
 	losses []time.Time
 }
 
@@ -215,7 +216,13 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 		}
 		g.sums.traffic = traffic
 	}()
-	for _, k := range t.Links() {
+	links := t.Links()
+	for name, draining := range g.drains.take() {
+		if p := g.links[name]; p != nil {
+			p.drains = draining
+		}
+	}
+	for _, k := range links {
 		traffic += k.BytesIn + k.BytesOut
 		if Guest(k.Node) || !k.Banyan && g.links[k.Node] == nil { // an Erlang node, or one that has yet to greet
 			continue
@@ -241,6 +248,9 @@ func (g *gauges) peers(now time.Time, l *Limits) (list []Reading, events []Event
 			list = append(list, Reading{Kind: SilentLink, On: string(k.Node), Over: true, Text: fmt.Sprintf("nothing received from %s for %s", k.Node, k.Silent.Round(time.Second/10)),
 				Advice: "The peer is paused or short of CPU, or the network between the nodes has failed. Check its alarms first."})
 		}
+	}
+	if len(up) > 0 {
+		g.drains.listen(g.node)
 	}
 	for name, p := range g.links {
 		if p.up && !up[name] {

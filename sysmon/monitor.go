@@ -211,6 +211,7 @@ func (m *Monitor) run(ctx context.Context, g *gauges) {
 	t := time.NewTimer(every)
 	defer t.Stop()
 	defer g.supervisors.stop(m.node)
+	defer g.drains.stop(m.node)
 	for turn := 0; ; turn++ {
 		select {
 		case <-ctx.Done():
