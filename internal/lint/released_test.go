@@ -124,7 +124,8 @@ func freezeAPI(t *testing.T, dir string) {
 // TestReleasedProgramsCompile compiles the programs of every release, with their tests. .ci/run also runs them.
 func TestReleasedProgramsCompile(t *testing.T) {
 	needs.Time(t)
-	cmd := exec.Command("go", "vet", "./internal/test/released/testdata/programs/...")
+	// Vet compiles the tests too. Some programs use unkeyed literals on purpose, to notice a new field.
+	cmd := exec.Command("go", "vet", "-composites=false", "./internal/test/released/testdata/programs/...")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil || bytes.Contains(out, []byte("matched no packages")) {
 		t.Errorf("programs that were written when this was released do not compile: %v\n%s%s", err, out, mendReleased)
