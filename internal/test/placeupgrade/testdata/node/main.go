@@ -218,7 +218,8 @@ func routes(s *service.Service) http.Handler {
 		return nil, errors.Join(place.ErrNowhere, banyan.ErrNotDelivered)
 	})
 	// The number of rows in the table of commit 6fe7244 whose name has a prefix.
-	handle("POST /oldrows/{prefix}", func(ctx context.Context, r *http.Request) (any, error) {
+	handle("POST /oldrows/{prefix}", func(_ context.Context, r *http.Request) (any, error) {
+		ctx := r.Context() // on a busy machine, thousands of rows take longer than the limit for one call
 		n, prefix := 0, r.PathValue("prefix")
 		from, before := fmt.Sprintf("%q", prefix), fmt.Sprintf("%q", prefix+"~")
 		err := db.At(s.Node.Name()).Rows(ctx, "banyan_place", from, before, func(row db.RowText) bool {
