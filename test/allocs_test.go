@@ -5,6 +5,7 @@ package banyan_test
 import (
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/banyan-go/banyan"
 )
@@ -69,7 +70,7 @@ func TestAllocations(t *testing.T) {
 			measure := func() float64 {
 				var a, b runtime.MemStats
 				runtime.ReadMemStats(&a)
-				if _, err := banyan.Call(outside(n), d, drive{N}); err != nil {
+				if _, err := banyan.Call(outside(n), d, drive{N}, banyan.Timeout(time.Minute)); err != nil {
 					t.Fatal(err)
 				}
 				runtime.ReadMemStats(&b)

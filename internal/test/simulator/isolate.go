@@ -28,8 +28,8 @@ const (
 	resultSuffix     = ".result"
 	// wedgedAfter is how long a process may do nothing, in real time.
 	wedgedAfter = 15 * time.Second
-	// processTimeout also ends a scenario that keeps advancing.
-	processTimeout = 6 * time.Minute
+	// processTimeout also ends a scenario that keeps advancing. With the race detector a sound one takes minutes.
+	processTimeout = 15 * time.Minute
 )
 
 // Runner runs scenarios in child processes of a test binary whose test TestChild calls RunChild.
