@@ -5,11 +5,9 @@
 package cluster_test
 
 import (
-	"context"
-	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"regexp"
 	"syscall"
 	"testing"
 
@@ -36,12 +34,7 @@ func TestBootOnSeveralMachines(t *testing.T) {
 	}
 	expect := func(p *harness.Process, text string) {
 		t.Helper()
-		harness.Check(t, group.Await(t.Context(), text, func(context.Context) error {
-			if !strings.Contains(p.Log(), text) {
-				return fmt.Errorf("%s has not printed it", p.Command.Name)
-			}
-			return nil
-		}))
+		harness.Check(t, group.Await(t.Context(), text, harness.Logged(p, regexp.QuoteMeta(text))))
 	}
 
 	first := start(1)

@@ -3,7 +3,6 @@
 package basics
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -46,13 +45,7 @@ func (ts *terminals) start(name string, args ...string) *harness.Process {
 // expect waits until the output of a node matches.
 func (ts *terminals) expect(p *harness.Process, pattern string) {
 	ts.t.Helper()
-	want := regexp.MustCompile(pattern)
-	harness.Check(ts.t, ts.group.Await(ts.t.Context(), pattern, func(context.Context) error {
-		if !want.MatchString(p.Log()) {
-			return fmt.Errorf("%s has not printed it", p.Command.Name)
-		}
-		return nil
-	}))
+	harness.Check(ts.t, ts.group.Await(ts.t.Context(), pattern, harness.Logged(p, pattern)))
 }
 
 func (ts *terminals) stop(nodes ...*harness.Process) {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sync"
 	"time"
@@ -133,6 +134,17 @@ func (g *Group) Await(ctx context.Context, what string, check func(context.Conte
 			return fmt.Errorf("wait for %s: %w: %w", what, ctx.Err(), err)
 		case <-time.After(min(5*time.Millisecond+time.Since(began)/100, 50*time.Millisecond)):
 		}
+	}
+}
+
+// Logged returns a check for Await that the log of a process matches a regular expression.
+func Logged(p *Process, pattern string) func(context.Context) error {
+	want := regexp.MustCompile(pattern)
+	return func(context.Context) error {
+		if !want.MatchString(p.Log()) {
+			return fmt.Errorf("%s has not printed it", p.Command.Name)
+		}
+		return nil
 	}
 }
 
