@@ -40,14 +40,18 @@ func (w *world) settle() []Violation {
 
 	deadline := now() + longestSettle
 	lastProgress, counts := now(), map[int]bool{}
+	onlyBacklogLeft := false
 	for round, pause := 0, quietTime; ; round, pause = round+1, min(2*pause, 15*second) {
 		_ = w.operate(round, operator.applyRemedies) // it is repeated
 		w.cluster.Pass(pause.std())
 		final := w.takeSnapshot(round)
 		found, quiet := w.judge(final)
 		backlog := w.hasBacklog()
-		if quiet && !backlog && !slices.ContainsFunc(found, Violation.mayResolve) {
-			return found
+		if quiet && !slices.ContainsFunc(found, Violation.mayResolve) {
+			if !backlog {
+				return found
+			}
+			onlyBacklogLeft = true
 		}
 		count, due := w.progress(found)
 		if !counts[count] || due > now() {
@@ -55,27 +59,35 @@ func (w *world) settle() []Violation {
 		}
 		counts[count] = true
 		limit := stuck
-		if quiet && !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() && !v.known() }) {
+		if quiet && !backlog && !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() && !v.known() }) {
 			limit = knownStuck
 		}
-		if now()-lastProgress > limit || now() > deadline {
+		// A post that claims a taken value is retried forever, so judge between two of its attempts.
+		canJudge := quiet || !onlyBacklogLeft
+		if canJudge && now()-lastProgress > limit || now() > deadline {
 			return found
 		}
 		w.cluster.Pass(min(due-now(), 5*minute).std())
 	}
 }
 
-// hasBacklog reports whether a job waits or runs. The oracles do not wait for one that may have been called off.
-func (w *world) hasBacklog() bool {
-	var jobs []place.JobStats
+// hasBacklog reports whether a post, a job or a consumer has work left. The oracles wait neither for a job that may
+// have been called off, nor for the work of a turn that a restore may have undone.
+func (w *world) hasBacklog() (backlog bool) {
+	isBusy := func(j place.JobStats) bool { return j.Waiting+j.Running+j.Retrying > 0 }
+	isBehind := func(c place.ConsumerStats) bool { return c.Held > 0 || c.Lag > 0 }
 	for number := range w.members() {
 		_ = w.operate(number, func(o operator) error { // the snapshot reports a node that does not answer
-			list, err := o.remote.Jobs(o.ctx)
-			jobs = append(jobs, list...)
-			return err
+			outbox, outboxErr := o.remote.Outbox(o.ctx)
+			jobs, jobsErr := o.remote.Jobs(o.ctx)
+			consumers, consumersErr := o.remote.Consumers(o.ctx)
+			if outbox.Posts+outbox.Failing > 0 || slices.ContainsFunc(jobs, isBusy) || slices.ContainsFunc(consumers, isBehind) {
+				backlog = true
+			}
+			return errors.Join(outboxErr, jobsErr, consumersErr)
 		})
 	}
-	return slices.ContainsFunc(jobs, func(j place.JobStats) bool { return j.Waiting+j.Running > 0 })
+	return backlog
 }
 
 // mayResolve reports whether a violation may only mean that work is still under way.
