@@ -116,6 +116,7 @@ func (w *world) finish(e *execution, err error) {
 	defer w.mu.Unlock()
 	e.period.to = now()
 	e.err = err
+	e.orphaned = e.node.state == nodeGone
 	refusedCall := e.op.Do == Call && errors.Is(err, errRefused)
 	// An error that no program has asked for, and that nothing explains, must not excuse its own consequences.
 	explained := err != nil && (ownFailure(err.Error()) || errors.Is(err, errPostponed) || errors.Is(err, place.ErrOutboxFull) ||

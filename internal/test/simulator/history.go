@@ -113,7 +113,8 @@ type execution struct {
 	// err is what it has returned, and canceled says that its context ended it before its timeout.
 	err      error
 	canceled bool
-	attempt  int // as Banyan counts
+	orphaned bool // its node was gone when it returned
+	attempt  int  // as Banyan counts
 
 	// These are set for a turn.
 	process string
@@ -140,7 +141,7 @@ func (e *execution) succeeded() bool { return e.period.to != never && e.err == n
 // failed reports whether the execution counts against its work. One that was postponed or cut short does not.
 func (e *execution) failed() bool {
 	if e.outcome == Success {
-		return e.err != nil && !e.canceled && e.node.state != nodeGone
+		return e.err != nil && !e.canceled && !e.orphaned
 	}
 	return e.outcome != Postpone && e.outcome != RetryAfter
 }
