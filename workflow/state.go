@@ -75,7 +75,7 @@ type state struct {
 	// Outcome is set when the function has returned. With a Failure, the run compensates until it is finished.
 	Outcome  outcome
 	Finished int64
-	// Problem is set while parked. It stays while a job tries again, until that has made progress.
+	// Problem is set while parked. It stays while a job tries again, until that commits a step or another end.
 	Problem string
 
 	// Executing means that a job has been added for Epoch. Those of earlier epochs are void.
@@ -96,6 +96,10 @@ type state struct {
 	// These are calls that have not been answered. There are none unless the run is executing.
 	waiters  []banyan.Later[outcome] `place:"-"`
 	follower *follower               `place:"-"`
+
+	// formerProblem is the Problem that the current job has cleared, until a step finishes or the job ends. It only
+	// keeps a run that parks again at the same point from logging that again.
+	formerProblem string `place:"-"`
 }
 
 func (s *state) phase() phase {
@@ -144,6 +148,7 @@ func (s *state) put(e entry) {
 		s.Order++
 		e.Order = s.Order
 		s.Checks = 0
+		s.formerProblem = ""
 	}
 	s.Steps.Set(e.Name, e)
 }
@@ -218,10 +223,11 @@ func (s *state) definition(self *banyan.Self) *definition {
 }
 
 func (s *state) park(self *banyan.Self, problem string) {
-	if problem != s.Problem {
+	if problem != s.Problem && problem != s.formerProblem {
 		self.Logger().Error("workflow run parked", "run", place.Key(self), "problem", problem)
 	}
 	s.Problem = problem
+	s.formerProblem = ""
 	s.Executing = false
 	s.checkLater(firstParkedCheck)
 }

@@ -100,7 +100,8 @@ func (m commit) Call(s *state, self *banyan.Self) (canceled bool, _ error) {
 		return false, errSuperseded
 	}
 	s.Commits++
-	if m.End != endPark {
+	if m.End != endPark && s.Problem != "" {
+		s.formerProblem = s.Problem
 		s.Problem = ""
 	}
 	if err := s.store(self, m); err != nil {
@@ -154,9 +155,12 @@ func (s *state) endJob(self *banyan.Self, m commit) error {
 	}
 	s.Executing = false
 	s.Check = 0
-	switch m.End {
-	case endPark:
+	if m.End == endPark {
 		s.park(self, m.Problem)
+		return nil
+	}
+	s.formerProblem = ""
+	switch m.End {
 	case endReturn:
 		return s.conclude(self, m)
 	case endCompensated:

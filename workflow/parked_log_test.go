@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package workflow_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// A parked run calls its function again. A branch that retries a step then commits, which is not yet progress.
+func TestProblemIsLoggedOnce(t *testing.T) {
+	const variable = "WORKFLOW_TEST_CHILD"
+	if os.Getenv(variable) != "" {
+		parkBesideRetries(t)
+		return
+	}
+	// The nodes write to the log of the test, which only another process can read.
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=10m")
+	child.Env = append(os.Environ(), variable+"=1")
+	out, err := child.CombinedOutput()
+	if n := strings.Count(string(out), "workflow run parked"); err != nil || n != 1 {
+		t.Errorf("the problem was logged %d times, want once (%v):\n%s", n, err, out)
+	}
+}
+
+func parkBesideRetries(t *testing.T) {
+	var attempts atomic.Int64
+	retrying := func(r *workflow.Run) error {
+		_, err := workflow.Step(r, "charge", func(context.Context, int) (int, error) {
+			attempts.Add(1)
+			return 0, errors.New("the bank is down")
+		}, 0)
+		return err
+	}
+	parking := func(r *workflow.Run) error {
+		time.Sleep(10 * time.Millisecond) // the other branch begins its attempt first
+		_, err := workflow.Step(r, "open", func(context.Context, int) (chan int, error) {
+			return make(chan int), nil
+		}, 0)
+		return err
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		return 0, workflow.Parallel(r, retrying, parking)
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		expectStatus(t, c, flow.Of("a"), workflow.Parked, "cannot be stored")
+		before := attempts.Load()
+		c.Pass(time.Minute)
+		if attempts.Load() == before {
+			t.Error("the other branch has made no attempt while the run was parked")
+		}
+	}, flow)
+}
