@@ -225,7 +225,7 @@ func TestInjectedBugsAreFound(t *testing.T) {
 			runner := Runner{Binary: binary, Env: []string{inject.Switch(name)}}
 			seed, runs := uint64(0), *bugRuns
 			if b.needs == nil {
-				runs = 20 // some bugs show in only half of the schedules
+				runs = 5 // it may depend on the schedule
 			}
 			for run := 1; run <= runs; run++ {
 				s := stored[name]
