@@ -42,7 +42,7 @@ func parkBesideRetries(t *testing.T) {
 		return err
 	}
 	parking := func(r *workflow.Run) error {
-		time.Sleep(10 * time.Millisecond) // the other branch begins its attempt first
+		time.Sleep(10 * time.Millisecond) //lint:sleep virtual time, in which the other branch begins its attempt
 		_, err := workflow.Step(r, "open", func(context.Context, int) (chan int, error) {
 			return make(chan int), nil
 		}, 0)
