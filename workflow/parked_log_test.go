@@ -53,7 +53,12 @@ func parkBesideRetries(t *testing.T) {
 	})
 	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
 		must(t, flow.Start(c.On(0), "a", 0))
-		expectStatus(t, c, flow.Of("a"), workflow.Parked, "cannot be stored")
+		// The run is not parked during an attempt of the other branch. Look before its first retry.
+		c.Pass(30 * time.Millisecond)
+		info, err := flow.Of("a").Get(c.On(0))
+		if err != nil || info.Status != workflow.Parked || !strings.Contains(info.Problem, "cannot be stored") {
+			t.Errorf("want a run that is parked because its result cannot be stored: %+v, %v", info, err)
+		}
 		before := attempts.Load()
 		c.Pass(time.Minute)
 		if attempts.Load() == before {
