@@ -5,8 +5,6 @@ package workflow_test
 import (
 	"context"
 	"errors"
-	"os"
-	"os/exec"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -18,17 +16,13 @@ import (
 
 // A parked run calls its function again. A branch that retries a step then commits, which is not yet progress.
 func TestProblemIsLoggedOnce(t *testing.T) {
-	const variable = "WORKFLOW_TEST_CHILD"
-	if os.Getenv(variable) != "" {
-		parkBesideRetries(t)
+	// The nodes write to the log of the test, which only another process can read.
+	out, code, isChild := runInChild(t, func() { parkBesideRetries(t) }, "-test.v")
+	if isChild {
 		return
 	}
-	// The nodes write to the log of the test, which only another process can read.
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.v", "-test.timeout=10m")
-	child.Env = append(os.Environ(), variable+"=1")
-	out, err := child.CombinedOutput()
-	if n := strings.Count(string(out), "workflow run parked"); err != nil || n != 1 {
-		t.Errorf("the problem was logged %d times, want once (%v):\n%s", n, err, out)
+	if n := strings.Count(out, "workflow run parked"); code != 0 || n != 1 {
+		t.Errorf("the problem was logged %d times, want once (exit code %d):\n%s", n, code, out)
 	}
 }
 

@@ -173,20 +173,34 @@ func TestRehearseFindsParkedRun(t *testing.T) {
 	}, "the rehearsal failed", "workflow run parked", "sample/sleeping")
 }
 
-// expectFailure runs f in a child process, where it must fail the test with all of the given texts.
-func expectFailure(t *testing.T, f func(), texts ...string) {
+// runInChild runs the test again in a child process, and returns its output and exit code. In that process it calls f
+// instead, and isChild is true.
+func runInChild(t *testing.T, f func(), flags ...string) (out string, code int, isChild bool) {
 	t.Helper()
 	const variable = "WORKFLOW_TEST_CHILD"
 	if os.Getenv(variable) != "" {
 		f()
+		return "", 0, true
+	}
+	child := exec.CommandContext(t.Context(), os.Args[0], append(flags, "-test.run=^"+t.Name()+"$", "-test.timeout=10m")...)
+	child.Env = append(os.Environ(), variable+"=1")
+	output, err := child.CombinedOutput()
+	if child.ProcessState == nil {
+		t.Fatal(err)
+	}
+	return string(output), child.ProcessState.ExitCode(), false
+}
+
+// expectFailure runs f in a child process, where it must fail the test with all of the given texts.
+func expectFailure(t *testing.T, f func(), texts ...string) {
+	t.Helper()
+	out, code, isChild := runInChild(t, f)
+	if isChild {
 		return
 	}
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=10m")
-	child.Env = append(os.Environ(), variable+"=1")
-	out, err := child.CombinedOutput()
 	for _, text := range texts {
-		if child.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), text) {
-			t.Fatalf("want a failure with %q, got %v:\n%s", text, err, out)
+		if code != 1 || !strings.Contains(out, text) {
+			t.Fatalf("want a failure with %q, got exit code %d:\n%s", text, code, out)
 		}
 	}
 }
