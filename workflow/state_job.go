@@ -262,6 +262,7 @@ func (m restart) Call(s *state, self *banyan.Self) (bool, error) {
 	}
 	s.Commits++
 	s.Problem = ""
+	s.formerProblem = ""
 	s.Executing = false
 	s.Again = true
 	if s.Canceled { // the next job learns of it, and Continue returns the error
