@@ -30,8 +30,9 @@ import (
 //   - Random numbers are seeded, including those for select, maps, and timers that are due at the same time.
 //   - A map hashes a pointer by a serial number instead of its address. This does not cover a struct or array key in
 //     which a pointer is adjacent to a number or another pointer.
-//   - The bubble cannot observe collections, the real clock or addresses through pools, mutexes, metrics or stacks.
-//     Runtime metrics are zero. Stacks lack arguments, by which Banyan finds the stack of a process for inspection.
+//   - The bubble cannot observe collections, the real clock or addresses through select, pools, mutexes, metrics or
+//     stacks. Runtime metrics are zero. Stacks lack arguments, by which Banyan finds the stack of a process for
+//     inspection.
 
 const (
 	scheduleVariable = "BANYAN_SIMULATOR_SCHEDULE"
@@ -70,6 +71,11 @@ var runtimeEdits = []sourceEdit{
 	{"time.go", "t.rand = cheaprand()", "t.rand = uint32(replayRand(true))"},
 	{"hash64.go", "a := r8(p)\n\treturn", "a := replayIdentity(r8(p))\n\treturn"},
 
+	// A select starts its timers in the order of their channels' addresses, which shapes the heap of timers.
+	{"select.go", "\tblockTimerChan(c)\n", ""},
+	{"select.go", "// pass 2 - enqueue on all chans\n", `$0
+		for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }
+	`},
 	{"mgc.go", "if poolcleanup != nil {", "if false {"},
 	{"sema.go", "func internal_sync_nanotime() int64 {", "$0 return 1"},
 	{"metrics.go", "data.compute(&agg, &sample.value)", "$0; sample.value.scalar = 0"},
