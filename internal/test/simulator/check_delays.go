@@ -22,14 +22,12 @@ func (a *analysis) checkDelays() {
 		if !scheduled || len(runs) == 0 || !a.durable(e) {
 			continue
 		}
-		due, began := max(e.period.from+e.op.Wait, e.period.to), runs[0].period.from
+		due := max(e.period.from+e.op.Wait, e.period.to)
+		began := a.waitedUntil(e, runs[0])
 		if e.bound {
 			due = max(due, e.by.encodedBy())
 		}
 		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.suspected(began) || a.undone(account, 0, began) || a.scenario.does(allClocksFault) {
-			continue
-		}
-		if a.replacedBefore(e, due+lateStart) {
 			continue
 		}
 		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
@@ -38,12 +36,32 @@ func (a *analysis) checkDelays() {
 	}
 }
 
-// replacedBefore reports whether a retry of its sender has added a named job again before a time. The new job has its
-// own delay, which is checked.
-func (a *analysis) replacedBefore(e *effect, at Duration) bool {
-	return e.op.Do == Enqueue && e.op.has(Named) && slices.ContainsFunc(a.effects, func(later *effect) bool {
-		return later.token == e.token && later.op == e.op && later.period.from > e.period.from && later.period.from < at && a.durable(later)
-	})
+// waitedUntil returns when an effect stopped waiting, given the first execution of its token. If a retry of its sender
+// has added a named job again, that execution belongs to the new job, whose delay is checked by itself. The old job
+// has then waited only until something replaced or canceled it.
+func (a *analysis) waitedUntil(e *effect, first *execution) Duration {
+	until := first.period.from
+	if e.op.Do != Enqueue || !e.op.has(Named) {
+		return until
+	}
+	addedAgain := false
+	replaced := until
+	for _, other := range a.effects {
+		if other == e || other.period.to < e.period.from || other.period.from >= until || !a.durable(other) {
+			continue
+		}
+		again := other.token == e.token && other.op == e.op && other.period.from > e.period.from
+		sameName := (other.op.has(Named) || other.op.Do == Revoke) && other.op.Value == e.op.Value
+		sameSender := !e.bound && !other.bound && other.op.To == e.op.To
+		if again || sameName && sameSender && other.token != e.token {
+			replaced = min(replaced, other.period.from)
+		}
+		addedAgain = addedAgain || again
+	}
+	if addedAgain {
+		return replaced
+	}
+	return until
 }
 
 // suspected reports whether a node has died before a time. Work that was under way then may run one piece at a time.
