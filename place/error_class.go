@@ -64,7 +64,7 @@ func classify(err error) (v failure.Verdict) {
 	return v
 }
 
-// backPressurePause is how long stored work first waits after ErrOutboxFull.
+// backPressurePause is how long stored work first waits after ErrOutboxFull, or for a unique index.
 const backPressurePause = time.Second
 
 func verdictOf(err error) failure.Verdict {

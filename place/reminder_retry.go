@@ -115,6 +115,9 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, cause error, message strin
 	b.ofBuild = false
 	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
 	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
+	if s.IsBackPressure() {
+		wait = max(wait, queue.PauseAfter(now.Sub(time.UnixMicro(r.At))))
+	}
 	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
 		wait, b.givenUp = 0, &s
 	} else if giveUp {

@@ -83,7 +83,7 @@ var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node i
 
 func setbackOf(err error) queue.Setback {
 	v := classify(err)
-	asked := v.After > 0 && !wraps(err, ErrOutboxFull)
+	asked := v.After > 0 && !wraps(err, ErrOutboxFull) && !wraps(err, ErrIndexIncomplete)
 	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After, Asked: asked}
 }
 

@@ -27,7 +27,7 @@ type Setback struct {
 	Asked     bool          // the program has asked for After, which is otherwise back pressure
 }
 
-// IsBackPressure reports whether the attempt has met a full queue.
+// IsBackPressure reports whether the attempt has met a full queue or an incomplete unique index.
 func (s Setback) IsBackPressure() bool { return s.After > 0 && !s.Asked }
 
 // Repeats reports whether s is the same back pressure as the item's last attempt has met.
@@ -36,6 +36,9 @@ func (s Setback) Repeats(i store.Item) bool { return s.IsBackPressure() && s.Tex
 // LongerPause returns the pause after back pressure that has outlasted the previous pause. A queue can stay full for
 // days, and each attempt costs a turn. The pause is about a tenth of the time so far, so it adds little delay.
 func LongerPause(previous time.Duration) time.Duration { return min(previous+previous/10, LastRetry) }
+
+// PauseAfter is LongerPause for work that does not know its previous pause, but for how long it has been waiting.
+func PauseAfter(waited time.Duration) time.Duration { return min(waited/10, LastRetry) }
 
 // RetryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.
 type RetryPolicy struct {
