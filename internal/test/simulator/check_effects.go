@@ -161,6 +161,7 @@ func (a *analysis) checkScheduled(e *effect) {
 	}
 	revoked, revokedBy := a.revocation(e)
 	certainly := revokedBy < due
+	nameless := a.namelessSince(e)
 	for _, run := range a.byToken[e.token] {
 		if !e.bound || run.from != e.by.id { // it may be that of an earlier try, or of another turn
 			continue
@@ -171,13 +172,17 @@ func (a *analysis) checkScheduled(e *effect) {
 		if certainly && len(a.restores) == 0 && !e.op.repeats() {
 			a.report(revokedRan, a.factsOf(e.token), "%v was called off, but there is %v", e, run)
 		}
-		if run.role == jobRole && a.scenario.sets(e.op.To, "Interruptible") && run.outcome != Hang && run.outcome != Death {
+		interruptible := run.role == jobRole && a.scenario.sets(e.op.To, "Interruptible") && run.period.from < nameless
+		if interruptible && run.outcome != Hang && run.outcome != Death {
 			const notice = 500 * millisecond
 			if late := max(revokedBy, run.period.from) + notice; run.period.to > late && a.idle(run.period.from, late) {
 				a.report(revokedRan, append(a.factsOf(e.token), "Interruptible"), "%v was called off by %v, and ran until %v",
 					run, revokedBy, run.period.to)
 			}
 		}
+	}
+	if nameless != never && len(a.restores) == 0 { // a restore may bring the name back
+		revoked = false
 	}
 	if revoked || a.mayBeAbsent(e) || a.discarded(e.token) || a.reminderGone(e) || a.happened(e.token.failure()) || a.discarded(e.token.failure()) {
 		return
@@ -190,6 +195,18 @@ func (a *analysis) checkScheduled(e *effect) {
 	if !a.happened(last) {
 		a.report(neverHappened, slices.Concat(a.factsOf(e.token), a.deletedBuiltins), "%v; its executions: %v", e, a.byToken[last])
 	}
+}
+
+// namelessSince returns when an operator first saw a post or job as a dead letter, or never. It has then lost its name,
+// so nothing can call off its retry.
+func (a *analysis) namelessSince(e *effect) Duration {
+	since := never
+	for _, l := range a.deadLetters {
+		if l.token == e.token && e.op.Do != Remind {
+			since = min(since, l.listed)
+		}
+	}
+	return since
 }
 
 // reminderGone reports whether a reminder may have been removed with its state.

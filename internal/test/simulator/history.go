@@ -202,7 +202,8 @@ type restore struct {
 type deadLetter struct {
 	token              token
 	name, err          string
-	failed             Duration
+	failed             Duration // by the clock of a node
+	listed             Duration // when an operator first saw it
 	retried, discarded bool
 }
 

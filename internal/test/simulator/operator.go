@@ -3,6 +3,7 @@
 package simulator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -323,6 +324,7 @@ func (o operator) treatDeadLetters(discard bool) error {
 		id := fmt.Sprint(l.ID, l.Failed)
 		o.locked(func() {
 			seen.discarded = seen.discarded || o.deadLetters[id].discarded // an earlier command may still succeed
+			seen.listed = cmp.Or(o.deadLetters[id].listed, now())
 			o.deadLetters[id] = seen
 		})
 		if seen.retried {
