@@ -114,10 +114,12 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, cause error, message strin
 	}
 	b.ofBuild = false
 	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
-	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
-	if s.IsBackPressure() {
-		wait = max(wait, queue.PauseAfter(now.Sub(time.UnixMicro(r.At))))
+	if wraps(cause, ErrIndexIncomplete) && has[refusedChange](cause) {
+		s = waitForIndex(s)
+		// Each attempt blocks the entity, and restarts it.
+		s.After = max(s.After, queue.PauseAfter(now.Sub(time.UnixMicro(r.At))))
 	}
+	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
 	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
 		wait, b.givenUp = 0, &s
 	} else if giveUp {

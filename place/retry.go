@@ -83,8 +83,14 @@ var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node i
 
 func setbackOf(err error) queue.Setback {
 	v := classify(err)
-	asked := v.After > 0 && !wraps(err, ErrOutboxFull) && !wraps(err, ErrIndexIncomplete)
+	asked := v.After > 0 && !wraps(err, ErrOutboxFull)
 	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After, Asked: asked}
+}
+
+// waitForIndex turns the setback of a post or reminder whose turn could not take a unique value into back pressure,
+// because the deploy that completes the index can outlast its attempts.
+func waitForIndex(s queue.Setback) queue.Setback {
+	return queue.Setback{Text: s.Text, After: backPressurePause}
 }
 
 func shortErrorText(text string) string {
@@ -116,6 +122,9 @@ func receivedSetback(err error) queue.Setback {
 	_, text, _ := cutRetryMark(guard.ErrorText(err))
 	s.Text = shortErrorText(text)
 	s.Asked = s.Asked && !answerOf(err).Throttled
+	if wraps(err, ErrIndexIncomplete) { // not the error of the handler, which is a postFailure
+		return waitForIndex(s)
+	}
 	return s
 }
 

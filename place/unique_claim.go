@@ -106,8 +106,7 @@ func (s *claimSet) take(ctx context.Context, values []store.IndexEntry, share bo
 			_, err = a.kind.awaitComplete(ctx, incomplete, time.Until(waitUntil))
 		}
 		if errors.Is(err, ErrIndexIncomplete) {
-			// A deploy can outlast the attempts of a post, a reminder or a job, so this must not use them up.
-			return RetryAfter(fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err), backPressurePause)
+			return fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err)
 		}
 		if err != nil && !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
 			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))

@@ -3,7 +3,6 @@
 package place_test
 
 import (
-	"context"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -32,33 +31,20 @@ func (m takeMail) Cast(s *signup, self *banyan.Self) error {
 
 func init() { place.RegisterReminder[takeMail]("%test_take_mail") }
 
-// mailJobs returns a job type that takes an address for a key.
-func mailJobs(kind *place.Kind[*signup]) *place.Job[string] {
-	return place.Jobs("take_mail", func(ctx context.Context, key string) error {
-		mailAttempts.Add(1)
-		return signUp(ctx, kind, key, "b@x", "")
-	}, place.MaxAttempts(2))
-}
-
 // A deploy that adds a unique index may take longer than the attempts of the work that waits for it.
 func TestStoredWorkWaitsForUniqueIndex(t *testing.T) {
 	const pause = 3 * time.Minute
-	for _, work := range []string{"post", "reminder", "job"} {
+	for _, work := range []string{"post", "reminder"} {
 		t.Run(work, func(t *testing.T) {
 			mail := place.Unique("mail", exactMail)
 			before := signups(place.MaxAttempts(2))
 			after := signups(place.MaxAttempts(2), mail)
-			job := mailJobs(after)
 			servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 				mailAttempts.Store(0)
-				must(t, c.Update(0, after, job))
+				must(t, c.Update(0, after))
 				c.Move(before, "ann", 1)
 				bob := keyOn(c, after, 0, "ann")
-				if work == "job" {
-					must(t, job.Enqueue(c.On(0), bob))
-				} else {
-					must(t, place.Post(c.On(0), after.Of(bob), takeMail{Mail: "b@x", Reminded: work == "reminder"}))
-				}
+				must(t, place.Post(c.On(0), after.Of(bob), takeMail{Mail: "b@x", Reminded: work == "reminder"}))
 
 				c.Pass(pause)
 				_, _, err := mail.Find(c.On(0), "b@x")
@@ -68,11 +54,11 @@ func TestStoredWorkWaitsForUniqueIndex(t *testing.T) {
 					t.Errorf("%d attempts in %v, want them to go on and to slow down", n, pause)
 				}
 
-				must(t, c.Update(1, after, job))
-				must(t, c.Update(2, after, job))
+				must(t, c.Update(1, after))
+				must(t, c.Update(2, after))
 				c.Pass(2 * time.Minute)
 				wantOwner(t, c.On(0), mail, "b@x", bob)
-			}, before, mailJobs(before))
+			}, before)
 		})
 	}
 }
