@@ -40,10 +40,7 @@ type lives struct {
 	// though there is no link.
 	linked, lost, quiet, cut bool
 	via                      banyan.Atom // whom the link goes through
-	load                     Load
-	loadOf                   uint64 // the instance that load is of
-	seq                      uint32
-	changed                  time.Time // when the member was last seen to change, for expire
+	changed                  time.Time   // when the member was last seen to change, for expire
 }
 
 // life is one instance.
@@ -56,6 +53,10 @@ type life struct {
 	// unproved: it takes part in the gossip, and has not had a link with this node yet. It is no member, and what it says of others
 	// of its name is not believed.
 	unproved bool
+	// load is from the report with the highest number, seq. Each life has its own: a report is passed on while it
+	// counts as new, so the reports of two lives that displaced each other would circulate forever.
+	load Load
+	seq  uint32
 }
 
 const (
@@ -243,10 +244,15 @@ func (c *core) down(name banyan.Atom, inc Incarnation, now time.Time) []Event {
 // report takes a load report; false if it is not new.
 func (c *core) report(name banyan.Atom, instance uint64, seq uint32, load Load) bool {
 	l := c.names[name]
-	if l == nil || l.by[instance] == nil || (l.loadOf == instance && seq <= l.seq) {
+	if l == nil {
 		return false
 	}
-	l.load, l.loadOf, l.seq = load, instance, seq
+	x := l.by[instance]
+	if x == nil || seq <= x.seq {
+		return false
+	}
+	x.load = load
+	x.seq = seq
 	return true
 }
 
@@ -340,10 +346,7 @@ func (l *lives) view(x *life) (Member, bool) {
 		return Member{}, false
 	}
 	m := Member{Name: x.name, Incarnation: x.inc, Instance: x.instance, Creation: x.creation, State: x.state, Addr: x.addr, Zone: x.zone,
-		Roles: x.roles, Weight: x.weight, Version: x.version, Capacity: int(x.capacity)}
-	if l.loadOf == x.instance {
-		m.Load = l.load
-	}
+		Roles: x.roles, Weight: x.weight, Version: x.version, Capacity: int(x.capacity), Load: x.load}
 	if !x.state.Over() && x.inc <= l.over {
 		m.State = Down
 	}
