@@ -76,6 +76,7 @@ var runtimeEdits = []sourceEdit{
 	{"select.go", "// pass 2 - enqueue on all chans\n", `$0
 		for _, i := range pollorder { if c := scases[i].c; c.timer != nil { blockTimerChan(c) } }
 	`},
+
 	{"mgc.go", "if poolcleanup != nil {", "if false {"},
 	{"sema.go", "func internal_sync_nanotime() int64 {", "$0 return 1"},
 	{"metrics.go", "data.compute(&agg, &sample.value)", "$0; sample.value.scalar = 0"},

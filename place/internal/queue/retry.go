@@ -37,7 +37,7 @@ func (s Setback) Repeats(i store.Item) bool { return s.IsBackPressure() && s.Tex
 // days, and each attempt costs a turn. The pause is about a tenth of the time so far, so it adds little delay.
 func LongerPause(previous time.Duration) time.Duration { return min(previous+previous/10, LastRetry) }
 
-// PauseAfter is LongerPause for work that does not know its previous pause, but for how long it has been waiting.
+// PauseAfter returns a pause like that of LongerPause, given the total time that the work has waited.
 func PauseAfter(waited time.Duration) time.Duration { return min(waited/10, LastRetry) }
 
 // RetryPolicy is the one policy of posts, jobs and reminders. Zero is no limit.
