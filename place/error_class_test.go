@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // discreetError hides the text of its cause.
@@ -33,5 +34,18 @@ func TestPortableErrorKeepsItsClass(t *testing.T) {
 	}
 	if remote := dist.TermReason(dist.ReasonTerm(Temporary(ErrChanged))); !errors.Is(remote, ErrChanged) || !isTemporary(remote) {
 		t.Errorf("%v has lost its code or its mark", remote)
+	}
+}
+
+// The pause of a post grows only while its setback repeats.
+func TestProgressOfIndexIsNoNewSetback(t *testing.T) {
+	x := &index{id: "mail"}
+	lacking := func(shards int) error {
+		c := &coverage{shards: 8, missing: map[string]int{x.id: shards}}
+		return c.check(x)
+	}
+	first, second := receivedSetback(lacking(5)), receivedSetback(lacking(4))
+	if !second.Repeats(store.Item{Error: first.Text}) {
+		t.Errorf("%+v does not repeat %+v", second, first)
 	}
 }

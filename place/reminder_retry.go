@@ -114,8 +114,8 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, cause error, message strin
 	}
 	b.ofBuild = false
 	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
-	if wraps(cause, ErrIndexIncomplete) && has[refusedChange](cause) {
-		s = waitForIndex(s)
+	if refusal, ok := errors.AsType[*indexRefusal](cause); ok && refusal.entity == a.name {
+		s = waitForIndex
 		// Each attempt blocks the entity, and restarts it.
 		s.After = max(s.After, queue.PauseAfter(now.Sub(time.UnixMicro(r.At))))
 	}

@@ -87,11 +87,10 @@ func setbackOf(err error) queue.Setback {
 	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After, Asked: asked}
 }
 
-// waitForIndex turns the setback of a post or reminder whose turn could not take a unique value into back pressure,
-// because the deploy that completes the index can outlast its attempts.
-func waitForIndex(s queue.Setback) queue.Setback {
-	return queue.Setback{Text: s.Text, After: backPressurePause}
-}
+// waitForIndex is the setback of a post or reminder whose turn could not take a unique value. It is back pressure,
+// because the deploy that completes the index can outlast the attempts. Its text omits the progress of the index,
+// because the pause of a post grows only while the text repeats.
+var waitForIndex = queue.Setback{Text: "take a unique value: " + ErrIndexIncomplete.Error(), After: backPressurePause}
 
 func shortErrorText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
@@ -118,13 +117,13 @@ func postFailureOf(err error) error {
 
 // receivedSetback is setbackOf for the error of a delivery.
 func receivedSetback(err error) queue.Setback {
+	if wraps(err, ErrIndexIncomplete) { // not the error of the handler, which is a postFailure
+		return waitForIndex
+	}
 	s := setbackOf(err)
 	_, text, _ := cutRetryMark(guard.ErrorText(err))
 	s.Text = shortErrorText(text)
 	s.Asked = s.Asked && !answerOf(err).Throttled
-	if wraps(err, ErrIndexIncomplete) { // not the error of the handler, which is a postFailure
-		return waitForIndex(s)
-	}
 	return s
 }
 

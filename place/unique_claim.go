@@ -68,6 +68,14 @@ const (
 
 var errContended = errors.New("another entity is taking a unique value, or its node is unavailable; try again")
 
+// indexRefusal is the error of a turn that takes a value of an incomplete unique index.
+type indexRefusal struct {
+	error
+	entity string // whose turn it was; a caller on the same node gets this error too, and may return it
+}
+
+func (e *indexRefusal) Unwrap() error { return e.error }
+
 // claimValues claims the unique values that next has and old has not. With share it joins the entities that have them
 // already. Call settleClaims when the record has been staged or saved, or given up.
 func (a *activation) claimValues(ctx context.Context, old, next []store.IndexEntry, share bool) error {
@@ -106,7 +114,7 @@ func (s *claimSet) take(ctx context.Context, values []store.IndexEntry, share bo
 			_, err = a.kind.awaitComplete(ctx, incomplete, time.Until(waitUntil))
 		}
 		if errors.Is(err, ErrIndexIncomplete) {
-			return fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err)
+			return &indexRefusal{fmt.Errorf("take a value of unique index %q: %w", incomplete.name, err), a.name}
 		}
 		if err != nil && !pace.Sleep(ctx, rand.N(backoff(tries, 4*time.Millisecond, pace.ScanRetry))+time.Millisecond) {
 			return Temporary(fmt.Errorf("claim a unique value: %s", err.Error()))

@@ -3,6 +3,7 @@
 package place_test
 
 import (
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -59,6 +60,52 @@ func TestStoredWorkWaitsForUniqueIndex(t *testing.T) {
 				c.Pass(2 * time.Minute)
 				wantOwner(t, c.On(0), mail, "b@x", bob)
 			}, before)
+		})
+	}
+}
+
+// inviter has another entity take a value.
+type inviter struct{ Asked bool }
+
+// invite signs a key up in a reminder, and gives up if that fails.
+type invite struct {
+	Key      string
+	Reminded bool
+}
+
+var invited atomic.Pointer[place.Kind[*signup]]
+
+func (m invite) Cast(s *inviter, self *banyan.Self) error {
+	if m.Reminded {
+		s.Asked = true
+		return place.Remind(self, "invite", time.Now(), invite{Key: m.Key})
+	}
+	return place.Permanent(signUp(self, invited.Load(), m.Key, "b@x", ""))
+}
+
+func init() { place.RegisterReminder[invite]("%test_invite") }
+
+// The result must not depend on whether the callee runs on the same node.
+func TestReminderDoesNotWaitForIndexOfCallee(t *testing.T) {
+	for node := range 2 {
+		t.Run(fmt.Sprint("caller on node ", node), func(t *testing.T) {
+			inviters := place.Entities("inviter", zeroState[inviter], place.Transactional(), place.Shards(8))
+			before := signups()
+			after := signups(place.Unique("mail", exactMail))
+			invited.Store(after)
+			servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+				must(t, c.Update(0, after, inviters))
+				must(t, c.Update(1, after, inviters))
+				c.Move(before, "ann", 2)
+				bob := keyOn(c, after, 0, "ann")
+				c.Move(inviters, "eve", node)
+				must(t, place.Post(c.On(0), inviters.Of("eve"), invite{Key: bob, Reminded: true}))
+
+				c.Pass(time.Minute)
+				if letters := lettersBySender(t, c.On(0)); len(letters) != 1 {
+					t.Errorf("dead letters: %v, want the reminder", letters)
+				}
+			}, before, inviters)
 		})
 	}
 }
