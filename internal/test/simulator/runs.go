@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/banyan-go/banyan/internal/workflowops"
@@ -70,13 +71,26 @@ func stepToken(step workflow.StepInfo) token {
 	return token(scope[len(scope)-2])
 }
 
+// stepToSettle returns the index of a blocked step, or -1. It prefers the one that the problem names: that ends all
+// branches, so another may stay blocked although it has been settled.
+func stepToSettle(info workflow.Info) int {
+	blocked := func(s workflow.StepInfo) bool { return s.State == "blocked" && s.Kind != "call" }
+	named := func(s workflow.StepInfo) bool {
+		return blocked(s) && strings.Contains(info.Problem, strconv.Quote(s.Name))
+	}
+	if i := slices.IndexFunc(info.Steps, named); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(info.Steps, blocked)
+}
+
 // settleRun asks the provider about a step that has parked a run, and settles it accordingly.
 func (o operator) settleRun(r *run, byCommand bool) error {
 	if err := o.refresh(r); err != nil {
 		return err
 	}
 	o.mu.Lock()
-	i := slices.IndexFunc(r.info.Steps, func(s workflow.StepInfo) bool { return s.State == "blocked" && s.Kind != "call" })
+	i := stepToSettle(r.info)
 	if i < 0 {
 		o.mu.Unlock()
 		return nil
