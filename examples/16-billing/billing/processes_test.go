@@ -126,8 +126,15 @@ func TestImportAndExportAtScale(t *testing.T) {
 	nodes := startNodes(t)
 	file, _ := records(n)
 
+	// On a busy machine, a signup can time out while all three nodes compact their stores. The remedy of the README is
+	// to send the file again.
+	const attempts = 3
 	start := time.Now()
 	status, body := request(t, "PUT", nodes.URL(0, "/admin/import"), "", file)
+	for attempt := 1; attempt < attempts && status == http.StatusServiceUnavailable; attempt++ {
+		t.Logf("sending the file again after %v: %s", time.Since(start).Round(time.Millisecond), body)
+		status, body = request(t, "PUT", nodes.URL(0, "/admin/import"), "", file)
+	}
 	if want := fmt.Sprintf(`{"accounts":%d,"rejected":{}}`, n); status != http.StatusOK || strings.TrimSpace(body) != want {
 		t.Fatalf("import: %d %.500s after %v, want %s", status, body, time.Since(start), want)
 	}
