@@ -62,6 +62,7 @@ type Node struct {
 	unhandled   atomic.Uint64 // messages to servers without Info
 	deadLetters atomic.Uint64 // messages lost with a process, or refused from other nodes
 	lateCast    atomic.Pointer[turn.LateFunc]
+	onArrival   atomic.Pointer[arrivalHandler]
 	waker       atomic.Pointer[turn.Waker]
 	dropped     atomic.Uint64 // see Stats.DroppedCasts
 	overflows   atomic.Uint64 // messages refused because a bound was reached

@@ -237,6 +237,9 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 		n.tellLate(s)
 		return // as Erlang has it
 	}
+	if n.takenOnArrival(q, b) {
+		return
+	}
 	var e envelope
 	switch {
 	case b.misses(q):

@@ -24,17 +24,26 @@ type trust struct {
 	page   *liveness.Page
 	on     bool
 	disk   *host.Host           // it is replaced after a disk failure
-	heard  map[uint64]time.Time // the last lease message of each node, by DB.doze
 	called map[uint64]time.Time // when a node was last watched for the sake of a call
+
+	// heardMu is never held during a call, because the readers of connections take it.
+	heardMu sync.Mutex
+	heard   map[uint64]time.Time // the last lease message of each node, by DB.doze
 }
 
 func (t *trust) heardLease(node uint64, now time.Time) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+	t.heardMu.Lock()
+	defer t.heardMu.Unlock()
 	if t.heard == nil {
 		t.heard = map[uint64]time.Time{}
 	}
 	t.heard[node] = now
+}
+
+func (t *trust) lastHeard(node uint64) time.Time {
+	t.heardMu.Lock()
+	defer t.heardMu.Unlock()
+	return t.heard[node]
 }
 
 // vouch passes on to the hosts what the leases say.
@@ -70,7 +79,7 @@ func (m *member) vouch(k *liveness.Keeper) {
 		}
 	}
 	for _, node := range slices.Concat(page.Conf.Lists...) {
-		late := m.db.doze.Since(t.heard[node])
+		late := m.db.doze.Since(t.lastHeard(node))
 		if node != m.number && late > overdueAfter && m.health.silence(node) < silentTicks {
 			m.db.eachCore(func(c *host.Core) { c.Watch(node, int(min(late, time.Second)/tick)) })
 		}

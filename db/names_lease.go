@@ -14,13 +14,14 @@ import (
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/term"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
 func init() { banyan.RegisterCast[leaseNote]("banyan_db_lease") }
 
 // leaseServerName is the registered name of what takes in messages about leases.
-const leaseServerName = "banyan_db_lease"
+const leaseServerName = term.Leases
 
 // leaseHolder is a node's lease, as Names needs it. liveness.Keeper documents the methods.
 type leaseHolder interface {
@@ -94,10 +95,13 @@ func (m *member) startLease() error {
 	if err != nil {
 		return err
 	}
-	return m.supervise("banyan_db_leases", supervisor.Worker(leaseServerName, func(_ context.Context, self *banyan.Self) (*leaseServer, error) {
+	return m.supervise("banyan_db_leases", supervisor.Worker(string(leaseServerName), func(_ context.Context, self *banyan.Self) (*leaseServer, error) {
 		pid := self.PID()
 		m.leaseSender.Store(&pid)
-		return &leaseServer{m, l}, nil
+		server := &leaseServer{m, l}
+		remove := friend.Of[banyan.Node]().OnArrival(self, server.takeOnArrival)
+		context.AfterFunc(m.ctx, remove)
+		return server, nil
 	},
 		supervisor.With(banyan.Name(leaseServerName))))
 }
@@ -129,12 +133,27 @@ type leaseNote struct {
 
 // Cast hands the message to the lease's core.
 func (n leaseNote) Cast(d *leaseServer, _ *banyan.Self) error {
-	if n.Cluster != d.m.cluster || n.From == d.m.number || d.l.Receive(n.From, n.Data) != nil {
+	if !d.fromPeer(n) || d.l.Receive(n.From, n.Data) != nil {
 		d.m.badFrames.Add(1)
 	} else {
 		d.m.trust.heardLease(n.From, d.m.db.doze.Now())
 	}
 	return nil
+}
+
+// takeOnArrival handles a heartbeat or its acknowledgement without a turn of the server. On an overloaded node, a turn
+// waits behind those of users' processes for a large part of the lease.
+func (d *leaseServer) takeOnArrival(message any) bool { //lint:any see OnArrival
+	n, ok := message.(*leaseNote)
+	if !ok || !d.fromPeer(*n) || !d.l.TryReceive(n.From, n.Data) {
+		return false
+	}
+	d.m.trust.heardLease(n.From, d.m.db.doze.Now())
+	return true
+}
+
+func (d *leaseServer) fromPeer(n leaseNote) bool {
+	return n.Cluster == d.m.cluster && n.From != d.m.number
 }
 
 // Down is a life of a node that is over, by the word of the meta group: nobody holds anything in its name any more, nor ever will.

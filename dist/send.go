@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
+	"github.com/banyan-go/banyan/internal/term"
 	"github.com/banyan-go/banyan/internal/usercode"
 )
 
@@ -89,7 +90,10 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	if kept { // before the writer can give the bytes back
 		l.t.encode.release(e)
 	}
-	if !s.Soon || len(l.q.small) > maxNow { // else Flush follows
+	switch {
+	case s.Name == term.Leases && l.direct != nil && l.idle():
+		l.writeNow() // on an overloaded node, the writer would first wait for a CPU
+	case !s.Soon || len(l.q.small) > maxNow: // else Flush follows
 		l.startWrite()
 	}
 	l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 
 const (
 	// MaxDelay is the delay above which less work is started. A lease survives about a second, and a heartbeat and its
-	// acknowledgement wait up to four times. Half of MaxDelay must exceed the 100 ms for which a CPU quota stalls a
-	// node that has little to do.
+	// acknowledgement wait three times, or five with TLS. Half of MaxDelay must exceed the 100 ms for which a CPU quota
+	// stalls a node that has little to do.
 	MaxDelay = 240 * time.Millisecond
 
 	// Burst is how much work a node starts before it has measured anything.

@@ -11,6 +11,9 @@ type Tuple []any
 // Gateway is the name of the process through which Erlang calls entities.
 const Gateway Atom = "banyan_gateway"
 
+// Leases is the name of the process that receives the messages of a database about leases.
+const Leases Atom = "banyan_db_lease"
+
 // OfRuntime reports whether the reason in a reply {error, Reason} names an error of Banyan's runtime, not of a handler.
 func OfRuntime(reason any) bool { //lint:any a term
 	if t, ok := reason.(Tuple); ok && len(t) > 0 {

@@ -80,6 +80,12 @@ func (c *Core) Tick(now Time) {
 	c.settle(now)
 }
 
+// Renew sends a heartbeat if one is due. It is the part of Tick that never has anything to save.
+func (c *Core) Renew(now Time) {
+	c.heartbeat(now)
+	c.settle(now)
+}
+
 // Every is after what time the next tick should come: when a heartbeat is due, a lease ends, or a life may have fallen silent.
 func (c *Core) Every() time.Duration {
 	if len(c.downVotes) > 0 || c.leading && len(c.view.Conf.Lists) > 1 {
@@ -175,6 +181,9 @@ func (c *Core) Work() Work {
 	}
 	return w
 }
+
+// Dirty reports whether the next Work has a Save.
+func (c *Core) Dirty() bool { return c.dirty }
 
 // Saved says that the Save of the last Work is durable. There is more Work then.
 func (c *Core) Saved(now Time) {

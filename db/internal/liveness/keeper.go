@@ -44,7 +44,7 @@ type Config struct {
 	// Support is that of lease.Config.
 	Support time.Duration
 	// Send sends a message to another node's Receive, or drops it: all of them are sent again as long as they matter. It must not block.
-	// Nil: there is nobody else.
+	// It is called concurrently. Nil: there is nobody else.
 	Send func(to uint64, data []byte)
 	// Tell hears of lives that are over, one call after the other. It must not block.
 	Tell func([]Ended)
@@ -134,6 +134,7 @@ func (k *Keeper) heartbeat() {
 			return
 		case <-t.C:
 		}
+		k.tryRenew(nil) // tick would send it too, but with mu held
 		every := k.tick()
 		k.cfg.Tick(k)
 		over := k.term.Load() != 0 && int64(k.cfg.Clock()) >= k.until.Load()
@@ -195,11 +196,7 @@ func (k *Keeper) do(f func(now lease.Time)) {
 func (k *Keeper) carryOut() {
 	for {
 		w := k.core.Work()
-		for _, m := range w.Send {
-			if k.cfg.Send != nil {
-				k.cfg.Send(m.To, m.Append(nil))
-			}
-		}
+		k.send(w.Send)
 		for _, p := range w.Propose {
 			k.propose(p)
 		}
@@ -218,6 +215,15 @@ func (k *Keeper) carryOut() {
 			return // the core gives it again
 		}
 		k.core.Saved(k.cfg.Clock())
+	}
+}
+
+func (k *Keeper) send(messages []lease.Message) {
+	if k.cfg.Send == nil {
+		return
+	}
+	for _, m := range messages {
+		k.cfg.Send(m.To, m.Append(nil))
 	}
 }
 
