@@ -30,7 +30,8 @@ func (l *remoteNode) whenRoom(wake func()) (forget func()) {
 	(*list)[w] = struct{}{}
 	l.mu.Unlock()
 	if ask {
-		l.OnRoom(l.hasRoom)
+		// The Peer may call this within a Send whose caller holds mu. The goroutine waits only for that lock.
+		l.OnRoom(func() { go l.hasRoom() })
 	}
 	return func() {
 		l.mu.Lock()

@@ -86,3 +86,17 @@ func TestTicketsOfCallersThatGaveUp(t *testing.T) {
 		}
 	})
 }
+
+// A Peer may find room while it sends a signal, and links and monitors are sent with the lock of the remoteNode held.
+func TestRoomIsReportedDuringSend(t *testing.T) {
+	linked(t, func(t *testing.T, _ *Node, p *narrow, l *remoteNode) {
+		p.full = true
+		woken := make(chan struct{})
+		l.whenRoom(func() { close(woken) })
+
+		l.mu.Lock()
+		p.wakes[0]() // must not take the lock
+		l.mu.Unlock()
+		<-woken
+	})
+}
