@@ -91,7 +91,7 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 		l.t.encode.release(e)
 	}
 	switch {
-	case s.Name == term.Leases && l.direct != nil && l.idle():
+	case s.Op == banyan.OpSendName && s.Name == term.Leases && l.direct != nil && l.idle():
 		l.writeNow() // on an overloaded node, the writer would first wait for a CPU
 	case !s.Soon || len(l.q.small) > maxNow: // else Flush follows
 		l.startWrite()

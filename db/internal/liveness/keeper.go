@@ -48,7 +48,7 @@ type Config struct {
 	Send func(to uint64, data []byte)
 	// Tell hears of lives that are over, one call after the other. It must not block.
 	Tell func([]Ended)
-	// Tick is called at least as often as heartbeats are sent, and after each new page. It must not block, and may
+	// Tick is called at least as often as heartbeats are due, and after each new page. It must not block, and may
 	// be nil.
 	Tick func(*Keeper)
 	// Extended gets the round trip time of each heartbeat that extends the lease. It must not block, and may be nil.

@@ -17,10 +17,10 @@ func (k *Keeper) TryReceive(from uint64, data []byte) bool {
 	return k.tryRenew(&m)
 }
 
-// tryRenew handles the received message, if it is not nil, and sends a heartbeat if one is due. It returns false if it
-// might have to wait for the disk.
+// tryRenew handles the received message, if it is not nil, and sends a heartbeat if one is due. It returns false if mu
+// is held or something is to be stored, because it would then risk a wait for the disk.
 func (k *Keeper) tryRenew(received *lease.Message) bool {
-	if !k.mu.TryLock() { // votes are written with mu held
+	if !k.mu.TryLock() {
 		return false
 	}
 	if k.core.Dirty() || k.ctx.Err() != nil {
