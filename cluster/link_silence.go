@@ -19,6 +19,9 @@ const (
 	lateBy = 2 * listenEvery
 	// leastQuiet is the shortest silence that means something, whatever beat was promised.
 	leastQuiet = 600 * time.Millisecond
+	// leastLapse is the shortest silence that confirms a verdict of the gossip. The gossip itself needs that long to give
+	// up a node that has stopped.
+	leastLapse = 2 * leastQuiet
 	// askAtFirst is how often others are asked of a node that is not heard, as long as it is news; askLater afterwards.
 	askAtFirst, askLater = 100 * time.Millisecond, time.Second
 	// news is how many times.
@@ -234,6 +237,11 @@ func (e *silenceDetector) testimony(now time.Time, link *dist.LinkInfo) (silent 
 // deaf reports whether nothing comes over a link, or can be told to come.
 func deaf(link *dist.LinkInfo) bool {
 	return link == nil || link.Beat == 0 || link.Silent >= quietAfter(link.Beat)
+}
+
+// lapsed reports whether a link has been silent for long enough to confirm a verdict of the gossip, and to be closed.
+func lapsed(link *dist.LinkInfo) bool {
+	return link == nil || link.Beat == 0 || link.Silent >= max(quietAfter(link.Beat), leastLapse)
 }
 
 // linkTo finds a link in a list that is sorted by node.

@@ -114,7 +114,7 @@ func (c *Cluster) linkIs(name banyan.Atom, up bool) {
 // unlink ends the link to a member that has just fallen silent: here that is noticed long before the link's ticks would notice it, and what waits
 // on it should not wait on. If it is still heard on the link, that holds as long as it is. With mu held.
 func (c *Cluster) unlink(e Event) {
-	if e.Kind == ReachChanged && e.Member.Reach == Unreachable && (c.layer == nil || deaf(linkTo(c.layer.Links(), e.Member.Name))) {
+	if e.Kind == ReachChanged && e.Member.Reach == Unreachable && (c.layer == nil || lapsed(linkTo(c.layer.Links(), e.Member.Name))) {
 		c.sever(e.Member)
 	}
 }

@@ -19,6 +19,8 @@ import (
 //
 // A verdict may be false. A node that was cut off spreads its verdicts on healthy members when it is back, and
 // memberlist believes them until they are refuted. So a verdict waits while the member is heard on its link.
+// A node that is short of CPU gets false verdicts too, because a probe has less time than it waits for a CPU. Its link
+// then pauses now and again, which must not confirm the verdict: it would lose its lease before it had a new link.
 
 // Times, in intervals of the gossip's probes.
 const (
@@ -85,7 +87,7 @@ func (c *Cluster) markSilent(id gossip.ID, now time.Time) {
 func (c *Cluster) heardOnLink(id gossip.ID, links []dist.LinkInfo) bool {
 	m, ok := c.core.member(banyan.Atom(id.Name))
 	link := linkTo(links, m.Name)
-	return ok && m.Instance == id.Instance && !m.State.Over() && !deaf(link) && link.Creation == m.Creation
+	return ok && m.Instance == id.Instance && !m.State.Over() && !lapsed(link) && link.Creation == m.Creation
 }
 
 // settleDisputes takes the verdicts that were not refuted in time, or that links agree with by now. With mu held.

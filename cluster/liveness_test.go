@@ -63,6 +63,12 @@ type filter struct {
 	noPackets, noStreams atomic.Bool
 }
 
+// cut blocks all gossip that the node sends, or lets it pass again.
+func (f *filter) cut(on bool) {
+	f.noPackets.Store(on)
+	f.noStreams.Store(on)
+}
+
 func (f *filter) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if f.noStreams.Load() {
 		<-ctx.Done()
@@ -119,19 +125,74 @@ func TestFalseVerdictsWait(t *testing.T) {
 		f := w.startFiltered("n03@sim")
 		w.awaitAll(settled)
 		<-time.After(2 * time.Second)
-		cut := func(on bool) { f.noPackets.Store(on); f.noStreams.Store(on) }
-		cut(true)
-		time.AfterFunc(1600*time.Millisecond, func() { cut(false) })
+		f.cut(true)
+		time.AfterFunc(1600*time.Millisecond, func() { f.cut(false) })
 		var wg sync.WaitGroup
 		wg.Go(func() { w.never(w.c["n03@sim"], 3*time.Second, unreachable) })
 		wg.Go(func() { w.never(w.c["n01@sim"], 3*time.Second, unreachable) })
 		wg.Wait()
 		w.awaitAll(settled)
-		cut(true)
+		f.cut(true)
 		w.await(w.c["n03@sim"], 5*time.Minute, "a verdict", func(all []cluster.Member) bool {
 			return slices.ContainsFunc(all, unreachable)
 		})
 	})
+}
+
+// A node that is short of CPU misses probes for seconds, and heartbeats for less than a second. It keeps its links.
+func TestShortPauseDoesNotConfirmVerdict(t *testing.T) {
+	const slow, pause = "n03@sim", 650 * time.Millisecond
+	for name, test := range map[string]struct {
+		pauseAt     time.Duration
+		unreachable bool // because the verdict stays without a refutation
+	}{
+		"when the verdict is reached": {pauseAt: time.Second},
+		"while the verdict waits":     {pauseAt: 1600 * time.Millisecond},
+		"after the verdict is taken":  {pauseAt: 6 * time.Second, unreachable: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 2)
+				f := w.startFiltered(slow)
+				w.awaitAll(settled)
+				<-time.After(2 * time.Second)
+				linksLost := w.countLostLinks(slow)
+
+				f.cut(true)
+				time.AfterFunc(test.pauseAt, func() { w.sim.Isolate(slow) })
+				time.AfterFunc(test.pauseAt+pause, func() {
+					w.sim.HealAll()
+					f.cut(false)
+				})
+				w.never(w.c["n01@sim"], test.pauseAt+3*time.Second, func(m cluster.Member) bool {
+					return unreachable(m) && !test.unreachable
+				})
+				w.awaitAll(settled)
+				if n := linksLost.Load(); n > 0 {
+					t.Errorf("%s has lost %d links", slow, n)
+				}
+			})
+		})
+	}
+}
+
+// countLostLinks counts the connections that a node loses from now on.
+func (w *world) countLostLinks(name string) *atomic.Int64 {
+	var lost atomic.Int64
+	_, err := banyan.Go(w.sim.Node(name), func(self *banyan.Self) error {
+		self.MonitorNodes(true)
+		for {
+			if _, err := self.Receive(self.Context(), banyan.OfType[banyan.NodeDown]()); err != nil {
+				return err
+			}
+			lost.Add(1)
+		}
+	})
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	synctest.Wait()
+	return &lost
 }
 
 // A member without a link is not given up while its gossip answers, be it by connections only.

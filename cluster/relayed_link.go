@@ -60,7 +60,7 @@ func (c *Cluster) look() time.Duration {
 		m, ok := l.known()
 		if !ok || name == c.me.name || m.State.Over() || !l.by[m.Instance].alive {
 			delete(c.silence.of, name)
-			if link := linkTo(links, name); ok && link != nil && link.Beat > 0 && deaf(link) {
+			if link := linkTo(links, name); ok && link != nil && link.Beat > 0 && lapsed(link) {
 				c.sever(m) // it was heard on it when the gossip gave it up, and is not any more
 			}
 			continue
