@@ -38,6 +38,8 @@ const (
 	// garbage collection has probably made each request several times as dear, and the next one will, too.
 	nearMiss   = 2 * pressure.MaxDelay
 	minCeiling = pressure.Burst / 2
+	// regainLatency is the response time up to which a limit that was cut rises quickly again: see regain.
+	regainLatency = 500 * time.Millisecond
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
@@ -211,6 +213,7 @@ func (a *admission) adjust(r pressure.Round) {
 	now := time.Now()
 	a.rate.add(now, a.finished)
 	a.limit.Adjust(r, a.peak, a.finished)
+	a.regain(r)
 	a.applyCeiling(r)
 	a.advance(now)
 	a.admitQueued()
@@ -218,6 +221,18 @@ func (a *admission) adjust(r pressure.Round) {
 	a.peak = a.active
 	if a.queue.Len() > 0 {
 		a.gauge.Measure()
+	}
+}
+
+// regain undoes the deepest cuts quickly. A garbage collection delays rounds whatever the limit is, so it cuts the
+// limit to the least. Requests then share few disk syncs and packets, and the node would stay saturated at half of its
+// throughput. The limit rises only to what the node finishes in regainLatency, because further requests would wait in
+// their calls, which time out. With mu held.
+func (a *admission) regain(r pressure.Round) {
+	target := min(pressure.Limit(a.rate.perSecond()*regainLatency.Seconds()), minCeiling)
+	reached := a.peak >= int(a.limit)
+	if r.Delay <= pressure.MaxDelay/2 && reached && a.limit < target {
+		a.limit = min(a.limit+pressure.Limit(a.finished)/2, target)
 	}
 }
 

@@ -255,3 +255,32 @@ func TestLimitStaysDownAfterNearMiss(t *testing.T) {
 		t.Errorf("with CPU to spare the limit is only %v", a.limit)
 	}
 }
+
+func TestLimitRecoversFromCollection(t *testing.T) {
+	const roundTime = 100 * time.Millisecond
+	for name, test := range map[string]struct {
+		perRound int // requests that finish
+		delay    time.Duration
+		want     int
+	}{
+		"a quick node":       {perRound: 8, want: minCeiling},
+		"a slow node":        {perRound: 2, want: 10},
+		"requests are heavy": {perRound: 8, delay: pressure.MaxDelay, want: pressure.Least},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			a := &admission{limit: pressure.Burst}
+			saturate := func(delay, d time.Duration) {
+				for range d / roundTime {
+					<-time.After(roundTime)
+					a.peak, a.finished = int(a.limit), test.perRound
+					a.adjust(pressure.Round{Delay: delay, High: true})
+				}
+			}
+			saturate(nearMiss+1, time.Second)
+			saturate(test.delay, 2*time.Second)
+			if int(a.limit) != test.want {
+				t.Errorf("%s: the limit is %v, want %v", name, a.limit, test.want)
+			}
+		})
+	}
+}

@@ -20,9 +20,9 @@ import (
 // a refusal costs several times as much, and the rate alone would let them delay the lease.
 
 const (
-	// refusalsPerCore keeps refusals, at about 100 µs each, to a tenth of the CPU.
-	refusalsPerCore = 1000
-	minRefusalRate  = 50 // per second
+	// refusalsPerCore keeps refusals, at 100 to 300 µs each, to about a tenth of the CPU.
+	refusalsPerCore = 500
+	minRefusalRate  = 25 // per second
 	// refusalBurst is how far refusals may run ahead of their rate.
 	refusalBurst = 250 * time.Millisecond
 	// maxHold bounds the time for which the rate keeps a connection from being read.
