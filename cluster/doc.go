@@ -37,7 +37,7 @@
 //     600 ms. That time is longer in clusters of more than five nodes.
 //   - Unreachable: gossip has confirmed the failure, or for 2.4 s the member has answered no probe and no other member
 //     has heard from it. bench/README.md has measured times. The connection to such a member is closed once it has
-//     been silent for 1.2 s.
+//     been silent for two heartbeats, and for at least 1.2 s.
 //
 // An Unreachable member may still be running. Give new work to members that are [Member.Usable], and use package place
 // for work that must run on at most one node.

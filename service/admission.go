@@ -40,6 +40,9 @@ const (
 	minCeiling = pressure.Burst / 2
 	// regainLatency is the response time up to which a limit that was cut rises quickly again: see regain.
 	regainLatency = 500 * time.Millisecond
+	// regainPause follows each cut. It exceeds the interval of heartbeats, because an overloaded peer delays only the
+	// rounds in which one is acknowledged.
+	regainPause = 400 * time.Millisecond
 	// maxQueued bounds the memory of waiting requests.
 	maxQueued = 4096
 	// Throughput is the best of rateSamples samples, so that a short stall does not shrink the queue.
@@ -61,6 +64,7 @@ type admission struct {
 	measuredAt    time.Time // when a request last asked the gauge for a round
 	limit         pressure.Limit
 	ceiling       pressure.Limit // of limit, or 0: see nearMiss
+	cutAt         time.Time      // of the last round with more than pressure.MaxDelay
 	// queue has a chan ticket for each waiting request. It is empty below the limit.
 	queue       list.List
 	queuedSince time.Time // when the queue was last empty
@@ -213,7 +217,7 @@ func (a *admission) adjust(r pressure.Round) {
 	now := time.Now()
 	a.rate.add(now, a.finished)
 	a.limit.Adjust(r, a.peak, a.finished)
-	a.regain(r)
+	a.regain(r, now)
 	a.applyCeiling(r)
 	a.advance(now)
 	a.admitQueued()
@@ -228,10 +232,15 @@ func (a *admission) adjust(r pressure.Round) {
 // limit to the least. Requests then share few disk syncs and packets, and the node would stay saturated at half of its
 // throughput. The limit rises only to what the node finishes in regainLatency, because further requests would wait in
 // their calls, which time out. With mu held.
-func (a *admission) regain(r pressure.Round) {
+func (a *admission) regain(r pressure.Round, now time.Time) {
+	if r.Delay > pressure.MaxDelay {
+		a.cutAt = now
+	}
+	if r.Delay > pressure.MaxDelay/2 || now.Sub(a.cutAt) < regainPause {
+		return
+	}
 	target := min(pressure.Limit(a.rate.perSecond()*regainLatency.Seconds()), minCeiling)
-	reached := a.peak >= int(a.limit)
-	if r.Delay <= pressure.MaxDelay/2 && reached && a.limit < target {
+	if a.peak >= int(a.limit) && a.limit < target {
 		a.limit = min(a.limit+pressure.Limit(a.finished)/2, target)
 	}
 }

@@ -259,25 +259,26 @@ func TestLimitStaysDownAfterNearMiss(t *testing.T) {
 func TestLimitRecoversFromCollection(t *testing.T) {
 	const roundTime = 100 * time.Millisecond
 	for name, test := range map[string]struct {
-		perRound int // requests that finish
-		delay    time.Duration
+		perRound int             // requests that finish
+		delays   []time.Duration // of the rounds, in turn
 		want     int
 	}{
-		"a quick node":       {perRound: 8, want: minCeiling},
-		"a slow node":        {perRound: 2, want: 10},
-		"requests are heavy": {perRound: 8, delay: pressure.MaxDelay, want: pressure.Least},
+		"a quick node":       {perRound: 8, delays: []time.Duration{0}, want: minCeiling},
+		"a slow node":        {perRound: 2, delays: []time.Duration{0}, want: 10},
+		"requests are heavy": {perRound: 8, delays: []time.Duration{pressure.MaxDelay}, want: pressure.Least},
+		"a peer is slow":     {perRound: 20, delays: []time.Duration{pressure.MaxDelay + 1, 0, 0}, want: pressure.Least},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			a := &admission{limit: pressure.Burst}
-			saturate := func(delay, d time.Duration) {
-				for range d / roundTime {
+			saturate := func(rounds int, delays ...time.Duration) {
+				for i := range rounds {
 					<-time.After(roundTime)
 					a.peak, a.finished = int(a.limit), test.perRound
-					a.adjust(pressure.Round{Delay: delay, High: true})
+					a.adjust(pressure.Round{Delay: delays[i%len(delays)], High: true})
 				}
 			}
-			saturate(nearMiss+1, time.Second)
-			saturate(test.delay, 2*time.Second)
+			saturate(10, nearMiss+1)
+			saturate(15, test.delays...)
 			if int(a.limit) != test.want {
 				t.Errorf("%s: the limit is %v, want %v", name, a.limit, test.want)
 			}
