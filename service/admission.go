@@ -38,6 +38,8 @@ const (
 	// garbage collection has probably made each request several times as dear, and the next one will, too.
 	nearMiss   = 2 * pressure.MaxDelay
 	minCeiling = pressure.Burst / 2
+	// maxRegained is enough for most of the throughput. More would lengthen the delays of the next collection.
+	maxRegained = 2 * pressure.Least
 	// regainLatency is the response time up to which a limit that was cut rises quickly again: see regain.
 	regainLatency = 500 * time.Millisecond
 	// regainPause follows each cut. It exceeds the interval of heartbeats, because an overloaded peer delays only the
@@ -239,7 +241,7 @@ func (a *admission) regain(r pressure.Round, now time.Time) {
 	if r.Delay > pressure.MaxDelay/2 || now.Sub(a.cutAt) < regainPause {
 		return
 	}
-	target := min(pressure.Limit(a.rate.perSecond()*regainLatency.Seconds()), minCeiling)
+	target := min(pressure.Limit(a.rate.perSecond()*regainLatency.Seconds()), maxRegained)
 	if a.peak >= int(a.limit) && a.limit < target {
 		a.limit = min(a.limit+pressure.Limit(a.finished)/2, target)
 	}

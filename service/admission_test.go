@@ -263,7 +263,7 @@ func TestLimitRecoversFromCollection(t *testing.T) {
 		delays   []time.Duration // of the rounds, in turn
 		want     int
 	}{
-		"a quick node":       {perRound: 8, delays: []time.Duration{0}, want: minCeiling},
+		"a quick node":       {perRound: 8, delays: []time.Duration{0}, want: maxRegained + 1}, // then slowly
 		"a slow node":        {perRound: 2, delays: []time.Duration{0}, want: 10},
 		"requests are heavy": {perRound: 8, delays: []time.Duration{pressure.MaxDelay}, want: pressure.Least},
 		"a peer is slow":     {perRound: 20, delays: []time.Duration{pressure.MaxDelay + 1, 0, 0}, want: pressure.Least},
