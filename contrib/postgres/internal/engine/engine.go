@@ -122,7 +122,25 @@ func (e *Engine) Close() {
 	e.leasePool.Close()
 }
 
+// forWaiting returns the context for a wait in a queue. It ends while a quarter of the time of ctx is left.
+//
+// In an overload, the request that has waited longest is the one that is about to time out. If it were sent, its timeout
+// would close the connection, and so would that of each request behind it: the server would do nothing but connect.
+func forWaiting(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return ctx, func() {}
+	}
+	reserve := time.Until(deadline) / 4
+	return context.WithDeadline(ctx, deadline.Add(-reserve))
+}
+
 func (e *Engine) acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
+	if pool == e.pool { // no load queues for the connections of leases
+		var cancel context.CancelFunc
+		ctx, cancel = forWaiting(ctx)
+		defer cancel()
+	}
 	conn, err := pool.Acquire(ctx)
 	if err == nil {
 		e.accepted.Store(true)

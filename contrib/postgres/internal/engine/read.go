@@ -99,10 +99,12 @@ type snapshot struct {
 func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.Snapshot, err error) {
 	s := &snapshot{reader: reader{e: e}, pool: e.leasePool, begin: e.dialect.beginRead}
 	if p != external.ForLease {
+		waiting, cancel := forWaiting(ctx)
+		defer cancel()
 		select {
 		case e.snapshots <- struct{}{}:
 			s.pool = e.pool
-		case <-ctx.Done():
+		case <-waiting.Done():
 			return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
 		}
 	}
