@@ -124,8 +124,8 @@ func (e *Engine) Close() {
 
 // forWaiting returns the context for a wait in a queue. It ends while a quarter of the time of ctx is left.
 //
-// In an overload, the request that has waited longest is the one that is about to time out. If it were sent, its timeout
-// would close the connection, and so would that of each request behind it: the server would do nothing but connect.
+// In an overload, the request that has waited longest is about to time out. If it were sent, its timeout would close
+// the connection, and so would that of each request behind it: the server would do nothing but connect.
 func forWaiting(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
