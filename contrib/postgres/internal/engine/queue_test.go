@@ -24,7 +24,7 @@ func TestWaitLeavesTimeForStatement(t *testing.T) {
 	}
 }
 
-// lateContext reports a deadline, but ends much later. A request that fails while it is live has given up by itself.
+// lateContext reports a deadline, but ends much later. A request that fails while it is live has left the queue.
 type lateContext struct {
 	context.Context
 	deadline time.Time
