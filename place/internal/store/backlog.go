@@ -81,7 +81,7 @@ func NameRow(key, name string) Key { return Key{Family: familyNamed, Name: key, 
 func (q Queued) IsName() bool { return q.Row.Family == familyNamed }
 
 // AttemptRow returns the key of the row that is written before an entity handles a reminder that may have killed a
-// node. It has only an ID and Deaths.
+// node. It has only an ID, Run, Deaths and OtherDeaths. Between attempts it has only OtherDeaths.
 func AttemptRow(key string) Key { return Key{Family: familyAttempt, Name: key} }
 
 // Item reads a row that only the holder writes. It returns the zero Item if there is none.

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -98,4 +99,16 @@ func storedRows(t *testing.T, d *DB) string {
 		}
 	}
 	return out.String()
+}
+
+// TestStoredAttempts reads the row of a key whose reminders were running when nodes died.
+func TestStoredAttempts(t *testing.T) {
+	want := Item{ID: "cart:ann 2 b", Run: "7", Deaths: 1, OtherDeaths: map[string]int{"cart:ann 1 a": 2}}
+	row := Queued{Item: want, Row: AttemptRow("ann")}.write()
+	compareStored(t, hex.EncodeToString(row.Value)+"\n", "attempt.txt")
+	got, err := decodeItem(row)
+	must(t, err)
+	if got.ID != want.ID || got.Run != want.Run || got.Deaths != 1 || !maps.Equal(got.OtherDeaths, want.OtherDeaths) {
+		t.Errorf("got %+v, want %+v", got.Item, want)
+	}
 }

@@ -69,6 +69,8 @@ type Item struct {
 	RunOn string `etf:",omitempty"`
 	// Deaths counts the latest attempts in a row during which their node died.
 	Deaths int `etf:",omitempty"`
+	// OtherDeaths is set only in an AttemptRow. It has the Deaths of the key's other reminders, by their IDs.
+	OtherDeaths map[string]int `etf:",omitempty"`
 }
 
 // Names reports whether i, which is the row of a name, names an item. Earlier releases store no instances.
