@@ -84,7 +84,8 @@ func (w *world) nextOutcome(e *execution) Outcome {
 	deaths := len(killed)
 	allowed := mostDeaths
 	operated := deaths > 0 && slices.ContainsFunc(w.operations, func(p *period) bool { return p.to >= earlier[0].period.from })
-	if operated || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
+	moved := slices.ContainsFunc(earlier, func(other *execution) bool { return other.movedBeforeDeath })
+	if operated || moved || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
 		allowed += hiddenDeaths
 	}
 	// The operator's retries and restores start the count again.
@@ -163,15 +164,21 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 			defer endFault()
 			w.crashAndRestart(n, 0)
 		})
-		return n.awaitDeath(e)
+		return n.awaitDeath(ctx, e)
 	}
 	return nil
 }
 
 // awaitDeath returns when the node is gone. A node that is stopping cannot be killed, so the execution only fails.
-func (n *node) awaitDeath(e *execution) error {
+// One that is starting is killed only when it has started, and may lose the shard before.
+func (n *node) awaitDeath(ctx context.Context, e *execution) error {
 	for sleepFor(n.ctx, 20*millisecond) == nil {
+		canceled := errors.Is(ctx.Err(), context.Canceled)
 		n.w.mu.Lock()
+		if canceled && n.state != nodeGone && !e.movedBeforeDeath {
+			e.movedBeforeDeath = true
+			n.w.tracef("%s %d of %s is canceled before its node dies", e.role, e.id, e.token)
+		}
 		stopping := n.state == nodeStopping
 		if stopping {
 			e.outcome = Temporary
