@@ -141,6 +141,11 @@ func (e *Engine) acquire(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn
 		ctx, cancel = forWaiting(ctx)
 		defer cancel()
 	}
+	return e.awaitConn(ctx, pool)
+}
+
+// awaitConn is acquire for a caller that has applied forWaiting itself.
+func (e *Engine) awaitConn(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Conn, error) {
 	conn, err := pool.Acquire(ctx)
 	if err == nil {
 		e.accepted.Store(true)

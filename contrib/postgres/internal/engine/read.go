@@ -98,8 +98,10 @@ type snapshot struct {
 // Snapshot implements external.Engine.
 func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.Snapshot, err error) {
 	s := &snapshot{reader: reader{e: e}, pool: e.leasePool, begin: e.dialect.beginRead}
+	waiting := ctx // one deadline for both queues, or the second would take most of what the first has left
 	if p != external.ForLease {
-		waiting, cancel := forWaiting(ctx)
+		var cancel context.CancelFunc
+		waiting, cancel = forWaiting(ctx)
 		defer cancel()
 		select {
 		case e.snapshots <- struct{}{}:
@@ -108,7 +110,7 @@ func (e *Engine) Snapshot(ctx context.Context, p external.Purpose) (_ external.S
 			return nil, errors.New("all connections for reads are in use: raise pool_max_conns in the URL")
 		}
 	}
-	s.conn, err = e.acquire(ctx, s.pool)
+	s.conn, err = e.awaitConn(waiting, s.pool)
 	if err != nil {
 		s.leave()
 		return nil, err
