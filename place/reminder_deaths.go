@@ -3,7 +3,9 @@
 package place
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,14 +13,24 @@ import (
 )
 
 // A reminder that was due before its shard moved may have killed the previous holder. Its entity therefore writes a
-// note before the handler, and removes it afterwards. A note that another holder has left counts as a death: see
-// maxDeaths. All reminders of a key share one row, so each note carries on the deaths of the others.
+// note before the handler, and removes it at the end of the turn. A note that another holder has left counts as a
+// death: see maxDeaths. All reminders of a key share one row, so each note also has the deaths of the others.
+
+// notedTurn is an open turn that has a note to remove. It may have several reminders, because a state machine handles
+// postponed messages in the turn that releases them.
+type notedTurn struct {
+	deaths       map[string]int // by reminderKey
+	note         store.Queued   // of the reminder that a death would count against
+	previous     store.Queued   // the note of this turn that it has replaced, or the zero value
+	handled      string         // the reminderKey of the last reminder whose handler was called and did not postpone it
+	endIsolation func()         // nil unless the turn is the node's one suspect
+}
 
 // noteAttempt stores that a reminder is being handled, if an earlier holder may have died of it. It returns
-// errKillsNodes if that has happened too often. Call ended after the handler in any case.
-func (s *reminderSet) noteAttempt(r store.Reminder) (ended func(), err error) {
+// errKillsNodes if that has happened too often.
+func (s *reminderSet) noteAttempt(r store.Reminder) error {
 	if !s.mayHaveKilled(r) {
-		return func() {}, nil
+		return nil
 	}
 	a := s.a
 	c := a.tenure.outbox
@@ -31,32 +43,92 @@ func (s *reminderSet) noteAttempt(r store.Reminder) (ended func(), err error) {
 		last, err = c.t.store.Item(ctx, note.Row)
 		return err
 	}); err != nil {
-		return func() {}, RetryAfter(err, time.Second)
+		return RetryAfter(err, time.Second)
 	}
-	deaths := s.pendingDeaths(last, note.Run)
+	deaths := deathsIn(last, note.Run)
 	note.Deaths = deaths[note.ID]
-	delete(deaths, note.ID)
-	note.OtherDeaths = deaths
+	note.OtherDeaths = s.deathsOf(s.list, deaths)
+	delete(note.OtherDeaths, note.ID)
 
-	x := c.p.office.executor
-	isolated := note.Deaths > 0 && note.Deaths < maxDeaths
-	if isolated && !x.isolate() {
-		return func() {}, errOtherSuspect
+	t := cmp.Or(s.noted, &notedTurn{})
+	if note.Deaths > 0 && note.Deaths < maxDeaths && !t.isolate(a) {
+		return errOtherSuspect
 	}
-	ended = func() {
-		if isolated {
+	t.deaths = deaths
+	s.noted = t // also if the write fails, because it may have been applied
+	if note.Deaths >= maxDeaths {
+		return errKillsNodes
+	}
+	t.previous = t.note
+	return RetryAfter(s.writeNote(note), time.Second)
+}
+
+func (s *reminderSet) writeNote(note store.Queued) error {
+	s.noted.note = note
+	return aside(s.a.self, func(context.Context) error { return s.a.tenure.outbox.Write(note) })
+}
+
+// isolate makes the turn the node's one suspect, and reports whether it is.
+func (t *notedTurn) isolate(a *activation) bool {
+	if t.endIsolation != nil {
+		return true
+	}
+	x := a.tenure.p.office.executor
+	if !x.isolate() {
+		return false
+	}
+	stop := context.AfterFunc(a.self.Context(), x.endIsolation) // a killed process may never reach the end of its turn
+	t.endIsolation = func() {
+		if stop() {
 			x.endIsolation()
 		}
-		if c.Context().Err() != nil {
-			return
+	}
+	return true
+}
+
+// notePostponed records that the handler has postponed r, which has therefore not shown that it is harmless. The rest
+// of the turn counts against the reminder that has released it, if there is one.
+func (s *reminderSet) notePostponed(r store.Reminder) {
+	t := s.noted
+	if t == nil {
+		return
+	}
+	t.handled = ""
+	if t.previous.ID != "" && t.note.ID == s.a.reminderKey(r) {
+		_ = s.writeNote(t.previous) // otherwise one death may count against the wrong reminder
+	}
+}
+
+// clearNote removes the note of the open turn, if it has one, and the key's row once no reminder needs it. That waits
+// for the end of the turn, because what follows the handler can kill the node too: the rest of a state machine's step,
+// or the encoding of the state. s may be nil.
+func (s *reminderSet) clearNote() {
+	if s == nil || s.noted == nil && !s.mayHaveRow {
+		return
+	}
+	a := s.a
+	remaining := a.record.Reminders
+	if a.deleting {
+		remaining = nil
+	}
+	rest := store.Queued{Row: store.AttemptRow(a.key)}
+	if t := s.noted; t != nil {
+		s.noted = nil
+		if t.endIsolation != nil {
+			t.endIsolation()
 		}
-		rest := store.Queued{Item: store.Item{OtherDeaths: deaths}, Row: note.Row, Delete: len(deaths) == 0}
-		c.t.store.Move(nil, []store.Queued{rest}, func(error) {}) // a note that stays costs this occurrence one death
+		if a.self.Err() == nil { // an interrupted attempt proves nothing
+			delete(t.deaths, t.handled)
+		}
+		rest.OtherDeaths = s.deathsOf(remaining, t.deaths)
+	} else if slices.ContainsFunc(remaining, s.mayHaveKilled) {
+		return
 	}
-	if note.Deaths >= maxDeaths {
-		return ended, errKillsNodes
+	rest.Delete = len(rest.OtherDeaths) == 0
+	s.mayHaveRow = !rest.Delete
+	if c := a.tenure.outbox; c.Context().Err() == nil {
+		c.t.store.Move(nil, []store.Queued{rest}, func(error) {}) // a note that stays costs its occurrence one death
 	}
-	return ended, RetryAfter(aside(a.self, func(context.Context) error { return c.Write(note) }), time.Second)
 }
 
 // mayHaveKilled reports whether an earlier holder of the shard can have handled this occurrence of a reminder.
@@ -68,21 +140,31 @@ func (s *reminderSet) mayHaveKilled(r store.Reminder) bool {
 	return slices.ContainsFunc(s.loaded, func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At })
 }
 
-// pendingDeaths returns the deaths that a key's row implies for the holder with the given run, by reminderKey. It omits
-// the reminders that are no longer set, which bounds the row.
-func (s *reminderSet) pendingDeaths(last store.Item, run string) map[string]int {
-	diedInLast := last.ID != "" && last.Run != run
-	if !diedInLast && len(last.OtherDeaths) == 0 {
-		return nil
-	}
+// deathsIn returns the deaths that a key's row implies for the holder with the given run, by reminderKey. The result
+// is not nil.
+func deathsIn(row store.Item, run string) map[string]int {
 	deaths := map[string]int{}
-	for _, r := range s.list {
-		id := s.a.reminderKey(r)
-		if id == last.ID && diedInLast {
-			deaths[id] = last.Deaths + 1
-		} else if n := last.OtherDeaths[id]; n > 0 {
-			deaths[id] = n
-		}
+	maps.Copy(deaths, row.OtherDeaths)
+	switch {
+	case row.ID == "":
+	case row.Run != run:
+		deaths[row.ID] = row.Deaths + 1
+	case row.Deaths > 0: // this holder has not removed its own note yet
+		deaths[row.ID] = row.Deaths
 	}
 	return deaths
+}
+
+// deathsOf returns those of the deaths that belong to the given reminders, which bounds the row.
+func (s *reminderSet) deathsOf(reminders []store.Reminder, deaths map[string]int) map[string]int {
+	if len(deaths) == 0 {
+		return nil
+	}
+	selected := map[string]int{}
+	for _, r := range reminders {
+		if id := s.a.reminderKey(r); deaths[id] > 0 {
+			selected[id] = deaths[id]
+		}
+	}
+	return selected
 }

@@ -27,6 +27,9 @@ type reminderSet struct {
 	ticks     uint64            // the number of the latest reminderTick
 	postponed map[string]uint64 // the ticks of postponed reminders, by their stored names
 	kept      bool              // a state machine has postponed the message of the open turn
+
+	noted      *notedTurn // nil between turns, and in most of them
+	mayHaveRow bool       // the key's store.AttemptRow may exist between turns
 }
 
 // reminderSet returns a.reminders, which it allocates if necessary.
@@ -55,6 +58,7 @@ func (s *reminderSet) all() []store.Reminder {
 // restore merges the stored reminders with those of the constructor.
 func (s *reminderSet) restore(stored []store.Reminder) {
 	s.loaded = stored
+	s.mayHaveRow = slices.ContainsFunc(stored, s.mayHaveKilled)
 	s.reportChangedSchedules()
 	s.list = mergeReminders(stored, s.list, s.canceled, s.a.clock().Now())
 	s.canceled = nil
@@ -166,17 +170,34 @@ func (a *activation) Keep() {
 func (s *reminderSet) fire(tick uint64) error {
 	a := s.a
 	r, wait, ok := a.nextReminder(s.firingFor(tick))
-	if !ok || wait > 0 || a.frozen {
+	if !ok || a.frozen {
 		s.arm()
 		return nil
 	}
-	if s.pause() > 0 {
-		delete(s.postponed, r.Name) // its tick is used up
+	delete(s.postponed, r.Name) // its tick is used up, also if it cannot run now
+	if wait > 0 || s.pause() > 0 {
 		s.arm()
 		return nil
+	}
+	a.mu.Lock()
+	history := a.backoffs.all()[r.Name]
+	a.mu.Unlock()
+	if history.at != r.At {
+		history = retry{}
+	}
+	var err error
+	if history.givenUp == nil {
+		err = s.noteAttempt(r) // first, because decoding the message can kill the node too
+	}
+	var handle func(any, *banyan.Self) error //lint:any the state
+	switch err {
+	case nil:
+		handle, err = a.format.decodeReminder(withoutID(r))
+	case errKillsNodes:
+		history.givenUp = new(setbackOf(err))
+		err = nil
 	}
 	name, spec := splitReminder(r)
-	handle, err := a.format.decodeReminder(withoutID(r))
 	var next time.Time
 	var catchesUp bool
 	if err == nil && spec != "" {
@@ -188,20 +209,6 @@ func (s *reminderSet) fire(tick uint64) error {
 	if err == nil {
 		second, receipts, err = a.calls.isSecondCopy(id)
 		err = RetryAfter(err, time.Second)
-	}
-	a.mu.Lock()
-	history := a.backoffs.all()[r.Name]
-	a.mu.Unlock()
-	if history.at != r.At {
-		history = retry{}
-	}
-	if err == nil && history.givenUp == nil {
-		var ended func()
-		ended, err = s.noteAttempt(r)
-		if err == errKillsNodes {
-			history.givenUp = new(setbackOf(err))
-		}
-		defer ended()
 	}
 	if second {
 		handle, err = func(any, *banyan.Self) error { return nil }, nil //lint:any the state
@@ -232,9 +239,11 @@ func (s *reminderSet) fire(tick uint64) error {
 		again.At = storedTime(next)
 		s.list = append(slices.Clip(s.list), again)
 	}
-	delete(s.postponed, r.Name)
 	fired := s.list
 	s.kept = false
+	if s.noted != nil {
+		s.noted.handled = a.reminderKey(r)
+	}
 	if err := handle(a.state, a.self); err != nil {
 		return err
 	}
@@ -259,5 +268,6 @@ func (s *reminderSet) postpone(list []store.Reminder, r store.Reminder, tick uin
 	a.mu.Lock()
 	a.backoffs.postponed(r)
 	a.mu.Unlock()
+	s.notePostponed(r)
 	s.arm()
 }
