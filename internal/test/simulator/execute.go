@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -77,15 +78,14 @@ func (w *world) nextOutcome(e *execution) Outcome {
 	}
 	killed := map[*node]bool{}
 	for _, other := range earlier {
-		if other.outcome == Death && other.node.state == nodeGone {
+		if other.outcome == Death && other.node.state == nodeGone && !other.canceledBeforeDeath {
 			killed[other.node] = true
 		}
 	}
 	deaths := len(killed)
 	allowed := mostDeaths
 	operated := deaths > 0 && slices.ContainsFunc(w.operations, func(p *period) bool { return p.to >= earlier[0].period.from })
-	moved := slices.ContainsFunc(earlier, func(other *execution) bool { return other.movedBeforeDeath })
-	if operated || moved || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
+	if operated || slices.ContainsFunc(w.faults, func(p *period) bool { return p.what != deathOf(e.token) }) {
 		allowed += hiddenDeaths
 	}
 	// The operator's retries and restores start the count again.
@@ -172,13 +172,20 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 // awaitDeath returns when the node is gone. A node that is stopping cannot be killed, so the execution only fails.
 // One that is starting is killed only when it has started, and may lose the shard before.
 func (n *node) awaitDeath(ctx context.Context, e *execution) error {
-	for sleepFor(n.ctx, 20*millisecond) == nil {
+	if self, ok := ctx.(*banyan.Self); ok {
+		ctx = self.Context() // outside its turn, self reports a deadline as a cancellation
+	}
+	defer context.AfterFunc(ctx, func() {
 		canceled := errors.Is(ctx.Err(), context.Canceled)
 		n.w.mu.Lock()
-		if canceled && n.state != nodeGone && !e.movedBeforeDeath {
-			e.movedBeforeDeath = true
+		defer n.w.mu.Unlock()
+		if canceled && n.state != nodeGone {
+			e.canceledBeforeDeath = true
 			n.w.tracef("%s %d of %s is canceled before its node dies", e.role, e.id, e.token)
 		}
+	})()
+	for sleepFor(n.ctx, 20*millisecond) == nil {
+		n.w.mu.Lock()
 		stopping := n.state == nodeStopping
 		if stopping {
 			e.outcome = Temporary

@@ -115,8 +115,8 @@ type execution struct {
 	canceled bool
 	orphaned bool // its node was gone when it returned
 	attempt  int  // as Banyan counts
-	// movedBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
-	movedBeforeDeath bool
+	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
+	canceledBeforeDeath bool
 
 	// These are set for a turn.
 	process string
