@@ -55,6 +55,9 @@ func Start(ctx context.Context, c Config) (*cluster.Cluster, error) {
 		name += "@127.0.0.1"
 	}
 	members, err := c.start(ctx, name)
+	if errors.Is(err, cluster.ErrSecret) {
+		err = fmt.Errorf("%w: give all nodes the same cookie in %s", err, cmp.Or(c.CookieFile, "~/.erlang.cookie"))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("boot: start %s: %w", name, err)
 	}

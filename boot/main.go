@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,7 +23,9 @@ const drainTime = 20 * time.Second
 //
 // After run has returned nil, its process stays, with its links and tables, and discards messages. On SIGTERM or Ctrl-C
 // the node drains for up to 20 seconds, and the program exits with 0. It exits with 1 if run returns an error or
-// panics, or if a link ends the process.
+// panics, if a link stops the process, as when a linked supervisor gives up, or if a process ignores the node's stop.
+//
+// The node stops all its processes at once. To stop the children of a supervision tree in order, let run call app.Run.
 func Main(run func(self *banyan.Self) error) {
 	var c Config
 	flag.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
@@ -61,8 +64,11 @@ func serve(c Config, run func(*banyan.Self) error) error {
 	return errors.Join(err, node.Stop(context.Background()))
 }
 
-// watch starts the first process, and returns why it has exited.
+// watch starts the first process, and returns why it has exited, or nil if that was intended.
 func watch(self *banyan.Self, run func(*banyan.Self) error) error {
+	node := self.Node()
+	var stopping atomic.Bool
+	node.AtStop(func(context.Context) { stopping.Store(true) })
 	var monitor banyan.Reference
 	_, err := banyan.Go(self, func(first *banyan.Self) error {
 		err := run(first)
@@ -75,8 +81,14 @@ func watch(self *banyan.Self, run func(*banyan.Self) error) error {
 		return err
 	}
 	down, err := banyan.ReceiveOf[banyan.Down](self, self)
-	if err == nil && banyan.Abnormal(down.Reason) {
+	switch {
+	case err == nil && banyan.Abnormal(down.Reason):
 		return down.Reason
+	case stopping.Load(), node.Draining(node.Name()), down.Reason == banyan.ErrNormal:
+		return nil
+	case err != nil:
+		return err
 	}
-	return err
+	// A supervisor that gives up exits with a shutdown, which is not abnormal.
+	return fmt.Errorf("boot: the first process exited: %w", down.Reason)
 }
