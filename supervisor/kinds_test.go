@@ -5,6 +5,7 @@ package supervisor_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -125,6 +126,11 @@ func TestWorkerAt(t *testing.T) {
 			if err == nil || nodes != nil && !errors.Is(err, banyan.ErrNoConnection) {
 				t.Fatal(err)
 			}
+		}
+		both := []banyan.Atom{"gone@127.0.0.1", w.node.Name()}
+		_, err := supervisor.New("s", supervisor.OneForOne, supervisor.WorkerAt("a", both, "x")).Start(w.node)
+		if err == nil || !strings.Contains(err.Error(), banyan.ErrNoConnection.Error()) || errors.Is(err, banyan.ErrNoConnection) {
+			t.Fatalf("got %v, want the text of both failures, wrapping the last", err)
 		}
 	})
 }

@@ -249,11 +249,15 @@ func WorkerAt(id string, nodes []banyan.Atom, constructor string, opts ...ChildO
 	nodes = append([]banyan.Atom(nil), nodes...)
 	c.spec.Start = func(parent *banyan.Self, base ...banyan.SpawnOption) (banyan.PID, error) {
 		err := fmt.Errorf("child %q has no node to run on", id)
-		for _, node := range nodes {
-			var ref banyan.Ref[any]
-			if ref, err = banyan.SpawnAt[any](parent, node, constructor, merge(c.spawn, base)...); err == nil {
+		for i, node := range nodes {
+			ref, failure := banyan.SpawnAt[any](parent, node, constructor, merge(c.spawn, base)...)
+			if failure == nil {
 				return ref.PID(), nil
 			}
+			if i > 0 { // only the last is wrapped, so that an earlier ErrIgnore does not prevent a retry
+				failure = fmt.Errorf("%v; on %s: %w", err, node, failure)
+			}
+			err = failure
 		}
 		return banyan.PID{}, err
 	}
