@@ -50,11 +50,17 @@ func (p *Self) notTaken(as string, message any) {
 	logqueue.Of(p.node).Warn(as+" not understood", args...)
 }
 
-// messageName is what people call a message: its atom, or of a tuple the first one and how many elements follow.
+// messageName is what people call a message: its atom, the name of its struct, or of a tuple the first atom and how
+// many elements follow.
 func messageName(v any) string {
 	switch v := v.(type) {
 	case Atom:
 		return string(v)
+	case interface{ Get(key any) (any, bool) }: //lint:any etf.Map, which this package may not import
+		name, _ := v.Get(Atom("__struct__"))
+		if name, ok := name.(Atom); ok {
+			return "%" + string(name)
+		}
 	case term.Tuple:
 		if len(v) == 0 {
 			return "{}"

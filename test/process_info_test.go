@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/term"
 )
 
@@ -80,6 +81,22 @@ func TestUnknownMessagesAreNamed(t *testing.T) {
 	}
 	if fmt.Sprint(first) != "map[call not understood:{buy,_} cast not understood:{buy,_} message not understood:hello]" || len(got) > 30 {
 		t.Errorf("%d lines, the first %v", len(got), first)
+	}
+}
+
+func TestUnknownStructIsLoggedByName(t *testing.T) {
+	got := logged(t, func(t *testing.T, n *banyan.Node) {
+		if _, err := banyan.SpawnState(n, &deaf{}, banyan.Name("shop")); err != nil {
+			t.Fatal(err)
+		}
+		buy := etf.Map{{Key: banyan.Atom("__struct__"), Value: banyan.Atom("buy")}}
+		if err := banyan.Cast(outside(n), banyan.At[banyan.Foreign]("shop", ""), banyan.Tell{Term: buy}); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+	})
+	if len(got) != 1 || got[0]["message"] != "%buy" {
+		t.Errorf("got %v, want one record that names %%buy", got)
 	}
 }
 
