@@ -116,6 +116,14 @@ func TestDiscovery(t *testing.T) {
 	ts.stop(a)
 }
 
+func TestPoolOnNodeThatStartsLast(t *testing.T) {
+	ts := open(t, "6-discovery")
+	b := ts.start("b")
+	a := ts.start("a")
+	ts.expect(a, `(?m)^(.*<b@){3}`)
+	ts.stop(b, a)
+}
+
 func TestRestartOnAnotherNode(t *testing.T) {
 	ts := open(t, "7-supervise")
 	a := ts.start("a")
@@ -124,6 +132,21 @@ func TestRestartOnAnotherNode(t *testing.T) {
 	a.Kill()
 	ts.expect(b, `started a worker for b@`)
 	ts.stop(b)
+}
+
+func TestWrongCookie(t *testing.T) {
+	ts := open(t, "7-supervise")
+	a := ts.start("a")
+	cookie := filepath.Join(ts.group.Dir, "other.cookie")
+	harness.Check(t, os.WriteFile(cookie, []byte("ANOTHERCOOKIEFORTHISTEST"), 0o600))
+	command := ts.command
+	command.Args = []string{command.Args[0], "-node", "b", "-cookie-file", cookie}
+	b, err := ts.group.Start(command)
+	harness.Check(t, err)
+	if err := b.Wait(harness.Timeout); err == nil || !strings.Contains(err.Error(), "the same cookie in "+cookie) {
+		t.Errorf("got %v, want the remedy", err)
+	}
+	ts.stop(a)
 }
 
 func TestMonitor(t *testing.T) {

@@ -6,8 +6,10 @@ package main
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/app"
 	"github.com/banyan-go/banyan/boot"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -23,7 +25,8 @@ func main() {
 	banyan.RegisterSpawn("worker", newWorker)
 	boot.Main(func(self *banyan.Self) error {
 		nodes := append(self.Node().Nodes(), self.Node().Name()) // the first that is up gets the worker
-		_, err := supervisor.New("top", supervisor.OneForOne, supervisor.WorkerAt("w", nodes, "worker")).Start(self)
-		return err
+		top := supervisor.New("top", supervisor.OneForOne, supervisor.Intensity(10, time.Minute),
+			supervisor.WorkerAt("w", nodes, "worker"))
+		return app.Run(self, self.Node(), top)
 	})
 }
