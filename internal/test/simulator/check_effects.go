@@ -77,10 +77,33 @@ func (a *analysis) checkFailure(e *effect) {
 	from := e.period.from
 	if errors.Is(e.err, banyan.ErrReplyLost) { // it is stored, so the cause may be long past
 		from = 0
+		explained = explained || a.deletedBeforeReply(e)
 	}
 	if !explained && !interrupted && a.calm(from, e.period.to) {
 		a.report(failedWithoutFault, a.factsOf(e.token), "%v: %v", e, e.err)
 	}
+}
+
+// deletedBeforeReply reports whether the receiver of a call was deleted after it had deferred the reply, and before
+// the caller got its first answer.
+func (a *analysis) deletedBeforeReply(e *effect) bool {
+	turns := a.byToken[e.token]
+	if !e.op.has(Deferred) || len(turns) == 0 {
+		return false
+	}
+	turn := turns[len(turns)-1]
+	answered := e.period.to
+	for _, other := range a.effects {
+		if other.token == e.token && (other.succeeded() || isFinal(other.err)) {
+			answered = min(answered, other.period.to)
+		}
+	}
+	itself := slices.ContainsFunc(a.executions, func(other *execution) bool {
+		return other.process == turn.process && other.deletes && other.period.overlaps(turn.period.from, answered)
+	})
+	return itself || slices.ContainsFunc(a.deletionsOf(turn.process), func(d deletion) bool {
+		return d.period.overlaps(turn.period.from, answered)
+	})
 }
 
 // mayBeAbsent reports whether a message is only for an entity that exists, and may have found none. A repeat gets the
