@@ -84,7 +84,11 @@ func interceptCallAll[S, R any, Q Query[S, R]](ctx context.Context, i Intercepto
 
 func callAllNow[S, R any, Q Query[S, R]](ctx context.Context, to Many[S], q Q, opts []CallOption) iter.Seq[Reply[R]] {
 	return func(yield func(Reply[R]) bool) {
-		refs, err := to.ResolveAll(ctx)
+		var refs []Ref[S]
+		err := flushBeforeLookup(ctx)
+		if err == nil {
+			refs, err = to.ResolveAll(ctx)
+		}
 		if err != nil {
 			yield(Reply[R]{Err: undeliveredOp("call", "", q, err)})
 			return

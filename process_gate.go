@@ -229,6 +229,19 @@ func (c caller) flush() error {
 	return ErrKilled
 }
 
+// flushBeforeLookup is flush for a call that has yet to find its destination, which can fail in one run of a turn and
+// not in another. All runs must release the same casts, or a rerun could not tell which have left.
+func flushBeforeLookup(ctx context.Context) error {
+	if !anyGate.Load() {
+		return nil
+	}
+	from := callerOf(ctx)
+	if from.self == nil || from.over(ctx) != nil {
+		return nil
+	}
+	return from.flush()
+}
+
 // senderKey is the context key of the gate that releases a held message.
 type senderKey struct{}
 

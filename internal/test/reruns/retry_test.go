@@ -107,6 +107,57 @@ func TestJournalSurvivesGivingUp(t *testing.T) {
 	}, orders, wallets, lazy)
 }
 
+// vanishing is a destination that is found only once.
+type vanishing struct {
+	ref   banyan.Ref[*Order]
+	found atomic.Bool
+}
+
+func (v *vanishing) Resolve(context.Context) (banyan.Ref[*Order], error) {
+	if v.found.Swap(true) {
+		return banyan.Ref[*Order]{}, banyan.ErrNoProcess
+	}
+	return v.ref, nil
+}
+
+func (v *vanishing) ResolveAll(ctx context.Context) ([]banyan.Ref[*Order], error) {
+	ref, err := v.Resolve(ctx)
+	return []banyan.Ref[*Order]{ref}, err
+}
+
+// TestCastLeavesOnceIfCallFailsInRerun has a rerun that ignores the failure of the call which released its cast.
+func TestCastLeavesOnceIfCallFailsInRerun(t *testing.T) {
+	for _, way := range []string{"Call", "CallAll"} {
+		t.Run(way, func(t *testing.T) {
+			servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+				ref, err := banyan.SpawnState(c.Service(0).Node, &Order{})
+				must(t, err)
+				to := &vanishing{ref: ref}
+				inner := handle(t, "inner", func(*Order, *banyan.Self) error { return nil })
+				var runs atomic.Int32
+				remindNow(t, c, orders.Of("o"), handle(t, "outer", func(_ *Order, self *banyan.Self) error {
+					_ = banyan.Cast(self, wallets.Of("ann"), Gift{"x"})
+					if way == "Call" {
+						_, _ = banyan.Call(self, to, inner)
+					} else {
+						for range banyan.CallAll(self, to, inner) {
+						}
+					}
+					if runs.Add(1) == 1 {
+						return errors.New("not yet")
+					}
+					return nil
+				}))
+				c.Pass(2 * time.Second)
+				if runs.Load() != 2 {
+					t.Errorf("%d runs, want 2", runs.Load())
+				}
+				expectAccount(t, c.On(0), wallets.Of("ann"), "x", Account{Cents: 10, TopUps: 1})
+			}, orders, wallets)
+		})
+	}
+}
+
 // TestRefusalThatWasBuiltOnStays fails a turn with a refusal after it has paid in another way.
 func TestRefusalThatWasBuiltOnStays(t *testing.T) {
 	t.Run("plain", func(t *testing.T) { testFallback(t, "") })
