@@ -81,6 +81,9 @@ func (w *world) nextOutcome(e *execution) Outcome {
 		if other.outcome == Death && other.node.state == nodeGone && !other.canceledBeforeDeath {
 			killed[other.node] = true
 		}
+		if other.spared { // only consecutive crashes count
+			clear(killed)
+		}
 	}
 	deaths := len(killed)
 	allowed := mostDeaths
@@ -150,7 +153,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	case Hang:
 		defer w.during(&w.noises, string(Hang))()
 		length := never
-		if w.scenario.sets(w.plan.workOf(e.op), "Limit", "LimitBy", "Concurrency") {
+		if w.scenario.sets(w.plan.workOf(e.op), "Limit", "LimitBy", "Concurrency") || n.crowdedByHangs(e) {
 			length = shortHang
 		}
 		hang, cancel := context.WithCancel(n.ctx)
@@ -167,6 +170,21 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 		return n.awaitDeath(ctx, e)
 	}
 	return nil
+}
+
+// crowdedByHangs reports whether half of the default Concurrency of e's type is taken by hung executions on the node.
+// If all of it were taken forever, the node could run no more jobs of the type, as docs/jobs.md says.
+func (n *node) crowdedByHangs(e *execution) bool {
+	w := n.w
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	hung := 0
+	for _, other := range w.executions {
+		if other.node == n && other.outcome == Hang && other.period.to == never && w.plan.workOf(other.op) == w.plan.workOf(e.op) {
+			hung++
+		}
+	}
+	return hung > defaultConcurrency/2
 }
 
 // awaitDeath returns when the node is gone. A node that is stopping cannot be killed, so the execution only fails.
@@ -189,6 +207,7 @@ func (n *node) awaitDeath(ctx context.Context, e *execution) error {
 		stopping := n.state == nodeStopping
 		if stopping {
 			e.outcome = Temporary
+			e.spared = ctx.Err() == nil
 		}
 		n.w.mu.Unlock()
 		if stopping {

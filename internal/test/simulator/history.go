@@ -117,6 +117,8 @@ type execution struct {
 	attempt  int  // as Banyan counts
 	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
 	canceledBeforeDeath bool
+	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
+	spared bool
 
 	// These are set for a turn.
 	process string
