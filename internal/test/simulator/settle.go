@@ -46,7 +46,7 @@ func (w *world) settle() []Violation {
 		w.cluster.Pass(pause.std())
 		final := w.takeSnapshot(round)
 		found, quiet := w.judge(final)
-		backlog := w.hasBacklog()
+		backlog := w.hasBacklog() || w.awaitsRetriedLetter()
 		if quiet && !slices.ContainsFunc(found, Violation.mayResolve) {
 			if !backlog {
 				return found
@@ -88,6 +88,20 @@ func (w *world) hasBacklog() (backlog bool) {
 		})
 	}
 	return backlog
+}
+
+// awaitsRetriedLetter reports whether a retried dead letter may not have reached its shard. No node counts it then.
+func (w *world) awaitsRetriedLetter() bool {
+	const pickUp = 10 * second // nodes poll every five
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, l := range w.deadLetters {
+		ran := slices.ContainsFunc(w.byToken[l.token], func(e *execution) bool { return e.period.from >= l.listed })
+		if l.retried && !ran && now() < l.listed+pickUp {
+			return true
+		}
+	}
+	return false
 }
 
 // mayResolve reports whether a violation may only mean that work is still under way.
