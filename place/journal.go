@@ -151,7 +151,8 @@ func (l *callLedger) commitReceipt(r store.Receipt, done commitWatcher) {
 	}
 	a.mu.Unlock()
 	if exited && done != nil {
-		done(errors.Join(banyan.ErrShutdown, reason))
+		// The reason is that of another turn. Wrapped, it would pass for the answer to the call that needs the receipt.
+		done(fmt.Errorf("%w: %s has exited: %v", banyan.ErrShutdown, a.name, reason))
 	}
 	a.advance()
 }
