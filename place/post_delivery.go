@@ -34,6 +34,8 @@ type postCall struct {
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
+	// NoPostponing asks for errPostponedSuspect if a state machine postpones the post.
+	NoPostponing bool `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it. It is not
@@ -137,6 +139,9 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
 		a.work().restart, err = true, &banyan.PanicError{Value: p.Value}
+	}
+	if err == nil && m.NoPostponing && hooks.Taken(a.self) {
+		err = errPostponedSuspect
 	}
 	if err != nil {
 		a.work().turnFailed(err)

@@ -29,6 +29,7 @@ type (
 	tripwire struct{ trip func() }
 
 	trapCall     struct{ Name string }
+	trapPost     struct{ Name string }
 	trapReminder struct{ Name trapName }
 	trapName     struct{ text string } // calls the handler "decode NAME" when it is decoded
 	trapHandlers map[string]func(*trap, *banyan.Self) error
@@ -53,6 +54,7 @@ var (
 
 func init() {
 	banyan.RegisterCall[trapCall]("trap call")
+	banyan.RegisterCast[trapPost]("trap post")
 	place.RegisterReminder[trapReminder]("trap reminder")
 }
 
@@ -64,6 +66,7 @@ func (s *trap) handle(self *banyan.Self, name string) error {
 }
 
 func (m trapCall) Call(s *trap, self *banyan.Self) (bool, error) { return true, s.handle(self, m.Name) }
+func (m trapPost) Cast(s *trap, self *banyan.Self) error         { return s.handle(self, m.Name) }
 func (m trapReminder) Cast(s *trap, self *banyan.Self) error     { return s.handle(self, m.Name.text) }
 
 func (s *trap) Enter(self *banyan.Self, _ bool) error {
@@ -317,6 +320,45 @@ func TestReleasedReminderIsRetriedIfItCannotRun(t *testing.T) {
 		tt.Pass(10 * time.Second)
 		if unreadable.Load() || !handled.Load() {
 			t.Errorf("failed once: %v, handled: %v; want both", !unreadable.Load(), handled.Load())
+		}
+	})
+}
+
+func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
+	withTraps(t, func(tt *trapTest) {
+		var handled atomic.Int32
+		postponedOn := make(chan banyan.Atom)
+		tt.handlers = trapHandlers{
+			"arm": armTrap,
+			"waits": func(s *trap, self *banyan.Self) error {
+				if s.State() {
+					handled.Add(1)
+					return nil
+				}
+				select {
+				case postponedOn <- self.Node().Name():
+				default:
+				}
+				return s.Postpone()
+			},
+		}
+		must(t, place.Post(tt.On(0), traps.Of("a"), trapPost{"waits"}))
+		for crashes := range 5 {
+			select {
+			case name := <-postponedOn:
+				pass(200 * time.Millisecond) // so that the crash falls between two deliveries
+				tt.Kill(tt.Number(name))
+				must(t, tt.Restart(tt.Number(name)))
+			case <-time.After(time.Minute):
+				tt.t.Errorf("no delivery after %d crashes; dead letters: %+v", crashes, deadLetters(t, tt.Cluster))
+				return
+			}
+		}
+		tt.Pass(time.Minute)
+		tt.call("a", "arm")
+		tt.Pass(time.Second)
+		if handled.Load() != 1 {
+			t.Errorf("the post was handled %d times, want once", handled.Load())
 		}
 	})
 }
