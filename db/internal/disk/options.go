@@ -29,7 +29,7 @@ type Options struct {
 }
 
 // Open opens a pebble store on a guarded file system. The log of pebble itself marks how far it was synced, so that damage
-// inside of the synced part is an error and not taken for a torn end.
+// inside of the synced part is an error and not taken for a torn end. Check Guard.Err after each write: see quietWAL.
 func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	if o.FS == nil {
 		o.FS = vfs.Default
@@ -73,6 +73,9 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	}
 	opts.EnsureDefaults()
 	g.dir, g.hasWAL = o.Dir, !opts.DisableWAL
+	if g.hasWAL {
+		opts.FS = quietWAL{g}
+	}
 	g.reading = opts.MakeReaderOptions()
 	if err := g.checkFiles(); err != nil {
 		return nil, nil, fmt.Errorf("open store %s: %w", o.Dir, err)
@@ -133,7 +136,7 @@ func Recover(err *error) {
 }
 
 // Recover is like the function Recover, but accepts any panic once the store has failed. Pebble panics with a plain
-// error when it cannot rotate its WAL, and again in each commit that follows.
+// error after some failures of its files.
 func (g *Guard) Recover(err *error) {
 	if v := recover(); v != nil {
 		if *err = g.Err(); *err == nil {

@@ -166,7 +166,7 @@ func (l Life) replaceWALs(ctx context.Context) error {
 	}
 	l.guard.noRecycling.Store(true)
 	defer l.guard.noRecycling.Store(false)
-	if err := l.flush(ctx); err != nil { // a rotation that is in progress may still recycle a file
+	if err := l.flush(); err != nil { // a rotation that is in progress may still recycle a file
 		return err
 	}
 	old, err := l.files("", ".log")
@@ -174,7 +174,7 @@ func (l Life) replaceWALs(ctx context.Context) error {
 		return err
 	}
 	return poll(ctx, func() (bool, error) {
-		if err := l.flush(ctx); err != nil {
+		if err := l.flush(); err != nil {
 			return false, err
 		}
 		now, err := l.files("", ".log")
@@ -198,7 +198,7 @@ func (l Life) replaceManifest(ctx context.Context) error {
 		if err != nil {
 			return false, err
 		}
-		return slices.ContainsFunc(now, func(name string) bool { return !slices.Contains(old, name) }), l.flush(ctx)
+		return slices.ContainsFunc(now, func(name string) bool { return !slices.Contains(old, name) }), l.flush()
 	})
 	if err != nil {
 		return err
@@ -255,15 +255,10 @@ func (l Life) writeTombstones(keys ...[]byte) (pebble.SeqNum, error) {
 }
 
 // flush writes an sstable that pads the MANIFEST, and rotates the WAL if there is one.
-func (l Life) flush(ctx context.Context) error {
+func (l Life) flush() error {
 	key := slices.Concat(paddingKey, make([]byte, maxManifestBytes/2))
 	if _, err := l.writeTombstones(key); err != nil {
 		return err
-	}
-	if l.guard.hasWAL {
-		// If the rotation fails, AsyncFlush unlocks an unlocked mutex, which terminates the process. Compact flushes
-		// too, and its panic can be recovered.
-		return l.db.Compact(ctx, key, highKey, false)
 	}
 	done, err := l.db.AsyncFlush()
 	if err != nil {

@@ -4,6 +4,7 @@ package disk
 
 import (
 	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -37,13 +38,14 @@ func (l Life) Close() error {
 		}
 		return err
 	}
-	return l.db.Close()
+	err := l.db.Close()
+	return cmp.Or(err, l.guard.Err())
 }
 
 // Discard closes a store that could not be initialized. Its error includes any damage that was found.
 func (l Life) Discard() error {
-	if errors.Is(l.Err(), ErrDamaged) {
-		return l.Close()
+	if err := l.Err(); err != nil { // pebble may wait forever for its background work
+		return errors.Join(err, l.Abandon())
 	}
 	return l.db.Close()
 }

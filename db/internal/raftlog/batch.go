@@ -74,6 +74,9 @@ func (s *Store) Commit(batch Batch, sync bool) (err error) {
 // Probe syncs the store without changing it. Errors are those of Commit.
 func (s *Store) Probe() (err error) {
 	defer s.guard.Recover(&err)
+	if err := s.guard.Err(); err != nil {
+		return err
+	}
 	if err := s.db.LogData(nil, s.durable); err != nil {
 		return s.guard.Fail("probe", err)
 	}

@@ -24,5 +24,5 @@ func (s *Store) Seal() (n uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	return n + 1, s.db.Set(sealKey, numbers(n+1), s.durable)
+	return n + 1, s.set(sealKey, numbers(n+1))
 }

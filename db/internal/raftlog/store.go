@@ -59,7 +59,7 @@ func Open(o disk.Options, newID func() uint64) (_ *Store, err error) {
 	s.boot++
 	s.run = newID()
 	if err == nil {
-		err = db.Set(storeKey, numbers(s.id, s.boot), s.durable)
+		err = s.set(storeKey, numbers(s.id, s.boot))
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Discard())
@@ -91,11 +91,22 @@ func (s *Store) SetMember(cluster, node uint64) (err error) {
 	if m := s.member.Load(); m.cluster != 0 && (m.cluster != cluster || m.node != node) {
 		return fmt.Errorf("raft log: the store is node %d of cluster %016x, and cannot be node %d of %016x", m.node, m.cluster, node, cluster)
 	}
-	if err := s.db.Set(memberKey, numbers(cluster, node), s.durable); err != nil {
-		return s.guard.Fail("write", err)
+	if err := s.set(memberKey, numbers(cluster, node)); err != nil {
+		return err
 	}
 	s.member.Store(&membership{cluster, node})
 	return nil
+}
+
+// set writes a key durably.
+func (s *Store) set(key, value []byte) error {
+	if err := s.guard.Err(); err != nil {
+		return err
+	}
+	if err := s.db.Set(key, value, s.durable); err != nil {
+		return s.guard.Fail("write", err)
+	}
+	return s.guard.Err() // pebble does not learn that its WAL has failed
 }
 
 // get returns nil for a key that is not there.
