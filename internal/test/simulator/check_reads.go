@@ -24,7 +24,10 @@ func (a *analysis) checkReads() {
 		if newest == nil || r.view.head > newest.id || r.view.head == newest.id && !newest.deletes {
 			continue
 		}
-		if r.view.head != 0 || a.current[newest] {
+		// The snapshot may have found a state whose time was up. A later turn that continues it is still a violation.
+		expired := declarationOf(r.process) == session && a.final.heads[r.process] == newest.id &&
+			r.period.to-newest.period.from >= sessionLife
+		if r.view.head != 0 || a.current[newest] && !expired {
 			a.report(staleRead, a.faultFacts(), "a read %v has seen turn %d, after %v had committed", r.period, r.view.head, newest)
 		}
 	}
