@@ -8,6 +8,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/signal"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -66,9 +67,10 @@ func serve(c Config, run func(*banyan.Self) error) error {
 
 // watch starts the first process, and returns why it has exited, or nil if that was intended.
 func watch(self *banyan.Self, run func(*banyan.Self) error) error {
-	node := self.Node()
+	signaled, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	var stopping atomic.Bool
-	node.AtStop(func(context.Context) { stopping.Store(true) })
+	self.Node().AtStop(func(context.Context) { stopping.Store(true) })
 	var monitor banyan.Reference
 	_, err := banyan.Go(self, func(first *banyan.Self) error {
 		err := run(first)
@@ -84,7 +86,7 @@ func watch(self *banyan.Self, run func(*banyan.Self) error) error {
 	switch {
 	case err == nil && banyan.Abnormal(down.Reason):
 		return down.Reason
-	case stopping.Load(), node.Draining(node.Name()), down.Reason == banyan.ErrNormal:
+	case stopping.Load(), signaled.Err() != nil, down.Reason == banyan.ErrNormal:
 		return nil
 	case err != nil:
 		return err
