@@ -65,6 +65,16 @@ func (f quietFile) SyncTo(length int64) (bool, error) {
 	return full, f.hide(err)
 }
 
+// Stat is called for the size of a recycled file.
+func (f quietFile) Stat() (vfs.FileInfo, error) {
+	info, err := f.File.Stat()
+	if err != nil {
+		_ = f.hide(err)
+		return vfs.NewMemFile(nil).Stat()
+	}
+	return info, nil
+}
+
 func (f quietFile) Sync() error     { return f.hide(f.File.Sync()) }
 func (f quietFile) SyncData() error { return f.hide(f.File.SyncData()) }
 func (f quietFile) Close() error    { return f.hide(f.File.Close()) }

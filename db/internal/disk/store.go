@@ -3,8 +3,8 @@
 package disk
 
 import (
-	"encoding/binary"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 

@@ -25,7 +25,8 @@ type failingDisk struct {
 
 func (d *failingDisk) intercept(op errorfs.Op) error {
 	switch op.Kind {
-	case errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSync, errorfs.OpFileSyncData:
+	case errorfs.OpCreate, errorfs.OpReuseForWrite, errorfs.OpFileWrite, errorfs.OpFileSync, errorfs.OpFileSyncData,
+		errorfs.OpFileStat:
 		if (op.Path == "log" || strings.HasSuffix(op.Path, ".log")) && d.left.Add(-1) == 0 {
 			return syscall.ENOSPC
 		}
