@@ -179,6 +179,7 @@ func (a *activation) Flush() error {
 		return nil
 	}
 	if err := a.calls.dropRepeatedCasts(); err != nil {
+		a.work().refuseTurn(Temporary(err)) // or its commit would send casts that may have left before
 		return err
 	}
 	a.mu.Lock()
