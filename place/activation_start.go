@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -91,6 +92,9 @@ func (st *startup) erase(receipts []store.Receipt, cut bool) error {
 	changes := store.Changes{Receipts: append(receipts, erasedCalls(a.durable.Calls, a.calls.callHorizon())...)}
 	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
 	a.tenure.outbox.expireSoon(changes.Receipts)
+	if slices.ContainsFunc(a.durable.Reminders, a.wasDueBeforeMove) {
+		a.tenure.store.Move([]store.Key{store.AttemptRow(a.key)}, nil, func(error) {}) // see clearNote
+	}
 	if err := st.saveWithoutProcess(store.Record{}, changes); err != nil {
 		return fmt.Errorf("place: %s: delete state: %w", a.name, err)
 	}

@@ -133,11 +133,16 @@ func (s *reminderSet) clearNote() {
 
 // mayHaveKilled reports whether an earlier holder of the shard can have handled this occurrence of a reminder.
 func (s *reminderSet) mayHaveKilled(r store.Reminder) bool {
-	c := s.a.tenure.outbox
-	if c == nil || r.At >= c.began || !s.a.asTarget().hasRows() {
+	if !s.a.wasDueBeforeMove(r) {
 		return false
 	}
 	return slices.ContainsFunc(s.loaded, func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At })
+}
+
+// wasDueBeforeMove reports whether r was due when this node got the shard. It is false if notes cannot be stored.
+func (a *activation) wasDueBeforeMove(r store.Reminder) bool {
+	c := a.tenure.outbox
+	return c != nil && r.At < c.began && a.asTarget().hasRows()
 }
 
 // deathsIn returns the deaths that a key's row implies for the holder with the given run, by reminderKey. The result
