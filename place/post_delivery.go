@@ -135,19 +135,23 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})
+	var dismiss func(error)
+	if m.NoPostponing {
+		dismiss = hooks.Dismisser(a.self)
+	}
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
 		a.work().restart, err = true, &banyan.PanicError{Value: p.Value}
-	}
-	if err == nil && m.NoPostponing && hooks.Taken(a.self) {
-		err = errPostponedSuspect
 	}
 	if err != nil {
 		a.work().turnFailed(err)
 		return postFailureOf(err)
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
+		if dismiss != nil { // in a later turn, because this one must commit, and may release the post
+			hooks.Do(a.self, func() { dismiss(postFailureOf(errPostponedSuspect)) })
+		}
 		return nil
 	}
 	a.work().changes.Delivered = append(a.work().changes.Delivered, id)

@@ -23,6 +23,7 @@ type (
 	// trap is a state machine whose handlers the test supplies. The machine's state is not saved.
 	trap struct {
 		statem.Machine[bool] `place:"-"`
+		Postponed            int32
 		Wire                 tripwire
 	}
 	// tripwire calls a function when it is encoded.
@@ -327,14 +328,18 @@ func TestReleasedReminderIsRetriedIfItCannotRun(t *testing.T) {
 func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
 	withTraps(t, func(tt *trapTest) {
 		var handled atomic.Int32
+		var uncommitted atomic.Int32
 		postponedOn := make(chan banyan.Atom)
 		tt.handlers = trapHandlers{
 			"arm": armTrap,
 			"waits": func(s *trap, self *banyan.Self) error {
 				if s.State() {
 					handled.Add(1)
+					uncommitted.Add(-s.Postponed)
 					return nil
 				}
+				s.Postponed++
+				uncommitted.Add(1)
 				select {
 				case postponedOn <- self.Node().Name():
 				default:
@@ -359,6 +364,9 @@ func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
 		tt.Pass(time.Second)
 		if handled.Load() != 1 {
 			t.Errorf("the post was handled %d times, want once", handled.Load())
+		}
+		if n := uncommitted.Load(); n != 0 {
+			t.Errorf("%d turns that postponed the post were rolled back", n)
 		}
 	})
 }
