@@ -405,6 +405,10 @@ func (c *Cluster) Kill(node int) {
 	if in := c.running(node); in != nil {
 		in.killed.Store(true)
 		in.closeWeb(nil)
+		c.Sim.Host(nodeName(node)).Kill() // first, so that other nodes see nothing of what follows
+		if p := in.service.Placer; p != nil {
+			placeHooks.StopOutboxes(p) // a single node can commit without a network
+		}
 	}
 	c.Sim.Kill(nodeName(node))
 	c.end(node)
