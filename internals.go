@@ -96,12 +96,6 @@ func (internals) Deliver(p *Self, l Leftover) error { return p.deliverLeftover(l
 // Taken reports whether the running handler has deferred or postponed its call.
 func (internals) Taken(p *Self) bool { return p.cur.Load() == nil }
 
-// Dismisser returns a function that fails the running call if that is still postponed by then.
-func (internals) Dismisser(p *Self) func(error) {
-	ticket := Later[struct{}]{p: p, c: p.cur.Load(), gen: p.curGen}
-	return func(err error) { _ = ticket.Fail(err) } // it may have been answered
-}
-
 // Once returns the CallOption that carries an idempotency key.
 func (internals) Once(key turn.Key) CallOption { return callOnce(key) }
 

@@ -207,7 +207,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 			a.work().warnOfFailedReminder()
 		}
 	}
-	a.reminders.clearNote()
+	a.clearNotes()
 	a.settleClaims()
 	if a.work().reserves {
 		a.releaseNumbers()
@@ -282,7 +282,7 @@ func (a *activation) complete() error {
 	if a.d.saving == unsaved {
 		next = nil
 	}
-	a.reminders.clearNote() // before the commit, or a crash between the two would leave the row forever
+	a.clearNotes() // before the commit, or a crash between the two would leave the row forever
 	full := a.closeTurn(next, a.deleting)
 	if statements {
 		if err := a.awaitStatements(replied); err != nil {

@@ -54,10 +54,6 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if p.Run != "" && r.Retries == 0 { // the note of an earlier holder
 		c.Update(p, func(i *store.Item) { i.Run, i.Deaths = "", i.Deaths+1 })
 	}
-	if r.Deaths != p.Deaths {
-		r.Deaths = p.Deaths
-		r.DeathsSince = time.Now()
-	}
 	// A note costs a commit before the attempt, so only a post that may have killed a node gets one: see maxDeaths.
 	noted, ctx := p.Inherited || p.Deaths > 0, c.Context()
 	if noted { // finish interrupts it, and waits until the note is gone
@@ -74,21 +70,20 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
 	if to != nil {
 		err = to.deliver(ctx, p.Key, postCall{
-			Stream:       stream,
-			Seq:          p.Seq(),
-			Floor:        floor,
-			ID:           cmp.Or(p.Cause, p.ID),
-			Name:         p.Name,
-			Fields:       p.Fields,
-			Data:         p.Data,
-			Carried:      p.Carried,
-			Failures:     p.Attempts,
-			Reminder:     p.Reminder,
-			Deaths:       p.Deaths,
-			Own:          p.From == receiverName(p.To, p.Key),
-			Origin:       p.Origin,
-			Instance:     p.Instance,
-			NoPostponing: p.Deaths > 0 && time.Since(r.DeathsSince) < crashInterval,
+			Stream:   stream,
+			Seq:      p.Seq(),
+			Floor:    floor,
+			ID:       cmp.Or(p.Cause, p.ID),
+			Name:     p.Name,
+			Fields:   p.Fields,
+			Data:     p.Data,
+			Carried:  p.Carried,
+			Failures: p.Attempts,
+			Reminder: p.Reminder,
+			Deaths:   p.Deaths,
+			Own:      p.From == receiverName(p.To, p.Key),
+			Origin:   p.Origin,
+			Instance: p.Instance,
 		}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
 	}
 	if err == nil {

@@ -34,8 +34,6 @@ type postCall struct {
 	// See lineage.
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
-	// NoPostponing asks for errPostponedSuspect if a state machine postpones the post.
-	NoPostponing bool `etf:",omitempty"`
 }
 
 // delivery is the call that delivers a post. Its reply waits for the commit that records it. It is not
@@ -63,14 +61,6 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		return false, errInbox
 	}
 	return true, a.receive(m.Post, func() error {
-		if x := a.tenure.p.office.executor; m.Post.Deaths >= maxDeaths {
-			return errKillsNodes
-		} else if m.Post.Deaths > 0 {
-			if !x.isolate() {
-				return errOtherSuspect
-			}
-			defer x.endIsolation()
-		}
 		if m.Post.Reminder {
 			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})
 			if err != nil {
@@ -132,13 +122,12 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	}
 	if second {
 		handle = func() error { return nil }
+	} else if m.Deaths > 0 {
+		handler := handle
+		handle = func() error { return a.runSuspect(m, handler) }
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})
-	var dismiss func(error)
-	if m.NoPostponing {
-		dismiss = hooks.Dismisser(a.self)
-	}
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.
 	if p := guard.Call(func() { err = handle() }); p != nil {
 		logqueue.Of(a.tenure.p.node).Error("handler of a post panicked", "name", a.name, "message", m.Name, "panic", p.Value, "stack", p.Stack)
@@ -149,9 +138,6 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		return postFailureOf(err)
 	}
 	if hooks.Taken(a.self) { // it is postponed, and this function runs again
-		if dismiss != nil { // in a later turn, because this one must commit, and may release the post
-			hooks.Do(a.self, func() { dismiss(postFailureOf(errPostponedSuspect)) })
-		}
 		return nil
 	}
 	a.work().changes.Delivered = append(a.work().changes.Delivered, id)

@@ -5,7 +5,6 @@ package place
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -38,11 +37,8 @@ func (s *reminderSet) noteAttempt(r store.Reminder) error {
 		Item: store.Item{ID: a.reminderKey(r), Run: string(c.FirstSeq())},
 		Row:  store.AttemptRow(a.key),
 	}
-	var last store.Item
-	if err := aside(a.self, func(ctx context.Context) (err error) {
-		last, err = c.t.store.Item(ctx, note.Row)
-		return err
-	}); err != nil {
+	last, err := a.readNote(note.Row)
+	if err != nil {
 		return RetryAfter(err, time.Second)
 	}
 	deaths := deathsIn(last, note.Run)
@@ -70,20 +66,10 @@ func (s *reminderSet) writeNote(note store.Queued) error {
 
 // isolate makes the turn the node's one suspect, and reports whether it is.
 func (t *notedTurn) isolate(a *activation) bool {
-	if t.endIsolation != nil {
-		return true
+	if t.endIsolation == nil && a.tenure.p.office.executor.isolate() {
+		t.endIsolation = a.keepIsolation()
 	}
-	x := a.tenure.p.office.executor
-	if !x.isolate() {
-		return false
-	}
-	stop := context.AfterFunc(a.self.Context(), x.endIsolation) // a killed process may never reach the end of its turn
-	t.endIsolation = func() {
-		if stop() {
-			x.endIsolation()
-		}
-	}
-	return true
+	return t.endIsolation != nil
 }
 
 // notePostponed records that the handler has postponed r, which has therefore not shown that it is harmless. The rest
@@ -99,9 +85,8 @@ func (s *reminderSet) notePostponed(r store.Reminder) {
 	}
 }
 
-// clearNote removes the note of the open turn, if it has one, and the key's row once no reminder needs it. That waits
-// for the end of the turn, because what follows the handler can kill the node too: the rest of a state machine's step,
-// or the encoding of the state. s may be nil.
+// clearNote removes the note of the open turn, if it has one, and the key's row once no reminder needs it.
+// s may be nil.
 func (s *reminderSet) clearNote() {
 	if s == nil || s.noted == nil && !s.mayHaveRow {
 		return
@@ -126,9 +111,7 @@ func (s *reminderSet) clearNote() {
 	}
 	rest.Delete = len(rest.OtherDeaths) == 0
 	s.mayHaveRow = !rest.Delete
-	if c := a.tenure.outbox; c.Context().Err() == nil {
-		c.t.store.Move(nil, []store.Queued{rest}, func(error) {}) // a note that stays costs its occurrence one death
-	}
+	a.replaceNote(rest)
 }
 
 // mayHaveKilled reports whether an earlier holder of the shard can have handled this occurrence of a reminder.
@@ -143,21 +126,6 @@ func (s *reminderSet) mayHaveKilled(r store.Reminder) bool {
 func (a *activation) wasDueBeforeMove(r store.Reminder) bool {
 	c := a.tenure.outbox
 	return c != nil && r.At < c.began && a.asTarget().hasRows()
-}
-
-// deathsIn returns the deaths that a key's row implies for the holder with the given run, by reminderKey. The result
-// is not nil.
-func deathsIn(row store.Item, run string) map[string]int {
-	deaths := map[string]int{}
-	maps.Copy(deaths, row.OtherDeaths)
-	switch {
-	case row.ID == "":
-	case row.Run != run:
-		deaths[row.ID] = row.Deaths + 1
-	case row.Deaths > 0: // this holder has not removed its own note yet
-		deaths[row.ID] = row.Deaths
-	}
-	return deaths
 }
 
 // deathsOf returns those of the deaths that belong to the given reminders, which bounds the row.

@@ -75,17 +75,13 @@ const (
 	maxDeaths = 3
 	// suspectRetry is how long a suspect waits if another is running.
 	suspectRetry = time.Second
-	// crashInterval is how soon after a death the work that caused it is expected to cause the next.
-	crashInterval = 30 * time.Second
 )
 
 var errKillsNodes = Permanent(errors.New("its node died in each of its last attempts: look for a crash or a lack of memory in the log"))
 
 var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
 
-// errPostponedSuspect makes a post wait at its sender. While it waits at its receiver, its attempt is noted but not
-// isolated, so the deaths that other work causes count against it.
-var errPostponedSuspect = RetryAfter(errors.New("the receiver has postponed it"), suspectRetry)
+var errNotNoted = RetryAfter(errors.New("the receiver cannot record the attempt in the database"), suspectRetry)
 
 func setbackOf(err error) queue.Setback {
 	v := classify(err)
@@ -117,7 +113,7 @@ func postFailureOf(err error) error {
 		Permanent: s.Permanent,
 		After:     s.After,
 		Throttled: s.IsBackPressure(),
-		Withheld:  err == errOtherSuspect || err == errPostponedSuspect,
+		Withheld:  err == errOtherSuspect || err == errNotNoted,
 	}}
 }
 

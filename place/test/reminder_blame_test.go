@@ -141,7 +141,7 @@ func (tt *trapTest) call(key, handler string) {
 
 // settle applies faults until a minute passes without one.
 func (tt *trapTest) settle() {
-	for tt.deaths < 8 {
+	for tt.deaths < 24 {
 		select {
 		case fault := <-tt.faults:
 			fault()
@@ -321,52 +321,6 @@ func TestReleasedReminderIsRetriedIfItCannotRun(t *testing.T) {
 		tt.Pass(10 * time.Second)
 		if unreadable.Load() || !handled.Load() {
 			t.Errorf("failed once: %v, handled: %v; want both", !unreadable.Load(), handled.Load())
-		}
-	})
-}
-
-func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
-	withTraps(t, func(tt *trapTest) {
-		var handled atomic.Int32
-		var uncommitted atomic.Int32
-		postponedOn := make(chan banyan.Atom)
-		tt.handlers = trapHandlers{
-			"arm": armTrap,
-			"waits": func(s *trap, self *banyan.Self) error {
-				if s.State() {
-					handled.Add(1)
-					uncommitted.Add(-s.Postponed)
-					return nil
-				}
-				s.Postponed++
-				uncommitted.Add(1)
-				select {
-				case postponedOn <- self.Node().Name():
-				default:
-				}
-				return s.Postpone()
-			},
-		}
-		must(t, place.Post(tt.On(0), traps.Of("a"), trapPost{"waits"}))
-		for crashes := range 5 {
-			select {
-			case name := <-postponedOn:
-				pass(200 * time.Millisecond) // so that the crash falls between two deliveries
-				tt.Kill(tt.Number(name))
-				must(t, tt.Restart(tt.Number(name)))
-			case <-time.After(time.Minute):
-				tt.t.Errorf("no delivery after %d crashes; dead letters: %+v", crashes, deadLetters(t, tt.Cluster))
-				return
-			}
-		}
-		tt.Pass(time.Minute)
-		tt.call("a", "arm")
-		tt.Pass(time.Second)
-		if handled.Load() != 1 {
-			t.Errorf("the post was handled %d times, want once", handled.Load())
-		}
-		if n := uncommitted.Load(); n != 0 {
-			t.Errorf("%d turns that postponed the post were rolled back", n)
 		}
 	})
 }

@@ -161,7 +161,7 @@ var injectedBugs = map[string]injectedBug{
 	"move-counts-as-death": bug("place/outbox_send.go",
 		"\tif noted {\n\t\t_ = c.Note(p, \"\", \"\")", "\tif noted && !BUG {\n\t\t_ = c.Note(p, \"\", \"\")",
 		nil, innocentGivenUp),
-	"postponed-reminder-counts-as-death": bug("place/reminder_deaths.go",
+	"postponed-reminder-counts-as-death": bug("place/activation_deaths.go",
 		"case row.Run != run:", "case row.Run != run || BUG:",
 		nil, innocentGivenUp),
 	"reminder-erases-deaths-of-another": bug("place/reminder_deaths.go",
@@ -179,8 +179,11 @@ var injectedBugs = map[string]injectedBug{
 	"posts-of-sender-share-lane": bug("place/internal/store/backlog.go",
 		"return i.From + laneMark + i.To + laneMark + i.Key", "if BUG { return i.From }; return i.From + laneMark + i.To + laneMark + i.Key",
 		nil, startedLate, outOfOrder),
-	"suspect-post-is-not-isolated": bug("place/post_delivery.go",
-		"} else if m.Post.Deaths > 0 {", "} else if m.Post.Deaths > 0 && !BUG {",
+	"suspect-post-is-not-isolated": bug("place/post_deaths.go",
+		"if !a.tenure.p.office.executor.isolate() {", "if !BUG && !a.tenure.p.office.executor.isolate() {",
+		nil, innocentGivenUp),
+	"waiting-post-counts-as-running": bug("place/post_deaths.go",
+		"note.Deaths >= maxSuspectDeaths", "(BUG || note.Deaths >= maxSuspectDeaths)",
 		nil, innocentGivenUp),
 	"death-after-timeout-is-not-counted": bug("place/outbox_send.go",
 		"r.Timeouts, wait = r.Timeouts+1, time.Nanosecond", "r.Timeouts++; if !BUG { wait = time.Nanosecond }",
@@ -195,6 +198,11 @@ func switchedBugs() inject.Switched {
 	bugs := inject.Switched{"replaced-job-uses-rate/2": {
 		File: "place/job_runner.go", Correct: "return r.queue.Remove(", Broken: "return !BUG && r.queue.Remove(",
 	}}
+	// A post is given up only if its receiver has counted deaths too.
+	bugs["move-counts-as-death/2"] = inject.Bug{
+		File: "place/post_deaths.go", Correct: "noted := &notedPost{note: note}",
+		Broken: "if BUG { note.Deaths = m.Deaths }; noted := &notedPost{note: note}",
+	}
 	for name, b := range injectedBugs {
 		bugs[name] = b.Bug
 	}

@@ -20,12 +20,7 @@ type postRoute struct {
 }
 
 // Tries counts the attempts at the first post of a route. The host updates it.
-type Tries struct {
-	Retries, Timeouts int
-	// Deaths is that of the post at its last attempt, and DeathsSince the time of the first attempt with this count.
-	Deaths      int
-	DeathsSince time.Time
-}
+type Tries struct{ Retries, Timeouts int }
 
 // route returns the route of a post. With mu held.
 func (c *Outbox) route(p *Parcel) *postRoute {

@@ -84,6 +84,9 @@ func (q Queued) IsName() bool { return q.Row.Family == familyNamed }
 // node. It has only an ID, Run, Deaths and OtherDeaths. Between attempts it has only OtherDeaths.
 func AttemptRow(key string) Key { return Key{Family: familyAttempt, Name: key} }
 
+// PostAttemptRow is like AttemptRow, but for one post to the key. id must not be empty.
+func PostAttemptRow(key, id string) Key { return Key{Family: familyAttempt, Name: key, Sub: id} }
+
 // Item reads a row that only the holder writes. It returns the zero Item if there is none.
 func (s *Shard) Item(ctx context.Context, k Key) (Item, error) {
 	rows, err := s.Rows(ctx)

@@ -69,7 +69,7 @@ type Item struct {
 	RunOn string `etf:",omitempty"`
 	// Deaths counts the latest attempts in a row during which their node died.
 	Deaths int `etf:",omitempty"`
-	// OtherDeaths is set only in an AttemptRow. It has the Deaths of the key's other reminders, by their IDs.
+	// OtherDeaths is set only in an AttemptRow or PostAttemptRow. It has the Deaths of work that is not running, by ID.
 	OtherDeaths map[string]int `etf:",omitempty"`
 }
 
