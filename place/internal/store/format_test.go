@@ -112,3 +112,15 @@ func TestStoredAttempts(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got.Item, want)
 	}
 }
+
+// TestStoredPostAttempt reads the row of a suspect post that its receiver is handling.
+func TestStoredPostAttempt(t *testing.T) {
+	want := Item{ID: "post", Run: "7", Deaths: 1}
+	row := Queued{Item: want, Row: PostAttemptRow("ann", "digest")}.write()
+	compareStored(t, fmt.Sprintf("%+v\n%x\n", row.Key, row.Value), "post-attempt.txt")
+	got, err := decodeItem(row)
+	must(t, err)
+	if got.ID != want.ID || got.Run != want.Run || got.Deaths != want.Deaths {
+		t.Errorf("got %+v, want %+v", got.Item, want)
+	}
+}
