@@ -5,6 +5,7 @@ package service
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -84,6 +85,8 @@ func Stream[T any](w http.ResponseWriter, r *http.Request, sequence iter.Seq2[T,
 			case !more:
 				out.write("")
 				return
+			case n.err != nil && errors.Is(n.err, r.Context().Err()):
+				return // the sequence can see the end of the request before ctx does
 			case n.err != nil:
 				out.fail(n.err)
 				return
