@@ -12,7 +12,7 @@ func init() { banyan.RegisterError("place.no_entity", ErrNoEntity) }
 
 // Absent implements turn.Gate.
 func (a *activation) Absent() error {
-	if a.kind == nil || a.exists || a.work().written {
+	if a.kind == nil && a.standIn == nil || a.exists || a.work().written {
 		return nil
 	}
 	w := a.work()

@@ -23,6 +23,8 @@ type inquire struct{ How string }
 
 func (m inquire) ReadOnly() bool { return m.How != "write" }
 
+func (m inquire) IfExists() bool { return m.How == "existing" }
+
 func (m inquire) Call(f *fund, self *banyan.Self) (string, error) {
 	reply := fmt.Sprint(place.Key(self), "=", f.Cents)
 	switch m.How {
@@ -268,5 +270,19 @@ func TestStandInReleasesKeyOfCallerThatGivesUp(t *testing.T) {
 			must(t, err)
 		}
 		readAbsent(t, c, kind, "later")
+	})
+}
+
+func TestStandInObeysIfExists(t *testing.T) {
+	withStandIns(t, noStart, func(c *servicetest.Cluster, kind *place.Kind[*fund]) {
+		for i := range 30 {
+			got, err := banyan.Call(c.On(i%3), kind.Of(fmt.Sprint("nobody", i)), inquire{How: "existing"})
+			if !errors.Is(err, place.ErrNoEntity) {
+				t.Fatalf("got %q, %v, want ErrNoEntity", got, err)
+			}
+		}
+		if n := readAbsent(t, c, kind, "third"); n > 0 {
+			t.Errorf("later reads have started %d entities", n)
+		}
 	})
 }
