@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -117,6 +118,7 @@ func (w *turnWork) causedBy(id string, l lineage) {
 	if w.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
 		retried = max(retried, letterRetention)
 	}
+	retried = cmp.Or(limitsOf(a.self).Retention, retried)
 	a.cause.Store(&cause{a: a, item: id, lineage: l, until: time.Now().Add(retried)})
 }
 

@@ -55,6 +55,7 @@ func deriveID(parts ...string) string { return idEncoding.EncodeToString([]byte(
 type positions struct {
 	mu    sync.Mutex // a leaf
 	count map[string]int
+	limit int // 0 for maxPositions
 	// inTx counts what tx has added. A transaction may run again, so that counts only once it has committed.
 	tx   *db.Tx
 	inTx map[string]int
@@ -67,7 +68,7 @@ const maxPositions = 1 << 16
 func (p *positions) next(sort string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[sort] == 0 && len(p.count) == maxPositions {
+	if p.count[sort] == 0 && len(p.count) == cmp.Or(p.limit, maxPositions) {
 		return rand.Text()
 	}
 	if p.count == nil {
@@ -93,7 +94,7 @@ func (p *positions) nextIn(tx *db.Tx, sort string) string {
 	tx.OnCommit(func() { p.next(sort) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[sort] == 0 && len(p.count) == maxPositions {
+	if p.count[sort] == 0 && len(p.count) == cmp.Or(p.limit, maxPositions) {
 		return rand.Text()
 	}
 	if p.tx != tx {

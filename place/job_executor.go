@@ -184,6 +184,7 @@ func (x *executor) endIsolation() {
 func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
 	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item]),
 		office: x.o, execution: e, item: &item}
+	job.added.limit = limitsOf(e.ctx).Positions
 	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
 	if err == nil {
 		stuck, err = x.call(e, job, item)

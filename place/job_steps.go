@@ -240,7 +240,7 @@ func (internals) StepsOf(ctx context.Context) placehook.Steps {
 // StepContext returns a context in which JobID and Attempt describe one step of a job. The work that is added with it
 // derives its ids from id.
 func (internals) StepContext(ctx context.Context, id string, attempt int) context.Context {
-	return context.WithValue(ctx, runningJobKey{}, &runningJob{id: id, attempt: attempt})
+	return context.WithValue(ctx, runningJobKey{}, &runningJob{id: id, attempt: attempt, added: positions{limit: limitsOf(ctx).Positions}})
 }
 
 // SplitStepOptions returns those of opts that the caller must apply to each step, and an option for its job type that

@@ -2,6 +2,8 @@
 
 package placehook
 
+import "time"
+
 // Limits lowers limits of a node that no option changes, so that the simulator reaches them with little work. Set it
 // with package nodelocal before place.Start. A field that is 0 keeps its default.
 type Limits struct {
@@ -9,6 +11,10 @@ type Limits struct {
 	PerSender int
 	// Lane is the number of due jobs of one tenant that a shard keeps in memory.
 	Lane int
+	// Positions is the number of different posts and jobs that one attempt can add.
+	Positions int
+	// Retention is how long the calls of stored work are remembered at least.
+	Retention time.Duration
 }
 
 // OwnProgram, if it is true for a node, makes the node know only the job types that it was started with. The nodes of a

@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"context"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
+)
+
+// limitsOf returns the limits that a test has lowered on the node of ctx.
+func limitsOf(ctx context.Context) placehook.Limits {
+	return nodelocal.Get[placehook.Limits](banyan.NodeOf(ctx))
+}
