@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -241,7 +242,9 @@ func Nested(err error) error {
 		return &NestedError{err}
 	}
 	nested := false
-	guard.Call(func() { nested = errors.Is(err, ErrNotDelivered) || errors.Is(err, ErrDied) }) // what users' errors unwrap to
+	guard.Call(func() { // what users' errors unwrap to
+		nested = errors.Is(err, ErrNotDelivered) || errors.Is(err, ErrDied) || errors.Is(err, turn.ErrRetryAfter)
+	})
 	if nested {
 		return &NestedError{err}
 	}

@@ -93,7 +93,7 @@ func (st *startup) erase(receipts []store.Receipt, cut bool) error {
 	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
 	a.tenure.outbox.expireSoon(changes.Receipts)
 	if slices.ContainsFunc(a.durable.Reminders, a.wasDueBeforeMove) {
-		a.tenure.store.Move([]store.Key{store.AttemptRow(a.key)}, nil, func(error) {}) // see clearNote
+		a.tenure.store.Move([]store.Key{store.AttemptRow(a.key)}, nil, func(error) {}) // see adoptCrashes
 	}
 	if err := st.saveWithoutProcess(store.Record{}, changes); err != nil {
 		return fmt.Errorf("place: %s: delete state: %w", a.name, err)

@@ -74,7 +74,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 	if stored.Exists {
 		differs, err = loadState(saved, stored, a.start.elements)
 		if err != nil {
-			return fail(codecError{fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", err)})
+			return fail(codecError{fmt.Errorf("the stored state cannot be read, and was left unchanged: %w", otherBuildError{err})})
 		}
 	}
 	if err := saved.begin(); err != nil { // a state that cannot be saved must fail before a message changes it
@@ -207,7 +207,6 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 			a.work().warnOfFailedReminder()
 		}
 	}
-	a.clearNotes()
 	a.settleClaims()
 	if a.work().reserves {
 		a.releaseNumbers()
@@ -282,7 +281,6 @@ func (a *activation) complete() error {
 	if a.d.saving == unsaved {
 		next = nil
 	}
-	a.clearNotes() // before the commit, or a crash between the two would leave the row forever
 	full := a.closeTurn(next, a.deleting)
 	if statements {
 		if err := a.awaitStatements(replied); err != nil {

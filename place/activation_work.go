@@ -34,7 +34,6 @@ type turnWork struct {
 	before         []byte // the fingerprint before a read-only turn on a strict node
 	failedReminder *failedReminder
 	afterCommit    commitWatcher // or nil
-	suspect        *notedPost    // or nil
 }
 
 var turnWorks = sync.Pool{New: func() any { return new(turnWork) }} //lint:any of sync.Pool

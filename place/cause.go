@@ -15,8 +15,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
-	"github.com/banyan-go/banyan/place/internal/queue"
 )
 
 // A handler may run again until its turn commits. Each run has the same cause, and derives the ids of its calls from
@@ -114,7 +114,7 @@ const letterRetention = 30 * 24 * time.Hour
 func (w *turnWork) causedBy(id string, l lineage) {
 	a := w.a
 	policy := a.d.itemRetries()
-	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*queue.LastRetry, 2*policy.Period)
+	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*retry.LastPause, 2*policy.Period)
 	if w.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
 		retried = max(retried, letterRetention)
 	}

@@ -10,9 +10,11 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/errclass"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -59,46 +61,51 @@ func isTemporary(err error) bool { return classify(err).Temporary }
 // classify returns what an error means.
 func classify(err error) (v failure.Verdict) {
 	if err != nil && guard.Call(func() { v = verdictOf(err) }) != nil { // a method of err may panic
-		return failure.Verdict{Class: failure.Internal, Doubt: failure.AlwaysDoubt, Maybe: true, Text: textInternal}
+		v = failure.Verdict{Report: defect.Report, Doubt: failure.AlwaysDoubt}
+		v.Maybe = true
 	}
 	return v
 }
 
-// backPressurePause is how long stored work first waits after ErrOutboxFull, or for a unique index.
-const backPressurePause = time.Second
-
-func verdictOf(err error) failure.Verdict {
+func verdictOf(err error) (v failure.Verdict) {
 	if answer, ok := err.(*postFailure); ok {
 		return answer.verdict
 	}
 	if has[*banyan.ProcessError](err) { // its reason may be the fault of another message
-		return withMaybe(causeOf(err, failure.Verdict{}), err)
+		v = causeOf(err, failure.Verdict{})
+	} else {
+		remote := remoteVerdict(err)
+		v = refusalOver(causeOf(err, remote), err, remote)
 	}
-	remote := remoteVerdict(err)
-	v := refusalOver(causeOf(err, remote), err, remote)
-	v.Permanent, v.After, v.Withheld = remote.Permanent, remote.After, remote.Withheld
-	if directed, ok := errors.AsType[*directedError](err); ok {
-		v.Permanent, v.After = directed.permanent, directed.after
-	} else if v.After == 0 && !v.Permanent && errors.Is(err, ErrOutboxFull) {
-		v.After = backPressurePause // with a delay, back pressure uses up no attempts
-	}
-	return withMaybe(v, err)
-}
-
-// withMaybe adds what the caller knows about the delivery of its request.
-func withMaybe(v failure.Verdict, err error) failure.Verdict {
-	switch {
-	case errors.Is(err, banyan.ErrReplyLost):
-		v.Maybe = v.Doubt != failure.NoDoubt
-	case errors.Is(err, banyan.ErrNotDelivered): // no handler has run
-	case v.Doubt == failure.DoubtIfPassed:
-		// ticket.End adds this wrapper if the call has a key, and its failed turn has had no effect.
-		v.Maybe = !has[*turn.Temporary](err)
-	default:
-		v.Maybe = v.Doubt == failure.AlwaysDoubt
-	}
+	v.Doubt, v.Maybe = doubtOf(err, false)
+	v.Directive = directiveOf(err)
 	return v
 }
+
+// directiveOf returns the outermost directive in the chain of an error.
+func directiveOf(err error) failure.Directive {
+	for e := range failure.Causes(err) {
+		if _, exited := e.(*banyan.ProcessError); exited { // its reason may be the answer to another message
+			return failure.Directive{}
+		}
+		if directed, ok := e.(*directedError); ok {
+			return failure.Directive{Permanent: directed.permanent, After: directed.after}
+		}
+	}
+	if remote := remoteVerdict(err).Directive; remote != (failure.Directive{}) {
+		return remote
+	}
+	if errors.Is(err, ErrOutboxFull) {
+		return failure.Directive{After: retry.FirstBlockedPause}
+	}
+	unknown := isAny(err, banyan.ErrNotUnderstood, ErrNotStarted, errJobNotGiven, codec.ErrUnknownType)
+	return failure.Directive{OtherBuild: unknown || has[otherBuildError](err)}
+}
+
+// otherBuildError is the error for stored data that only another build can read.
+type otherBuildError struct{ error }
+
+func (e otherBuildError) Unwrap() error { return e.error }
 
 // remoteVerdict returns the verdict of the errors from other nodes or from receipts that err wraps. It is zero if there
 // are none. Of several, the first that is not a plain refusal counts.
@@ -128,16 +135,16 @@ func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failu
 	if declared, ok := errors.AsType[*failure.Declared](err); ok {
 		outage := cause.Class == failure.Unavailable && !cause.Flattened
 		unready := isAny(err, banyan.ErrNotRegistered, errors.ErrUnsupported)
+		private := failure.OfIO(err) != failure.Refusal || mentionsIO(err.Error())
 		return failure.Verdict{
+			Report:    failure.Report{Throttled: declared.Temporary(), Private: private},
 			Temporary: temporary || declared.Temporary() || outage || unready,
-			Throttled: declared.Temporary(),
-			Private:   failure.OfIO(err) != failure.Refusal || mentionsIO(err.Error()),
 		}
 	}
 	temporary = temporary || nestedUndelivered(err)
 	switch {
 	case isAny(err, ErrStateTooLarge, db.ErrTooLarge), remote.Text == textTooLarge:
-		return failure.Verdict{Temporary: temporary, Text: textTooLarge}
+		return failure.Verdict{Temporary: temporary, Report: failure.Report{Text: textTooLarge}}
 	case isAny(err, ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused):
 		return failure.Verdict{Temporary: temporary}
 	}
@@ -160,22 +167,21 @@ const (
 
 // outages lists the failures after which a request can succeed, by their public texts. The first match counts.
 var outages = []struct {
-	text  string
-	doubt failure.Doubt
-	errs  []error
+	text string
+	errs []error
 }{
-	{textNoDatabase, failure.AlwaysDoubt, []error{db.ErrNoQuorum, db.ErrUnknown, db.ErrDead}},
-	{ErrOverloaded.Error(), failure.DoubtIfPassed, []error{ErrOverloaded}},
-	{"the request timed out", failure.AlwaysDoubt, []error{banyan.ErrTimeout, context.DeadlineExceeded}},
-	{"the request was canceled", failure.AlwaysDoubt, []error{context.Canceled}},
-	{textProcessFailed, failure.AlwaysDoubt, []error{banyan.ErrDied, banyan.ErrNoConnection, banyan.ErrKilled, ErrStale}},
-	{"the node is overloaded", failure.DoubtIfPassed, []error{banyan.ErrMailboxFull, banyan.ErrNodeBusy, banyan.ErrLinkFull,
+	{textNoDatabase, []error{db.ErrNoQuorum, db.ErrUnknown, db.ErrDead}},
+	{ErrOverloaded.Error(), []error{ErrOverloaded}},
+	{"the request timed out", []error{banyan.ErrTimeout, context.DeadlineExceeded}},
+	{"the request was canceled", []error{context.Canceled}},
+	{textProcessFailed, []error{banyan.ErrDied, banyan.ErrNoConnection, banyan.ErrKilled, ErrStale}},
+	{"the node is overloaded", []error{banyan.ErrMailboxFull, banyan.ErrNodeBusy, banyan.ErrLinkFull,
 		banyan.ErrTooManyProcesses}},
-	{"the database is busy", failure.NoDoubt, []error{db.ErrConflict}},
-	{textNoDatabase, failure.AlwaysDoubt, []error{db.ErrClosed, db.ErrRecovering}},
-	{"the outbox is full", failure.NoDoubt, []error{ErrOutboxFull}},
-	{"an index is being built", failure.NoDoubt, []error{ErrIndexIncomplete}},
-	{textUnavailable, failure.DoubtIfPassed, []error{banyan.ErrNoProcess, banyan.ErrNodeStopped, banyan.ErrShutdown,
+	{"the database is busy", []error{db.ErrConflict}},
+	{textNoDatabase, []error{db.ErrClosed, db.ErrRecovering}},
+	{"the outbox is full", []error{ErrOutboxFull}},
+	{"an index is being built", []error{ErrIndexIncomplete}},
+	{textUnavailable, []error{banyan.ErrNoProcess, banyan.ErrNodeStopped, banyan.ErrShutdown,
 		banyan.ErrNotUnderstood, ErrNowhere, ErrNotStarted}},
 }
 
@@ -191,18 +197,16 @@ type codecError struct{ error }
 
 func (e codecError) Unwrap() error { return e.error }
 
-func outage(text string, doubt failure.Doubt) failure.Verdict {
-	return failure.Verdict{Class: failure.Unavailable, Temporary: true, Doubt: doubt, Text: text}
+func outage(text string) failure.Verdict {
+	return failure.Verdict{Report: failure.Report{Class: failure.Unavailable, Text: text}, Temporary: true}
 }
 
-func defect(doubt failure.Doubt) failure.Verdict {
-	return failure.Verdict{Class: failure.Internal, Temporary: true, Doubt: doubt, Text: textInternal}
-}
+var defect = failure.Verdict{Report: failure.Report{Class: failure.Internal, Text: textInternal}, Temporary: true}
 
 // refusedCommit is the verdict on store.ErrCommitRefused.
-var refusedCommit = outage(textNoDatabase, failure.NoDoubt)
+var refusedCommit = outage(textNoDatabase)
 
-// causeOf classifies err by the failure of the runtime or of I/O that it wraps.
+// causeOf returns the Report of an error and whether it is Temporary, by the failure of the runtime or of I/O in it.
 func causeOf(err error, remote failure.Verdict) failure.Verdict {
 	// A mark in the reason of an exit may come from the handler of another message.
 	marked := !has[*banyan.ProcessError](err) && isMarkedTemporary(err)
@@ -210,12 +214,8 @@ func causeOf(err error, remote failure.Verdict) failure.Verdict {
 	switch {
 	case !found:
 		v, found = runtimeFailure(err, marked)
-	case v == refusedCommit && failure.MarkUnavailable.On(err):
-		// The refused commit was that of a nested call. The turn that made the call may still have had an effect: see
-		// ticket.End.
-		v.Doubt = failure.AlwaysDoubt
 	case errors.Is(err, banyan.ErrNotDelivered) && v.Class == failure.Internal && v.Doubt != failure.NoDoubt:
-		v = outage(textUnavailable, failure.NoDoubt) // as of a constructor
+		v = outage(textUnavailable) // as of a constructor
 	}
 	if !found {
 		v = otherFailure(err, marked, remote)
@@ -237,44 +237,38 @@ func runtimeFailure(err error, marked bool) (v failure.Verdict, found bool) {
 	unsupported := errors.Is(err, errors.ErrUnsupported) && (undelivered || has[*turn.Temporary](err))
 	switch {
 	case passedOn != nil && passedOn.Delivered && has[*banyan.PanicError](passedOn.Reason):
-		return defect(failure.AlwaysDoubt), true
+		return defect, true
 	case passedOn != nil:
-		return outage(textProcessFailed, failure.AlwaysDoubt), true
+		return outage(textProcessFailed), true
 	case !exited && errors.Is(err, store.ErrCommitRefused) && !failure.MarkUnavailable.On(err):
 		return refusedCommit, true
 	case errors.Is(err, banyan.ErrReplyLost): // a repeat would apply the call again
-		return failure.Verdict{Class: failure.Internal, Temporary: marked, Doubt: failure.AlwaysDoubt, Text: textInternal}, true
+		return failure.Verdict{Report: defect.Report, Temporary: marked}, true
 	case has[*banyan.PanicError](err) && !undelivered && (!exited || exit.Delivered):
-		return defect(failure.AlwaysDoubt), true
+		return defect, true
 	case errors.Is(err, banyan.ErrNotRegistered) && undelivered, !exited && (isAny(err, defects...) || unsupported):
-		return defect(failure.NoDoubt), true
+		return defect, true
 	}
 	for _, o := range outages {
 		if isAny(err, o.errs...) {
-			return outage(o.text, o.doubt), true
+			return outage(o.text), true
 		}
 	}
-	return defect(failure.NoDoubt), !exited && has[codecError](err)
+	return defect, !exited && has[codecError](err)
 }
 
 // otherFailure classifies an error that is not Banyan's own.
 func otherFailure(err error, marked bool, remote failure.Verdict) (v failure.Verdict) {
 	io, flattened := ioClass(err)
 	switch {
-	case errors.Is(err, banyan.ErrNotDelivered):
-		return outage(textUnavailable, failure.NoDoubt)
-	case nestedUndelivered(err), marked && io == failure.Refusal:
-		return outage(textUnavailable, failure.DoubtIfPassed)
-	case marked: // the other side may have acted
-		return outage(textUnavailable, failure.AlwaysDoubt)
-	case io == failure.Unavailable: // likewise
-		v = outage(textUnavailable, failure.AlwaysDoubt)
+	case marked, errors.Is(err, banyan.ErrNotDelivered), nestedUndelivered(err):
+		return outage(textUnavailable)
 	case io == failure.Internal:
-		v = defect(failure.AlwaysDoubt)
-	case has[*turn.Temporary](err):
-		return outage(textUnavailable, failure.NoDoubt)
+		v = defect
+	case io == failure.Unavailable, has[*turn.Temporary](err):
+		v = outage(textUnavailable)
 	default:
-		return failure.Verdict{Temporary: remote.Temporary || errors.Is(err, errors.ErrUnsupported)}
+		v.Temporary = remote.Temporary || errors.Is(err, errors.ErrUnsupported)
 	}
 	v.Flattened = flattened
 	return v

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/plaintext"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -141,6 +142,21 @@ func ioClass(err error) (class failure.Class, flattened bool) {
 // mentionsIO reports whether a text may have paths, addresses or statements.
 func mentionsIO(text string) bool { return ioClassOfText(searchable(text)) != failure.Refusal }
 
+// quotesIO reports whether the text that err adds to the errors that it wraps is that of an I/O error.
+func quotesIO(err error, wrapped []error) bool {
+	text := err.Error()
+	for _, cause := range wrapped {
+		if cause != nil {
+			text = strings.Replace(text, cause.Error(), "", 1)
+		}
+	}
+	text = searchable(text)
+	return misconfigured.matches(text) || transient.matches(text) || lasting.matches(text)
+}
+
+// unregisteredPost matches the answer of an earlier release to a post whose message it does not know.
+var unregisteredPost = regexp.MustCompile(`^node \S+ has not registered the cast "`)
+
 func ioClassOfText(text string) failure.Class {
 	switch {
 	case misconfigured.matches(text):
@@ -156,7 +172,6 @@ func ioClassOfText(text string) failure.Class {
 // verdictOfText judges an error that has come without a verdict.
 func verdictOfText(text string) failure.Verdict {
 	if v, _, marked := cutRetryMark(text); marked {
-		v.Withheld = strings.HasSuffix(text, errOtherSuspect.Error())
 		return v
 	}
 	// A single word may well be in the program's own error.
@@ -169,13 +184,20 @@ func verdictOfText(text string) failure.Verdict {
 	v := causeOfText(text, marked, mentions)
 	v.Throttled = v.Class == failure.Unavailable && (marked || mentions(throttling...))
 	if mentions(ErrOutboxFull) {
-		v.After = backPressurePause
+		v.After = retry.FirstBlockedPause
 	}
 	switch {
 	case mentions(ErrStateTooLarge, db.ErrTooLarge):
-		return failure.Verdict{Temporary: marked, Text: textTooLarge}
+		v = failure.Verdict{Temporary: marked, Report: failure.Report{Text: textTooLarge}}
 	case mentions(ErrInvalidKey, ErrInvalidEntityKey, ErrKeyReused):
-		return failure.Verdict{Temporary: marked}
+		v = failure.Verdict{Temporary: marked}
+	}
+	switch {
+	case mentions(store.ErrCommitRefused) && !strings.Contains(text, string(failure.MarkUnavailable)):
+	case mentions(unknownOutcomes...), mentionsIO(text), v.Text == textProcessFailed:
+		v.Doubt = failure.AlwaysDoubt
+	case marked, mentions(rejections...):
+		v.Doubt = failure.DoubtIfPassed
 	}
 	return v
 }
@@ -184,31 +206,29 @@ func causeOfText(text string, marked bool, mentions func(...error) bool) failure
 	died := func(how string) bool { return plaintext.Mentions(text, how) }
 	switch {
 	case died("process died in the call: panic"):
-		return defect(failure.AlwaysDoubt)
+		return defect
 	case died("process died in the call"), died("connection lost in the call"), died("process died before the call"):
-		return outage(textProcessFailed, failure.AlwaysDoubt)
+		return outage(textProcessFailed)
 	case mentions(store.ErrCommitRefused) && !strings.Contains(text, string(failure.MarkUnavailable)):
 		return refusedCommit
 	case mentions(banyan.ErrReplyLost):
-		return failure.Verdict{Class: failure.Internal, Temporary: marked, Doubt: failure.AlwaysDoubt, Text: textInternal}
+		return failure.Verdict{Report: defect.Report, Temporary: marked}
 	case mentions(defects...):
-		return defect(failure.NoDoubt)
+		return defect
 	}
 	for _, o := range outages {
 		if mentions(o.errs...) {
-			return outage(o.text, o.doubt)
+			return outage(o.text)
 		}
 	}
 	text = searchable(text)
 	switch io := ioClassOfText(text); {
 	case codecFailure.matches(text):
-		return defect(failure.NoDoubt)
-	case marked && io == failure.Refusal:
-		return outage(textUnavailable, failure.DoubtIfPassed)
+		return defect
 	case marked, io == failure.Unavailable:
-		return outage(textUnavailable, failure.AlwaysDoubt)
+		return outage(textUnavailable)
 	case io == failure.Internal:
-		return defect(failure.AlwaysDoubt)
+		return defect
 	}
 	return failure.Verdict{}
 }
@@ -257,7 +277,7 @@ func cutRetryMark(text string) (v failure.Verdict, rest string, found bool) {
 	if !marked || err != nil {
 		return failure.Verdict{}, text, false
 	}
-	return failure.Verdict{Permanent: n < 0, After: time.Duration(max(n, 0))}, rest, true
+	return failure.Verdict{Directive: failure.Directive{Permanent: n < 0, After: time.Duration(max(n, 0))}}, rest, true
 }
 
 // warnOfFlattened logs the first error of a handler on this node that only its text shows to be one of I/O.

@@ -9,6 +9,7 @@ import (
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -54,4 +55,16 @@ func (internals) AfterCommit(ctx context.Context, f func(error)) {
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
 		a.work().afterCommit = f
 	}
+}
+
+// Setback returns how an error ends an attempt at stored work.
+func (internals) Setback(err error) retry.Setback { return setbackOf(err) }
+
+// AwaitingBuild returns how much work has waited long for another build, and one of its errors.
+func (internals) AwaitingBuild(p *Placer) (n int, example string) {
+	n = p.office.awaitingBuild.Count()
+	if n > 0 {
+		example = *p.office.lastUnknown.Load()
+	}
+	return n, example
 }

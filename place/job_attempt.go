@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -67,21 +68,13 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 		r.offer(p, run, started)
 		return
 	default:
-		if e := r.o.executor.reserve(run.ID, r.t, r.deaths(p.Item) > 0); e != nil {
+		if e := r.o.executor.reserve(run.ID, r.t); e != nil {
 			r.runHere(p, run, e, started)
 			return
 		}
-		r.requeue(p, queue.Jitter(suspectRetry, run.ID, 0))
+		r.requeue(p, retry.Jitter(workersBusy, run.ID, 0))
 	}
 	c.Work(-1)
-}
-
-// deaths returns the number that is compared with maxDeaths. A holder sees even the first death of a worker.
-func (r *jobRunner) deaths(i store.Item) int {
-	if r.remote() {
-		return i.Deaths - 1
-	}
-	return i.Deaths
 }
 
 func (r *jobRunner) requeue(p dueJob, after time.Duration) {
@@ -92,7 +85,6 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 	c, x := p.c, r.o.executor
 	run.Local = e
 	if p.Inherited || p.Deaths > 0 {
-		e.onAcquit = func() { c.Acquit(p.Parcel) }
 		// Without the note, the job could kill this node and the death would not be counted.
 		if c.Note(p.Parcel, run.ID, run.Node) != nil {
 			e.Interrupt()
@@ -115,12 +107,12 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	c, item := p.c, p.Item
 	for _, run.Node = range r.shuffledWorkers() {
-		// A job that kills this node leaves no holder to note it afterwards, so here a suspect is noted first.
+		// A job that kills this node leaves no holder to note it afterwards, so here it is noted first.
 		if here := run.Node == c.p.node.Name(); here && (p.Inherited || p.Deaths > 0) &&
-			(!r.o.executor.hasCapacity(r.t, r.deaths(item) > 0) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
+			(!r.o.executor.hasCapacity(r.t) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
 			continue
 		}
-		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Suspect: r.deaths(item) > 0, Wait: firstWait}
+		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Wait: firstWait}
 		result, err := banyan.Call(r.o.context, At(run.Node).at, start)
 		// After any other error the job may be running on that worker, so no other may be offered it.
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
@@ -144,9 +136,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 		_ = c.Note(p.Parcel, "", "") // if the note stays, it costs the job one death
 	}
 	c.Work(-1)
-	if r.deaths(item) > 0 {
-		r.requeue(p, queue.Jitter(suspectRetry, run.ID, 0))
-	} else if pace.Sleep(c.Context(), queue.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
+	if pace.Sleep(c.Context(), retry.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
 		r.add(p)
 	}
 }
@@ -154,11 +144,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 // follow waits for an execution on any node, and records its result.
 func (r *jobRunner) follow(p dueJob, run queue.Run) {
 	p.c.Track(p.Parcel, run)
-	result := r.await(run, runJob{Accused: p.Deaths > 0})
-	if result.State == runRunning { // await returns this state only for an acquittal
-		p.c.Acquit(p.Parcel)
-		result = r.await(run, runJob{})
-	}
+	result := r.await(run, runJob{})
 	r.finish(p, run, result)
 	r.outwait(run, result)
 }
@@ -179,7 +165,7 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 	}
 	for failures := 0; ; {
 		result, err := banyan.Call(o.context, At(run.Node).at, poll, banyan.Timeout(pollWait+store.Timeout))
-		if err == nil && (result.State != runRunning || result.Acquitted) {
+		if err == nil && result.State != runRunning {
 			return result
 		} else if err == nil {
 			failures = 0
@@ -193,7 +179,7 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 		if !known && failures > 3 || member.State.Over() || member.Reach >= cluster.Unreachable || failures > 30 {
 			return jobResult{State: runUnknown}
 		}
-		if !pace.Sleep(o.life, backoff(failures, queue.FirstRetry, time.Second)) {
+		if !pace.Sleep(o.life, backoff(failures, retry.FirstPause, time.Second)) {
 			return jobResult{State: runInterrupted}
 		}
 	}
@@ -217,9 +203,6 @@ func (r *jobRunner) finish(p dueJob, run queue.Run, result jobResult) bool {
 func (r *jobRunner) record(p dueJob, result jobResult) {
 	c, item := p.c, p.Item
 	item.Run, item.RunOn = "", ""
-	if result.Acquitted {
-		item.Deaths = 0
-	}
 	var wait time.Duration
 	var dead bool
 	switch result.State {
@@ -234,18 +217,15 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
-		item.Deaths = 0 // only deaths in a row count, and the node has survived this attempt
-		if result.Setback.Asked {
+		if result.Setback.Asked && !result.Setback.Blocked {
 			item.Rounds++
 		}
 		wait, dead = c.failed(&item, result.Setback, r.d)
 	case runUnknown:
-		item.Deaths++
-		if r.deaths(item) >= maxDeaths {
-			wait, dead = c.failed(&item, setbackOf(errKillsNodes), r.d)
-		}
+		wait, dead = r.countCrash(c, &item)
+	case runInterrupted: // it is due again immediately
+		item.Deaths = 0
 	}
-	// This includes an interrupted attempt, which is neither a failure nor a death, and is due again immediately.
 	if !dead {
 		item.Due = storedTime(c.p.clock.Now().Add(wait))
 		c.Replace(p.Parcel, item, queue.AsRetry)
@@ -266,6 +246,20 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		item.Error += "; OnFailure failed: " + setbackOf(err).Text
 	}
 	c.bury(p.Parcel, item)
+}
+
+// countCrash is courier.failed for a job whose node has died.
+func (r *jobRunner) countCrash(c *courier, item *store.Item) (wait time.Duration, dead bool) {
+	if !r.remote() {
+		return c.failed(item, retry.Crash, r.d)
+	}
+	// A holder sees even the first crash of a worker. The row includes that one, but no other work counts it.
+	if item.Deaths > 0 {
+		item.Deaths--
+		wait, dead = c.failed(item, retry.Crash, r.d)
+	}
+	item.Deaths++
+	return wait, dead
 }
 
 func (e *execution) Interrupt() { e.cancel(errInterrupted) }

@@ -15,10 +15,10 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -131,7 +131,7 @@ func (o *office) announceCron(t *jobType) {
 	ctx := o.p.node.Context(o.life)
 	for tries := 1; ; tries++ {
 		_, err := banyan.Call(ctx, o.desks.Of(deskKey("cron", t.d.name)), setCron{t.d.name, t.cron})
-		if err == nil || !pace.Sleep(ctx, backoff(tries, queue.FirstRetry, lastUnreachedRetry)) {
+		if err == nil || !pace.Sleep(ctx, backoff(tries, retry.FirstPause, lastUnreachedRetry)) {
 			return
 		}
 		if tries%60 == 10 {

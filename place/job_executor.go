@@ -16,8 +16,8 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -31,7 +31,6 @@ type executor struct {
 	mu       sync.Mutex // a leaf
 	runs     map[string]*execution
 	active   map[string]int // functions that have not returned, by job type
-	suspect  bool           // one is running: see maxDeaths
 	stopping int            // drains and stops under way
 	changed  pace.News      // that an execution has finished, or its result has been fetched
 }
@@ -39,7 +38,6 @@ type executor struct {
 type execution struct {
 	id       string
 	t        *jobType
-	suspect  bool // it has the node's isolation; guarded by executor.mu
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
 	done     chan struct{}
@@ -48,20 +46,14 @@ type execution struct {
 	fetched  bool          // guarded by executor.mu
 	polled   atomic.Bool   // a holder has asked for it since outlast last checked
 
-	// acquitted is closed once earlier deaths no longer count against the job.
-	// onAcquit, if it is set before run, is called then.
-	acquitted chan struct{}
-	onAcquit  func()
 }
 
 // jobResult is what a node knows of an execution.
 type jobResult struct {
 	State   runState
-	Setback queue.Setback
+	Setback retry.Setback
 	Stuck   bool // the function has not returned
 	Reply   *store.Item
-	// Acquitted says that the job has made progress since its last death: see placehook.Steps.
-	Acquitted bool
 }
 
 type runState uint8
@@ -98,28 +90,27 @@ func (x *executor) open() bool {
 	return !stopping && x.o.p.cluster.Cluster.Self().State <= cluster.Up
 }
 
-func (x *executor) hasCapacity(t *jobType, suspect bool) bool {
+func (x *executor) hasCapacity(t *jobType) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.fits(t, suspect)
+	return x.fits(t)
 }
 
 // fits is hasCapacity with mu held.
-func (x *executor) fits(t *jobType, suspect bool) bool {
-	return x.stopping == 0 && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency) && !(suspect && x.suspect)
+func (x *executor) fits(t *jobType) bool {
+	return x.stopping == 0 && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency)
 }
 
 // reserve returns an execution that the caller must run, or nil.
-func (x *executor) reserve(id string, t *jobType, suspect bool) *execution {
+func (x *executor) reserve(id string, t *jobType) *execution {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.fits(t, suspect) {
+	if !x.fits(t) {
 		return nil
 	}
-	e := &execution{id: id, t: t, suspect: suspect, done: make(chan struct{}), returned: make(chan struct{}),
-		acquitted: make(chan struct{})}
+	e := &execution{id: id, t: t, done: make(chan struct{}), returned: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancelCause(x.o.context)
-	x.runs[id], x.suspect = e, x.suspect || suspect
+	x.runs[id] = e
 	x.active[t.d.name]++
 	return e
 }
@@ -128,7 +119,7 @@ func (x *executor) reserve(id string, t *jobType, suspect bool) *execution {
 func (x *executor) occupy(t *jobType) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if !x.fits(t, false) {
+	if !x.fits(t) {
 		return false
 	}
 	x.active[t.d.name]++
@@ -139,44 +130,6 @@ func (x *executor) vacate(t *jobType) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.active[t.d.name]--
-}
-
-// acquit clears a running job of suspicion.
-func (x *executor) acquit(e *execution) {
-	x.mu.Lock()
-	first := !isClosed(e.acquitted)
-	if first {
-		close(e.acquitted)
-	}
-	x.mu.Unlock()
-	x.endIsolationOf(e)
-	if first && e.onAcquit != nil {
-		e.onAcquit()
-	}
-}
-
-func (x *executor) endIsolationOf(e *execution) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	if e.suspect {
-		e.suspect = false
-		x.suspect = false
-	}
-}
-
-// isolate reserves the node for a post or a reminder that is a suspect. If it succeeds, call endIsolation.
-func (x *executor) isolate() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	free := !x.suspect
-	x.suspect = true
-	return free
-}
-
-func (x *executor) endIsolation() {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.suspect = false
 }
 
 // run calls the function, unless e has been canceled. It calls finished with the result, and returns when the function
@@ -203,7 +156,6 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
 	}
 	e.result.Stuck = stuck != nil
-	e.result.Acquitted = isClosed(e.acquitted)
 	e.cancel(nil)
 	release := func() {
 		x.mu.Lock()
@@ -211,7 +163,6 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		x.active[e.t.d.name]--
 		close(e.returned)
 	}
-	x.endIsolationOf(e)
 	// A function that has not returned keeps its slot. Otherwise such functions could pile up beyond Concurrency.
 	if stuck == nil {
 		release()
@@ -346,10 +297,8 @@ type runJob struct {
 	Run        string
 	Item       *store.Item
 	Answerable bool
-	Suspect    bool
 	Wait       time.Duration
 	Returned   bool // wait for the function, and not only for the result
-	Accused    bool // also answer when the job is acquitted
 }
 
 func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
@@ -367,7 +316,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			return jobResult{State: runFailed, Setback: setbackOf(errUndeclaredJob(o))}, nil
 		}
 		if x.open() {
-			e = x.reserve(m.Run, t, m.Suspect)
+			e = x.reserve(m.Run, t)
 		}
 		if e == nil {
 			return jobResult{State: runRefused}, nil
@@ -379,10 +328,6 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
 		defer cancel()
-		var acquitted chan struct{}
-		if m.Accused {
-			acquitted = e.acquitted
-		}
 		for i, event := range []chan struct{}{e.done, e.returned} {
 			if i > 0 && !m.Returned {
 				break
@@ -390,8 +335,6 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			select {
 			case <-ctx.Done():
 				return jobResult{State: runRunning}, nil
-			case <-acquitted:
-				return jobResult{State: runRunning, Acquitted: true}, nil
 			case <-event:
 			}
 		}
@@ -406,5 +349,5 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 }
 
 func errUndeclaredJob(o *office) error {
-	return fmt.Errorf("node %s does not declare this job: call place.Jobs, and pass the result to service.Main", o.p.node.Name())
+	return otherBuildError{fmt.Errorf("node %s does not declare this job: call place.Jobs, and pass the result to service.Main", o.p.node.Name())}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 )
@@ -31,7 +32,7 @@ func (c *courier) Revoke(job string, run queue.Run) {
 			found, err := banyan.Call(o.context, At(run.Node).at, interruptJob{run.ID})
 			// A worker may not have received the job yet. An older build cannot interrupt it.
 			done := found || errors.Is(err, banyan.ErrNotUnderstood)
-			if done || !pace.Sleep(c.Context(), backoff(tries, queue.FirstRetry, time.Second)) {
+			if done || !pace.Sleep(c.Context(), backoff(tries, retry.FirstPause, time.Second)) {
 				return
 			}
 		}

@@ -11,10 +11,10 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/permit"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -164,7 +164,7 @@ func (r *jobRunner) askForPermits() {
 			if failures%60 == 10 {
 				logqueue.Of(o.p.node).Warn("jobs are waiting for permits, retrying", "job", r.name, "error", err)
 			}
-			pace.Sleep(ctx, backoff(failures, queue.FirstRetry/4, permit.Renew/2))
+			pace.Sleep(ctx, backoff(failures, retry.FirstPause/4, permit.Renew/2))
 			continue
 		}
 		failures = 0

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/fair"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -42,6 +43,8 @@ type jobSteps struct {
 	e     *execution
 	item  store.Item // gives the lane of a request
 	began time.Time
+	// crashed says that the job has crashes. It then yields after a step, because only a result clears them.
+	crashed bool
 
 	mu      sync.Mutex // taken before that of the runner
 	own     ownSlotState
@@ -127,8 +130,8 @@ func (s *jobSteps) mayUseOwn() bool {
 	case s.running > 0: // nobody else could have the slot
 		return true
 	}
-	othersMayWait := options.limited() || !o.executor.hasCapacity(s.e.t, false)
-	return !othersMayWait || time.Since(s.began) < timeSlice
+	othersMayWait := options.limited() || !o.executor.hasCapacity(s.e.t)
+	return !s.crashed && (!othersMayWait || time.Since(s.began) < timeSlice)
 }
 
 // withdraw ends the wait of a request. With mu held.
@@ -225,13 +228,15 @@ func (s *jobSteps) end() <-chan *guard.Panic {
 	return s.freed
 }
 
-// Acquit implements placehook.Steps.
-func (s *jobSteps) Acquit() { s.r.o.executor.acquit(s.e) }
+// Decided implements placehook.Steps.
+func (s *jobSteps) Decided(id string, setback retry.Setback, d retry.Decision) {
+	s.r.o.noteBuildWait(id, setback, d)
+}
 
 // StepsOf returns the steps of the job that ctx belongs to. Call it once.
 func (internals) StepsOf(ctx context.Context) placehook.Steps {
 	j := runningJobOf(ctx)
-	s := &jobSteps{r: j.office.runner(j.item.Name), e: j.execution, began: time.Now()}
+	s := &jobSteps{r: j.office.runner(j.item.Name), e: j.execution, began: time.Now(), crashed: j.item.Deaths > 0}
 	s.item = store.Item{Name: j.item.Name, From: j.item.From, Tenant: j.item.Tenant, Urgent: j.item.Urgent}
 	j.steps.Store(s)
 	return s

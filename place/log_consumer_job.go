@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/logs"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -37,18 +37,11 @@ func (s consumerScheduler) Resumed(ctx context.Context, c store.Consumer) bool {
 	return s.o.pauses.await(ctx, consumerJob(c.Name))
 }
 
-func (consumerScheduler) Setback(err error) queue.Setback { return setbackOf(err) }
+func (consumerScheduler) Setback(err error) retry.Setback { return setbackOf(err) }
 
-func (consumerScheduler) Deadly(deaths int) error {
-	if deaths >= maxDeaths {
-		return errKillsNodes
-	}
-	return nil
+func (s consumerScheduler) Decided(id string, setback retry.Setback, d retry.Decision) {
+	s.o.noteBuildWait(id, setback, d)
 }
-
-func (s consumerScheduler) Isolate() bool { return s.o.executor.isolate() }
-
-func (s consumerScheduler) EndIsolation() { s.o.executor.endIsolation() }
 
 func (s consumerScheduler) Letter(h store.Hold) store.Item {
 	data, _ := encodeItem(reflect.ValueOf(heldEntry{Kind: s.kind, Log: h.Log, Key: h.Key, Cursor: string(h.Entry)})) // strings cannot fail
@@ -93,7 +86,7 @@ func (o *office) resolveHeld(consumer string, held heldEntry) error {
 		}
 	}
 	if errors.Is(err, logs.ErrNotLoaded) { // or it has moved, and the job with it
-		return RetryAfter(err, queue.FirstRetry)
+		return RetryAfter(err, retry.FirstPause)
 	}
 	return err
 }

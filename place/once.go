@@ -232,7 +232,7 @@ func (t *ticket) End(err error) error {
 	}
 	if t.nested != nil {
 		t.nested.end(err, !t.causeOnly)
-		if classify(err) == refusedCommit { // the caller's own turn may have an effect
+		if classify(err) == refusedCommit && !errors.Is(err, banyan.ErrNotDelivered) { // the caller's own turn may have an effect
 			err = failure.MarkUnavailable.Wrap(err)
 		}
 	}

@@ -32,6 +32,9 @@ type office struct {
 	executor *executor
 	pauses   pauseList
 	failing  *queue.Failing
+	// awaitingBuild has the work that has waited long for another build, and lastUnknown the error of the latest.
+	awaitingBuild *queue.Failing
+	lastUnknown   atomic.Pointer[string]
 
 	life    context.Context
 	context context.Context // life with the node
@@ -72,6 +75,7 @@ func newOffice(p *Placer) *office {
 	o.incoming = make(chan struct{}, 1)
 	o.life, o.cancel = context.WithCancel(context.Background())
 	o.context, o.pauses.o, o.failing = p.node.Context(o.life), o, queue.NewFailing()
+	o.awaitingBuild = queue.NewFailing()
 	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}}
 	return o
 }

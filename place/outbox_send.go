@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -52,9 +53,9 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 		return 0
 	}
 	if p.Run != "" && r.Retries == 0 { // the note of an earlier holder
-		c.Update(p, func(i *store.Item) { i.Run, i.Deaths = "", i.Deaths+1 })
+		return c.countCrash(p)
 	}
-	// A note costs a commit before the attempt, so only a post that may have killed a node gets one: see maxDeaths.
+	// A note costs a commit before the attempt, so only a post that may have killed a node gets one.
 	noted, ctx := p.Inherited || p.Deaths > 0, c.Context()
 	if noted { // finish interrupts it, and waits until the note is gone
 		if !c.Begin() {
@@ -67,7 +68,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			return pace.ScanRetry
 		}
 	}
-	err := fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)
+	var err error = otherBuildError{fmt.Errorf("%w: node %s does not declare %q", banyan.ErrNotDelivered, c.p.node.Name(), p.To)}
 	if to != nil {
 		err = to.deliver(ctx, p.Key, postCall{
 			Stream:   stream,
@@ -84,7 +85,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 			Own:      p.From == receiverName(p.To, p.Key),
 			Origin:   p.Origin,
 			Instance: p.Instance,
-		}, backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime))
+		}, deliveryTime(r))
 	}
 	if err == nil {
 		c.p.step("after post", p.From)
@@ -93,31 +94,51 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 		return 0
 	}
 	r.Retries++
-	c.judge(p, err, noted)
-	return c.retryPost(r, p, to, stream, err)
+	afterCrash := c.judge(r, p, err, noted)
+	return max(afterCrash, c.retryPost(r, p, to, stream, err))
 }
 
-// judge counts the death of the receiver's node, or clears a post of suspicion.
-func (c *courier) judge(p *queue.Parcel, err error, noted bool) {
+// judge counts the crash of the receiver's node, or clears the count. It returns the pause after a crash, or 0.
+func (c *courier) judge(r *queue.Tries, p *queue.Parcel, err error, noted bool) time.Duration {
 	_, fromRuntime := err.(*banyan.OpError)
 	switch {
 	case c.Context().Err() != nil:
-		return
-	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered), classify(err).Withheld:
+		return 0
+	case c.Running().Err() != nil, errors.Is(err, banyan.ErrNotDelivered):
 		// The attempt was interrupted, or has not reached the handler, so it proves nothing.
 	case fromRuntime && errors.Is(err, banyan.ErrNoConnection):
 		p.Inherited = true // so that the next attempt is noted
 		if noted {
-			c.Update(p, func(i *store.Item) { i.Deaths++ })
+			return c.countCrash(p)
 		}
-	case fromRuntime: // the handler may still be running
-	default: // the receiver has answered, so its node has survived
+	case fromRuntime && deliveryTime(r) < lastDeliveryTime: // the handler may still be running
+	default: // the receiver has answered, or has survived a post that it keeps postponing
 		p.Inherited = false
 		c.Update(p, func(i *store.Item) { i.Deaths = 0 })
 	}
 	if noted {
-		_ = c.Note(p, "", "") // if the note stays, a move costs the post one death
+		_ = c.Note(p, "", "") // if the note stays, a move costs the post one crash
 	}
+	return 0
+}
+
+func deliveryTime(r *queue.Tries) time.Duration {
+	return backoff(1+r.Timeouts, firstDeliveryTime, lastDeliveryTime)
+}
+
+// countCrash replaces the note of a post by a crash, and returns the pause. Only the receiver can give the post up,
+// because only it knows that the post has not taken effect.
+func (c *courier) countCrash(p *queue.Parcel) time.Duration {
+	now := c.p.clock.Now()
+	d := retry.Policy{}.Next(p.ID, p.History(), retry.Crash, now)
+	c.Update(p, func(i *store.Item) {
+		i.Deaths = d.Crashes
+		i.RetryAt = storedTime(now.Add(d.Wait))
+	})
+	c.Work(1)
+	defer c.Work(-1)
+	_ = c.Note(p, "", "") // if it fails, the next holder finds the same note
+	return d.Wait
 }
 
 // retryPost handles the error of an attempt, and returns as Deliver does.
@@ -126,7 +147,7 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	unreached := errors.Is(err, banyan.ErrNotDelivered)
 	again := func() time.Duration { // without counting an attempt
 		c.logRetry(p.Item, r.Retries, guard.ErrorText(err))
-		return queue.Jitter(backoff(r.Retries, queue.FirstRetry, lastUnreachedRetry), p.ID, r.Retries)
+		return retry.Jitter(backoff(r.Retries, retry.FirstPause, lastUnreachedRetry), p.ID, r.Retries)
 	}
 	switch {
 	case c.Running().Err() != nil || errors.Is(err, errInbox) || fromRuntime && !unreached:
@@ -158,18 +179,22 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 	}
 	p.Uncertain = time.Time{}
 	item, s := p.Item, receivedSetback(err)
-	stillBlocked := s.Repeats(item) // so its row has nothing to learn
+	stillBlocked := s.Blocked && item.BlockedSince != 0 && s.Text == item.Error // so its row has nothing to learn
 	wait, dead := c.failed(&item, s, to)
 	if dead {
 		c.bury(p, item)
 		return 0
 	}
-	if unreached && item.Attempts < positiveOr(to.itemRetries().Attempts, defaultAttempts)/2 { // a failover must not delay it for long
+	if unreached { // that is not a result
+		item.Deaths = p.Deaths
+	}
+	failover := unreached && !s.Blocked
+	if failover && item.Attempts < positiveOr(to.itemRetries().Attempts, retry.DefaultAttempts)/2 { // it will be brief
 		wait = min(wait, lastUnreachedRetry)
 	}
 	item.RetryAt = storedTime(c.p.clock.Now().Add(wait))
 	c.Update(p, func(i *store.Item) { *i = item })
-	if !stillBlocked && (!unreached || item.Attempts >= storedAttempts) {
+	if !stillBlocked && (!failover || item.Attempts >= storedAttempts) {
 		c.Work(1)
 		defer c.Work(-1)
 		_ = c.Note(p, "", "") // if it fails, the next holder makes one more attempt
@@ -178,25 +203,17 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 }
 
 // failed adds a setback to an item. It returns when to try again, or that the item has failed for good.
-func (c *courier) failed(i *store.Item, s queue.Setback, d *declaration) (wait time.Duration, dead bool) {
-	o, now := c.p.office, c.p.clock.Now()
-	history := queue.Failures{Count: i.Attempts, First: i.FirstFailed}
-	wait, dead = d.itemRetries().Next(i.ID, &history, s, now)
-	if s.Repeats(*i) {
-		wait = max(wait, queue.LongerPause(now.Sub(time.UnixMicro(i.Failed))))
+func (c *courier) failed(i *store.Item, s retry.Setback, d *declaration) (wait time.Duration, dead bool) {
+	next := c.p.office.decide(d.itemRetries(), i.ID, i.History(), s)
+	if next.Failed && !next.GiveUp {
+		c.logRetry(*i, next.Failures, s.Text)
+	} else if s.OtherBuild && i.BlockedSince == 0 {
+		logqueue.Of(c.p.node).Warn("post or job waits for another build", append(attrsOf(*i), "error", s.Text)...)
 	}
-	i.Attempts = history.Count
-	i.FirstFailed = history.First
+	i.SetHistory(next.History)
 	i.Error = s.Text
-	i.Failed = now.UnixMicro()
-	if s.After == 0 { // RetryAfter and back pressure are not failures
-		o.failures.Add(1)
-	}
-	if s.After == 0 && !dead {
-		o.failing.Note(i.ID, i.Attempts, wait)
-		c.logRetry(*i, i.Attempts, s.Text)
-	}
-	return wait, dead
+	i.Failed = c.p.clock.Now().UnixMicro()
+	return next.Wait, next.GiveUp
 }
 
 // logRetry logs the attempts whose number is a power of two.

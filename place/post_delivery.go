@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -28,7 +29,7 @@ type postCall struct {
 	Carried    string `etf:",omitempty"`
 	Failures   int    `etf:",omitempty"`
 	Reminder   bool   `etf:",omitempty"` // the message is stored as that of a reminder
-	// See maxDeaths. Only the receiver can isolate a post, or know that it has not taken effect.
+	// Deaths is the sender's count of crashes: see courier.countCrash.
 	Deaths int  `etf:",omitempty"`
 	Own    bool `etf:",omitempty"` // the receiver is its sender
 	// See lineage.
@@ -64,13 +65,13 @@ func (m delivery[S]) Call(state S, self *banyan.Self) (bool, error) {
 		if m.Post.Reminder {
 			handle, err := a.format.decodeReminder(store.Reminder{Name: carriedMark + m.Post.Carried, Message: m.Post.Name, Data: m.Post.Data})
 			if err != nil {
-				return err
+				return otherBuildError{err}
 			}
 			return handle(state, self)
 		}
 		l, ok := banyan.NewLeftover[S](m.Post.Name, m.Post.Fields)
 		if !ok {
-			return fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())
+			return otherBuildError{fmt.Errorf("node %s has not registered the cast %q for %v", self.Node().Name(), m.Post.Name, reflect.TypeFor[S]())}
 		}
 		if err := decodeItem(m.Post.Data, reflect.ValueOf(l.Note)); err != nil {
 			return err
@@ -122,9 +123,11 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	}
 	if second {
 		handle = func() error { return nil }
-	} else if m.Deaths > 0 {
-		handler := handle
-		handle = func() error { return a.runSuspect(m, handler) }
+	} else if m.Deaths >= retry.MaxCrashes {
+		handle = func() error { return Permanent(errors.New(retry.Crash.Text)) }
+	}
+	if m.Deaths > 0 { // an earlier release may have left its own count
+		a.tenure.store.Forget(store.PostAttemptRow(a.key, deriveID(m.ID, m.Instance)), func(error) {})
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})

@@ -28,8 +28,6 @@ type reminderSet struct {
 	postponed map[string]uint64 // the ticks of postponed reminders, by their stored names
 	kept      bool              // a state machine has postponed the message of the open turn
 
-	noted      *notedTurn // nil between turns, and in most of them
-	mayHaveRow bool       // the key's store.AttemptRow may exist between turns
 }
 
 // reminderSet returns a.reminders, which it allocates if necessary.
@@ -58,7 +56,6 @@ func (s *reminderSet) all() []store.Reminder {
 // restore merges the stored reminders with those of the constructor.
 func (s *reminderSet) restore(stored []store.Reminder) {
 	s.loaded = stored
-	s.mayHaveRow = slices.ContainsFunc(stored, s.mayHaveKilled)
 	s.reportChangedSchedules()
 	s.list = mergeReminders(stored, s.list, s.canceled, s.a.clock().Now())
 	s.canceled = nil
@@ -86,7 +83,7 @@ func tickAfter[S any](self *banyan.Self, d time.Duration, number uint64) *banyan
 
 // nextReminder returns the index of the reminder that fires next, and its time. It is -1 if there is none. Of those
 // that are due, it is the one with the earliest time of its own.
-func nextReminder(list []store.Reminder, retries map[string]retry, now int64) (index int, at int64) {
+func nextReminder(list []store.Reminder, retries map[string]reminderRetry, now int64) (index int, at int64) {
 	index = -1
 	for i, r := range list {
 		when := r.At
@@ -180,22 +177,20 @@ func (s *reminderSet) fire(tick uint64) error {
 		return nil
 	}
 	a.mu.Lock()
-	history := a.backoffs.all()[r.Name]
+	history := a.backoffs.of(r)
 	a.mu.Unlock()
-	if history.at != r.At {
-		history = retry{}
-	}
+	var handle func(any, *banyan.Self) error //lint:any the state
 	var err error
 	if history.givenUp == nil {
-		err = s.noteAttempt(r) // first, because decoding the message can kill the node too
-	}
-	var handle func(any, *banyan.Self) error //lint:any the state
-	switch err {
-	case nil:
-		handle, err = a.format.decodeReminder(withoutID(r))
-	case errKillsNodes:
-		history.givenUp = new(setbackOf(err))
-		err = nil
+		switch proceed, failed := s.noteAttempt(r); {
+		case failed != nil:
+			err = RetryAfter(failed, time.Second)
+		case !proceed:
+			s.arm()
+			return nil
+		default:
+			handle, err = a.format.decodeReminder(withoutID(r))
+		}
 	}
 	name, spec := splitReminder(r)
 	var next time.Time
@@ -224,8 +219,8 @@ func (s *reminderSet) fire(tick uint64) error {
 		s.arm()
 		return nil
 	}
-	a.work().attempt = history.Count + 1
-	if history.Count > 0 {
+	a.work().attempt = history.Failures + 1
+	if history.Failures > 0 {
 		a.tenure.p.office.failing.Forget(a.reminderKey(r)) // until it fails again
 	}
 	a.work().causedBy(id, inherited)
@@ -241,9 +236,6 @@ func (s *reminderSet) fire(tick uint64) error {
 	}
 	fired := s.list
 	s.kept = false
-	if s.noted != nil {
-		s.noted.handled = a.reminderKey(r)
-	}
 	if err := handle(a.state, a.self); err != nil {
 		return err
 	}
@@ -268,6 +260,6 @@ func (s *reminderSet) postpone(list []store.Reminder, r store.Reminder, tick uin
 	a.mu.Lock()
 	a.backoffs.postponed(r)
 	a.mu.Unlock()
-	s.notePostponed(r)
+	a.advance()
 	s.arm()
 }

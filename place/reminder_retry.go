@@ -15,7 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/queue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -25,9 +25,9 @@ import (
 // that add nothing may be called on nil.
 type reminderBackoffs struct {
 	a        *activation
-	fired    []firing         // whose turn is not durable yet, in order
-	retries  map[string]retry // by the stored names
-	reminded bool             // a reminder has had its turn
+	fired    []firing                 // whose turn is not durable yet, in order
+	retries  map[string]reminderRetry // by the stored names
+	reminded bool                     // a reminder has had its turn
 }
 
 // firing is a reminder whose handler has been called, and the sequence number that its turn stages.
@@ -36,15 +36,14 @@ type firing struct {
 	seq      uint64
 }
 
-// retry is the backoff of a failing reminder. It is stored with the record, if that is in the database. The shard also
-// passes it from one activation to the next.
-type retry struct {
+// reminderRetry is the backoff of a failing reminder. It is stored with the record, if that is in the database. The
+// shard also passes it from one activation to the next.
+type reminderRetry struct {
 	at int64 // of the reminder: one that is set again starts afresh
-	queue.Failures
+	retry.History
 	until   int64
-	givenUp *queue.Setback // its next turn makes it a dead letter
-	// ofBuild means that this build cannot read the reminder. The pause is not stored, since the next may.
-	ofBuild bool
+	run     string         // see store.Retry.Run
+	givenUp *retry.Setback // its next turn makes it a dead letter
 }
 
 // reminderBackoffs returns a.backoffs, which it allocates if necessary. With mu held.
@@ -55,11 +54,25 @@ func (a *activation) reminderBackoffs() *reminderBackoffs {
 	return a.backoffs
 }
 
-func (rb *reminderBackoffs) all() map[string]retry {
+func (rb *reminderBackoffs) all() map[string]reminderRetry {
 	if rb == nil {
 		return nil
 	}
 	return rb.retries
+}
+
+func (rb *reminderBackoffs) of(r store.Reminder) reminderRetry {
+	if b := rb.all()[r.Name]; b.at == r.At {
+		return b
+	}
+	return reminderRetry{at: r.At}
+}
+
+func (rb *reminderBackoffs) set(r store.Reminder, b reminderRetry) {
+	if rb.retries == nil {
+		rb.retries = map[string]reminderRetry{}
+	}
+	rb.retries[r.Name] = b
 }
 
 // begin notes that the open turn handles a reminder, or, with an error, that it cannot.
@@ -69,18 +82,21 @@ func (rb *reminderBackoffs) begin(r store.Reminder, err error) {
 		rb.fired = append(rb.fired, firing{r, rb.a.staged.seq + 1})
 		return
 	}
-	rb.backOff(r, err, "reminder cannot be read, retrying")
-	b := rb.retries[r.Name]
-	b.ofBuild = b.givenUp == nil && setbackOf(err).After == 0
-	rb.retries[r.Name] = b
-	if !b.ofBuild {
-		rb.stage()
+	s := setbackOf(err)
+	if s.After == 0 {
+		s = waitForBuild(s.Text)
 	}
+	if s.OtherBuild && rb.of(r).BlockedSince == 0 {
+		rb.warn("reminder cannot be read, retrying", r, s)
+	}
+	rb.backOff(r, s)
+	rb.stage()
 }
 
 // postponed takes begin back.
 func (rb *reminderBackoffs) postponed(r store.Reminder) {
 	rb.fired = slices.DeleteFunc(rb.fired, func(f firing) bool { return f.reminder.Name == r.Name && f.reminder.At == r.At })
+	rb.withdrawNote(r)
 }
 
 // skipStage is called when a record has been staged apart from the open turn, which will therefore get the next number.
@@ -88,8 +104,10 @@ func (rb *reminderBackoffs) skipStage() {
 	if rb == nil {
 		return
 	}
-	if n := len(rb.fired) - 1; n >= 0 && rb.fired[n].seq == rb.a.staged.seq {
-		rb.fired[n].seq++
+	for i := range rb.fired { // a state machine may handle several in one turn
+		if rb.fired[i].seq == rb.a.staged.seq {
+			rb.fired[i].seq++
+		}
 	}
 }
 
@@ -106,38 +124,37 @@ func (a *activation) reminderKey(r store.Reminder) string {
 }
 
 // backOff delays the next attempt at a reminder, or gives it up.
-func (rb *reminderBackoffs) backOff(r store.Reminder, cause error, message string) {
+func (rb *reminderBackoffs) backOff(r store.Reminder, s retry.Setback) {
 	a := rb.a
-	b, o := rb.retries[r.Name], a.tenure.p.office
-	if b.at != r.At {
-		b = retry{at: r.At}
+	b := rb.of(r)
+	next := a.tenure.p.office.decide(a.d.reminderRetries(), a.reminderKey(r), b.History, s)
+	if next.GiveUp && b.givenUp == nil && a.asTarget().hasRows() {
+		next.Wait, b.givenUp = 0, &s
+	} else if next.GiveUp { // it cannot become a dead letter
+		next.Wait = retry.LastPause
+		a.tenure.p.office.failing.Note(a.reminderKey(r), next.Wait)
 	}
-	b.ofBuild = false
-	now, s, key := a.clock().Now(), setbackOf(cause), a.reminderKey(r)
-	if refusal, ok := errors.AsType[*indexRefusal](cause); ok && refusal.entity == a.name {
-		s = waitForIndex
-		// Each attempt blocks the entity, and restarts it.
-		s.After = max(s.After, queue.PauseAfter(now.Sub(time.UnixMicro(r.At))))
+	b.History = next.History
+	b.until = a.clock().Now().Add(next.Wait).UnixMicro()
+	b.run = ""
+	rb.set(r, b)
+	if next.Failed && b.Failures&(b.Failures-1) == 0 {
+		rb.warn("reminder failed, retrying", r, s)
 	}
-	wait, giveUp := a.d.reminderRetries().Next(key, &b.Failures, s, now)
-	if giveUp && b.givenUp == nil && a.asTarget().hasRows() {
-		wait, b.givenUp = 0, &s
-	} else if giveUp {
-		wait = queue.LastRetry
+}
+
+func (rb *reminderBackoffs) warn(message string, r store.Reminder, s retry.Setback) {
+	name, _ := splitReminder(r)
+	logqueue.Of(rb.a.tenure.p.node).Warn(message, "name", rb.a.name, "reminder", name, "message", r.Message,
+		"attempts", rb.of(r).Failures, "error", s.Text)
+}
+
+// setbackOf returns the setback of a reminder whose turn has failed.
+func (rb *reminderBackoffs) setbackOf(err error) retry.Setback {
+	if refusal, ok := errors.AsType[*indexRefusal](err); ok && refusal.entity == rb.a.name {
+		return waitForIndex
 	}
-	b.until = now.Add(wait).UnixMicro()
-	if rb.retries == nil {
-		rb.retries = map[string]retry{}
-	}
-	rb.retries[r.Name] = b
-	if s.After > 0 {
-		return
-	}
-	o.failures.Add(1)
-	o.failing.Note(key, b.Count, wait)
-	if name, _ := splitReminder(r); b.Count&(b.Count-1) == 0 {
-		logqueue.Of(o.p.node).Warn(message, "name", a.name, "reminder", name, "message", r.Message, "attempts", b.Count, "error", s.Text)
-	}
+	return setbackOf(err)
 }
 
 // failOpen backs off the reminders of an open turn that is abandoned, and stores that.
@@ -148,11 +165,17 @@ func (rb *reminderBackoffs) failOpen(reason error) {
 	a := rb.a
 	interrupted := a.asked && (errors.Is(reason, banyan.ErrShutdown) || errors.Is(reason, context.Canceled))
 	first := slices.IndexFunc(rb.fired, func(f firing) bool { return f.seq > a.staged.seq })
-	if first < 0 || interrupted || a.failed != nil { // wakeTime covers the rest
+	if first < 0 || a.failed != nil { // wakeTime covers the rest
+		return
+	}
+	if interrupted {
+		for _, f := range rb.fired[first:] {
+			rb.withdrawNote(f.reminder)
+		}
 		return
 	}
 	for _, f := range rb.fired[first:] {
-		rb.backOff(f.reminder, reason, "reminder failed, retrying")
+		rb.backOff(f.reminder, rb.setbackOf(reason))
 	}
 	rb.fired = rb.fired[:first]
 	rb.stage()
@@ -187,10 +210,11 @@ func (rb *reminderBackoffs) stored(reminders []store.Reminder) (list []store.Ret
 	}
 	for _, r := range reminders {
 		b := rb.retries[r.Name]
-		if b.at != r.At || b.ofBuild {
+		if b.at != r.At {
 			continue
 		}
-		stored := store.Retry{Reminder: retryID(r), Failures: b.Count, First: b.First, Until: b.until}
+		stored := store.Retry{Reminder: retryID(r), Failures: b.Failures, First: b.FirstFailed, Until: b.until,
+			BlockedSince: b.BlockedSince, Crashes: b.Crashes, Run: b.run}
 		if b.givenUp != nil {
 			stored.GivenUp, stored.Error = true, b.givenUp.Text
 		}
@@ -210,20 +234,18 @@ func (rb *reminderBackoffs) load(record store.Record) {
 		if !found || rb.retries[r.Name].at == r.At {
 			continue
 		}
-		b := retry{at: r.At, Failures: queue.Failures{Count: stored.Failures, First: stored.First}, until: stored.Until}
+		b := reminderRetry{at: r.At, until: stored.Until, run: stored.Run}
+		b.History = retry.History{Failures: stored.Failures, FirstFailed: stored.First, BlockedSince: stored.BlockedSince, Crashes: stored.Crashes}
 		if stored.GivenUp {
-			b.givenUp = &queue.Setback{Text: stored.Error}
+			b.givenUp = &retry.Setback{Text: stored.Error}
 		}
-		if rb.retries == nil {
-			rb.retries = map[string]retry{}
-		}
-		rb.retries[r.Name] = b
+		rb.set(r, b)
 	}
 }
 
 // wakeTime returns when a stopped entity must be woken, or 0, and the backoffs to pass on. indexed says that the
 // store has exactly that time.
-func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retry) {
+func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]reminderRetry) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	stored := a.durable.Reminders
@@ -236,10 +258,10 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]retr
 		rb.fired = append(rb.fired, firing{reminder: stored[i]})
 	}
 	for _, f := range rb.fired {
-		rb.backOff(f.reminder, cmp.Or(a.sql.rejection(), RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal), "reminder failed, retrying")
+		rb.backOff(f.reminder, rb.setbackOf(cmp.Or(a.sql.rejection(), RetryAfter(a.failed, time.Second), a.reason, banyan.ErrNormal)))
 	}
 	retries = maps.Clone(rb.retries)
-	maps.DeleteFunc(retries, func(name string, b retry) bool {
+	maps.DeleteFunc(retries, func(name string, b reminderRetry) bool {
 		return !slices.ContainsFunc(stored, func(r store.Reminder) bool { return r.Name == name && r.At == b.at })
 	})
 	if len(retries) == 0 {
@@ -265,11 +287,11 @@ func reminderItem(kind, key string, shard store.Address, r store.Reminder, next 
 }
 
 // bury adds the dead letter of a reminder to the open turn.
-func (s *reminderSet) bury(r store.Reminder, next time.Time, history retry) {
+func (s *reminderSet) bury(r store.Reminder, next time.Time, history reminderRetry) {
 	a := s.a
 	o := a.tenure.p.office
 	item := reminderItem(a.d.name, a.key, a.tenure.store.Address(), r, next)
-	item.Attempts, item.Error, item.Failed = history.Count, history.givenUp.Text, a.clock().Now().UnixMicro()
+	item.Attempts, item.Error, item.Failed = history.Failures, history.givenUp.Text, a.clock().Now().UnixMicro()
 	letter := item.Dead()
 	letter.Direct = true
 	a.work().addItems(letter.Size(), letter)

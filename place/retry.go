@@ -5,12 +5,15 @@ package place
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/place/internal/queue"
+	"github.com/banyan-go/banyan/internal/retry"
+	"github.com/banyan-go/banyan/internal/turn"
 )
 
 // MaxAttempts applies to [Jobs] and [Cron], and to the posts and reminders that [Entities] or a [Singleton] receive. It
@@ -42,7 +45,7 @@ func RetryAfter(err error, d time.Duration) error {
 	if err == nil {
 		return nil
 	}
-	return &directedError{error: err, after: max(d, queue.FirstRetry)}
+	return &directedError{error: err, after: max(d, retry.FirstPause)}
 }
 
 type directedError struct {
@@ -52,6 +55,19 @@ type directedError struct {
 }
 
 func (e *directedError) Unwrap() error { return e.error }
+
+func (e *directedError) Is(target error) bool { return target == turn.ErrRetryAfter && e.after > 0 }
+
+// hasOwnDirective reports whether the outermost mark of an error is not from a callee.
+func hasOwnDirective(err error) bool {
+	switch err.(type) {
+	case *directedError:
+		return true
+	case *banyan.NestedError, *banyan.OpError:
+		return false
+	}
+	return slices.ContainsFunc(failure.Wrapped(err), hasOwnDirective)
+}
 
 // Attempt returns the number of the attempt at a job, counted from 1. With the self of a handler, it does so for a post
 // or a reminder. Elsewhere it returns 0.
@@ -65,34 +81,58 @@ func Attempt(ctx context.Context) int {
 	return 0
 }
 
-const (
-	defaultAttempts = 20
-	maxErrorText    = 1000
+const maxErrorText = 1000
 
-	// maxDeaths is how often in a row a node may die during noted attempts at an item. An attempt is noted in the
-	// item's row only once there is a reason, so the item has then seen one death more. After its first, an item is
-	// a suspect: a node runs one suspect at a time, so that the next death has one culprit.
-	maxDeaths = 3
-	// suspectRetry is how long a suspect waits if another is running.
-	suspectRetry = time.Second
-)
-
-var errKillsNodes = Permanent(errors.New("its node died in each of its last attempts: look for a crash or a lack of memory in the log"))
-
-var errOtherSuspect = RetryAfter(errors.New("other work that may kill the node is running"), suspectRetry)
-
-var errNotNoted = RetryAfter(errors.New("the receiver cannot record the attempt in the database"), suspectRetry)
-
-func setbackOf(err error) queue.Setback {
+func setbackOf(err error) retry.Setback {
 	v := classify(err)
-	asked := v.After > 0 && !wraps(err, ErrOutboxFull)
-	return queue.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After, Asked: asked}
+	s := retry.Setback{Text: shortErrorText(guard.ErrorText(err)), Permanent: v.Permanent, After: v.After}
+	switch {
+	case v.OtherBuild:
+		return waitForBuild(s.Text)
+	case v.After > 0:
+		s.Asked = hasOwnDirective(err)
+		s.Blocked = wraps(err, ErrOutboxFull)
+	}
+	return s
 }
 
-// waitForIndex is the setback of a post or reminder whose turn could not take a unique value. It is back pressure,
-// because the deploy that completes the index can outlast the attempts. Its text omits the progress of the index,
-// because the pause of a post grows only while the text repeats.
-var waitForIndex = queue.Setback{Text: "take a unique value: " + ErrIndexIncomplete.Error(), After: backPressurePause}
+func waitForBuild(text string) retry.Setback {
+	return retry.Setback{Text: text, After: retry.FirstBlockedPause, Blocked: true, OtherBuild: true}
+}
+
+// waitForIndex is the setback of a post or reminder whose turn could not take a unique value. It is not a failure,
+// because the deploy that completes the index can outlast the attempts.
+var waitForIndex = retry.Setback{
+	Text:    "take a unique value: " + ErrIndexIncomplete.Error(),
+	After:   retry.FirstBlockedPause,
+	Blocked: true,
+}
+
+const (
+	// failingAttempts, which take about 13 seconds, raise an alarm. So does a wait of longBuildWait for another build.
+	failingAttempts = 8
+	longBuildWait   = 5 * time.Minute
+)
+
+// decide is retry.Policy.Next, and keeps the metrics and alarms of posts, jobs and reminders.
+func (o *office) decide(p retry.Policy, id string, h retry.History, s retry.Setback) retry.Decision {
+	d := p.Next(id, h, s, o.p.clock.Now())
+	if d.Failed {
+		o.failures.Add(1)
+	}
+	if d.Failed && !d.GiveUp && d.Failures >= failingAttempts {
+		o.failing.Note(id, d.Wait)
+	}
+	o.noteBuildWait(id, s, d)
+	return d
+}
+
+func (o *office) noteBuildWait(id string, s retry.Setback, d retry.Decision) {
+	if s.OtherBuild && -o.p.clock.Until(d.BlockedSince) >= longBuildWait {
+		o.lastUnknown.Store(&s.Text)
+		o.awaitingBuild.Note(id, d.Wait)
+	}
+}
 
 func shortErrorText(text string) string {
 	return strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "?")
@@ -110,22 +150,23 @@ func (e *postFailure) Error() string { return withRetryMark(e.verdict, e.text) }
 func postFailureOf(err error) error {
 	s := setbackOf(err)
 	return &postFailure{s.Text, failure.Verdict{
-		Permanent: s.Permanent,
-		After:     s.After,
-		Throttled: s.IsBackPressure(),
-		Withheld:  err == errOtherSuspect || err == errNotNoted,
+		Report:    failure.Report{Throttled: s.Blocked},
+		Directive: failure.Directive{Permanent: s.Permanent, After: s.After, OtherBuild: s.OtherBuild},
 	}}
 }
 
 // receivedSetback is setbackOf for the error of a delivery.
-func receivedSetback(err error) queue.Setback {
+func receivedSetback(err error) retry.Setback {
 	if wraps(err, ErrIndexIncomplete) { // not the error of the handler, which is a postFailure
 		return waitForIndex
 	}
 	s := setbackOf(err)
 	_, text, _ := cutRetryMark(guard.ErrorText(err))
 	s.Text = shortErrorText(text)
-	s.Asked = s.Asked && !answerOf(err).Throttled
+	if unregisteredPost.MatchString(text) {
+		return waitForBuild(s.Text)
+	}
+	s.Blocked = s.Blocked || s.After > 0 && answerOf(err).Throttled
 	return s
 }
 
@@ -138,14 +179,14 @@ func answerOf(err error) failure.Verdict {
 }
 
 // reminderRetries returns the policy for the reminders of d.
-func (d *declaration) reminderRetries() queue.RetryPolicy {
-	return queue.RetryPolicy{Attempts: max(d.attempts, 0), Period: max(d.retryFor, 0)}
+func (d *declaration) reminderRetries() retry.Policy {
+	return retry.Policy{Attempts: max(d.attempts, 0), Period: max(d.retryFor, 0)}
 }
 
 // itemRetries returns the policy for jobs of type d, or for posts to it. d may be nil.
-func (d *declaration) itemRetries() queue.RetryPolicy {
-	if d == nil || d.reminderRetries() == (queue.RetryPolicy{}) {
-		return queue.RetryPolicy{Attempts: defaultAttempts}
+func (d *declaration) itemRetries() retry.Policy {
+	if d == nil {
+		return retry.Policy{}.OrDefault()
 	}
-	return d.reminderRetries()
+	return d.reminderRetries().OrDefault()
 }

@@ -68,7 +68,7 @@ type agenda struct {
 	deletions []deletion
 	left      []banyan.Leftover // casts that follow those of the activation
 	unblock   func()            // frees the slot of the wake-up that started the activation
-	retries   map[string]retry
+	retries   map[string]reminderRetry
 
 	err      error // of the last start
 	failures int   // of starts, in a row

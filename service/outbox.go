@@ -14,11 +14,12 @@ import (
 
 // The alarms about posts, jobs and reminders.
 const (
-	deadLetters sysmon.Kind = "dead letters"
-	postWaiting sysmon.Kind = "post is waiting"
-	jobWaiting  sysmon.Kind = "job is waiting"
-	workFailing sysmon.Kind = "work keeps failing"
-	workPaused  sysmon.Kind = "work is paused"
+	deadLetters  sysmon.Kind = "dead letters"
+	postWaiting  sysmon.Kind = "post is waiting"
+	jobWaiting   sysmon.Kind = "job is waiting"
+	workFailing  sysmon.Kind = "work keeps failing"
+	buildAwaited sysmon.Kind = "work waits for another build"
+	workPaused   sysmon.Kind = "work is paused"
 )
 
 const (
@@ -33,6 +34,7 @@ const (
 func (s *Service) watchOutbox(m *sysmon.Monitor) {
 	p := s.Placer
 	m.AddSource(func(time.Time) []sysmon.Reading { return outboxReadings(p.Outbox()) })
+	m.AddSource(func(time.Time) []sysmon.Reading { return buildReadings(placeHooks.AwaitingBuild(p)) })
 	s.watchConsumers(m, maxConsumerLag)
 }
 
@@ -81,4 +83,14 @@ func outboxReadings(o place.OutboxStats) (list []sysmon.Reading) {
 				"Check its Concurrency, Limit, Rate and Role."})
 	}
 	return list
+}
+
+func buildReadings(waiting int, example string) []sysmon.Reading {
+	if waiting == 0 {
+		return nil
+	}
+	return []sysmon.Reading{{Kind: buildAwaited, On: "outbox", Over: true,
+		Text: fmt.Sprintf("work has waited for five minutes or more (%d on this node): %s", waiting, example),
+		Advice: "A node does not know a message or a type that the work needs. Finish the rollout, or deploy a build " +
+			"that declares it. To drop such work, give it a handler that does nothing."}}
 }

@@ -199,7 +199,10 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 		// finds the step running, and so in doubt.
 		r.stopIfHalted()
 	default:
-		e.fail(s, p)
+		how := placeHooks.Setback(s.err)
+		next := p.retries().Next(x.id(e), e.history(), how, time.Now())
+		x.scheduler.Decided(x.id(e), how, next)
+		e.fail(s, next)
 	}
 	x.journal.put(e)
 	return e

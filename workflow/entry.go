@@ -3,12 +3,14 @@
 package workflow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -73,9 +75,9 @@ type entry struct {
 	Keep   time.Duration // of a child
 	Chosen string        // the signal that a Select has received
 
-	// Failures are counted from Since.
-	Failures int
-	Since    int64
+	// Since is when the step began, or last got new attempts. The others are its retry.History since then.
+	Failures                         int
+	Since, FirstFailed, BlockedSince int64
 	// Round counts the changes of the step's id.
 	Round int
 	// Uncertain means that an attempt may have taken effect. Only the callee of a Call or an operator can clear it.
@@ -198,6 +200,7 @@ func (e *entry) unblock() {
 	}
 	e.State = stepReady
 	e.Failures = 0
+	e.FirstFailed = 0
 	e.Held = false
 }
 
@@ -212,32 +215,39 @@ type setback struct {
 	unsent bool
 }
 
+func (e entry) history() retry.History {
+	h := retry.History{Failures: e.Failures, BlockedSince: e.BlockedSince}
+	if e.Failures > 0 {
+		h.FirstFailed = cmp.Or(e.FirstFailed, e.Since) // earlier releases store only Since
+	}
+	return h
+}
+
 // fail sets the state after a failed attempt.
-func (e *entry) fail(s setback, p policy) {
-	class := place.Classify(s.err)
-	maybe := class.Maybe || s.timedOut
+func (e *entry) fail(s setback, next retry.Decision) {
+	verdict := placeHooks.Classify(s.err)
+	isCall := e.Kind == kindCall
+	// The rollback of a callee covers all of a Call, but not what a Step has done besides.
+	maybe := s.timedOut || verdict.Maybe || !isCall && verdict.InDoubt()
 	e.Outcome = failed(s.err)
 	e.Uncertain = e.Uncertain || maybe
-	if class.RetryAfter > 0 {
-		e.waitFor(class.RetryAfter)
-		return
-	}
-	e.Failures++
+	e.Failures = next.Failures
+	e.FirstFailed = next.FirstFailed
+	e.BlockedSince = next.BlockedSince
 
-	isCall := e.Kind == kindCall
 	replyLost := isCall && (errors.Is(s.err, banyan.ErrReplyLost) || errors.Is(s.err, place.ErrKeyReused))
 	if replyLost || errors.Is(s.err, errResultLost) {
 		e.hold(s.err)
 		return
 	}
-	refused := class.Permanent || isCall && !class.Temporary && !maybe
-	if pause, retry := p.pause(*e); retry && !refused {
-		e.waitFor(pause)
+	refused := isCall && next.Failed && !verdict.Temporary && !s.timedOut // the callee has stored this answer
+	if !next.GiveUp && !refused {
+		e.waitFor(next.Wait)
 		return
 	}
 
 	// A callee refuses only after it has looked for the receipt of an earlier attempt. A Step gives no such proof.
-	if isCall && refused && !maybe && !s.unsent {
+	if refused && !maybe && !s.unsent {
 		e.Uncertain = false
 		if e.isUndo() {
 			e.Round++ // under the same id, the callee would repeat its refusal

@@ -85,7 +85,7 @@ func (d *definition) execute(ctx context.Context, t ticket) error {
 		undos:     map[string]foundUndo{},
 	}
 	x.storedUndo = s.ParentHasUndo || slices.ContainsFunc(s.Entries, func(e entry) bool { return e.Undo != nil })
-	x.journal = newJournal(life, t, s, x.scheduler.Acquit)
+	x.journal = newJournal(life, t, s)
 
 	if s.Compensating {
 		x.compensate()

@@ -23,7 +23,6 @@ const (
 type journal struct {
 	life   context.Context // outlasts the context of the job, so that a draining node still stores results
 	ticket ticket
-	acquit func()
 	// turn is held during a commit. Unlike a mutex, it lets the virtual time of a test advance.
 	turn chan struct{}
 
@@ -36,31 +35,26 @@ type journal struct {
 	pending    []string
 	interrupts []string
 	flush      *time.Timer // nil unless it is set
-	// cutOff has the steps that an earlier job has left running, until their next attempts are stored.
-	cutOff map[string]bool
 	// err is set once no commit may follow: one has failed, or the job has ended.
 	err error
 }
 
 var errJobEnded = errors.New("the job has ended")
 
-func newJournal(life context.Context, t ticket, s snapshot, acquit func()) *journal {
+func newJournal(life context.Context, t ticket, s snapshot) *journal {
 	j := &journal{
 		life:     life,
 		ticket:   t,
-		acquit:   acquit,
 		turn:     make(chan struct{}, 1),
 		steps:    make(map[string]entry, len(s.Entries)),
 		commits:  s.Commits,
 		canceled: s.Canceled,
-		cutOff:   map[string]bool{},
 	}
 	for _, e := range s.Entries {
 		if e.State == stepRunning {
 			// The job that began the step has not stored its result, so the step may have taken effect.
 			e.State = stepReady
 			e.Uncertain = true
-			j.cutOff[e.Name] = true
 		}
 		j.set(e)
 	}
@@ -184,10 +178,7 @@ func (j *journal) send(last commit) {
 			return
 		}
 		canceled, err := banyan.Call(j.life, runs.Of(j.ticket.Key), m, banyan.Timeout(commitTimeout))
-		progress := j.committed(m, canceled, err)
-		if progress && m.End == endNone {
-			j.acquit()
-		}
+		j.committed(canceled, err)
 	}
 }
 
@@ -220,24 +211,16 @@ func (j *journal) nextBatch(last commit) (m commit, more, needed bool) {
 	return m, more, needed && j.err == nil
 }
 
-// committed records the answer to a commit. It reports whether that has stored the outcome of an attempt, and no step
-// is left that may have killed a node.
-func (j *journal) committed(m commit, canceled bool, err error) (progress bool) {
+// committed records the answer to a commit.
+func (j *journal) committed(canceled bool, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if err != nil {
 		j.err = err
-		return false
+		return
 	}
 	j.commits++
 	j.canceled = j.canceled || canceled
-	for _, e := range m.Entries {
-		if e.State != stepRunning && e.State != stepReady {
-			delete(j.cutOff, e.Name)
-			progress = true
-		}
-	}
-	return progress && len(j.cutOff) == 0
 }
 
 // park ends the job without its changes, which the entity has refused. Call end first.

@@ -4,8 +4,9 @@ package workflow
 
 import (
 	"cmp"
-	"math/rand/v2"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/retry"
 )
 
 // StepOption configures one step. Each option says first which steps it applies to.
@@ -18,12 +19,8 @@ type policy struct {
 	undo            *undo
 }
 
-// These are the defaults of a job.
-const (
-	defaultTimeout  = time.Minute
-	defaultAttempts = 20
-	firstRetry      = 100 * time.Millisecond
-)
+// defaultTimeout is that of a job.
+const defaultTimeout = time.Minute
 
 // Timeout applies to [Step], [Call], [Undo] and [UndoCall]. It cancels the context of an attempt after d. If the
 // function has not returned a second later, the attempt fails without it, and counts toward the limits of the workflow
@@ -34,8 +31,8 @@ func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max
 // default is 20, which take about ten minutes.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
-// RetryFor applies to [Step], [Call], [Undo] and [UndoCall]. It stops retrying when d has passed since the step began.
-// With [MaxAttempts] too, the first limit applies. Neither stops a step that keeps returning place.RetryAfter.
+// RetryFor applies to [Step], [Call], [Undo] and [UndoCall]. It stops retrying when d has passed since the first
+// failure. With [MaxAttempts] too, the first limit applies. Neither counts place.RetryAfter.
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
 
 // policyOf merges options. Of two of the same sort, the later applies.
@@ -61,15 +58,6 @@ func (r *Run) policy(opts []StepOption) policy {
 	return p
 }
 
-// pause returns the time until the next attempt, which is that of a job.
-func (p policy) pause(e entry) (d time.Duration, retry bool) {
-	longest := min(max(p.period/100, time.Minute), time.Hour)
-	d = min(firstRetry<<min(e.Failures-1, 20), longest)
-	d = d*3/4 + rand.N(d/2)
-	if p.period == 0 {
-		return d, e.Failures < cmp.Or(p.attempts, defaultAttempts)
-	}
-	left := p.period - since(e.Since)
-	attemptsLeft := p.attempts == 0 || e.Failures < p.attempts
-	return min(d, left), left > 0 && attemptsLeft
+func (p policy) retries() retry.Policy {
+	return retry.Policy{Attempts: p.attempts, Period: p.period}.OrDefault()
 }

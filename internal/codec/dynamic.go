@@ -31,6 +31,9 @@ const maxTypeDepth = 6
 // ErrUnregistered is the error of an interface that holds a type without a stored name.
 var ErrUnregistered = errors.New("is not registered")
 
+// ErrUnknownType is the error of a stored interface whose type only another build has.
+var ErrUnknownType = errors.New("this build has not registered")
+
 //lint:any the types of JSON's values
 var (
 	anyType    = reflect.TypeFor[any]()
@@ -231,8 +234,8 @@ func registered(name, goName string, iface reflect.Type) (reflect.Type, error) {
 	}
 	switch len(found) {
 	case 0:
-		return nil, fmt.Errorf("the stored value has the type %q, which this build has not registered as a %v: "+
-			"call banyan.RegisterType for it", name, iface)
+		return nil, fmt.Errorf("the stored value has the type %q, which %w as a %v: "+
+			"call banyan.RegisterType for it", name, ErrUnknownType, iface)
 	case 1:
 		return found[0], nil
 	}

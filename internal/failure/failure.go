@@ -5,6 +5,7 @@ package failure
 import (
 	"iter"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan"
@@ -38,11 +39,12 @@ const (
 func (m Mark) Wrap(err error) error { return &marked{err, m} }
 
 // On reports whether err wraps a result of Wrap.
-func (m Mark) On(err error) bool {
-	return anyCause(err, func(e error) bool {
-		inner, ok := e.(*marked)
-		return ok && inner.mark == m
-	})
+func (m Mark) On(err error) bool { return anyCause(err, m.Made) }
+
+// Made reports whether err itself is a result of Wrap.
+func (m Mark) Made(err error) bool {
+	e, ok := err.(*marked)
+	return ok && e.mark == m
 }
 
 var unmarker = strings.NewReplacer(string(MarkTemporary), "", string(MarkUnavailable), "", string(MarkInternal), "")
@@ -71,20 +73,18 @@ func anyCause(err error, f func(error) bool) bool {
 	if err == nil {
 		return false
 	}
-	if f(err) {
-		return true
-	}
+	return f(err) || slices.ContainsFunc(Wrapped(err), func(cause error) bool { return anyCause(cause, f) })
+}
+
+// Wrapped returns the errors that err wraps directly. Some may be nil.
+func Wrapped(err error) []error {
 	switch e := err.(type) {
 	case interface{ Unwrap() error }:
-		return anyCause(e.Unwrap(), f)
+		return []error{e.Unwrap()}
 	case interface{ Unwrap() []error }:
-		for _, cause := range e.Unwrap() {
-			if anyCause(cause, f) {
-				return true
-			}
-		}
+		return e.Unwrap()
 	case *banyan.NestedError: // it has no Unwrap
-		return anyCause(e.Err, f)
+		return []error{e.Err}
 	}
-	return false
+	return nil
 }

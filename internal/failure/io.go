@@ -28,6 +28,11 @@ func OfIO(err error) Class {
 	return Refusal
 }
 
+// IsIO reports whether OfIO recognizes err itself, regardless of what it wraps.
+func IsIO(err error) bool {
+	return isMisconfigured(err) || isTransient(err) || isLasting(err) || MarkUnavailable.Made(err) || MarkInternal.Made(err)
+}
+
 func isMisconfigured(err error) bool { return fromPackage(err, "crypto/tls", "crypto/x509") }
 
 // fromPackage reports whether the type of err is declared in a package whose path has one of the prefixes.

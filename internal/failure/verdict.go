@@ -20,7 +20,7 @@ const (
 	Internal
 )
 
-// Doubt says whether a request that has failed may have taken effect, if it was delivered. The numbers are stored.
+// Doubt says whether a request that has failed may have taken effect. The numbers are ordered, and stored.
 type Doubt uint8
 
 const (
@@ -32,26 +32,29 @@ const (
 	AlwaysDoubt
 )
 
-// Verdict is what an error means.
+// Verdict answers four independent questions about an error.
 type Verdict struct {
-	Class Class
-	Doubt Doubt
+	// Report says what to tell a client.
+	Report
 	// Temporary says that the same request may succeed later, so the error is not stored as its answer.
 	Temporary bool
+	// Doubt says whether the attempt may have taken effect.
+	Doubt Doubt
+	// Directive says when to retry stored work.
+	Directive
+}
+
+// Report decides the HTTP status and the text of an error.
+type Report struct {
+	Class Class
 	// Throttled says that the client should pause before it retries.
 	Throttled bool
-	// Permanent says that stored work is not retried. After, if it is not 0, says when it is, and that the error does
-	// not count as a failure.
-	Permanent bool
-	After     time.Duration
-	// Withheld says that the receiver of a post has not run its handler.
-	Withheld bool
 	// Text is what a client may see in place of the error's own text. For a Refusal it is usually "".
 	Text string
 
 	// The remaining fields do not travel.
 
-	// Maybe says that the request may have taken effect. It follows from Doubt and from what the caller knows.
+	// Maybe is Doubt for the call that has returned the error, less what the caller knows to be rolled back.
 	Maybe bool
 	// Flattened says that only the text of the error shows that it is one of I/O.
 	Flattened bool
@@ -59,8 +62,19 @@ type Verdict struct {
 	Private bool
 }
 
-func (v *Verdict) flags() [4]*bool {
-	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &v.Withheld}
+// Directive overrides the retry policy of stored work. It is zero for an ordinary failure.
+type Directive struct {
+	// Permanent ends the retries.
+	Permanent bool
+	// After, if it is not 0, is the time until the next attempt.
+	After time.Duration
+	// OtherBuild says that a node does not know a message or a type.
+	OtherBuild bool
+}
+
+func (v *Verdict) flags() [5]*bool {
+	var reserved bool // release cf9841e8 uses this bit
+	return [...]*bool{&v.Temporary, &v.Throttled, &v.Permanent, &reserved, &v.OtherBuild}
 }
 
 // Encode returns the form in which a verdict travels: a byte each for the class, the doubt and the flags, then the
@@ -101,3 +115,6 @@ func Decode(encoded string) (v Verdict, ok bool) {
 	v.After, v.Text = time.Duration(after), string(rest[n:][:length])
 	return v, true
 }
+
+// InDoubt reports whether the attempt that has returned the error may have taken effect.
+func (v Verdict) InDoubt() bool { return v.Doubt != NoDoubt }

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"reflect"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/retry"
 )
 
 // ErrYield is returned by a job that has stopped between two steps. It is not a failure: the job goes back to its
@@ -17,8 +19,8 @@ var ErrYield = errors.New("the job has yielded")
 type Steps interface {
 	// Admit waits until one more step may run. After ErrYield, the job must start no step, and return that error.
 	Admit(ctx context.Context) (Slot, error)
-	// Acquit reports stored progress, which shows that the job has not killed the nodes that died while it ran.
-	Acquit()
+	// Decided reports the setback of a step, for alarms.
+	Decided(id string, s retry.Setback, d retry.Decision)
 }
 
 // Slot is the place of one step within the limits of its job type.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -28,12 +28,9 @@ type Scheduler interface {
 	// Resumed waits while a consumer is paused. It reports false if ctx is done first.
 	Resumed(ctx context.Context, c store.Consumer) bool
 	// Setback classifies the error of a call.
-	Setback(err error) queue.Setback
-	// Deadly returns the error for work that has seen so many deaths of nodes, or nil if it may run again.
-	Deadly(deaths int) error
-	// Isolate reserves the node for work that may kill it. If it succeeds, call EndIsolation.
-	Isolate() bool
-	EndIsolation()
+	Setback(err error) retry.Setback
+	// Decided reports the setback of an entry, for alarms.
+	Decided(id string, s retry.Setback, d retry.Decision)
 	// Letter returns the dead letter of a hold.
 	Letter(h store.Hold) store.Item
 	// Listed is called after a letter has been stored.
@@ -146,7 +143,7 @@ func (f *Feeder) wait(ctx context.Context, pause time.Duration) {
 }
 
 // pauseAll applies the consumer's RetryAfter.
-func (f *Feeder) pauseAll(s queue.Setback) {
+func (f *Feeder) pauseAll(s retry.Setback) {
 	f.setFailure(s.Text)
 	f.askedUntil = time.Now().Add(s.After)
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Deaths are counted as those of a job are. A call is noted in the rows before it begins if it has an entry of an
-// earlier holder, whom that may have killed. A holder that finds a note delivers its entries one at a time, each with
-// the node to itself, so that the next death has one culprit.
+// Crashes are counted as package retry describes. A call is noted if it has an entry of an earlier holder. A holder that
+// finds a note delivers the entries of that call one at a time. An entry that crashes again waits in a hold.
 
 const (
 	batchTime  = time.Minute
@@ -27,8 +27,8 @@ const (
 type batch struct {
 	entries []store.LogEntry
 	parts   []part
-	suspect bool // it is one entry that was in a call during which a node has died
-	deaths  int  // of a suspect
+	// crashes is not 0 if the batch is one entry whose latest crash has not been decided on.
+	crashes int
 }
 
 // part is what a batch has of one shard.
@@ -63,7 +63,9 @@ func (b *batch) take(r *reading, h *hold, entries []store.LogEntry, limit int) (
 			break
 		}
 		b.entries = append(b.entries, e)
-		b.suspect, b.deaths = suspect, progress.Deaths
+		if suspect && (h == nil && progress.Deaths > 1 || h != nil && h.crashed) {
+			b.crashes = progress.Deaths
+		}
 		p.count++
 		p.last = e.Seq
 		p.noted = p.noted || e.Seq < r.b.first
@@ -91,21 +93,13 @@ const (
 	attemptPostponed // it says nothing about the entries
 )
 
-// attempt gives the consumer a batch. The error is that of attemptFailed.
-func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, error) {
+// attempt gives the consumer a batch. The setback is that of attemptFailed.
+func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, retry.Setback) {
 	if len(batch.entries) == 0 {
-		return attemptSucceeded, nil
+		return attemptSucceeded, retry.Setback{}
 	}
-	if scheduler := f.kind.Scheduler; batch.suspect {
-		if err := scheduler.Deadly(batch.deaths); err != nil {
-			return attemptFailed, err
-		}
-		if !scheduler.Isolate() {
-			return attemptPostponed, nil
-		}
-		end := sync.OnceFunc(scheduler.EndIsolation)
-		defer end()
-		defer time.AfterFunc(batchTime+cancelTime, end).Stop() // a function that hangs must not block other suspects
+	if batch.crashes > 0 {
+		return attemptFailed, retry.Crash
 	}
 	call, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -127,21 +121,21 @@ func (f *Feeder) attempt(ctx context.Context, batch *batch) (outcome, error) {
 	}
 	for _, saved := range notes {
 		if <-saved != nil {
-			return attemptPostponed, nil
+			return attemptPostponed, retry.Setback{}
 		}
 	}
 	if call.Err() != nil {
-		return attemptPostponed, nil
+		return attemptPostponed, retry.Setback{}
 	}
 	f.kind.Step("before consumer", f.ID.Name)
 	switch err := f.call(ctx, call, batch.entries); {
 	case err == nil:
 		f.kind.Step("after consumer", f.ID.Name)
-		return attemptSucceeded, nil
+		return attemptSucceeded, retry.Setback{}
 	case call.Err() != nil:
-		return attemptPostponed, nil
+		return attemptPostponed, retry.Setback{}
 	default:
-		return attemptFailed, err
+		return attemptFailed, f.kind.Scheduler.Setback(err)
 	}
 }
 

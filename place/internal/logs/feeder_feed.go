@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/queue"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -72,7 +72,7 @@ func (f *Feeder) stepFeed(ctx context.Context) time.Duration {
 			return forever
 		}
 		if err := f.readRound(shares); err != nil {
-			return f.pauseFeed(f.fail(err, shortPause))
+			return f.pauseFeed(f.fail(err.Error(), shortPause))
 		}
 	}
 	if pause := f.deliver(ctx); pause > 0 {
@@ -173,7 +173,7 @@ func (f *Feeder) deliver(ctx context.Context) time.Duration {
 		}
 	}
 	began := time.Now()
-	outcome, err := f.attempt(ctx, &batch)
+	outcome, setback := f.attempt(ctx, &batch)
 	switch outcome {
 	case attemptSucceeded:
 		f.size.succeeded(len(batch.entries), time.Since(began))
@@ -183,25 +183,24 @@ func (f *Feeder) deliver(ctx context.Context) time.Duration {
 		f.passBatch(&batch)
 		return 0
 	case attemptPostponed:
-		return queue.FirstRetry
+		return retry.FirstPause
 	}
-	setback := f.kind.Scheduler.Setback(err)
 	switch {
-	case setback.After > 0:
+	case setback.Asked:
 		f.pauseAll(setback)
 		return setback.After
 	case len(batch.entries) > 1:
 		f.size.failed(len(batch.entries), time.Since(began))
-		return f.fail(err, queue.FirstRetry)
+		return f.fail(setback.Text, retry.FirstPause)
 	case !f.setAside(&batch, setback, time.Since(began)):
-		return f.fail(err, longPause)
+		return f.fail(setback.Text, longPause)
 	}
 	f.size.doubtful = 0
 	f.passBatch(&batch)
-	if setback.Permanent {
+	if setback.Permanent || setback.Crashed || setback.After > 0 { // none of these suggests an outage of the other system
 		return 0
 	}
-	return f.fail(err, shortPause)
+	return f.fail(setback.Text, shortPause)
 }
 
 // passBatch advances the shards of a batch.
@@ -231,12 +230,11 @@ func (f *Feeder) passBatch(batch *batch) {
 }
 
 // fail counts a failure of the feed, and returns the pause after it.
-func (f *Feeder) fail(err error, longest time.Duration) time.Duration {
-	text := f.kind.Scheduler.Setback(err).Text
+func (f *Feeder) fail(text string, longest time.Duration) time.Duration {
 	f.setFailure(text)
 	f.failures++
 	f.logRetry(f.failures, "error", text)
-	return queue.Jitter(min(queue.FirstRetry<<min(f.failures-1, 20), longest), f.ID.Name, f.failures)
+	return retry.Jitter(min(retry.FirstPause<<min(f.failures-1, 20), longest), f.ID.Name, f.failures)
 }
 
 func (f *Feeder) endFailures() {

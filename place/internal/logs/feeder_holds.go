@@ -7,8 +7,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/pace"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -17,13 +17,13 @@ const (
 	maxHolds = 1000
 	// listAttempts is the number of failures after which an entry has a dead letter, as a job would. It is still
 	// retried, so that a consumer recovers from a long outage without an operator.
-	listAttempts = 20
+	listAttempts = retry.DefaultAttempts
 	// slowFailure times the length of a failed call is the least pause after it. Other keys have waited for that call.
 	slowFailure = 4
 )
 
 // setAside creates the hold for a batch of one entry that has failed, and reports whether that is durable.
-func (f *Feeder) setAside(batch *batch, s queue.Setback, took time.Duration) bool {
+func (f *Feeder) setAside(batch *batch, s retry.Setback, took time.Duration) bool {
 	if f.Stats().Held >= maxHolds {
 		return false
 	}
@@ -32,6 +32,9 @@ func (f *Feeder) setAside(batch *batch, s queue.Setback, took time.Duration) boo
 	h := &hold{Hold: store.Hold{Log: f.ID.Log, Consumer: f.ID.Name, Key: e.Key}, size: batchSize{limit: 1}}
 	r.b.mu.Lock()
 	h.Progress.After = r.progress.After
+	if s.Crashed {
+		h.Progress.Deaths, h.Progress.Suspects = batch.crashes, e.Seq
+	}
 	r.holds[e.Key] = h
 	f.setHolding(r.b, true)
 	r.b.mu.Unlock()
@@ -46,7 +49,7 @@ func (f *Feeder) setAside(batch *batch, s queue.Setback, took time.Duration) boo
 }
 
 // recordFailure stores the failure of the next entry of a hold.
-func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s queue.Setback, took time.Duration) error {
+func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s retry.Setback, took time.Duration) error {
 	now := f.kind.Clock.Now()
 	var rows store.ConsumerRows
 	r.b.mu.Lock()
@@ -57,18 +60,27 @@ func (f *Feeder) recordFailure(r *reading, h *hold, e store.LogEntry, s queue.Se
 	if h.Entry != e.Seq {
 		r.forgive(h, &rows)
 	}
-	history := queue.Failures{Count: h.Attempts, First: h.FirstFailed}
-	wait, dead := queue.RetryPolicy{}.Next(string(e.Seq), &history, s, now)
-	lists := dead || history.Count >= listAttempts && !h.Listed
+	history := retry.History{
+		Failures:     h.Attempts,
+		FirstFailed:  h.FirstFailed,
+		BlockedSince: h.BlockedSince,
+		Crashes:      h.Progress.Deaths - 1, // inherited has counted the latest
+	}
+	id := f.ID.Name + string(e.Seq)
+	next := retry.Policy{}.Next(id, history, s, now)
+	f.kind.Scheduler.Decided(id, s, next)
+	lists := next.GiveUp || next.Failures >= listAttempts && !h.Listed
 	h.Entry = e.Seq
 	h.At = e.At
-	h.Attempts = history.Count
+	h.Attempts = next.Failures
 	h.Error = s.Text
-	h.FirstFailed = history.First
+	h.FirstFailed = next.FirstFailed
+	h.BlockedSince = next.BlockedSince
 	h.Failed = now.UnixMicro()
-	h.RetryAt = now.Add(max(wait, slowFailure*took)).UnixMicro()
-	h.Dead = dead
-	h.Progress.Deaths = 0
+	h.RetryAt = now.Add(max(next.Wait, slowFailure*took)).UnixMicro()
+	h.Dead = next.GiveUp
+	h.Progress.Deaths = next.Crashes
+	h.crashed = false
 	h.Listed = h.Listed || lists
 	h.ListedIn = r.b.shard.Address()
 	rows.SetHold(h.Hold)
@@ -142,7 +154,7 @@ func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
 	}
 
 	began := time.Now()
-	outcome, err := f.attempt(ctx, &batch)
+	outcome, setback := f.attempt(ctx, &batch)
 	switch {
 	case outcome == attemptPostponed || !b.tenure.Valid():
 		return false
@@ -151,8 +163,7 @@ func (f *Feeder) catchUp(ctx context.Context, r *reading, h *hold) bool {
 		f.passHeld(r, h, page.Entries[batch.parts[0].count-1])
 		return true
 	}
-	setback := f.kind.Scheduler.Setback(err)
-	if setback.After > 0 {
+	if setback.Asked {
 		f.pauseAll(setback)
 		return true
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -119,13 +120,21 @@ func TestEntryThatKillsNodesIsSetAside(t *testing.T) {
 			}
 			e.work.Go(func() { f.Run(life) })
 			settle()
+			if deaths >= 3 { // while the poison waits
+				expectList(t, "received", received, "before", "other")
+			}
+			select {
+			case <-life.Done():
+			case <-time.After(5 * time.Minute):
+			}
+			settle()
 			if life.Err() == nil || deaths == 10 {
-				expectList(t, "letters", h.letters(), "b: "+errDeadly.Error())
+				expectList(t, "letters", h.letters(), "b: "+retry.Crash.Text)
 				break
 			}
 			deaths++
 		}
-		expect(t, "deaths", deaths, 4)
+		expect(t, "deaths", deaths, 5)
 		expectList(t, "received", received, "before", "other")
 	})
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/banyantest"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -132,7 +132,6 @@ func (e *env) kind(keep time.Duration) *Kind {
 
 var (
 	errPermanent = errors.New("permanent")
-	errDeadly    = fmt.Errorf("it kills nodes: %w", errPermanent)
 	errLater     = errors.New("later")
 )
 
@@ -140,29 +139,21 @@ var (
 const laterPause = time.Minute
 
 type fakeScheduler struct {
-	resumed  func(context.Context) bool
-	isolated atomic.Bool
+	resumed func(context.Context) bool
 }
 
 func (s *fakeScheduler) Resumed(ctx context.Context, _ store.Consumer) bool { return s.resumed(ctx) }
-func (s *fakeScheduler) Isolate() bool                                      { return !s.isolated.Swap(true) }
-func (s *fakeScheduler) EndIsolation()                                      { s.isolated.Store(false) }
 func (*fakeScheduler) Listed(store.Item)                                    {}
 
-func (*fakeScheduler) Setback(err error) queue.Setback {
-	s := queue.Setback{Text: err.Error(), Permanent: errors.Is(err, errPermanent)}
+func (*fakeScheduler) Setback(err error) retry.Setback {
+	s := retry.Setback{Text: err.Error(), Permanent: errors.Is(err, errPermanent)}
 	if errors.Is(err, errLater) {
-		s.After = laterPause
+		s.After, s.Asked = laterPause, true
 	}
 	return s
 }
 
-func (*fakeScheduler) Deadly(deaths int) error {
-	if deaths >= 3 {
-		return errDeadly
-	}
-	return nil
-}
+func (*fakeScheduler) Decided(string, retry.Setback, retry.Decision) {}
 
 func (*fakeScheduler) Letter(h store.Hold) store.Item {
 	return store.Item{ID: h.Consumer + string(h.Entry), From: h.Key, Error: h.Error}

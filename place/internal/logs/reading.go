@@ -27,6 +27,8 @@ type hold struct {
 	size batchSize // only the feeder uses it
 	// edited is the entry that a turn has last replaced or deleted, if that was the one that had failed.
 	edited store.Seq
+	// crashed says that an earlier holder has left a note, on which this one has not decided yet.
+	crashed bool
 }
 
 // noteEdit gives an entry that holds up its key another attempt, because its content has changed. With mu held.
@@ -81,8 +83,9 @@ func (b *Book) loadReadings() error {
 	}
 	for _, h := range holds { // all of them before any commit, whose floor would otherwise pass those that are missing
 		if r := b.readings[store.Consumer{Log: h.Log, Name: h.Consumer}]; r != nil {
+			crashed := h.Progress.Running != ""
 			h.Progress = inherited(h.Progress)
-			r.holds[h.Key] = &hold{Hold: h, size: batchSize{limit: 1}}
+			r.holds[h.Key] = &hold{Hold: h, size: batchSize{limit: 1}, crashed: crashed}
 		}
 	}
 	for _, h := range holds {

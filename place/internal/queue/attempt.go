@@ -90,25 +90,6 @@ func (c *Outbox) Note(p *Parcel, run string, node banyan.Atom) error {
 	return c.Write(q)
 }
 
-// Acquit clears the deaths of a running job, in its row too. If that fails, they count once more.
-func (c *Outbox) Acquit(p *Parcel) {
-	c.mu.Lock()
-	run, running := c.runs[p]
-	if !running || c.phase != phaseRunning {
-		c.mu.Unlock()
-		return
-	}
-	p.Deaths = 0
-	if run.Local != nil { // it was noted only to count a death
-		p.Run, p.RunOn = "", ""
-	}
-	// The write begins with mu held, so that it precedes that of the job's result.
-	written := make(chan error, 1)
-	c.cfg.Shard.Move(nil, []store.Queued{p.Queued}, func(err error) { written <- err })
-	c.mu.Unlock()
-	<-written
-}
-
 // Write stores rows as they are, and waits for the commit.
 func (c *Outbox) Write(to ...store.Queued) error {
 	result := make(chan error, 1)

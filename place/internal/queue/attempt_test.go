@@ -64,7 +64,7 @@ func TestReplaceTakesEffectOnceDespiteFailedCommit(t *testing.T) {
 			h.add(named(job("job", "a")))
 			p := h.take("job")
 			h.expectCurrent(p, true)
-			h.cfg.Failing.Note(p.ID, failingAttempts, time.Hour)
+			h.cfg.Failing.Note(p.ID, time.Hour)
 			h.faults.failMoves(failure)
 			h.Replace(p, p.Item, AsDead)
 
@@ -113,35 +113,10 @@ func TestRemoveLaterClearsRowAndAlarm(t *testing.T) {
 		h.add(job("job", "a"))
 		p := h.take("job")
 		h.Update(p, func(i *store.Item) { i.Attempts = failingAttempts })
-		h.cfg.Failing.Note(p.ID, p.Attempts, time.Hour)
+		h.cfg.Failing.Note(p.ID, time.Hour)
 		h.RemoveLater(p)
 		settle()
 		expect(t, "failing items", h.cfg.Failing.Count(), 0)
-		h.expectEmpty()
-	})
-}
-
-func TestAcquitClearsDeathsOfRunningJob(t *testing.T) {
-	withDatabase(t, func(t *testing.T, d *database) {
-		h := d.start()
-		h.add(job("job", "a"))
-		p, _ := h.run("job")
-		h.Update(p, func(i *store.Item) { i.Deaths = 2 })
-		must(t, h.Note(p, "run", "n1@test"))
-		row := h.stored(store.FirstReady)[0]
-		expect(t, "noted run", row.Run, "run")
-		expect(t, "noted deaths", row.Deaths, 2)
-
-		h.Acquit(p)
-		row = h.stored(store.FirstReady)[0]
-		expect(t, "run after Acquit", row.Run, "")
-		expect(t, "deaths after Acquit", row.Deaths, 0)
-
-		expect(t, "Untrack", h.Untrack(p), true)
-		h.Remove(p)
-		h.Work(-1)
-		settle()
-		h.Acquit(p) // a late call must not write the row again
 		h.expectEmpty()
 	})
 }

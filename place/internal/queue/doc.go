@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package queue orders the posts and jobs of a shard, bounds those in memory, and decides when to retry them.
+// Package queue orders the posts and jobs of a shard, and bounds those in memory.
 //
 // An [Outbox] serves one shard for one tenure, and is safe for concurrent use. It hands items that are due to its
 // [Host], which makes the attempts. Its methods by caller:

@@ -80,8 +80,8 @@ func NameRow(key, name string) Key { return Key{Family: familyNamed, Name: key, 
 // IsName reports whether q is such a row. It has only the ID, Instance and Due of its item.
 func (q Queued) IsName() bool { return q.Row.Family == familyNamed }
 
-// AttemptRow returns the key of the row that is written before an entity handles a reminder that may have killed a
-// node. It has only an ID, Run, Deaths and OtherDeaths. Between attempts it has only OtherDeaths.
+// AttemptRow returns the key of the row in which earlier releases count the crashes of an entity's reminders. It has
+// only an ID, Run, Deaths and OtherDeaths. Between attempts it has only OtherDeaths.
 func AttemptRow(key string) Key { return Key{Family: familyAttempt, Name: key} }
 
 // PostAttemptRow is like AttemptRow, but for one post to the key. id must not be empty.

@@ -76,6 +76,7 @@ type Hold struct {
 	Attempts                     int
 	Error                        string
 	FirstFailed, Failed, RetryAt int64
+	BlockedSince                 int64   `etf:",omitempty"`
 	Listed                       bool    // it has a dead letter
 	ListedIn                     Address // the shard of that letter. A split copies the hold, and not the letter.
 	Dead                         bool    // only an operator can make it continue

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/retry"
 )
 
 func init() { banyan.RegisterType[Item]("#{}") }
@@ -53,8 +54,9 @@ type Item struct {
 	Error    string `etf:",omitempty"`
 	Failed   int64  `etf:",omitempty"`
 	// FirstFailed is 0 if an older build has counted the attempts.
-	FirstFailed int64 `etf:",omitempty"`
-	// Rounds counts how often a job has returned place.RetryAfter. Each round adds work of its own.
+	FirstFailed  int64 `etf:",omitempty"`
+	BlockedSince int64 `etf:",omitempty"`
+	// Rounds counts how often a job has returned its own place.RetryAfter. Each round adds work of its own.
 	Rounds int `etf:",omitempty"`
 	// RetryAt is the time of the next attempt at a post, which keeps its place meanwhile.
 	RetryAt int64 `etf:",omitempty"`
@@ -71,6 +73,19 @@ type Item struct {
 	Deaths int `etf:",omitempty"`
 	// OtherDeaths is set only in an AttemptRow or PostAttemptRow. It has the Deaths of work that is not running, by ID.
 	OtherDeaths map[string]int `etf:",omitempty"`
+}
+
+// History returns the counts of the item's attempts.
+func (i Item) History() retry.History {
+	return retry.History{Failures: i.Attempts, FirstFailed: i.FirstFailed, BlockedSince: i.BlockedSince, Crashes: i.Deaths}
+}
+
+// SetHistory is the reverse of History.
+func (i *Item) SetHistory(h retry.History) {
+	i.Attempts = h.Failures
+	i.FirstFailed = h.FirstFailed
+	i.BlockedSince = h.BlockedSince
+	i.Deaths = h.Crashes
 }
 
 // Names reports whether i, which is the row of a name, names an item. Earlier releases store no instances.
@@ -323,9 +338,9 @@ func (d *DB) present(ctx context.Context, rows []db.Row[rowKey, []byte]) ([]db.R
 // ErrNoLetter is place.ErrNoDeadLetter.
 var ErrNoLetter = errors.New("no such dead letter")
 
-// Resolve removes a dead letter, and with retry posts it to its shard again. It returns the item, unless that is
+// Resolve removes a dead letter, and with again posts it to its shard. It returns the item, unless that is
 // damaged.
-func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) (Item, error) {
+func (d *DB) Resolve(tx *db.Tx, shard Address, id string, again bool) (Item, error) {
 	key := shardID{shard.Space, shard.Slot}.key(Key{Family: familyDead, Name: id})
 	value, ok, err := d.shards.Lookup(tx, key)
 	if err == nil && !ok {
@@ -338,17 +353,15 @@ func (d *DB) Resolve(tx *db.Tx, shard Address, id string, retry bool) (Item, err
 		return Item{}, err
 	}
 	q, err := decodeItem(Row{Value: value})
-	if !retry {
+	if !again {
 		return q.Item, nil
 	}
 	if err != nil {
 		return Item{}, err
 	}
-	q.Attempts = 0
+	q.SetHistory(retry.History{})
 	q.Error = ""
 	q.Failed = 0
-	q.FirstFailed = 0
-	q.Deaths = 0
 	q.Due = 0
 	q.RetryAt = 0
 	return q.Item, d.Post(tx, shard, d.now(), q.Item)

@@ -38,6 +38,9 @@ type Retry struct {
 	First, Until int64
 	GivenUp      bool   `etf:",omitempty"`
 	Error        string `etf:",omitempty"`
+	BlockedSince int64  `etf:",omitempty"`
+	Crashes      int    `etf:",omitempty"`
+	Run          string `etf:",omitempty"` // the holder that has noted an attempt, until that has a result
 }
 
 // Reminder has the fields of place.Reminder.
