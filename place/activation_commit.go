@@ -234,7 +234,7 @@ func (a *activation) Flush() error {
 func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bool, outputs []output) {
 	effect, record := ofTurn && hasEffect(next, changes, outputs), cmp.Or(next, a.staged.Record)
 	if next != nil && !next.Exists {
-		changes.Receipts = erasedCalls(a.staged.Calls, a.calls.callHorizon())
+		changes.Receipts = append(changes.Receipts, erasedCalls(a.staged.Calls, a.calls.callHorizon())...)
 	}
 	if a.calls.hasOpen() {
 		added := receipts{entry: a.entry, room: store.MaxCommit - record.Size() - a.entry.Size(changes)}

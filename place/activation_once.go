@@ -160,7 +160,7 @@ func (l *callLedger) receive(r turn.Stamped) (repeated bool) {
 // open sets the times of a call whose handler is about to run, and returns its cause.
 func (c *stampedCall) open(a *activation) *cause {
 	c.expires = a.clock().Now().Add(c.ttl)
-	c.cause = cause{a: a, call: c, lineage: c.lineage, until: time.Now().Add(c.ttl)}
+	c.cause = cause{a: a, call: c, lineage: c.lineage, until: time.Now().Add(c.ttl), work: c.work, workTTL: c.workTTL}
 	return &c.cause
 }
 
@@ -175,7 +175,7 @@ func (l *callLedger) mayHaveAnswered(text string) bool {
 	if err != nil || s.causeOnly {
 		return false
 	}
-	found, err := l.findReceipt(s.receiptID(), &s)
+	found, err := l.receiptOf(&s)
 	return err != nil || found.Outcome != nil
 }
 
@@ -204,18 +204,26 @@ func (l *callLedger) serve(c *stampedCall) {
 	l.served = append(l.served, c)
 }
 
-// expiresSoon reports whether the receipt of a nested call must be written again, because its cause is still retried.
-func (l *callLedger) expiresSoon(found store.Receipt, s *stamp) bool {
-	a := l.a
-	return s.sort == stampDerived && found.Expires < storedTime(a.clock().Now().Add(s.ttl-min(s.ttl/4, time.Hour)))
+// expiresSoon reports whether a receipt must be written again to last for about ttl.
+func (l *callLedger) expiresSoon(found store.Receipt, ttl time.Duration) bool {
+	return found.Expires < storedTime(l.a.clock().Now().Add(ttl-min(ttl/4, time.Hour)))
 }
 
+// renew extends the receipt of a call whose cause is still retried.
 func (l *callLedger) renew(c *stampedCall, found store.Receipt) {
 	a := l.a
-	if l.expiresSoon(found, &c.stamp) && a.record.Size()+a.entry.ReceiptSize(found) <= store.MaxCommit {
-		found.ID, found.Expires = c.receiptID(), storedTime(a.clock().Now().Add(c.ttl))
-		a.work().addReceipts(found)
+	if c.sort != stampDerived && c.work == "" {
+		return
 	}
+	id, ttl := c.lastingReceipt()
+	if !l.expiresSoon(found, ttl) {
+		return
+	}
+	found.ID, found.Expires = id, storedTime(a.clock().Now().Add(ttl))
+	if a.record.Size()+a.entry.ReceiptSize(found) > store.MaxCommit { // the reply may be lost, but not the receipt
+		found.Outcome, found.Detail = unknownOutcome, ""
+	}
+	a.work().addReceipts(found)
 }
 
 var (
@@ -242,10 +250,7 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 	if waits || err != nil {
 		return found, waits, err
 	}
-	found, err = l.findReceipt(c.receiptID(), &c.stamp)
-	if err == nil && found.Outcome == nil && c.stableID != "" {
-		found, err = l.findReceipt(c.legacyReceiptID(), &c.stamp)
-	}
+	found, err = l.receiptOf(&c.stamp)
 	if err != nil || found.Outcome == nil {
 		return found, false, err
 	}
@@ -257,6 +262,18 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 		err = c.mismatch()
 	}
 	return found, false, err
+}
+
+// receiptOf is findReceipt for all ids that the receipt of a call may have.
+func (l *callLedger) receiptOf(s *stamp) (found store.Receipt, err error) {
+	lasting, _ := s.lastingReceipt()
+	for _, id := range slices.Compact([]string{lasting, s.receiptID(), s.legacyReceiptID()}) {
+		found, err = l.findReceipt(id, s)
+		if err != nil || found.Outcome != nil {
+			break
+		}
+	}
+	return found, err
 }
 
 func (s *stamp) mismatch() error {
@@ -409,6 +426,7 @@ func (l *callLedger) settle(c *stampedCall, effect bool, changes *receipts) (rep
 	c.stored = c.inRecord || effect || c.sort != stampNumbered && c.outcome[0] != outcomeRetry
 	if c.stored && !c.inRecord {
 		changes.add(c, c.outcome)
+		changes.list = append(changes.list, c.cause.dropTrail()...)
 	}
 	for _, r := range c.waiters {
 		replies = append(replies, output{reply: replayed{r, c.outcome}})
@@ -455,8 +473,16 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 		}
 	}
 	r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
+	if c.workTTL > 0 {
+		id, ttl := c.lastingReceipt()
+		receipt.ID, receipt.Expires = id, storedTime(c.cause.a.clock().Now().Add(ttl))
+		if r.entry.ReceiptSize(receipt) > r.room {
+			receipt.Outcome, receipt.Detail = unknownOutcome, ""
+		}
+		r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
+	}
 	if c.stableID != "" { // for a holder or a caller of release f29c4384, during a rolling update
-		receipt.ID, receipt.Detail = c.legacyReceiptID(), ""
+		receipt.ID, receipt.Detail, receipt.Expires = c.legacyReceiptID(), "", storedTime(c.expires)
 		if len(outcome) > maxLegacyOutcome {
 			receipt.Outcome = unknownOutcome
 		}

@@ -281,6 +281,11 @@ func (a *activation) complete() error {
 	if a.d.saving == unsaved {
 		next = nil
 	}
+	for _, c := range a.work().causes {
+		if !c.unfinished {
+			a.work().addReceipts(c.dropTrail()...)
+		}
+	}
 	full := a.closeTurn(next, a.deleting)
 	if statements {
 		if err := a.awaitStatements(replied); err != nil {

@@ -3,7 +3,6 @@
 package place
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -11,11 +10,12 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/placehook"
-	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -55,12 +55,21 @@ type cause struct {
 	until time.Time    // a rerun may come; by the monotonic clock
 	lineage
 	added positions
+
+	// See stamp.work, and once_trail.go.
+	work    string
+	workTTL time.Duration
+	trail   atomic.Pointer[calltrail.Attempt] // nil before the first call that needs it
+	handled atomic.Bool                       // the outcome of the turn is being stored
+
 	// catchesUp is the time of an occurrence of a reminder that is handled on its own after a restore, or 0.
 	catchesUp int64
 
 	// Of the process's turns: see reidentifyPostponed.
 	assigned  []string // the ids of the work that this run has added
 	postponed bool
+	// unfinished says that this run has failed or was postponed.
+	unfinished bool
 
 	// Guarded by activation.mu.
 	settled uint64 // no rerun comes once this sequence number is durable; 0: not known yet
@@ -107,19 +116,13 @@ func (a *activation) Cause() turn.Cause {
 	return nil
 }
 
-// letterRetention is how long the calls of a failing post or reminder are remembered, for an operator who retries it.
-const letterRetention = 30 * 24 * time.Hour
-
 // causedBy sets the cause of a turn that handles a post or a reminder. The turn's attempt is set.
 func (w *turnWork) causedBy(id string, l lineage) {
 	a := w.a
-	policy := a.d.itemRetries()
-	retried := max(a.d.keepsReceipts(), defaultRetention, time.Duration(min(policy.Attempts, 1<<20))*2*retry.LastPause, 2*policy.Period)
-	if w.attempt > 1 || policy.Attempts == 1 { // it may become a dead letter
-		retried = max(retried, letterRetention)
-	}
-	retried = cmp.Or(limitsOf(a.self).Retention, retried)
-	a.cause.Store(&cause{a: a, item: id, lineage: l, until: time.Now().Add(retried)})
+	lifetime := max(calltrail.Lifetime(a.d.retention), receiptLifetime(a.self, a.d.itemRetries(), w.attempt))
+	c := &cause{a: a, item: id, lineage: l, until: time.Now().Add(lifetime), work: digestOf(a.name, id, l.instance)}
+	a.cause.Store(c)
+	w.causes = append(w.causes, c)
 }
 
 // liveCause returns the cause of ctx, or nil if there is none or its turn cannot run again.
@@ -205,6 +208,7 @@ func (c *cause) derive(to, message string, content reflect.Value, writes bool, d
 		n.stableID, n.id = n.id, fmt.Sprintf("%x.%d", digestOf(a.name, legacy, to, message), n.number)
 	}
 	n.instance = c.instance
+	n.work, n.workTTL = c.work, c.workTTL
 	if c.origin != "" {
 		n.origin = digestOf(c.root(), to, message, strconv.Itoa(n.number))
 	}
@@ -279,13 +283,36 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 	if err != nil {
 		return nil, err
 	}
+	var journal *journalEntry
+	if n.writes && !to.Receipts && !idempotent {
+		journal = n.journal()
+	}
 	t := &ticket{stamp: n.stamp, nested: n}
+	if !readOnly && !idempotent {
+		t, err = n.ticket(ctx, to.Name, journal)
+	}
+	if err != nil {
+		return nil, err
+	}
 	t.causeOnly, t.idempotent = readOnly || !to.Receipts, idempotent
 	t.resends = to.Receipts && (to.Transactional || !readOnly)
-	if n.writes && !to.Receipts && !idempotent {
-		t.journal = n.journal()
-	}
 	return t, nil
+}
+
+// ticket returns that of a call that must not be repeated. journal may be nil. After an error, n is ended.
+func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntry) (*ticket, error) {
+	t := &ticket{stamp: n.stamp, nested: n}
+	if journal != nil {
+		t.journal, t.workTTL = journal, 0 // an entry has no copy
+	}
+	trail, err := n.cause.loadTrail()
+	if err == nil {
+		err = t.follow(ctx, trail, to)
+	}
+	if err != nil {
+		n.end(banyan.ErrNotDelivered, false)
+	}
+	return t, err
 }
 
 // Stamp implements turn.Cause.

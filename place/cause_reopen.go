@@ -22,6 +22,8 @@ import (
 // no effect, nothing has been built on the outcome, and the retry of the turn asks again. An outage or a panic is not
 // such a reaction: an earlier run may have continued from the same outcome.
 func (c *cause) failed(err error) {
+	c.unfinished = true
+	c.closeTrail()
 	c.a.mu.Lock()
 	var last []answered
 	if c.nested != nil {

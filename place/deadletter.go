@@ -166,8 +166,8 @@ func (r Remote) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 }
 
 // RetryDeadLetter sends a post, or runs a job, again. Its attempts count from zero, and it keeps its [JobID] or
-// [TurnID]. A post or a reminder repeats the calls that it has made if it is retried more than 30 days later, or a day
-// if its first attempt was [Permanent].
+// [TurnID]. Its keyed and nested calls still take effect once. If their receipts have expired, which takes at least
+// seven days, they fail with banyan.ErrReplyLost.
 func (r Remote) RetryDeadLetter(ctx context.Context, id string) error {
 	_, err := banyan.Call(ctx, r.at, resolveLetter{id, true})
 	return notStarted(err)

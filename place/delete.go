@@ -124,8 +124,16 @@ func deleteWithReceipt(ctx context.Context, dest banyan.Dest[*shard], to target)
 		if failed != nil {
 			return false, failed
 		}
-		s = n.stamp
-		defer func() { n.end(err, true) }()
+		n.workTTL = 0 // the receipt of a deletion has no copy
+		t, failed := n.ticket(ctx, to.name(), nil)
+		if failed != nil {
+			return false, failed
+		}
+		defer func() { err = t.End(err) }()
+		if t.journal != nil { // it is refused
+			return t.journal.Replay(&deleted)
+		}
+		s = t.stamp
 	}
 	return deleteOnce{to.key, []byte(s.encode())}.send(ctx, dest)
 }
@@ -187,7 +195,7 @@ func (st *startup) checkRequest(ctx context.Context) (first bool, receipts []sto
 		return true, nil, nil
 	}
 	done, err := a.calls.storedReceipt(ctx, s.receiptID(), s)
-	if err != nil || done.Outcome != nil && !a.calls.expiresSoon(done, s) {
+	if err != nil || done.Outcome != nil && (s.sort != stampDerived || !a.calls.expiresSoon(done, s.ttl)) {
 		return false, nil, err
 	}
 	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Outcome: unknownOutcome}

@@ -153,8 +153,7 @@ func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failu
 
 // isMarkedTemporary reports whether the program has asked for a retry.
 func isMarkedTemporary(err error) bool {
-	directed, ok := errors.AsType[*directedError](err)
-	return ok && directed.after > 0 || failure.MarkTemporary.On(err)
+	return errors.Is(err, turn.ErrRetryAfter) || failure.MarkTemporary.On(err)
 }
 
 const (

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // discreetError hides the text of its cause.
@@ -37,7 +36,7 @@ func TestPortableErrorKeepsItsClass(t *testing.T) {
 	}
 }
 
-// The pause of a post grows only while its setback repeats.
+// The row of a blocked post is written again whenever its setback changes.
 func TestProgressOfIndexIsNoNewSetback(t *testing.T) {
 	x := &index{id: "mail"}
 	lacking := func(shards int) error {
@@ -45,7 +44,7 @@ func TestProgressOfIndexIsNoNewSetback(t *testing.T) {
 		return c.check(x)
 	}
 	first, second := receivedSetback(lacking(5)), receivedSetback(lacking(4))
-	if !second.Repeats(store.Item{Error: first.Text}) {
+	if second != first || !first.Blocked {
 		t.Errorf("%+v does not repeat %+v", second, first)
 	}
 }

@@ -54,28 +54,41 @@ func deriveID(parts ...string) string { return idEncoding.EncodeToString([]byte(
 // positions counts the work of each sort that one run of a turn, or one attempt at a job, has added.
 type positions struct {
 	mu    sync.Mutex // a leaf
-	count map[string]int
-	limit int // 0 for maxPositions
+	count map[sortKey]int32
 	// inTx counts what tx has added. A transaction may run again, so that counts only once it has committed.
 	tx   *db.Tx
 	inTx map[string]int
 }
 
-// maxPositions bounds the sorts that one run counts.
-const maxPositions = 1 << 16
+// sortKey is a result of digestOf.
+type sortKey [16]byte
 
-// next returns the id of the next work of a sort. Beyond maxPositions, that of a new sort is random.
+func keyOf(sort string) sortKey { return sortKey([]byte(sort)) }
+
+// maxPositions bounds the sorts that one run counts, at about 40 bytes each.
+const maxPositions = 1 << 22
+
+// admit refuses a sort that could not be counted. The size of a commit bounds the work of a turn, which needs no check.
+func (p *positions) admit(ctx context.Context, sort string) error {
+	limit := cmp.Or(limitsOf(ctx).Positions, maxPositions)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if _, known := p.count[keyOf(sort)]; known || len(p.count) < limit {
+		return nil
+	}
+	return Permanent(fmt.Errorf("%w: one attempt can add %d different posts, jobs and runs: divide them among several jobs",
+		ErrStateTooLarge, limit))
+}
+
+// next returns the id of the next work of a sort.
 func (p *positions) next(sort string) string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[sort] == 0 && len(p.count) == cmp.Or(p.limit, maxPositions) {
-		return rand.Text()
-	}
 	if p.count == nil {
-		p.count = map[string]int{}
+		p.count = map[sortKey]int32{}
 	}
-	p.count[sort]++
-	return idAt(sort, p.count[sort])
+	p.count[keyOf(sort)]++
+	return idAt(sort, int(p.count[keyOf(sort)]))
 }
 
 func idAt(sort string, position int) string { return deriveID(sort, strconv.Itoa(position)) }
@@ -84,8 +97,8 @@ func idAt(sort string, position int) string { return deriveID(sort, strconv.Itoa
 func (p *positions) giveBack(sort, id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if n := p.count[sort]; n > 0 && idAt(sort, n) == id {
-		p.count[sort]--
+	if n := int(p.count[keyOf(sort)]); n > 0 && idAt(sort, n) == id {
+		p.count[keyOf(sort)]--
 	}
 }
 
@@ -94,14 +107,11 @@ func (p *positions) nextIn(tx *db.Tx, sort string) string {
 	tx.OnCommit(func() { p.next(sort) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.count[sort] == 0 && len(p.count) == cmp.Or(p.limit, maxPositions) {
-		return rand.Text()
-	}
 	if p.tx != tx {
 		p.tx, p.inTx = tx, map[string]int{}
 	}
 	p.inTx[sort]++
-	return idAt(sort, p.count[sort]+p.inTx[sort])
+	return idAt(sort, int(p.count[keyOf(sort)])+p.inTx[sort])
 }
 
 func (p *positions) reset() {
@@ -227,12 +237,16 @@ func scopeOf(ctx context.Context) (root string, added *positions) {
 // DeriveID returns a new id for something of the given name that the turn or the job of ctx creates. The n-th call
 // for a name returns the same id whenever that turn or job runs again, also after a restore. It returns "" for any
 // other context.
-func (internals) DeriveID(ctx context.Context, name string) string {
+func (internals) DeriveID(ctx context.Context, name string) (string, error) {
 	root, added := scopeOf(ctx)
 	if added == nil {
-		return ""
+		return "", nil
 	}
-	return added.next(digestOf(root, "derived", name))
+	sort := digestOf(root, "derived", name)
+	if err := added.admit(ctx, sort); err != nil && !InTurn(ctx) {
+		return "", err
+	}
+	return added.next(sort), nil
 }
 
 // identifyDetached gives an id to a post or a job that does not commit with a turn. tx is its transaction, or nil.
@@ -240,11 +254,11 @@ func (internals) DeriveID(ctx context.Context, name string) string {
 //
 // Its position alone would not do. Goroutines run in any order, and a job that resumes where its last attempt has
 // failed adds other work at the same positions. For the same reason the times in a job's work count.
-func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name string, content reflect.Value) (failed func()) {
+func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name string, content reflect.Value) (failed func(), _ error) {
 	root, added := scopeOf(ctx)
 	if added == nil {
 		item.ID = rand.Text()
-		return func() {}
+		return func() {}, nil
 	}
 	var described []byte
 	if name == "" {
@@ -255,6 +269,9 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 		}
 	}
 	sort := digestOf(root, "detached", item.To, item.Key, item.Name, name, string(described))
+	if err := added.admit(ctx, sort); err != nil {
+		return func() {}, err
+	}
 	item.Instance = newInstance()
 	if tx != nil {
 		item.ID = added.nextIn(tx, sort)
@@ -262,11 +279,11 @@ func identifyDetached(ctx context.Context, tx *db.Tx, item *store.Item, name str
 		item.ID = added.next(sort)
 	}
 	id := item.ID
-	return func() { added.giveBack(sort, id) }
+	return func() { added.giveBack(sort, id) }, nil
 }
 
 // identifyResult gives an id to the post with the result or the failure of a job.
 func identifyResult(job store.Item, post *store.Item) {
-	post.ID = deriveID(job.ID, "result", post.Name)
+	post.ID = deriveID(cmp.Or(job.Cause, job.ID), "result", post.Name)
 	post.Instance = job.Instance
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -19,7 +20,7 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// An attempt at a job costs no commit before its result, except that it is noted in the job's row:
+// An attempt at a job costs no commit before its result, except for its trail, and that it is noted in the job's row:
 //
 //   - before it starts, if the job was left by an earlier holder, whom it may have killed;
 //   - when it has been running on a worker for a moment;
@@ -84,6 +85,7 @@ func (r *jobRunner) requeue(p dueJob, after time.Duration) {
 func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func()) {
 	c, x := p.c, r.o.executor
 	run.Local = e
+	e.saveHere = func(trail []byte) error { return c.SaveTrail(p.Parcel, trail) }
 	if p.Inherited || p.Deaths > 0 {
 		// Without the note, the job could kill this node and the death would not be counted.
 		if c.Note(p.Parcel, run.ID, run.Node) != nil {
@@ -112,7 +114,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 			(!r.o.executor.hasCapacity(r.t) || c.Note(p.Parcel, run.ID, run.Node) != nil) {
 			continue
 		}
-		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Wait: firstWait}
+		start := runJob{Run: run.ID, Item: &item, Answerable: c.answerable(), Wait: firstWait, Unsaved: true}
 		result, err := banyan.Call(r.o.context, At(run.Node).at, start)
 		// After any other error the job may be running on that worker, so no other may be offered it.
 		if errors.Is(err, banyan.ErrNotDelivered) || err == nil && result.State == runRefused {
@@ -144,7 +146,14 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 // follow waits for an execution on any node, and records its result.
 func (r *jobRunner) follow(p dueJob, run queue.Run) {
 	p.c.Track(p.Parcel, run)
-	result := r.await(run, runJob{})
+	result := r.await(run, runJob{Unsaved: true})
+	for result.State == runRunning { // the job waits for its trail to be stored
+		unsaved := p.c.SaveTrail(p.Parcel, result.Trail) != nil
+		if unsaved {
+			pace.Sleep(r.o.life, pace.ScanRetry)
+		}
+		result = r.await(run, runJob{Unsaved: unsaved})
+	}
 	r.finish(p, run, result)
 	r.outwait(run, result)
 }
@@ -165,7 +174,7 @@ func (r *jobRunner) await(run queue.Run, poll runJob) jobResult {
 	}
 	for failures := 0; ; {
 		result, err := banyan.Call(o.context, At(run.Node).at, poll, banyan.Timeout(pollWait+store.Timeout))
-		if err == nil && result.State != runRunning {
+		if err == nil && (result.State != runRunning || len(result.Trail) > 0) {
 			return result
 		} else if err == nil {
 			failures = 0
@@ -203,6 +212,9 @@ func (r *jobRunner) finish(p dueJob, run queue.Run, result jobResult) bool {
 func (r *jobRunner) record(p dueJob, result jobResult) {
 	c, item := p.c, p.Item
 	item.Run, item.RunOn = "", ""
+	if len(result.Trail) > 0 {
+		item.Trail = result.Trail
+	}
 	var wait time.Duration
 	var dead bool
 	switch result.State {
@@ -219,6 +231,7 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	case runFailed:
 		if result.Setback.Asked && !result.Setback.Blocked {
 			item.Rounds++
+			item.Trail = calltrail.NextRound(item.Trail)
 		}
 		wait, dead = c.failed(&item, result.Setback, r.d)
 	case runUnknown:

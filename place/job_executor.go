@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -46,6 +48,11 @@ type execution struct {
 	fetched  bool          // guarded by executor.mu
 	polled   atomic.Bool   // a holder has asked for it since outlast last checked
 
+	// These store the trail before the job's first keyed call: see saveTrail.
+	saveHere   func([]byte) error // nil on a worker
+	trail      atomic.Pointer[[]byte]
+	hasTrail   chan struct{} // closed when trail is set
+	trailSaved banyan.Latch
 }
 
 // jobResult is what a node knows of an execution.
@@ -54,6 +61,7 @@ type jobResult struct {
 	Setback retry.Setback
 	Stuck   bool // the function has not returned
 	Reply   *store.Item
+	Trail   []byte // replaces the stored one, unless it is empty
 }
 
 type runState uint8
@@ -108,7 +116,7 @@ func (x *executor) reserve(id string, t *jobType) *execution {
 	if !x.fits(t) {
 		return nil
 	}
-	e := &execution{id: id, t: t, done: make(chan struct{}), returned: make(chan struct{})}
+	e := &execution{id: id, t: t, done: make(chan struct{}), returned: make(chan struct{}), hasTrail: make(chan struct{})}
 	e.ctx, e.cancel = context.WithCancelCause(x.o.context)
 	x.runs[id] = e
 	x.active[t.d.name]++
@@ -135,9 +143,9 @@ func (x *executor) vacate(t *jobType) {
 // run calls the function, unless e has been canceled. It calls finished with the result, and returns when the function
 // has, or the office is closed.
 func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
-	job := &runningJob{id: item.ID, attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item]),
+	job := &runningJob{id: cmp.Or(item.Cause, item.ID), attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item]),
 		office: x.o, execution: e, item: &item}
-	job.added.limit = limitsOf(e.ctx).Positions
+	job.trail = calltrail.Resume(item.Trail, receiptLifetime(e.ctx, e.t.d.itemRetries(), job.attempt), e.saveTrail)
 	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
 	if err == nil {
 		stuck, err = x.call(e, job, item)
@@ -156,6 +164,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
 	}
 	e.result.Stuck = stuck != nil
+	e.result.Trail = job.trail.Close()
 	e.cancel(nil)
 	release := func() {
 		x.mu.Lock()
@@ -299,6 +308,9 @@ type runJob struct {
 	Answerable bool
 	Wait       time.Duration
 	Returned   bool // wait for the function, and not only for the result
+	// Unsaved also asks for an answer when the job has a trail to store. A holder that does not ask has stored it, or
+	// is of an earlier release.
+	Unsaved bool
 }
 
 func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
@@ -324,6 +336,11 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 		o.spawn(func() { x.run(e, *m.Item, m.Answerable, func() { x.forget(e, keepResult) }) })
 	}
 	e.polled.Store(true)
+	hasTrail := e.hasTrail
+	if !m.Unsaved {
+		hasTrail = nil
+		e.trailSaved.Open()
+	}
 	// The wait must not block this process, which serves all requests of Remote on the node.
 	answerAside(self, func(ctx context.Context) (jobResult, error) {
 		ctx, cancel := context.WithTimeout(ctx, m.Wait)
@@ -335,6 +352,10 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			select {
 			case <-ctx.Done():
 				return jobResult{State: runRunning}, nil
+			case <-hasTrail:
+				if !isClosed(e.done) {
+					return jobResult{State: runRunning, Trail: *e.trail.Load()}, nil
+				}
 			case <-event:
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/retry"
@@ -244,8 +245,8 @@ func (internals) StepsOf(ctx context.Context) placehook.Steps {
 
 // StepContext returns a context in which JobID and Attempt describe one step of a job. The work that is added with it
 // derives its ids from id.
-func (internals) StepContext(ctx context.Context, id string, attempt int) context.Context {
-	return context.WithValue(ctx, runningJobKey{}, &runningJob{id: id, attempt: attempt, added: positions{limit: limitsOf(ctx).Positions}})
+func (internals) StepContext(ctx context.Context, id string, attempt int, trail *calltrail.Attempt) context.Context {
+	return context.WithValue(ctx, runningJobKey{}, &runningJob{id: id, attempt: attempt, trail: trail})
 }
 
 // SplitStepOptions returns those of opts that the caller must apply to each step, and an option for its job type that

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -135,7 +136,7 @@ func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTu
 func (j *Job[T]) enqueueDetached(ctx context.Context, item store.Item, arg T, o PostOption, err error, key []banyan.CallOption) error {
 	failed := func() {}
 	if err == nil && (len(key) == 0 || usersql.TxOf(ctx) != nil) { // else the key is the cause of the desk's turn
-		failed = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
+		failed, err = identifyDetached(ctx, nil, &item, o.name, reflect.ValueOf(&arg).Elem())
 	}
 	ctx = placehook.CompareAs[addJob](ctx, addedJob[T]{j.d.name, o.name, o.urgent, arg})
 	err = j.sendToDesk(ctx, item, o, err, key...)
@@ -167,6 +168,7 @@ type runningJob struct {
 	answerable bool
 	reply      *atomic.Pointer[store.Item]
 	added      positions
+	trail      *calltrail.Attempt
 
 	// These are for StepsOf, and are not set in the context of a step.
 	office    *office

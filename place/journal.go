@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -56,7 +57,7 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 	case !j.matches(fingerprint{found.Digest, found.Detail}):
 		return nil, errDiverged
 	default:
-		if a.calls.expiresSoon(found, &j.stamp) {
+		if a.calls.expiresSoon(found, j.ttl) {
 			a.calls.commitReceipt(j.receipt(found.Outcome), nil)
 		}
 		return found.Outcome, nil
@@ -108,7 +109,7 @@ func (l *callLedger) awaitReceipt(r store.Receipt) error {
 }
 
 // Replay implements turn.Journal.
-func (j *journalEntry) Replay(reply any) (done bool, err error) { //lint:any see turn.Journal
+func (j *journalEntry) Replay(reply turn.ReplyPointer) (done bool, err error) {
 	switch outcome, err := j.begin(); {
 	case errors.Is(err, errDiverged):
 		return true, err
@@ -124,7 +125,7 @@ func (j *journalEntry) Replay(reply any) (done bool, err error) { //lint:any see
 }
 
 // Record implements turn.Journal.
-func (j *journalEntry) Record(reply any, err error) { //lint:any see turn.Journal
+func (j *journalEntry) Record(reply turn.ReplyPointer, err error) {
 	_, ofRuntime := err.(*banyan.OpError)
 	switch {
 	case !j.begun:
@@ -173,16 +174,19 @@ func atMostOnce[R any](ctx context.Context, to string, request reflect.Value, do
 	if err != nil {
 		return r, err
 	}
-	j, done := n.journal(), false
-	done, err = j.Replay(&r)
+	t, err := n.ticket(ctx, to, n.journal())
+	if err != nil {
+		return r, err
+	}
+	done, err := t.journal.Replay(&r)
 	if !done {
 		r, err = do()
 		if !classify(err).Maybe {
-			j.Record(&r, err)
+			t.journal.Record(&r, err)
 		}
 	}
-	n.end(err, false)
-	return r, err
+	t.causeOnly = true
+	return r, t.End(err)
 }
 
 // dropRepeatedCasts is called before the casts of the open turn leave ahead of its commit. It drops those to saved

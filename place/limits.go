@@ -12,5 +12,9 @@ import (
 
 // limitsOf returns the limits that a test has lowered on the node of ctx.
 func limitsOf(ctx context.Context) placehook.Limits {
-	return nodelocal.Get[placehook.Limits](banyan.NodeOf(ctx))
+	node := banyan.NodeOf(ctx)
+	if node == nil {
+		return placehook.Limits{}
+	}
+	return nodelocal.Get[placehook.Limits](node)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/turn"
@@ -67,6 +68,11 @@ type stamp struct {
 	fingerprint
 	lineage // unless it is numbered
 
+	// work identifies the job, step, post or reminder on whose behalf the call is made, or is "". If workTTL is not 0,
+	// others may use the id again after ttl, so that work gets a copy of the receipt with this lifetime.
+	work    string
+	workTTL time.Duration
+
 	caller, seq uint64
 	window      store.Window
 	acks        []uint64 // see once_acks.go
@@ -103,10 +109,14 @@ func (s *stamp) encode() string {
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
 	}
-	if s.lineage != (lineage{}) {
+	if s.lineage != (lineage{}) || s.work != "" {
 		for _, text := range []string{s.origin, s.instance} {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
+	}
+	if s.work != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(s.work))), s.work...)
+		b = binary.AppendUvarint(b, uint64(s.workTTL.Milliseconds()))
 	}
 	return string(b)
 }
@@ -120,11 +130,15 @@ func flagIf(set bool, flag uint64) uint64 {
 
 const maxTTL = 100 * 365 * 24 * time.Hour
 
+// parseTTL bounds a value from another node, so that the multiplication cannot overflow.
+func parseTTL(milliseconds uint64) time.Duration {
+	return time.Duration(min(milliseconds, uint64(maxTTL.Milliseconds()))) * time.Millisecond
+}
+
 func parseStamp(text string) (s stamp, err error) {
 	in := store.Varints{Rest: []byte(text)}
 	s.sort, s.resent = stampSort(in.Next()), in.Next() == 1
-	// The value comes from another node, and the multiplication must not overflow.
-	s.ttl = time.Duration(min(in.Next(), uint64(maxTTL.Milliseconds()))) * time.Millisecond
+	s.ttl = parseTTL(in.Next())
 	switch s.sort {
 	case stampNumbered:
 		s.caller, s.seq, s.window = in.Next(), in.Next(), in.Window()
@@ -146,7 +160,10 @@ func parseStamp(text string) (s stamp, err error) {
 	if len(in.Rest) > 0 && s.sort != stampNumbered {
 		s.origin, s.instance = string(in.Bytes()), string(in.Bytes())
 	}
-	if len(s.origin) > sha256.Size || len(s.instance) > instanceLength {
+	if len(in.Rest) > 0 && s.sort != stampNumbered {
+		s.work, s.workTTL = string(in.Bytes()), parseTTL(in.Next())
+	}
+	if max(len(s.origin), len(s.work)) > sha256.Size || len(s.instance) > instanceLength {
 		return s, errors.New("too long")
 	}
 	if len(s.acks) > maxAcks || max(len(s.id), len(s.stableID)) > maxOnceKey || len(s.digest) > sha256.Size || len(s.detail) > maxDetail || len(s.window.Open) > maxOpen {
@@ -161,6 +178,14 @@ func (s *stamp) receiptID() string {
 		return fmt.Sprintf("%c%x.%x", s.sort, s.caller, s.seq)
 	}
 	return string(rune(s.sort)) + cmp.Or(s.stableID, s.id)
+}
+
+// lastingReceipt returns the id and the lifetime of the receipt that serves the retries of the caller.
+func (s *stamp) lastingReceipt() (id string, ttl time.Duration) {
+	if s.workTTL == 0 {
+		return s.receiptID(), s.ttl
+	}
+	return fmt.Sprintf("%c%x", stampDerived, digestOf(s.work, s.receiptID())), max(s.ttl, s.workTTL)
 }
 
 // legacyReceiptID is the receiptID of release f29c4384, which does not know stableID.
@@ -197,12 +222,13 @@ func (s *stamp) ofOtherInstance(r store.Receipt) bool {
 // ticket implements turn.Ticket.
 type ticket struct {
 	stamp
-	lane       *callLane     // of a numbered call
-	pending    *pendingAcks  // likewise, or nil
-	nested     *nestedCall   // of a derived one
-	journal    *journalEntry // likewise, or nil
-	resends    bool          // always so with a key
-	repeatable bool          // it has a key, and a turn that fails has no effect
+	lane       *callLane                // of a numbered call
+	pending    *pendingAcks             // likewise, or nil
+	nested     *nestedCall              // of a derived one
+	journal    turn.Journal             // or nil
+	ended      func(calltrail.Delivery) // nil unless a trail follows the call
+	resends    bool                     // always so with a key
+	repeatable bool                     // it has a key, and a turn that fails has no effect
 }
 
 func (t *ticket) Stamp(resent bool) string {
@@ -212,12 +238,7 @@ func (t *ticket) Stamp(resent bool) string {
 
 func (t *ticket) Resends() bool { return t.resends || t.sort == stampOnce }
 
-func (t *ticket) Journal() turn.Journal {
-	if t.journal == nil {
-		return nil
-	}
-	return t.journal
-}
+func (t *ticket) Journal() turn.Journal { return t.journal }
 
 func (t *ticket) End(err error) error {
 	if t.lane != nil {
@@ -229,6 +250,9 @@ func (t *ticket) End(err error) error {
 		if t.lane.end(t.seq, stray) && !t.causeOnly && t.pending != nil {
 			t.pending.add(t.seq)
 		}
+	}
+	if t.ended != nil {
+		t.ended(deliveryOf(err))
 	}
 	if t.nested != nil {
 		t.nested.end(err, !t.causeOnly)

@@ -23,7 +23,8 @@ import (
 //
 // An error of the handler is stored, too, unless it is temporary: a timeout, an I/O error, another process or the
 // database being unavailable, or one that [Temporary] has marked. The reply is kept for 24 hours, or as [KeepReceipts]
-// says, even if the entity is deleted.
+// says, even if the entity is deleted. For the retries of a job, step, post or reminder it is kept for at least seven
+// days after its last use. A later retry fails with banyan.ErrReplyLost, and does not run the handler.
 //
 // The destination must be [Transactional] or [Saved], with the database as its store.
 func Once(id string) banyan.CallOption { return hooks.Once(turn.Key{ID: id}) }
@@ -60,8 +61,12 @@ func onceTicket(ctx context.Context, to target, query any, key turn.Key, deadlin
 	s := stamp{sort: stampOnce, id: key.ID, ttl: time.Until(deadline), fingerprint: fingerprint{digest, d.encode()}}
 	content, _ := codec.Content(compared, false) // if it fails, the key alone is the origin
 	s.origin = digestOf(key.ID, string(content))
+	t := &ticket{stamp: s, repeatable: to.d.saving == transactional}
+	if err := t.bindKey(ctx, to); err != nil {
+		return nil, err
+	}
 	if sent, ok := ctx.Value(sentKey{}).(*atomic.Bool); ok {
 		sent.Store(true)
 	}
-	return &ticket{stamp: s, repeatable: to.d.saving == transactional}, nil
+	return t, nil
 }

@@ -238,16 +238,15 @@ func (c *courier) bury(p *queue.Parcel, item store.Item) {
 	c.p.office.poke()
 }
 
-// keepOtherLetter changes the id of an item whose dead letter would replace that of other work: see lineage.
+// keepOtherLetter changes the row of an item whose dead letter would replace that of other work: see lineage.
 func (c *courier) keepOtherLetter(item *store.Item) {
 	page, _ := c.t.store.Items(c.Context(), item.Dead().Row, 1) // if that fails, so does the commit
 	if len(page) == 0 || page[0].ID != item.ID || page[0].Instance == item.Instance {
 		return
 	}
-	if item.To != "" {
-		item.Cause = cmp.Or(item.Cause, item.ID)
-	} else if bytes.Equal(page[0].Data, item.Data) { // other systems take them for one job
-		return
+	if item.To == "" && bytes.Equal(page[0].Data, item.Data) && bytes.Equal(page[0].Trail, item.Trail) {
+		return // other systems take them for one job
 	}
+	item.Cause = cmp.Or(item.Cause, item.ID)
 	item.ID = deriveID(item.ID, item.Instance)
 }

@@ -68,7 +68,9 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	receiver, item, err := newPost(ctx, to, m)
 	if tx := usersql.TxOf(ctx); tx != nil {
 		if err == nil {
-			identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
+			_, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
+		}
+		if err == nil {
 			err = receiver.p.office.addIncoming(ctx, tx, receiver, item, combine(opts))
 		}
 		if err != nil {
@@ -82,9 +84,12 @@ func post[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M, 
 	if err == nil {
 		err = combine(opts).applyTo(&item, receiver.p.clock)
 	}
+	var failed func()
 	if err == nil {
 		warnOfDetachedPost(ctx, reflect.TypeOf(m))
-		failed := identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
+		failed, err = identifyDetached(ctx, nil, &item, "", reflect.ValueOf(m))
+	}
+	if err == nil {
 		_, err = atMostOnce(ctx, receiver.name(), reflect.ValueOf(m), func() (bool, error) {
 			return true, receiver.p.postAlone(ctx, receiver, item)
 		})
@@ -113,7 +118,9 @@ func postTx[S any, M banyan.Note[S]](ctx context.Context, tx *db.Tx, to banyan.D
 		err = combine(opts).applyTo(&item, receiver.p.clock)
 	}
 	if err == nil {
-		identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m))
+		_, err = identifyDetached(ctx, tx, &item, "", reflect.ValueOf(m))
+	}
+	if err == nil {
 		err = receiver.p.postIn(tx, receiver, item)
 	}
 	if err != nil {

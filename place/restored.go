@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -37,7 +38,7 @@ func (s *reminderSet) nextOccurrence(r store.Reminder, spec string) (next time.T
 // returns the receipts that the turn must commit.
 func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.Receipt, _ error) {
 	a := l.a
-	until := a.record.Restored + letterRetention.Microseconds()
+	until := a.record.Restored + calltrail.RetryRetention.Microseconds()
 	if a.record.Restored == 0 || a.clock().Until(until) <= 0 {
 		return false, nil, nil
 	}

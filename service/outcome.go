@@ -80,10 +80,13 @@ func plainRefusal(err error) outcome {
 
 // responseTo is outcomeOf for the request that w answers.
 func responseTo(w http.ResponseWriter, err error) outcome {
-	if _, refused := refusal(err, placeHooks.Classify(err)); !refused && isShortBody(w, err) {
+	v := placeHooks.Classify(err)
+	if _, refused := refusal(err, v); !refused && isShortBody(w, err) {
 		return plainRefusal(err)
 	}
-	return outcomeOf(err)
+	o := outcomeOf(err)
+	o.maybe = v.Maybe // a declared status does not take doubt back
+	return o
 }
 
 // refusal recognizes the errors that are the fault of the request.

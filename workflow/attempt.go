@@ -12,21 +12,19 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 const (
-	// receiptLife is how long a call of unknown outcome may be repeated: half of the default of place.KeepReceipts.
-	receiptLife = 12 * time.Hour
+	// legacyReceiptLife is how long a call that an earlier release has left in doubt may be repeated.
+	legacyReceiptLife = 12 * time.Hour
 	// returnTime is how long a step may take to notice that its context is done.
 	returnTime = time.Second
 )
 
-var (
-	errIgnoresTimeout = errors.New("the step did not return after its timeout")
-	errCallTooOld     = errors.New("the call is too old to be repeated safely: check whether it has taken effect")
-)
+var errIgnoresTimeout = errors.New("the step did not return after its timeout")
 
 type attemptKey struct{}
 
@@ -182,14 +180,17 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	x.attempts.Add(1)
 	defer x.attempts.Add(-1)
 	slot := r.admit(e)
+	trail := x.resumeTrail(&e, p)
 	if !r.begin(&e) {
+		e.closeTrail(trail)
 		slot.Release()
 		x.journal.put(e)
 		r.stopIfHalted()
 		return e
 	}
 
-	value, s := r.invoke(e, p, f, slot)
+	value, s := r.invoke(e, p, f, slot, trail)
+	e.closeTrail(trail)
 	switch {
 	case s.err == nil:
 		e.Uncertain = false
@@ -206,6 +207,26 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 	}
 	x.journal.put(e)
 	return e
+}
+
+// resumeTrail returns what follows the keyed calls of the next attempt at a step.
+func (x *execution) resumeTrail(e *entry, p policy) *calltrail.Attempt {
+	name, lifetime := e.Name, placeHooks.ReceiptLifetime(x.ctx, p.retries(), e.Failures+1)
+	if e.Kind == kindStep {
+		return calltrail.Resume(e.Trail, lifetime, func(_ context.Context, trail []byte) error { return x.journal.saveTrail(name, trail) })
+	}
+	if e.Uncertain && len(e.Trail) == 0 {
+		e.Trail = calltrail.OpenUntil(timeOf(e.Since).Add(legacyReceiptLife))
+	}
+	trail := calltrail.Resume(e.Trail, lifetime, func(context.Context, []byte) error { return nil })
+	e.Trail = trail.Open(time.Now()) // begin stores it
+	return trail
+}
+
+func (e *entry) closeTrail(attempt *calltrail.Attempt) {
+	if trail := attempt.Close(); trail != nil {
+		e.Trail = trail
+	}
 }
 
 // admit waits until the limits allow one more step.
@@ -242,10 +263,6 @@ func (outerSlot) Detach() {}
 // begin stores that an attempt is running. If it must not run after all, begin sets another state and reports false.
 func (r *Run) begin(e *entry) bool {
 	x := r.x
-	if e.Kind == kindCall && e.Uncertain && since(e.Since) > receiptLife {
-		e.hold(errCallTooOld)
-		return false
-	}
 	e.State = stepRunning
 	e.Decisive = e.Kind == kindCall || x.hasUndo()
 	x.journal.put(*e)
@@ -270,11 +287,11 @@ func (x *execution) firstAttempt() bool {
 }
 
 // invoke calls the function of a step, and releases its slot when that returns, however late.
-func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot) ([]byte, setback) {
+func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *calltrail.Attempt) ([]byte, setback) {
 	x := r.x
 	info := attemptInfo{x.id(e), e.Failures + 1}
 	ctx := context.WithValue(x.ctx, attemptKey{}, info)
-	ctx = placeHooks.StepContext(ctx, info.id, info.number)
+	ctx = placeHooks.StepContext(ctx, info.id, info.number, trail)
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 

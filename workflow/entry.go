@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place"
 )
@@ -78,6 +79,8 @@ type entry struct {
 	// Since is when the step began, or last got new attempts. The others are its retry.History since then.
 	Failures                         int
 	Since, FirstFailed, BlockedSince int64
+	// Trail has the keyed calls of an unfinished step: see package calltrail.
+	Trail []byte
 	// Round counts the changes of the step's id.
 	Round int
 	// Uncertain means that an attempt may have taken effect. Only the callee of a Call or an operator can clear it.
@@ -177,6 +180,7 @@ func (e *entry) finish(o outcome) {
 	e.Finished = now()
 	e.Held = false
 	e.Settled = nil
+	e.Trail = nil
 }
 
 func (e *entry) waitFor(d time.Duration) {
@@ -197,6 +201,9 @@ func (e *entry) unblock() {
 	// The age of a call in doubt limits its repeats. Only an operator's retry of a held one overrides that.
 	if e.Kind != kindCall || !e.Uncertain || e.Held {
 		e.Since = now()
+	}
+	if e.Kind == kindCall && e.Held {
+		e.Trail = nil
 	}
 	e.State = stepReady
 	e.Failures = 0
@@ -236,7 +243,7 @@ func (e *entry) fail(s setback, next retry.Decision) {
 	e.BlockedSince = next.BlockedSince
 
 	replyLost := isCall && (errors.Is(s.err, banyan.ErrReplyLost) || errors.Is(s.err, place.ErrKeyReused))
-	if replyLost || errors.Is(s.err, errResultLost) {
+	if replyLost || errors.Is(s.err, errResultLost) || errors.Is(s.err, calltrail.ErrTooOld) {
 		e.hold(s.err)
 		return
 	}
@@ -263,7 +270,7 @@ func (e *entry) fail(s setback, next retry.Decision) {
 // size estimates the bytes of the stored entry.
 func (e entry) size() int {
 	const fixed = 600
-	n := fixed + len(e.To) + len(e.Input) + len(e.Outcome.Value) + len(e.Settled)
+	n := fixed + len(e.To) + len(e.Input) + len(e.Outcome.Value) + len(e.Settled) + len(e.Trail)
 	if f := e.Outcome.Failure; f != nil {
 		n += len(f.Text) + len(f.Encoded)
 	}

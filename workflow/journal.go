@@ -118,6 +118,23 @@ func (j *journal) failure() error {
 func (j *journal) put(e entry) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	j.change(e)
+}
+
+// saveTrail commits the trail of a running step.
+func (j *journal) saveTrail(name string, trail []byte) error {
+	j.mu.Lock()
+	if e := j.steps[name]; e.State == stepRunning {
+		e.Trail = trail
+		j.change(e)
+	}
+	j.mu.Unlock()
+	j.commit()
+	return j.failure()
+}
+
+// change is put with mu held.
+func (j *journal) change(e entry) {
 	if old, known := j.steps[e.Name]; known {
 		e.Number = old.Number
 		j.pending = slices.DeleteFunc(j.pending, func(name string) bool { return name == e.Name })

@@ -110,8 +110,6 @@ func after(d time.Duration) int64 {
 	return time.Now().Add(d).Add(time.Microsecond - 1).UnixMicro()
 }
 
-func since(t int64) time.Duration { return time.Since(time.UnixMicro(t)) }
-
 func timeOf(t int64) time.Time {
 	if t == 0 {
 		return time.Time{}

@@ -175,7 +175,11 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	if err != nil {
 		return run.wrap("start", err)
 	}
-	m := start{Input: data, Keep: w.keep, Carried: carried, Nonce: placeHooks.DeriveID(ctx, run.String())}
+	m := start{Input: data, Keep: w.keep, Carried: carried}
+	m.Nonce, err = placeHooks.DeriveID(ctx, run.String())
+	if err != nil {
+		return run.wrap("start", err)
+	}
 	//lint:ignore SA1019 it is deprecated for users, not for this package
 	if place.InTurn(ctx) {
 		m.Posted = now()

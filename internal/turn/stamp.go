@@ -48,13 +48,16 @@ type Ticket interface {
 	End(err error) error
 }
 
-// Journal remembers the outcome of a call for the reruns of the turn that makes it. reply is a pointer to the value.
+// Journal remembers the outcome of a call for the reruns of the turn that makes it.
 type Journal interface {
 	// Replay reports whether an earlier run has made the call, and returns its outcome. The call is then not sent.
-	Replay(reply any) (done bool, err error) //lint:any of the call's reply type
+	Replay(reply ReplyPointer) (done bool, err error)
 	// Record stores the outcome, unless it has been replayed. It is not called if the caller has given up.
-	Record(reply any, err error) //lint:any likewise
+	Record(reply ReplyPointer, err error)
 }
+
+// ReplyPointer points to the value of a reply.
+type ReplyPointer = any //lint:any of the call's reply type
 
 // Temporary wraps the error of a call with an idempotency key if it is not stored: a repeat runs the handler again.
 type Temporary struct{ Err error }

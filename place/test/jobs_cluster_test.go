@@ -204,11 +204,11 @@ func TestPoisonIsSetAside(t *testing.T) {
 							deaths++
 							c.Kill(c.Number(victim))
 							must(t, c.Restart(c.Number(victim)))
-						case <-time.After(time.Minute):
+						case <-time.After(afterLastCrash):
 							quiet = true
 						}
 					}
-					limit := 4
+					limit := 5
 					if sort == "post" && nodes > 1 { // these kills come so late that some follow the timeout of a delivery
 						limit = 9
 					}

@@ -55,10 +55,7 @@ func TestPoisonPostThatKillsAfterItsTurn(t *testing.T) {
 			},
 		}
 		must(t, place.Post(tt.On(0), traps.Of("a"), trapPost{"poison"}))
-		tt.settle()
-		if list := deadLetters(t, tt.Cluster); tt.deaths != 20 || len(list) != 1 {
-			t.Errorf("%d deaths, dead letters: %+v", tt.deaths, list)
-		}
+		tt.expectOneGivenUp()
 	})
 }
 
@@ -91,7 +88,7 @@ func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
 				pass(200 * time.Millisecond) // so that the turn has ended
 				tt.Kill(tt.Number(name))
 				must(t, tt.Restart(tt.Number(name)))
-			case <-time.After(time.Minute):
+			case <-time.After(afterLastCrash):
 				tt.t.Errorf("no delivery after %d crashes; dead letters: %+v", crashes, deadLetters(t, tt.Cluster))
 				return
 			}

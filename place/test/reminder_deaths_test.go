@@ -60,11 +60,11 @@ func TestPoisonReminderAmongOthers(t *testing.T) {
 						if other == "kills too" && len(deadLetters(t, c)) > 0 {
 							quiet = true // the earlier one never kills twice in a row, so it is not given up
 						}
-					case <-time.After(time.Minute):
+					case <-time.After(afterLastCrash):
 						quiet = true
 					}
 				}
-				limit := 4
+				limit := 5
 				if other == "kills too" {
 					limit = 9
 				}

@@ -3,6 +3,7 @@
 package queue
 
 import (
+	"errors"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -88,6 +89,23 @@ func (c *Outbox) Note(p *Parcel, run string, node banyan.Atom) error {
 	q := p.Queued
 	c.mu.Unlock()
 	return c.Write(q)
+}
+
+var errNotRunning = errors.New("the job is no longer running for this holder")
+
+// SaveTrail stores the trail of a running job in its row.
+func (c *Outbox) SaveTrail(p *Parcel, trail []byte) error {
+	c.mu.Lock()
+	if _, running := c.runs[p]; !running || c.phase == phaseHandedOver || c.ctx.Err() != nil {
+		c.mu.Unlock()
+		return errNotRunning
+	}
+	p.Trail = trail
+	// The write begins with mu held, so that it precedes that of the job's result.
+	written := make(chan error, 1)
+	c.cfg.Shard.Move(nil, []store.Queued{p.Queued}, func(err error) { written <- err })
+	c.mu.Unlock()
+	return <-written
 }
 
 // Write stores rows as they are, and waits for the commit.

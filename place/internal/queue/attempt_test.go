@@ -112,7 +112,7 @@ func TestRemoveLaterClearsRowAndAlarm(t *testing.T) {
 		h := d.start()
 		h.add(job("job", "a"))
 		p := h.take("job")
-		h.Update(p, func(i *store.Item) { i.Attempts = failingAttempts })
+		h.Update(p, func(i *store.Item) { i.Attempts = 8 })
 		h.cfg.Failing.Note(p.ID, time.Hour)
 		h.RemoveLater(p)
 		settle()

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -159,7 +160,7 @@ func (m *model) takeOver() {
 	h.host.onDeliver(func(tries *Tries, p *Parcel) time.Duration {
 		if tries.Retries == 0 && p.ID[len(p.ID)-1] == '3' {
 			tries.Retries++
-			return FirstRetry
+			return retry.FirstPause
 		}
 		return h.accept(tries, p)
 	})

@@ -41,7 +41,7 @@ type Item struct {
 
 	Carried string `etf:",omitempty"` // a carry.Set
 
-	// Cause replaces ID as the cause of the receiver's turn. Origin and Instance are the lineage of that cause.
+	// Cause replaces ID as the cause of the receiver's turn, or as the JobID. Origin and Instance are its lineage.
 	Cause    string `etf:",omitempty"`
 	Origin   []byte `etf:",omitempty"`
 	Instance string `etf:",omitempty"`
@@ -58,6 +58,8 @@ type Item struct {
 	BlockedSince int64 `etf:",omitempty"`
 	// Rounds counts how often a job has returned its own place.RetryAfter. Each round adds work of its own.
 	Rounds int `etf:",omitempty"`
+	// Trail has the keyed calls of a job: see package calltrail.
+	Trail []byte `etf:",omitempty"`
 	// RetryAt is the time of the next attempt at a post, which keeps its place meanwhile.
 	RetryAt int64 `etf:",omitempty"`
 
@@ -96,7 +98,7 @@ func (i Item) Names(item Item) bool {
 // Size bounds how much of a commit the item takes.
 func (i Item) Size() int {
 	return 3*rowOverhead + len(i.ID) + 2*len(i.From) + 2*len(i.To) + 2*len(i.Key) + len(i.Name) + len(i.Data) + len(i.Error) +
-		len(i.Carried) + 2*len(i.Tenant) + len(i.Named) + len(i.Cause) + len(i.Origin) + len(i.Instance)
+		len(i.Carried) + 2*len(i.Tenant) + len(i.Named) + len(i.Cause) + len(i.Origin) + len(i.Instance) + len(i.Trail)
 }
 
 // Queued is an item and the key of its row, which is one of these:

@@ -1,0 +1,150 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/retry"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/store"
+)
+
+// The keyed and nested calls of a job, step, post or reminder take effect once for as long as that work can run again:
+// see package calltrail. A job or a step stores its trail in its row. A turn stores it as a receipt of its process.
+
+// receiptLifetime returns how long the receipts for the calls of an attempt live.
+func receiptLifetime(ctx context.Context, p retry.Policy, attempt int) time.Duration {
+	retention := max(calltrail.Retention, time.Duration(min(p.Attempts, 1<<20))*2*retry.LastPause, 2*min(p.Period, maxTTL))
+	if attempt > 1 || p.Attempts == 1 { // it is likely to become a dead letter
+		retention = max(retention, calltrail.RetryRetention)
+	}
+	return calltrail.Lifetime(cmp.Or(limitsOf(ctx).Retention, retention))
+}
+
+// ReceiptLifetime is receiptLifetime for a step.
+func (internals) ReceiptLifetime(ctx context.Context, p retry.Policy, attempt int) time.Duration {
+	return receiptLifetime(ctx, p, attempt)
+}
+
+// bindKey extends the receipt of a keyed call to the stored work that makes it, if there is any.
+func (t *ticket) bindKey(ctx context.Context, to target) (err error) {
+	var trail *calltrail.Attempt
+	var ownID string
+	if c := liveCause(ctx); c != nil && c.work != "" {
+		t.work, t.workTTL = c.work, max(time.Until(c.until), c.workTTL)
+		ownID = turnIDOf(c.a.name, c.id())
+		trail, err = c.loadTrail()
+	} else if j := runningJobOf(ctx); j != nil {
+		t.work, t.workTTL = digestOf(j.id), j.trail.Lifetime()
+		ownID, trail = j.id, j.trail
+	}
+	if err != nil || t.work == "" {
+		return err
+	}
+	t.workTTL = max(t.workTTL, calltrail.Lifetime(to.d.retention))
+	if strings.Contains(t.id, ownID) { // no other work has a use for the key, so one receipt is enough
+		t.ttl, t.workTTL = max(t.ttl, t.workTTL), 0
+	}
+	return t.follow(ctx, trail, to.name())
+}
+
+// follow adds the call to a trail, which may be nil.
+func (t *ticket) follow(ctx context.Context, trail *calltrail.Attempt, to string) (err error) {
+	if trail == nil {
+		return nil
+	}
+	now := wallclock.Of(banyan.NodeOf(ctx)).Now()
+	t.ended, err = trail.Call(ctx, digestOf(to, t.receiptID()), now, max(t.ttl, t.workTTL))
+	if errors.Is(err, calltrail.ErrTooOld) {
+		t.journal = tooOld{to}
+		return nil
+	}
+	return err
+}
+
+// tooOld is the turn.Journal of a call that is refused. An error of its stamp would match banyan.ErrNotDelivered.
+type tooOld struct{ to string }
+
+func (j tooOld) Replay(turn.ReplyPointer) (done bool, _ error) {
+	return true, &banyan.OpError{Op: "call", To: j.to, Err: Permanent(fmt.Errorf("%w: %w", banyan.ErrReplyLost, calltrail.ErrTooOld))}
+}
+
+func (tooOld) Record(turn.ReplyPointer, error) {}
+
+func deliveryOf(err error) calltrail.Delivery {
+	switch {
+	case errors.Is(err, banyan.ErrNotDelivered):
+		return calltrail.Unsent
+	case isUndecided(err), err == banyan.ErrKilled, errors.Is(err, ErrKeyReused):
+		return calltrail.Unanswered
+	}
+	return calltrail.Answered
+}
+
+// loadTrail returns nil unless stored work has caused the turn, and the turn's outcome will be stored.
+func (c *cause) loadTrail() (*calltrail.Attempt, error) {
+	if c.trail.Load() != nil || c.work == "" || !c.a.asTarget().hasRows() || c.call != nil && c.call.causeOnly {
+		return c.trail.Load(), nil
+	}
+	found, err := c.a.calls.findReceipt(c.trailReceipt(nil).ID, &stamp{})
+	if err != nil {
+		return nil, err
+	}
+	save := func(_ context.Context, trail []byte) error {
+		if c.handled.Load() { // a goroutine calls, and nothing would delete the row
+			return nil
+		}
+		return c.a.calls.awaitReceipt(c.trailReceipt(trail))
+	}
+	c.trail.CompareAndSwap(nil, calltrail.Resume(found.Outcome, max(time.Until(c.until), c.workTTL), save))
+	return c.trail.Load(), nil
+}
+
+// trailReceipt returns the row of a trail, which must last as long as a dead letter. Without a trail, it has expired.
+func (c *cause) trailReceipt(trail []byte) store.Receipt {
+	expires := c.a.clock().Now()
+	if trail != nil {
+		expires = expires.Add(maxTTL)
+	}
+	return store.Receipt{ID: fmt.Sprintf("t%x", digestOf(c.work, c.id())), Expires: storedTime(expires), Outcome: trail}
+}
+
+// closeTrail stores the calls of a run that has failed.
+func (c *cause) closeTrail() {
+	if attempt := c.trail.Load(); attempt != nil {
+		if trail := attempt.Close(); trail != nil {
+			c.a.calls.commitReceipt(c.trailReceipt(trail), nil)
+		}
+	}
+}
+
+// dropTrail returns what must commit with the outcome of the turn.
+func (c *cause) dropTrail() []store.Receipt {
+	c.handled.Store(true)
+	if c.trail.Load() == nil {
+		return nil
+	}
+	return []store.Receipt{c.trailReceipt(nil)}
+}
+
+// saveTrail is the calltrail.Save of a job. Unless this node holds the job's row, it waits for the holder's poll.
+func (e *execution) saveTrail(ctx context.Context, trail []byte) error {
+	if e.saveHere != nil && e.saveHere(trail) == nil {
+		return nil
+	}
+	if e.trail.CompareAndSwap(nil, &trail) {
+		close(e.hasTrail)
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*store.Timeout)
+	defer cancel()
+	return e.trailSaved.Wait(ctx)
+}

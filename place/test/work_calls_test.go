@@ -1,0 +1,191 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/workflow"
+)
+
+// lowerLimits applies to the nodes that are running.
+func lowerLimits(c *servicetest.Cluster, nodes int, limits placehook.Limits) {
+	for node := range nodes {
+		nodelocal.Set(c.Service(node).Node, limits)
+	}
+}
+
+// storedWork runs one function as each kind of work. The function gets the kind.
+type storedWork struct {
+	job, onWorker *place.Job[string]
+	flow          *workflow.Workflow[string, bool]
+	owners        *place.Kind[*fund]
+	run           func(ctx context.Context, kind string) error
+}
+
+var kindsOfWork = []string{"job", "worker", "step", "post", "reminder"}
+
+// withStoredWork calls test with three nodes, of which the last is a worker.
+func withStoredWork(t *testing.T, run func(context.Context, string) error, test func(*servicetest.Cluster, *storedWork)) {
+	needs.Time(t)
+	w := &storedWork{run: run}
+	w.job = place.Jobs("work", run)
+	w.onWorker = place.Jobs("remote work", run, place.Role("worker"))
+	w.owners = place.Entities("owner", zeroState[fund], place.Transactional(), place.Shards(1))
+	w.flow = workflow.Define("work", func(r *workflow.Run, kind string) (bool, error) {
+		step := func(ctx context.Context, kind string) (bool, error) { return true, place.Temporary(run(ctx, kind)) }
+		return workflow.Step(r, "step", step, kind, workflow.Undo(func(context.Context, string, bool) error { return nil }))
+	})
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		c.AddWithRoles("worker")
+		test(c, w)
+	}, funds, w.job, w.onWorker, w.owners, w.flow)
+}
+
+func (w *storedWork) start(t *testing.T, c *servicetest.Cluster) {
+	post := newPostedTurn(func(_ *fund, self *banyan.Self) error { return w.run(self, "post") })
+	reminder := newPostedTurn(func(_ *fund, self *banyan.Self) error { return w.run(self, "reminder") })
+	inTurn(t, c, w.owners.Of("a"), func(self *banyan.Self) error {
+		return errors.Join(w.job.Add(self, "job"), w.onWorker.Add(self, "worker"), w.flow.Start(self, "a", "step"),
+			place.Post(self, w.owners.Of("b"), post), place.Remind(self, "r", time.Now(), postedReminder{reminder.ID}))
+	})
+}
+
+func (w *storedWork) retry(t *testing.T, c *servicetest.Cluster) {
+	for _, letter := range deadLetters(t, c) {
+		must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), letter.ID))
+	}
+	must(t, w.flow.Of("a").Retry(c.On(0)))
+	c.Pass(time.Minute)
+}
+
+// expect checks the deposits of each kind of work, and that all of it has either succeeded or been refused.
+func (w *storedWork) expect(t *testing.T, c *servicetest.Cluster, cents int, refused bool) {
+	t.Helper()
+	for _, kind := range kindsOfWork {
+		must(t, hasCents(c, funds.Of(kind), cents))
+	}
+	info, err := w.flow.Of("a").Get(c.On(0))
+	must(t, err)
+	letters := deadLetters(t, c)
+	refusals := strings.Count(fmt.Sprint(letters, info.Problem), "too old to be repeated safely")
+	if refused && refusals != len(kindsOfWork) || !refused && (len(letters) > 0 || info.Status != workflow.Completed) {
+		t.Errorf("got the run %+v and the letters %+v, want refused: %v", info, letters, refused)
+	}
+}
+
+// depositTwice makes one call under the work's own id, and one with a key that others could use.
+func depositTwice(ctx context.Context, kind string) error {
+	for _, key := range []string{place.JobID(ctx), "invoice-7"} { // in a turn, the first is a nested call
+		if _, err := banyan.Call(ctx, funds.Of(kind), deposit{Cents: 1}, place.Once(key)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func TestRetriedDeadLetterRepeatsNoCall(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		var fixed atomic.Bool
+		withStoredWork(t, func(ctx context.Context, kind string) error {
+			if err := depositTwice(ctx, kind); err != nil || fixed.Load() {
+				return err
+			}
+			return place.Permanent(errDeclined)
+		}, func(c *servicetest.Cluster, w *storedWork) {
+			if late {
+				lowerLimits(c, 3, placehook.Limits{Retention: 2 * time.Minute})
+			}
+			w.start(t, c)
+			c.Pass(10 * time.Minute) // ten times the KeepReceipts of funds
+			fixed.Store(true)
+			w.retry(t, c)
+			w.expect(t, c, 2, late)
+			if late {
+				w.retry(t, c)
+				w.expect(t, c, 2, true)
+			}
+			// For any other caller, the key has expired as usual.
+			_, err := banyan.Call(c.On(0), funds.Of("job"), deposit{Cents: 1}, place.Once("invoice-7"))
+			must(t, errors.Join(err, hasCents(c, funds.Of("job"), 3)))
+		})
+	}
+}
+
+func TestRetriesRenewTheirReceipts(t *testing.T) {
+	var fixed atomic.Bool
+	withStoredWork(t, func(ctx context.Context, kind string) error {
+		if err := depositTwice(ctx, kind); err != nil {
+			return err
+		}
+		if !fixed.Load() {
+			return place.RetryAfter(errDeclined, 100*time.Second)
+		}
+		_, err := banyan.Call(ctx, funds.Of(kind), deposit{Cents: 1}, place.Once("a new call of old work"))
+		return err
+	}, func(c *servicetest.Cluster, w *storedWork) {
+		lowerLimits(c, 3, placehook.Limits{Retention: 2 * time.Minute})
+		w.start(t, c)
+		c.Pass(12 * time.Minute)
+		fixed.Store(true)
+		c.Pass(2 * time.Minute)
+		w.expect(t, c, 3, false)
+	})
+}
+
+func TestCallOfCrashedAttemptIsNotRepeatedLate(t *testing.T) {
+	var fixed atomic.Bool
+	withStoredWork(t, func(ctx context.Context, kind string) error {
+		if err := depositTwice(ctx, kind); err != nil || fixed.Load() {
+			return err
+		}
+		if self, ok := ctx.(*banyan.Self); ok {
+			ctx = self.Context()
+		}
+		<-ctx.Done()
+		return ctx.Err()
+	}, func(c *servicetest.Cluster, w *storedWork) {
+		lowerLimits(c, 3, placehook.Limits{Retention: 2 * time.Minute})
+		w.start(t, c)
+		c.Pass(3 * time.Second)
+		must(t, nodeOf(c, 0).PauseJobs(c.On(0), place.AllWork))
+		for node := range 3 {
+			c.Kill(node)
+			must(t, c.Restart(node))
+		}
+		c.Pass(10 * time.Minute)
+		fixed.Store(true)
+		must(t, nodeOf(c, 0).ResumeJobs(c.On(0), place.AllWork))
+		c.Pass(time.Minute)
+		w.expect(t, c, 2, true)
+	})
+}
+
+func TestFanOutBeyondItsLimitIsRefused(t *testing.T) {
+	var ran events
+	charge := ran.job("charge")
+	billing := place.Jobs("billing", func(ctx context.Context, _ string) error {
+		return errors.Join(charge.Enqueue(ctx, "a"), charge.Enqueue(ctx, "b"))
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		lowerLimits(c, 1, placehook.Limits{Positions: 1})
+		must(t, billing.Enqueue(c.On(0), ""))
+		c.Pass(5 * time.Second)
+		ran.expect(t, "a")
+		if list := deadLetters(t, c); len(list) != 1 || !strings.Contains(list[0].Error, "divide them among several jobs") {
+			t.Errorf("got the dead letters %+v", list)
+		}
+	}, charge, billing)
+}
