@@ -41,6 +41,7 @@ var releases = []struct {
 }{
 	{"f29c4384", addedByF29c4384},
 	{"00f144bd", addedBy00f144bd},
+	{"cf9841e8", features{}},
 }
 
 // TestUpdateAndRollback updates a cluster from each release to this tree, one node at a time, and rolls it back in the
