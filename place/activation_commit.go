@@ -16,8 +16,8 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/turn"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )

@@ -472,21 +472,43 @@ func (r *receipts) add(c *stampedCall, outcome []byte) {
 			return
 		}
 	}
-	r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
-	if c.workTTL > 0 {
-		id, ttl := c.lastingReceipt()
-		receipt.ID, receipt.Expires = id, storedTime(c.cause.a.clock().Now().Add(ttl))
-		if r.entry.ReceiptSize(receipt) > r.room {
-			receipt.Outcome, receipt.Detail = unknownOutcome, ""
-		}
-		r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
-	}
+	r.put(receipt)
+	r.keepForWork(c, receipt)
 	if c.stableID != "" { // for a holder or a caller of release f29c4384, during a rolling update
-		receipt.ID, receipt.Detail, receipt.Expires = c.legacyReceiptID(), "", storedTime(c.expires)
+		receipt.ID, receipt.Detail = c.legacyReceiptID(), ""
 		if len(outcome) > maxLegacyOutcome {
 			receipt.Outcome = unknownOutcome
 		}
-		r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
+		r.put(receipt)
+	}
+}
+
+func (r *receipts) put(receipt store.Receipt) {
+	r.list, r.room = append(r.list, receipt), r.room-r.entry.ReceiptSize(receipt)
+}
+
+// keepForWork adds the lasting receipts of the stored work that has made c, or a repeat that waits for it.
+func (r *receipts) keepForWork(c *stampedCall, receipt store.Receipt) {
+	expiries := map[string]int64{receipt.ID: receipt.Expires}
+	keep := func(s *stamp) {
+		if s.work == "" {
+			return
+		}
+		id, ttl := s.lastingReceipt()
+		if !c.cause.a.calls.expiresSoon(store.Receipt{Expires: expiries[id]}, ttl) {
+			return
+		}
+		receipt.ID, receipt.Expires = id, storedTime(c.cause.a.clock().Now().Add(ttl))
+		if r.entry.ReceiptSize(receipt) > r.room/2 {
+			receipt.Outcome, receipt.Detail = unknownOutcome, ""
+		}
+		expiries[id] = receipt.Expires
+		r.put(receipt)
+	}
+	keep(&c.stamp)
+	for _, waiter := range c.waiters {
+		s, _ := parseStamp(waiter.Stamp()) // receive has checked it
+		keep(&s)
 	}
 }
 

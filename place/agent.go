@@ -14,7 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/supervisor"
 )

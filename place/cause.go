@@ -119,7 +119,7 @@ func (a *activation) Cause() turn.Cause {
 // causedBy sets the cause of a turn that handles a post or a reminder. The turn's attempt is set.
 func (w *turnWork) causedBy(id string, l lineage) {
 	a := w.a
-	lifetime := max(calltrail.Lifetime(a.d.retention), receiptLifetime(a.self, a.d.itemRetries(), w.attempt))
+	lifetime := max(calltrail.Lifetime(a.d.retention), internals{}.ReceiptLifetime(a.self, a.d.itemRetries(), w.attempt))
 	c := &cause{a: a, item: id, lineage: l, until: time.Now().Add(lifetime), work: digestOf(a.name, id, l.instance)}
 	a.cause.Store(c)
 	w.causes = append(w.causes, c)

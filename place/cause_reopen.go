@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/failure"
@@ -48,7 +47,7 @@ func (c *cause) failed(err error) {
 	case c.storesReopened():
 		c.a.calls.commitReceipt(c.reopenedReceipt(ids), nil)
 	default:
-		c.a.tenure.p.reopened.put(c.runsKey(), ids)
+		c.a.tenure.p.reopened.put(c.runsKey(), ids, maxReopened)
 	}
 }
 
@@ -105,32 +104,9 @@ func (c *cause) runsKey() string {
 	return fmt.Sprint(c.a.tenure.token.Value(), " ", c.a.name, " ", c.id())
 }
 
-// reopenedCalls has the lists that are not stored. After a move, the next run gets the stored outcomes, and fails as
+// maxReopened bounds the lists that are not stored. After a move, the next run gets the stored outcomes, and fails as
 // the last one did.
-type reopenedCalls struct {
-	mu         sync.Mutex          // a leaf
-	young, old map[string][]string // by runsKey
-}
-
-const maxReopened = 1 << 15 // in each of the two maps
-
-func (r *reopenedCalls) put(key string, ids []string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.young == nil || len(r.young) >= maxReopened {
-		r.young, r.old = map[string][]string{}, r.young
-	}
-	r.young[key] = ids
-}
-
-func (r *reopenedCalls) take(key string) []string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	ids := append(r.young[key], r.old[key]...)
-	delete(r.young, key)
-	delete(r.old, key)
-	return ids
-}
+const maxReopened = 1 << 15
 
 // wraps is errors.Is for errors of the program, whose methods may panic.
 func wraps(err, target error) (yes bool) {

@@ -61,11 +61,7 @@ func (d *Destination[S]) find(ctx context.Context) (*localChild, error) {
 
 // Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.
 func (d *Destination[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
-	t, err := d.Try(ctx, banyan.Attempt{})
-	if err != nil {
-		return banyan.Ref[S]{}, err
-	}
-	return t.Target(), nil
+	return refOf(d.Try(ctx, banyan.Attempt{}))
 }
 
 // Try finds the process for one message of Call or Cast: see banyan.Via.

@@ -15,8 +15,8 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/turn"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -320,11 +320,7 @@ func (s clientShard) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[*s
 }
 
 func (s clientShard) Resolve(ctx context.Context) (banyan.Ref[*shard], error) {
-	t, err := s.Try(ctx, banyan.Attempt{})
-	if err != nil {
-		return banyan.Ref[*shard]{}, err
-	}
-	return t.Target(), nil
+	return refOf(s.Try(ctx, banyan.Attempt{}))
 }
 
 // clientKind is the reader of a client.

@@ -171,11 +171,7 @@ func (e *Entity[S]) String() string { return e.kind.d.name + "/" + e.key }
 
 // Resolve starts the entity if it sleeps, and finds it for somebody who sends by himself.
 func (e *Entity[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
-	t, err := e.try(ctx, banyan.Attempt{Cast: true}, false)
-	if err != nil {
-		return banyan.Ref[S]{}, err
-	}
-	return t.Target(), nil
+	return refOf(e.try(ctx, banyan.Attempt{Cast: true}, false))
 }
 
 // Try finds or starts the entity for one message of Call or Cast: see banyan.Via.

@@ -5,17 +5,13 @@ package place
 import (
 	"cmp"
 	"fmt"
-	"sync"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // lastErrors remembers why the entities of a kind have lately failed on this node, for operators.
-type lastErrors struct {
-	mu         sync.Mutex
-	young, old map[string]lastError
-}
+type lastErrors struct{ recentMap[string, lastError] }
 
 type lastError struct {
 	text string
@@ -31,17 +27,10 @@ func (l *lastErrors) note(key string, a *activation) {
 		return
 	}
 	e := lastError{fmt.Sprintf("%.1000s", guard.ErrorText(err)), a.clock().Now().UnixMicro()}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.young == nil || len(l.young) >= maxLastErrors {
-		l.young, l.old = map[string]lastError{}, l.young
-	}
-	l.young[key] = e
+	l.put(key, e, maxLastErrors)
 }
 
 func (l *lastErrors) of(key string) (text string, at int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	e := cmp.Or(l.young[key], l.old[key])
+	e, _ := l.get(key)
 	return e.text, e.at
 }

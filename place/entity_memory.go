@@ -12,8 +12,8 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
-	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 // Under memory pressure, idle entities are evicted, least recently used first:

@@ -120,9 +120,5 @@ func (s keyShard) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[*shar
 
 // Resolve implements banyan.Dest.
 func (s keyShard) Resolve(ctx context.Context) (banyan.Ref[*shard], error) {
-	t, err := s.Try(ctx, banyan.Attempt{})
-	if err != nil {
-		return banyan.Ref[*shard]{}, err
-	}
-	return t.Target(), nil
+	return refOf(s.Try(ctx, banyan.Attempt{}))
 }

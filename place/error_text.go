@@ -154,8 +154,8 @@ func quotesIO(err error, wrapped []error) bool {
 	return misconfigured.matches(text) || transient.matches(text) || lasting.matches(text)
 }
 
-// unregisteredPost matches the answer of an earlier release to a post whose message it does not know.
-var unregisteredPost = regexp.MustCompile(`^node \S+ has not registered the cast "`)
+// unknownWork matches the answer of an earlier release to a post or a job that it does not know.
+var unknownWork = regexp.MustCompile(`^node \S+ (?:has not registered the cast "|does not declare this job: )`)
 
 func ioClassOfText(text string) failure.Class {
 	switch {

@@ -18,7 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

@@ -6,8 +6,10 @@ import (
 	"context"
 	"io"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -55,6 +57,11 @@ func (internals) AfterCommit(ctx context.Context, f func(error)) {
 	if a, _ := hooks.Sender(ctx).(*activation); a != nil {
 		a.work().afterCommit = f
 	}
+}
+
+// limitsOf returns the limits that a test has lowered on the node of ctx, which is that of a job or a turn.
+func limitsOf(ctx context.Context) placehook.Limits {
+	return nodelocal.Get[placehook.Limits](banyan.NodeOf(ctx))
 }
 
 // Setback returns how an error ends an attempt at stored work.

@@ -14,8 +14,8 @@ import (
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -229,6 +229,9 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 		}
 		return
 	case runFailed:
+		if unknownWork.MatchString(result.Setback.Text) {
+			result.Setback = waitForBuild(result.Setback.Text)
+		}
 		if result.Setback.Asked && !result.Setback.Blocked {
 			item.Rounds++
 			item.Trail = calltrail.NextRound(item.Trail)
@@ -237,7 +240,9 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 	case runUnknown:
 		wait, dead = r.countCrash(c, &item)
 	case runInterrupted: // it is due again immediately
-		item.Deaths = 0
+		if result.Yielded { // any other interruption proves nothing
+			item.Deaths = 0
+		}
 	}
 	if !dead {
 		item.Due = storedTime(c.p.clock.Now().Add(wait))

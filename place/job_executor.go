@@ -17,9 +17,9 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/retry"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -60,6 +60,7 @@ type jobResult struct {
 	State   runState
 	Setback retry.Setback
 	Stuck   bool // the function has not returned
+	Yielded bool
 	Reply   *store.Item
 	Trail   []byte // replaces the stored one, unless it is empty
 }
@@ -76,8 +77,6 @@ const (
 )
 
 const (
-	// jobCancelTime is how long a job may take to notice that its context is done.
-	jobCancelTime = time.Second
 	// keepResult is how long a result waits for a holder; keepFetched, for one whose answer was lost.
 	keepResult  = time.Minute
 	keepFetched = 5 * time.Second
@@ -145,7 +144,7 @@ func (x *executor) vacate(t *jobType) {
 func (x *executor) run(e *execution, item store.Item, answerable bool, finished func()) {
 	job := &runningJob{id: cmp.Or(item.Cause, item.ID), attempt: item.Attempts + 1, round: item.Rounds, answerable: answerable, reply: new(atomic.Pointer[store.Item]),
 		office: x.o, execution: e, item: &item}
-	job.trail = calltrail.Resume(item.Trail, receiptLifetime(e.ctx, e.t.d.itemRetries(), job.attempt), e.saveTrail)
+	job.trail = calltrail.Resume(item.Trail, internals{}.ReceiptLifetime(e.ctx, e.t.d.itemRetries(), job.attempt), e.saveTrail)
 	err, stuck := context.Cause(e.ctx), (<-chan *guard.Panic)(nil)
 	if err == nil {
 		stuck, err = x.call(e, job, item)
@@ -159,7 +158,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		e.result = jobResult{State: runSucceeded, Reply: job.reply.Load()}
 	case e.ctx.Err() != nil, errors.Is(err, placehook.ErrYield):
 		// JobTimeout cancels only a child of e.ctx, so a timeout is a failure, not an interruption.
-		e.result = jobResult{State: runInterrupted}
+		e.result = jobResult{State: runInterrupted, Yielded: errors.Is(err, placehook.ErrYield)}
 	default:
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
 	}
@@ -210,17 +209,9 @@ func (x *executor) call(e *execution, job *runningJob, item store.Item) (stuck <
 	var err error
 	// The function gets its own goroutine, so that the attempt can fail even if the function ignores its context.
 	returned := guard.Go(func() { err = e.t.run(ctx, item.Data) })
-	var panicked *guard.Panic
-	select {
-	case panicked = <-returned:
-	case <-ctx.Done():
-		late := time.NewTimer(jobCancelTime)
-		defer late.Stop()
-		select {
-		case panicked = <-returned:
-		case <-late.C:
-			return returned, errJobIgnoresContext
-		}
+	panicked, ok := pace.AwaitReturn(ctx, returned)
+	if !ok {
+		return returned, errJobIgnoresContext
 	}
 	if panicked != nil {
 		logqueue.Of(x.o.p.node).Error("job panicked", "job", item.Name, "id", item.ID, "panic", panicked.Value, "stack", panicked.Stack)
@@ -255,7 +246,7 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 		grace := positiveOr(e.t.d.job.grace, defaultGrace)
 		if deadline, ok := ctx.Deadline(); ok {
 			// Leave time for the function to return, and for a holder to fetch the result.
-			grace = min(grace, time.Until(deadline)-jobCancelTime-fetchTime/2)
+			grace = min(grace, time.Until(deadline)-pace.CancelTime-fetchTime/2)
 		}
 		timers = append(timers, time.AfterFunc(grace, func() { e.cancel(errInterrupted) }))
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -205,9 +206,20 @@ func (l *callLedger) dropRepeatedCasts() error {
 		return nil
 	}
 	n, err := c.derive("", "casts", reflect.Value{}, true, time.Now())
-	var earlier []byte
-	if err == nil {
-		earlier, err = n.journal().begin()
+	if err != nil {
+		return err
+	}
+	entry := n.journal()
+	t, err := n.ticket(a.self, "", entry)
+	if err != nil {
+		return err
+	}
+	if t.journal != entry {
+		return Permanent(errTooOld)
+	}
+	earlier, err := entry.begin()
+	if t.ended != nil {
+		t.ended(calltrail.Answered)
 	}
 	if earlier != nil {
 		a.mu.Lock()

@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // A holder that stops gracefully keeps the casts that its processes have not handled. The next holder fetches them

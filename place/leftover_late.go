@@ -41,38 +41,6 @@ type entityID struct {
 	key  string
 }
 
-// formerEntities are those that have ended on this node lately.
-type formerEntities struct {
-	mu         sync.Mutex
-	young, old map[banyan.PID]entityID
-}
-
-func (f *formerEntities) put(pid banyan.PID, id entityID) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.young == nil || len(f.young) >= maxFormer {
-		f.young, f.old = map[banyan.PID]entityID{}, f.young
-	}
-	f.young[pid] = id
-}
-
-func (f *formerEntities) get(pid banyan.PID) (id entityID, ok bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	id, ok = f.young[pid]
-	if !ok {
-		id, ok = f.old[pid]
-	}
-	return id, ok
-}
-
-// age forgets those that were there at the age before.
-func (f *formerEntities) age() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.young, f.old = nil, f.young
-}
-
 // lateNote came for an entity that had ended; or somebody wants to know when those before it were sent on.
 type lateNote struct {
 	asks    func()

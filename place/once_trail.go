@@ -21,18 +21,13 @@ import (
 // The keyed and nested calls of a job, step, post or reminder take effect once for as long as that work can run again:
 // see package calltrail. A job or a step stores its trail in its row. A turn stores it as a receipt of its process.
 
-// receiptLifetime returns how long the receipts for the calls of an attempt live.
-func receiptLifetime(ctx context.Context, p retry.Policy, attempt int) time.Duration {
+// ReceiptLifetime returns how long the receipts for the calls of an attempt live.
+func (internals) ReceiptLifetime(ctx context.Context, p retry.Policy, attempt int) time.Duration {
 	retention := max(calltrail.Retention, time.Duration(min(p.Attempts, 1<<20))*2*retry.LastPause, 2*min(p.Period, maxTTL))
 	if attempt > 1 || p.Attempts == 1 { // it is likely to become a dead letter
 		retention = max(retention, calltrail.RetryRetention)
 	}
 	return calltrail.Lifetime(cmp.Or(limitsOf(ctx).Retention, retention))
-}
-
-// ReceiptLifetime is receiptLifetime for a step.
-func (internals) ReceiptLifetime(ctx context.Context, p retry.Policy, attempt int) time.Duration {
-	return receiptLifetime(ctx, p, attempt)
 }
 
 // bindKey extends the receipt of a keyed call to the stored work that makes it, if there is any.
@@ -71,11 +66,15 @@ func (t *ticket) follow(ctx context.Context, trail *calltrail.Attempt, to string
 	return err
 }
 
+var errTooOld = fmt.Errorf("%w: %w", banyan.ErrReplyLost, calltrail.ErrTooOld)
+
+func init() { banyan.RegisterError("place.too_old", errTooOld) }
+
 // tooOld is the turn.Journal of a call that is refused. An error of its stamp would match banyan.ErrNotDelivered.
 type tooOld struct{ to string }
 
 func (j tooOld) Replay(turn.ReplyPointer) (done bool, _ error) {
-	return true, &banyan.OpError{Op: "call", To: j.to, Err: Permanent(fmt.Errorf("%w: %w", banyan.ErrReplyLost, calltrail.ErrTooOld))}
+	return true, &banyan.OpError{Op: "call", To: j.to, Err: Permanent(errTooOld)}
 }
 
 func (tooOld) Record(turn.ReplyPointer, error) {}

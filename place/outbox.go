@@ -8,8 +8,8 @@ import (
 
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )

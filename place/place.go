@@ -50,20 +50,20 @@ type Placer struct {
 	watching subscriptions
 	placed   activationTable
 	losses   losses
-	reopened reopenedCalls
+	reopened recentMap[string, []string] // by cause.runsKey
 	callees  callees
 	known    knownLimit
-	linger   atomic.Pointer[linger]      // nil unless the node is draining
-	strict   func(error)                 // see turn.Strict; nil outside tests
-	steps    turn.StepFunc               // nil outside tests
-	agent    *agent                      // nil if there are no trees
-	treeRows *db.Table[treeKey, treeRow] // nil if there are no trees
-	left     bundles                     // casts that processes which have left this node did not handle
-	former   formerEntities              // that have ended here lately
-	late     chan lateNote               // those that came for them
-	silent   sync.Map                    // banyan.Atom to time.Time: nodes that did not tell what became of late notes
-	tree     supervisor.Ref              // the last one that has started; read it only after restarts
-	restarts func()                      // waits until tree is no longer restarted
+	linger   atomic.Pointer[linger]          // nil unless the node is draining
+	strict   func(error)                     // see turn.Strict; nil outside tests
+	steps    turn.StepFunc                   // nil outside tests
+	agent    *agent                          // nil if there are no trees
+	treeRows *db.Table[treeKey, treeRow]     // nil if there are no trees
+	left     bundles                         // casts that processes which have left this node did not handle
+	former   recentMap[banyan.PID, entityID] // that have ended here lately
+	late     chan lateNote                   // those that came for them
+	silent   sync.Map                        // banyan.Atom to time.Time: nodes that did not tell what became of late notes
+	tree     supervisor.Ref                  // the last one that has started; read it only after restarts
+	restarts func()                          // waits until tree is no longer restarted
 	links    atomic.Pointer[links]
 	dials    sync.Map        // banyan.Atom: nodes to which a link is being made
 	renewed  sync.Map        // the names that renewTokens has given up

@@ -190,3 +190,11 @@ func (w *search) failed(err error) error {
 	}
 	return fmt.Errorf("place: %q: %w: %w", w.at.title(), ErrNowhere, err)
 }
+
+// refOf returns the target of a trial.
+func refOf[S any](t banyan.Trial[S], err error) (banyan.Ref[S], error) {
+	if err != nil {
+		return banyan.Ref[S]{}, err
+	}
+	return t.Target(), nil
+}

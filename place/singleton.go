@@ -92,11 +92,7 @@ func (s *Single[S]) String() string { return s.d.name }
 
 // Resolve finds the process for somebody who sends by himself, and waits for it until ctx ends.
 func (s *Single[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
-	t, err := s.Try(ctx, banyan.Attempt{})
-	if err != nil {
-		return banyan.Ref[S]{}, err
-	}
-	return t.Target(), nil
+	return refOf(s.Try(ctx, banyan.Attempt{}))
 }
 
 // Try finds the process for one message of Call or Cast: see banyan.Via.

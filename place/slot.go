@@ -15,7 +15,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

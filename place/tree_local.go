@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // letter is what one node is to know of one child.

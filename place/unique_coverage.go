@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

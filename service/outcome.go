@@ -85,7 +85,7 @@ func responseTo(w http.ResponseWriter, err error) outcome {
 		return plainRefusal(err)
 	}
 	o := outcomeOf(err)
-	o.maybe = v.Maybe // a declared status does not take doubt back
+	o.maybe = o.maybe || v.Maybe && v.Temporary // a declared status does not take doubt back
 	return o
 }
 

@@ -14,15 +14,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 )
 
-const (
-	// legacyReceiptLife is how long a call that an earlier release has left in doubt may be repeated.
-	legacyReceiptLife = 12 * time.Hour
-	// returnTime is how long a step may take to notice that its context is done.
-	returnTime = time.Second
-)
+// legacyReceiptLife is how long a call that an earlier release has left in doubt may be repeated.
+const legacyReceiptLife = 12 * time.Hour
 
 var errIgnoresTimeout = errors.New("the step did not return after its timeout")
 
@@ -303,7 +300,7 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 		defer slot.Release()
 		value, s = f(ctx)
 	})
-	panicked, ok := awaitReturn(ctx, returned)
+	panicked, ok := pace.AwaitReturn(ctx, returned)
 	if !ok {
 		slot.Detach()
 		if x.ctx.Err() == nil {
@@ -319,21 +316,4 @@ func (r *Run) invoke(e entry, p policy, f work, slot placehook.Slot, trail *call
 	}
 	s.timedOut = ctx.Err() != nil
 	return value, s
-}
-
-// awaitReturn reports false if a function has not returned soon after its context was done.
-func awaitReturn(ctx context.Context, returned <-chan *guard.Panic) (_ *guard.Panic, ok bool) {
-	select {
-	case panicked := <-returned:
-		return panicked, true
-	case <-ctx.Done():
-	}
-	late := time.NewTimer(returnTime)
-	defer late.Stop()
-	select {
-	case panicked := <-returned:
-		return panicked, true
-	case <-late.C:
-		return nil, false
-	}
 }

@@ -254,7 +254,7 @@ func (e *entry) fail(s setback, next retry.Decision) {
 	}
 
 	// A callee refuses only after it has looked for the receipt of an earlier attempt. A Step gives no such proof.
-	if refused && !maybe && !s.unsent {
+	if refused && !s.unsent {
 		e.Uncertain = false
 		if e.isUndo() {
 			e.Round++ // under the same id, the callee would repeat its refusal

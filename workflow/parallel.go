@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // Parallel runs functions at the same time, each with its own Run, waits for all, and joins their errors. They share
@@ -240,7 +241,7 @@ const (
 // suspended, and continue in the next job.
 func (b *branches) follow(ctx context.Context) {
 	defer b.stopWaiting()
-	for pause := followDelay; sleep(ctx, pause); {
+	for pause := followDelay; pace.Sleep(ctx, pause); {
 		names := b.blockedNames()
 		b.x.journal.commit() // the entity must know of each wait in names
 		if b.x.journal.failure() != nil {
@@ -287,16 +288,4 @@ func (b *branches) ask(ctx context.Context, names []string) (resumed, error) {
 		return resumed{}, ctx.Err()
 	}
 	return banyan.Call(ctx, runs.Of(b.x.ticket.Key), follow{b.x.ticket, names}, banyan.Timeout(followTimeout))
-}
-
-// sleep reports false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

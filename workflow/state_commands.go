@@ -270,6 +270,7 @@ func (s *state) settleStep(e entry, m settlement) error {
 	case m.Done:
 		e.finish(outcome{})
 	case e.isUndo():
+		e.Trail = nil // none of its calls has taken effect
 		e.unblock()
 		s.adoptUndo(strings.TrimSuffix(e.Name, undoSuffix))
 	default:

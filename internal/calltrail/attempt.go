@@ -50,11 +50,12 @@ type Attempt struct {
 	mu      sync.Mutex // a leaf
 	trail   trail
 	opened  int64 // until when the calls of this attempt are remembered at least; 0 before the first
-	saved   bool  // further calls need no Save: it has succeeded, or the attempt is closed
+	saved   bool  // the open trail is stored
+	closed  bool  // a later attempt may own the stored trail
 	pending int   // calls under way
 }
 
-// Resume begins an attempt. stored is empty for the first. None of its receipts has a shorter lifetime than that given.
+// Resume begins an attempt. stored is empty for the first. lifetime is that of most of its receipts.
 func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
 	return &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
 }
@@ -90,19 +91,26 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 	sum := sha256.Sum256([]byte(id))
 	hash := binary.BigEndian.Uint64(sum[:])
 	a.mu.Lock()
-	before, saved := a.trail.until(hash), a.saved
+	before := a.trail.until(hash)
 	if before != 0 && before < now.UnixMicro() {
 		a.mu.Unlock()
 		return nil, ErrTooOld
 	}
 	a.pending++
+	until := rememberedUntil(now, lifetime)
+	a.opened = cmp.Or(a.opened, rememberedUntil(now, a.lifetime))
+	if until < a.opened-time.Second.Microseconds() { // the open trail promises more than this receipt can keep
+		a.opened = until
+		a.saved = false
+	}
+	saved := a.saved || a.closed
 	a.mu.Unlock()
 
 	end = func(d Delivery) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.pending--
-		switch until := rememberedUntil(now, lifetime); d {
+		switch d {
 		case Unanswered: // an earlier receipt may not have been renewed
 			a.trail.set(hash, min(cmp.Or(before, until), until))
 		case Answered:
@@ -126,13 +134,13 @@ func (a *Attempt) Call(ctx context.Context, id string, now time.Time, lifetime t
 func (a *Attempt) Close() []byte {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.saved = true
-	if a.opened == 0 {
+	wasClosed := a.closed
+	a.closed = true
+	if wasClosed || a.opened == 0 {
 		return nil
 	}
 	if a.pending > 0 {
 		a.trail.open(a.opened)
 	}
-	a.opened = 0
 	return a.trail.encode()
 }

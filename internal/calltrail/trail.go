@@ -56,20 +56,13 @@ func (t trail) until(hash uint64) int64 { return cmp.Or(t.calls[hash], t.others)
 // open adds calls that are not listed.
 func (t *trail) open(until int64) { t.others = min(cmp.Or(t.others, until), until) }
 
-// set lists a call. If the list is full, the call that expires first joins the others.
+// set lists a call. If the list is full, a new call joins the others.
 func (t *trail) set(hash uint64, until int64) {
-	t.calls[hash] = until
-	if len(t.calls) <= maxCalls {
-		return
+	if _, listed := t.calls[hash]; listed || len(t.calls) < maxCalls {
+		t.calls[hash] = until
+	} else {
+		t.open(until)
 	}
-	first := hash
-	for other, expires := range t.calls {
-		if expires < t.calls[first] {
-			first = other
-		}
-	}
-	t.open(t.calls[first])
-	delete(t.calls, first)
 }
 
 // OpenUntil returns the trail of work that may have made any call, and whose receipts last until the given time.

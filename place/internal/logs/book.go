@@ -11,8 +11,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

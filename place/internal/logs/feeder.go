@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

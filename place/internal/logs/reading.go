@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

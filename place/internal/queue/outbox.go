@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/place/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 

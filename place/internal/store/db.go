@@ -12,8 +12,8 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/wallclock"
-	"github.com/banyan-go/banyan/place/internal/pace"
 )
 
 var hooks = friend.Of[db.DB]()

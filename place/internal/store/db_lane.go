@@ -13,7 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // lane commits for all of this node's shards in one Raft group. It has one transaction under way at a time; commits

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // A database can refuse all writes while it renews leases. A failed commit does not prove that, since it may be at

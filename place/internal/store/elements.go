@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/codec"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // The elements of a place.Map are the rows of a family of its own, named by the id of its table. A record lists the

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan/db"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // migrationBatch is the number of rows that one transaction moves.

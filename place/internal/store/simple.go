@@ -13,7 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/guard"
-	"github.com/banyan-go/banyan/place/internal/pace"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 func init() { banyan.RegisterType[hintRow]("#{}") }

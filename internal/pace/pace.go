@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // The pauses between scans of a shard.
@@ -61,5 +62,25 @@ func (n *News) Tell() {
 	n.mu.Unlock()
 	if l != nil {
 		l.Open()
+	}
+}
+
+// CancelTime is how long the function of a job or a step may take to notice that its context is done.
+const CancelTime = time.Second
+
+// AwaitReturn waits for the result of guard.Go. It reports false if that has not come CancelTime after ctx was done.
+func AwaitReturn(ctx context.Context, returned <-chan *guard.Panic) (_ *guard.Panic, ok bool) {
+	select {
+	case panicked := <-returned:
+		return panicked, true
+	case <-ctx.Done():
+	}
+	late := time.NewTimer(CancelTime)
+	defer late.Stop()
+	select {
+	case panicked := <-returned:
+		return panicked, true
+	case <-late.C:
+		return nil, false
 	}
 }

@@ -1,4 +1,0 @@
-// SPDX-License-Identifier: Apache-2.0
-
-// Package pace has the timers and signals that the background loops of place share.
-package pace
