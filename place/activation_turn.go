@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -189,8 +190,9 @@ func (a *activation) End(o turn.Outcome) error {
 func (a *activation) endTurn(o turn.Outcome) (err error) {
 	a.work().checkReadOnly()
 	a.checkUnsaved()
-	if failure := cmp.Or(o.Crash, o.Err); failure != nil {
-		a.work().turnFailed(failure)
+	o.Crash = failure.Usable(o.Crash)
+	if cause := cmp.Or(o.Crash, o.Err); cause != nil {
+		a.work().turnFailed(cause)
 	}
 	switch {
 	case o.Crash != nil:

@@ -60,7 +60,7 @@ func isTemporary(err error) bool { return classify(err).Temporary }
 
 // classify returns what an error means.
 func classify(err error) (v failure.Verdict) {
-	if err != nil && guard.Call(func() { v = verdictOf(err) }) != nil { // a method of err may panic
+	if err != nil && guard.Call(func() { v = verdictOf(failure.Usable(err)) }) != nil { // a method of err may panic
 		v = failure.Verdict{Report: defect.Report, Doubt: failure.AlwaysDoubt}
 		v.Maybe = true
 	}
@@ -107,26 +107,19 @@ type otherBuildError struct{ error }
 
 func (e otherBuildError) Unwrap() error { return e.error }
 
-// remoteVerdict returns the verdict of the errors from other nodes or from receipts that err wraps. It is zero if there
-// are none. Of several, the first that is not a plain refusal counts.
-func remoteVerdict(err error) failure.Verdict {
-	for e := range failure.Causes(err) {
-		class, remote := errclass.Get(e)
-		if !remote {
-			continue
-		}
-		v, classified := failure.Decode(class)
-		if !classified {
-			return verdictOfText(e.Error())
-		}
-		if v != (failure.Verdict{}) {
-			return v
-		}
-		if errors.Is(e, banyan.ErrReplyLost) { // it wraps a copy of its text
-			break
-		}
+// remoteVerdict combines the verdicts of the errors from other nodes or from receipts that err wraps. It is zero if
+// there are none.
+func remoteVerdict(err error) (all failure.Verdict) {
+	class, remote := errclass.Get(err)
+	if v, classified := failure.Decode(class); classified {
+		return v
+	} else if remote {
+		return verdictOfText(err.Error())
 	}
-	return failure.Verdict{}
+	for _, cause := range failure.Wrapped(err) {
+		all = all.Join(remoteVerdict(cause))
+	}
+	return all
 }
 
 // refusalOver lets an error that is meant for the client take precedence over its cause.
@@ -135,7 +128,7 @@ func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failu
 	if declared, ok := errors.AsType[*failure.Declared](err); ok {
 		outage := cause.Class == failure.Unavailable && !cause.Flattened
 		unready := isAny(err, banyan.ErrNotRegistered, errors.ErrUnsupported)
-		private := failure.OfIO(err) != failure.Refusal || mentionsIO(err.Error())
+		private := failure.OfIO(err) != failure.Refusal || failure.MentionsIO(err.Error())
 		return failure.Verdict{
 			Report:    failure.Report{Throttled: declared.Temporary(), Private: private},
 			Temporary: temporary || declared.Temporary() || outage || unready,
@@ -258,7 +251,7 @@ func runtimeFailure(err error, marked bool) (v failure.Verdict, found bool) {
 
 // otherFailure classifies an error that is not Banyan's own.
 func otherFailure(err error, marked bool, remote failure.Verdict) (v failure.Verdict) {
-	io, flattened := ioClass(err)
+	io, flattened := failure.OfFlattenedIO(err)
 	switch {
 	case marked, errors.Is(err, banyan.ErrNotDelivered), nestedUndelivered(err):
 		return outage(textUnavailable)

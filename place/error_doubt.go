@@ -88,7 +88,7 @@ func ownDoubt(err error, wrapped []error, passedOn bool) failure.Doubt {
 		}
 	}
 	switch {
-	case failure.IsIO(err), slices.ContainsFunc(unknownOutcomes, matches), quotesIO(err, wrapped):
+	case failure.IsIO(err), slices.ContainsFunc(unknownOutcomes, matches), failure.QuotesIO(err, wrapped):
 		return failure.AlwaysDoubt
 	case failure.MarkTemporary.Made(err), slices.ContainsFunc(rejections, matches), passedOn && err == banyan.ErrNotDelivered:
 		return failure.DoubtIfPassed

@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -208,7 +209,7 @@ func (x *executor) call(e *execution, job *runningJob, item store.Item) (stuck <
 	defer cancel()
 	var err error
 	// The function gets its own goroutine, so that the attempt can fail even if the function ignores its context.
-	returned := guard.Go(func() { err = e.t.run(ctx, item.Data) })
+	returned := guard.Go(func() { err = failure.Usable(e.t.run(ctx, item.Data)) })
 	panicked, ok := pace.AwaitReturn(ctx, returned)
 	if !ok {
 		return returned, errJobIgnoresContext

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/place/internal/logs"
@@ -44,7 +45,7 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 		if err != nil {
 			return err
 		}
-		return run(ctx, batch)
+		return run(context.WithValue(ctx, batchKey{}, entries), batch)
 	}}
 }
 
@@ -88,4 +89,17 @@ type ConsumerStats struct {
 	Error           string        // of its last batch, or else of the oldest entry that holds up a key
 	Held            int           // keys that wait behind an entry that has failed
 	Paused          bool
+}
+
+type batchKey struct{}
+
+// cursorIn returns the cursor of an entry of the consumer of ctx that an idempotency key contains, or "".
+func cursorIn(ctx context.Context, key string) string {
+	batch, _ := ctx.Value(batchKey{}).([]store.LogEntry)
+	for _, e := range batch {
+		if strings.Contains(key, string(e.Seq)) {
+			return string(e.Seq)
+		}
+	}
+	return ""
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -237,7 +238,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	fired := s.list
 	s.kept = false
 	if err := handle(a.state, a.self); err != nil {
-		return err
+		return failure.Usable(err)
 	}
 	if !s.kept {
 		a.work().addReceipts(receipts...)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	errorchain "github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
@@ -139,7 +140,7 @@ func (a activity[I, O]) bind(r *Run, e entry, input I) work {
 			return err
 		})
 		if err != nil {
-			return nil, setback{err: err, unsent: sent != nil && !sent.Load()}
+			return nil, setback{err: errorchain.Usable(err), unsent: sent != nil && !sent.Load()}
 		}
 		value, err := encodeValue(out)
 		if err != nil {

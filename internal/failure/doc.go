@@ -4,5 +4,5 @@
 // same [Verdict].
 //
 // The node on which an error arises judges it by its type. The verdict then travels with the error: see package
-// errclass. Nothing in this package looks at the text of an error.
+// errclass. Only io_text.go looks at the text of an error.
 package failure

@@ -3,12 +3,15 @@
 package failure
 
 import (
+	"errors"
+	"fmt"
 	"iter"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/guard"
 )
 
 // Declared is an error of service.Error.
@@ -87,4 +90,32 @@ func Wrapped(err error) []error {
 		return []error{e.Err}
 	}
 	return nil
+}
+
+// maxDepth bounds the chain of an error, which is endless if the error wraps itself.
+const maxDepth = 10_000
+
+var errProbe = errors.New("no error matches this one")
+
+// Usable returns an error of the program, or a PanicError in its place if errors.Is would panic or never return. The
+// usual cause is a nil pointer in an error.
+func Usable(err error) error {
+	if err == nil {
+		return nil
+	}
+	usable := false
+	_ = guard.Call(func() {
+		if endsWithin(err, maxDepth) {
+			_ = errors.Is(err, errProbe) // it calls each method Is
+			usable = true
+		}
+	})
+	if usable {
+		return err
+	}
+	return &banyan.PanicError{Value: fmt.Sprintf("invalid error of type %T: it has a nil pointer, or wraps itself", err)}
+}
+
+func endsWithin(err error, depth int) bool {
+	return depth > 0 && !slices.ContainsFunc(Wrapped(err), func(cause error) bool { return !endsWithin(cause, depth-1) })
 }

@@ -3,6 +3,7 @@
 package failure
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 	"time"
@@ -118,3 +119,14 @@ func Decode(encoded string) (v Verdict, ok bool) {
 
 // InDoubt reports whether the attempt that has returned the error may have taken effect.
 func (v Verdict) InDoubt() bool { return v.Doubt != NoDoubt }
+
+// Join returns the verdict on two errors together. Of two directives, that of v applies.
+func (v Verdict) Join(other Verdict) Verdict {
+	if other.Class > v.Class || v.Report == (Report{}) {
+		v.Report = other.Report
+	}
+	v.Temporary = v.Temporary || other.Temporary
+	v.Doubt = max(v.Doubt, other.Doubt)
+	v.Directive = cmp.Or(v.Directive, other.Directive)
+	return v
+}

@@ -5,12 +5,14 @@
 package place_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -125,4 +127,43 @@ func TestFlattenedErrorIsLoggedOnce(t *testing.T) {
 			}
 		}
 	})
+}
+
+type cyclicError struct{}
+
+func (cyclicError) Error() string     { return "cyclic" }
+func (e cyclicError) Unwrap() []error { return []error{e, e} }
+
+func TestInvalidErrorIsRetried(t *testing.T) {
+	var attempts events
+	withStoredWork(t, func(ctx context.Context, kind string) error {
+		attempts.add(kind)
+		return []error{(*url.Error)(nil), cyclicError{}, nil}[place.Attempt(ctx)-1]
+	}, func(c *servicetest.Cluster, w *storedWork) {
+		w.start(t, c)
+		c.Pass(10 * time.Second)
+		w.expect(t, c, 0, false)
+		if got := attempts.all(); len(got) != 3*len(kindsOfWork) {
+			t.Errorf("got the attempts %v, want three of each", got)
+		}
+	})
+}
+
+func TestJoinedErrorsOfOtherNodes(t *testing.T) {
+	travel := func(err error) error {
+		data, _ := place.Encode(err) // Decode then fails too
+		decoded, failed := place.Decode[error](data)
+		must(t, failed)
+		return decoded
+	}
+	plain := errors.New("plain")
+	errs := []error{plain, place.Temporary(plain), place.Permanent(plain), place.RetryAfter(plain, time.Hour),
+		fmt.Errorf("call: %w", context.DeadlineExceeded), place.Temporary(errBadCoupon)}
+	for i, a := range errs {
+		for j, b := range errs {
+			if got, want := place.Classify(errors.Join(travel(a), travel(b))), place.Classify(errors.Join(a, b)); got != want {
+				t.Errorf("errors %d and %d: got %+v, want %+v", i, j, got, want)
+			}
+		}
+	}
 }

@@ -189,3 +189,26 @@ func TestFanOutBeyondItsLimitIsRefused(t *testing.T) {
 		}
 	}, charge, billing)
 }
+
+func TestRetriedLogEntryRepeatsNoCall(t *testing.T) {
+	needs.Time(t)
+	var attempts atomic.Int32
+	log := place.Log[int]("fees")
+	owners := place.Entities("owner", zeroState[fund], place.Transactional(), place.Shards(1), log)
+	fees := log.Consume("fees", func(ctx context.Context, batch []place.Logged[int]) error {
+		_, err := banyan.Call(ctx, funds.Of("a"), deposit{Cents: 1}, place.Once(batch[0].Key+batch[0].Cursor))
+		if attempts.Add(1) == 1 {
+			return place.Permanent(errDeclined)
+		}
+		return err
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		inTurn(t, c, owners.Of("a"), func(self *banyan.Self) error { return log.Append(self, 1) })
+		c.Pass(10 * time.Minute)
+		must(t, nodeOf(c, 0).RetryDeadLetter(c.On(0), deadLetters(t, c)[0].ID))
+		c.Pass(10 * time.Second)
+		if err := hasCents(c, funds.Of("a"), 1); err != nil || attempts.Load() != 2 {
+			t.Errorf("after %d attempts: %v", attempts.Load(), err)
+		}
+	}, funds, owners, fees)
+}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"reflect"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -122,5 +123,22 @@ func TestStoredPostAttempt(t *testing.T) {
 	must(t, err)
 	if got.ID != want.ID || got.Run != want.Run || got.Deaths != want.Deaths {
 		t.Errorf("got %+v, want %+v", got.Item, want)
+	}
+}
+
+// TestStoredHistories reads the counts of package retry from the rows of a job and of an entity with a reminder.
+func TestStoredHistories(t *testing.T) {
+	job := Item{ID: "row", Cause: "job", Attempts: 1, FirstFailed: 2, BlockedSince: 3, Deaths: 4, Trail: []byte{5}}
+	reminder := Retry{Reminder: []byte("digest"), Failures: 1, First: 2, BlockedSince: 3, Crashes: 4, Run: "5"}
+	jobRow := job.Dead().write()
+	rows, err := Record{Exists: true, Retries: []Retry{reminder}}.writes("ann", 0, nil)
+	must(t, err)
+	compareStored(t, fmt.Sprintf("%x\n%x\n", jobRow.Value, rows[0].Value), "histories.txt")
+	item, err := decodeItem(jobRow)
+	must(t, err)
+	record, _, err := decodeRecord(rows[0].Value)
+	must(t, err)
+	if item.History() != job.History() || !bytes.Equal(item.Trail, job.Trail) || !reflect.DeepEqual(record.Retries, []Retry{reminder}) {
+		t.Errorf("got %+v and %+v", item, record.Retries)
 	}
 }
