@@ -125,12 +125,13 @@ func remoteVerdict(err error) (all failure.Verdict) {
 // refusalOver lets an error that is meant for the client take precedence over its cause.
 func refusalOver(cause failure.Verdict, err error, remote failure.Verdict) failure.Verdict {
 	temporary := isMarkedTemporary(err) || remote.Class == failure.Refusal && remote.Temporary
-	if declared, ok := errors.AsType[*failure.Declared](err); ok {
+	if declared := remote.Declared(err); declared != nil {
+		code, _, _ := banyan.ErrorCode(declared)
 		outage := cause.Class == failure.Unavailable && !cause.Flattened
 		unready := isAny(err, banyan.ErrNotRegistered, errors.ErrUnsupported)
 		private := failure.OfIO(err) != failure.Refusal || failure.MentionsIO(err.Error())
 		return failure.Verdict{
-			Report:    failure.Report{Throttled: declared.Temporary(), Private: private},
+			Report:    failure.Report{Throttled: declared.Temporary(), Private: private, Code: code},
 			Temporary: temporary || declared.Temporary() || outage || unready,
 		}
 	}

@@ -52,7 +52,7 @@ func outcomeOf(err error) outcome {
 }
 
 func registeredName(err error) string {
-	if declared, ok := errors.AsType[*failure.Declared](err); ok {
+	if declared := placeHooks.Classify(err).Declared(err); declared != nil {
 		err = declared // it decides the status
 	}
 	code, _, _ := banyan.ErrorCode(err)
@@ -91,7 +91,7 @@ func responseTo(w http.ResponseWriter, err error) outcome {
 
 // refusal recognizes the errors that are the fault of the request.
 func refusal(err error, v failure.Verdict) (outcome, bool) {
-	declared, _ := errors.AsType[*failure.Declared](err)
+	declared := v.Declared(err)
 	large, _ := errors.AsType[*http.MaxBytesError](err)
 	status, text := http.StatusUnprocessableEntity, ""
 	switch {

@@ -5,8 +5,11 @@ package failure
 import (
 	"cmp"
 	"encoding/binary"
+	"errors"
 	"math"
 	"time"
+
+	"github.com/banyan-go/banyan"
 )
 
 // Class says whose fault an error is. The numbers are stored.
@@ -52,6 +55,8 @@ type Report struct {
 	Throttled bool
 	// Text is what a client may see in place of the error's own text. For a Refusal it is usually "".
 	Text string
+	// Code names the [Declared] error in the chain, or is "". An error travels with only one code, which may be another.
+	Code string
 
 	// The remaining fields do not travel.
 
@@ -79,7 +84,7 @@ func (v *Verdict) flags() [5]*bool {
 }
 
 // Encode returns the form in which a verdict travels: a byte each for the class, the doubt and the flags, then the
-// delay in nanoseconds and the length of the text as varints, and the text.
+// delay in nanoseconds and the length of the text as varints, the text, and if there is a code its length and bytes.
 func (v Verdict) Encode() []byte {
 	var flags byte
 	for i, set := range v.flags() {
@@ -90,7 +95,11 @@ func (v Verdict) Encode() []byte {
 	b := []byte{byte(v.Class), byte(v.Doubt), flags}
 	b = binary.AppendUvarint(b, uint64(v.After))
 	b = binary.AppendUvarint(b, uint64(len(v.Text)))
-	return append(b, v.Text...)
+	b = append(b, v.Text...)
+	if v.Code != "" {
+		b = append(binary.AppendUvarint(b, uint64(len(v.Code))), v.Code...)
+	}
+	return b
 }
 
 // Decode is the reverse of Encode. It ignores the flags and bytes that a later release may add.
@@ -114,6 +123,10 @@ func Decode(encoded string) (v Verdict, ok bool) {
 		return Verdict{}, false
 	}
 	v.After, v.Text = time.Duration(after), string(rest[n:][:length])
+	rest = rest[n:][length:]
+	if length, n := binary.Uvarint(rest); n > 0 && length <= uint64(len(rest)-n) {
+		v.Code = string(rest[n:][:length])
+	}
 	return v, true
 }
 
@@ -129,4 +142,14 @@ func (v Verdict) Join(other Verdict) Verdict {
 	v.Doubt = max(v.Doubt, other.Doubt)
 	v.Directive = cmp.Or(v.Directive, other.Directive)
 	return v
+}
+
+// Declared returns the error of service.Error that decides the status of err, or nil. v is the verdict on err.
+func (v Verdict) Declared(err error) *Declared {
+	if declared, ok := errors.AsType[*Declared](err); ok {
+		return declared
+	}
+	named, _ := banyan.ErrorByCode(v.Code)
+	declared, _ := named.(*Declared)
+	return declared
 }

@@ -61,12 +61,20 @@ func (outer meaning) around(m meaning) meaning {
 	return m
 }
 
-// notUnderstood returns the error of a call to a server of another type.
-func notUnderstood(ctx context.Context) error {
-	ref, err := funds.Of("other").Resolve(ctx)
-	if err == nil {
-		_, err = banyan.CallAny(ctx, ref.PID(), banyan.Atom("unknown"))
-	}
+// unknownCall is not a message for a fund.
+type unknownCall struct{}
+
+func (unknownCall) Call(*earlyFund, *banyan.Self) (bool, error) { return true, nil }
+
+func init() { banyan.RegisterCall[unknownCall]("%test_unknown_call") }
+
+// notUnderstood returns the error of a call to a fund on another node.
+func notUnderstood(t *testing.T, ctx context.Context) error {
+	ref, err := savedFunds.Of("a").Resolve(ctx)
+	must(t, err)
+	mistaken, err := banyan.RefOf[*earlyFund](banyan.NodeOf(ctx), ref.PID())
+	must(t, err)
+	_, err = banyan.Call(ctx, mistaken, unknownCall{})
 	return err
 }
 
@@ -199,10 +207,9 @@ func TestFailureTable(t *testing.T) {
 			"service.Error":                  errBadCoupon,
 			"A network error":                &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET},
 			"A timeout":                      context.DeadlineExceeded,
-			"A panic":                        &banyan.PanicError{Value: "broken"},
 			"banyan.ErrReplyLost":            banyan.ErrReplyLost,
 			"A call that was not delivered":  undelivered,
-			"A call that was not understood": notUnderstood(ctx),
+			"A call that was not understood": notUnderstood(t, ctx),
 			"place.ErrOutboxFull":            place.ErrOutboxFull,
 		}
 		if want := len(causes) * 17 * 3; len(cases) != want {

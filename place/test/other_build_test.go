@@ -41,7 +41,7 @@ func TestWorkWaitsForAnotherBuild(t *testing.T) {
 			return place.Remind(self, "r", time.Now().Add(time.Minute), postedReminder{reminder.ID})
 		})
 		update(t, c, 1, early, funds, job, flow)
-		c.Move(customers, "a", 1)
+		c.Move(early, "a", 1)
 		c.Move(funds, "a", 0)
 		inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
 			return errors.Join(job.Add(self, ""), flow.Start(self, "a", ""), place.Post(self, customers.Of("a"), credit{Cents: 1000}))
@@ -90,7 +90,8 @@ func TestWorkWaitsForBuildThatReadsTheState(t *testing.T) {
 		for node := range 2 {
 			edit(t, c, 0, kind, func(s *pickyFund) { s.Name.text = "new" })
 			c.Move(kind, "ann", node)
-			c.Pass(10 * time.Second)
+			c.Move(kind, "ann", 1-node) // so that it is loaded again
+			c.Pass(time.Minute)
 			unreadable.Store(true)
 			must(t, job.Enqueue(c.On(0), ""))
 			c.Pass(20 * time.Second)

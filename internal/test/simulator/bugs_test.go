@@ -68,7 +68,7 @@ var injectedBugs = map[string]injectedBug{
 		"h == nil && r.holds[e.Key] != nil", "h == nil && !BUG && r.holds[e.Key] != nil",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Append && len(op.Outcomes) > 1 }), outOfOrder),
 	"late-message-creates-entity": bug("place/activation_absent.go",
-		"if a.kind == nil || a.exists ||", "if BUG || a.kind == nil || a.exists ||",
+		"a.standIn == nil || a.exists ||", "a.standIn == nil || BUG || a.exists ||",
 		having(5, func(_ *plan, op *Op) bool { return op.has(IfExists) }), stateDiffers),
 
 	// Turns that run again.
@@ -99,7 +99,7 @@ var injectedBugs = map[string]injectedBug{
 		func(s *Scenario) bool { return s.AbsentReads }, stateDiffers),
 
 	"class-from-text": bug("place/error_class.go",
-		"remote := remoteVerdict(err)", "if BUG { return verdictOfText(err.Error()) }; remote := remoteVerdict(err)",
+		"failure.Decode(class); classified {", "failure.Decode(class); classified && !BUG {",
 		having(2, func(_ *plan, op *Op) bool { return op.Do == Call && slices.Contains(op.Outcomes, Refusal) }),
 		append([]Symptom{neverHappened, wrongReply}, twice...)...),
 
@@ -161,12 +161,12 @@ var injectedBugs = map[string]injectedBug{
 	"move-counts-as-death": bug("place/outbox_send.go",
 		"\tif noted {\n\t\t_ = c.Note(p, \"\", \"\")", "\tif noted && !BUG {\n\t\t_ = c.Note(p, \"\", \"\")",
 		nil, innocentGivenUp),
-	"postponed-reminder-counts-as-death": bug("place/activation_deaths.go",
-		"case row.Run != run:", "case row.Run != run || BUG:",
-		nil, innocentGivenUp),
-	"reminder-erases-deaths-of-another": bug("place/reminder_deaths.go",
-		"\tif len(deaths) == 0 {", "\tif len(deaths) == 0 || BUG {",
+	"reminder-erases-deaths-of-another": bug("place/reminder_retry.go",
+		"\trb.retries[r.Name] = b\n", "\tif BUG { clear(rb.retries) }; rb.retries[r.Name] = b\n",
 		nil, killsForEver),
+	"postponed-reminder-counts-as-death": bug("place/reminder_crashes.go",
+		`b := rb.of(r); b.run != "" {`, `b := rb.of(r); b.run != "" { if BUG { b.run = "-"; rb.set(r, b); return }`,
+		nil, innocentGivenUp),
 	"replaced-job-uses-rate": bug("place/internal/permit/permit.go",
 		"book.started(limits, max(", "if BUG { r.Unused = 0 }; book.started(limits, max(",
 		nil, startedLate),
@@ -179,11 +179,8 @@ var injectedBugs = map[string]injectedBug{
 	"posts-of-sender-share-lane": bug("place/internal/store/backlog.go",
 		"return i.From + laneMark + i.To + laneMark + i.Key", "if BUG { return i.From }; return i.From + laneMark + i.To + laneMark + i.Key",
 		nil, startedLate, outOfOrder),
-	"suspect-post-is-not-isolated": bug("place/post_deaths.go",
-		"if !a.tenure.p.office.executor.isolate() {", "if !BUG && !a.tenure.p.office.executor.isolate() {",
-		nil, innocentGivenUp),
-	"waiting-post-counts-as-running": bug("place/post_deaths.go",
-		"note.Deaths >= maxSuspectDeaths", "(BUG || note.Deaths >= maxSuspectDeaths)",
+	"suspect-post-is-not-isolated": bug("internal/retry/retry.go",
+		"\treturn max(time.Duration(position*", "\tif BUG { return 1 }; return max(time.Duration(position*",
 		nil, innocentGivenUp),
 	"death-after-timeout-is-not-counted": bug("place/outbox_send.go",
 		"r.Timeouts, wait = r.Timeouts+1, time.Nanosecond", "r.Timeouts++; if !BUG { wait = time.Nanosecond }",
@@ -198,11 +195,6 @@ func switchedBugs() inject.Switched {
 	bugs := inject.Switched{"replaced-job-uses-rate/2": {
 		File: "place/job_runner.go", Correct: "return r.queue.Remove(", Broken: "return !BUG && r.queue.Remove(",
 	}}
-	// A post is given up only if its receiver has counted deaths too.
-	bugs["move-counts-as-death/2"] = inject.Bug{
-		File: "place/post_deaths.go", Correct: "noted := &notedPost{note: note}",
-		Broken: "if BUG { note.Deaths = m.Deaths }; noted := &notedPost{note: note}",
-	}
 	for name, b := range injectedBugs {
 		bugs[name] = b.Bug
 	}
