@@ -29,6 +29,9 @@ func (a *analysis) checkCourse(r *run, start *Op) {
 			continue
 		}
 		undo := a.byToken[newToken(op.Undo.ID, 0)][0]
+		if a.undone("", undo.period.from, undo.period.from) {
+			continue
+		}
 		if _, n := r.token.parts(); later != nil && undo.id > later.id && n == 0 {
 			a.report(outOfOrder, a.runFacts(r), "%v comes after %v", undo, later)
 		}

@@ -56,7 +56,7 @@ func (a *analysis) editedEntries() (edited revisions, unsure map[entryAddress]bo
 	for _, e := range a.effects {
 		switch {
 		case e.op.Do != Edit || e.entry.cursor == "":
-		case len(a.restores) > 0:
+		case a.restoreObscures(e):
 			unsure[e.entry] = true
 		case !a.durable(e):
 			if errors.Is(e.err, place.ErrNoEntry) && a.committed[e.by] && edited[e.entry] != deleted {
@@ -71,6 +71,20 @@ func (a *analysis) editedEntries() (edited revisions, unsure map[entryAddress]bo
 		}
 	}
 	return edited, unsure
+}
+
+// restoreObscures reports whether an edit lies between a backup and the end of its restore, so that its fate is not
+// known, or follows a restore that has reported an incomplete log.
+func (a *analysis) restoreObscures(edit *effect) bool {
+	turn := edit.by
+	incomplete := func(r *restore) bool {
+		return slices.Contains(r.failed, edit.entry.key) && turn.period.to >= r.restoring
+	}
+	if slices.ContainsFunc(a.restores, incomplete) {
+		return true
+	}
+	survives := a.current[turn] && edit.err == nil
+	return turn.err == nil && !survives && a.undone(turn.process, turn.period.from, turn.confirmed)
 }
 
 func (a *analysis) checkConsumerOrder() {

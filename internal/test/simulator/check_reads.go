@@ -24,10 +24,7 @@ func (a *analysis) checkReads() {
 		if newest == nil || r.view.head > newest.id || r.view.head == newest.id && !newest.deletes {
 			continue
 		}
-		// The snapshot may have found a state whose time was up. A later turn that continues it is still a violation.
-		expired := declarationOf(r.process) == session && a.final.heads[r.process] == newest.id &&
-			r.period.to-newest.period.from >= sessionLife
-		if r.view.head != 0 || a.current[newest] && !expired {
+		if r.view.head != 0 || a.current[newest] && !a.expiredAtSnapshot(newest, r) {
 			a.report(staleRead, a.faultFacts(), "a read %v has seen turn %d, after %v had committed", r.period, r.view.head, newest)
 		}
 	}
@@ -36,6 +33,20 @@ func (a *analysis) checkReads() {
 			a.report(wrongQuery, a.faultFacts(), "the watcher of %s stays at turn %d, and the state has %d", address, seen.head, head)
 		}
 	}
+}
+
+// expiredAtSnapshot reports whether a read may find no state, although the snapshot has found that of a turn.
+func (a *analysis) expiredAtSnapshot(last *execution, r read) bool {
+	const recheck = 5 * second // for which docs/entities.md lets an entity answer after a wrong clock
+	isFinalSession := declarationOf(r.process) == session && a.final.heads[r.process] == last.id
+	if !isFinalSession || r.period.to-last.period.from < sessionLife {
+		return false
+	}
+	if a.scenario.shiftsClocks() {
+		return a.final.began <= r.period.to+recheck
+	}
+	inTime := a.final.began <= a.committedBy[last]+sessionLife || a.edited[r.process] // an edit extends the time
+	return inTime && a.final.began <= r.period.to
 }
 
 // checkQueries compares the indexes and lists with the final states.

@@ -30,7 +30,7 @@ func (a *analysis) checkRuns() {
 		case r.info.Status == "":
 		case !r.info.Status.Finished():
 			a.report(runStuck, a.runFacts(r), "%v is %s: %s%s", r.ref, r.info.Status, r.info.Problem, openSteps(r.info))
-		case !r.abandoned && !a.restoredCluster(): // a restored run may take another path than the first time
+		case !r.abandoned:
 			a.checkBooks(r, op.Body, false)
 			a.checkCourse(r, op)
 		}
@@ -55,7 +55,18 @@ func openSteps(info workflow.Info) string {
 
 // checkBooks checks the steps of a function or a branch. continued means that the function has ended in Continue.
 func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
-	continued = continued || slices.ContainsFunc(ops, func(op *Op) bool { return op.Do == Continue && a.continued[op.ID] })
+	if i := slices.IndexFunc(ops, func(op *Op) bool { return op.Do == Continue }); i >= 0 {
+		calls := a.continued[ops[i].ID]
+		continued = slices.ContainsFunc(calls, func(at Duration) bool { return !a.undone("", at, at) })
+		if !continued && len(calls) > 0 { // a restore may have undone it, so the stored steps decide
+			continued = !slices.ContainsFunc(r.info.Steps, func(s workflow.StepInfo) bool {
+				return !slices.Contains(a.plan.lineage(a.plan.op(stepToken(s))), ops[i])
+			})
+			if len(r.info.Steps) == 0 {
+				return
+			}
+		}
+	}
 	for _, op := range ops {
 		switch op.Do {
 		case Continue:
@@ -81,7 +92,7 @@ func (a *analysis) checkCleanup(r *run, op *Op) {
 			return
 		}
 	}
-	if !a.continued[function.ID] || len(op.Body) == 0 || op.Body[0].Do != Activity {
+	if len(a.continued[function.ID]) == 0 || len(op.Body) == 0 || op.Body[0].Do != Activity {
 		return
 	}
 	if t := r.token.below(op.Body[0], 0); len(a.byToken[t]) == 0 && a.unharmed(0, now()) {
@@ -117,14 +128,18 @@ func (a *analysis) checkStep(r *run, op *Op, t token, completed bool) {
 	}
 }
 
-// hasEffect reports whether a step has charged the provider, a call has committed, or a child has completed.
+// hasEffect reports whether a step has charged the provider, a call has committed, or a child has completed. A restored
+// run knows nothing of the charges since its backup, and may take another path.
 func (a *analysis) hasEffect(t token) bool {
+	charged := slices.ContainsFunc(a.byToken[t], func(e *execution) bool {
+		return e.charged && !a.undone("", e.period.from, e.period.from)
+	})
 	child := a.runs[t]
-	return len(a.charges[t]) > 0 || len(a.turnsOf(t)) > 0 || child != nil && child.info.Status == workflow.Completed
+	return charged || len(a.turnsOf(t)) > 0 || child != nil && child.info.Status == workflow.Completed
 }
 
 func (a *analysis) mayHaveEffect(t token) bool {
-	return a.hasEffect(t) || a.happened(t) || a.forsaken(a.plan.op(t))
+	return len(a.charges[t]) > 0 || a.hasEffect(t) || a.happened(t) || a.forsaken(a.plan.op(t))
 }
 
 // announcement is how long a pause may take to reach all nodes.

@@ -81,7 +81,7 @@ func (f *flow) run(r *workflow.Run) (Reply, error) {
 	start := f.w.plan.op(run)
 	f.w.locked(func() {
 		f.w.noteRun(run, f.build.workflows[start.To].Of(r.ID()))
-		f.w.continued[op.ID] = true
+		f.w.continued[op.ID] = append(f.w.continued[op.ID], now())
 	})
 	err := f.sequence(r, op.Body)
 	if i := slices.IndexFunc(op.Body, func(op *Op) bool { return op.Do == Cleanup }); i >= 0 {

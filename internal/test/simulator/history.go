@@ -30,8 +30,8 @@ type history struct {
 	entryTokens       map[entryAddress]token
 	consumedRevisions revisions
 	watched           map[string]view // by address: the last one
-	// continued has the ids of the ops with which the function of a workflow has been called.
-	continued map[int]bool
+	// continued has the times at which the function of a workflow has been called, by the id of its op.
+	continued map[int][]Duration
 	// denied has the steps that the operator has tried to settle as not done, and the time that this took.
 	denied map[token]*period
 	// received has the signal that each await has returned.
@@ -64,7 +64,7 @@ func newHistory() history {
 		entryTokens:       map[entryAddress]token{},
 		consumedRevisions: revisions{},
 		watched:           map[string]view{},
-		continued:         map[int]bool{},
+		continued:         map[int][]Duration{},
 		denied:            map[token]*period{},
 		received:          map[token]token{},
 		deadLetters:       map[string]deadLetter{},
@@ -114,6 +114,7 @@ type execution struct {
 	err      error
 	canceled bool
 	orphaned bool // its node was gone when it returned
+	charged  bool // it has reached the provider
 	attempt  int  // as Banyan counts
 	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
 	canceledBeforeDeath bool

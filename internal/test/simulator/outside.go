@@ -36,6 +36,7 @@ func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	w.locked(func() {
 		w.checkCarried(e, carried)
 		if reachesProvider && n.state != nodeGone {
+			e.charged = true
 			w.chargeProvider(e.token, key)
 		}
 	})
