@@ -56,7 +56,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkCommits, a.checkChains, a.checkOnce, a.checkCharges, a.checkEffects, a.checkPostOrder, a.checkSeats,
 		a.checkRuns, a.checkRates, a.checkCron,
 		a.checkReads, a.checkQueries, a.checkLogs,
-		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkQuiet,
+		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
 	} {
 		check()
 	}

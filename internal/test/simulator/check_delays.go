@@ -10,6 +10,8 @@ import (
 const (
 	// lateStart is how long due work may wait while nothing explains that.
 	lateStart = 2 * second
+	// longestBackoff is the longest pause between two attempts, with its jitter.
+	longestBackoff = 75 * second
 	// defaultConcurrency is that of place.Concurrency.
 	defaultConcurrency = 16
 )
@@ -27,10 +29,13 @@ func (a *analysis) checkDelays() {
 		if e.bound {
 			due = max(due, e.by.encodedBy())
 		}
-		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.suspected(began) || a.undone(account, 0, began) || a.scenario.does(allClocksFault) {
+		if began-due < lateStart || a.hasLetter(e.op) || !a.idle(due, began) || a.scenario.does(allClocksFault) {
 			continue
 		}
-		if e.op.Do == Enqueue && !a.limited(e, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
+		if a.undone(account, e.period.from, began) || a.behindInterruptedPost(e, began) {
+			continue
+		}
+		if e.op.Do == Enqueue && !a.limited(e.op, due, began) || e.op.Do != Enqueue && !a.receiverBusy(runs[0], due) {
 			a.report(startedLate, append(a.factsOf(e.token), a.noiseFacts(due, began)...), "%v is due at %v, but there is %v", e, due, runs[0])
 		}
 	}
@@ -64,8 +69,26 @@ func (a *analysis) waitedUntil(e *effect, first *execution) Duration {
 	return until
 }
 
-// suspected reports whether a node has died before a time. Work that was under way then may run one piece at a time.
-func (a *analysis) suspected(at Duration) bool { return len(a.deaths) > 0 && a.deaths[0] < at }
+// behindInterruptedPost reports whether an earlier post on the route of a post has met a fault, and may have waited for
+// its next attempt until a time.
+func (a *analysis) behindInterruptedPost(e *effect, until Duration) bool {
+	if e.op.Do != Post || until > a.suspectsWaitUntil(until)+longestBackoff {
+		return false
+	}
+	return slices.ContainsFunc(a.effects, func(earlier *effect) bool {
+		if earlier == e || earlier.op.Do != Post || earlier.to != e.to || earlier.bound != e.bound {
+			return false
+		}
+		if e.bound && earlier.by.process != e.by.process || earlier.period.from > until {
+			return false
+		}
+		answered := until
+		if turns := a.turnsOf(earlier.token); len(turns) > 0 {
+			answered = turns[0].period.to + second
+		}
+		return !a.unharmed(earlier.period.from+earlier.op.Wait, answered)
+	})
+}
 
 // receiverBusy reports whether the process of a turn was working, failing or starting while the turn was due.
 func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
@@ -78,7 +101,7 @@ func (a *analysis) receiverBusy(turn *execution, due Duration) bool {
 			continue
 		}
 		// Whatever has failed is retried, and holds up the posts behind it.
-		if other.role == turnRole && other.op.Do != Call && !a.committed[other] {
+		if other.role == turnRole && other.op.Do != Call && !a.committed[other] && !other.orphaned {
 			return true
 		}
 		busy += max(other.encodedBy()-max(other.period.from, due), 0)
@@ -95,21 +118,21 @@ func (e *execution) encodedBy() Duration {
 }
 
 // limited reports whether the limits of its type explain the wait of a job: it could not have started earlier.
-func (a *analysis) limited(e *effect, due, began Duration) bool {
+func (a *analysis) limited(job *Op, due, began Duration) bool {
 	limit := defaultConcurrency
 	for _, option := range []string{"Concurrency", "Limit", "LimitBy"} {
-		setting, _ := a.scenario.setting(e.op.To, option)
+		setting, _ := a.scenario.setting(job.To, option)
 		limit = min(limit, cmp.Or(setting.N, limit))
 	}
 	var spacing Duration
-	if rate, ok := a.scenario.setting(e.op.To, "Rate"); ok {
+	if rate, ok := a.scenario.setting(job.To, "Rate"); ok {
 		spacing = rate.D / Duration(rate.N)
 	}
 	free := due // since when nothing has explained the wait
 	for at := due; at < began; at += 100 * millisecond {
 		running, paced := 0, false
 		for _, other := range a.executions {
-			if other.role == jobRole && other.op.To == e.op.To && other.period.from <= at {
+			if other.role == jobRole && other.op.To == job.To && other.period.from <= at {
 				paced = paced || spacing > 0 && at <= other.period.from+max(spacing, second)
 				if at <= other.period.to {
 					running++

@@ -18,7 +18,7 @@ const (
 	// stall is the time from which a turn delays others enough to make their calls fail.
 	stall = 500 * millisecond
 	// mostDeaths is the number after which docs/jobs.md gives work up. A move or another fault may hide a few.
-	mostDeaths, hiddenDeaths = 4, 2
+	mostDeaths, hiddenDeaths = 5, 2
 	// retryDelay is that of the outcome RetryAfter.
 	retryDelay = 3 * second
 	// shortHang is how long a job ignores its context if its type has a limit, which it counts against meanwhile.

@@ -67,6 +67,7 @@ func Generate(seed uint64) *Scenario {
 	}
 	g.addSettings()
 	g.addActions()
+	g.delaySomePrograms()
 	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.
 	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
@@ -74,6 +75,25 @@ func Generate(seed uint64) *Scenario {
 	}
 	s.AbsentReads = g.oneIn(3)
 	return s
+}
+
+// delaySomePrograms moves a tenth of the programs to when the cluster must have recovered from the death of a node.
+func (g *generator) delaySomePrograms() {
+	var restarted Duration
+	kills := func(op *Op) bool { return slices.Contains(op.Outcomes, Death) }
+	isPoison := func(program *Op) bool { return slices.ContainsFunc(slices.Collect(program.all()), kills) }
+	for _, step := range g.scenario.Steps {
+		if a := step.Action; a != nil && (a.Do == killFault || a.Do == powerFault) {
+			restarted = max(restarted, step.At+a.For)
+		} else if isPoison(step.Program) {
+			restarted = max(restarted, step.At+recovery)
+		}
+	}
+	for i, step := range g.scenario.Steps {
+		if restarted > 0 && step.Program != nil && !isPoison(step.Program) && g.oneIn(10) {
+			g.scenario.Steps[i].At = restarted + recovery + g.between(2*second, 15*second)
+		}
+	}
 }
 
 // allows reports whether this seed has enabled a choice.

@@ -224,7 +224,8 @@ func (w *world) checkRunIsBusy(r *run) {
 	busy := slices.ContainsFunc(w.executions, func(e *execution) bool {
 		return e.period.overlaps(from, now()) && slices.Contains(w.plan.lineage(e.op), op)
 	})
-	if !busy {
+	suspect := !w.unharmed(r.runningSince-pollInterval, from) && from < w.suspectsWaitUntil(from)
+	if !busy && !suspect {
 		r.runningSince = never
 		w.fail(runIdle, w.runFacts(r), "%v has been running without a step since %v", r.ref, from)
 	}

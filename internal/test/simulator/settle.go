@@ -27,7 +27,7 @@ const (
 // violations.
 func (w *world) settle() []Violation {
 	w.awaitTasks()
-	for deaths := -1; w.scenario.struggles() && deaths < w.countDeaths(); w.awaitTasks() {
+	for deaths := -1; w.scenario.struggles() && (deaths < w.countDeaths() || w.poisonWaits()); w.awaitTasks() {
 		deaths = w.countDeaths()
 		w.cluster.Pass(unaided.std())
 	}
@@ -40,6 +40,8 @@ func (w *world) settle() []Violation {
 
 	deadline := now() + longestSettle
 	lastProgress, counts := now(), map[int]bool{}
+	var suspectsDue Duration
+	w.locked(func() { suspectsDue = w.suspectsWaitUntil(now()) })
 	onlyBacklogLeft := false
 	for round, pause := 0, quietTime; ; round, pause = round+1, min(2*pause, 15*second) {
 		_ = w.operate(round, operator.applyRemedies) // it is repeated
@@ -64,7 +66,7 @@ func (w *world) settle() []Violation {
 		}
 		// A post that claims a taken value is retried forever, so judge between two of its attempts.
 		canJudge := quiet || !onlyBacklogLeft
-		if canJudge && now()-lastProgress > limit || now() > deadline {
+		if canJudge && now()-max(lastProgress, suspectsDue) > limit || now() > deadline {
 			return found
 		}
 		w.cluster.Pass(min(due-now(), 5*minute).std())
