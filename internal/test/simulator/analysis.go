@@ -28,6 +28,7 @@ type analysis struct {
 	// committedBy is the time of the first evidence for a turn or any later one of its chain.
 	committedBy map[*execution]Duration
 	effectsOf   map[*execution][]*effect
+	effectsByOp map[*Op][]*effect
 }
 
 func newAnalysis(w *world, final *snapshot) *analysis {
@@ -39,9 +40,11 @@ func newAnalysis(w *world, final *snapshot) *analysis {
 		current:     map[*execution]bool{},
 		committedBy: map[*execution]Duration{},
 		effectsOf:   map[*execution][]*effect{},
+		effectsByOp: map[*Op][]*effect{},
 	}
 	for _, e := range w.effects {
 		a.effectsOf[e.by] = append(a.effectsOf[e.by], e)
+		a.effectsByOp[e.op] = append(a.effectsByOp[e.op], e)
 	}
 	a.findCommitted()
 	return a
@@ -57,6 +60,7 @@ func analyze(w *world, final *snapshot) []Violation {
 		a.checkRuns, a.checkRates, a.checkCron,
 		a.checkReads, a.checkQueries, a.checkLogs,
 		a.checkRepeats, a.checkRetries, a.checkDeadLetters, a.checkProbes, a.checkDelays, a.checkSuspects, a.checkQuiet,
+		a.checkRefusals, a.checkOtherBuilds, a.checkConsumerDelays,
 	} {
 		check()
 	}
@@ -194,12 +198,17 @@ func (a *analysis) mayRepeat(t token) bool {
 			return true
 		}
 		// Each round of a job that asks to be retried adds work of its own.
-		if above.has(Keyless) && slices.Contains(a.plan.causeOf(above).Outcomes, RetryAfter) {
+		if above.has(Keyless) && slices.ContainsFunc(a.effectsByOp[above], endsRound) {
+			return true
+		}
+		if a.outlivedReceipt(above) {
 			return true
 		}
 	}
 	return a.forsaken(op)
 }
+
+func endsRound(e *effect) bool { return e.by.ownRetryAfter() }
 
 func (a *analysis) hasLetter(op *Op) bool {
 	for _, l := range a.deadLetters {

@@ -82,6 +82,9 @@ func (e entry) isEdit() bool { return e.replaces != "" || e.deletes != "" }
 
 func (b *build) lacks(declaration string) bool { return slices.Contains(b.Without, declaration) }
 
+// omits reports whether the code of the build lacks an op.
+func (b *build) omits(op *Op) bool { return op.has(Novel) && b.Shape == Original }
+
 // seatWait is how long a turn waits for an incomplete unique index before it fails.
 const seatWait = 2 * second
 

@@ -4,7 +4,6 @@ package simulator
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -49,47 +48,4 @@ func (a *analysis) healthy(r *run, start *Op) bool {
 		}
 	}
 	return !slices.ContainsFunc(a.effects, func(e *effect) bool { return e.op.Do == Cancel && runToken(e.op.To) == r.token })
-}
-
-// checkRetries checks that posts, reminders and jobs are retried as the manual says: after the delay that they ask for,
-// and a job no more often than its options allow.
-func (a *analysis) checkRetries() {
-	for _, t := range a.tokens() {
-		list, op := a.byToken[t], a.plan.op(t)
-		if !slices.Contains([]Verb{Post, Remind, Enqueue}, op.Do) || a.mayRepeat(t) || len(a.restores) > 0 {
-			continue
-		}
-		if op.Via != ViaSelf || a.plan.detached(op) || op.has(Keyless) || a.scenario.shiftsClocks() { // it may have been added twice
-			continue
-		}
-		limit, limited := a.scenario.setting(op.To, "MaxAttempts")
-		failures := 0
-		for i, e := range list[:len(list)-1] {
-			next := list[i+1]
-			if !a.unharmed(e.period.from, next.period.from) || next.from != e.from {
-				break
-			}
-			// The outcome has not taken place if one of its effects has failed first.
-			asked := e.outcome == RetryAfter && e.err != nil && strings.HasPrefix(e.err.Error(), errFailed.Error())
-			if asked && next.period.from-e.period.to < retryDelay-millisecond && !a.answerMayBeLost(e) {
-				a.report(wrongRetry, a.factsOf(t), "%v has asked for a pause of %v, but there is %v", e, retryDelay, next)
-			}
-			if e.role != jobRole || !e.failed() || e.canceled || e.outcome == Hang {
-				continue
-			}
-			failures++
-			gaveUp := e.outcome == Permanent && e.err != nil && strings.HasPrefix(e.err.Error(), errFailed.Error())
-			if (gaveUp || limited && failures >= limit.N) && len(a.lettersOf(t)) == 0 {
-				a.report(wrongRetry, a.factsOf(t), "%v was the last attempt, but there is %v", e, next)
-			}
-		}
-	}
-}
-
-// answerMayBeLost reports whether the sender of a post may have moved before it had the answer. A move does not wait
-// for that.
-func (a *analysis) answerMayBeLost(e *execution) bool {
-	const roundTrip = 100 * millisecond
-	during := func(p *period) bool { return p.overlaps(e.period.from, e.period.to+roundTrip) }
-	return e.op.Do == Post && slices.ContainsFunc(a.operations, during)
 }

@@ -10,6 +10,8 @@ import (
 const (
 	// lateStart is how long due work may wait while nothing explains that.
 	lateStart = 2 * second
+	// lateEntry is that time for the consumer.
+	lateEntry = 5 * second
 	// longestBackoff is the longest pause between two attempts, with its jitter.
 	longestBackoff = 75 * second
 	// defaultConcurrency is that of place.Concurrency.
@@ -147,6 +149,48 @@ func (a *analysis) limited(job *Op, due, began Duration) bool {
 		}
 	}
 	return true
+}
+
+// checkConsumerDelays checks that an entry waits only for the entries of its own key, for the consumer to return, and
+// for a pause that the consumer itself has asked for.
+func (a *analysis) checkConsumerDelays() {
+	for _, e := range a.effects {
+		if e.op.Do != Append || !a.durable(e) || a.scenario.shiftsClocks() {
+			continue
+		}
+		i := slices.IndexFunc(a.byToken[e.token], func(run *execution) bool { return run.from == e.by.id })
+		if i < 0 {
+			continue
+		}
+		first, due := a.byToken[e.token][i], e.by.encodedBy()
+		if first.period.from-due >= lateEntry && a.idle(due, first.period.from) && !a.consumerBusy(first, due) {
+			a.report(startedLate, []string{consumer}, "%v is due at %v, but there is %v", e, due, first)
+		}
+	}
+}
+
+// consumerBusy reports whether other entries explain the wait of one.
+func (a *analysis) consumerBusy(late *execution, due Duration) bool {
+	var busy Duration
+	for _, other := range a.executions[:late.id-1] {
+		if other.role != entryRole {
+			continue
+		}
+		sameKey := a.plan.senderOf(other.op) == a.plan.senderOf(late.op)
+		if sameKey && other.err != nil && !slices.ContainsFunc(a.byToken[other.token], func(e *execution) bool {
+			return e.id > other.id && e.succeeded() && e.period.to < due
+		}) {
+			return true
+		}
+		until := other.period.to
+		if other.ownRetryAfter() {
+			until += retryDelay
+		}
+		if other.node == late.node {
+			busy += max(until-max(other.period.from, due), 0)
+		}
+	}
+	return late.period.from-due-busy < lateEntry
 }
 
 // noiseFacts returns the kinds of stalls in a span of time.

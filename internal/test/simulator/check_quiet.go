@@ -96,7 +96,7 @@ func (x alarm) aboutWork() bool {
 }
 
 func (x alarm) aboutCluster() bool {
-	return x.meaningful() && !x.aboutWork() && x.kind != sysmon.Crashing
+	return x.meaningful() && !x.aboutWork() && x.kind != sysmon.Crashing && x.kind != otherBuild
 }
 
 // checkQuiet checks that nothing complains while only the operator is at work.

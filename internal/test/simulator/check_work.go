@@ -78,7 +78,12 @@ func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
 			a.checkBooks(r, op.Body, continued)
 		case Activity, Call, Child:
 			for i := range op.times() {
-				a.checkStep(r, op, r.token.below(op, i), continued || r.info.Status == workflow.Completed)
+				t := r.token.below(op, i)
+				caught := op.has(Caught) && a.results[t].failed
+				a.checkStep(r, op, t, !caught && (continued || r.info.Status == workflow.Completed))
+				if caught {
+					a.checkBooks(r, op.Else, continued)
+				}
 			}
 		}
 	}
@@ -108,7 +113,7 @@ func (a *analysis) deniedTooEarly(t token) bool {
 
 func (a *analysis) checkStep(r *run, op *Op, t token, completed bool) {
 	facts := func() []string { return append(a.runFacts(r), a.factsOf(t)...) }
-	if completed && !op.has(Revised) && !a.mayHaveEffect(t) {
+	if completed && !op.optional() && !a.mayHaveEffect(t) {
 		a.report(booksDiffer, facts(), "%v has completed without %s", r.ref, t)
 	}
 	if op.Undo == nil {
@@ -302,7 +307,7 @@ func (a *analysis) checkDeadLetters() {
 func (a *analysis) onlyPoison(from, to Duration) bool {
 	culprits := map[string]bool{}
 	for _, p := range a.faults {
-		if !p.overlaps(from, to) {
+		if !p.overlaps(from, to) || p.what == incompleteBuild { // work waits for another build
 			continue
 		}
 		culprit, death := strings.CutPrefix(p.what, deathOf(""))

@@ -37,17 +37,18 @@ func (w *world) runProgram(number int, op *Op) {
 // request tries once, or with an idempotency key through one node after another until it has an outcome.
 func (w *world) request(number int, op *Op, t token) {
 	began := now()
+	lastRepeat := began + w.scenario.keepsReceipts(op.To) - 2*clientTimeout
 	for try := range clientTries {
 		e := w.send(number+try, op, t)
 		if e != nil && (e.err == nil || isFinal(e.err)) {
-			w.followUp(number+try+1, e)
+			w.followUp(number+try+1, e, lastRepeat)
 			return
 		}
 		sleep(second)
 		w.mu.Lock()
 		forgotten := w.restoredCluster() && w.undone("", began, now())
 		w.mu.Unlock()
-		if !op.has(Once) || forgotten { // a restored cluster has no receipt of the earlier tries
+		if !op.has(Once) || now() > lastRepeat || forgotten { // a restored cluster has no receipt of the earlier tries
 			return
 		}
 	}
@@ -74,14 +75,14 @@ func (w *world) send(number int, op *Op, t token) *effect {
 }
 
 // followUp reads what a call has written, and repeats a call that has a key.
-func (w *world) followUp(number int, first *effect) {
+func (w *world) followUp(number int, first *effect, lastRepeat Duration) {
 	if first.op.Do != Call {
 		return
 	}
 	if traitsOf(first.to).stored() {
 		w.peek(number, first.to)
 	}
-	if !first.op.has(Once) || first.op.has(ReadOnly) || first.op.has(Idempotent) {
+	if !first.op.has(Once) || first.op.has(ReadOnly) || first.op.has(Idempotent) || now() > lastRepeat {
 		return
 	}
 	again := w.send(number, first.op, first.token)

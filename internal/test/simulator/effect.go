@@ -35,17 +35,23 @@ type actor struct {
 // which the outcome may differ.
 func (a actor) performAll(ops []*Op, parent token) error {
 	for _, op := range ops {
+		if a.node.build.omits(op) {
+			continue
+		}
 		times := op.times()
 		if op.repeats() {
 			times = 1
 		}
 		for i := range times {
 			err := a.performVia(op, parent.below(op, i))
-			if errors.Is(err, errRefused) {
-				err = a.performAll(op.Else, parent)
+			if a.givesUpAfter(op, err) {
+				return a.passOn(op, parent.below(op, i), err)
 			}
-			if err != nil && !isFinal(err) && !a.persistent {
-				return fmt.Errorf("%s %s: %w", op.Do, parent.below(op, i), err)
+			if !errors.Is(err, errRefused) {
+				continue
+			}
+			if err := a.performAll(op.Else, parent); err != nil {
+				return err
 			}
 		}
 	}
@@ -151,6 +157,7 @@ const largeMessage = 200 << 10
 
 func (a actor) message(e *effect) Message {
 	m := Message{Token: e.token, ReadOnly: e.op.has(ReadOnly), Idempotent: e.op.has(Idempotent), IfExists: e.op.has(IfExists)}
+	m.Novel = e.op.has(Novel)
 	// A cast may leave before its turn commits, and the reply of a job has no turn.
 	if e.bound && e.op.Do != Cast && e.op.Do != Answer {
 		m.From = a.execution.id
@@ -165,10 +172,16 @@ func (a actor) message(e *effect) Message {
 	return m
 }
 
+// naturalPrefix begins the idempotency keys that depend only on the data.
+const naturalPrefix = "invoice-"
+
 // key returns the idempotency key of a token. An empty one means none.
 func (a actor) key(t token) banyan.CallOption {
 	if a.keyPrefix == "" {
 		return place.Once("")
+	}
+	if a.node.w.plan.op(t).has(Natural) {
+		return place.Once(naturalPrefix + string(t))
 	}
 	return place.Once(a.keyPrefix + string(t))
 }

@@ -124,7 +124,7 @@ func (w *world) finish(e *execution, err error) {
 	refusedCall := e.op.Do == Call && errors.Is(err, errRefused)
 	// An error that no program has asked for, and that nothing explains, must not excuse its own consequences.
 	explained := err != nil && (ownFailure(err.Error()) || errors.Is(err, errPostponed) || errors.Is(err, place.ErrOutboxFull) ||
-		e.role == entryRole || !w.calm(e.period.from, now()) || w.scenario.sets(w.plan.workOf(e.op), "JobTimeout") && e.role == stepRole)
+		e.batchEnded || !w.calm(e.period.from, now()) || w.scenario.sets(w.plan.workOf(e.op), "JobTimeout") && e.role == stepRole)
 	if explained && !refusedCall && !e.canceled {
 		w.noises = append(w.noises, &e.period)
 	}
@@ -137,12 +137,8 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 	switch e.outcome {
 	case Refusal:
 		return errRefused
-	case Temporary:
-		return place.Temporary(errFailed)
-	case RetryAfter:
-		return place.RetryAfter(errFailed, retryDelay.std())
-	case Permanent:
-		return place.Permanent(errFailed)
+	case Temporary, RetryAfter, Permanent, Unmarked:
+		return w.chainOf(e)
 	case Panic:
 		w.finish(e, errFailed)
 		panic(scripted + " panic")

@@ -91,10 +91,21 @@ func (f *flow) run(r *workflow.Run) (Reply, error) {
 }
 
 func (f *flow) sequence(r *workflow.Run, ops []*Op) error {
+	var last Reply // the input of the next step
 	for _, op := range ops {
 		for i := range op.times() {
 			t := f.token.below(op, i)
-			if err := f.perform(r.Scope(string(t)), op, t); err != nil {
+			result, err := f.perform(r.Scope(string(t)), op, t, last)
+			if op.Do == Activity || op.Do == Call {
+				f.w.noteResult(t, result, err)
+			}
+			if !op.optional() {
+				last = result
+			}
+			if op.has(Caught) && err != nil && !errors.Is(err, workflow.ErrCanceled) {
+				err = f.sequence(r, op.Else)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -105,17 +116,17 @@ func (f *flow) sequence(r *workflow.Run, ops []*Op) error {
 // stepName is the name of every step within its scope, which is its token.
 const stepName = "step"
 
-func (f *flow) perform(r *workflow.Run, op *Op, t token) (err error) {
-	if op.has(Revised) && !f.build.Revised && !r.Has(stepName) {
-		return nil
+func (f *flow) perform(r *workflow.Run, op *Op, t token, last Reply) (reply Reply, err error) {
+	if op.has(Revised) && !f.build.Revised && !r.Has(stepName) || f.build.omits(op) {
+		return Reply{}, nil
 	}
-	m := Message{Token: t}
+	m := Message{Token: t, Novel: op.has(Novel)}
 	switch op.Do {
 	case Activity:
-		_, err = workflow.Step(r, stepName, runStep, m, f.options(op, t)...)
+		m.State = last.Execution
+		reply, err = workflow.Step(r, stepName, runStep, m, f.options(op, t)...)
 	case Call:
 		declaration, key := splitAddress(op.To)
-		var reply Reply
 		reply, err = f.build.processes[declaration].callStep(r, stepName, key, m, f.options(op, t)...)
 		f.w.locked(func() { f.w.confirm(reply.Execution, byReply) })
 	case Child:
@@ -137,7 +148,7 @@ func (f *flow) perform(r *workflow.Run, op *Op, t token) (err error) {
 	case Crash:
 		panic(scripted + " panic in a workflow")
 	}
-	return err
+	return reply, err
 }
 
 func (f *flow) await(r *workflow.Run, op *Op, t token) error {
@@ -187,20 +198,24 @@ func (f *flow) options(op *Op, t token) []workflow.StepOption {
 
 // undoStep reverses a step whose input is an I.
 func undoStep[I any](m Message, opts ...workflow.StepOption) workflow.StepOption {
-	return workflow.Undo(func(ctx context.Context, _ I, _ Reply) error {
-		_, err := runStep(ctx, m)
+	return workflow.Undo(func(ctx context.Context, _ I, result Reply) error {
+		_, err := runStep(ctx, Message{Token: m.Token, State: result.Execution})
 		return err
 	}, opts...)
 }
 
-const hastyTimeout = 3 * second
+const (
+	hastyTimeout  = 3 * second
+	hastyAttempts = 2
+	briefPeriod   = 5 * second
+)
 
 func retryOptions(op *Op) (opts []workflow.StepOption) {
 	if op.has(Hasty) {
-		opts = append(opts, workflow.Timeout(hastyTimeout.std()), workflow.MaxAttempts(2))
+		opts = append(opts, workflow.Timeout(hastyTimeout.std()), workflow.MaxAttempts(hastyAttempts))
 	}
 	if op.has(Brief) {
-		opts = append(opts, workflow.RetryFor((5 * second).std()))
+		opts = append(opts, workflow.RetryFor(briefPeriod.std()))
 	}
 	return opts
 }

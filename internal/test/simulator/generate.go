@@ -42,7 +42,7 @@ func Generate(seed uint64) *Scenario {
 		random:   rand.New(rand.NewPCG(seed, 0)),
 		scenario: &Scenario{Seed: seed},
 		enabled:  map[string]bool{},
-		costly:   map[string]int{"burst": 2, "long wait": 2},
+		costly:   map[string]int{"burst": 2, "fan-out": 2, "long wait": 2},
 	}
 	g.share = pick(g, 0.35, 0.5, 0.7)
 	s := g.scenario
@@ -56,6 +56,9 @@ func Generate(seed uint64) *Scenario {
 		s.Limits.PerSender = smallOutbox
 	}
 	s.Carries = g.oneIn(3)
+	if g.allows("few positions") {
+		s.Limits.Positions = fewPositions
+	}
 	g.span = pick(g, longestSpan, longestSpan, longestSpan, 4*second)
 	g.rankProcesses()
 	for range programsPerSeed {
@@ -65,8 +68,11 @@ func Generate(seed uint64) *Scenario {
 	if g.oneIn(4) {
 		g.addPoison()
 	}
+	g.addChains()
 	g.addSettings()
 	g.addActions()
+	g.addCanary()
+	g.shortenRetention()
 	g.delaySomePrograms()
 	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.

@@ -117,7 +117,7 @@ func (g *generator) op(verb Verb, at site) *Op {
 			op.To = mail
 		}
 	case Append:
-		g.entry(op)
+		g.entry(op, at)
 	case Edit:
 		op.Value = g.random.IntN(3)
 	case Claim:
@@ -176,9 +176,15 @@ func (g *generator) call(op *Op, at site) *Op {
 	if callee.durable || declarationOf(op.To) == relay {
 		op.Body = g.body(inside)
 	}
-	if op.has(Deferred) {
+	switch {
+	case op.has(Deferred):
 		g.outcomes(op, 6, Refusal)
-	} else {
+	case at.job:
+		g.flag(op, Natural, 3)
+		g.outcomes(op, 2, Refusal, Temporary, RetryAfter, RetryAfter, Permanent, Panic)
+	case callee.durable:
+		g.outcomes(op, 6, Refusal, Refusal, Temporary, RetryAfter, Permanent, Panic)
+	default:
 		g.outcomes(op, 6, Refusal, Refusal, Temporary, Panic)
 	}
 	g.duration(op)
@@ -289,6 +295,8 @@ func (g *generator) job(op *Op, at site) {
 	}
 	if g.oneIn(3) {
 		op.Body = g.body(site{depth: at.depth + 1, job: true})
+	} else if g.sometimes("billing jobs", 2) {
+		op.Body = g.billing(at.depth + 1)
 	}
 	if at.bound && traitsOf(at.process).posts && g.sometimes(string(Answer), 2) {
 		answer := g.newOp(Answer)
@@ -308,13 +316,16 @@ func (g *generator) job(op *Op, at site) {
 }
 
 // entry describes what the consumer does with an entry.
-func (g *generator) entry(op *Op) {
-	g.outcomes(op, 5, Refusal, Refusal, Permanent, Panic)
+func (g *generator) entry(op *Op, at site) {
+	if g.sometimes("calling consumer", 2) {
+		op.Body = g.keyedCalls(at.depth + 1)
+	}
+	g.outcomes(op, 5, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic)
 	g.flag(op, Located, 2)
 	if g.sometimes("slow consumer", 3) {
 		op.Takes = pick(g, 50*millisecond, 50*millisecond, 2*second)
 	}
-	if len(op.Outcomes) == 0 && g.sometimes("backlog", 4) {
+	if len(op.Outcomes) == 0 && len(op.Body) == 0 && g.sometimes("backlog", 4) {
 		op.Times = pick(g, 3, 10, 40)
 	}
 }
@@ -337,7 +348,7 @@ func (g *generator) workDuration(op *Op) {
 
 // retriedOutcomes is outcomes for work that the scheduler retries.
 func (g *generator) retriedOutcomes(op *Op, more ...Outcome) {
-	g.outcomes(op, 4, append(more, Refusal, Temporary, RetryAfter, Permanent, Panic)...)
+	g.outcomes(op, 4, append(more, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic)...)
 }
 
 // outcomes scripts the first executions of one op in n. A part of the seeds has no failing program at all.
@@ -420,7 +431,9 @@ func (g *generator) step(verb Verb, depth int) *Op {
 	switch verb {
 	case Activity, Call:
 		g.activity(op, depth)
-		g.flag(op, Revised, 6)
+		if !g.flag(op, Revised, 6) && op.Times == 0 && g.flag(op, Caught, 3) && depth < maxDepth {
+			op.Else = []*Op{g.step(pick(g, Activity, Call), depth+1)}
+		}
 	case Sleep:
 		op.Wait = pick(g, 500*millisecond, 5*second, 15*second)
 		if g.rarely("long wait", 4) {
@@ -456,11 +469,18 @@ func (g *generator) activity(op *Op, depth int) {
 	if op.Do == Call {
 		op.To = g.callee(site{}, func(t traits) bool { return t.posts })
 		op.Body = g.body(site{depth: depth + 1, process: op.To, bound: true, inHandler: true})
-		g.outcomes(op, 5, Refusal, Temporary, Panic)
+		g.outcomes(op, 5, Refusal, Temporary, RetryAfter, Permanent, Panic)
 		return
 	}
-	g.workDuration(op)
-	g.outcomes(op, 2, Refusal, Temporary, RetryAfter, Permanent, Panic, Timeout, Hang)
+	if g.sometimes("calling steps", 3) {
+		op.Body = g.keyedCalls(depth + 1)
+	} else {
+		g.workDuration(op)
+	}
+	g.outcomes(op, 2, Refusal, Unmarked, Temporary, RetryAfter, Permanent, Panic, Timeout, Hang)
+	if len(op.Outcomes) > 0 && g.sometimes("pending steps", 3) { // for longer than briefPeriod
+		op.Outcomes = append([]Outcome{RetryAfter, RetryAfter}, op.Outcomes...)
+	}
 	if !op.has(Hasty) && (slices.Contains(op.Outcomes, Timeout) || slices.Contains(op.Outcomes, Hang)) {
 		op.Flags = append(op.Flags, Hasty) // the default timeout is a minute
 	}

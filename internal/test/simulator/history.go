@@ -34,6 +34,8 @@ type history struct {
 	continued map[int][]Duration
 	// denied has the steps that the operator has tried to settle as not done, and the time that this took.
 	denied map[token]*period
+	// results has what each step or call has last returned to its workflow function.
+	results map[token]stepResult
 	// received has the signal that each await has returned.
 	received map[token]token
 
@@ -66,6 +68,7 @@ func newHistory() history {
 		watched:           map[string]view{},
 		continued:         map[int][]Duration{},
 		denied:            map[token]*period{},
+		results:           map[token]stepResult{},
 		received:          map[token]token{},
 		deadLetters:       map[string]deadLetter{},
 		reported:          map[string]int{},
@@ -118,6 +121,9 @@ type execution struct {
 	attempt  int  // as Banyan counts
 	// canceledBeforeDeath means that Banyan canceled it while its node was alive, so it need not count that death.
 	canceledBeforeDeath bool
+	// batchEnded means that the context of the consumer was done when it returned.
+	batchEnded bool
+	meaning    // of err
 	// spared means that it was to kill a node that was stopping, and has failed in the ordinary way instead.
 	spared bool
 
@@ -145,10 +151,13 @@ func (e *execution) succeeded() bool { return e.period.to != never && e.err == n
 
 // failed reports whether the execution counts against its work. One that was postponed or cut short does not.
 func (e *execution) failed() bool {
+	if e.waits() {
+		return false
+	}
 	if e.outcome == Success {
 		return e.err != nil && !e.canceled && !e.orphaned
 	}
-	return e.outcome != Postpone && e.outcome != RetryAfter
+	return e.outcome != Postpone
 }
 
 // effect is one attempt to cause a token.

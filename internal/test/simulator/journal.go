@@ -97,8 +97,12 @@ func (n *node) consumeEntry(ctx context.Context, entry entry) error {
 	}
 	err = sleepFor(ctx, e.op.Takes)
 	if err == nil {
+		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: naturalPrefix}.performAll(e.op.Body, e.token)
+	}
+	if err == nil {
 		err = n.conclude(ctx, e)
 	}
+	w.locked(func() { e.batchEnded = ctx.Err() != nil })
 	w.finish(e, err)
 	if err != nil {
 		return err

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/workflowops"
@@ -318,7 +319,7 @@ func (o operator) treatDeadLetters(discard bool) error {
 			o.locked(func() { seen.token = o.tokenOfHeld(l) })
 		}
 		// The oracles need the reports of commits.
-		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l)
+		seen.discarded = discard && !(place.WorkFilter{Name: record}).Matches(l) || o.refusedAgain(seen)
 		seen.retried = !seen.discarded
 		o.tracef("dead letter %+v", seen)
 		id := fmt.Sprint(l.ID, l.Failed)
@@ -337,6 +338,14 @@ func (o operator) treatDeadLetters(discard bool) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// refusedAgain reports whether a dead letter is too old to be repeated, and the operator has tried that before.
+func (o operator) refusedAgain(l deadLetter) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	refused := func(l deadLetter) bool { return strings.Contains(l.err, tooOld) }
+	return refused(l) && slices.ContainsFunc(o.lettersOf(l.token), refused)
 }
 
 // set changes one field of a state, and so must keep all others.
@@ -406,7 +415,15 @@ func (o operator) control(a *Action, do workflowops.Action) error {
 }
 
 func (o operator) controlRun(r *run, do workflowops.Action, byCommand bool) (err error) {
+	if do == workflowops.Retry && o.scenario.Limits.Retention > 0 {
+		if err := o.refresh(r); err != nil {
+			return err
+		}
+	}
 	o.mu.Lock()
+	if do == workflowops.Retry && r.hasRefused("call") { // a retry would override the refusal
+		do = workflowops.Abandon
+	}
 	ref := r.ref
 	r.controlled = r.controlled || do != workflowops.Retry
 	r.abandoned = r.abandoned || do == workflowops.Abandon

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan/place"
@@ -28,21 +27,31 @@ func (w *world) chargeProvider(t token, key string) {
 	w.charges[t] = append(w.charges[t], providerCharge{key, now()})
 }
 
+func (n *node) charge(e *execution, key string) {
+	n.w.mu.Lock()
+	defer n.w.mu.Unlock()
+	if n.state != nodeGone {
+		e.charged = true
+		n.w.chargeProvider(e.token, key)
+	}
+}
+
 // work is an attempt at a job or a step, with the idempotency key that the manual says to use.
 func (n *node) work(ctx context.Context, e *execution, key string) (err error) {
 	w := n.w
-	reachesProvider := !slices.Contains([]Outcome{Refusal, Permanent, Panic}, e.outcome)
 	carried := carriedBy(ctx)
-	w.locked(func() {
-		w.checkCarried(e, carried)
-		if reachesProvider && n.state != nodeGone {
-			e.charged = true
-			w.chargeProvider(e.token, key)
-		}
-	})
+	w.locked(func() { w.checkCarried(e, carried) })
+	// A step must not charge and then return an error that denies it, so its calls come first.
+	callsFirst := e.role == stepRole && len(e.op.Body) > 0
+	if !callsFirst && e.reachesProvider() {
+		n.charge(e, key)
+	}
 	err = sleepFor(ctx, e.op.Takes)
 	if err == nil {
 		err = actor{node: n, ctx: ctx, execution: e, keyPrefix: key}.performAll(e.op.Body, e.token)
+	}
+	if callsFirst && (err == nil && e.reachesProvider() || e.doubt) {
+		n.charge(e, key)
 	}
 	if err == nil {
 		err = n.conclude(ctx, e)
@@ -80,6 +89,7 @@ func runStep(ctx context.Context, m Message) (Reply, error) {
 		}
 		n.w.checkLimits(e)
 		n.w.checkNotCanceled(e)
+		n.w.checkInput(e, m.State)
 	})
 	return Reply{Execution: e.id}, n.work(ctx, e, workflow.StepID(ctx))
 }

@@ -46,8 +46,8 @@ type plan struct {
 	uses map[string]bool
 	// processes has the addresses that messages go to. The volatile ones may lose their state on purpose, so their
 	// turns also report their commits by a job.
-	processes, volatile map[string]bool
-	claims, retypes     bool
+	processes, volatile    map[string]bool
+	claims, retypes, novel bool
 }
 
 func newPlan(s *Scenario) *plan {
@@ -91,6 +91,7 @@ func newPlan(s *Scenario) *plan {
 
 func (p *plan) addOp(op *Op) {
 	p.uses[declarationOf(op.To)] = true
+	p.novel = p.novel || op.has(Novel)
 	switch op.Do {
 	case Call, Cast, Post:
 		for i := range op.times() {
@@ -119,8 +120,11 @@ func (p *plan) declares(name string) bool {
 	return uses[name]
 }
 
-// incomplete reports whether a build lacks a declaration that the programs need.
+// incomplete reports whether a build lacks a declaration or a message that the programs need.
 func (b Build) incomplete(p *plan) bool {
+	if p.novel && b.Shape == Original {
+		return true
+	}
 	return slices.ContainsFunc(b.Without, func(name string) bool { return p.uses[name] })
 }
 

@@ -105,6 +105,9 @@ func kindProcess[S state, E any](kind *place.Kind[S], header E) typedProcess[S, 
 
 func (p typedProcess[S, E]) call(ctx context.Context, key string, op *Op, m Message, opts ...banyan.CallOption) (Reply, error) {
 	to, q := p.dest(key), request[S, E]{m, p.header}
+	if m.Novel {
+		return banyan.Call(ctx, to, novelRequest[S, E](q), opts...)
+	}
 	if !op.resolves() {
 		return banyan.Call(ctx, to, q, opts...)
 	}
@@ -129,6 +132,9 @@ func (p typedProcess[S, E]) cast(ctx context.Context, key string, m Message) err
 }
 
 func (p typedProcess[S, E]) post(ctx context.Context, key string, m Message, opts ...place.PostOption) error {
+	if m.Novel {
+		return place.Post(ctx, p.dest(key), novelPost[S, E]{m, p.header}, opts...)
+	}
 	return place.Post(ctx, p.dest(key), posted[S, E]{m, p.header}, opts...)
 }
 
@@ -152,6 +158,9 @@ func (p typedProcess[S, E]) answer(ctx context.Context, m Message) error {
 }
 
 func (p typedProcess[S, E]) callStep(r *workflow.Run, name, key string, m Message, opts ...workflow.StepOption) (Reply, error) {
+	if m.Novel {
+		return workflow.Call(r, name, p.dest(key), novelRequest[S, E]{m, p.header}, opts...)
+	}
 	return workflow.Call(r, name, p.dest(key), request[S, E]{m, p.header}, opts...)
 }
 

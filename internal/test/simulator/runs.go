@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -58,6 +59,7 @@ func (o operator) refresh(r *run) error {
 		}
 	}
 	o.checkRunIsBusy(r)
+	o.checkGivenUpSteps(r)
 	o.mu.Unlock()
 	if news && info.Status.Finished() {
 		o.checkResult(r, ref, info.Status)
@@ -69,6 +71,23 @@ func (o operator) refresh(r *run) error {
 func stepToken(step workflow.StepInfo) token {
 	scope := strings.Split(step.Name, "/")
 	return token(scope[len(scope)-2])
+}
+
+// attemptToken returns the token of a step, or of an undo.
+func (p *plan) attemptToken(step workflow.StepInfo) token {
+	t := stepToken(step)
+	if !strings.HasSuffix(step.Name, "(undo)") {
+		return t
+	}
+	_, n := t.parts()
+	return newToken(p.op(t).Undo.ID, n)
+}
+
+// hasRefused reports whether a step of a kind has parked the run because a call was too old. mu must be held.
+func (r *run) hasRefused(kind string) bool {
+	return slices.ContainsFunc(r.info.Steps, func(s workflow.StepInfo) bool {
+		return s.Kind == kind && s.State == "blocked" && isRefused(s)
+	})
 }
 
 // stepToSettle returns the index of a blocked step, or -1. It prefers the one that the problem names: that ends all
@@ -96,15 +115,11 @@ func (o operator) settleRun(r *run, byCommand bool) error {
 		return nil
 	}
 	ref, step := r.ref, r.info.Steps[i]
-	t := stepToken(step)
-	if strings.HasSuffix(step.Name, "(undo)") {
-		_, n := t.parts()
-		t = newToken(o.plan.op(t).Undo.ID, n)
-	}
+	t := o.plan.attemptToken(step)
 	s := workflowops.Settlement{Run: ref.String(), Step: step.Name, Done: len(o.charges[t]) > 0}
 	denial := &period{from: now(), to: never}
 	if s.Done {
-		s.Result = `{"Execution": 0}`
+		s.Result = fmt.Sprintf(`{"Execution": %d}`, settledResult)
 	} else if o.denied[t] == nil {
 		o.denied[t] = denial
 	}
@@ -240,9 +255,10 @@ func (o operator) remedyRuns() {
 		o.mu.Lock()
 		do := o.remedyFor(r)
 		childInDoubt := slices.ContainsFunc(r.info.Steps, func(s workflow.StepInfo) bool { return s.Kind == "child" && s.InDoubt })
+		refused := r.hasRefused("step")
 		o.mu.Unlock()
 		if do != "" {
-			if do == workflowops.Retry && (i%3 == 0 || childInDoubt) {
+			if do == workflowops.Retry && (i%3 == 0 || childInDoubt || refused) {
 				_ = o.settleRun(r, i%2 == 0) // it is repeated
 			}
 			_ = o.controlRun(r, do, i%2 == 0) // it is repeated

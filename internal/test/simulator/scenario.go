@@ -91,7 +91,11 @@ type Op struct {
 	Takes    Duration  `json:"takes,omitempty"`
 	Outcomes []Outcome `json:"outcomes,omitempty"`
 	Body     []*Op     `json:"body,omitempty"`
-	// Else runs in the caller if a call is refused. Undo reverses a step of a workflow.
+	// Marks are inside the mark of the outcome, the outermost first. Wrap is the mark that the caller adds to the error
+	// of a call. Each is Temporary, RetryAfter or Permanent.
+	Marks []Outcome `json:"marks,omitempty"`
+	Wrap  Outcome   `json:"wrap,omitempty"`
+	// Else runs in the caller if a call is refused, or a step is Caught. Undo reverses a step of a workflow.
 	Else []*Op `json:"else,omitempty"`
 	Undo *Op   `json:"undo,omitempty"`
 }
@@ -174,19 +178,27 @@ const (
 	Located    Flag = "located"    // KeyLog.Add; the state keeps the cursor
 	Named      Flag = "named"
 	Urgent     Flag = "urgent"
-	Large      Flag = "large"   // the message has 200 KiB
-	Every      Flag = "every"   // the reminder repeats at an interval, until it has fired Times
-	Cron       Flag = "cron"    // likewise, each minute
-	Always     Flag = "always"  // the last outcome repeats until the operator fixes the program
-	Hasty      Flag = "hasty"   // the step has two attempts of three seconds
-	Brief      Flag = "brief"   // the step is retried for five seconds
-	Revised    Flag = "revised" // the step is only in builds that are Revised
+	Large      Flag = "large"     // the message has 200 KiB
+	Every      Flag = "every"     // the reminder repeats at an interval, until it has fired Times
+	Cron       Flag = "cron"      // likewise, each minute
+	Always     Flag = "always"    // the last outcome repeats until the operator fixes the program
+	Hasty      Flag = "hasty"     // the step has two attempts of three seconds
+	Brief      Flag = "brief"     // the step is retried for five seconds
+	Revised    Flag = "revised"   // the step is only in builds that are Revised
+	Caught     Flag = "caught"    // the workflow function continues after the error of the step
+	Novel      Flag = "novel"     // builds of the Original shape neither send nor know the message
+	Natural    Flag = "natural"   // the idempotency key does not contain the id of the job or step
+	PassedOn   Flag = "passed-on" // the caller returns even a refusal, until the operator fixes the program
+	Declared   Flag = "declared"  // the error wraps one of service.Error
+	Network    Flag = "network"   // the error wraps that of a connection
+	Joined     Flag = "joined"    // the marks of the error are on separate branches of errors.Join
 )
 
 // Outcome is how an execution ends.
 type Outcome string
 
-// The outcomes. A job or a step has charged the provider if it ends in one of the first six.
+// The outcomes. A job or a step has charged the provider if it ends in one of the first six, or if the chain of its
+// error leaves doubt.
 const (
 	Success    Outcome = "success"
 	Temporary  Outcome = "temporary"
@@ -195,6 +207,7 @@ const (
 	Hang       Outcome = "hang"    // it ignores its context, and returns only when its node is gone, or all work has ended
 	Death      Outcome = "death"   // it kills its node
 	Refusal    Outcome = "refusal"
+	Unmarked   Outcome = "unmarked" // an error with only the Marks of its op; not for calls
 	Permanent  Outcome = "permanent"
 	Panic      Outcome = "panic"
 	Postpone   Outcome = "postpone" // only in a state machine
@@ -240,6 +253,9 @@ func (o *Op) has(f Flag) bool { return slices.Contains(o.Flags, f) }
 func (o *Op) times() int { return max(o.Times, 1) }
 
 func (o *Op) repeats() bool { return o.has(Every) || o.has(Cron) }
+
+// optional reports whether some builds lack the op.
+func (o *Op) optional() bool { return o.has(Revised) || o.has(Novel) }
 
 // resolves reports whether a call goes to a reference. That is to one activation, which may stop at any time.
 func (o *Op) resolves() bool { return o.has(ByRef) || o.has(Routed) || o.has(Gathered) }

@@ -76,6 +76,8 @@ func (o *Op) String() string {
 	w.addIf(len(o.Flags) > 0, "%v", o.Flags)
 	w.addIf(o.Takes != 0, "takes %v", o.Takes)
 	w.addIf(len(o.Outcomes) > 0, "ends in %v", o.Outcomes)
+	w.addIf(len(o.Marks) > 0, "around %v", o.Marks)
+	w.addIf(o.Wrap != "", "which the caller marks %s", o.Wrap)
 	return strings.Join(w, " ")
 }
 

@@ -149,6 +149,9 @@ func (w *world) completeBuilds() {
 	members := w.members()
 	target := w.nodeOn(members[0]).build.Build
 	target.Without = nil
+	if target.incomplete(w.plan) {
+		target.Shape = Wider
+	}
 	final := w.build(target)
 	for _, m := range members {
 		w.mu.Lock()

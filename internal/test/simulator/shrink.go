@@ -22,6 +22,8 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		k.apply(stepRemovals)
 		k.try(func(s *Scenario) { s.Limits.Lane = 0 })
 		k.try(func(s *Scenario) { s.Limits.PerSender = 0 })
+		k.try(func(s *Scenario) { s.Limits.Positions = 0 })
+		k.try(func(s *Scenario) { s.Limits.Retention = 0 })
 		k.apply(opRemovals)
 		k.apply(settingRemovals)
 		k.apply(opHoists)
@@ -153,7 +155,7 @@ func opHoists(s *Scenario) (edits []edit) {
 		}
 		below := step.Program.Body[0]
 		// The body of a job that a turn adds may answer that turn's process.
-		if !slices.Contains([]Verb{Call, Post, Cast, Start, Signal, Cancel}, below.Do) || below.Times > 1 {
+		if !slices.Contains([]Verb{Call, Post, Cast, Start, Signal, Cancel}, below.Do) || below.Times > 1 || below.has(Novel) {
 			continue
 		}
 		edits = append(edits, editOp(step.Program.ID, func(op *Op) {
@@ -182,6 +184,8 @@ func simplifications(s *Scenario) (edits []edit) {
 		}
 		add(len(op.Outcomes) > 0, func(op *Op) { op.Outcomes = nil })
 		add(len(op.Outcomes) > 1, func(op *Op) { op.Outcomes = op.Outcomes[min(1, len(op.Outcomes)):] })
+		add(len(op.Marks) > 0, func(op *Op) { op.Marks = nil })
+		add(op.Wrap != "", func(op *Op) { op.Wrap = "" })
 		add(op.Times > 1, func(op *Op) { op.Times = 0 })
 		add(op.Takes > 0, func(op *Op) { op.Takes = 0 })
 		add(op.Wait > 0 && op.Do != Await && op.Do != Select, func(op *Op) { op.Wait = 0 })

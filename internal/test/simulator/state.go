@@ -201,12 +201,13 @@ type Message struct {
 	From int
 	// Sender is the declaration of the process that adds a job.
 	Sender string
-	// State is the number of the caller's turns, with the flag Stateful.
+	// State is the number of the caller's turns, with the flag Stateful. For a step it is an earlier result.
 	State      int
 	Padding    []byte
 	ReadOnly   bool
 	Idempotent bool
 	IfExists   bool
+	Novel      bool
 	// Failed marks the message of place.OnFailure, and Ping that of a probe.
 	Failed, Ping bool
 }
@@ -243,6 +244,9 @@ type (
 	note[S state, E any]     request[S, E]
 	posted[S state, E any]   request[S, E]
 	reminder[S state, E any] request[S, E]
+	// These are not registered for the Original shape.
+	novelRequest[S state, E any] request[S, E]
+	novelPost[S state, E any]    request[S, E]
 )
 
 func (m request[S, E]) ReadOnly() bool   { return m.Message.ReadOnly }
@@ -263,6 +267,17 @@ func (m note[S, E]) Cast(s S, self *banyan.Self) error {
 
 func (m posted[S, E]) Cast(s S, self *banyan.Self) error   { return note[S, E](m).Cast(s, self) }
 func (m reminder[S, E]) Cast(s S, self *banyan.Self) error { return note[S, E](m).Cast(s, self) }
+
+func (m novelRequest[S, E]) Call(s S, self *banyan.Self) (Reply, error) {
+	return request[S, E](m).Call(s, self)
+}
+
+func (m novelPost[S, E]) Cast(s S, self *banyan.Self) error { return note[S, E](m).Cast(s, self) }
+
+func registerNovel[F fields[F]]() {
+	banyan.RegisterCall[novelRequest[*Rich[F], widerHeader]]("%novel_request")
+	banyan.RegisterCast[novelPost[*Rich[F], widerHeader]]("%novel_post")
+}
 
 func register[S state, E any]() {
 	banyan.RegisterCall[request[S, E]]("%request")
@@ -293,5 +308,7 @@ func init() {
 	registerRich[originalFields, originalHeader]()
 	registerRich[widerFields, widerHeader]()
 	registerRich[retypedFields, widerHeader]()
+	registerNovel[widerFields]()
+	registerNovel[retypedFields]()
 	banyan.RegisterError("simulator.refused", errRefused)
 }

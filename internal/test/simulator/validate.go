@@ -18,9 +18,11 @@ var (
 	flowVerbs   = []Verb{Activity, Call, Sleep, Await, Select, Child, Parallel, Continue, Cleanup, Fail, Crash}
 	allVias     = []Via{ViaSelf, ViaContext, ViaGoroutine, ViaTask}
 	allShapes   = []Shape{Original, Wider, Retyped}
-	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Permanent, Panic, Postpone}
+	allOutcomes = []Outcome{Success, Temporary, RetryAfter, Timeout, Hang, Death, Refusal, Unmarked, Permanent, Panic, Postpone}
+	allMarks    = []Outcome{Temporary, RetryAfter, Permanent}
 	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
-		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised}
+		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
+		Caught, Novel, Natural, PassedOn, Declared, Network, Joined}
 )
 
 // validate finds the mistakes in a scenario that somebody has written, which would otherwise test nothing.
@@ -69,6 +71,12 @@ func (o *Op) validate(verbs []Verb, ids map[int]bool) error {
 	for _, outcome := range o.Outcomes {
 		errs = append(errs, oneOf("outcome", outcome, allOutcomes))
 	}
+	for _, mark := range o.Marks {
+		errs = append(errs, oneOf("mark", mark, allMarks))
+	}
+	if o.Wrap != "" {
+		errs = append(errs, oneOf("mark", o.Wrap, allMarks))
+	}
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("op %d: %w", o.ID, err)
 	}
@@ -90,6 +98,8 @@ func (o *Op) bodyVerbs() []Verb {
 		return turnVerbs
 	case Enqueue:
 		return jobVerbs
+	case Activity, Append:
+		return []Verb{Call, Enqueue, Signal}
 	case Start, Child, Branch, Continue, Cleanup:
 		return flowVerbs
 	case Parallel:

@@ -36,6 +36,7 @@ const (
 	ranAfterCancel   Symptom = "conservation: step ran after a cancellation"
 	booksDiffer      Symptom = "conservation: books differ from the run"
 	wrongRetry       Symptom = "conservation: retry breaks its policy"
+	wrongRefusal     Symptom = "conservation: refusal breaks its rules"
 	limitExceeded    Symptom = "conservation: limit exceeded"
 )
 

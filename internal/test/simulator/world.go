@@ -261,5 +261,6 @@ func (h logHandler) Handle(_ context.Context, r slog.Record) error {
 // ownFailure reports whether a text is about a failure that a program has asked for.
 func ownFailure(text string) bool {
 	hung := strings.Contains(text, "the step did not return after its timeout") // only the outcome Hang causes it
-	return hung || strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
+	refused := strings.Contains(text, tooOld)                                   // checkRefusals checks its reason
+	return hung || refused || strings.Contains(text, scripted) || strings.Contains(text, place.ErrTaken.Error())
 }

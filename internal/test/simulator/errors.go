@@ -1,0 +1,168 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service"
+)
+
+// This file builds the errors that programs return, and records what the manual says that they mean.
+
+var (
+	errDeclared = service.Error("simulator_unconfirmed", http.StatusConflict, "the payment is not confirmed")
+	errNetwork  = &net.OpError{Op: "read", Net: "tcp", Err: syscall.ECONNRESET}
+)
+
+// meaning is what the error of an execution asks for.
+type meaning struct {
+	// directive is the outermost of RetryAfter and Permanent, or "". own is false if it comes from a callee.
+	directive Outcome
+	own       bool
+	// doubt means that the error of a call, as it is passed on, must put a step in doubt.
+	doubt bool
+}
+
+func (m meaning) ownRetryAfter() bool { return m.own && m.directive == RetryAfter }
+
+func mark(err error, with Outcome) error {
+	switch with {
+	case Temporary:
+		return place.Temporary(err)
+	case RetryAfter:
+		return place.RetryAfter(err, retryDelay.std())
+	case Permanent:
+		return place.Permanent(err)
+	}
+	return err
+}
+
+func isDirective(mark Outcome) bool { return mark == RetryAfter || mark == Permanent }
+
+func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == RetryAfter }
+
+// reachesProvider reports whether the outcome of a job or a step allows that it has taken effect.
+func (e *execution) reachesProvider() bool {
+	if e.outcome == Permanent || e.outcome == Unmarked {
+		return e.op.has(Network) || slices.ContainsFunc(e.op.Marks, leavesDoubt)
+	}
+	return e.outcome != Refusal && (e.outcome != Panic || e.role == stepRole)
+}
+
+// chainOf returns the error for an outcome that is a mark, or Unmarked.
+func (w *world) chainOf(e *execution) error {
+	op := e.op
+	marks := append([]Outcome{e.outcome}, op.Marks...)
+	if i := slices.IndexFunc(marks, isDirective); i >= 0 {
+		w.locked(func() { e.meaning = meaning{directive: marks[i], own: true} })
+	}
+	if op.Do == Call && e.outcome == Permanent && !slices.Contains(marks, Temporary) {
+		return place.Permanent(errRefused) // it is stored, so callers must know it as final
+	}
+	err := fmt.Errorf("%w (%d)", errFailed, e.id)
+	if op.has(Declared) {
+		err = fmt.Errorf("%w: %w", err, errDeclared)
+	}
+	if op.has(Network) {
+		err = fmt.Errorf("%w: %w", err, errNetwork)
+	}
+	for _, with := range slices.Backward(marks) {
+		if op.has(Joined) {
+			err = errors.Join(mark(errFailed, with), err)
+		} else {
+			err = mark(err, with)
+		}
+	}
+	return err
+}
+
+// givesUpAfter reports whether an actor returns the error of an op, instead of continuing.
+func (a actor) givesUpAfter(op *Op, err error) bool {
+	switch {
+	case err == nil || a.persistent:
+		return false
+	case isTooOld(err):
+		return true
+	case op.has(PassedOn) && errors.Is(err, errRefused), a.node.w.isBeyondPositions(op, err):
+		return !a.node.w.isFixed()
+	}
+	return !isFinal(err)
+}
+
+// passOn returns the error with which an execution fails after one of its ops has.
+func (a actor) passOn(op *Op, t token, cause error) error {
+	w := a.node.w
+	err := fmt.Errorf("%s %s: %w", op.Do, t, cause)
+	if w.isBeyondPositions(op, cause) {
+		err = fmt.Errorf("%s fan-out: %w", scripted, err)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	m := w.meaningOfCall(t, cause)
+	if op.Wrap != "" && !w.fixed && !isTooOld(cause) && !isNotUnderstood(cause) {
+		err = mark(err, op.Wrap)
+		m.doubt = m.doubt || leavesDoubt(op.Wrap)
+		if isDirective(op.Wrap) {
+			m.directive = op.Wrap
+			m.own = true
+		}
+	}
+	a.execution.meaning = m
+	return err
+}
+
+// meaningOfCall derives the meaning of the error of a call from what the callee has returned. mu must be held.
+func (w *world) meaningOfCall(t token, err error) (m meaning) {
+	exit, exited := errors.AsType[*banyan.ProcessError](err)
+	timedOut := errors.Is(err, banyan.ErrTimeout) || errors.Is(err, context.DeadlineExceeded)
+	turns := w.byToken[t]
+	if undelivered(err) || len(turns) == 0 {
+		return m
+	}
+	last := turns[len(turns)-1]
+	if exited || last.err == nil || !strings.Contains(err.Error(), last.err.Error()) {
+		m.doubt = timedOut || exited && exit.Delivered
+		return m
+	}
+	m.doubt = errors.Is(last.err, errNetwork)
+	if len(turns) == 1 || !errors.Is(err, errRefused) { // all refusals have one text
+		m.directive = last.directive
+	}
+	return m
+}
+
+// waits reports whether an execution has ended in an error that counts as no failure.
+func (e *execution) waits() bool {
+	if e.err == nil || e.directive == Permanent {
+		return false
+	}
+	return e.directive == RetryAfter || errors.Is(e.err, place.ErrOutboxFull) || isNotUnderstood(e.err)
+}
+
+// tooOld is in the error for the repeat of a call that Banyan no longer remembers.
+const tooOld = "is too old to be repeated safely"
+
+func isTooOld(err error) bool { return err != nil && strings.Contains(err.Error(), tooOld) }
+
+// isNotUnderstood reports whether a call, or one of its nested calls, has met another build.
+func isNotUnderstood(err error) bool { return err != nil && saysNotUnderstood(err.Error()) }
+
+// saysNotUnderstood is false for the reason of a crash, which may come from another message.
+func saysNotUnderstood(text string) bool {
+	return strings.Contains(text, banyan.ErrNotUnderstood.Error()) && !strings.Contains(text, "process died")
+}
+
+// isBeyondPositions reports whether work was refused because its sender has added too much.
+func (w *world) isBeyondPositions(op *Op, err error) bool {
+	return w.scenario.Limits.Positions > 0 && op.Do != Call && errors.Is(err, place.ErrStateTooLarge)
+}

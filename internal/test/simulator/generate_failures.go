@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package simulator
+
+import (
+	"maps"
+	"slices"
+)
+
+// This file generates the code and the circumstances in which the rules for failures meet.
+
+// fewPositions is enough for all but a fan-out.
+const fewPositions = 16
+
+// keyedCalls returns the body of code that runs at least once.
+func (g *generator) keyedCalls(depth int) (ops []*Op) {
+	if depth > maxDepth {
+		return nil
+	}
+	for range pick(g, 1, 1, 2) {
+		if op := g.op(pick(g, Call, Call, Call, Call, Signal), site{depth: max(depth, maxDepth-1), job: true}); op != nil {
+			ops = append(ops, op)
+		}
+	}
+	return ops
+}
+
+// billing returns the body of a job that adds jobs in each attempt, and then makes calls that may fail.
+func (g *generator) billing(depth int) []*Op {
+	added := g.newOp(Enqueue)
+	added.To = mail
+	added.Flags = []Flag{Keyless}
+	calls := g.keyedCalls(depth)
+	endless := func(op *Op) bool { return op.has(Always) } // each attempt would add all of them again
+	if g.scenario.Limits.Positions > 0 && g.costly["fan-out"] > 0 && !slices.ContainsFunc(calls, endless) && g.oneIn(2) {
+		g.costly["fan-out"]--
+		added.Times = fewPositions + 2
+	}
+	return append([]*Op{added}, calls...)
+}
+
+// addChains decides what the scripted errors wrap, and what stored work does with the errors of its calls.
+func (g *generator) addChains() {
+	p := newPlan(g.scenario)
+	for op := range g.scenario.ops() {
+		if len(op.Outcomes) > 0 && (op.Do != Call || traitsOf(op.To).durable) {
+			g.flag(op, Declared, 2)
+			g.flag(op, Network, 3)
+			g.flag(op, Joined, 3)
+			for len(op.Marks) < 2 && g.sometimes("stacked marks", 2) {
+				op.Marks = append(op.Marks, pick(g, allMarks...))
+			}
+		}
+		cause := p.causeOf(op)
+		if op.Do != Call || cause == nil || cause.Undo == op || cause.repeats() {
+			continue
+		}
+		if !slices.Contains([]Verb{Enqueue, Activity, Append, Post, Remind}, cause.Do) {
+			continue
+		}
+		if g.sometimes("marked calls", 3) {
+			op.Wrap = pick(g, allMarks...)
+		}
+		if len(op.Else) == 0 {
+			g.flag(op, PassedOn, 3)
+		}
+	}
+}
+
+// addCanary stops a rollout or a rollback halfway, between builds of which one has new messages.
+func (g *generator) addCanary() {
+	if g.allows("retyping") || !g.oneIn(3) {
+		return
+	}
+	s, p := g.scenario, newPlan(g.scenario)
+	for op := range s.ops() {
+		if p.mayBeNovel(op) && g.oneIn(2) {
+			op.Flags = append(op.Flags, Novel)
+			op.Undo = nil // the other build could not run it
+		}
+	}
+	next := s.First
+	next.Shape = Original
+	if s.First.Shape == Original {
+		next.Shape = Wider
+	}
+	at := g.between(0, g.span/4)
+	g.addAction(at, &Action{Do: deployCommand, N: pick(g, 1, 2), Build: next})
+	moved := &Action{Do: "move", On: pick(g, account, runsKind, jobsKind)} // a restarted node holds nothing at first
+	s.Steps = append(s.Steps, Step{At: at + 4*second, Action: moved})
+	if g.oneIn(4) {
+		g.addAction(11*minute, &Action{Do: "inspect"})
+	}
+}
+
+// mayBeNovel reports whether a release can add an op to code that is running.
+func (p *plan) mayBeNovel(op *Op) bool {
+	cause := p.causeOf(op)
+	if op.Do != Call && op.Do != Post || cause == nil || cause.Undo == op || len(op.Else) > 0 || op.resolves() {
+		return false
+	}
+	// A rerun that skips a call sends the casts before it again.
+	casts := slices.ContainsFunc(slices.Collect(cause.all()), func(op *Op) bool { return op.Do == Cast })
+	special := slices.ContainsFunc([]Flag{ReadOnly, Idempotent, IfExists, Caught}, op.has)
+	return !casts && !special && slices.Contains([]string{account, ledger, session}, declarationOf(op.To))
+}
+
+// shortenRetention lets receipts expire during work. The errors of clocks would exceed such times.
+func (g *generator) shortenRetention() {
+	s := g.scenario
+	if s.shiftsClocks() || !g.allows("short receipts") {
+		return
+	}
+	s.Settings = slices.DeleteFunc(s.Settings, func(s Setting) bool { return s.Option == "KeepReceipts" })
+	uses := newPlan(s).uses
+	for _, kind := range slices.Sorted(maps.Keys(processTraits)) {
+		if uses[kind] && processTraits[kind].durable {
+			s.Settings = append(s.Settings, Setting{On: kind, Option: "KeepReceipts", D: 30 * second})
+		}
+	}
+	s.Limits.Retention = pick(g, 0, 30*second, 2*minute).std()
+	if g.oneIn(3) {
+		g.addAction(pick(g, 3*minute, 6*minute), &Action{Do: "retry-dead"})
+	}
+}
