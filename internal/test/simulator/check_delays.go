@@ -163,7 +163,15 @@ func (a *analysis) checkConsumerDelays() {
 			continue
 		}
 		first, due := a.byToken[e.token][i], e.by.encodedBy()
-		if first.period.from-due >= lateEntry && a.idle(due, first.period.from) && !a.consumerBusy(first, due) {
+		if !a.unharmed(due, first.period.from) {
+			continue
+		}
+		for _, p := range a.operations {
+			if p.from < first.period.from {
+				due = max(due, p.to+recovery)
+			}
+		}
+		if first.period.from-due >= lateEntry && !a.consumerBusy(first, due) {
 			a.report(startedLate, []string{consumer}, "%v is due at %v, but there is %v", e, due, first)
 		}
 	}
