@@ -287,19 +287,19 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 	if n.writes && !to.Receipts && !idempotent {
 		journal = n.journal()
 	}
-	t := &ticket{stamp: n.stamp, nested: n}
-	if !readOnly && !idempotent {
-		t, err = n.ticket(ctx, to.Name, journal)
-	}
+	t, err := n.ticket(ctx, to.Name, journal)
 	if err != nil {
 		return nil, err
+	}
+	if t.late && (!n.writes || idempotent) { // a repeat does no harm, unless its handler calls
+		t.journal = nil
 	}
 	t.causeOnly, t.idempotent = readOnly || !to.Receipts, idempotent
 	t.resends = to.Receipts && (to.Transactional || !readOnly)
 	return t, nil
 }
 
-// ticket returns that of a call that must not be repeated. journal may be nil. After an error, n is ended.
+// ticket adds the call to the trail of its turn. journal may be nil. After an error, n is ended.
 func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntry) (*ticket, error) {
 	t := &ticket{stamp: n.stamp, nested: n}
 	if journal != nil {

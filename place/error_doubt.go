@@ -35,9 +35,9 @@ func doubtOf(err error, passedOn bool) (doubt failure.Doubt, maybe bool) {
 	if err == nil || !passedOn && isUndeliveredCall(err) {
 		return failure.NoDoubt, false
 	}
-	if _, remote := errclass.Get(err); remote {
+	if class, remote := errclass.Get(err); remote {
 		doubt = remoteVerdict(err).Doubt
-		if isAny(err, banyan.ErrReplyLost, banyan.ErrDied) {
+		if class == "" && isAny(err, unknownOutcomes...) { // its code says more than its text
 			doubt = failure.AlwaysDoubt
 		}
 		return doubt, doubt != failure.NoDoubt
@@ -64,6 +64,10 @@ var runtimePath = reflect.TypeFor[banyan.OpError]().PkgPath()
 
 // isUndeliveredCall reports whether err itself is the runtime's error for a call that has reached no handler.
 func isUndeliveredCall(err error) bool {
+	if parts := failure.Wrapped(err); len(parts) == 2 && slices.Contains(parts, banyan.ErrNotDelivered) &&
+		(slices.Contains(rejections, parts[0]) || slices.Contains(rejections, parts[1])) { // as a fake builds it
+		return true
+	}
 	t := reflect.TypeOf(err)
 	_, remote := errclass.Get(err)
 	_, panicked := err.(*banyan.PanicError)

@@ -62,6 +62,7 @@ type stamp struct {
 	causeOnly  bool // the server stores and replays nothing: the stamp only gives its turn a cause
 	idempotent bool // a repeat whose outcome cannot be replayed runs the handler
 	reopen     bool // a stored outcome without an effect does not count: see cause.failed
+	late       bool // the call itself may run again, but the receipts of its nested calls may have expired
 
 	id       string
 	stableID string // replaces id if that depends on the build: see cause.legacyID
@@ -92,6 +93,7 @@ const (
 	flagCauseOnly = 1 << iota
 	flagIdempotent
 	flagReopen
+	flagLate
 )
 
 func (s *stamp) encode() string {
@@ -105,7 +107,7 @@ func (s *stamp) encode() string {
 			b = append(binary.AppendUvarint(b, uint64(len(text))), text...)
 		}
 	}
-	b = binary.AppendUvarint(b, flagIf(s.causeOnly, flagCauseOnly)|flagIf(s.idempotent, flagIdempotent)|flagIf(s.reopen, flagReopen))
+	b = binary.AppendUvarint(b, flagIf(s.causeOnly, flagCauseOnly)|flagIf(s.idempotent, flagIdempotent)|flagIf(s.reopen, flagReopen)|flagIf(s.late, flagLate))
 	if len(s.acks) > 0 {
 		b = store.AppendWindow(b, store.Window{Floor: s.seq, Open: s.acks})
 	}
@@ -153,6 +155,7 @@ func parseStamp(text string) (s stamp, err error) {
 	if len(in.Rest) > 0 { // likewise
 		flags := in.Next()
 		s.causeOnly, s.idempotent, s.reopen = flags&flagCauseOnly != 0, flags&flagIdempotent != 0, flags&flagReopen != 0
+		s.late = flags&flagLate != 0
 	}
 	if len(in.Rest) > 0 && s.sort == stampNumbered {
 		s.acks = in.Window().Open

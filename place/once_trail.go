@@ -63,7 +63,7 @@ func (t *ticket) follow(ctx context.Context, trail *calltrail.Attempt, to string
 	now := wallclock.Of(banyan.NodeOf(ctx)).Now()
 	t.ended, err = trail.Call(ctx, digestOf(to, t.receiptID()), now, max(t.ttl, t.workTTL))
 	if errors.Is(err, calltrail.ErrTooOld) {
-		t.journal = tooOld{to}
+		t.late, t.journal = true, tooOld{to}
 		return nil
 	}
 	return err
@@ -94,6 +94,9 @@ func deliveryOf(err error) calltrail.Delivery {
 
 // loadTrail returns nil unless stored work has caused the turn, and the turn's outcome will be stored.
 func (c *cause) loadTrail() (*calltrail.Attempt, error) {
+	if c.call != nil && c.call.late {
+		return calltrail.Expired(), nil
+	}
 	if c.trail.Load() != nil || c.work == "" || !c.a.asTarget().hasRows() || c.call != nil && c.call.causeOnly {
 		return c.trail.Load(), nil
 	}

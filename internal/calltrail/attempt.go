@@ -60,6 +60,9 @@ func Resume(stored []byte, lifetime time.Duration, save Save) *Attempt {
 	return &Attempt{lifetime: lifetime, save: save, trail: decode(stored)}
 }
 
+// Expired returns an attempt that refuses every call.
+func Expired() *Attempt { return &Attempt{trail: trail{others: 1}} }
+
 // Lifetime returns the argument of Resume.
 func (a *Attempt) Lifetime() time.Duration { return a.lifetime }
 

@@ -55,7 +55,7 @@ type Report struct {
 	Throttled bool
 	// Text is what a client may see in place of the error's own text. For a Refusal it is usually "".
 	Text string
-	// Code names the [Declared] error in the chain, or is "". An error travels with only one code, which may be another.
+	// Code names the [Declared] error in the chain, or is "". The error itself may travel under another code.
 	Code string
 
 	// The remaining fields do not travel.

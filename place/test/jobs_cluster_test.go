@@ -187,16 +187,22 @@ func TestPoisonIsSetAside(t *testing.T) {
 				m := newPostedTurn(func(_ *fund, self *banyan.Self) error { return kill(self.Context()) })
 				servicetest.Run(t, nodes, func(c *servicetest.Cluster) {
 					victims = make(chan banyan.Atom, 100)
-					addJobs(t, c, funds.Of("a"), innocent, "", 3)
-					inTurn(t, c, funds.Of("a"), func(self *banyan.Self) error {
+					// The pauses depend on the ids, and these on the message and its key.
+					start := handle[fund]{ID: -1}
+					handlers.Store(start.ID, func(_ *fund, self *banyan.Self) error {
+						for range 3 {
+							_ = innocent.Add(self, "") // an error fails the turn
+						}
 						switch sort {
 						case "job":
 							return poison.Add(self, "")
 						case "post":
 							return place.Post(self, funds.Of("b"), m)
 						}
-						return place.Remind(self, "r", time.Now().Add(time.Second), postedReminder{m.ID})
+						return place.Remind(self, "r", time.Now().Truncate(time.Hour), postedReminder{m.ID})
 					})
+					_, err := banyan.Call(c.On(0), funds.Of("a"), start, place.Once("start"))
+					must(t, err)
 					deaths := 0
 					for quiet := false; !quiet && deaths < 10; {
 						select {

@@ -82,18 +82,21 @@ func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
 			},
 		}
 		must(t, place.Post(tt.On(0), traps.Of("a"), trapPost{"waits"}))
-		for crashes := range 5 {
+		for crashes := range 8 {
+			if crashes == 4 { // a delivery that lasts clears the count
+				tt.Pass(26 * time.Minute)
+			}
 			select {
 			case name := <-postponedOn:
 				pass(200 * time.Millisecond) // so that the turn has ended
 				tt.Kill(tt.Number(name))
 				must(t, tt.Restart(tt.Number(name)))
-			case <-time.After(afterLastCrash):
+			case <-time.After(11 * time.Minute):
 				tt.t.Errorf("no delivery after %d crashes; dead letters: %+v", crashes, deadLetters(t, tt.Cluster))
 				return
 			}
 		}
-		tt.Pass(time.Minute)
+		tt.Pass(afterLastCrash)
 		tt.call("a", "arm")
 		tt.Pass(time.Second)
 		if handled.Load() != 1 {

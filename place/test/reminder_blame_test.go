@@ -166,10 +166,11 @@ func (tt *trapTest) expectOneGivenUp() {
 func TestPoisonReminderThatWasPostponed(t *testing.T) {
 	withTraps(t, func(tt *trapTest) {
 		tt.handlers = trapHandlers{
-			"set": remindOf("poison", "arm"),
+			"set": remindOf("poison"),
 			"arm": armTrap,
 			"poison": func(s *trap, self *banyan.Self) error {
 				if !s.State() {
+					banyan.CastAfter[*trap](self, time.Second, trapPost{"arm"})
 					return s.Postpone()
 				}
 				return tt.kill(self.Context())
@@ -187,18 +188,13 @@ func TestPoisonReminderThatKillsDuringEnter(t *testing.T) {
 			"set b":  remindOf("harmless"),
 			"poison": armTrap,
 			"armed": func(_ *trap, self *banyan.Self) error {
-				pass(5 * time.Second)
 				return tt.kill(self.Context())
-			},
-			"start b": func(*trap, *banyan.Self) error {
-				pass(300 * time.Millisecond) // so that the poison comes first
-				return nil
 			},
 			"harmless": func(_ *trap, self *banyan.Self) error {
 				ctx := self.Context()
 				select {
 				case <-ctx.Done():
-				case <-time.After(10 * time.Second):
+				case <-time.After(time.Second):
 				}
 				return ctx.Err()
 			},

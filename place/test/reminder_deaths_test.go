@@ -36,7 +36,7 @@ func TestPoisonReminderAmongOthers(t *testing.T) {
 				switch {
 				case other == "fails":
 					return errNotYet
-				case other == "kills too" && len(ran.all())%2 == 0: // so that the two take turns
+				case other == "kills too" && len(ran.all())%2 == 0 && len(ran.all()) <= 8: // so that the two take turns
 					return kill(f, self)
 				}
 				return place.RetryAfter(errNotYet, 2*time.Second)

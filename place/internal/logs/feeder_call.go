@@ -15,8 +15,8 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// Crashes are counted as package retry describes. A call is noted if it has an entry of an earlier holder. A holder that
-// finds a note delivers the entries of that call one at a time. An entry that crashes again waits in a hold.
+// Crashes are counted as package retry describes. A call is noted if it has an entry of an earlier holder. A holder
+// that finds a note delivers the entries of that call one at a time. An entry that crashes again waits in a hold.
 
 const (
 	batchTime  = time.Minute
