@@ -201,6 +201,9 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 		err = a.rollBack(portable(o.Err))
 	default:
 		err = a.complete()
+		if c := a.cause.Load(); c != nil && err != nil {
+			c.closeTrail()
+		}
 		if _, refused := errors.AsType[refusedChange](err); refused && a.d.saving.gated() && a.hasReplied() {
 			err = a.rollBack(err)
 		} else if err != nil {

@@ -225,7 +225,7 @@ func runtimeFailure(err error, marked bool) (v failure.Verdict, found bool) {
 	undelivered := errors.Is(err, banyan.ErrNotDelivered)
 	var passedOn *banyan.ProcessError // by a handler whose own call has failed
 	if !exited && !undelivered {
-		passedOn = hiddenExit(err)
+		passedOn = failure.Find[*banyan.ProcessError](err)
 	}
 	unsupported := errors.Is(err, errors.ErrUnsupported) && (undelivered || has[*turn.Temporary](err))
 	switch {
@@ -265,16 +265,6 @@ func otherFailure(err error, marked bool, remote failure.Verdict) (v failure.Ver
 	}
 	v.Flattened = flattened
 	return v
-}
-
-// hiddenExit returns the ProcessError within a banyan.NestedError, or nil.
-func hiddenExit(err error) *banyan.ProcessError {
-	for e := range failure.Causes(err) {
-		if exit, ok := e.(*banyan.ProcessError); ok {
-			return exit
-		}
-	}
-	return nil
 }
 
 func nestedUndelivered(err error) bool {

@@ -44,8 +44,8 @@ type jobSteps struct {
 	e     *execution
 	item  store.Item // gives the lane of a request
 	began time.Time
-	// crashed says that the job has crashes. It then yields after a step, because only a result clears them.
-	crashed bool
+	// noted says that a crash would count against the job. It then yields after a step, which clears the count.
+	noted bool
 
 	mu      sync.Mutex // taken before that of the runner
 	own     ownSlotState
@@ -132,7 +132,7 @@ func (s *jobSteps) mayUseOwn() bool {
 		return true
 	}
 	othersMayWait := options.limited() || !o.executor.hasCapacity(s.e.t)
-	return !s.crashed && (!othersMayWait || time.Since(s.began) < timeSlice)
+	return !s.noted && (!othersMayWait || time.Since(s.began) < timeSlice)
 }
 
 // withdraw ends the wait of a request. With mu held.
@@ -237,7 +237,7 @@ func (s *jobSteps) Decided(id string, setback retry.Setback, d retry.Decision) {
 // StepsOf returns the steps of the job that ctx belongs to. Call it once.
 func (internals) StepsOf(ctx context.Context) placehook.Steps {
 	j := runningJobOf(ctx)
-	s := &jobSteps{r: j.office.runner(j.item.Name), e: j.execution, began: time.Now(), crashed: j.item.Deaths > 0}
+	s := &jobSteps{r: j.office.runner(j.item.Name), e: j.execution, began: time.Now(), noted: j.item.Deaths > 0 || j.item.Run != ""}
 	s.item = store.Item{Name: j.item.Name, From: j.item.From, Tenant: j.item.Tenant, Urgent: j.item.Urgent}
 	j.steps.Store(s)
 	return s

@@ -16,6 +16,12 @@ import (
 // noteAttempt stores that an inherited reminder is being handled. It reports false if the reminder must wait instead.
 func (s *reminderSet) noteAttempt(r store.Reminder) (proceed bool, _ error) {
 	a := s.a
+	a.mu.Lock()
+	durable := slices.ContainsFunc(a.durable.Reminders, func(d store.Reminder) bool { return d.Name == r.Name })
+	a.mu.Unlock()
+	if !durable { // a crash would undo the turn that has set it, and count against that
+		return true, a.drain()
+	}
 	loaded := func(l store.Reminder) bool { return l.Name == r.Name && l.At == r.At }
 	if !a.wasDueBeforeMove(r) || !slices.ContainsFunc(s.loaded, loaded) {
 		return true, nil

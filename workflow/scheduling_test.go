@@ -177,7 +177,7 @@ func TestFinishedStepClearsDeaths(t *testing.T) {
 				opts = append(opts, place.Role("worker"))
 			}
 			flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
-				return true, m.sequence(r, 100, 2*time.Second)
+				return true, m.sequence(r, 100, 4*time.Second)
 			}, workflow.Jobs(opts...))
 			servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 				victims := []int{0, 1, 2}
@@ -188,7 +188,7 @@ func TestFinishedStepClearsDeaths(t *testing.T) {
 					must(t, flow.Start(c.On(0), fmt.Sprint(i), 0))
 				}
 				for range 6 {
-					c.Pass(25 * time.Second)
+					c.Pass(50 * time.Second) // it includes the pause after a second crash
 					m.mu.Lock()
 					if m.running != 3 && len(m.starts) > 0 {
 						t.Errorf("%d steps are running, want one of each run", m.running)

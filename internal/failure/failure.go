@@ -71,6 +71,15 @@ func Causes(err error) iter.Seq[error] {
 	}
 }
 
+// Find returns the first of the Causes that has the type E, or zero.
+func Find[E error](err error) (found E) {
+	anyCause(err, func(e error) (ok bool) {
+		found, ok = e.(E)
+		return ok
+	})
+	return found
+}
+
 // anyCause reports whether f holds for err or an error that it wraps.
 func anyCause(err error, f func(error) bool) bool {
 	if err == nil {

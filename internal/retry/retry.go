@@ -26,7 +26,7 @@ const (
 )
 
 // crashWindows are the longest pauses after each counted crash.
-var crashWindows = [...]time.Duration{10 * time.Second, time.Minute, 4 * time.Minute}
+var crashWindows = [...]time.Duration{30 * time.Second, 2 * time.Minute, 8 * time.Minute}
 
 // Policy limits the failures of some work. Zero is no limit.
 type Policy struct {
@@ -112,11 +112,12 @@ func (p Policy) Next(id string, h History, s Setback, now time.Time) Decision {
 	}
 }
 
-// crashPause spreads the work that has crashed together over a window. The last window has the reverse order of the
-// one before it. So even a bystander that runs for hours starts after the culprit once, and misses that crash.
+// crashPause spreads the work that has crashed together over a window. The second window has the reverse order of the
+// first, so even a bystander that runs for hours starts after the culprit once. The third has a new order, for those
+// that were too close to the culprit in both.
 func crashPause(id string, crashes int) time.Duration {
 	position := fraction(id, crashes)
-	if crashes == len(crashWindows) {
+	if crashes == 2 {
 		position = 1 - fraction(id, crashes-1)
 	}
 	return max(time.Duration(position*float64(crashWindows[crashes-1])), 1)

@@ -91,8 +91,9 @@ func TestTimeSeparatesBystanders(t *testing.T) {
 		atMost                    int
 	}{
 		{0, time.Hour, 0},
-		{time.Second, time.Second, pairs / 500},
-		{time.Second, time.Hour, pairs / 50},
+		{time.Second, 10 * time.Second, pairs / 1000},
+		{time.Second, time.Hour, 3 * pairs / 100},
+		{10 * time.Second, 40 * time.Second, 3 * pairs / 100},
 	} {
 		blamed := 0
 		for i := range pairs {

@@ -84,7 +84,7 @@ func TestPostponedPostSurvivesCrashesOfOtherWork(t *testing.T) {
 		must(t, place.Post(tt.On(0), traps.Of("a"), trapPost{"waits"}))
 		for crashes := range 8 {
 			if crashes == 4 { // a delivery that lasts clears the count
-				tt.Pass(26 * time.Minute)
+				tt.Pass(30 * time.Minute)
 			}
 			select {
 			case name := <-postponedOn:

@@ -140,7 +140,7 @@ func (tt *trapTest) call(key, handler string) {
 }
 
 // afterLastCrash outlasts the longest pause of work that has crashed.
-const afterLastCrash = 5 * time.Minute
+const afterLastCrash = 9 * time.Minute
 
 // settle applies faults until they stop.
 func (tt *trapTest) settle() {

@@ -8,7 +8,7 @@ import (
 
 // suspectWait returns how long work may wait for its next attempt after it was running in consecutive crashes.
 func suspectWait(crashes int) Duration {
-	waits := []Duration{0, 10 * second, minute, 4 * minute}
+	waits := []Duration{0, 30 * second, 2 * minute, 8 * minute}
 	return waits[min(crashes, len(waits)-1)]
 }
 

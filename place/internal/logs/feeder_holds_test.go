@@ -125,7 +125,7 @@ func TestEntryThatKillsNodesIsSetAside(t *testing.T) {
 			}
 			select {
 			case <-life.Done():
-			case <-time.After(5 * time.Minute):
+			case <-time.After(9 * time.Minute):
 			}
 			settle()
 			if life.Err() == nil || deaths == 10 {
