@@ -34,7 +34,9 @@ func (w *world) noteResult(t token, reply Reply, err error) {
 	if replay && earlier.execution == got.execution {
 		return
 	}
-	if replay && !w.undone("", earlier.at, earlier.at) && !w.forsaken(w.plan.op(t)) {
+	// The function gets a result just before that is stored, so a fault at that moment may lose it.
+	stored := w.unharmed(earlier.at, earlier.at+second)
+	if replay && stored && !w.undone("", earlier.at, earlier.at) && !w.forsaken(w.plan.op(t)) {
 		w.fail(wrongReply, w.factsOf(t), "%s has returned %+v, and in a replay %+v", t, earlier, got)
 	}
 	w.results[t] = got
