@@ -104,3 +104,18 @@ func TestWorkWaitsForBuildThatReadsTheState(t *testing.T) {
 		}
 	}, kind, job)
 }
+
+func TestRepeatOfUnknownMessageIsNotAnswered(t *testing.T) {
+	early := place.Entities("customer", zeroState[earlyFund], place.Transactional(), place.Shards(1))
+	customers := place.Entities("customer", zeroState[fund], place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 2, func(c *servicetest.Cluster) {
+		_, err := banyan.Call(c.On(0), customers.Of("a"), deposit{Cents: 1}, place.Once("key"))
+		must(t, err)
+		update(t, c, 1, early)
+		c.Move(early, "a", 1)
+		got, err := banyan.Call(c.On(0), customers.Of("a"), deposit{Cents: 1}, place.Once("key"))
+		if !errors.Is(err, banyan.ErrNotUnderstood) || !errors.Is(err, banyan.ErrNotDelivered) {
+			t.Errorf("got %+v, %v, want ErrNotUnderstood and ErrNotDelivered", got, err)
+		}
+	}, customers)
+}
