@@ -79,7 +79,7 @@ func backUpSample(t *testing.T, dir string) {
 		}
 		must(t, number.Send(ctx, flow.Of("sleeping"), 2))
 		backUpTo(t, c, dir)
-	}, flow, sum, wallets)
+	}, flow, defineSum(), wallets)
 }
 
 func backUpTo(t *testing.T, c *servicetest.Cluster, dir string) {
@@ -97,6 +97,7 @@ var writeRepairs = flag.String("write-repairs", "", "write a backup like "+repai
 // run, and a settlement whose job has not run.
 func TestStoredRepairsContinue(t *testing.T) {
 	needs.Time(t)
+	workflow.UseReleasedShards(t)
 	var w world
 	lost := func(context.Context, int) (int, error) { return 0, place.Temporary(errBroke) }
 	flow := workflow.Define("repairs", func(r *workflow.Run, how string) (n int, err error) {
@@ -139,6 +140,7 @@ func TestStoredRepairsContinue(t *testing.T) {
 
 func TestStoredRunsContinue(t *testing.T) {
 	needs.Time(t)
+	workflow.UseReleasedShards(t)
 	if *writeSample != "" {
 		backUpSample(t, *writeSample)
 	}
@@ -160,16 +162,17 @@ func TestStoredRunsContinue(t *testing.T) {
 		if cents, err := banyan.Call(ctx, wallets.Of("compensating"), add{}); cents != 7 || err != nil {
 			t.Errorf("got %d cents, %v; want 7", cents, err)
 		}
-	}, []any{flow, sum, wallets})
+	}, []any{flow, defineSum(), wallets})
 }
 
 func TestRehearseFindsParkedRun(t *testing.T) {
 	needs.Time(t)
+	workflow.UseReleasedShards(t)
 	expectFailure(t, func() {
 		next := workflow.Define("sample", func(r *workflow.Run, _ string) (int, error) {
 			return 0, workflow.Sleep(r, "bonus", 0)
 		})
-		servicetest.Rehearse(t, sampleDir, time.Hour, nil, []any{next, sum, wallets})
+		servicetest.Rehearse(t, sampleDir, time.Hour, nil, []any{next, defineSum(), wallets})
 	}, "the rehearsal failed", "workflow run parked", "sample/sleeping")
 }
 

@@ -96,16 +96,20 @@ var wallets = place.Entities("wallet", func(context.Context, *banyan.Self) (*wal
 	place.Transactional(), place.Shards(4))
 
 // sum joins n signals as decimal digits.
-var sum = workflow.Define("sum", func(r *workflow.Run, n int) (total int, _ error) {
-	for i := range n {
-		digit, err := workflow.Await(r.Scope(fmt.Sprint(i)), number, 48*time.Hour)
-		total = 10*total + digit
-		if err != nil {
-			return 0, err
+var sum = defineSum()
+
+func defineSum() *workflow.Workflow[int, int] {
+	return workflow.Define("sum", func(r *workflow.Run, n int) (total int, _ error) {
+		for i := range n {
+			digit, err := workflow.Await(r.Scope(fmt.Sprint(i)), number, 48*time.Hour)
+			total = 10*total + digit
+			if err != nil {
+				return 0, err
+			}
 		}
-	}
-	return total, nil
-}, workflow.Keep(24*time.Hour))
+		return total, nil
+	}, workflow.Keep(24*time.Hour))
+}
 
 func must(t *testing.T, errs ...error) {
 	t.Helper()
