@@ -175,7 +175,7 @@ func (l *callLedger) mayHaveAnswered(text string) bool {
 	if err != nil || s.causeOnly {
 		return false
 	}
-	found, err := l.receiptOf(&s)
+	found, err := l.receiptOf("", &s)
 	return err != nil || found.Outcome != nil
 }
 
@@ -250,7 +250,7 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 	if waits || err != nil {
 		return found, waits, err
 	}
-	found, err = l.receiptOf(&c.stamp)
+	found, err = l.receiptOf("", &c.stamp)
 	if err != nil || found.Outcome == nil {
 		return found, false, err
 	}
@@ -265,15 +265,25 @@ func (l *callLedger) findCall(c *stampedCall, r turn.Stamped) (found store.Recei
 }
 
 // receiptOf is findReceipt for all ids that the receipt of a call may have.
-func (l *callLedger) receiptOf(s *stamp) (found store.Receipt, err error) {
+func (l *callLedger) receiptOf(prefix string, s *stamp) (found store.Receipt, err error) {
 	lasting, _ := s.lastingReceipt()
 	for _, id := range slices.Compact([]string{lasting, s.receiptID(), s.legacyReceiptID()}) {
-		found, err = l.findReceipt(id, s)
+		found, err = l.findReceipt(prefix+id, s)
 		if err != nil || found.Outcome != nil {
 			break
 		}
 	}
 	return found, err
+}
+
+// withCopy returns a receipt, and its copy if the stored work behind s needs one.
+func (l *callLedger) withCopy(prefix string, s *stamp, r store.Receipt) []store.Receipt {
+	list := []store.Receipt{r}
+	if id, ttl := s.lastingReceipt(); s.workTTL > 0 {
+		r.ID, r.Expires = prefix+id, storedTime(l.a.clock().Now().Add(ttl))
+		list = append(list, r)
+	}
+	return list
 }
 
 func (s *stamp) mismatch() error {

@@ -303,7 +303,7 @@ func (c *cause) ticket(ctx context.Context, to callee, query any, deadline time.
 func (n *nestedCall) ticket(ctx context.Context, to string, journal *journalEntry) (*ticket, error) {
 	t := &ticket{stamp: n.stamp, nested: n}
 	if journal != nil {
-		t.journal, t.workTTL = journal, 0 // an entry has no copy
+		t.journal = journal
 	}
 	trail, err := n.cause.loadTrail()
 	if err == nil {

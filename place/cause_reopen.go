@@ -45,7 +45,7 @@ func (c *cause) failed(err error) {
 	switch {
 	case len(ids) == 0:
 	case c.storesReopened():
-		c.a.calls.commitReceipt(c.reopenedReceipt(ids), nil)
+		c.a.calls.commitReceipt(nil, c.reopenedReceipt(ids))
 	default:
 		c.a.tenure.p.reopened.put(c.runsKey(), ids, maxReopened)
 	}

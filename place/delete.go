@@ -124,7 +124,6 @@ func deleteWithReceipt(ctx context.Context, dest banyan.Dest[*shard], to target)
 		if failed != nil {
 			return false, failed
 		}
-		n.workTTL = 0 // the receipt of a deletion has no copy
 		t, failed := n.ticket(ctx, to.name(), nil)
 		if failed != nil {
 			return false, failed
@@ -194,15 +193,19 @@ func (st *startup) checkRequest(ctx context.Context) (first bool, receipts []sto
 	if s == nil || !a.asTarget().hasRows() {
 		return true, nil, nil
 	}
+	lasting, ttl := s.lastingReceipt()
 	done, err := a.calls.storedReceipt(ctx, s.receiptID(), s)
-	if err != nil || done.Outcome != nil && (s.sort != stampDerived || !a.calls.expiresSoon(done, s.ttl)) {
+	if err == nil && done.Outcome == nil && s.workTTL > 0 {
+		done, err = a.calls.storedReceipt(ctx, lasting, s)
+	}
+	if err != nil || done.Outcome != nil && (s.sort != stampDerived || !a.calls.expiresSoon(done, ttl)) {
 		return false, nil, err
 	}
 	receipt := store.Receipt{ID: s.receiptID(), Expires: storedTime(a.clock().Now().Add(s.ttl)), Outcome: unknownOutcome}
 	if s.instance != "" {
 		receipt.Digest, receipt.Detail = s.digest, s.storedDetail()
 	}
-	return done.Outcome == nil, []store.Receipt{receipt}, nil
+	return done.Outcome == nil, a.calls.withCopy("", s, receipt), nil
 }
 
 // pruneWorkers is the number of shards that Prune works on at a time.

@@ -229,7 +229,7 @@ func (x *executor) forget(e *execution, after time.Duration) {
 	}
 	x.mu.Lock()
 	e.fetched = true
-	if isClosed(e.returned) { // a stuck one stays, because its holder polls it to keep the permit
+	if pace.Closed(e.returned) { // a stuck one stays, because its holder polls it to keep the permit
 		delete(x.runs, e.id)
 	}
 	x.mu.Unlock()
@@ -252,7 +252,7 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 		timers = append(timers, time.AfterFunc(grace, func() { e.cancel(errInterrupted) }))
 	}
 	wait = func() {
-		x.await(ctx, func(e *execution) bool { return isClosed(e.done) })
+		x.await(ctx, func(e *execution) bool { return pace.Closed(e.done) })
 		fetching, cancel := context.WithTimeout(ctx, fetchTime)
 		defer cancel()
 		x.await(fetching, func(e *execution) bool { return e.fetched })
@@ -265,15 +265,6 @@ func (x *executor) stop(ctx context.Context) (wait, resume func()) {
 		x.stopping--
 		x.mu.Unlock()
 		x.o.reconsiderJobs()
-	}
-}
-
-func isClosed(c chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
 	}
 }
 
@@ -345,7 +336,7 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			case <-ctx.Done():
 				return jobResult{State: runRunning}, nil
 			case <-hasTrail:
-				if !isClosed(e.done) {
+				if !pace.Closed(e.done) {
 					return jobResult{State: runRunning, Trail: *e.trail.Load()}, nil
 				}
 			case <-event:

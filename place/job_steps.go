@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/fair"
@@ -74,7 +75,7 @@ func (s *jobSteps) Admit(ctx context.Context) (placehook.Slot, error) {
 	s.mu.Lock()
 	s.waiting = append(s.waiting, slot)
 	s.decide()
-	if !isClosed(slot.decided) {
+	if !pace.Closed(slot.decided) {
 		slot.request = dueJob{Parcel: &queue.Parcel{Queued: store.Queued{Item: s.item}, Since: time.Now()}, step: slot}
 		s.r.add(slot.request)
 	}
@@ -89,7 +90,7 @@ func (s *jobSteps) Admit(ctx context.Context) (placehook.Slot, error) {
 	switch {
 	case slot.granted:
 		return slot, nil
-	case isClosed(slot.decided):
+	case pace.Closed(slot.decided):
 		return nil, placehook.ErrYield
 	}
 	s.withdraw(slot)
@@ -150,7 +151,7 @@ func (s *jobSteps) withdraw(slot *stepSlot) {
 // lend is the attempt at a step's request. It returns when the step has released the slot.
 func (r *jobRunner) lend(p dueJob, started func()) {
 	slot, x := p.step, r.o.executor
-	if isClosed(slot.decided) {
+	if pace.Closed(slot.decided) {
 		return
 	}
 	if !x.occupy(slot.steps.e.t) {
@@ -173,7 +174,7 @@ func (slot *stepSlot) borrow() bool {
 	s := slot.steps
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if isClosed(slot.decided) {
+	if pace.Closed(slot.decided) {
 		return false
 	}
 	slot.granted = true

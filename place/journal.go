@@ -37,20 +37,21 @@ func (n *nestedCall) journal() *journalEntry {
 	return &journalEntry{nestedCall: n}
 }
 
-func (j *journalEntry) receipt(outcome []byte) store.Receipt {
-	return store.Receipt{ID: "j" + j.receiptID(), Expires: storedTime(j.cause.a.clock().Now().Add(j.ttl)),
+func (j *journalEntry) receipts(outcome []byte) []store.Receipt {
+	r := store.Receipt{ID: "j" + j.receiptID(), Expires: storedTime(j.cause.a.clock().Now().Add(j.ttl)),
 		Digest: j.digest, Detail: j.storedDetail(), Outcome: outcome}
+	return j.cause.a.calls.withCopy("j", &j.stamp, r)
 }
 
 // begin returns the entry of an earlier run. If there is none, it commits one and returns nil.
 func (j *journalEntry) begin() (outcome []byte, err error) {
-	a, intent := j.cause.a, j.receipt(unknownOutcome)
-	release, err := a.calls.reserveEntry(intent.ID)
+	a, intent := j.cause.a, j.receipts(unknownOutcome)
+	release, err := a.calls.reserveEntry(intent[0].ID)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	found, err := a.calls.findReceipt(intent.ID, &j.stamp)
+	found, err := a.calls.receiptOf("j", &j.stamp)
 	switch {
 	case err != nil:
 		return nil, err
@@ -58,12 +59,12 @@ func (j *journalEntry) begin() (outcome []byte, err error) {
 	case !j.matches(fingerprint{found.Digest, found.Detail}):
 		return nil, errDiverged
 	default:
-		if a.calls.expiresSoon(found, j.ttl) {
-			a.calls.commitReceipt(j.receipt(found.Outcome), nil)
+		if a.calls.expiresSoon(found, max(j.ttl, j.workTTL)) {
+			j.cause.a.calls.commitReceipt(nil, j.receipts(found.Outcome)...)
 		}
 		return found.Outcome, nil
 	}
-	err = a.calls.awaitReceipt(intent)
+	err = a.calls.awaitReceipt(intent...)
 	j.begun = err == nil
 	return nil, err
 }
@@ -95,14 +96,14 @@ func (l *callLedger) reserveEntry(id string) (release func(), _ error) {
 }
 
 // awaitReceipt is commitReceipt that waits for the commit.
-func (l *callLedger) awaitReceipt(r store.Receipt) error {
+func (l *callLedger) awaitReceipt(copies ...store.Receipt) error {
 	a := l.a
 	var committed banyan.Latch
 	result := make(chan error, 1)
-	l.commitReceipt(r, func(err error) {
+	l.commitReceipt(func(err error) {
 		result <- err
 		committed.Open()
-	})
+	}, copies...)
 	if err := committed.Wait(context.WithoutCancel(a.self)); err != nil {
 		return err
 	}
@@ -131,25 +132,25 @@ func (j *journalEntry) Record(reply turn.ReplyPointer, err error) {
 	switch {
 	case !j.begun:
 	case errors.Is(err, banyan.ErrNotDelivered):
-		j.cause.a.calls.commitReceipt(j.receipt([]byte{outcomeRetry}), nil)
+		j.cause.a.calls.commitReceipt(nil, j.receipts([]byte{outcomeRetry})...)
 	case !ofRuntime:
-		j.cause.a.calls.commitReceipt(j.receipt(encodeOutcome(reply, err)), nil)
+		j.cause.a.calls.commitReceipt(nil, j.receipts(encodeOutcome(reply, err))...)
 	}
 }
 
 // commitReceipt stages a receipt apart from the open turn. done, which may be nil, gets the result of the commit. A
 // receipt that does not fit is left out.
-func (l *callLedger) commitReceipt(r store.Receipt, done commitWatcher) {
-	a := l.a
+func (l *callLedger) commitReceipt(done commitWatcher, copies ...store.Receipt) {
+	a, r := l.a, copies[0]
 	a.mu.Lock()
 	reason, exited := a.reason, a.phase >= flushing
-	fits := len(r.Outcome) <= maxInlineOutcome || a.staged.Size()+a.entry.ReceiptSize(r) <= store.MaxCommit
+	fits := len(r.Outcome) <= maxInlineOutcome || a.staged.Size()+len(copies)*a.entry.ReceiptSize(r) <= store.MaxCommit
 	if !exited && fits {
 		var outputs []output
 		if done != nil {
 			outputs = []output{{reply: done}}
 		}
-		a.commit(nil, store.Changes{Receipts: []store.Receipt{r}}, false, outputs)
+		a.commit(nil, store.Changes{Receipts: copies}, false, outputs)
 	}
 	a.mu.Unlock()
 	if exited && done != nil {

@@ -127,7 +127,7 @@ func (c *cause) trailReceipt(trail []byte) store.Receipt {
 func (c *cause) closeTrail() {
 	if attempt := c.trail.Load(); attempt != nil {
 		if trail := attempt.Close(); trail != nil {
-			c.a.calls.commitReceipt(c.trailReceipt(trail), nil)
+			c.a.calls.commitReceipt(nil, c.trailReceipt(trail))
 		}
 	}
 }

@@ -38,6 +38,16 @@ func Poke(c chan struct{}) {
 	}
 }
 
+// Closed reports whether a channel on which nothing is sent has been closed.
+func Closed(c chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // News lets any number of callers wait until something has changed.
 type News struct {
 	mu   sync.Mutex

@@ -212,3 +212,30 @@ func TestRetriedLogEntryRepeatsNoCall(t *testing.T) {
 		}
 	}, funds, owners, fees)
 }
+
+// The callee of a key that others could use fails after two effects that have receipts of their own sorts.
+func TestEffectsBelowSharedKeyOutlastIt(t *testing.T) {
+	needs.Time(t)
+	var runs atomic.Int32
+	m := handle[fund]{newPostedTurn(func(_ *fund, self *banyan.Self) error {
+		err := errors.Join(funds.Delete(self, "b"), place.Post(self.Context(), funds.Of("b"), credit{Cents: 1}))
+		if err == nil && runs.Add(1) == 1 {
+			return place.RetryAfter(errDeclined, 10*time.Minute)
+		}
+		return err
+	}).ID}
+	job := place.Jobs("work", func(ctx context.Context, _ string) error {
+		_, err := banyan.Call(ctx, funds.Of("a"), m, place.Once("invoice-7"))
+		return err
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, job.Enqueue(c.On(0), ""))
+		c.Pass(time.Second)
+		_, err := banyan.Call(c.On(0), funds.Of("b"), deposit{Cents: 10})
+		must(t, err)
+		c.Pass(11 * time.Minute)
+		if err := hasCents(c, funds.Of("b"), 11); err != nil || runs.Load() != 2 {
+			t.Errorf("after %d runs: %v; dead letters: %+v", runs.Load(), err, deadLetters(t, c))
+		}
+	}, funds, job)
+}

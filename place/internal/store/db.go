@@ -94,14 +94,7 @@ func newEvent() event {
 	return event{c, sync.OnceFunc(func() { close(c) })}
 }
 
-func (e event) happened() bool {
-	select {
-	case <-e.c:
-		return true
-	default:
-		return false
-	}
-}
+func (e event) happened() bool { return pace.Closed(e.c) }
 
 const seedTime = 2 * time.Second
 
