@@ -39,7 +39,7 @@ func (internals) Targets(placed []Placed) map[string]placehook.Target {
 // CommitsOf reports whether a node can save states.
 func (internals) CommitsOf(p *Placer) placehook.Commits { return p.store }
 
-// StopOutboxes keeps a node that a test kills from recording that its posts and jobs were interrupted.
+// StopOutboxes keeps a node that a test kills from recording that its posts, jobs and reminders were interrupted.
 func (internals) StopOutboxes(p *Placer) {
 	for _, c := range p.office.allCouriers() {
 		c.Stop()

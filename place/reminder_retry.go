@@ -165,7 +165,8 @@ func (rb *reminderBackoffs) failOpen(reason error) {
 	a := rb.a
 	interrupted := a.asked && (errors.Is(reason, banyan.ErrShutdown) || errors.Is(reason, context.Canceled))
 	first := slices.IndexFunc(rb.fired, func(f firing) bool { return f.seq > a.staged.seq })
-	if first < 0 || a.failed != nil { // wakeTime covers the rest
+	ended := a.tenure.outbox != nil && a.tenure.outbox.Context().Err() != nil // the next holder decides
+	if first < 0 || a.failed != nil || ended {                                // wakeTime covers the rest
 		return
 	}
 	if interrupted {
