@@ -138,14 +138,18 @@ func (j *journalEntry) Record(reply turn.ReplyPointer, err error) {
 	}
 }
 
-// commitReceipt stages a receipt apart from the open turn. done, which may be nil, gets the result of the commit. A
-// receipt that does not fit is left out.
+// commitReceipt stages a receipt apart from the open turn. done, which may be nil, gets the result of the commit. An
+// outcome that does not fit is stored as unknown.
 func (l *callLedger) commitReceipt(done commitWatcher, copies ...store.Receipt) {
 	a, r := l.a, copies[0]
 	a.mu.Lock()
 	reason, exited := a.reason, a.phase >= flushing
-	fits := len(r.Outcome) <= maxInlineOutcome || a.staged.Size()+len(copies)*a.entry.ReceiptSize(r) <= store.MaxCommit
-	if !exited && fits {
+	if len(r.Outcome) > maxInlineOutcome && a.staged.Size()+len(copies)*a.entry.ReceiptSize(r) > store.MaxCommit {
+		for i := range copies {
+			copies[i].Outcome = unknownOutcome
+		}
+	}
+	if !exited {
 		var outputs []output
 		if done != nil {
 			outputs = []output{{reply: done}}
@@ -215,11 +219,13 @@ func (l *callLedger) dropRepeatedCasts() error {
 	if err != nil {
 		return err
 	}
-	if t.journal != entry {
+	if t.late {
 		return Permanent(errTooOld)
 	}
 	earlier, err := entry.begin()
-	if t.ended != nil {
+	if t.ended != nil && err != nil {
+		t.ended(calltrail.Unanswered)
+	} else if t.ended != nil {
 		t.ended(calltrail.Answered)
 	}
 	if earlier != nil {
