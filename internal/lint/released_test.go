@@ -32,6 +32,7 @@ var releases = map[string]int{
 	"6fe7244":  36,
 	"f29c4384": 39,
 	"00f144bd": 42,
+	"cf9841e8": 43,
 }
 
 var freeze = flag.String("freeze", "", "write the current API to api/released/`commit`, which must not exist")
