@@ -24,6 +24,8 @@ const (
 	// A window has the entries of the last read, and the earlier ones within these limits.
 	windowTime  = 2 * time.Second
 	windowBytes = 2 << 20
+	// maxAge is how long after its read an entry may be yielded. It may have been deleted or replaced since.
+	maxAge = 5 * time.Second
 )
 
 // Window has the latest entries and edits of a key. It does not change.
@@ -134,7 +136,11 @@ func (f *Follower) CatchUp(ctx context.Context, w *Window) (more bool, err error
 		return f.readAll(ctx)
 	}
 	first := sort.Search(len(w.entries), func(i int) bool { return w.entries[i].Seq > from })
-	return f.send(w.entries[first:])
+	sent, more, err := f.send(w.entries[first:])
+	if more && first+sent < len(w.entries) {
+		return f.readAll(ctx)
+	}
+	return more, err
 }
 
 func (f *Follower) begin(ctx context.Context, w *Window) error {
@@ -176,25 +182,32 @@ func (f *Follower) readAll(ctx context.Context) (more bool, _ error) {
 		}
 		f.Query.Verify = false
 		entries := make([]*Shared, len(page.Entries))
+		now := time.Now()
 		for i, e := range page.Entries {
-			entries[i] = &Shared{LogEntry: e}
+			entries[i] = &Shared{LogEntry: e, read: now}
 		}
-		if more, err := f.send(entries); !more || !page.More {
+		sent, more, err := f.send(entries)
+		if !more || !page.More && sent == len(entries) {
 			return more, err
 		}
+		f.Query.Limit = min(2*sent+1, followPage) // a slow follower would discard most of a full page
 	}
 }
 
-func (f *Follower) send(entries []*Shared) (more bool, _ error) {
-	for _, e := range entries {
+// send yields entries until one is too old, and returns how many it has passed.
+func (f *Follower) send(entries []*Shared) (sent int, more bool, _ error) {
+	for i, e := range entries {
+		if time.Since(e.read) > maxAge {
+			return i, true, nil
+		}
 		f.Query.From = e.Seq
 		isEdit := e.Replaces != "" || e.Deletes != ""
 		if e.Gone || isEdit && e.Seq <= f.known {
 			continue
 		}
 		if more, err := f.Yield(e); !more {
-			return false, err
+			return i, false, err
 		}
 	}
-	return true, nil
+	return len(entries), true, nil
 }

@@ -188,3 +188,27 @@ func TestFollowerYieldsEachEntryOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestSlowFollowerGetsNoDeletedEntry(t *testing.T) {
+	for name, stored := range map[string]int{"from a page": 3, "from the window": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newFollowed(t, stored)
+			f := l.follow(func(f *Follower) {
+				yield := f.Yield
+				f.Yield = func(e *Shared) (bool, error) {
+					if string(e.Data) == "1" {
+						l.delete(1)
+					}
+					<-time.After(time.Minute)
+					return yield(e)
+				}
+			})
+			l.grow(3 - stored)
+			l.advance()
+			f.catchUp()
+			if want := []string{"1", "3", "-2"}; !slices.Equal(f.yielded, want) {
+				t.Errorf("%s: got %q, want %q", name, f.yielded, want)
+			}
+		})
+	}
+}
