@@ -64,7 +64,8 @@ type restoreReply struct {
 //
 // The calls that the restore undoes lose their receipts, so a repeat with the same key of [Once] or from the same
 // reminder takes effect again. Log entries that were deleted with the entity come back, up to 64 MiB, and consumers do
-// not get them again. The outbox and later log entries stay.
+// not get them again. Later log entries stay. So does the outbox: a job or a post that has been canceled or has run
+// since the backup does not come back, even if the restored state expects it.
 //
 // The errors are [ErrInvalidState] if the running build cannot read the state, [ErrTaken] and [ErrProtected].
 func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (RestoreResult, error) {
@@ -82,6 +83,9 @@ func (r Remote) Restore(ctx context.Context, e BackupEntity, o RestoreOptions) (
 		if caveat != "" {
 			reply.Caveats = append(reply.Caveats, caveat)
 		}
+	}
+	if reply.Differed && checkReplaceable(e.Kind) == nil {
+		reply.Caveats = append(reply.Caveats, placehook.OutboxCaveat)
 	}
 	differed := reply.Differed || reply.LogMissing
 	return RestoreResult{reply.Existed, differed, reply.OtherReminders, strings.Join(reply.Caveats, "; ")}, notStarted(err)
@@ -173,11 +177,13 @@ func (m restoreEntity) describe(ctx context.Context, l *localKind, live store.Re
 		}
 	}
 	again, lost := lacking(after, live.Reminders), lacking(m.Backup.Reminders, after)
-	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts and jobs", again...)
+	say(m.Reminders && len(again) > 0, "reminders that have fired since the backup fire again, and repeat their posts and jobs, "+
+		"also to keys that are not restored", again...)
 	say(!m.Reminders && len(lost) > 0, "reminders that have fired or changed since the backup do not fire again", lost...)
 	replaced := lacking(live.Reminders, after)
 	say(len(replaced) > 0, "reminders that were set since the backup are dropped", replaced...)
-	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts and jobs")
+	say(undoesCalls, "calls since the backup take effect again if they are repeated, and so do their posts and jobs, "+
+		"also in keys that are not restored")
 	say(!m.Backup.Receipts.Known, "calls since the backup keep their stored replies")
 	say(laterEntries, "the log keeps the entries since the backup")
 	return reply, nil

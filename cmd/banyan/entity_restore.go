@@ -18,7 +18,8 @@ import (
 )
 
 const notUndone = `A restore of keys does not undo what they have done since the backup: calls to other entities, posts, jobs and outside
-effects stay, and pending ones still run. The posts that they have received since the backup do not come again.`
+effects stay, and pending ones still run. The posts that they have received since the backup do not come again.
+Jobs and delayed posts that were canceled or have run since the backup are not restored: add them again if a state expects them.`
 
 func entityRestoreCommand() *cobra.Command {
 	var k connection
@@ -226,8 +227,8 @@ func (x *restorer) finish(j joinedKey, o restoreOutcome) (err error) {
 	case o.Differed:
 		x.restored++
 		_, err = fmt.Fprintf(x.out, "%-14s  %s\n", statusOfKey(o.RestoreResult), keyLine(j.Key))
-		if o.Caveats != "" {
-			x.client.log.print(fmt.Sprintf("key %.200q: %s", j.Key, o.Caveats))
+		if own := strings.TrimSuffix(strings.TrimSuffix(o.Caveats, placehook.OutboxCaveat), "; "); own != "" { // see notUndone
+			x.client.log.print(fmt.Sprintf("key %.200q: %s", j.Key, own))
 		}
 	default:
 		x.unchanged++

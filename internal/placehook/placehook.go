@@ -48,3 +48,7 @@ type Work struct {
 	// Missing names a declaration without which it cannot run, or is "".
 	Missing string
 }
+
+// OutboxCaveat ends the caveats of every key whose state is restored. The command prints it once for all.
+const OutboxCaveat = "jobs and delayed posts that were canceled or have run since the backup are not restored, " +
+	"and posts that were received since then do not come again"
