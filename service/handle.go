@@ -5,6 +5,7 @@ package service
 import (
 	"fmt"
 	"net/http"
+	"sync"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
@@ -34,6 +35,8 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 	}
 }
 
+var declaring sync.Mutex // makes the lookup and the registration in Error one step
+
 // Error declares an error for which [Answer] responds with a status from 400 to 499, or 503, also if it is wrapped. It
 // is registered under the name, as by banyan.RegisterError, so a handler on any node can return it. Call Error when the
 // program starts:
@@ -42,11 +45,23 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 //
 // With 429 or 503 the error is temporary: it is not stored for an idempotency key, and the response has a Retry-After
 // header. Return it only if the request has had no effect.
+//
+// A repeated declaration returns the first error, so that two builds can share a test. It panics if they differ.
 func Error(name string, status int, text string) error {
 	if (status < 400 || status > 499) && status != http.StatusServiceUnavailable {
 		panic(fmt.Sprintf("service.Error(%q): invalid status %d: use 400 to 499, or 503", name, status))
 	}
 	err := &failure.Declared{Status: status, Text: text}
+	declaring.Lock()
+	defer declaring.Unlock()
+	registered, _ := banyan.ErrorByCode(name)
+	if first, ok := registered.(*failure.Declared); ok {
+		if first.Status != status || first.Text != text {
+			panic(fmt.Sprintf("service.Error(%q): already declared as %d %q: use that status and text, or another name",
+				name, first.Status, first.Text))
+		}
+		return first
+	}
 	banyan.RegisterError(name, err)
 	return err
 }
