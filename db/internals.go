@@ -3,6 +3,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math"
@@ -246,6 +247,35 @@ func (internals) Glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) er
 		}
 	}
 	return err
+}
+
+// ViewEachGroup is DB.View for each group, concurrently, with ranges that skip the others. It sees all commits from
+// before the call. Unlike one view of all groups, it does not conflict with their commits.
+func (internals) ViewEachGroup(ctx context.Context, d *DB, fn func(*Tx) error) error {
+	if d.server != nil {
+		return d.View(ctx, fn)
+	}
+	for viewed := 0; ; {
+		groups := d.layout.get().Groups(txn.Disk)
+		if len(groups) == viewed { // none has split meanwhile
+			return nil
+		}
+		errs := make([]error, len(groups))
+		var views sync.WaitGroup
+		for i, g := range groups {
+			views.Go(func() {
+				errs[i] = d.View(ctx, func(tx *Tx) error {
+					tx.only = func(group uint64) bool { return group == g }
+					return fn(tx)
+				})
+			})
+		}
+		views.Wait()
+		if err := cmp.Or(errs...); err != nil {
+			return err
+		}
+		viewed = len(groups)
+	}
 }
 
 // Snapshot runs fn once on a read-only view of all groups at one moment, as a backup has. fn must call progress

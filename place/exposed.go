@@ -91,7 +91,7 @@ func (s storedState) digest() string {
 }
 
 func exposedEntryOf[T any](e Logged[T]) exposed.Entry[T] {
-	out := exposed.Entry[T]{Cursor: e.Cursor, Time: e.Time, Replaces: e.Replaces, Deletes: e.Deletes}
+	out := exposed.Entry[T]{Cursor: e.Cursor, Time: e.Time, Replaces: e.Replaces, Deletes: e.Deletes, ID: e.ID}
 	if e.Deletes == "" {
 		out.Entry = &e.Entry
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// This file builds the ids of all posts, jobs and reminders. Other systems see them, as JobID and through TurnID, so
+// This file builds the ids of all posts, jobs, reminders and log entries. Other systems see them, as in JobID, so
 // work that is added again by a rerun, a retried dead letter or a restored cluster must get the same ones.
 //
 //	added by                               the id derives from
@@ -158,6 +158,23 @@ func (w *turnWork) identify(item *store.Item) {
 	}
 }
 
+// newEntryID returns the id to store with a log entry of the open turn, or "" if no restore can repeat that turn.
+func (w *turnWork) newEntryID(log string, data []byte) string {
+	c := w.a.cause.Load()
+	if c == nil || c.call != nil && c.call.sort == stampNumbered {
+		return ""
+	}
+	id := c.added.next(digestOf(c.root(), "log", log))
+	if c.postponed {
+		return postponedID(id, string(data))
+	}
+	c.assigned = append(c.assigned, id)
+	return id
+}
+
+// entryID returns Logged.ID. It depends on the key, because a backup can be restored under another.
+func entryID(e store.LogEntry) string { return deriveID(e.Log, e.Key, cmp.Or(e.ID, string(e.Seq))) }
+
 // newReminderID returns the id of a reminder that the open turn sets: idLength characters, and then the instance.
 func (w *turnWork) newReminderID(name string, at int64) string {
 	a := w.a
@@ -206,6 +223,11 @@ func (w *turnWork) reidentifyPostponed(c *cause) {
 	}
 	for i, q := range w.changes.Items { // the row of a name has the id, too
 		w.changes.Items[i].ID = cmp.Or(changed[q.ID], q.ID)
+	}
+	for i, e := range w.changes.Log {
+		if assigned[e.ID] {
+			w.changes.Log[i].ID = postponedID(e.ID, string(e.Data))
+		}
 	}
 	for i, r := range a.reminders.all() {
 		if id := reminderID(r); assigned[id] {

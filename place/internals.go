@@ -5,6 +5,7 @@ package place
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
@@ -74,4 +75,13 @@ func (internals) AwaitingBuild(p *Placer) (n int, example string) {
 		example = *p.office.lastUnknown.Load()
 	}
 	return n, example
+}
+
+// MoveProcess moves a singleton, a child, or the shard of an entity such as "wallet:ann", to the node of p.
+func (internals) MoveProcess(ctx context.Context, p *Placer, name string) error {
+	kind, key, _ := strings.Cut(name, ":")
+	if k := p.kindNamed(kind); k != nil {
+		return k.Move(ctx, k.ShardOf(key), p.node.Name())
+	}
+	return p.Move(ctx, name, p.node.Name())
 }

@@ -143,10 +143,10 @@ func (o *office) announceCron(t *jobType) {
 // warnOfOmittedCrons reports, once per process, each Cron that the node was started without. The mistake is easy to
 // make, because other jobs run without being passed to Start.
 func (o *office) warnOfOmittedCrons() {
-	if nodelocal.Get[placehook.OwnProgram](o.p.node) {
-		return
-	}
 	for name := range uncheckedCrons.Range {
+		if nodelocal.Get[*placehook.Builds](o.p.node).Hides(name.(string)) {
+			continue
+		}
 		if _, first := uncheckedCrons.LoadAndDelete(name); first && o.jobs[name.(string)] == nil {
 			logqueue.Of(o.p.node).Warn("cron job is not scheduled: the node was started without it", "job", name,
 				"remedy", "pass the result of place.Cron to service.Main or place.Start")

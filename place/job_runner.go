@@ -28,13 +28,14 @@ type jobRunner struct {
 
 	mu       sync.Mutex // taken with queue.Outbox.mu held
 	queue    fair.Queue[dueJob]
-	active   int            // attempts under way
-	running  map[string]int // the same by permitKey, if the type has limits
-	starting int            // of these, with a Rate: see permit.Report
-	unused   int            // likewise
-	refusals atomic.Int32   // offers in a row that no worker has taken
-	workers  []banyan.Atom  // the nodes that suit a type with Role or Zone
-	asking   bool           // askForPermits runs
+	stepless fair.Queue[dueJob] // these need no permit: see SteplessJob
+	active   int                // attempts under way
+	running  map[string]int     // the same by permitKey, if the type has limits
+	starting int                // of these, with a Rate: see permit.Report
+	unused   int                // likewise
+	refusals atomic.Int32       // offers in a row that no worker has taken
+	workers  []banyan.Atom      // the nodes that suit a type with Role or Zone
+	asking   bool               // askForPermits runs
 	reports  uint64
 }
 
@@ -64,7 +65,7 @@ func (o *office) jobType(name string) *jobType {
 	if t := o.jobs[name]; t != nil {
 		return t
 	}
-	if nodelocal.Get[placehook.OwnProgram](o.p.node) {
+	if nodelocal.Get[*placehook.Builds](o.p.node).Hides(name) {
 		return nil
 	}
 	if t, ok := jobTypes.Load(name); ok && (o.desks != nil || !t.(*jobType).d.job.limited()) {
@@ -99,9 +100,18 @@ func (r *jobRunner) add(p dueJob) {
 		r.start(p)
 		r.dispatch(true)
 	} else if p.step != nil || p.c.Context().Err() == nil {
-		n := r.queue.Push(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
+		n := r.queueOf(p.Parcel).Push(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, p)
 		r.dispatch(n <= r.capacity())
 	}
+}
+
+func (r *jobRunner) isStepless(p *queue.Parcel) bool { return r.d.job.runsSteps && p.Urgent }
+
+func (r *jobRunner) queueOf(p *queue.Parcel) *fair.Queue[dueJob] {
+	if r.isStepless(p) {
+		return &r.stepless
+	}
+	return &r.queue
 }
 
 // dueJob is a job that a courier has offered to its runner, or the request of a step for a slot.
@@ -117,7 +127,7 @@ func (c *courier) Recall(p *queue.Parcel) bool {
 	r := c.p.office.runner(p.Name)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.queue.Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{Parcel: p, c: c})
+	return r.queueOf(p).Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{Parcel: p, c: c})
 }
 
 func (c *courier) RecallAll(job string) {
@@ -125,7 +135,9 @@ func (c *courier) RecallAll(job string) {
 		r := r.(*jobRunner)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.queue.DeleteFunc(func(p dueJob) bool { return p.c == c })
+		isOwn := func(p dueJob) bool { return p.c == c }
+		r.queue.DeleteFunc(isOwn)
+		r.stepless.DeleteFunc(isOwn)
 	}
 }
 
@@ -152,9 +164,14 @@ func (r *jobRunner) capacity() int {
 	return n
 }
 
+// mayStart is called with mu held.
+func (r *jobRunner) mayStart() bool {
+	return r.active < r.capacity() && r.o.executor.open() && !r.o.pauses.holds(r.name)
+}
+
 // free returns how many jobs may start now. With mu held.
 func (r *jobRunner) free() int {
-	if r.queue.Empty() || r.active >= r.capacity() || !r.o.executor.open() || r.o.pauses.holds(r.name) {
+	if r.queue.Empty() || !r.mayStart() {
 		return 0
 	}
 	return r.capacity() - r.active
@@ -162,6 +179,10 @@ func (r *jobRunner) free() int {
 
 // dispatch starts what may start. news says that the desk may have to know. With mu held.
 func (r *jobRunner) dispatch(news bool) {
+	for !r.stepless.Empty() && r.mayStart() {
+		p, _ := r.stepless.Pop()
+		r.start(p)
+	}
 	switch {
 	case r.running == nil:
 		for n := r.free(); n > 0 && !r.queue.Empty(); n-- {
@@ -183,7 +204,7 @@ func (r *jobRunner) start(p dueJob) {
 	if r.running != nil {
 		r.running[key]++
 	}
-	rated := r.d.job.limits.Starts > 0 && p.Run == ""
+	rated := r.d.job.limits.Starts > 0 && p.Run == "" && !r.isStepless(p.Parcel)
 	if rated {
 		r.starting++
 	}

@@ -239,7 +239,7 @@ func (s *jobSteps) Decided(id string, setback retry.Setback, d retry.Decision) {
 func (internals) StepsOf(ctx context.Context) placehook.Steps {
 	j := runningJobOf(ctx)
 	s := &jobSteps{r: j.office.runner(j.item.Name), e: j.execution, began: time.Now(), noted: j.item.Deaths > 0 || j.item.Run != ""}
-	s.item = store.Item{Name: j.item.Name, From: j.item.From, Tenant: j.item.Tenant, Urgent: j.item.Urgent}
+	s.item = store.Item{Name: j.item.Name, From: j.item.From, Tenant: j.item.Tenant}
 	j.steps.Store(s)
 	return s
 }
@@ -260,6 +260,7 @@ func (internals) SplitStepOptions(opts []Option) (placehook.StepOptions, Option)
 		Attempts:  max(d.attempts, 0),
 		Key:       d.job.tenant,
 		PerKey:    d.job.limits.PerKey,
+		Limited:   d.job.limited(),
 		OnFailure: d.job.onFailure != nil,
 
 		Interruptible: d.job.interruptible,
@@ -282,3 +283,6 @@ func (internals) MayHaveJob(ctx context.Context, job string) bool {
 	a, _ := hooks.Sender(ctx).(*activation)
 	return a == nil || a.tenure.outbox.MayHaveJob(a.name, job)
 }
+
+// SteplessJob marks a job that will attempt no step. It starts ahead of the others, and without a permit.
+func (internals) SteplessJob() PostOption { return Urgent() }

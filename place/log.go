@@ -38,6 +38,10 @@ type Logged[T any] struct {
 	// that entry. With Deletes it is zero.
 	Replaces string `json:"replaces,omitempty"`
 	Deletes  string `json:"deletes,omitempty"`
+
+	// ID identifies the entry or the edit to other systems, as [JobID] does a job. If a restore makes a turn happen
+	// again, its entries have new cursors and the same ids. Its edits have new ids.
+	ID string `json:"id,omitempty"`
 }
 
 // LogCursor returns Cursor. service.Stream sends it as the id of the event.

@@ -27,7 +27,7 @@ func (c *consumer) placed() *declaration { return c.d }
 //
 // Each node calls run with batches of up to 1,000 entries and edits of the shards that it holds, one batch at a time.
 // Those of a key come in order, at least once: after a crash or a move, the latest may come again. The context is
-// canceled then, or after a minute, but the next holder does not wait: use Key and Cursor to recognize a repeat or a
+// canceled then, or after a minute, but the next holder does not wait: use ID to recognize a repeat, and Cursor for a
 // late write.
 //
 // If run fails or panics, the batch is halved, down to one entry. That entry then holds up only its key, and is retried
@@ -45,7 +45,11 @@ func (k *KeyLog[T]) Consume(name string, run func(ctx context.Context, batch []L
 		if err != nil {
 			return err
 		}
-		return run(context.WithValue(ctx, batchKey{}, entries), batch)
+		names := make([]string, 0, 2*len(batch))
+		for _, e := range batch {
+			names = append(names, e.ID, e.Cursor)
+		}
+		return run(context.WithValue(ctx, batchKey{}, names), batch)
 	}}
 }
 
@@ -93,12 +97,12 @@ type ConsumerStats struct {
 
 type batchKey struct{}
 
-// cursorIn returns the cursor of an entry of the consumer of ctx that an idempotency key contains, or "".
-func cursorIn(ctx context.Context, key string) string {
-	batch, _ := ctx.Value(batchKey{}).([]store.LogEntry)
-	for _, e := range batch {
-		if strings.Contains(key, string(e.Seq)) {
-			return string(e.Seq)
+// entryIn returns the id or the cursor of an entry of the consumer of ctx that an idempotency key contains, or "".
+func entryIn(ctx context.Context, key string) string {
+	names, _ := ctx.Value(batchKey{}).([]string)
+	for _, name := range names {
+		if strings.Contains(key, name) {
+			return name
 		}
 	}
 	return ""

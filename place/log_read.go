@@ -96,6 +96,7 @@ func (k *KeyLog[T]) decodeAll(ctx context.Context, r reader, entries []store.Log
 
 func (k *KeyLog[T]) decode(ctx context.Context, r reader, e store.LogEntry) (Logged[T], error) {
 	logged := Logged[T]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Replaces: string(e.Replaces), Deletes: string(e.Deletes)}
+	logged.ID = entryID(e)
 	if e.Deletes != "" {
 		return logged, nil
 	}
@@ -157,7 +158,7 @@ func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 // entries. An edit may be about an entry that the follower has never had.
 //
 // It starts no process, and the followers of a key on a node share one read of each new entry. A slow reader holds one
-// page in memory; entries that are deleted before it gets to them are skipped.
+// page in memory; entries that are deleted more than five seconds before it gets to them are skipped.
 //
 // The sequence ends only with an error, as that of [Kind.Watch] does, or with that of [KeyLog.Page] for an invalid
 // cursor. To serve it to a browser:

@@ -52,7 +52,7 @@ func (r Remote) Log(ctx context.Context, kind, log, key, cursor string, limit in
 		return nil, "", errForeignCursor
 	}
 	for _, e := range found.Entries {
-		page = append(page, Logged[json.RawMessage]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Entry: e.Data})
+		page = append(page, Logged[json.RawMessage]{Key: e.Key, Cursor: string(e.Seq), Time: micro(e.At).UTC(), Entry: e.Data, ID: entryID(e)})
 		if found.More {
 			next = string(e.Seq)
 		}

@@ -126,7 +126,8 @@ func (w *turnWork) appendEntry(l *logType, v reflect.Value) error {
 	if err != nil {
 		return err
 	}
-	return w.addLogEntries(store.LogEntry{Log: l.name, Key: w.a.key, At: w.a.clock().Now().UnixMicro(), Data: data})
+	return w.addLogEntries(store.LogEntry{Log: l.name, Key: w.a.key, At: w.a.clock().Now().UnixMicro(), Data: data,
+		ID: w.newEntryID(l.name, data)})
 }
 
 func (w *turnWork) encodeEntry(l *logType, v reflect.Value) ([]byte, error) {

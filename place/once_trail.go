@@ -41,9 +41,9 @@ func (t *ticket) bindKey(ctx context.Context, to target) (err error) {
 	} else if j := runningJobOf(ctx); j != nil {
 		t.work, t.workTTL = digestOf(j.id), j.trail.Lifetime()
 		ownID, trail = j.id, j.trail
-	} else if cursor := cursorIn(ctx, t.id); cursor != "" { // an entry has no row for a trail
-		t.work, t.workTTL = digestOf(cursor), internals{}.ReceiptLifetime(ctx, retry.Policy{}, 1)
-		ownID = cursor
+	} else if entry := entryIn(ctx, t.id); entry != "" { // an entry has no row for a trail
+		t.work, t.workTTL = digestOf(entry), internals{}.ReceiptLifetime(ctx, retry.Policy{}, 1)
+		ownID = entry
 	}
 	if err != nil || t.work == "" {
 		return err

@@ -13,7 +13,9 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/doze"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -102,6 +104,7 @@ func (o *office) takeJobs(placed []Placed) (rest []Placed, _ error) {
 			}
 		}
 		o.jobs[t.d.name] = t
+		nodelocal.Get[*placehook.Builds](o.p.node).Declare(t.d.name)
 	}
 	o.warnOfOmittedCrons()
 	if len(o.jobs) > 0 {

@@ -204,7 +204,11 @@ func (c *courier) retryPost(r *queue.Tries, p *queue.Parcel, to *declaration, st
 
 // failed adds a setback to an item. It returns when to try again, or that the item has failed for good.
 func (c *courier) failed(i *store.Item, s retry.Setback, d *declaration) (wait time.Duration, dead bool) {
-	next := c.p.office.decide(d.itemRetries(), i.ID, i.History(), s)
+	policy := d.itemRetries()
+	if i.Label != "" { // see LabeledPost
+		policy = retry.Policy{}
+	}
+	next := c.p.office.decide(policy, i.ID, i.History(), s)
 	if next.Failed && !next.GiveUp {
 		c.logRetry(*i, next.Failures, s.Text)
 	} else if s.OtherBuild && i.BlockedSince == 0 {

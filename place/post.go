@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -134,7 +135,8 @@ type PostOption struct {
 	delay         time.Duration
 	name          string
 	named, urgent bool
-	overtakes     bool // see UrgentPost
+	overtakes     bool   // see UrgentPost
+	label         string // see LabeledPost
 }
 
 // After applies to a post or a job. It delays it by d from when it is added. A delayed post is ordered among the posts
@@ -159,6 +161,7 @@ func combine(opts []PostOption) (all PostOption) {
 			all.delay = o.delay
 		}
 		all.overtakes = all.overtakes || o.overtakes
+		all.label = cmp.Or(o.label, all.label)
 		all.urgent = all.urgent || o.urgent
 		if o.named {
 			all.name, all.named = o.name, true
@@ -177,6 +180,7 @@ func (o PostOption) check() error {
 // applyTo changes an item, whose From is set if it has a sender.
 func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
 	item.Named, item.Urgent = o.name, o.urgent || o.overtakes
+	item.Label = o.label
 	if o.delay > 0 {
 		item.Due = storedTime(clock.Now().Add(o.delay))
 	}

@@ -128,7 +128,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 		handle = func() error { return Permanent(errors.New(retry.Crash.Text)) }
 	}
 	if m.Deaths > 0 { // an earlier release may have left its own count
-		a.tenure.store.Forget(store.PostAttemptRow(a.key, deriveID(m.ID, m.Instance)), func(error) {})
+		a.tenure.store.Forget([]store.Key{store.PostAttemptRow(a.key, deriveID(m.ID, m.Instance))}, func(error) {})
 	}
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})

@@ -3,10 +3,13 @@
 package place
 
 import (
+	"context"
 	"fmt"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/recurrence"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -48,4 +51,13 @@ func (l *callLedger) isSecondCopy(cause string) (second bool, receipts []store.R
 		return err == nil, nil, err
 	}
 	return false, []store.Receipt{receipt}, nil
+}
+
+// RestoredAt returns when the cluster of an entity was restored from a backup, in Unix microseconds, or 0.
+func (internals) RestoredAt(self *banyan.Self) int64 { return activationOf(self).tenure.p.restored }
+
+// InStoredWork reports whether a job, step, post or reminder has caused the code of ctx, so that a restore repeats it.
+func (internals) InStoredWork(ctx context.Context) bool {
+	c, _ := turn.CauseOf(ctx).(*cause)
+	return c != nil && c.work != "" || runningJobOf(ctx) != nil
 }

@@ -74,6 +74,7 @@ type Entry[T any] struct {
 	Entry    *T
 	Replaces string `etf:",nil"`
 	Deletes  string `etf:",nil"`
+	ID       string
 }
 
 // Listed is a row of an index.

@@ -16,7 +16,3 @@ type Limits struct {
 	// Retention is how long the calls of stored work are remembered at least.
 	Retention time.Duration
 }
-
-// OwnProgram, if it is true for a node, makes the node know only the job types that it was started with. The nodes of a
-// simulation share one program, but stand for builds of which some lack a type.
-type OwnProgram bool

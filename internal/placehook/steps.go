@@ -41,5 +41,8 @@ type StepOptions struct {
 	KeyArg reflect.Type
 	PerKey int
 
+	// Limited means that a job may have to wait for a permit.
+	Limited bool
+
 	OnFailure, Interruptible bool
 }

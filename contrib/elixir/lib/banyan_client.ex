@@ -37,6 +37,7 @@ defmodule Banyan.Client do
           cursor: String.t(),
           time: DateTime.t(),
           entry: term,
+          id: String.t(),
           replaces: String.t() | nil,
           deletes: String.t() | nil
         }

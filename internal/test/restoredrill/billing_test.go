@@ -23,11 +23,12 @@ import (
 //	reminder ─┬─ job "fee" ─┬─ its reply ── job "receipt"
 //	          │             └─ job "bonus"
 //	          ├─ post to the ledger ── a reminder ── call to the account ── job "tax"
+//	          ├─ log entry "invoice" ── consumer
 //	          └─ workflow ── step "ship" ── child ── step "insure"
 //
 // An account also pays its rent in instalments, which a repeating reminder counts.
 
-var items = []string{"fee", "receipt", "bonus", "tax", "ship", "insure", "rent-1", "rent-2", "rent-3"}
+var items = []string{"fee", "receipt", "bonus", "tax", "invoice", "ship", "insure", "rent-1", "rent-2", "rent-3"}
 
 const instalments = 3
 
@@ -52,7 +53,7 @@ type (
 func zero[T any](context.Context, *banyan.Self) (*T, error) { return new(T), nil }
 
 var (
-	accounts = place.Entities("account", zero[account], place.Transactional(), place.Shards(6))
+	accounts = place.Entities("account", zero[account], place.Transactional(), place.Shards(6), invoices)
 	ledgers  = place.Entities("ledger", zero[ledger], place.Transactional(), place.Shards(1))
 
 	charges = place.Jobs("charge", func(ctx context.Context, i item) error { return charge(ctx, i, place.JobID(ctx)) })
@@ -61,6 +62,16 @@ var (
 			return err
 		}
 		return errors.Join(charges.Enqueue(ctx, item{Account: i.Account, What: "bonus"}), place.Reply(ctx, paid{}))
+	})
+
+	invoices = place.Log[item]("invoices")
+	sink     = invoices.Consume("warehouse", func(ctx context.Context, batch []place.Logged[item]) error {
+		for _, e := range batch {
+			if err := charge(ctx, e.Entry, e.ID); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 
 	insurance = workflow.Define("insurance", func(r *workflow.Run, key string) (bool, error) {
@@ -110,7 +121,7 @@ func (bill) Cast(a *account, self *banyan.Self) error {
 	key := place.Key(self)
 	a.Billed++
 	return errors.Join(fees.Add(self, item{key, "fee", time.Now()}), place.Post(self, ledgers.Of("main"), enter{key}),
-		shipment.Start(self, key, key))
+		shipment.Start(self, key, key), invoices.Append(self, item{key, "invoice", time.Now()}))
 }
 
 func (paid) Cast(a *account, self *banyan.Self) error {
@@ -147,5 +158,5 @@ func routes(*service.Service) http.Handler {
 }
 
 func runService() {
-	service.Main("billing", accounts, ledgers, charges, fees, shipment, insurance, service.HTTP(routes))
+	service.Main("billing", accounts, ledgers, charges, fees, shipment, insurance, sink, service.HTTP(routes))
 }

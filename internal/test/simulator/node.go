@@ -101,7 +101,7 @@ func (w *world) provideNode(_ context.Context, s *service.Service) (*node, error
 		return nil, err
 	}
 	nodelocal.Set(s.Node, w.scenario.Limits)
-	nodelocal.Set(s.Node, placehook.OwnProgram(true))
+	nodelocal.Set(s.Node, &placehook.Builds{HidesAll: true})
 	n.machine = w.machine(n.number)
 	n.ctx, n.cancel = context.WithCancel(s.Node.Context(context.Background()))
 	w.locked(func() {

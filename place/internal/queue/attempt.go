@@ -138,7 +138,7 @@ func (c *Outbox) remove(p *Parcel, mayWait bool) {
 		c.cfg.Failing.Forget(p.ID)
 	}
 	if mayWait && p.Named == "" {
-		c.cfg.Shard.Forget(p.Row, done)
+		c.cfg.Shard.Forget(c.cfg.Shard.RowsOf(p.Queued), done)
 	} else {
 		c.moveLast(p, nil, done)
 	}
@@ -147,7 +147,7 @@ func (c *Outbox) remove(p *Parcel, mayWait bool) {
 // moveLast deletes the row of an item and gives its name up, and writes other items in the same commit.
 func (c *Outbox) moveLast(p *Parcel, to []store.Queued, done func(error)) {
 	if p.Named == "" {
-		c.cfg.Shard.Move([]store.Key{p.Row}, to, done)
+		c.cfg.Shard.Move(c.cfg.Shard.RowsOf(p.Queued), to, done)
 		return
 	}
 	c.mu.Lock()

@@ -107,7 +107,7 @@ func (c *Outbox) IsCurrent(p *Parcel) (bool, error) {
 // lastRows returns the rows to delete when an item is done. With mu held, which the caller keeps until it has begun the
 // commit: a turn that takes the name afterwards then commits later.
 func (c *Outbox) lastRows(p *Parcel) []store.Key {
-	rows := []store.Key{p.Row}
+	rows := c.cfg.Shard.RowsOf(p.Queued)
 	if p.Named != "" {
 		row := c.NameRow(p.Item)
 		if n := c.names[row]; n.writes == 0 && n.known && n.holder.Names(p.Item) {

@@ -246,6 +246,8 @@ type backupKey struct {
 	state   []backupRow // the record and its elements
 	cut     Seq
 	logSize int
+	// ids has at least as many of the last ids as Log can have entries.
+	ids []LogEntry
 }
 
 func newBackupKey(key string) *backupKey {
@@ -271,6 +273,11 @@ func (k *backupKey) addEntry(e LogEntry) {
 	if e.Seq <= k.cut {
 		return
 	}
+	if e.isID() {
+		const most = maxBackupLog / (4 * rowOverhead)
+		k.ids = append(k.ids[max(len(k.ids)-most, 0):], e)
+		return
+	}
 	k.Log = append(k.Log, e)
 	for k.logSize += e.Size(); k.logSize > maxBackupLog; k.Omitted++ {
 		k.logSize -= k.Log[0].Size()
@@ -283,6 +290,13 @@ func (k *backupKey) flush(yield func(BackedUp) bool) bool {
 	s := assemble(k.state)
 	k.Record, k.Elements, k.Err = s.Record, s.Elements, cmp.Or(s.Err, k.Err)
 	slices.Sort(k.Receipts.Hashes)
+	ids := make(map[Seq]string, len(k.ids))
+	for _, id := range k.ids {
+		ids[id.Seq] = string(id.Data)
+	}
+	for i, e := range k.Log {
+		k.Log[i].ID = ids[e.Seq]
+	}
 	return !k.Record.Exists && k.Err == nil || yield(k.BackedUp)
 }
 

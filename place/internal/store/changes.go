@@ -62,9 +62,15 @@ func (e *Entry) Size(c Changes) (n int) {
 	}
 	for _, q := range c.Items {
 		n += q.Size()
+		if q.Label != "" {
+			n += e.rowSize(q.Label, 0)
+		}
 	}
 	for _, entry := range c.Log {
 		n += entry.Size()
+		if entry.ID != "" { // the rest of its third row fits into the overhead of the others
+			n += len(e.shard.space.name) + len(entry.Log)
+		}
 	}
 	for _, s := range c.Statements {
 		n += StatementSize(s)
@@ -78,7 +84,7 @@ func (e *Entry) Size(c Changes) (n int) {
 // commit adds the rows of the changes other than elements to writes, and commits them.
 func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
 	for _, q := range c.Items {
-		writes = append(writes, q.write())
+		writes = q.appendWrites(writes, e.shard.id())
 	}
 	for _, entry := range c.Log {
 		writes = entry.appendWrites(writes)

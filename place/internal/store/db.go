@@ -73,7 +73,7 @@ type rowKey struct {
 
 // key puts the families that all nodes look at into spaces of their own, so that one range has those of all shards.
 func (id shardID) key(k Key) rowKey {
-	if k.Family == familyPosted || k.Family == familyDead {
+	if k.isShared() {
 		return rowKey{k.Family, id.slot, id.space, k.At, k.Name, k.Sub}
 	}
 	return rowKey{id.space, id.slot, k.Family, k.At, k.Name, k.Sub}

@@ -142,3 +142,15 @@ func TestStoredHistories(t *testing.T) {
 		t.Errorf("got %+v and %+v", item, record.Retries)
 	}
 }
+
+func TestStoredMarksAndEntryIDs(t *testing.T) {
+	shard := entityShard("cart", 0, 2)
+	post := Item{ID: "P", From: "cart:ann", To: "banyan_workflow", Key: "order/1", Label: LabelOf("approval")}
+	entry := LogEntry{Log: "history", Key: "ann", Seq: NewSeq(1, 2), At: 3, Data: []byte("data"), ID: "E"}
+	var got strings.Builder
+	for _, row := range entry.appendWrites(post.Ready(NewSeq(1, 1)).appendWrites(nil, shard)) {
+		k := shard.key(row.Key)
+		fmt.Fprintf(&got, "%q %d %q %d %q %q\n  %x\n", k.Space, k.Slot, k.Family, k.At, k.Name, k.Sub, row.Value)
+	}
+	compareStored(t, got.String(), "marks-and-ids.txt")
+}

@@ -44,7 +44,7 @@ func TestLateCommitSharesTheNextOneOrIsMadeAlone(t *testing.T) {
 		e := put(t, s, "key", record("a"))
 		for _, company := range []bool{true, false} {
 			began, done := time.Now(), make(chan error, 1)
-			s.Forget(Delivery{Stream: "s", Seq: "1"}.key(), func(err error) { done <- err })
+			s.Forget([]Key{Delivery{Stream: "s", Seq: "1"}.key()}, func(err error) { done <- err })
 			want := rideTime
 			if company {
 				must(t, save(e, record("b")))

@@ -25,6 +25,7 @@ type LogEntry struct {
 	Seq      Seq
 	At       int64
 	Data     []byte
+	ID       string `etf:",omitempty"` // "" if only Seq identifies it: see log_id.go
 
 	// One of these is set in an edit that has been resolved. It is the number of the entry that has changed.
 	Replaces, Deletes Seq `etf:",omitempty"`
@@ -51,10 +52,17 @@ func (e LogEntry) appendWrites(writes []Row) []Row {
 		return append(writes, Row{Key: e.cutRow()})
 	}
 	if e.Gone {
-		return append(writes, Row{Key: e.feedRow(), Delete: true}, Row{Key: e.row(), Delete: true})
+		return append(writes, Row{Key: e.feedRow(), Delete: true}, Row{Key: e.row(), Delete: true},
+			Row{Key: e.idEntry().row(), Delete: true})
+	}
+	if e.ID != "" {
+		writes = e.idEntry().appendWrites(writes)
 	}
 	listed := binary.AppendVarint(make([]byte, 0, binary.MaxVarintLen64+len(e.Data)), e.At)
 	value := append(listed, e.Data...)
+	if e.isID() {
+		return append(writes, Row{Key: e.row(), Value: value})
+	}
 	if e.IsEdit() {
 		listed = value
 	}
@@ -108,7 +116,8 @@ func (s *Shard) WithData(ctx context.Context, feed []LogEntry, limit int) (list 
 			}
 			list, size = append(list, e), size+len(e.Data)
 		}
-		return nil
+		hooks.Narrow(tx)
+		return d.loadIDs(tx, s.id(), list)
 	})
 	return list, err
 }
@@ -212,6 +221,7 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 func (s *Shard) Drop(ctx context.Context, entries []LogEntry) error {
 	var writes []Row
 	for _, e := range entries {
+		e.Gone = !e.isID() && !e.IsEdit() // its id may not have been read
 		writes = e.appendWrites(writes)
 	}
 	return s.deleteRows(ctx, writes)

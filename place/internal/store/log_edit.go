@@ -37,10 +37,10 @@ func NewEdit(kind EditKind, of LogEntry, at int64) LogEntry {
 }
 
 // IsEdit reports whether e is an edit that has not been resolved.
-func (e LogEntry) IsEdit() bool { return strings.HasPrefix(e.Log, editMark) }
+func (e LogEntry) IsEdit() bool { return strings.HasPrefix(e.Log, editMark) && !e.isID() }
 
-// Base returns the name under which the program knows the log of an entry or an edit.
-func (e LogEntry) Base() string { return strings.TrimPrefix(e.Log, editMark) }
+// Base returns the name under which the program knows the log of an entry, an edit or an id.
+func (e LogEntry) Base() string { return strings.TrimLeft(e.Log, idMark) }
 
 // Edit returns the content of an edit that has not been resolved.
 func (e LogEntry) Edit() (EditKind, Seq) {

@@ -93,6 +93,9 @@ func (s *Shard) KeyFeed(ctx context.Context, log, key string, after, upTo Seq, l
 // readLog answers q from the rows between two numbers. It ignores q.From.
 func (d *DB) readLog(tx *db.Tx, id shardID, q LogQuery, after, before Seq) (LogPage, error) {
 	page, err := d.scanLog(tx, id, q, after, before)
+	if err == nil {
+		err = d.loadIDs(tx, id, page.Entries)
+	}
 	if err != nil || !q.Edits {
 		return page, err
 	}

@@ -67,6 +67,7 @@ type Item struct {
 	Urgent   bool   `etf:",omitempty"`
 	Named    string `etf:",omitempty"` // the item is void unless the NameRow has its ID
 	Reminder bool   `etf:",omitempty"` // the post is a reminder that became a dead letter
+	Label    string `etf:",omitempty"` // of a post that its receiver can look for: see transit.go
 
 	// Run and RunOn identify an attempt that has begun, and has no recorded result. Not every attempt is noted.
 	Run   string `etf:",omitempty"`
@@ -187,14 +188,18 @@ func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
 		writes = append(writes, Row{Key: k, Delete: true})
 	}
 	for _, q := range to {
-		writes = append(writes, q.write())
+		writes = q.appendWrites(writes, s.id())
 	}
 	s.rows.Commit(writes, done)
 }
 
-// Forget is Move for the row of an item that is done. Its removal can wait, because a repeat has no effect.
-func (s *Shard) Forget(post Key, done func(error)) {
-	s.rows.CommitLater([]Row{{Key: post, Delete: true}}, done)
+// Forget is Move for the rows of an item that is done. Their removal can wait, because a repeat has no effect.
+func (s *Shard) Forget(rows []Key, done func(error)) {
+	writes := make([]Row, len(rows))
+	for i, k := range rows {
+		writes[i] = Row{Key: k, Delete: true}
+	}
+	s.rows.CommitLater(writes, done)
 }
 
 // Address names a shard.

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"hash/fnv"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/dbhook"
@@ -76,7 +77,13 @@ const (
 	// Any node may write these two, so they are only scanned. See shardID.key.
 	familyPosted = "posted"
 	familyDead   = "dead"
+
+	familyTransit = "transit/" // and a hash of the receiver; any node may read it
 )
+
+func (k Key) isShared() bool {
+	return k.Family == familyPosted || k.Family == familyDead || strings.HasPrefix(k.Family, familyTransit)
+}
 
 // Row is a row, or in a commit with Delete set, its removal.
 type Row struct {

@@ -34,7 +34,7 @@ func showRow(key, encoded []byte) (s external.Shown) {
 		s.Cursor = k.Sub
 	case k.Family == familyLog:
 		e := decodeLogEntry(k.Name, k.Sub, stored)
-		if e.IsEdit() {
+		if e.IsEdit() || e.isID() {
 			return external.Shown{}
 		}
 		s.Log, s.Cursor, s.UnixMicro = e.Log, string(e.Seq), e.At

@@ -244,7 +244,7 @@ func journalValue(writes []Row) (b []byte) {
 	var last Key
 	for _, w := range writes {
 		k := w.Key
-		if k.Family == familyPosted || k.Family == familyDead {
+		if k.isShared() {
 			continue
 		}
 		if k.Family == last.Family && k.Name == last.Name {
@@ -375,13 +375,17 @@ func (sp *Split) writeIn(tx *db.Tx, rows []addressedRow) error {
 
 // locate returns the shard that has the rows of a key now, given one that had them.
 func (d *DB) locate(tx *db.Tx, at Address, key string) (shardID, error) {
+	return d.locateBucket(tx, at, BucketOf(key))
+}
+
+func (d *DB) locateBucket(tx *db.Tx, at Address, bucket int) (shardID, error) {
 	id := shardID{at.Space, at.Slot}
 	for kind, entities := strings.CutPrefix(id.space, entitySpace); entities; {
 		into, err := d.splitInto(tx, id)
 		if err != nil || into == 0 {
 			return id, err
 		}
-		id = raisedShard(kind, PartOf(key, into))
+		id = raisedShard(kind, Part{bucket * into / Buckets, into})
 	}
 	return id, nil
 }

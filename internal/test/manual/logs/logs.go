@@ -21,7 +21,7 @@ type Account struct {
 type Entry struct{ Text string }
 
 type Warehouse interface {
-	Load(context.Context, []place.Logged[Entry]) error
+	Insert(ctx context.Context, id, key string, e Entry) error
 }
 
 func NewAccount(context.Context, *banyan.Self) (*Account, error) { return &Account{}, nil }
@@ -44,7 +44,13 @@ func Serve(mux *http.ServeMux) {
 		service.Stream(w, r, history.Follow(r.Context(), r.PathValue("id"), r.Header.Get("Last-Event-ID")))
 	})
 	feed := history.Consume("warehouse", func(ctx context.Context, batch []place.Logged[Entry]) error {
-		return service.Use[Warehouse](ctx).Load(ctx, batch)
+		for _, e := range batch {
+			// Insert ignores an id that the warehouse already has.
+			if err := service.Use[Warehouse](ctx).Insert(ctx, e.ID, e.Key, e.Entry); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 	service.Main("billing", accounts, feed)
 }

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package store
+
+import (
+	"context"
+	"maps"
+	"strconv"
+	"sync"
+
+	"github.com/banyan-go/banyan/db"
+)
+
+// A post waits in the shard of its sender, where its receiver would not find it. A ready post with a label therefore
+// has a second row, its mark, which is ordered by receiver. The two rows are written and deleted together.
+//
+// A mark only points to its post. A split or a node of an earlier release leaves it behind, so it counts only while the
+// post exists. It contains hashes and no keys. A collision can only make a receiver wait for a post to another.
+
+// LabelOf returns the Item.Label for a name.
+func LabelOf(name string) string { return strconv.FormatUint(hash(name), 36) }
+
+func transitFamily(kind, key string) string { return familyTransit + LabelOf(kind+":"+key) }
+
+func (q Queued) hasMark() bool { return q.Label != "" && q.Seq() != "" }
+
+func (q Queued) mark(in shardID) Key {
+	return Key{Family: transitFamily(q.To, q.Key), At: int64(BucketOf(q.Owner(in.space))), Name: q.Row.Name, Sub: q.Label}
+}
+
+func (q Queued) appendWrites(writes []Row, in shardID) []Row {
+	writes = append(writes, q.write())
+	if q.hasMark() {
+		writes = append(writes, Row{Key: q.mark(in)})
+	}
+	return writes
+}
+
+// RowsOf returns the rows of an item.
+func (s *Shard) RowsOf(q Queued) []Key {
+	if q.hasMark() {
+		return []Key{q.Row, q.mark(s.id())}
+	}
+	return []Key{q.Row}
+}
+
+// InTransit returns the labels of the posts to an entity that were committed before the call, and are still in an
+// outbox. Such a post may have been delivered a moment ago.
+func (d *DB) InTransit(ctx context.Context, kind, key string) (map[string]bool, error) {
+	var mu sync.Mutex
+	all := map[string]bool{}
+	err := hooks.ViewEachGroup(ctx, d.db, func(tx *db.Tx) error {
+		labels, err := d.readLabels(tx, transitFamily(kind, key))
+		mu.Lock()
+		defer mu.Unlock()
+		maps.Copy(all, labels)
+		return err
+	})
+	return all, err
+}
+
+func (d *DB) readLabels(tx *db.Tx, family string) (map[string]bool, error) {
+	labels := map[string]bool{}
+	for from, end := sharedRange(family); ; from.Sub += "\x00" {
+		page, err := readPage(tx, d.shards, from, end, pageSize)
+		if err != nil || len(page) == 0 {
+			return labels, err
+		}
+		for _, mark := range page {
+			from = mark.Key
+			if labels[mark.Key.Sub] {
+				continue
+			}
+			exists, err := d.hasPost(tx, mark.Key)
+			if err != nil {
+				return nil, err
+			}
+			if exists {
+				labels[mark.Key.Sub] = true
+			}
+		}
+	}
+}
+
+func (d *DB) hasPost(tx *db.Tx, mark rowKey) (bool, error) {
+	id, err := d.locateBucket(tx, Address{mark.Family, mark.Slot}, int(mark.At))
+	if err != nil {
+		return false, err
+	}
+	_, exists, err := d.shards.Lookup(tx, id.key(Key{Family: familyOutbox, Name: mark.Name}))
+	return exists, err
+}
