@@ -72,13 +72,16 @@ func NodeOptions(opts ...banyan.Option) ClusterOption {
 
 // Sim is a cluster in one test process, made by Cluster.
 type Sim struct {
+	//lint:ignore U1000 friend.Of uses it
+	grant
 	t     testing.TB
 	cfg   clusterConfig
 	net   *simnet.Network
 	names *registry
 
-	mu    sync.Mutex
-	nodes map[string]*member
+	mu      sync.Mutex
+	nodes   map[string]*member
+	options sync.Map // by node: the []banyan.Option that replace those of NodeOptions
 }
 
 // member is one node, in its present incarnation.
@@ -135,7 +138,7 @@ func (s *Sim) start(name string) *banyan.Node {
 	if s.cfg.keep != nil {
 		log = slog.New(filter{log.Handler(), name, s.cfg.keep})
 	}
-	opts := append([]banyan.Option{banyan.WithLogger(log)}, s.cfg.opts...)
+	opts := append([]banyan.Option{banyan.WithLogger(log)}, s.optionsOf(name)...)
 	n, err := banyan.Start(name, append(opts, banyan.WithTransport(dist.New(cfg)))...)
 	if err != nil {
 		done()

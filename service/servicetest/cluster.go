@@ -25,6 +25,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -42,8 +43,11 @@ var (
 	placeHooks = friend.Of[place.Placer]()
 )
 
+// build is the arguments of service.Main.
+type build = servicehook.Parts[*service.Service, place.Placed, banyan.Option]
+
 type serviceParts struct {
-	servicehook.Parts[*service.Service, place.Placed, banyan.Option]
+	build
 	skewed   bool               // offsets were passed
 	offsets  *wallclock.Offsets // only this module's tests can pass them
 	machines *machines          // likewise; nil if they were not passed
@@ -61,6 +65,7 @@ type Cluster struct {
 	parts serviceParts
 	doze  *doze.Clock
 	crash *crashRun // nil outside EveryCrash and EveryDeploy
+	jobs  placehook.Builds
 
 	mu        sync.Mutex
 	startDB   []startDBFunc          // by node; each keeps the files of its database across restarts
@@ -75,7 +80,7 @@ type Cluster struct {
 // incarnation is one run of a service on a node.
 type incarnation struct {
 	number   int
-	placed   []place.Placed
+	build    build
 	service  *service.Service
 	instance servicehook.Instance
 	handler  http.Handler // nil without service.HTTP
@@ -141,7 +146,7 @@ func parse(t *testing.T, list []any) serviceParts { //lint:any place.Placed or s
 		return true
 	})
 	var err error
-	parts.Parts, err = friend.Of[service.Service]().Parse(list)
+	parts.build, err = friend.Of[service.Service]().Parse(list)
 	if err != nil {
 		t.Fatalf("servicetest: %v", err)
 	}
@@ -182,7 +187,7 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 		errs := make([]error, nodes)
 		var work sync.WaitGroup
 		for i := range nodes {
-			work.Go(func() { errs[i] = c.start(i, parts.Placed) })
+			work.Go(func() { errs[i] = c.start(i, parts.build) })
 		}
 		work.Wait()
 		for i, err := range errs {
@@ -199,7 +204,7 @@ func run(t *testing.T, nodes int, parts serviceParts, crash *crashRun, f func(*C
 
 // start starts the parts of a service on a running node. The caller must call end, also after an error: a node that
 // was refused keeps its database open, because nodes that start at the same time may need it for a quorum.
-func (c *Cluster) start(i int, placed []place.Placed) error {
+func (c *Cluster) start(i int, b build) error {
 	ctx, cancel := context.WithTimeout(c.t.Context(), startTimeout)
 	defer cancel()
 	node := c.Sim.Node(nodeName(i))
@@ -222,7 +227,7 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 	if m := c.parts.machines; m != nil {
 		roles, zone = m.Placement(i)
 	}
-	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(placed),
+	m, err := cluster.Start(ctx, node, cluster.Config{Secret: "secret", Listen: c.gossipAddress(nodeName(i)), Version: c.version(b.Placed),
 		Roles: roles, Zone: zone, Network: c.Sim.Host(nodeName(i)), Discovery: []cluster.Discovery{discover.Static(seeds...)}})
 	if err != nil {
 		return err
@@ -238,9 +243,9 @@ func (c *Cluster) start(i int, placed []place.Placed) error {
 		ctx, cancel = context.WithTimeout(c.t.Context(), startTimeout) // the restore does not count
 		defer cancel()
 	}
-	in := &incarnation{number: i, placed: placed, service: &service.Service{Node: node, Cluster: m, DB: d}}
+	in := &incarnation{number: i, build: b, service: &service.Service{Node: node, Cluster: m, DB: d}}
 	in.calls, in.cancelCalls = context.WithCancel(c.t.Context())
-	in.instance = c.parts.New(in.service, placed)
+	in.instance = b.New(in.service, b.Placed)
 	in.handler = in.instance.Handler()
 	in.beginShutdown = sync.OnceFunc(func() {
 		in.shuttingDown.Store(true)
@@ -289,6 +294,11 @@ func (c *Cluster) gossipAddress(name string) string {
 func (c *Cluster) hook(in *incarnation) {
 	node := in.service.Node
 	nodelocal.Set[turn.Strict](node, func(err error) { c.t.Errorf("servicetest: %v", err) })
+	nodelocal.Set(node, &c.jobs)
+	nodelocal.Set(node, placehook.Rehearsal(c.parts.rehearsal != nil))
+	if r := c.crash; r != nil && r.next != nil {
+		nodelocal.Set(node, r.renames.observer(r.deploying.Load()))
+	}
 	if c.crash != nil {
 		nodelocal.Set(node, turn.StepFunc(func(what, name string, halt func()) {
 			c.crash.observe(c, in, what+" "+name, halt)
@@ -359,6 +369,9 @@ func (c *Cluster) pick(node int) *incarnation {
 	c.awaitDeploy()
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if r := c.crash; r != nil && r.held != nil && !r.deployed.Load() {
+		return c.nodes[heldNode] // the scenario uses the declarations of its build
+	}
 	if c.crash != nil {
 		for i := range c.nodes {
 			if in := c.nodes[(node+i)%len(c.nodes)]; in.up() {

@@ -71,6 +71,7 @@ func (test *crashTest) runAll() {
 	t := test.t
 	t.Helper()
 	test.failedBefore = t.Failed()
+	test.processes = map[string]int{}
 	if text := os.Getenv(crashVariable); text != "" {
 		at, err := parseStep(text)
 		if err != nil {
@@ -129,6 +130,12 @@ type step struct {
 
 func (s step) String() string { return strings.TrimPrefix(fmt.Sprintf("%s #%d", s.action, s.n), " ") }
 
+// process returns the name that follows the two words of the action.
+func (s step) process() string {
+	words := strings.SplitN(s.action, " ", 3)
+	return words[len(words)-1]
+}
+
 func parseStep(text string) (step, error) {
 	i := strings.LastIndexByte(text, '#')
 	n, err := strconv.Atoi(text[i+1:])
@@ -147,6 +154,7 @@ type crashTest struct {
 	next         *serviceParts // nil in EveryCrash
 	failedBefore bool
 	runFailed    bool
+	processes    map[string]int // in how many runs each has had a step
 }
 
 // failed also notices errors that the scenario reports to the caller's t.
@@ -155,7 +163,14 @@ func (test *crashTest) failed() bool { return test.runFailed || test.t.Failed() 
 // run runs the scenario and the check on a new cluster, with a crash at the given step.
 func (test *crashTest) run(t *testing.T, at step) *crashRun {
 	t.Helper()
-	r := &crashRun{at: at, next: test.next, counts: map[string]int{}, crashLine: -1}
+	return test.execute(t, &crashRun{at: at})
+}
+
+func (test *crashTest) execute(t *testing.T, r *crashRun) *crashRun {
+	t.Helper()
+	r.next = test.next
+	r.counts = map[string]int{}
+	r.crashLine = -1
 	run(t, crashNodes, test.parts, r, func(c *Cluster) {
 		defer func() {
 			r.finish()
@@ -165,8 +180,14 @@ func (test *crashTest) run(t *testing.T, at step) *crashRun {
 			}
 		}()
 		r.begin()
+		if r.held != nil {
+			defer r.holdRollout(c)()
+		}
 		test.scenario(c)
 		r.note("the scenario returned")
+		if r.held != nil {
+			r.held.await(c)
+		}
 		r.settle(c)
 		r.finish()
 		if r.next != nil {
@@ -177,10 +198,22 @@ func (test *crashTest) run(t *testing.T, at step) *crashRun {
 			c.Pass(recheckTime)
 			err = test.check(c)
 		}
-		if err != nil {
+		if r.held != nil {
+			r.held.checkErr = err
+		} else if err != nil {
 			c.t.Errorf("servicetest: check failed: %v", err)
 		}
+		for _, finding := range r.renames.findings() {
+			c.t.Errorf("servicetest: %s", finding)
+		}
 	})
+	seen := map[string]bool{}
+	for _, s := range r.steps {
+		if !seen[s.process()] {
+			test.processes[s.process()]++
+		}
+		seen[s.process()] = true
+	}
 	return r
 }
 
@@ -189,7 +222,11 @@ type crashRun struct {
 	at   step
 	next *serviceParts // nil in EveryCrash
 
-	deployed atomic.Bool // all nodes have started with next
+	held    *heldRollout // nil unless the run tests one
+	renames renames
+
+	deploying atomic.Bool // a node that starts has next
+	deployed  atomic.Bool // all nodes have started with next
 
 	mu        sync.Mutex
 	active    bool // steps count, and may crash a node
@@ -224,7 +261,7 @@ func (r *crashRun) observe(c *Cluster, in *incarnation, action string, halt func
 			return
 		}
 		c.Pass(downTime)
-		if err := c.restart(in.number, in.placed); err != nil {
+		if err := c.restart(in.number, in.build); err != nil {
 			c.t.Errorf("servicetest: restart node %d: %v", in.number, err)
 			return
 		}
@@ -323,7 +360,10 @@ func (r *crashRun) report(test string) string {
 	if r.next != nil {
 		event, without = "deploy", "a deploy during the scenario"
 	}
-	if center < 0 {
+	if r.held != nil {
+		center = len(r.history) - 1
+		fmt.Fprintf(&b, "servicetest: the run failed with %v:\n", r.held)
+	} else if center < 0 {
 		center = len(r.history) - 1
 		fmt.Fprintf(&b, "servicetest: the run failed without %s:\n", without)
 	} else {

@@ -4,6 +4,7 @@ package servicetest
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -14,7 +15,13 @@ import (
 // next build. It does not drain them, because the current build would then continue past the step.
 //
 // current and next are the arguments of service.Main in each build; swap them to test a rollback. The options of
-// service.With are always those of current. The builds never run side by side: use [Cluster.Update] to test that.
+// service.With are always those of current.
+//
+// Up to four further runs hold a rollout for 20 minutes from the start of the scenario, which outlasts the default
+// retries. Two nodes have the next build. The third takes the scenario's calls, and has at most one of its processes.
+// Such a run is skipped if check also fails after a wait of that length without a rollout.
+//
+// The test also fails if the next build repeats a step of a workflow under another name.
 //
 // During the deploy, [Cluster.On], [Cluster.Serve], [Cluster.Do] and [Cluster.Service] wait. The first run deploys
 // after its last step, so check always runs on the next build. The test fails if that build does not start.
@@ -23,7 +30,11 @@ func EveryDeploy(t *testing.T, scenario func(*Cluster), check func(*Cluster) err
 ) {
 	t.Helper()
 	test := &crashTest{t: t, scenario: scenario, check: check, parts: parse(t, current), next: new(parse(t, next))}
+	test.next.NodeOptions = test.parts.NodeOptions
 	test.runAll()
+	if !test.failed() && os.Getenv(crashVariable) == "" {
+		test.runHeldRollouts()
+	}
 }
 
 // Deployed reports whether [EveryDeploy] has started the next build, so that a scenario can call that build's
@@ -49,11 +60,12 @@ func (c *Cluster) incarnations() []*incarnation {
 
 // deploy restarts killed nodes with the next build. They start together, because each needs a majority.
 func (r *crashRun) deploy(c *Cluster, killed []*incarnation) {
-	c.parts.Parts = r.next.Parts
+	c.parts.build = r.next.build
+	r.deploying.Store(true)
 	errs := make([]error, len(killed))
 	var work sync.WaitGroup
 	for i, in := range killed {
-		work.Go(func() { errs[i] = c.restart(in.number, r.next.Placed) })
+		work.Go(func() { errs[i] = c.restart(in.number, r.next.build) })
 	}
 	work.Wait()
 	if err := errors.Join(errs...); err != nil {

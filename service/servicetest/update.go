@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/banyantest"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -30,7 +32,22 @@ const (
 // minute (db.ErrNoQuorum). To recover from the loss of a majority, call Update for each node in its own goroutine.
 func (c *Cluster) Update(node int, placed ...place.Placed) error {
 	c.t.Helper()
-	err := c.restart(node, placed)
+	b := c.parts.build
+	b.Placed = placed
+	return c.update(node, b)
+}
+
+// UpdateService is [Cluster.Update] with all arguments of service.Main: the node gets the routes, dependencies and
+// options of that build too. From then on, a node does not know the job types that only another build was given.
+func (c *Cluster) UpdateService(node int, parts ...any) error { //lint:any the arguments of service.Main
+	c.t.Helper()
+	c.jobs.Separate.Store(true)
+	return c.update(node, parse(c.t, parts).build)
+}
+
+func (c *Cluster) update(node int, b build) error {
+	c.t.Helper()
+	err := c.restart(node, b)
 	if err != nil {
 		err = fmt.Errorf("servicetest: update node %d: %w", node, err)
 	}
@@ -38,14 +55,14 @@ func (c *Cluster) Update(node int, placed ...place.Placed) error {
 	return err
 }
 
-// Restart is [Cluster.Update] with the declarations that the node last ran. It starts a node that was killed, and
+// Restart is [Cluster.Update] with the build that the node last ran. It starts a node that was killed, and
 // restarts a running one gracefully.
 func (c *Cluster) Restart(node int) error {
 	c.t.Helper()
 	c.mu.Lock()
-	placed := c.nodes[node].placed
+	b := c.nodes[node].build
 	c.mu.Unlock()
-	err := c.restart(node, placed)
+	err := c.restart(node, b)
 	if err != nil {
 		err = fmt.Errorf("servicetest: restart node %d: %w", node, err)
 	}
@@ -72,7 +89,7 @@ func (c *Cluster) AddWithRoles(roles ...string) int {
 	c.nodes, c.ends, c.startDB = append(c.nodes, nil), append(c.ends, nil), append(c.startDB, inMemory())
 	c.mu.Unlock()
 	c.Sim.Start(nodeName(node))
-	if err := c.start(node, c.parts.Placed); err != nil {
+	if err := c.start(node, c.parts.build); err != nil {
 		c.t.Fatalf("servicetest: add node %d: %v", node, err)
 	}
 	c.Pass(settleTime)
@@ -102,14 +119,15 @@ func (c *Cluster) Stop(node int) {
 	c.stop(node)
 }
 
-func (c *Cluster) restart(node int, placed []place.Placed) error {
+func (c *Cluster) restart(node int, b build) error {
 	c.t.Helper()
 	c.Stop(node)
 	c.Pass(restartDelay)
 	c.setStarting(node, true)
 	defer c.setStarting(node, false)
+	friend.Of[banyantest.Sim]().SetNodeOptions(c.Sim, nodeName(node), b.NodeOptions)
 	c.Sim.Restart(nodeName(node))
-	err := c.start(node, placed)
+	err := c.start(node, b)
 	if err != nil {
 		c.stop(node)
 	}
@@ -180,9 +198,9 @@ func (c *Cluster) stop(node int) {
 func (c *Cluster) version(placed []place.Placed) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.builds, func(build []place.Placed) bool {
+	i := slices.IndexFunc(c.builds, func(other []place.Placed) bool {
 		missing := func(p place.Placed) bool { return !slices.Contains(placed, p) }
-		return len(build) == len(placed) && !slices.ContainsFunc(build, missing)
+		return len(other) == len(placed) && !slices.ContainsFunc(other, missing)
 	})
 	if i < 0 {
 		i, c.builds = len(c.builds), append(c.builds, slices.Clone(placed))

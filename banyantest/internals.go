@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyantest
+
+import (
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+)
+
+// internals is what the other packages of this module may use: see package friend. Sim grants it.
+type internals struct{}
+
+//lint:ignore U1000 friend.Of uses it
+type grant = friend.Grant[internals]
+
+// SetNodeOptions applies to the later starts of one node.
+func (internals) SetNodeOptions(s *Sim, name string, opts []banyan.Option) {
+	s.options.Store(name, opts)
+}
+
+func (s *Sim) optionsOf(name string) []banyan.Option {
+	if opts, ok := s.options.Load(name); ok {
+		return opts.([]banyan.Option)
+	}
+	return s.cfg.opts
+}
