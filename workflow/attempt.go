@@ -57,7 +57,7 @@ func (a activity[I, O]) run(r *Run, e entry) (O, error) {
 	registerUndo[I, O](r, &e, a.policy.undo, a.input)
 	if e.State == stepNew {
 		e.To = a.to
-		if e.needsOutcome() {
+		if e.isTracked() {
 			e.Input = encode(r, e.about("input"), a.input)
 		}
 	}
@@ -130,6 +130,7 @@ type work func(context.Context) ([]byte, setback)
 func (a activity[I, O]) bind(r *Run, e entry, input I) work {
 	step := banyan.Step{Handling: true, Kind: "step", To: r.x.def.name + "/" + e.Name, Message: input}
 	return func(ctx context.Context) ([]byte, setback) {
+		a.observe(r.x, e, input)
 		var out O
 		var sent *atomic.Bool // nil for a Step
 		if a.to != "" {
@@ -231,6 +232,10 @@ func (e *entry) closeTrail(attempt *calltrail.Attempt) {
 func (r *Run) admit(e entry) placehook.Slot {
 	if r.inStep.Load() {
 		return outerSlot{}
+	}
+	if r.x.ticket.Stepless {
+		r.x.noteHalt(func(h *halt) { h.needsSlot = true })
+		r.stop()
 	}
 	slot, err := r.x.scheduler.Admit(r.x.ctx)
 	if err == nil && e.State == stepNew && r.pass.mode == forward && r.journalIsFull() { // parallel steps have filled it

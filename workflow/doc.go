@@ -3,13 +3,13 @@
 // Package workflow runs processes of several steps, over seconds or months, that are written as one function.
 //
 //	var order = workflow.Define("order", func(r *workflow.Run, o Order) (Parcel, error) {
-//		if _, err := workflow.Step(r, "charge", charge, o, workflow.Undo(refund)); err != nil {
+//		if _, err := workflow.Step(r, "charge", charge, o, workflow.UndoByID(refund)); err != nil {
 //			return Parcel{}, err
 //		}
 //		if _, err := workflow.Await[Approval](r, "approval", 48*time.Hour); err != nil {
 //			return Parcel{}, err // refunds
 //		}
-//		return workflow.Step(r, "ship", ship, o)
+//		return workflow.Step(r, "ship", ship, o, workflow.UndoByID(recall))
 //	})
 //
 // # Start here
@@ -20,7 +20,7 @@
 //   - Begin a run, and get its result: [Workflow.Start], [Workflow.Wait].
 //   - Call an external system: [Step], [StepID].
 //   - Call an entity or a singleton: [Call].
-//   - Reverse a step if the run fails: [Undo], or [UndoCall] to call an entity.
+//   - Reverse a step if the run fails: [UndoByID], or [UndoCall] to call an entity.
 //   - Wait for some time: [Sleep].
 //   - Wait for an event: [Signal], [Await], [Signal.Send].
 //   - Inspect or cancel a run: [Workflow.Of], [Ref.Get], [Ref.Cancel].
@@ -39,12 +39,12 @@
 // only by its input and the results of its steps. Put I/O, the time and random numbers into a [Step].
 //
 // A step that has to wait does not return: it stops the goroutine by runtime.Goexit. Deferred functions then run too,
-// so use [Undo] to clean up.
+// so use an undo to clean up.
 //
 // # Compensation
 //
-// If the function returns an error, each step that has succeeded is reversed by its [Undo], the last one first.
-// [Ref.Cancel] causes such an error. A step that may have taken effect is never skipped: if its outcome stays unknown,
+// If the function returns an error, its steps are reversed by their undos, the last one first. [Ref.Cancel] causes such
+// an error. [UndoByID] runs if its step was attempted at all. [Undo] needs the step's result, so if that stays unknown,
 // the run is parked until [Ref.Retry] or [Ref.Settle].
 //
 // # Debugging

@@ -98,10 +98,13 @@ type entry struct {
 	Adopted bool
 }
 
-// undoRecord is empty except for UndoCall.
+// undoRecord says how a step is reversed. It is empty for Undo.
 type undoRecord struct {
+	// These are set for UndoCall.
 	To      string
 	Message []byte
+
+	ByID bool
 }
 
 // undoSuffix makes the name of a step into that of its undo.
@@ -111,6 +114,14 @@ func (e entry) isUndo() bool { return strings.HasSuffix(e.Name, undoSuffix) }
 
 func (e entry) finished() bool { return e.State == stepDone || e.State == stepFailed }
 
+func (e entry) undoneByID() bool { return e.Undo != nil && e.Undo.ByID }
+
+// mayNeedUndo reports whether a compensating run must reverse the step, if that has an undo.
+func (e entry) mayNeedUndo() bool {
+	attempted := e.Uncertain || e.Failures > 0 || e.State == stepRunning
+	return e.State == stepDone || e.undoneByID() && attempted
+}
+
 // inDoubt reports whether an unfinished step may have taken effect. For a Step with an undo, so does any error: it may
 // mean "pending", and finishing the step costs no more than its undo.
 func (e entry) inDoubt() bool {
@@ -119,15 +130,18 @@ func (e entry) inDoubt() bool {
 
 // unresolved reports whether the run must not end before it knows the outcome of the step.
 func (e entry) unresolved() bool {
-	return !e.finished() && e.Uncertain && e.needsOutcome() && len(e.Settled) == 0
+	return !e.finished() && e.Uncertain && e.isTracked() && len(e.Settled) == 0
 }
 
-// hidesDoubt reports whether a step has failed although it may have taken effect.
-func (e entry) hidesDoubt() bool { return e.State == stepFailed && e.Kind == kindStep && e.Uncertain }
+// hidesDoubt reports whether a step or a child has failed although it may have taken effect.
+func (e entry) hidesDoubt() bool { return e.State == stepFailed && e.Kind != kindCall && e.Uncertain }
 
-// needsOutcome reports whether the run is parked if the step gives up in doubt. Otherwise its error is returned: there
-// is nothing to undo it with, and its function is known to run at least once.
-func (e entry) needsOutcome() bool { return e.Undo != nil || e.Kind == kindCall }
+// isTracked reports whether the run must account for the effect of the step. Any other step has nothing to undo it
+// with, and its function is known to run at least once.
+func (e entry) isTracked() bool { return e.Undo != nil || e.Kind == kindCall }
+
+// needsOutcome reports whether the run is parked if the step gives up in doubt. Otherwise its error is returned.
+func (e entry) needsOutcome() bool { return e.isTracked() && !e.undoneByID() }
 
 // interruption is a reason to end steps early.
 type interruption uint8
@@ -147,6 +161,8 @@ func (e entry) survives(why interruption, hasUndo bool) bool {
 		return false
 	case e.isUndo(), why == byCancel && e.Shielded:
 		return true
+	case e.undoneByID():
+		return false
 	case why == byFailure:
 		return e.inDoubt() && e.needsOutcome()
 	}
@@ -162,13 +178,18 @@ func (siblingError) Unwrap() error { return ErrCanceled }
 
 // interrupt ends a step that does not survive.
 func (e *entry) interrupt(why interruption) {
-	e.Input = nil // no attempt or undo needs it, and many steps may end in one commit
+	if !e.keepsInput(why) {
+		e.Input = nil // many steps may end in one commit
+	}
 	if why == bySibling {
 		e.finish(failed(siblingError{}))
 	} else {
 		e.finish(failed(ErrCanceled))
 	}
 }
+
+// keepsInput reports whether the undo of an interrupted step needs its input.
+func (e entry) keepsInput(why interruption) bool { return e.undoneByID() && why != byEnd }
 
 func (e *entry) finish(o outcome) {
 	e.State = stepDone
@@ -237,13 +258,17 @@ func (e *entry) fail(s setback, next retry.Decision) {
 	// The rollback of a callee covers all of a Call, but not what a Step has done besides.
 	maybe := s.timedOut || verdict.Maybe || !isCall && verdict.InDoubt()
 	e.Outcome = failed(s.err)
-	e.Uncertain = e.Uncertain || maybe
+	e.Uncertain = e.Uncertain || maybe || e.undoneByID()
 	e.Failures = next.Failures
 	e.FirstFailed = next.FirstFailed
 	e.BlockedSince = next.BlockedSince
 
 	replyLost := isCall && (errors.Is(s.err, banyan.ErrReplyLost) || errors.Is(s.err, place.ErrKeyReused))
-	if replyLost || errors.Is(s.err, errResultLost) || errors.Is(s.err, calltrail.ErrTooOld) {
+	switch unrepeatable := replyLost || errors.Is(s.err, errResultLost) || errors.Is(s.err, calltrail.ErrTooOld); {
+	case unrepeatable && e.undoneByID():
+		e.finish(e.Outcome)
+		return
+	case unrepeatable:
 		e.hold(s.err)
 		return
 	}

@@ -134,3 +134,20 @@ func TestEveryDeployFindsRemovedUndo(t *testing.T) {
 		servicetest.EveryDeploy(t, trip.scenario, check, trip.build("flight"), trip.build())
 	}, "must be undone", "<- DEPLOY", "BANYAN_CRASH=")
 }
+
+// The check accepts anything, as that of a user might.
+func TestEveryDeployFindsRenamedStep(t *testing.T) {
+	needs.Time(t)
+	expectFailure(t, func() {
+		var trip agency
+		build := func(name string) []any {
+			return []any{workflow.Define("trip", func(r *workflow.Run, _ int) (int, error) {
+				if _, err := workflow.Step(r, name, trip.book, "flight"); err != nil {
+					return 0, err
+				}
+				return workflow.Await(r, number, 0)
+			})}
+		}
+		servicetest.EveryDeploy(t, trip.scenario, func(*servicetest.Cluster) error { return nil }, build("charge"), build("pay"))
+	}, `dropped step "charge"`, `repeated it as "pay"`, "BANYAN_CRASH=")
+}

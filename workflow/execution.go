@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place"
 )
@@ -32,6 +33,7 @@ type execution struct {
 	revision  int // of the entity
 	journal   *journal
 	scheduler placehook.Steps
+	observer  placehook.StepObserver // nil outside tests
 	// storedUndo means that the run, or one above it, had a step with an undo when the journal was loaded.
 	storedUndo bool
 
@@ -49,16 +51,17 @@ type execution struct {
 
 // halt collects why branches have stopped. See conclusion for the precedence.
 type halt struct {
-	retry   error  // the job must be repeated
-	problem string // the run must be parked
-	faulty  bool   // a problem is the function's, and not that of a blocked step
-	yielded bool
-	waiting bool
-	next    []byte // the input that was passed to Continue
+	retry     error  // the job must be repeated
+	problem   string // the run must be parked
+	faulty    bool   // a problem is the function's, and not that of a blocked step
+	yielded   bool
+	waiting   bool
+	needsSlot bool   // a job that is Stepless has reached an attempt
+	next      []byte // the input that was passed to Continue
 }
 
 // stopsAll reports whether no branch may begin another step.
-func (h halt) stopsAll() bool { return h.retry != nil || h.problem != "" || h.yielded }
+func (h halt) stopsAll() bool { return h.retry != nil || h.problem != "" || h.yielded || h.needsSlot }
 
 // jobRetry is the pause before a job is repeated that could not reach its entity.
 const jobRetry = time.Second
@@ -82,6 +85,7 @@ func (d *definition) execute(ctx context.Context, t ticket) error {
 		input:     s.Input,
 		revision:  s.Revision,
 		scheduler: placeHooks.StepsOf(ctx),
+		observer:  nodelocal.Get[placehook.StepObserver](banyan.NodeOf(ctx)),
 		undos:     map[string]foundUndo{},
 	}
 	x.storedUndo = s.ParentHasUndo || slices.ContainsFunc(s.Entries, func(e entry) bool { return e.Undo != nil })
@@ -96,6 +100,7 @@ func (d *definition) execute(ctx context.Context, t ticket) error {
 		if err != nil {
 			return failed(err)
 		}
+		x.observe(placehook.StepEvent{})
 		return outcome{Value: value}
 	})
 	return x.end(commit{End: endReturn, Outcome: result})
@@ -165,6 +170,8 @@ func (x *execution) conclusion(h halt, complete commit) commit {
 		complete.Outcome = failed(fmt.Errorf("%w: %s", ErrCanceled, h.problem))
 	case h.problem != "":
 		return commit{End: endPark, Problem: h.problem}
+	case h.needsSlot: // an entity of an earlier release parks the run, and soon adds an ordinary job
+		return commit{End: endPark, Problem: "the run waits for its limits", NeedsSlot: true}
 	case h.yielded, h.next != nil:
 		return commit{}
 	case h.waiting:
@@ -215,8 +222,10 @@ func (x *execution) hasUndo() bool {
 }
 
 // id identifies a step among those of all runs.
-func (x *execution) id(e entry) string {
+func (x *execution) id(e entry) string { return stepID(x.ticket.Key, x.ticket.Nonce, e) }
+
+func stepID(run, nonce string, e entry) string {
 	// The nonce separates runs that have had the same id, and the calls of the function before and after Continue.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", x.ticket.Key, x.ticket.Nonce, e.Name, e.Round))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", run, nonce, e.Name, e.Round))
 	return fmt.Sprintf("%x", sum[:16])
 }

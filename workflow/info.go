@@ -85,7 +85,7 @@ func (s *state) info(r Ref) Info {
 		Finished: timeOf(s.Finished),
 		Canceled: s.Canceled || s.LateCancel,
 		Error:    s.Outcome.Failure.text(),
-		Problem:  s.Problem,
+		Problem:  s.problem(),
 		Parent:   refOf(s.Parent),
 		Steps:    []StepInfo{},
 	}

@@ -19,10 +19,11 @@ const (
 	forward mode = iota
 	// In a search, the function runs only to pass the undos of its steps, and no new step begins.
 	//
-	// In searchCanceled, a new step returns ErrCanceled, so that the function takes the path that it took after the
-	// cancellation.
-	searchCanceled
-	// In searchPastNew, a new step returns a zero value, so that the function gets past one that a deploy has added.
+	// searchReplay takes the path that the function has taken. A new step returns ErrCanceled if a cancellation has
+	// refused it, and otherwise ends its branch. Unless the code has changed, this finds all undos.
+	searchReplay
+	// In searchPastNew, a new step returns a zero value while an undo is missing, so that the function gets past a step
+	// that a deploy has added.
 	searchPastNew
 	// In searchPastFailed, so does a step that has failed. A deploy may have added it before those that had succeeded.
 	searchPastFailed

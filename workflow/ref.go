@@ -78,7 +78,7 @@ func (r Ref) control(ctx context.Context, do action) error {
 func (r Ref) Cancel(ctx context.Context) error { return r.control(ctx, actionCancel) }
 
 // Retry calls the function of an unfinished run now. A step that waits for a retry runs at once, and one that has
-// parked the run gets new attempts. In a turn, Retry commits with it.
+// parked the run gets new attempts, or times out if it is an overdue wait. In a turn, Retry commits with it.
 func (r Ref) Retry(ctx context.Context) error { return r.control(ctx, actionRetry) }
 
 // Abandon finishes a run at once as canceled, cancels its children, and undoes nothing more. It is for a parked run
@@ -116,6 +116,8 @@ func checkResult(done bool, result json.RawMessage) error {
 
 // Delete removes a finished run before it expires, or what is kept for one that has not been started. Its id can then
 // start another. For an unfinished run it returns place.ErrProtected: cancel or abandon that first.
+//
+// Its descendants are deleted in the background, each when it has finished.
 func (r Ref) Delete(ctx context.Context) error {
 	err := r.check()
 	if err == nil {

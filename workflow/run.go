@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"strings"
 	"sync/atomic"
+
+	"github.com/banyan-go/banyan/internal/placehook"
 )
 
 // Run is the argument of a workflow's function. It belongs to one goroutine: see [Parallel].
@@ -54,7 +56,7 @@ func (r *Run) Has(name string) (ok bool) {
 // the last function call. The steps before Continue are never undone. input must have the type of the workflow's input.
 func Continue[I any](r *Run, input I) error {
 	r.stopIfHalted()
-	if r.pass.mode == searchCanceled || r.pass.mode == forward && r.x.journal.isCanceled() {
+	if r.seesCancellation() {
 		return ErrCanceled
 	}
 	if r.searching() {
@@ -67,6 +69,7 @@ func Continue[I any](r *Run, input I) error {
 		r.fault("Continue is called with a %v: want a %v", got, r.x.def.input)
 	}
 	next := encode(r, "the input of Continue", input)
+	r.x.observe(placehook.StepEvent{})
 	r.x.noteHalt(func(h *halt) { h.next = next })
 	r.stop()
 	return nil
@@ -74,6 +77,8 @@ func Continue[I any](r *Run, input I) error {
 
 // searching reports whether the function runs only to find out how to undo its steps.
 func (r *Run) searching() bool { return r.pass.mode != forward && r.pass.mode != undoing }
+
+func (r *Run) skipsFailures() bool { return r.pass.mode == searchPastFailed && r.x.lacksUndo() }
 
 // stop ends the branch. Like suspend, park and fault, it does not return.
 func (r *Run) stop() {
@@ -132,26 +137,26 @@ func (r *Run) enter(name string, kind stepKind) entry {
 	r.stopIfHalted()
 	r.x.entered.Add(1)
 	name = r.prefix + name
+	r.x.observe(placehook.StepEvent{Step: name})
 	before, twice := r.pass.see(name)
 	e, begun := r.x.journal.get(name)
 	if begun && !twice {
 		if e.Kind != kind {
 			r.fault("step %q was a %s and is now a %s: give the new one another name", name, e.Kind, kind)
 		}
-		if e.State == stepFailed && r.pass.mode == searchPastFailed {
-			return entry{State: stepDone}
-		}
 		return e
 	}
 
 	switch {
-	case r.refusesSteps():
+	case r.seesCancellation() && !r.shielded:
 		if r.pass.refuse() > maxSteps {
 			r.fault("the function ignores ErrCanceled in a loop: return it")
 		}
 		return entry{State: stepFailed, Outcome: failed(ErrCanceled)}
 	case twice:
 		r.fault("two steps have the name %q: rename one, or use Run.Scope in a loop", name)
+	case r.pass.mode == searchReplay, r.searching() && !r.x.lacksUndo():
+		r.stop()
 	case r.searching() && before > 2*maxSteps: // a loop does not end on zero values
 		r.stop()
 	case r.searching():
@@ -163,11 +168,8 @@ func (r *Run) enter(name string, kind stepKind) entry {
 	return entry{Name: name, Kind: kind, Started: now(), Since: now(), Shielded: r.shielded}
 }
 
-func (r *Run) refusesSteps() bool {
-	if r.shielded {
-		return false
-	}
-	return r.pass.mode == searchCanceled || r.pass.mode == forward && r.x.journal.isCanceled()
+func (r *Run) seesCancellation() bool {
+	return (r.pass.mode == forward || r.pass.mode == searchReplay) && r.x.journal.isCanceled()
 }
 
 // checkNew checks a step that is about to begin, after the function has reached the given number of others.
@@ -221,10 +223,10 @@ func (r *Run) awaitEntry(e entry) entry {
 // resultOf returns the result of a finished step. It always decodes the stored outcome, so that the first call of the
 // function sees what a replay will.
 func resultOf[T any](r *Run, e entry) (v T, _ error) {
-	if e.State == stepFailed {
+	if e.State == stepFailed && !r.skipsFailures() {
 		return v, e.Outcome.Failure.err()
 	}
-	if len(e.Outcome.Value) == 0 { // a sleep, a new step in a search, or one that an operator has settled
+	if len(e.Outcome.Value) == 0 { // a sleep, a step that a search skips, or one that an operator has settled
 		return v, nil
 	}
 	return decode[T](r, e.about("result"), e.Outcome.Value), nil

@@ -138,6 +138,47 @@ func TestStoredRepairsContinue(t *testing.T) {
 	}, []any{flow, wallets})
 }
 
+const sagasDir = "testdata/sagas"
+
+var writeSagas = flag.String("write-sagas", "", "write a backup like "+sagasDir+" to this directory")
+
+// TestStoredSagasContinue restores failed steps with an UndoByID, a signal in an outbox, and former children. In a
+// rehearsal, a wait times out although the cluster has been restored.
+func TestStoredSagasContinue(t *testing.T) {
+	needs.Time(t)
+	workflow.UseReleasedShards(t)
+	var w world
+	refused := func(context.Context, string) (int, error) { return 0, place.Permanent(errBroke) }
+	void := func(ctx context.Context, what, _ string) error { return w.undo(ctx, what, "") }
+	child := defineSum()
+	flow := workflow.Define("approval", func(r *workflow.Run, first bool) (int, error) {
+		if first {
+			_, err := workflow.Child(r, "child", child, 0)
+			return 0, errors.Join(err, workflow.Continue(r, false))
+		}
+		_, _ = workflow.Step(r, "charge", refused, r.ID(), workflow.UndoByID(void)) // it fails
+		return workflow.Await(r, number, 10*time.Second)
+	})
+	if *writeSagas != "" {
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			must(t, flow.Start(c.On(0), "approved", true), flow.Start(c.On(0), "forgotten", false))
+			c.Pass(time.Second)
+			must(t, place.At("").PauseJobs(c.On(0), place.AllWork))
+			approve{ID: "approved"}.send(t, c)
+			c.Pass(20 * time.Second)
+			backUpTo(t, c, *writeSagas)
+		}, flow, child, wallets)
+	}
+	servicetest.Rehearse(t, sagasDir, 61*time.Second, func(c *servicetest.Cluster) {
+		expectResult(t, c.On(0), flow, "approved", 7, nil)
+		expectResult(t, c.On(0), flow, "forgotten", 0, workflow.ErrTimeout)
+		w.expect(t, "-forgotten")
+		expectRuns(t, c, 3)
+		must(t, flow.Of("approved").Delete(c.On(0)))
+		expectRuns(t, c, 1)
+	}, []any{flow, child, wallets})
+}
+
 func TestStoredRunsContinue(t *testing.T) {
 	needs.Time(t)
 	workflow.UseReleasedShards(t)

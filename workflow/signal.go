@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/placehook"
-	"github.com/banyan-go/banyan/place"
 )
 
 // Signal is the name of a signal with values of type T:
@@ -29,7 +28,7 @@ func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.Cal
 		return to.wrap("signal", err)
 	}
 	ctx = placehook.CompareAs[signal](ctx, sentSignal[T]{string(s), value})
-	_, err = send(ctx, to, signal{string(s), data}, place.PostOption{}, opts...)
+	_, err = send(ctx, to, signal{string(s), data}, placeHooks.LabeledPost(string(s)), opts...)
 	return to.wrap("signal", err)
 }
 
@@ -41,6 +40,9 @@ type sentSignal[T any] struct {
 
 // Await takes the oldest value of a signal, or returns [ErrTimeout]. A timeout of 0 means no limit. The step has the
 // name of the signal; use [Run.Scope] to await it again.
+//
+// A signal that was committed in time beats the timeout, however late it is delivered. If a restore of the cluster may
+// have lost the signal, and the run has a step to undo, the run is parked until the signal or [Ref.Retry] arrives.
 func Await[T any](r *Run, signal Signal[T], timeout time.Duration) (T, error) {
 	e := r.enter(string(signal), kindSignal)
 	if e.State == stepNew {
@@ -85,9 +87,9 @@ func Select(r *Run, name string, timeout time.Duration, cases ...Case) (int, err
 	}
 	e = r.wait(e)
 	switch {
-	case e.State == stepFailed:
+	case e.State == stepFailed && !r.skipsFailures():
 		return -1, e.Outcome.Failure.err()
-	case e.Name == "": // a new step in a search
+	case e.State == stepFailed, e.Name == "": // a search skips it
 		return 0, nil
 	case len(e.Outcome.Value) == 0: // a node of an earlier release has ended it like a sleep
 		return -1, ErrTimeout

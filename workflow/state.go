@@ -57,6 +57,9 @@ type state struct {
 	Carried string
 	Keep    time.Duration
 	Parent  string // its key
+	// Trusted is a time up to which no restore can have lost a signal to the run, or an operator has accepted that. If
+	// it is 0, Started applies.
+	Trusted int64
 	// ParentHasUndo means that a run above this one has a step to undo. A cancellation may set it later.
 	ParentHasUndo bool
 
@@ -64,6 +67,8 @@ type state struct {
 	Waits   []wait // one for each step that is waiting, or is blocked and about to be unblocked
 	Signals []signal
 	Order   int // of the step that has finished last
+
+	Family family
 
 	// Canceled may be set while unstarted, for the run that will start.
 	Canceled bool
@@ -83,6 +88,10 @@ type state struct {
 	Epoch     int
 	// Again means that the function must be called for a change that the job may have missed.
 	Again bool
+	// NeedsSlot means that the next job must be able to attempt a step, although the run is canceled.
+	NeedsSlot bool
+	// Hurry means that the job was added before the cancellation, and may be waiting for a permit in vain.
+	Hurry bool
 	// Commits counts the commits of jobs, so that only one of two attempts at a job can continue.
 	Commits int
 
@@ -97,6 +106,8 @@ type state struct {
 	waiters  []banyan.Later[outcome] `place:"-"`
 	follower *follower               `place:"-"`
 
+	// justLoaded means that the job has begun, and has not committed yet. Its first step may be running unrecorded.
+	justLoaded bool `place:"-"`
 	// formerProblem is the Problem that the current job has cleared, until a step finishes or the job ends. It only
 	// keeps a run that parks again at the same point from logging that again.
 	formerProblem string `place:"-"`
@@ -157,11 +168,20 @@ func (s *state) put(e entry) {
 func (s *state) advance(self *banyan.Self) error {
 	if s.Unfinished() {
 		s.deliverSignals()
+		if s.Hurry && s.Executing && !s.mayBeInStep() {
+			s.Executing = false
+			s.Again = true
+		}
 		if s.Again && !s.Executing {
 			if err := s.addJob(self); err != nil {
 				return err
 			}
 		}
+	}
+	if s.Family.Erased && s.phase() == finished {
+		s.answerFollower()
+		s.answerWaiters()
+		return s.erase(self)
 	}
 	s.Status = s.status()
 	if err := s.setReminders(self); err != nil {
@@ -174,6 +194,10 @@ func (s *state) advance(self *banyan.Self) error {
 	return nil
 }
 
+func (s *state) mayBeInStep() bool {
+	return s.justLoaded || s.hasStep(func(e entry) bool { return e.State == stepRunning })
+}
+
 func (s *state) status() Status {
 	switch phase := s.phase(); {
 	case phase == unstarted:
@@ -184,7 +208,7 @@ func (s *state) status() Status {
 		return Canceled
 	case phase == finished:
 		return Failed
-	case s.Problem != "":
+	case s.problem() != "":
 		return Parked
 	case s.compensating():
 		return Compensating
@@ -196,6 +220,8 @@ func (s *state) status() Status {
 
 func (s *state) addJob(self *banyan.Self) error {
 	s.Again = false
+	s.Hurry = false
+	s.justLoaded = false
 	d := s.definition(self)
 	if d == nil {
 		return nil
@@ -208,7 +234,13 @@ func (s *state) addJob(self *banyan.Self) error {
 	s.Epoch++
 	s.checkLater(firstJobCheck)
 	t := ticket{Key: place.Key(self), Nonce: s.Nonce, Epoch: s.Epoch, Tenant: tenant}
-	return d.job.Enqueue(banyan.WithCarried(self, s.Carried), t)
+	t.Stepless = s.Canceled && d.options.Limited && !s.NeedsSlot
+	s.NeedsSlot = false
+	var option place.PostOption
+	if t.Stepless {
+		option = placeHooks.SteplessJob()
+	}
+	return d.job.Enqueue(banyan.WithCarried(self, s.Carried), t, option)
 }
 
 // definition returns the run's workflow. If this node has none, it parks the run.
@@ -239,6 +271,9 @@ func (s *state) finish(self *banyan.Self) error {
 	if len(s.Signals) > 0 {
 		self.Logger().Warn("workflow run finished with unread signals", "run", place.Key(self), "signals", len(s.Signals))
 	}
+	if !s.compensating() {
+		s.warnOfIgnoredFailures(self)
+	}
 	s.Signals = nil
 	s.Finished = now()
 	s.Check = after(s.Keep)
@@ -248,9 +283,17 @@ func (s *state) finish(self *banyan.Self) error {
 	if s.Parent == "" {
 		return err
 	}
-	m := childFinished{Key: place.Key(self), Outcome: s.Outcome}
-	m.InDoubt = s.compensating() && s.hasStep(entry.hidesDoubt)
-	return errors.Join(err, place.Post(self, runs.Of(s.Parent), m))
+	return errors.Join(err, s.reportToParent(self))
+}
+
+// warnOfIgnoredFailures is called when the steps of a run can no longer be undone.
+func (s *state) warnOfIgnoredFailures(self *banyan.Self) {
+	for _, e := range s.Steps.All() {
+		if e.hidesDoubt() && e.undoneByID() {
+			self.Logger().Warn("workflow run has ignored a failed step, which is not undone", "run", place.Key(self),
+				"step", e.Name, "step_id", stepID(place.Key(self), s.Nonce, e))
+		}
+	}
 }
 
 func (s *state) answerWaiters() {

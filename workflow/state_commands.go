@@ -28,6 +28,8 @@ func init() {
 	banyan.RegisterCall[deletion]("%banyan_workflow_delete")
 	banyan.RegisterCall[awaitPause]("%banyan_workflow_await")
 	banyan.RegisterCast[childFinished]("%banyan_workflow_child")
+	banyan.RegisterCast[registration]("%banyan_workflow_register")
+	banyan.RegisterCast[erasure]("%banyan_workflow_erase")
 	place.RegisterReminder[tick]("%banyan_workflow_tick")
 }
 
@@ -38,6 +40,10 @@ type start struct {
 	ParentHasUndo   bool
 	// Posted is when the start was added to a turn, or 0 for a call.
 	Posted int64
+	// Trusted is that of the parent.
+	Trusted int64
+	// Repeatable means that a restore can make this start happen again.
+	Repeatable bool
 	// Nonce is set if a job or a goroutine of a turn calls. The tag keeps it out of the comparison of a repeated call.
 	Nonce string `place:"-"`
 }
@@ -52,6 +58,7 @@ func (m start) Call(s *state, self *banyan.Self) (bool, error) {
 		return false, nil
 	}
 	s.Started = now()
+	s.Trusted = m.trusted()
 	s.Input = m.Input
 	s.Keep = m.Keep
 	s.Carried = m.Carried
@@ -165,6 +172,7 @@ func (m control) Call(s *state, self *banyan.Self) (bool, error) {
 	case actionCancel:
 		err = s.cancel(self)
 	case actionRetry:
+		s.acceptTimeouts(self)
 		s.retry()
 	case actionAbandon:
 		err = s.abandon(self)
@@ -197,6 +205,9 @@ func (s *state) cancel(self *banyan.Self) error {
 	}
 	s.Canceled = true
 	s.Again = true
+	if d, ok := definitions.Load(refOf(place.Key(self)).Workflow); ok {
+		s.Hurry = d.(*definition).options.Limited
+	}
 	return s.interrupt(self, byCancel, everyWait)
 }
 
@@ -254,7 +265,7 @@ func (s *state) settleStep(e entry, m settlement) error {
 			e.Name, e.Kind, e.State)
 	}
 	if m.Done && len(m.Result) == 0 && e.Undo != nil && e.Undo.To == "" {
-		return fmt.Errorf("step %q needs a result, because its undo gets that: pass one, or null for a zero value", e.Name)
+		return fmt.Errorf("step %q needs a result, because its function or its undo gets that: pass one, or null for a zero value", e.Name)
 	}
 	if leftByJob || len(e.Settled) > 0 {
 		s.Executing = false // a job that is trying again must not overwrite the entry
@@ -287,7 +298,7 @@ func (s *state) settleUndo(m settlement) error {
 	if !isUndo || !begun {
 		return fmt.Errorf("the run has no step %.200q", m.Step)
 	}
-	if original.State != stepDone || !s.compensating() || s.Problem == "" {
+	if !original.mayNeedUndo() || !s.compensating() || s.Problem == "" {
 		return fmt.Errorf("step %q has not begun: it can be settled only if %q is done, and the run is parked while it compensates",
 			m.Step, name)
 	}
@@ -317,7 +328,7 @@ func (deletion) Call(s *state, self *banyan.Self) (bool, error) {
 	if s.Check == 0 { // nothing is stored
 		return false, ErrNotFound
 	}
-	return true, place.Delete(self)
+	return true, s.erase(self)
 }
 
 // awaitPause is answered when the run has no job, with its outcome if it has finished.

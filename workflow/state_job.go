@@ -26,6 +26,8 @@ type ticket struct {
 	Key, Nonce string
 	Epoch      int
 	Tenant     string // the key of place.LimitBy
+	// Stepless means that the job runs outside the limits of its workflow, and so must attempt no step.
+	Stepless bool
 }
 
 func (s *state) accepts(t ticket) bool {
@@ -57,6 +59,7 @@ func (m load) Call(s *state, _ *banyan.Self) (snapshot, error) {
 	if !s.accepts(m.Ticket) {
 		return snapshot{}, nil
 	}
+	s.justLoaded = true
 	return snapshot{
 		Valid:         true,
 		Input:         s.Input,
@@ -91,6 +94,8 @@ type commit struct {
 	End     ending
 	Problem string  // with endPark
 	Outcome outcome // with endReturn
+	// NeedsSlot, with endPark, asks for a job that is not Stepless. The run is then not parked.
+	NeedsSlot bool
 	// HasUndo, with endReturn, says that the function has passed an undo, which the entries may not know of.
 	HasUndo bool
 }
@@ -100,6 +105,7 @@ func (m commit) Call(s *state, self *banyan.Self) (canceled bool, _ error) {
 		return false, errSuperseded
 	}
 	s.Commits++
+	s.justLoaded = false
 	if m.End != endPark && s.Problem != "" {
 		s.formerProblem = s.Problem
 		s.Problem = ""
@@ -155,6 +161,11 @@ func (s *state) endJob(self *banyan.Self, m commit) error {
 	}
 	s.Executing = false
 	s.Check = 0
+	if m.NeedsSlot {
+		s.NeedsSlot = true
+		s.Again = true
+		return nil
+	}
 	if m.End == endPark {
 		s.park(self, m.Problem)
 		return nil
@@ -178,7 +189,10 @@ func (s *state) conclude(self *banyan.Self, m commit) error {
 	if !s.compensating() {
 		return s.finish(self)
 	}
-	needsReview := func(e entry) bool { return e.Undo != nil || !e.finished() && e.needsOutcome() }
+	needsReview := func(e entry) bool {
+		mayReportDoubt := e.Kind == kindChild && s.ParentHasUndo
+		return e.Undo != nil || !e.finished() && (e.needsOutcome() || mayReportDoubt)
+	}
 	if !m.HasUndo && !s.hasStep(needsReview) {
 		return s.finish(self)
 	}
@@ -271,6 +285,10 @@ func (m restart) Call(s *state, self *banyan.Self) (bool, error) {
 	if err := s.interrupt(self, byEnd, everyWait); err != nil {
 		return false, err
 	}
+	if err := s.registerChildren(self); err != nil {
+		return false, err
+	}
+	s.warnOfIgnoredFailures(self)
 	s.Waits = nil
 	s.Steps.Clear()
 	s.Order = 0

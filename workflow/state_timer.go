@@ -71,7 +71,8 @@ func (m tick) Cast(s *state, self *banyan.Self) error {
 	s.distrustReminders()
 	s.answerWaiters()
 	s.deliverSignals() // a node of an earlier release leaves those of a Select
-	s.endDueWaits(m.At)
+	s.delayTimeouts(self, m.At)
+	s.endDueWaits(func(w wait) bool { return w.isDue(m.At) })
 	if s.Check == 0 || s.Check > m.At {
 		return s.advance(self)
 	}

@@ -3,7 +3,6 @@
 package workflow
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -21,20 +20,30 @@ type wait struct {
 	Due      int64
 	// Canceled means that the child has been sent a cancellation. Each replay of a failed branch asks for one again.
 	Canceled bool
+
+	// Delays counts how often the timeout of a wait for signals has been put off. Due is then the next check.
+	Delays int
+	// Doubt, if it is set, is why the wait needs an operator.
+	Doubt timeoutDoubt
 }
 
 // signalSeparator joins the names of the signals of a Select.
 const signalSeparator = "\x00"
 
-func (w wait) takes(m signal) bool {
+// signals returns the names of the signals that end the wait.
+func (w wait) signals() []string {
 	switch w.Kind {
 	case kindSignal:
-		return m.Name == w.To
+		return []string{w.To}
 	case kindSelect:
-		return slices.Contains(strings.Split(w.To, signalSeparator), m.Name)
+		return strings.Split(w.To, signalSeparator)
 	}
-	return false
+	return nil
 }
+
+func (w wait) takes(m signal) bool { return slices.Contains(w.signals(), m.Name) }
+
+func (w wait) isDue(at int64) bool { return w.Due != 0 && w.Due <= at }
 
 func everyWait(wait) bool { return true }
 
@@ -44,11 +53,6 @@ func named(names ...string) func(wait) bool {
 		set[name] = true
 	}
 	return func(w wait) bool { return set[w.Name] }
-}
-
-func (s *state) startChild(self *banyan.Self, e entry, hasUndo bool) error {
-	m := start{Input: e.Input, Keep: e.Keep, Carried: s.Carried, Parent: place.Key(self), ParentHasUndo: hasUndo, Posted: now()}
-	return place.Post(banyan.WithCarried(self, s.Carried), runs.Of(e.To), m)
 }
 
 // endWaits calls end with the entry of each selected wait. If that reports true, the wait is over, and the entry is
@@ -82,10 +86,11 @@ func (s *state) deliverSignals() {
 	})
 }
 
-// endDueWaits ends the waits that are due at a time, as far as one commit holds them. The timer fires for the rest.
-func (s *state) endDueWaits(at int64) {
+// endDueWaits ends the selected waits as if their time had come, as far as one commit holds them. The timer fires for
+// the rest.
+func (s *state) endDueWaits(selected func(wait) bool) {
 	size := 0
-	isDue := func(w wait) bool { return w.Due != 0 && w.Due <= at && size < maxBatch }
+	isDue := func(w wait) bool { return selected(w) && size < maxBatch }
 	s.endWaits(isDue, func(_ wait, e *entry) bool {
 		size += e.size()
 		switch {
@@ -107,14 +112,26 @@ func (s *state) endDueWaits(at int64) {
 // outcome.
 func (s *state) interrupt(self *banyan.Self, why interruption, selected func(wait) bool) error {
 	hasUndo := sync.OnceValue(s.hasUndo)
+	inputs := 0
+	var deferred []string
 	s.endWaits(selected, func(_ wait, e *entry) bool {
 		if e.Kind == kindChild || e.survives(why, hasUndo()) {
 			return false
+		}
+		if e.keepsInput(why) {
+			inputs += len(e.Input)
+			if inputs > maxBatch/2 { // the commit is full, so the job ends this step when its retry is due
+				deferred = append(deferred, e.Name)
+				return false
+			}
 		}
 		e.interrupt(why)
 		return true
 	})
 	for i, w := range s.Waits {
+		if why != bySibling && slices.Contains(deferred, w.Name) { // for a sibling, the job would attempt it again
+			s.Waits[i].Due = now()
+		}
 		if w.Kind != kindChild || w.Canceled || !selected(w) {
 			continue
 		}
@@ -144,28 +161,5 @@ func (s *state) unblock(selected func(entry) bool) {
 			s.Waits = append(s.Waits, wait{Name: e.Name, To: e.To, Kind: e.Kind, Due: at})
 		}
 	}
-	s.endDueWaits(at)
-}
-
-type childFinished struct {
-	Key     string
-	Outcome outcome
-	// InDoubt means that the child has failed, and has not undone a step that may have taken effect.
-	InDoubt bool
-}
-
-func (m childFinished) Cast(s *state, self *banyan.Self) error {
-	isChild := func(w wait) bool { return w.Kind == kindChild && w.To == m.Key }
-	if !s.Unfinished() || !slices.ContainsFunc(s.Waits, isChild) {
-		return nil
-	}
-	s.endWaits(isChild, func(_ wait, e *entry) bool {
-		if m.InDoubt && e.Undo != nil {
-			e.hold(fmt.Errorf("the child has a step in doubt, and cannot be retried: %s", m.Outcome.Failure.text()))
-		} else {
-			e.finish(m.Outcome)
-		}
-		return true
-	})
-	return s.advance(self)
+	s.endDueWaits(func(w wait) bool { return w.Kind.hasAttempts() && w.isDue(at) })
 }

@@ -16,6 +16,7 @@ import (
 
 type undo struct {
 	signature reflect.Type // that the step must have, or nil
+	byID      bool
 	// callee returns the address of UndoCall, or "".
 	callee func(*Run) string
 	// record returns what a step must store for the undo.
@@ -24,9 +25,31 @@ type undo struct {
 	run func(*Run, entry)
 }
 
+// UndoByID applies to [Step]. If the run fails or is canceled, it reverses the step if that was attempted at all,
+// however the attempts have ended. So the step never parks its run for an unknown outcome, and a cancellation does not
+// wait for its retries.
+//
+// f gets the step's input and [StepID]. It must succeed if there is nothing to reverse. It is a step itself, with opts
+// and its own StepID. If it gives up, the run is parked.
+//
+// A run that completes undoes nothing. To continue after a step has failed, put that step into a [Child].
+func UndoByID[I any](f func(ctx context.Context, input I, stepID string) error, opts ...StepOption) StepOption {
+	u := &undo{signature: reflect.TypeOf(f), byID: true}
+	u.callee = func(*Run) string { return "" }
+	u.record = func(*Run) undoRecord { return undoRecord{ByID: true} }
+	u.run = func(r *Run, e entry) {
+		input := decode[I](r, e.about("input"), e.Input)
+		reverse := func(ctx context.Context, input I) (bool, error) { return true, f(ctx, input, r.x.id(e)) }
+		_, _ = Step(r, e.Name+undoSuffix, reverse, input, opts...) // a failure parks the run
+	}
+	return StepOption{policy{undo: u}}
+}
+
 // Undo applies to [Step], [Call] and [Child]. It reverses the step if that has succeeded and its run fails or is
 // canceled. f gets the step's input and result, and is a step itself, with opts and its own [StepID]. If it gives up,
 // the run is parked.
+//
+// A step whose attempts have all returned plain errors is not undone. Prefer [UndoByID] unless f needs the result.
 func Undo[I, O any](f func(ctx context.Context, input I, result O) error, opts ...StepOption) StepOption {
 	u := &undo{signature: reflect.TypeOf(f)}
 	u.callee = func(*Run) string { return "" }
@@ -45,7 +68,9 @@ func Undo[I, O any](f func(ctx context.Context, input I, result O) error, opts .
 func UndoCall[S, R any, Q banyan.Query[S, R]](to banyan.Dest[S], m Q, opts ...StepOption) StepOption {
 	u := &undo{}
 	u.callee = func(r *Run) string { return addressOf(r, to) }
-	u.record = func(r *Run) undoRecord { return undoRecord{addressOf(r, to), encode(r, "the message of UndoCall", m)} }
+	u.record = func(r *Run) undoRecord {
+		return undoRecord{To: addressOf(r, to), Message: encode(r, "the message of UndoCall", m)}
+	}
 	u.run = func(r *Run, e entry) {
 		stored := decode[Q](r, e.about("undo message"), e.Undo.Message)
 		_, _ = Call(r, e.Name+undoSuffix, to, stored, opts...) // a failure parks the run
@@ -65,12 +90,20 @@ func registerUndo[I, O any](r *Run, e *entry, u *undo, input I) {
 	if u == nil || e.Name == "" || r.pass.mode == undoing {
 		return
 	}
-	if want := reflect.TypeFor[func(context.Context, I, O) error](); u.signature != nil && u.signature != want {
+	want := reflect.TypeFor[func(context.Context, I, O) error]()
+	if u.byID {
+		want = reflect.TypeFor[func(context.Context, I, string) error]()
+	}
+	if u.byID && e.Kind != kindStep {
+		r.fault("step %q is a %s, and UndoByID applies only to Step: use Undo or UndoCall", e.Name, e.Kind)
+	}
+	if u.signature != nil && u.signature != want {
 		r.fault("the Undo of step %q is a %v: want a %v", e.Name, u.signature, want)
 	}
 	if e.State == stepNew {
 		e.Undo = new(u.record(r))
 	}
+	e.followBuild(u)
 	what := e.about("input")
 	found := foundUndo{u, func(r *Run) []byte { return encode(r, what, input) }}
 
@@ -81,6 +114,13 @@ func registerUndo[I, O any](r *Run, e *entry, u *undo, input I) {
 	}
 }
 
+// followBuild lets a deploy replace Undo with UndoByID, or the reverse. Both store the same.
+func (e *entry) followBuild(u *undo) {
+	if e.Undo != nil && e.Undo.To == "" {
+		e.Undo = &undoRecord{ByID: u.byID}
+	}
+}
+
 func (x *execution) undoOf(name string) (u foundUndo, found bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -88,11 +128,11 @@ func (x *execution) undoOf(name string) (u foundUndo, found bool) {
 	return u, found
 }
 
-// compensate undoes the steps that have succeeded, until one of its passes halts.
+// compensate undoes the steps, until one of its passes halts.
 func (x *execution) compensate() {
-	for _, search := range []mode{searchCanceled, searchPastNew, searchPastFailed} {
-		if search == searchCanceled && !x.journal.isCanceled() || search == searchPastFailed && !x.lacksUndo() {
-			continue
+	for _, search := range []mode{searchReplay, searchPastNew, searchPastFailed} {
+		if search != searchReplay && !x.lacksUndo() {
+			break
 		}
 		x.call(search, func(r *Run) outcome {
 			_, _ = x.def.function(r) // the outcome of the run is already stored
@@ -112,11 +152,17 @@ func (x *execution) compensate() {
 	})
 }
 
-// lacksUndo reports whether the searches have not reached a step that has begun with an undo, and has not failed.
+// lacksUndo reports whether the searches have not reached a step that may have to be undone or finished.
 func (x *execution) lacksUndo() bool {
 	return slices.ContainsFunc(x.journal.entries(), func(e entry) bool {
-		_, found := x.undoOf(e.Name)
-		return e.Undo != nil && e.State != stepFailed && !found
+		if _, found := x.undoOf(e.Name); found || e.isUndo() {
+			return false
+		}
+		if e.Undo == nil {
+			return e.unresolved()
+		}
+		undone, _ := x.journal.get(e.Name + undoSuffix)
+		return undone.State != stepDone && (!e.finished() || e.mayNeedUndo())
 	})
 }
 
@@ -131,10 +177,18 @@ func latestFirst(a, b entry) int {
 // reverse returns when a step needs no undo, or that is done.
 func (r *Run) reverse(e entry) {
 	u, found := r.x.undoOf(e.Name)
+	if found {
+		e.followBuild(u.undo)
+	}
 	hasUndo := found || e.Undo != nil
+	name := e.Name + undoSuffix
+	undone, begun := r.x.journal.get(name)
 	switch {
+	case undone.State == stepDone:
+		return
 	case e.Kind == kindChild && e.State == stepWaiting:
 		r.suspend()
+	case e.undoneByID() && e.mayNeedUndo(): // its outcome does not matter
 	case !e.finished() && e.inDoubt() && e.Undo != nil && !found:
 		r.park("step %q may have taken effect and must be undone, but this build does not reach it with its Undo: "+
 			"keep it under Run.Has, or reverse any effect by other means and settle the step as not done", e.Name)
@@ -145,14 +199,12 @@ func (r *Run) reverse(e entry) {
 		return
 	}
 
-	name := e.Name + undoSuffix
-	undone, begun := r.x.journal.get(name)
-	if undone.State == stepDone {
-		return
-	}
 	if !found {
 		r.park("step %q must be undone, but this build does not reach it with its Undo: keep it under Run.Has, "+
 			"or undo it by other means and settle %q as done", e.Name, name)
+	}
+	if len(e.Input) == 0 {
+		e.Input = u.input(r)
 	}
 	if e.Undo != nil && e.Undo.To == u.callee(r) {
 		u.run(r, e)
@@ -164,9 +216,6 @@ func (r *Run) reverse(e entry) {
 			e.Name, e.Undo.describe(), name)
 	}
 	e.Undo = new(u.record(r))
-	if len(e.Input) == 0 {
-		e.Input = u.input(r)
-	}
 	if replaced {
 		r.x.journal.put(undone.successor(*e.Undo))
 	}

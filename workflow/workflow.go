@@ -175,7 +175,7 @@ func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	if err != nil {
 		return run.wrap("start", err)
 	}
-	m := start{Input: data, Keep: w.keep, Carried: carried}
+	m := start{Input: data, Keep: w.keep, Carried: carried, Repeatable: placeHooks.InStoredWork(ctx)}
 	m.Nonce, err = placeHooks.DeriveID(ctx, run.String())
 	if err != nil {
 		return run.wrap("start", err)

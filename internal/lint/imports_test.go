@@ -55,7 +55,7 @@ var rooms = []room{
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
 	{"route", []string{"", "etf", "cluster", "supervisor"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/pace", "internal/pressure", leaves}, middle},
-	{"workflow", []string{"", "place", "internal/failure", "internal/pace"}, "a run is an entity, and its function runs in a job"},
+	{"workflow", []string{"", "place", "internal/codec", "internal/failure", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
