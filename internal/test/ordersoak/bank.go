@@ -31,6 +31,7 @@ type bank struct {
 	mu      sync.Mutex
 	byKey   map[string]request
 	actions map[string][]string // by order
+	voided  map[string]bool     // keys that were reversed before they were used
 	balance int64
 	repeats int
 }
@@ -47,7 +48,10 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	key := r.Header.Get("Idempotency-Key")
-	b.apply(key, m)
+	if !b.apply(key, m) {
+		w.WriteHeader(http.StatusConflict)
+		return
+	}
 	delay := rand.N(time.Second)
 	if rand.N(30) == 0 {
 		delay = 6 * time.Second // longer than the timeout of a shipment
@@ -56,22 +60,30 @@ func (b *bank) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case <-time.After(delay):
 	case <-r.Context().Done():
 	}
-	if rand.N(10) == 0 {
+	if rand.N(10) == 0 || undoesByID(m.Cents) && m.Reverses == "" && rand.N(3) == 0 {
 		w.WriteHeader(http.StatusBadGateway)
 		return
 	}
 	_, _ = io.WriteString(w, key) // the node may have been killed
 }
 
-func (b *bank) apply(key string, m request) {
+// apply reports false for a request that its own reversal has overtaken, as one of a paused node can be.
+func (b *bank) apply(key string, m request) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.voided[key] {
+		return false
+	}
+	if _, known := b.byKey[m.Reverses]; m.Reverses != "" && !known && undoesByID(m.Cents) {
+		b.voided[m.Reverses] = true
+		return true
+	}
 	if first, ok := b.byKey[key]; ok {
 		if first != m {
 			b.t.Errorf("key %q was used for %+v and %+v", key, first, m)
 		}
 		b.repeats++
-		return
+		return true
 	}
 	b.byKey[key] = m
 	b.actions[m.Order] = append(b.actions[m.Order], m.Action)
@@ -84,4 +96,5 @@ func (b *bank) apply(key string, m request) {
 			b.t.Errorf("%+v refunds %+v", m, paid)
 		}
 	}
+	return true
 }

@@ -50,6 +50,7 @@ type purchase struct {
 
 var (
 	errDeclined = errors.New("declined")
+	errSDK      = errors.New("the SDK has failed")
 	errRejected = errors.New("rejected")
 )
 
@@ -92,6 +93,9 @@ var checkout = workflow.Define("checkout", func(r *workflow.Run, p purchase) (st
 
 // bankStep returns the reference of an action. The bank's refusal is a result, because it rules out any effect.
 func bankStep(r *workflow.Run, p purchase, action, undo string) (string, error) {
+	if undoesByID(p.Cents) {
+		return carelessStep(r, p, action, undo)
+	}
 	ask := func(ctx context.Context, p purchase) (string, error) {
 		return askBank(ctx, request{Action: action, Order: p.ID, Cents: p.Cents})
 	}
@@ -100,6 +104,22 @@ func bankStep(r *workflow.Run, p purchase, action, undo string) (string, error) 
 		return "", errDeclined
 	}
 	return reference, err
+}
+
+// undoesByID selects half of the orders.
+func undoesByID(cents int64) bool { return cents%2 == 0 }
+
+// carelessStep is bankStep through an SDK that returns only plain errors, also after the bank has charged.
+func carelessStep(r *workflow.Run, p purchase, action, undo string) (string, error) {
+	ask := func(ctx context.Context, p purchase) (string, error) {
+		reference, err := askBank(ctx, request{Action: action, Order: p.ID, Cents: p.Cents})
+		if err != nil || reference == "" {
+			return "", errSDK
+		}
+		return reference, nil
+	}
+	return workflow.Step(r, action, ask, p, workflow.Timeout(5*time.Second), workflow.MaxAttempts(2),
+		workflow.UndoByID(reversal(undo)))
 }
 
 func reversal(action string) func(context.Context, purchase, string) error {

@@ -62,6 +62,7 @@ type order struct {
 	id     string
 	cents  int64
 	status string
+	gaveUp bool  // a step has run out of attempts
 	points int64 // in the customer's wallet at the end
 }
 
@@ -70,7 +71,7 @@ func IsNode() bool { return os.Getenv("ORDERS_SOAK_NODE") != "" }
 
 // Run runs the soak, with the test binary as the nodes. env is added to their environment. Call Isolate first.
 func Run(t *testing.T, env ...string) {
-	b := &bank{t: t, byKey: map[string]request{}, actions: map[string][]string{}}
+	b := &bank{t: t, byKey: map[string]request{}, actions: map[string][]string{}, voided: map[string]bool{}}
 	server := httptest.NewServer(b)
 	t.Cleanup(server.Close)
 	env = append(env, "ORDERS_SOAK_NODE=1", bankVariable+"="+server.URL)
@@ -139,11 +140,12 @@ func (o *order) follow(ctx context.Context, nodes nodes) error {
 		if err != nil {
 			return err
 		}
-		var info struct{ Status string }
+		var info struct{ Status, Error string }
 		if err := json.Unmarshal(body, &info); err != nil {
 			return err
 		}
 		o.status = info.Status
+		o.gaveUp = strings.Contains(info.Error, errSDK.Error())
 		if slices.Contains([]string{"completed", "failed", "canceled"}, o.status) {
 			o.points, err = nodes.points(ctx, o.id)
 			return err
@@ -185,6 +187,17 @@ func (n nodes) send(ctx context.Context, path, request string) (json.RawMessage,
 	}
 }
 
+func (o *order) correctOutcomes() []string {
+	list := slices.Clone(o.outcomes)
+	if o.gaveUp {
+		list = append(list, uncharged, refunded, "failed [charge ship recall refund]")
+	}
+	if undoesByID(o.cents) && o.cancel && o.decision == "approve" {
+		list = append(list, "canceled [charge ship recall refund]")
+	}
+	return list
+}
+
 func audit(t *testing.T, b *bank, orders []*order, shopPoints int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -192,8 +205,8 @@ func audit(t *testing.T, b *bank, orders []*order, shopPoints int64) {
 	counts := map[string]int{}
 	for _, o := range orders {
 		outcome := fmt.Sprintf("%s %v", o.status, b.actions[o.id])
-		if !slices.Contains(o.outcomes, outcome) {
-			t.Errorf("order %s: %s, want one of %q", o.id, outcome, o.outcomes)
+		if want := o.correctOutcomes(); !slices.Contains(want, outcome) {
+			t.Errorf("order %s: %s, want one of %q", o.id, outcome, want)
 		}
 		var paid int64
 		if o.status == "completed" {
@@ -203,7 +216,7 @@ func audit(t *testing.T, b *bank, orders []*order, shopPoints int64) {
 			t.Errorf("order %s is %s, and its wallet has %d points, want %d", o.id, o.status, o.points, -paid)
 		}
 		earned += paid
-		counts[o.name+": "+outcome]++
+		counts[fmt.Sprintf("by id %-5t %s: %s", undoesByID(o.cents), o.name, outcome)]++
 	}
 	for _, outcome := range slices.Sorted(maps.Keys(counts)) {
 		t.Logf("%5d %s", counts[outcome], outcome)

@@ -60,6 +60,14 @@ var twice = []Symptom{tookEffectTwice, failureCommitted, chargedTwice, wrongRepl
 const storeFile = "internal/test/simulator/store.go"
 
 var injectedBugs = map[string]injectedBug{
+	// Sagas.
+	"failed-step-is-not-undone": bug("workflow/entry.go",
+		"maybe || e.undoneByID()", "maybe || e.undoneByID()\nif BUG && e.undoneByID() { defer func() { e.Uncertain, e.Failures = false, 0 }() }",
+		having(2, func(_ *plan, op *Op) bool { return op.undoneByID() && slices.Contains(op.Outcomes, Permanent) }), notUndone),
+	"timeout-ignores-outbox": bug("workflow/state_timeout.go",
+		"case slices.ContainsFunc(w.signals(), mayArrive()):", "case !BUG && slices.ContainsFunc(w.signals(), mayArrive()):",
+		having(1, func(p *plan, op *Op) bool { return op.Do == Signal && p.op(runToken(op.To)).ID == op.ID-1 }), commitLost),
+
 	// Logs, and messages for entities that exist.
 	"deletion-of-entry-is-not-announced": bug("place/internal/store/log_edit.go",
 		"e.Deletes = target", "e.Deletes, e.Gone = target, BUG",

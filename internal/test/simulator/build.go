@@ -70,12 +70,13 @@ type entry struct {
 	token                  token
 	from, amount, revision int
 	replaces, deletes      string
+	id                     string
 }
 
 func entryOf[F fields[F]](e place.Logged[Entry[F]]) entry {
 	amount, _ := e.Entry.Extra.read()
 	m := e.Entry.Message
-	return entry{e.Key, e.LogCursor(), m.Token, m.From, amount, e.Entry.Revision, e.Replaces, e.Deletes}
+	return entry{e.Key, e.LogCursor(), m.Token, m.From, amount, e.Entry.Revision, e.Replaces, e.Deletes, e.ID}
 }
 
 func (e entry) isEdit() bool { return e.replaces != "" || e.deletes != "" }

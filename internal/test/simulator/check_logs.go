@@ -40,6 +40,7 @@ func (a *analysis) checkLogs() {
 		}
 	}
 	a.checkConsumerOrder()
+	a.checkEntryIDs()
 	for _, key := range slices.Sorted(maps.Keys(a.final.logs)) {
 		// The error has said that the log may be incomplete, and that the restore must be repeated.
 		if a.deleted(account+"/"+key) && slices.ContainsFunc(a.restores, func(r *restore) bool { return slices.Contains(r.failed, key) }) {

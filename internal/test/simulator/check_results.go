@@ -21,6 +21,9 @@ type stepResult struct {
 
 // noteResult checks that a step returns the result of one of its attempts, and the same one in each replay.
 func (w *world) noteResult(t token, reply Reply, err error) {
+	if err == nil && reply.Execution == 0 {
+		w.locked(func() { w.checkInvented(t) })
+	}
 	if err == nil && reply.Execution == 0 || errors.Is(err, workflow.ErrCanceled) { // the step may not have run
 		return
 	}
@@ -46,7 +49,7 @@ func (w *world) noteResult(t token, reply Reply, err error) {
 // reverses. mu must be held.
 func (w *world) checkInput(e *execution, input int) {
 	source, step := w.execution(input), w.plan.parents[e.op.ID]
-	if step.Undo == e.op && step.Do != Child && input != settledResult && (source == nil || source.op != step) {
+	if step.Undo == e.op && step.Do != Child && !step.undoneByID() && input != settledResult && (source == nil || source.op != step) {
 		w.fail(wrongReply, w.factsOf(e.token), "%v is to undo %v, and got the result of %v", e, step, source)
 	}
 	if source == nil || e.node.state == nodeGone || w.forsaken(e.op) {

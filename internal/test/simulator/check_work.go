@@ -25,6 +25,7 @@ func (a *analysis) checkRuns() {
 		r, op := a.runs[t], a.plan.op(t)
 		switch {
 		case a.forsaken(op):
+			a.checkErased(r)
 		case r.info.Status == "" && started[t]:
 			a.report(neverHappened, a.runFacts(r), "%v was started, and is not found", r.ref)
 		case r.info.Status == "":
@@ -33,6 +34,8 @@ func (a *analysis) checkRuns() {
 		case !r.abandoned:
 			a.checkBooks(r, op.Body, false)
 			a.checkCourse(r, op)
+			a.checkTimeouts(r)
+			a.checkChildren(r)
 		}
 	}
 	signals := map[token]token{}
@@ -80,7 +83,10 @@ func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
 			for i := range op.times() {
 				t := r.token.below(op, i)
 				caught := op.has(Caught) && a.results[t].failed
-				a.checkStep(r, op, t, !caught && (continued || r.info.Status == workflow.Completed))
+				completed := continued || r.info.Status == workflow.Completed
+				if !caught || !completed || !op.undoneByID() { // a run that completes undoes nothing
+					a.checkStep(r, op, t, completed && !caught)
+				}
 				if caught {
 					a.checkBooks(r, op.Else, continued)
 				}

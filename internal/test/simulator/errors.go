@@ -53,6 +53,9 @@ func leavesDoubt(mark Outcome) bool { return mark == Temporary || mark == RetryA
 
 // reachesProvider reports whether the outcome of a job or a step allows that it has taken effect.
 func (e *execution) reachesProvider() bool {
+	if e.op.undoneByID() {
+		return true
+	}
 	if e.outcome == Permanent || e.outcome == Unmarked {
 		return e.op.has(Network) || slices.ContainsFunc(e.op.Marks, leavesDoubt)
 	}

@@ -24,6 +24,8 @@ type run struct {
 	canceled, abandoned, deleted bool
 	// controlled means that the operator has tried to cancel or abandon it.
 	controlled bool
+	// overruled means that it was parked for a signal that could not arrive, so the operator has let the wait time out.
+	overruled bool
 	// canceledAt is when a cancellation from outside a turn was first acknowledged, or never.
 	canceledAt Duration
 }
@@ -189,6 +191,13 @@ func (f *flow) options(op *Op, t token) []workflow.StepOption {
 	if undo.Do == Call {
 		declaration, key := splitAddress(undo.To)
 		return append(opts, f.build.processes[declaration].undoCall(key, m, retryOptions(undo)...))
+	}
+	if op.undoneByID() {
+		return append(opts, workflow.UndoByID(func(ctx context.Context, input Message, id string) error {
+			f.w.locked(func() { f.w.checkUndoneID(t, input.Token, id) })
+			_, err := runStep(ctx, m)
+			return err
+		}, retryOptions(undo)...))
 	}
 	if op.Do == Call {
 		return append(opts, f.build.processes[declarationOf(op.To)].undoStep(m, retryOptions(undo)...))

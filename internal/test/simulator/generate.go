@@ -80,6 +80,8 @@ func Generate(seed uint64) *Scenario {
 		s.Age = pick(g, 3*hour, 26*hour)
 	}
 	s.AbsentReads = g.oneIn(3)
+	g.addUndosByID()
+	g.addLateSignal()
 	return s
 }
 

@@ -3,6 +3,8 @@
 package simulator
 
 import (
+	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -122,4 +124,37 @@ func (g *generator) shortenRetention() {
 	if g.oneIn(3) {
 		g.addAction(pick(g, 3*minute, 6*minute), &Action{Do: "retry-dead"})
 	}
+}
+
+func (g *generator) addUndosByID() {
+	for op := range g.scenario.ops() {
+		if op.Do == Activity && op.Undo != nil && op.Undo.Do == Activity && g.oneIn(2) {
+			op.Flags = append(op.Flags, ByID)
+		}
+	}
+}
+
+// addLateSignal lets a turn signal a run in time, while a pause keeps the signal back beyond the timeout.
+func (g *generator) addLateSignal() {
+	s := g.scenario
+	if len(g.runs) == 0 || s.does(pauseCommand) || !g.oneIn(4) {
+		return
+	}
+	await := g.newOp(pick(g, Await, Select))
+	await.Wait = 5 * second
+	start := g.newOp(Start)
+	start.To = order
+	start.Body = []*Op{await}
+	signal := g.newOp(Signal)
+	signal.To = fmt.Sprint(order, "/", start.ID)
+	turn := g.newOp(Call)
+	turn.To = account + "/k0"
+	turn.Body = []*Op{signal}
+
+	at := g.between(0, g.span)
+	s.Steps = append(s.Steps,
+		Step{At: at, Program: start},
+		Step{At: at + second, Action: &Action{Do: pauseCommand, For: 8 * second}},
+		Step{At: at + 2*second, Program: turn})
+	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }

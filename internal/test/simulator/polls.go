@@ -40,7 +40,7 @@ func pollLog[T any](ctx context.Context, log *place.KeyLog[T], key, cursor strin
 				return
 			}
 			for _, e := range batch.([]exposed.Entry[T]) {
-				logged := place.Logged[T]{Key: key, Cursor: e.Cursor, Time: e.Time, Replaces: e.Replaces, Deletes: e.Deletes}
+				logged := place.Logged[T]{Key: key, Cursor: e.Cursor, Time: e.Time, Replaces: e.Replaces, Deletes: e.Deletes, ID: e.ID}
 				if e.Entry != nil {
 					logged.Entry = *e.Entry
 				}

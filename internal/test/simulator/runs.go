@@ -53,6 +53,7 @@ func (o operator) refresh(r *run) error {
 	o.mu.Lock()
 	news := r.info.Status != info.Status
 	r.info = info
+	r.overruled = r.overruled || strings.Contains(info.Problem, "waiting in an outbox")
 	for _, step := range info.Steps { // a child may be parked before its function has run
 		if step.Kind == "child" && step.Child.ID != "" {
 			o.noteRun(stepToken(step), step.Child)
@@ -184,7 +185,7 @@ func (w *world) checkNotCanceled(e *execution) {
 		refused := earlier.outcome == Refusal && errors.Is(earlier.err, errRefused)
 		return earlier != e && (!refused || e.op.Undo != nil)
 	}
-	if !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
+	if e.op.undoneByID() || !slices.ContainsFunc(w.byToken[e.token], inDoubt) {
 		w.fail(ranAfterCancel, w.runFacts(r), "%v began, but %v was canceled at %v", e, r.ref, r.canceledAt)
 	}
 }
@@ -296,8 +297,7 @@ func (w *world) checkSignalsArrived(r *run, waiting workflow.StepInfo) {
 	unread := map[token]bool{}
 	for _, e := range w.effects {
 		sent := e.op.Do == Signal && !e.bound && e.succeeded() && e.period.to < now()-second
-		awaited := signalOf(e.op) == signalOf(op) || op.Do == Select && signalOf(e.op) == signalNumber(op.Value+1)
-		if sent && runToken(e.op.To) == r.token && awaited {
+		if sent && runToken(e.op.To) == r.token && op.takes(e.op) {
 			unread[e.token] = true
 		}
 	}

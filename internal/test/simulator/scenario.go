@@ -185,6 +185,7 @@ const (
 	Hasty      Flag = "hasty"     // the step has two attempts of three seconds
 	Brief      Flag = "brief"     // the step is retried for five seconds
 	Revised    Flag = "revised"   // the step is only in builds that are Revised
+	ByID       Flag = "by-id"     // the step has an UndoByID, and charges whatever its error says
 	Caught     Flag = "caught"    // the workflow function continues after the error of the step
 	Novel      Flag = "novel"     // builds of the Original shape neither send nor know the message
 	Natural    Flag = "natural"   // the idempotency key does not contain the id of the job or step
@@ -249,6 +250,8 @@ func (d *Duration) UnmarshalText(text []byte) error {
 }
 
 func (o *Op) has(f Flag) bool { return slices.Contains(o.Flags, f) }
+
+func (o *Op) undoneByID() bool { return o.has(ByID) && o.Undo != nil }
 
 func (o *Op) times() int { return max(o.Times, 1) }
 

@@ -203,7 +203,11 @@ func (w *world) progress(found []Violation) (count int, due Duration) {
 	for _, r := range w.runs {
 		for _, step := range r.info.Steps {
 			if slices.Contains([]string{"sleep", "signal", "select"}, step.Kind) && step.Finished.IsZero() && !step.Due.IsZero() {
-				due = max(due, Duration(step.Due.Sub(firstStep)))
+				at := Duration(step.Due.Sub(firstStep))
+				if at < now()-stuck/2 {
+					at += w.signalJam(r)
+				}
+				due = max(due, at)
 			}
 		}
 	}

@@ -22,7 +22,7 @@ var (
 	allMarks    = []Outcome{Temporary, RetryAfter, Permanent}
 	allFlags    = []Flag{Once, Dialed, ByRef, Routed, Gathered, Keyless, Stateful, Deferred, ReadOnly, Idempotent, SlowReply, SlowStart,
 		Scattered, InTx, IfExists, Located, Named, Urgent, Large, Every, Cron, Always, Hasty, Brief, Revised,
-		Caught, Novel, Natural, PassedOn, Declared, Network, Joined}
+		Caught, Novel, Natural, PassedOn, Declared, Network, Joined, ByID}
 )
 
 // validate finds the mistakes in a scenario that somebody has written, which would otherwise test nothing.
