@@ -4,7 +4,6 @@ package orders
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -28,7 +27,7 @@ var (
 const approval workflow.Signal[bool] = "approval"
 
 var order = workflow.Define("order", func(r *workflow.Run, o Order) (parcel string, err error) {
-	if _, err := accepted(workflow.Step(r, "charge", charge, o, workflow.Undo(refund))); err != nil {
+	if _, err := workflow.Step(r, "charge", charge, o, workflow.UndoByID(refund)); err != nil {
 		return "", err
 	}
 	approved, err := workflow.Await(r, approval, o.ApproveIn)
@@ -38,48 +37,28 @@ var order = workflow.Define("order", func(r *workflow.Run, o Order) (parcel stri
 	if !approved {
 		return "", ErrRejected
 	}
-	return accepted(workflow.Step(r, "ship", ship, o, workflow.Timeout(5*time.Second), workflow.Undo(recall)))
+	return workflow.Step(r, "ship", ship, o, workflow.UndoByID(recall))
 })
 
-// accepted makes an error of a step that the partner has declined.
-func accepted(reference string, err error) (string, error) {
-	if err == nil && reference == "" {
-		return "", ErrDeclined
-	}
-	return reference, err
-}
-
 func charge(ctx context.Context, o Order) (payment string, err error) {
-	return request(ctx, Request{"charge", o.ID, o.Cents, ""})
+	return request(ctx, Request{Action: "charge", Order: o.ID, Cents: o.Cents})
 }
 
-func refund(ctx context.Context, o Order, payment string) error {
-	return reverse(ctx, Request{"refund", o.ID, o.Cents, payment})
+func refund(ctx context.Context, o Order, chargeID string) error {
+	_, err := request(ctx, Request{Action: "refund", Order: o.ID, Reverses: chargeID})
+	return err
 }
 
 func ship(ctx context.Context, o Order) (parcel string, err error) {
-	return request(ctx, Request{"ship", o.ID, 0, ""})
+	return request(ctx, Request{Action: "ship", Order: o.ID})
 }
 
-// With this undo, a shipment that gives up with an unknown outcome parks the run, and is not refunded.
-func recall(ctx context.Context, o Order, parcel string) error {
-	return reverse(ctx, Request{"recall", o.ID, 0, parcel})
-}
-
-// request returns "" if the partner declines. That answer covers all attempts with the key, so it is a result. As an
-// error, it would park the run if an earlier attempt had timed out.
-func request(ctx context.Context, r Request) (reference string, err error) {
-	reference, err = service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), r)
-	if errors.Is(err, ErrDeclined) {
-		return "", nil
-	}
-	return reference, err
-}
-
-func reverse(ctx context.Context, r Request) error {
-	if r.Reverses == "" { // the partner has declined
-		return nil
-	}
-	_, err := service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), r)
+func recall(ctx context.Context, o Order, shipID string) error {
+	_, err := request(ctx, Request{Action: "recall", Order: o.ID, Reverses: shipID})
 	return err
+}
+
+// request calls the bank or the carrier, with the id of the step as the idempotency key.
+func request(ctx context.Context, r Request) (reference string, err error) {
+	return service.Use[Partner](ctx)(ctx, workflow.StepID(ctx), r)
 }

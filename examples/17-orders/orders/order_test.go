@@ -33,6 +33,9 @@ func (p *fakePartner) call(_ context.Context, key string, r Request) (string, er
 	if r.Order == "no-"+r.Action {
 		return "", place.Permanent(ErrDeclined)
 	}
+	if r.Reverses != "" && p.calls[r.Reverses] == 0 {
+		return "", nil
+	}
 	p.calls[key]++
 	if p.calls[key] == 1 {
 		p.applied[r.Order] = append(p.applied[r.Order], r.Action)
@@ -73,7 +76,7 @@ func TestOrders(t *testing.T) {
 			{"no-charge", "", false, ErrDeclined, ""},
 			{"no-ship", "approve", false, ErrDeclined, "charge refund"},
 			{"lost-charge", "", true, workflow.ErrCanceled, "charge refund"},
-			{"lost-ship", "approve", true, nil, "charge ship"},
+			{"lost-ship", "approve", true, workflow.ErrCanceled, "charge ship recall refund"},
 		} {
 			send("PUT", test.id+"?cents=250&approve_in=10s", http.StatusOK)
 			if test.decision != "" {

@@ -20,10 +20,11 @@ type Request struct {
 	Action   string // charge, refund, ship or recall
 	Order    string
 	Cents    int64
-	Reverses string // the reference of the payment or parcel, in a refund or recall
+	Reverses string // the key of the charge or shipment, in a refund or recall
 }
 
-// Partner is the bank and the carrier. It applies a request once per key, and returns a reference.
+// Partner is the bank and the carrier. It applies a request once per key, and returns a reference. Reversing a key
+// that it has not seen succeeds, and makes it refuse that key from then on.
 type Partner func(ctx context.Context, key string, r Request) (string, error)
 
 // newPartner posts requests to the URL in ORDERS_PARTNER. Without one, it only logs them.
@@ -60,6 +61,5 @@ func post(ctx context.Context, url, key string, r Request) (string, error) {
 	case http.StatusPaymentRequired:
 		return "", place.Permanent(ErrDeclined) // any other error is retried
 	}
-	// The request may have been applied. An unmarked error would mean that there is nothing to undo.
-	return "", place.Temporary(fmt.Errorf("%s: the partner responded with %s", r.Action, response.Status))
+	return "", fmt.Errorf("%s: the partner responded with %s", r.Action, response.Status)
 }
