@@ -22,16 +22,16 @@ type policy struct {
 // defaultTimeout is that of a job.
 const defaultTimeout = time.Minute
 
-// Timeout applies to [Step], [Call], [Undo] and [UndoCall]. It cancels the context of an attempt after d. If the
+// Timeout applies to [Step], [Call] and each sort of undo. It cancels the context of an attempt after d. If the
 // function has not returned a second later, the attempt fails without it, and counts toward the limits of the workflow
 // until it does. The default is a minute.
 func Timeout(d time.Duration) StepOption { return StepOption{policy{timeout: max(d, 0)}} }
 
-// MaxAttempts applies to [Step], [Call], [Undo] and [UndoCall]. It sets after how many failures the step gives up. The
+// MaxAttempts applies to [Step], [Call] and each sort of undo. It sets after how many failures the step gives up. The
 // default is 20, which take about ten minutes.
 func MaxAttempts(n int) StepOption { return StepOption{policy{attempts: max(n, 0)}} }
 
-// RetryFor applies to [Step], [Call], [Undo] and [UndoCall]. It stops retrying when d has passed since the first
+// RetryFor applies to [Step], [Call] and each sort of undo. It stops retrying when d has passed since the first
 // failure. With [MaxAttempts] too, the first limit applies. Neither counts place.RetryAfter.
 func RetryFor(d time.Duration) StepOption { return StepOption{policy{period: max(d, 0)}} }
 

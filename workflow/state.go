@@ -236,11 +236,14 @@ func (s *state) addJob(self *banyan.Self) error {
 	t := ticket{Key: place.Key(self), Nonce: s.Nonce, Epoch: s.Epoch, Tenant: tenant}
 	t.Stepless = s.Canceled && d.options.Limited && !s.NeedsSlot
 	s.NeedsSlot = false
-	var option place.PostOption
-	if t.Stepless {
-		option = placeHooks.SteplessJob()
+	var opts []place.PostOption
+	if d.options.Limited { // it replaces a void job, which would still use up a permit
+		opts = append(opts, place.Named("run"))
 	}
-	return d.job.Enqueue(banyan.WithCarried(self, s.Carried), t, option)
+	if t.Stepless {
+		opts = append(opts, placeHooks.SteplessJob())
+	}
+	return d.job.Enqueue(banyan.WithCarried(self, s.Carried), t, opts...)
 }
 
 // definition returns the run's workflow. If this node has none, it parks the run.

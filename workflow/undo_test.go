@@ -175,7 +175,8 @@ func TestCanceledRunNeedsRateOnlyForItsUndos(t *testing.T) {
 		expectStatus(t, c, flow.Of("queued"), workflow.Canceled, "")
 		expectStatus(t, c, flow.Of("begun"), workflow.Compensating, "")
 		w.expect(t, "a")
-		expectResult(t, c.On(0), flow, "begun", 0, workflow.ErrCanceled)
+		c.Pass(10 * time.Second) // the undo gets the very next permit
+		expectStatus(t, c, flow.Of("begun"), workflow.Canceled, "")
 		w.expect(t, "-aA")
 	}, flow)
 }
