@@ -54,13 +54,15 @@ func (a *analysis) checkLogs() {
 // known: a restore may have undone the edit, or only its turn.
 func (a *analysis) editedEntries() (edited revisions, unsure map[entryAddress]bool) {
 	edited, unsure = revisions{}, map[entryAddress]bool{}
+	mayBeDeleted := map[entryAddress]bool{} // a restore of keys undoes the turn, but not its deletion
 	for _, e := range a.effects {
 		switch {
 		case e.op.Do != Edit || e.entry.cursor == "":
 		case a.restoreObscures(e):
 			unsure[e.entry] = true
+			mayBeDeleted[e.entry] = mayBeDeleted[e.entry] || e.op.Value == 0
 		case !a.durable(e):
-			if errors.Is(e.err, place.ErrNoEntry) && a.committed[e.by] && edited[e.entry] != deleted {
+			if errors.Is(e.err, place.ErrNoEntry) && a.committed[e.by] && edited[e.entry] != deleted && !mayBeDeleted[e.entry] {
 				a.report(wrongLog, []string{string(Edit)}, "%v has not found its entry", e)
 			}
 		case e.op.Value == 0:
