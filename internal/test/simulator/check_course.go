@@ -41,9 +41,8 @@ func (a *analysis) checkCourse(r *run, start *Op) {
 // healthy reports whether neither its program nor anybody else has given a run a reason to fail.
 func (a *analysis) healthy(r *run, start *Op) bool {
 	for op := range start.all() {
-		other := a.runs[newToken(op.ID, 0)]
 		fails := op.Do == Fail || op.Do == Crash || op.Do == Claim || len(op.Outcomes) > 0
-		if fails || other != nil && (other.controlled || other.deleted) {
+		if fails || a.anyRunOf(op, func(r *run) bool { return r.controlled || r.deleted }) {
 			return false
 		}
 	}

@@ -59,7 +59,7 @@ func openSteps(info workflow.Info) string {
 // checkBooks checks the steps of a function or a branch. continued means that the function has ended in Continue.
 func (a *analysis) checkBooks(r *run, ops []*Op, continued bool) {
 	if i := slices.IndexFunc(ops, func(op *Op) bool { return op.Do == Continue }); i >= 0 {
-		calls := a.continued[ops[i].ID]
+		calls := a.continued[r.token.below(ops[i], 0)]
 		continued = slices.ContainsFunc(calls, func(at Duration) bool { return !a.undone("", at, at) })
 		if !continued && len(calls) > 0 { // a restore may have undone it, so the stored steps decide
 			continued = !slices.ContainsFunc(r.info.Steps, func(s workflow.StepInfo) bool {
@@ -103,7 +103,7 @@ func (a *analysis) checkCleanup(r *run, op *Op) {
 			return
 		}
 	}
-	if len(a.continued[function.ID]) == 0 || len(op.Body) == 0 || op.Body[0].Do != Activity {
+	if len(a.continued[r.token.below(function, 0)]) == 0 || len(op.Body) == 0 || op.Body[0].Do != Activity {
 		return
 	}
 	if t := r.token.below(op.Body[0], 0); len(a.byToken[t]) == 0 && a.unharmed(0, now()) {

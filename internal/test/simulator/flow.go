@@ -46,7 +46,7 @@ func signalNumber(n int) workflow.Signal[Message] {
 	return workflow.Signal[Message](fmt.Sprint("s", n%names))
 }
 
-// runOf returns the token of the run that performs an op of a workflow.
+// runOf returns the token of the first run that performs an op of a workflow.
 func (p *plan) runOf(op *Op) token {
 	below := op
 	for _, above := range p.lineage(op)[1:] {
@@ -56,6 +56,29 @@ func (p *plan) runOf(op *Op) token {
 		below = above
 	}
 	return ""
+}
+
+// runOfToken returns the run that performs a token. Each round of a repeating reminder starts another.
+func (p *plan) runOfToken(t token) token {
+	start := p.op(p.runOf(p.op(t)))
+	_, n := t.parts()
+	for op := p.op(t); op != start; op = p.parents[op.ID] {
+		n /= op.times()
+	}
+	return newToken(start.ID, n)
+}
+
+// anyRunOf reports whether an op has started a run that fits. mu must be held.
+func (w *world) anyRunOf(op *Op, fits func(*run) bool) bool {
+	if op.Do != Start && op.Do != Child {
+		return false
+	}
+	for t, r := range w.runs {
+		if fits(r) && w.plan.op(t) == op {
+			return true
+		}
+	}
+	return false
 }
 
 // noteRun is called with mu held.
@@ -78,12 +101,12 @@ func (f *flow) run(r *workflow.Run) (Reply, error) {
 	op := f.w.plan.op(f.token)
 	run := f.token
 	if op.Do == Continue {
-		run = f.w.plan.runOf(op)
+		run = f.w.plan.runOfToken(f.token)
 	}
 	start := f.w.plan.op(run)
 	f.w.locked(func() {
 		f.w.noteRun(run, f.build.workflows[start.To].Of(r.ID()))
-		f.w.continued[op.ID] = append(f.w.continued[op.ID], now())
+		f.w.continued[f.token] = append(f.w.continued[f.token], now())
 	})
 	err := f.sequence(r, op.Body)
 	if i := slices.IndexFunc(op.Body, func(op *Op) bool { return op.Do == Cleanup }); i >= 0 {
@@ -233,7 +256,7 @@ func retryOptions(op *Op) (opts []workflow.StepOption) {
 // another run. mu must be held.
 func (w *world) forsaken(op *Op) bool {
 	for _, above := range w.plan.lineage(op) {
-		if r := w.runs[newToken(above.ID, 0)]; r != nil && r.deleted {
+		if w.anyRunOf(above, func(r *run) bool { return r.deleted }) {
 			return true
 		}
 	}

@@ -30,8 +30,8 @@ type history struct {
 	entryTokens       map[entryAddress]token
 	consumedRevisions revisions
 	watched           map[string]view // by address: the last one
-	// continued has the times at which the function of a workflow has been called, by the id of its op.
-	continued map[int][]Duration
+	// continued has the times at which the function of a workflow has been called, by its token.
+	continued map[token][]Duration
 	// denied has the steps that the operator has tried to settle as not done, and the time that this took.
 	denied map[token]*period
 	// results has what each step or call has last returned to its workflow function.
@@ -66,7 +66,7 @@ func newHistory() history {
 		entryTokens:       map[entryAddress]token{},
 		consumedRevisions: revisions{},
 		watched:           map[string]view{},
-		continued:         map[int][]Duration{},
+		continued:         map[token][]Duration{},
 		denied:            map[token]*period{},
 		results:           map[token]stepResult{},
 		received:          map[token]token{},

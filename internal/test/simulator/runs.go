@@ -173,7 +173,7 @@ func withRun(f func(o operator, r *run, byCommand bool) error) func(operator, *A
 // checkNotCanceled checks that a canceled run attempts a step only if an earlier attempt may have taken effect. mu
 // must be held.
 func (w *world) checkNotCanceled(e *execution) {
-	r := w.runs[w.plan.runOf(e.op)]
+	r := w.runs[w.plan.runOfToken(e.token)]
 	if r == nil || r.canceledAt > now()-second || r.deleted || w.restoredCluster() || !w.unharmed(0, now()) {
 		return
 	}
