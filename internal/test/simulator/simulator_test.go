@@ -53,7 +53,7 @@ func storedScenarios(t *testing.T, dir string) map[string]*Scenario {
 
 // TestFixed runs the scenarios of bugs that have been fixed. No violation may remain, not even a known one.
 func TestFixed(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	for name, s := range storedScenarios(t, "fixed") {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
