@@ -108,6 +108,9 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 // offer starts a job on a worker that has capacity.
 func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	c, item := p.c, p.Item
+	if p.Inherited { // it may have killed its last holder, which countCrash has not seen
+		c.Update(p.Parcel, func(i *store.Item) { i.Deaths = max(i.Deaths, 1) })
+	}
 	for _, run.Node = range r.shuffledWorkers() {
 		// A job that kills this node leaves no holder to note it afterwards, so here it is noted first.
 		if here := run.Node == c.p.node.Name(); here && (p.Inherited || p.Deaths > 0) &&

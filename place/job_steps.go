@@ -278,7 +278,7 @@ func (internals) SplitStepOptions(opts []Option) (placehook.StepOptions, Option)
 	}}
 }
 
-// MayHaveJob reports false if the process of ctx has no job of a type that is running or due.
+// MayHaveJob reports false if the process of ctx has no job of a type.
 func (internals) MayHaveJob(ctx context.Context, job string) bool {
 	a, _ := hooks.Sender(ctx).(*activation)
 	return a == nil || a.tenure.outbox.MayHaveJob(a.name, job)

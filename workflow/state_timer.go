@@ -95,8 +95,8 @@ func (s *state) expire(self *banyan.Self) error {
 	return place.Delete(self)
 }
 
-// checkJob replaces the job of an executing run if that has been lost, as it is when it becomes a dead letter. It may
-// also replace one that waits for a retry, which does no harm.
+// checkJob replaces the job of an executing run if that has been lost, as it is when it becomes a dead letter. It must
+// not replace one that pauses after a crash, because the new job would count its crashes from zero.
 func (s *state) checkJob(self *banyan.Self) {
 	d := s.definition(self)
 	if d == nil {

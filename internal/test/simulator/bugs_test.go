@@ -201,7 +201,7 @@ var injectedBugs = map[string]injectedBug{
 func switchedBugs() inject.Switched {
 	// Two mechanisms each keep a replaced job from using the rate.
 	bugs := inject.Switched{"replaced-job-uses-rate/2": {
-		File: "place/job_runner.go", Correct: "return r.queue.Remove(", Broken: "return !BUG && r.queue.Remove(",
+		File: "place/job_runner.go", Correct: "return r.queueOf(p).Remove(", Broken: "return !BUG && r.queueOf(p).Remove(",
 	}}
 	for name, b := range injectedBugs {
 		bugs[name] = b.Bug

@@ -36,12 +36,12 @@ func (c *Outbox) Jobs(add func(job string, waiting, running int)) {
 	}
 }
 
-// MayHaveJob reports false if a sender has no running or due job of a type that is not urgent.
+// MayHaveJob reports false if a sender has no job of a type that is not urgent. Any delayed item may be one.
 func (c *Outbox) MayHaveJob(sender, job string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	q := c.queues[store.Queue{Job: job}]
-	return !c.loaded || c.jobsOf[sender] > 0 || q != nil && q.waits
+	return !c.loaded || c.jobsOf[sender] > 0 || c.due != 0 || q != nil && q.waits
 }
 
 // Runs calls visit for each running job, with the lock held.

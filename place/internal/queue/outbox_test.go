@@ -263,7 +263,7 @@ func TestInspection(t *testing.T) {
 		expectList(t, "ranges when empty", h.Ranges("", true, true))
 
 		h.host.onDeliver(reject)
-		h.add(post("1", "x"), post("2", "x"), job("job", "a"), delayed(post("3", "x"), time.Hour))
+		h.add(post("1", "x"), post("2", "x"), job("job", "a"))
 		posts, oldest := h.Posts()
 		expect(t, "due posts", posts, 2)
 		expect(t, "the oldest post has an age", oldest > 0, true)
@@ -273,6 +273,9 @@ func TestInspection(t *testing.T) {
 		h.add(jobs("b", laneSize+1)...)
 		backlog := store.Queue{Job: jobType}.First()
 		expect(t, "MayHaveJob with a backlog", h.MayHaveJob("other", jobType), true)
+		expect(t, "MayHaveJob of another type", h.MayHaveJob("other", "other"), false)
+		h.add(delayed(post("3", "x"), time.Hour))
+		expect(t, "MayHaveJob with a delayed item", h.MayHaveJob("other", "other"), true)
 		expectList(t, "all ranges", h.Ranges("", true, true), store.FirstReady, backlog, store.DelayedFrom(1))
 		expectList(t, "ranges of the type", h.Ranges(jobType, true, false), store.FirstReady, backlog)
 		expectList(t, "ranges of another type", h.Ranges("other", true, false), store.FirstReady)
