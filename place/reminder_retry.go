@@ -41,9 +41,11 @@ type firing struct {
 type reminderRetry struct {
 	at int64 // of the reminder: one that is set again starts afresh
 	retry.History
-	until   int64
-	run     string         // see store.Retry.Run
-	givenUp *retry.Setback // its next turn makes it a dead letter
+	until int64
+	// forBuild says that it waits for another build. The next holder may have that, so until is not stored.
+	forBuild bool
+	run      string         // see store.Retry.Run
+	givenUp  *retry.Setback // its next turn makes it a dead letter
 }
 
 // reminderBackoffs returns a.backoffs, which it allocates if necessary. With mu held.
@@ -136,6 +138,7 @@ func (rb *reminderBackoffs) backOff(r store.Reminder, s retry.Setback) {
 	}
 	b.History = next.History
 	b.until = a.clock().Now().Add(next.Wait).UnixMicro()
+	b.forBuild = s.OtherBuild
 	b.run = ""
 	rb.set(r, b)
 	if next.Failed && b.Failures&(b.Failures-1) == 0 {
@@ -216,6 +219,9 @@ func (rb *reminderBackoffs) stored(reminders []store.Reminder) (list []store.Ret
 		}
 		stored := store.Retry{Reminder: retryID(r), Failures: b.Failures, First: b.FirstFailed, Until: b.until,
 			BlockedSince: b.BlockedSince, Crashes: b.Crashes, Run: b.run}
+		if b.forBuild {
+			stored.Until = 0
+		}
 		if b.givenUp != nil {
 			stored.GivenUp, stored.Error = true, b.givenUp.Text
 		}

@@ -173,7 +173,7 @@ func TestRecipeRollBack(t *testing.T) {
 		}
 		c.Kill(0)
 		update(t, c, 0, before) // it narrows Cents, but it ran before
-		c.Pass(20 * time.Second)
+		c.Pass(5 * time.Minute) // the old build now tries the reminder only twice a minute
 		edit(t, c, 1, before, func(s *accountV1) { s.Cents++ })
 
 		update(t, c, 0, after)
