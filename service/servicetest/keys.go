@@ -27,12 +27,8 @@ type Kind interface {
 func (c *Cluster) Move(kind Kind, key string, node int) {
 	c.t.Helper()
 	err := errors.New("the node is down")
-	const attempts = 3 // the balancer may move the shard at the same moment
-	for i := 0; i < attempts && c.running(node) != nil; i++ {
+	if c.running(node) != nil {
 		err = kind.Move(c.On(node), kind.ShardOf(key), banyan.Atom(nodeName(node)))
-		if err == nil || errors.Is(err, place.ErrNotSaved) {
-			break
-		}
 	}
 	if errors.Is(err, place.ErrNotStarted) {
 		err = fmt.Errorf("%w: pass the declaration of the build that the node runs", err)

@@ -32,8 +32,11 @@ func (s *Tree) Restart(name string) (changes []Change, _ error) {
 // Move returns the changes that move the named children to a node.
 func (s *Tree) Move(name string, to banyan.Atom) []Change {
 	return s.alter(name, func(r *TreeRow) {
-		if r.Node != to {
+		switch {
+		case r.Node != to, r.Again: // its next placement clears To
 			r.To = to
+		default: // this cancels a move that has not begun
+			r.To = ""
 		}
 	})
 }

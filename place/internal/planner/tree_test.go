@@ -437,3 +437,20 @@ func TestNodesBefore(t *testing.T) {
 		t.Error(row.Before)
 	}
 }
+
+func TestMoveOverridesAMoveAway(t *testing.T) {
+	for _, stopping := range []bool{false, true} {
+		m := newModel(rand.New(rand.NewPCG(1, 1)), supervisor.OneForOne, noBug)
+		leaving := TreeRow{Node: "n1", Agent: m.nodes["n1"].agent, Token: 9, To: "n2", Again: stopping}
+		tree := NewTree(m.tree, TreeRow{}, map[string]TreeRow{"b": leaving})
+		tree.Stored(tree.Move("b", "n1"))
+		if stopping {
+			tree.Report("n1", 0, nil, []Status{{Child: "b", Token: 9, State: ChildStopped}}, 0)
+		}
+		changes, _ := tree.Next(m.sight())
+		tree.Stored(changes)
+		if row := tree.Child("b").Row; row.Node != "n1" || row.To != "" || row.Again {
+			t.Errorf("stopping %v: got %+v", stopping, row)
+		}
+	}
+}
