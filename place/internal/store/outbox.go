@@ -183,10 +183,7 @@ func (s *Shard) Has(ctx context.Context, k Key) (ok bool, err error) {
 
 // Move removes rows and adds items in one commit, and then calls done, which must not block. Items has been called.
 func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
-	var writes []Row
-	for _, k := range from {
-		writes = append(writes, Row{Key: k, Delete: true})
-	}
+	writes := deletions(from)
 	for _, q := range to {
 		writes = q.appendWrites(writes, s.id())
 	}
@@ -194,12 +191,14 @@ func (s *Shard) Move(from []Key, to []Queued, done func(error)) {
 }
 
 // Forget is Move for the rows of an item that is done. Their removal can wait, because a repeat has no effect.
-func (s *Shard) Forget(rows []Key, done func(error)) {
-	writes := make([]Row, len(rows))
-	for i, k := range rows {
+func (s *Shard) Forget(rows []Key, done func(error)) { s.rows.CommitLater(deletions(rows), done) }
+
+func deletions(keys []Key) []Row {
+	writes := make([]Row, len(keys))
+	for i, k := range keys {
 		writes[i] = Row{Key: k, Delete: true}
 	}
-	s.rows.CommitLater(writes, done)
+	return writes
 }
 
 // Address names a shard.
