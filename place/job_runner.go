@@ -31,6 +31,7 @@ type jobRunner struct {
 	stepless fair.Queue[dueJob] // these need no permit: see SteplessJob
 	active   int                // attempts under way
 	running  map[string]int     // the same by permitKey, if the type has limits
+	senders  map[string]int     // the same by sender, for a workflow
 	starting int                // of these, with a Rate: see permit.Report
 	unused   int                // likewise
 	refusals atomic.Int32       // offers in a row that no worker has taken
@@ -47,6 +48,7 @@ func (o *office) runner(name string) *jobRunner {
 	// restarted node for repeats.
 	r := &jobRunner{o: o, name: name, t: o.jobType(name), d: &declaration{}, report: make(chan struct{}, 1),
 		reports: uint64(o.p.clock.Now().UnixNano())}
+	r.senders = map[string]int{}
 	if r.t != nil {
 		r.d = r.t.d
 	}
@@ -201,6 +203,8 @@ func (r *jobRunner) dispatch(news bool) {
 func (r *jobRunner) start(p dueJob) {
 	key := r.permitKey(p.Lane())
 	r.active++
+	sender := p.From
+	r.countSender(sender, 1)
 	if r.running != nil {
 		r.running[key]++
 	}
@@ -219,8 +223,22 @@ func (r *jobRunner) start(p dueJob) {
 	r.o.spawn(func() {
 		r.attempt(p, func() { settle(0) })
 		settle(1)
+		r.mu.Lock()
+		r.countSender(sender, -1)
+		r.mu.Unlock()
 		r.count(key, -1)
 	})
+}
+
+// countSender is called with mu held.
+func (r *jobRunner) countSender(name string, change int) {
+	if !r.d.job.runsSteps {
+		return
+	}
+	r.senders[name] += change
+	if r.senders[name] == 0 {
+		delete(r.senders, name)
+	}
 }
 
 // shuffledWorkers returns the nodes to which a job may be offered.

@@ -284,5 +284,17 @@ func (internals) MayHaveJob(ctx context.Context, job string) bool {
 	return a == nil || a.tenure.outbox.MayHaveJob(a.name, job)
 }
 
+// JobMayRun reports false if no attempt is under way at a job that the workflow run of ctx has added.
+func (internals) JobMayRun(ctx context.Context, job string) bool {
+	a, _ := hooks.Sender(ctx).(*activation)
+	if a == nil || !a.tenure.outbox.Offers() {
+		return true
+	}
+	r := a.tenure.p.office.runner(job)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.senders[a.name] > 0
+}
+
 // SteplessJob marks a job that will attempt no step. It starts ahead of the others, and without a permit.
 func (internals) SteplessJob() PostOption { return Urgent() }

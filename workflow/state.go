@@ -106,8 +106,6 @@ type state struct {
 	waiters  []banyan.Later[outcome] `place:"-"`
 	follower *follower               `place:"-"`
 
-	// justLoaded means that the job has begun, and has not committed yet. Its first step may be running unrecorded.
-	justLoaded bool `place:"-"`
 	// formerProblem is the Problem that the current job has cleared, until a step finishes or the job ends. It only
 	// keeps a run that parks again at the same point from logging that again.
 	formerProblem string `place:"-"`
@@ -168,9 +166,8 @@ func (s *state) put(e entry) {
 func (s *state) advance(self *banyan.Self) error {
 	if s.Unfinished() {
 		s.deliverSignals()
-		if s.Hurry && s.Executing && !s.mayBeInStep() {
-			s.Executing = false
-			s.Again = true
+		if s.Hurry && s.Executing {
+			s.hurry(self)
 		}
 		if s.Again && !s.Executing {
 			if err := s.addJob(self); err != nil {
@@ -194,8 +191,15 @@ func (s *state) advance(self *banyan.Self) error {
 	return nil
 }
 
-func (s *state) mayBeInStep() bool {
-	return s.justLoaded || s.hasStep(func(e entry) bool { return e.State == stepRunning })
+// hurry replaces the job of a canceled run with one that needs no permit. It leaves a running job alone, which may be
+// in a step. That job may still return to its queue, so the run checks again soon.
+func (s *state) hurry(self *banyan.Self) {
+	if placeHooks.JobMayRun(self, jobName(refOf(place.Key(self)).Workflow)) {
+		s.Check = after(hurryCheck)
+		return
+	}
+	s.Executing = false
+	s.Again = true
 }
 
 func (s *state) status() Status {
@@ -221,7 +225,6 @@ func (s *state) status() Status {
 func (s *state) addJob(self *banyan.Self) error {
 	s.Again = false
 	s.Hurry = false
-	s.justLoaded = false
 	d := s.definition(self)
 	if d == nil {
 		return nil

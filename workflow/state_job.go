@@ -59,7 +59,6 @@ func (m load) Call(s *state, _ *banyan.Self) (snapshot, error) {
 	if !s.accepts(m.Ticket) {
 		return snapshot{}, nil
 	}
-	s.justLoaded = true
 	return snapshot{
 		Valid:         true,
 		Input:         s.Input,
@@ -105,7 +104,6 @@ func (m commit) Call(s *state, self *banyan.Self) (canceled bool, _ error) {
 		return false, errSuperseded
 	}
 	s.Commits++
-	s.justLoaded = false
 	if m.End != endPark && s.Problem != "" {
 		s.formerProblem = s.Problem
 		s.Problem = ""

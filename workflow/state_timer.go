@@ -18,6 +18,9 @@ const (
 	firstParkedCheck = 5 * time.Second
 	lastCheck        = time.Hour
 
+	// hurryCheck is the pause between the checks of a canceled run whose job is still running.
+	hurryCheck = 2 * time.Second
+
 	// backupDelay is how long after the timer a second reminder fires, in case the timer has become a dead letter.
 	backupDelay = 10 * time.Minute
 

@@ -82,6 +82,31 @@ func TestTimelySignalBeatsTimeout(t *testing.T) {
 	}, wallets, flow)
 }
 
+func TestTimelySignalBeatsTimeoutAfterOutage(t *testing.T) {
+	const runs = 6
+	flow := approvals(&world{})
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		ctx := c.On(0)
+		for i := range runs {
+			must(t, flow.Start(ctx, strconv.Itoa(i), nil))
+		}
+		c.Pass(time.Second)
+		must(t, place.At("").PauseJobs(ctx, place.AllWork))
+		c.Pass(time.Second)
+		for i := range runs {
+			approve{ID: strconv.Itoa(i), Noise: 50}.send(t, c)
+		}
+		must(t, place.At("").ResumeJobs(ctx, place.AllWork))
+		c.Kill(1) // each signal is still behind its backlog
+		c.Kill(2)
+		c.Pass(time.Minute)
+		must(t, c.Restart(1))
+		for i := range runs {
+			expectResult(t, ctx, flow, strconv.Itoa(i), 7, nil)
+		}
+	}, wallets, flow)
+}
+
 // The turn is nearly as large as one can be.
 func TestSignalThatCannotArriveParksItsRun(t *testing.T) {
 	needs.Time(t)

@@ -180,3 +180,25 @@ func TestCanceledRunNeedsRateOnlyForItsUndos(t *testing.T) {
 		w.expect(t, "-aA")
 	}, flow)
 }
+
+func TestCanceledRunNeedsNoRateAfterACrash(t *testing.T) {
+	hang := func(ctx context.Context, _ int) (int, error) {
+		<-ctx.Done()
+		return 0, ctx.Err()
+	}
+	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (int, error) {
+		if _, err := workflow.Step(r, "quick", func(context.Context, int) (int, error) { return 0, nil }, 0); err != nil {
+			return 0, err
+		}
+		return workflow.Step(r, "hang", hang, 0)
+	}, workflow.Jobs(place.Rate(2, time.Hour)))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, flow.Start(c.On(0), "a", 0))
+		expectStatus(t, c, flow.Of("a"), workflow.Running, "")
+		must(t, flow.Of("a").Cancel(c.On(0)))
+		c.Kill(0)
+		must(t, c.Restart(0))
+		c.Pass(30 * time.Second)
+		expectStatus(t, c, flow.Of("a"), workflow.Canceled, "")
+	}, flow)
+}

@@ -36,6 +36,13 @@ func (c *Outbox) Jobs(add func(job string, waiting, running int)) {
 	}
 }
 
+// Offers reports whether the host has been given all jobs that earlier holders have left running.
+func (c *Outbox) Offers() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.loaded && c.phase == phaseRunning
+}
+
 // MayHaveJob reports false if a sender has no job of a type that is not urgent. Any delayed item may be one.
 func (c *Outbox) MayHaveJob(sender, job string) bool {
 	c.mu.Lock()
