@@ -103,6 +103,10 @@ func (x alarm) aboutCluster() bool {
 func (a *analysis) checkQuiet() {
 	seen := map[string]bool{}
 	for _, r := range a.errorLogs {
+		afterRestore := slices.ContainsFunc(a.restores, func(x *restore) bool { return x.cluster && x.restoring < r.at })
+		if afterRestore && strings.Contains(r.text, "may have lost its signal") { // a run parks when its wait is due
+			continue
+		}
 		if !seen[r.message] && a.calm(r.at, r.at) {
 			seen[r.message] = true
 			a.report(errorLogged, errorFacts(r.message, r.text), "at %v: %s", r.at, r.text)
