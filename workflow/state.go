@@ -196,6 +196,7 @@ func (s *state) advance(self *banyan.Self) error {
 func (s *state) hurry(self *banyan.Self) {
 	if placeHooks.JobMayRun(self, jobName(refOf(place.Key(self)).Workflow)) {
 		s.Check = after(hurryCheck)
+		s.Checks = 0 // these must not lengthen the pause of later checks
 		return
 	}
 	s.Executing = false
