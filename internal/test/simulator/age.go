@@ -24,9 +24,13 @@ func (w *world) age() (found []Violation) {
 		w.fail(noAnswer, []string{"after idle time"}, "%v", err)
 	}
 	outcome := newAnalysis(w, after)
+	added := map[token]bool{} // by a late execution, which is checked in its place
 	for _, e := range w.executions[executions:] {
+		for _, effect := range outcome.effectsOf[e] {
+			added[effect.token] = true
+		}
 		// Delayed work is not waited for if it may have been called off.
-		if e.op.Wait == 0 && !outcome.stillRefused(e, executions) {
+		if e.op.Wait == 0 && !added[e.token] && !outcome.stillRefused(e, executions) {
 			w.fail(tookEffectTwice, append(w.factsOf(e.token), "after idle time"), "%v, after all work had ended", e)
 		}
 	}
