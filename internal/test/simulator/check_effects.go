@@ -127,12 +127,25 @@ func (a *analysis) mayDiverge(op *Op) bool {
 	if slices.ContainsFunc(a.plan.lineage(op), func(op *Op) bool { return op.has(Stateful) }) {
 		return true
 	}
-	parent := a.plan.parents[op.ID]
+	inBody, parent := op, a.plan.parents[op.ID]
+	for parent != nil && slices.Contains(parent.Else, inBody) {
+		inBody, parent = parent, a.plan.parents[parent.ID]
+	}
 	if parent == nil {
 		return false
 	}
-	earlier := parent.Body[:max(slices.Index(parent.Body, op), 0)]
+	ofTurn := withBranches(parent.Body)
+	earlier := ofTurn[:max(slices.Index(ofTurn, op), 0)]
 	return slices.ContainsFunc(earlier, func(other *Op) bool { return other.To == op.To && other.has(Stateful) })
+}
+
+// withBranches returns ops in the order in which a handler may perform them.
+func withBranches(ops []*Op) (list []*Op) {
+	for _, op := range ops {
+		list = append(list, op)
+		list = append(list, withBranches(op.Else)...)
+	}
+	return list
 }
 
 // checkAnswer checks that a call made after a restore was not answered by a turn which that has undone.
