@@ -58,6 +58,12 @@ func (m *meter) read() (begun, peak, cut int) {
 	return len(m.starts), m.peak, m.cut
 }
 
+func (m *meter) active() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.running
+}
+
 // sequence runs n steps one after the other.
 func (m *meter) sequence(r *workflow.Run, n int, takes time.Duration) error {
 	for i := range n {
@@ -189,11 +195,14 @@ func TestFinishedStepClearsDeaths(t *testing.T) {
 				}
 				for range 6 {
 					c.Pass(50 * time.Second) // it includes the pause after a second crash
-					m.mu.Lock()
-					if m.running != 3 && len(m.starts) > 0 {
-						t.Errorf("%d steps are running, want one of each run", m.running)
+					n := m.active()
+					if n < 3 { // that pause is random, so a run may be between two steps
+						c.Pass(100 * time.Millisecond)
+						n = m.active()
 					}
-					m.mu.Unlock()
+					if n != 3 {
+						t.Errorf("%d steps are running, want one of each run", n)
+					}
 					killAndRestart(t, c, victims)
 				}
 			}, flow)
