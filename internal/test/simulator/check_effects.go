@@ -127,10 +127,7 @@ func (a *analysis) mayDiverge(op *Op) bool {
 	if slices.ContainsFunc(a.plan.lineage(op), func(op *Op) bool { return op.has(Stateful) }) {
 		return true
 	}
-	inBody, parent := op, a.plan.parents[op.ID]
-	for parent != nil && slices.Contains(parent.Else, inBody) {
-		inBody, parent = parent, a.plan.parents[parent.ID]
-	}
+	parent := a.plan.causeOf(op)
 	if parent == nil {
 		return false
 	}
