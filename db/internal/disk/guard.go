@@ -29,6 +29,9 @@ type Guard struct {
 	lock    io.Closer    // pebble's, of the folder
 	running atomic.Int64 // what is under way that changes files
 
+	exited   chan struct{} // closed once a goroutine of pebble was stopped; err is then set
+	exitOnce sync.Once
+
 	// For Life.Purge. Open sets dir and hasWAL.
 	dir         string
 	hasWAL      bool
@@ -40,7 +43,7 @@ type Guard struct {
 
 // NewGuard guards a file system.
 func NewGuard(fs vfs.FS) *Guard {
-	return &Guard{FS: fs, dead: make(chan struct{}), purging: make(chan struct{}, 1)}
+	return &Guard{FS: fs, dead: make(chan struct{}), exited: make(chan struct{}), purging: make(chan struct{}, 1)}
 }
 
 // Cause is what the first store died of that did, for people.

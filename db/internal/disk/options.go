@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
-	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -41,8 +40,6 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 		o.MemTableBytes = 8 << 20
 	}
 	g := NewGuard(o.FS)
-	stuck := make(chan struct{}) // pebble's background has ended, and an Open that waits for it waits for ever
-	var once sync.Once
 	cache := pebble.NewCache(o.CacheBytes)
 	defer cache.Unref()
 	opts := &pebble.Options{
@@ -61,13 +58,15 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 			// Pebble tries a flush that failed again, at once and for ever. This ends its goroutine instead.
 			BackgroundError: func(err error) {
 				_ = g.Fail("background work", err)
-				once.Do(func() { close(stuck) })
-				runtime.Goexit()
+				g.exit()
 			},
 			DataCorruption: func(i pebble.DataCorruptionInfo) { _ = g.Fail("read "+i.Path, Damaged(i.Details)) },
 		},
 	}
-	opts.Experimental.CompactionScheduler = newScheduler()
+	compactions := newScheduler()
+	opts.Experimental.CompactionScheduler = compactions
+	// No compaction starts before the store is open: a failed pebble.Open frees its caches under a running one.
+	_, slot := compactions.TrySchedule()
 	if tune != nil {
 		tune(opts)
 	}
@@ -80,41 +79,46 @@ func Open(o Options, tune func(*pebble.Options)) (*pebble.DB, *Guard, error) {
 	if err := g.checkFiles(); err != nil {
 		return nil, nil, fmt.Errorf("open store %s: %w", o.Dir, err)
 	}
-	db, err := open(o.Dir, opts, stuck)
+	var db *pebble.DB
+	err := g.await(func() (err error) {
+		db, err = pebble.Open(o.Dir, opts)
+		return err
+	})
 	err = classify(err)
-	if err == errStuck || err != nil && errors.Is(g.Err(), ErrDamaged) {
+	if err != nil && errors.Is(g.Err(), ErrDamaged) {
 		err = g.Err()
 	}
 	if err != nil {
 		_ = g.Abandon() // what is left of it must not keep others out
 		return nil, nil, fmt.Errorf("open store %s: %w", o.Dir, err)
 	}
+	slot.Done()
 	if o.Manual {
 		db.TestOnlyWaitForCleaning()
 	}
 	return db, g, nil
 }
 
-var errStuck = errors.New("pebble is waiting for background work that has stopped")
+// exit stops the calling goroutine of pebble, after the store has failed.
+func (g *Guard) exit() {
+	g.exitOnce.Do(func() { close(g.exited) })
+	runtime.Goexit()
+}
 
-// open opens pebble's store, and leaves it where it is if it can never come back: it flushes what its log has, which fails on a full disk.
-func open(dir string, opts *pebble.Options, stuck <-chan struct{}) (*pebble.DB, error) {
-	type result struct {
-		db  *pebble.DB
-		err error
+// await runs a call that waits for pebble's flushes and compactions. If one of them exits, the call never returns, and
+// await returns the store's failure instead.
+func (g *Guard) await(call func() error) error {
+	result := make(chan error, 1)
+	recovering := func() (err error) {
+		defer Recover(&err)
+		return call()
 	}
-	opened := make(chan result, 1)
-	go func() {
-		var r result
-		defer func() { opened <- r }()
-		defer Recover(&r.err)
-		r.db, r.err = pebble.Open(dir, opts)
-	}()
+	go func() { result <- recovering() }()
 	select {
-	case r := <-opened:
-		return r.db, r.err
-	case <-stuck:
-		return nil, errStuck
+	case err := <-result:
+		return err
+	case <-g.exited:
+		return g.Err()
 	}
 }
 
@@ -158,5 +162,5 @@ func (l logger) Fatalf(format string, args ...any) {
 	if strings.HasPrefix(format, "pebble: fatal commit error") {
 		panic(Fatal{err})
 	}
-	runtime.Goexit()
+	l.g.exit()
 }

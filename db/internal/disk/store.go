@@ -38,16 +38,16 @@ func (l Life) Close() error {
 		}
 		return err
 	}
-	err := l.db.Close()
+	err := l.guard.await(l.db.Close)
 	return cmp.Or(err, l.guard.Err())
 }
 
 // Discard closes a store that could not be initialized. Its error includes any damage that was found.
 func (l Life) Discard() error {
-	if err := l.Err(); err != nil { // pebble may wait forever for its background work
+	if err := l.Close(); err != nil {
 		return errors.Join(err, l.Abandon())
 	}
-	return l.db.Close()
+	return nil
 }
 
 // Get returns a copy of what a key has, nil for one that is not there.

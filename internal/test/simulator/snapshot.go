@@ -67,6 +67,12 @@ func (w *world) takeSnapshot(number int) *snapshot {
 		return o.query(s)
 	}))
 	s.note("runs", w.operate(number, operator.refreshRuns))
+	// A majority answers also while one node's stores stay closed.
+	for _, m := range w.members() {
+		if n := w.nodeOn(m); n != nil && n.ctx.Err() == nil {
+			s.note("the database of "+nodeName(m.number), n.service.DB.Err())
+		}
+	}
 	return s
 }
 
