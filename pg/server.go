@@ -309,11 +309,9 @@ func (m monitorCall) Call(s *server, self *banyan.Self) (snapshot, error) {
 
 // Cast ends a subscription whose caller has given up before it knew of it.
 func (m forget) Cast(s *server, self *banyan.Self) error {
-	for ref, one := range s.watchers.by {
-		if one.try == m.try {
-			self.Demonitor(ref)
-			s.watchers.drop(ref)
-		}
+	if ref, ok := s.watchers.tries[m.try]; ok {
+		self.Demonitor(ref)
+		s.watchers.drop(ref)
 	}
 	return nil
 }

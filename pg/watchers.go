@@ -35,11 +35,12 @@ type watchers struct {
 	groups map[key]map[banyan.Reference]*watcher
 	all    map[banyan.Reference]*watcher
 	behind map[banyan.Reference]*watcher // those that have missed something, and do not know
+	tries  map[uint64]banyan.Reference   // by watcher.try
 }
 
 func newWatchers() watchers {
 	return watchers{map[banyan.Reference]*watcher{}, map[key]map[banyan.Reference]*watcher{}, map[banyan.Reference]*watcher{},
-		map[banyan.Reference]*watcher{}}
+		map[banyan.Reference]*watcher{}, map[uint64]banyan.Reference{}}
 }
 
 func (w *watchers) owes() bool { return len(w.behind) > 0 }
@@ -58,6 +59,7 @@ func (w *watchers) remind(self *banyan.Self) {
 func (w *watchers) add(ref banyan.Reference, m monitorCall) {
 	one := &watcher{who: m.who, group: m.group, all: m.all, try: m.try}
 	w.by[ref] = one
+	w.tries[m.try] = ref
 	if m.all {
 		w.all[ref] = one
 		return
@@ -75,6 +77,7 @@ func (w *watchers) drop(ref banyan.Reference) bool {
 		return false
 	}
 	delete(w.by, ref)
+	delete(w.tries, one.try)
 	delete(w.all, ref)
 	delete(w.behind, ref)
 	if m := w.groups[one.group]; !one.all && m != nil {
