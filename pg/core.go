@@ -13,7 +13,7 @@ type core struct {
 	self    banyan.PID // the scope's process; its node is ours
 	limits  limits
 	members members
-	joined  map[banyan.PID][]key // our processes: a key for each join
+	joined  map[banyan.PID]bag[key] // our processes: a key for each join
 	peers   map[banyan.PID]*peer
 	links   map[banyan.Atom]*linked
 	used    int // by our own members, see cost
@@ -87,8 +87,8 @@ type effect struct {
 }
 
 func newCore(self banyan.PID, l limits) *core {
-	return &core{self: self, limits: l, members: members{}, joined: map[banyan.PID][]key{}, peers: map[banyan.PID]*peer{},
-		links: map[banyan.Atom]*linked{}}
+	return &core{self: self, limits: l, members: members{}, joined: map[banyan.PID]bag[key]{},
+		peers: map[banyan.PID]*peer{}, links: map[banyan.Atom]*linked{}}
 }
 
 // take gives the effects of the last step.
@@ -131,7 +131,7 @@ func (c *core) down(pid banyan.PID) {
 		c.drop(pid)
 		return
 	}
-	keys := c.joined[pid]
+	keys := c.joined[pid].items
 	if keys == nil {
 		return
 	}
@@ -150,7 +150,7 @@ func (c *core) down(pid banyan.PID) {
 func (c *core) loseLocal(k key, pid banyan.PID) {
 	c.members.dropLocal(k, pid)
 	e := c.members[k]
-	c.used -= cost(k, 1, e == nil || len(e.local) == 0)
+	c.used -= cost(k, 1, e == nil || len(e.local.items) == 0)
 	c.announce(k, false, []banyan.PID{pid})
 }
 
@@ -175,15 +175,17 @@ func (c *core) join(k key, pids []banyan.PID) error {
 		return nil
 	}
 	e := c.members[k]
-	n := cost(k, len(pids), e == nil || len(e.local) == 0)
+	n := cost(k, len(pids), e == nil || len(e.local.items) == 0)
 	if len(k) > c.limits.name || c.used+c.hidden+n > c.limits.members {
 		return ErrLimit
 	}
 	for _, pid := range pids {
-		if c.joined[pid] == nil {
+		keys, watched := c.joined[pid]
+		if !watched {
 			c.do(effect{kind: doWatch, pid: pid})
 		}
-		c.joined[pid] = append(c.joined[pid], k)
+		keys.add(k)
+		c.joined[pid] = keys
 	}
 	if c.away {
 		c.hidden += len(pids)
@@ -197,7 +199,7 @@ func (c *core) join(k key, pids []banyan.PID) error {
 // enter makes processes of ours members, as this node sees it.
 func (c *core) enter(k key, pids []banyan.PID) {
 	e := c.members[k]
-	c.used += cost(k, len(pids), e == nil || len(e.local) == 0)
+	c.used += cost(k, len(pids), e == nil || len(e.local.items) == 0)
 	c.members.addLocal(k, pids)
 	c.announce(k, true, pids)
 }
@@ -211,7 +213,7 @@ func (c *core) drain(on bool) {
 	c.away, c.hidden = on, 0
 	if on {
 		for _, keys := range c.joined {
-			c.hidden += len(keys)
+			c.hidden += len(keys.items)
 		}
 		for k := range c.members {
 			c.announce(k, false, c.members.dropAllLocal(k))
@@ -220,7 +222,7 @@ func (c *core) drain(on bool) {
 	} else {
 		back := map[key][]banyan.PID{}
 		for pid, keys := range c.joined {
-			for _, k := range keys {
+			for _, k := range keys.items {
 				back[k] = append(back[k], pid)
 			}
 		}
@@ -239,12 +241,17 @@ func (c *core) drain(on bool) {
 // leave: processes of ours leave a group, once each. It reports how many of them were in.
 func (c *core) leave(k key, pids []banyan.PID) (left int) {
 	for _, pid := range pids {
-		keys := c.joined[pid]
-		if !removeKey(&keys, k) {
+		keys, ok := c.joined[pid]
+		if !ok {
+			continue
+		}
+		removed := keys.remove(k)
+		c.joined[pid] = keys // even a miss may have built the index
+		if !removed {
 			continue
 		}
 		left++
-		if c.joined[pid] = keys; len(keys) == 0 {
+		if len(keys.items) == 0 {
 			delete(c.joined, pid)
 			c.do(effect{kind: doUnwatch, pid: pid})
 		}
@@ -256,17 +263,6 @@ func (c *core) leave(k key, pids []banyan.PID) (left int) {
 		c.change(leaveTerm(c.self, pid, []key{k}))
 	}
 	return left
-}
-
-func removeKey(list *[]key, k key) bool {
-	for i, o := range *list {
-		if o == k {
-			(*list)[i] = (*list)[len(*list)-1]
-			*list = (*list)[:len(*list)-1]
-			return true
-		}
-	}
-	return false
 }
 
 // change tells all scopes that know us of a change of our members.
@@ -298,8 +294,8 @@ func (c *core) tellAll(pid banyan.PID, p *peer) {
 func (c *core) syncTerm() any {
 	groups := etf.List{}
 	for k, e := range c.members {
-		if len(e.local) > 0 {
-			groups = append(groups, etf.Tuple{k.term(), pidList(e.local)})
+		if len(e.local.items) > 0 {
+			groups = append(groups, etf.Tuple{k.term(), pidList(e.local.items)})
 		}
 	}
 	return etf.Tuple{atomSync, c.self, groups}

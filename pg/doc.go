@@ -50,5 +50,5 @@
 // # Costs
 //
 // A join is one call to the scope and one message to each node. Every node stores all members.
-// A leave searches the group's list.
+// A leave costs about as much as a join, whatever the size of the group.
 package pg

@@ -83,7 +83,7 @@ func (l local[S]) ResolveAll(ctx context.Context) ([]banyan.Ref[S], error) {
 		if e == nil {
 			return nil
 		}
-		return append([]banyan.PID(nil), e.local...)
+		return append([]banyan.PID(nil), e.local.items...)
 	})
 }
 

@@ -2,17 +2,13 @@
 
 package pg
 
-import (
-	"slices"
-
-	"github.com/banyan-go/banyan"
-)
+import "github.com/banyan-go/banyan"
 
 // entry is one group: who joined it, once for each time.
 // Invariant: an entry with no member is deleted; no list in remote is empty; total counts all.
 type entry struct {
-	local  []banyan.PID
-	remote map[banyan.PID][]banyan.PID // by the scope that announced them
+	local  bag[banyan.PID]
+	remote map[banyan.PID]bag[banyan.PID] // by the scope that announced them
 	total  int
 }
 
@@ -30,23 +26,25 @@ func (m members) get(k key) *entry {
 
 func (m members) addLocal(k key, pids []banyan.PID) {
 	e := m.get(k)
-	e.local = append(e.local, pids...)
+	e.local.add(pids...)
 	e.total += len(pids)
 }
 
 func (m members) addRemote(k key, peer banyan.PID, pids []banyan.PID) {
 	e := m.get(k)
 	if e.remote == nil {
-		e.remote = map[banyan.PID][]banyan.PID{}
+		e.remote = map[banyan.PID]bag[banyan.PID]{}
 	}
-	e.remote[peer] = append(e.remote[peer], pids...)
+	list := e.remote[peer]
+	list.add(pids...)
+	e.remote[peer] = list
 	e.total += len(pids)
 }
 
 // dropLocal takes a process out once; false if it is not in.
 func (m members) dropLocal(k key, pid banyan.PID) bool {
 	e := m[k]
-	if e == nil || !remove(&e.local, pid) {
+	if e == nil || !e.local.remove(pid) {
 		return false
 	}
 	m.lost(k, e, 1)
@@ -56,8 +54,8 @@ func (m members) dropLocal(k key, pid banyan.PID) bool {
 // dropAllLocal takes all processes of this node out of a group.
 func (m members) dropAllLocal(k key) []banyan.PID {
 	e := m[k]
-	list := e.local
-	e.local = nil
+	list := e.local.items
+	e.local = bag[banyan.PID]{}
 	m.lost(k, e, len(list))
 	return list
 }
@@ -66,10 +64,10 @@ func (m members) dropAllLocal(k key) []banyan.PID {
 func (m members) setRemote(k key, peer banyan.PID, pids []banyan.PID) {
 	e := m.get(k)
 	if e.remote == nil {
-		e.remote = map[banyan.PID][]banyan.PID{}
+		e.remote = map[banyan.PID]bag[banyan.PID]{}
 	}
-	e.total += len(pids) - len(e.remote[peer])
-	e.remote[peer] = pids
+	e.total += len(pids) - len(e.remote[peer].items)
+	e.remote[peer] = bag[banyan.PID]{items: pids}
 }
 
 // dropRemote takes a process of another scope out once; false if it is not in.
@@ -79,16 +77,16 @@ func (m members) dropRemote(k key, peer, pid banyan.PID) bool {
 		return false
 	}
 	list := e.remote[peer]
-	if !remove(&list, pid) {
-		return false
-	}
-	if len(list) == 0 {
+	removed := list.remove(pid)
+	if len(list.items) == 0 {
 		delete(e.remote, peer)
 	} else {
-		e.remote[peer] = list
+		e.remote[peer] = list // even a miss may have built the index
 	}
-	m.lost(k, e, 1)
-	return true
+	if removed {
+		m.lost(k, e, 1)
+	}
+	return removed
 }
 
 // dropPeer takes out all that another scope has in a group.
@@ -97,7 +95,7 @@ func (m members) dropPeer(k key, peer banyan.PID) []banyan.PID {
 	if e == nil {
 		return nil
 	}
-	list := e.remote[peer]
+	list := e.remote[peer].items
 	delete(e.remote, peer)
 	m.lost(k, e, len(list))
 	return list
@@ -106,7 +104,7 @@ func (m members) dropPeer(k key, peer banyan.PID) []banyan.PID {
 // ofPeer are those that another scope has in a group.
 func (m members) ofPeer(k key, peer banyan.PID) []banyan.PID {
 	if e := m[k]; e != nil {
-		return e.remote[peer]
+		return e.remote[peer].items
 	}
 	return nil
 }
@@ -123,9 +121,9 @@ func (e *entry) all() []banyan.PID {
 		return nil
 	}
 	list := make([]banyan.PID, 0, e.total)
-	list = append(list, e.local...)
+	list = append(list, e.local.items...)
 	for _, pids := range e.remote {
-		list = append(list, pids...)
+		list = append(list, pids.items...)
 	}
 	return list
 }
@@ -135,29 +133,17 @@ func (e *entry) pick(n func(int) int) (banyan.PID, bool) {
 	switch {
 	case e == nil:
 		return banyan.PID{}, false
-	case len(e.local) > 0:
-		return e.local[n(len(e.local))], true
+	case len(e.local.items) > 0:
+		return e.local.items[n(len(e.local.items))], true
 	}
 	i := n(e.total)
 	for _, pids := range e.remote {
-		if i < len(pids) {
-			return pids[i], true
+		if i < len(pids.items) {
+			return pids.items[i], true
 		}
-		i -= len(pids)
+		i -= len(pids.items)
 	}
 	return banyan.PID{}, false
-}
-
-// remove takes one mention of pid out of a list, whose order has no meaning.
-func remove(list *[]banyan.PID, pid banyan.PID) bool {
-	l := *list
-	i := slices.Index(l, pid)
-	if i < 0 {
-		return false
-	}
-	l[i] = l[len(l)-1]
-	*list = l[:len(l)-1]
-	return true
 }
 
 // difference tells what has to leave and to join for a list to become another.

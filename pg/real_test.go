@@ -195,11 +195,11 @@ func sameView(a, b map[key][]string) bool { return reflect.DeepEqual(a, b) }
 func (c *core) check() error {
 	used := 0
 	for k, e := range c.members {
-		n := len(e.local)
+		n := len(e.local.items)
 		for peer, pids := range e.remote {
-			n += len(pids)
-			if p := c.peers[peer]; p == nil || len(pids) == 0 {
-				return fmt.Errorf("%v has %d members in %q", peer, len(pids), k)
+			n += len(pids.items)
+			if p := c.peers[peer]; p == nil || len(pids.items) == 0 {
+				return fmt.Errorf("%v has %d members in %q", peer, len(pids.items), k)
 			} else if _, ok := p.groups[k]; !ok {
 				return fmt.Errorf("%v does not know its group %q", peer, k)
 			}
@@ -207,8 +207,8 @@ func (c *core) check() error {
 		if e.total == 0 || e.total != n {
 			return fmt.Errorf("%q has total %d of %d", k, e.total, n)
 		}
-		if len(e.local) > 0 {
-			used += cost(k, len(e.local), true)
+		if len(e.local.items) > 0 {
+			used += cost(k, len(e.local.items), true)
 		}
 	}
 	if used != c.used {
@@ -227,4 +227,11 @@ func (c *core) check() error {
 		}
 	}
 	return nil
+}
+
+// remove removes one occurrence of pid. The model of OTP shares no code with bag.
+func remove(list *[]banyan.PID, pid banyan.PID) {
+	if i := slices.Index(*list, pid); i >= 0 {
+		*list = slices.Delete(*list, i, i+1)
+	}
 }

@@ -191,7 +191,7 @@ func (s Scope) LocalMembers(ctx context.Context, group any) (pids []banyan.PID, 
 	}
 	err = s.read(ctx, func(m members) {
 		if e := m[k]; e != nil {
-			pids = append(pids, e.local...)
+			pids = append(pids, e.local.items...)
 		}
 	})
 	return pids, err
