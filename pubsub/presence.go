@@ -116,7 +116,7 @@ func (s Snapshot[M]) Len() int {
 	if s.view == nil {
 		return 0
 	}
-	return len(s.view.members)
+	return s.view.log.len()
 }
 
 // Members returns a copy of the members that the caller owns, sorted by ID, then by node, then oldest first.
@@ -129,6 +129,7 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 	}
 	v := s.view
 	v.sorted.Do(func() {
+		v.members = v.log.present()
 		slices.SortFunc(v.members, func(a, b member) int {
 			return cmp.Or(cmp.Compare(a.Member, b.Member), cmp.Compare(a.node, b.node), cmp.Compare(a.ID, b.ID))
 		})
@@ -150,18 +151,42 @@ type member struct {
 	node banyan.Atom
 }
 
+// memberLog records joins and leaves. Both slices are append-only, so a copy of the struct is an immutable snapshot.
+type memberLog struct {
+	joined []member
+	left   []int // positions in joined
+}
+
+func (l memberLog) len() int { return len(l.joined) - len(l.left) }
+
+// present returns a new slice of the members that have not left.
+func (l memberLog) present() []member {
+	gone := make([]bool, len(l.joined))
+	for _, i := range l.left {
+		gone[i] = true
+	}
+	members := make([]member, 0, l.len())
+	for i, m := range l.joined {
+		if !gone[i] {
+			members = append(members, m)
+		}
+	}
+	return members
+}
+
 // view is the storage of a Snapshot.
 type view struct {
 	node    *banyan.Node
 	key     key
+	log     memberLog
 	sorted  sync.Once
-	members []member
+	members []member // set by sorted, so that a watcher that only counts copies nothing
 }
 
 // roster is the members of one topic on all nodes. broker.mu guards it.
 type roster struct {
-	members  []member
-	index    map[*entry]int // into members
+	log      memberLog
+	index    map[*entry]int // into log.joined
 	view     *view          // nil after a change, until a reader needs it
 	watchers int
 	changed  signal
@@ -195,7 +220,7 @@ func (b *broker) current(k key, r *roster) (*view, <-chan struct{}) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if r.view == nil {
-		r.view = &view{node: b.node, key: k, members: slices.Clone(r.members)}
+		r.view = &view{node: b.node, key: k, log: r.log}
 	}
 	return r.view, r.changed.wait()
 }
@@ -235,26 +260,29 @@ func (b *broker) rosterOf(k key) *roster {
 }
 
 func (b *broker) releaseRoster(k key, r *roster) {
-	if len(r.members) == 0 && r.watchers == 0 {
+	if r.log.len() == 0 && r.watchers == 0 {
 		delete(b.rosters, k)
 	}
 }
 
 func (b *broker) addMember(node banyan.Atom, e *entry) {
 	r := b.rosterOf(e.Key)
-	r.index[e] = len(r.members)
-	r.members = append(r.members, member{e, node})
+	r.index[e] = len(r.log.joined)
+	r.log.joined = append(r.log.joined, member{e, node})
 	r.view = nil
 	r.changed.notify()
 }
 
 func (b *broker) removeMember(e *entry) {
 	r := b.rosters[e.Key]
-	i, last := r.index[e], len(r.members)-1
-	r.members[i] = r.members[last]
-	r.index[r.members[i].entry] = i
-	r.members = slices.Delete(r.members, last, last+1)
+	r.log.left = append(r.log.left, r.index[e])
 	delete(r.index, e)
+	if len(r.log.left) > r.log.len()/4 { // the log keeps the metadata of former members in memory
+		r.log = memberLog{joined: r.log.present()}
+		for i, m := range r.log.joined {
+			r.index[m.entry] = i
+		}
+	}
 	r.view = nil
 	r.changed.notify()
 	b.releaseRoster(e.Key, r)
