@@ -5,7 +5,6 @@ package banyan
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"unsafe"
 
@@ -215,7 +214,7 @@ func (p *Self) takeSystem() (e envelope, ok bool) {
 		for i := range b.env {
 			if b.env[i].rec == sys {
 				e = b.env[i]
-				b.env = slices.Delete(b.env, i, i+1)
+				b.remove(i)
 				p.bytes -= int64(e.size)
 				return e, true
 			}

@@ -238,7 +238,7 @@ func (p *Self) turn(c *sched.Coro) (again bool) {
 				return false
 			}
 		case p.outer != nil:
-			p.inner, p.outer = p.outer, nil
+			p.inner = p.takeOuter()
 			p.batch.Store(int32(len(p.inner.env)))
 			p.unchargeAll()
 			room := p.takeRoom()

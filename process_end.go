@@ -184,8 +184,7 @@ func (p *Self) declareDead(reason error) {
 	if rel != nil && rel.gate != nil && !mine { // its handler may still be running, and may ask who it is
 		p.ext = &relations{formerGate: rel.gate, interrupted: true}
 	}
-	outer := p.outer
-	p.outer = nil
+	outer := p.takeOuter()
 	var first envelope
 	if p.firstState == firstFull {
 		first, p.first, p.firstState = p.first, envelope{}, firstEmpty

@@ -33,6 +33,9 @@ type buffer struct {
 	env   []envelope
 	pos   int // the next to be handled; the runner's own
 	freed int // all before that one are zero; likewise
+
+	gaps  int        // zero envelopes; counted only in Self.outer
+	downs *downIndex // nil until findDown needs it
 }
 
 // bufferPool keeps buffers of idle processes: at rest a mailbox holds none.
@@ -59,6 +62,7 @@ func (b *buffer) recycle() {
 		return
 	}
 	b.env, b.pos, b.freed = b.env[:0], 0, 0
+	b.downs = nil
 	bufferPool.Put(b)
 }
 
@@ -76,7 +80,7 @@ func (b *buffer) letGo() {
 	b.freed = b.pos
 }
 
-// close closes the gaps between the n messages of a save queue.
+// close closes the gaps between the n messages of a save queue, or of Self.outer.
 func (b *buffer) close(n int) {
 	left := b.env[:0]
 	if n < cap(b.env)/8 && cap(b.env) > keepEnvelopes {
@@ -89,6 +93,8 @@ func (b *buffer) close(n int) {
 	}
 	clear(b.env[min(len(left), len(b.env)):])
 	b.env, b.pos = left, 0
+	b.gaps = 0
+	b.downs = nil
 }
 
 // calls gives the calls of a batch. With the mu of the server held.

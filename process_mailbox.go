@@ -61,7 +61,7 @@ func (p *Self) put(e *envelope, force bool) (wake, crowded bool, err error) {
 	}
 	n := 0
 	if p.outer != nil {
-		n = len(p.outer.env)
+		n = p.outer.queued()
 	}
 	if p.bytes == 0 && p.outer == nil && p.firstState == firstEmpty && e.size <= freeBytes-envelopeBytes && p.batch.Load() == 0 {
 		e.size += envelopeBytes // no bound is near: the mailbox is empty, and the message is small
@@ -159,7 +159,7 @@ func (p *Self) waitRoom(c caller) {
 		return
 	}
 	p.mu.Lock()
-	if p.dead.Load() || p.outer == nil || len(p.outer.env) <= manyQueued {
+	if p.dead.Load() || p.outer == nil || p.outer.queued() <= manyQueued {
 		p.mu.Unlock()
 		return
 	}
@@ -179,7 +179,7 @@ func (p *Self) queueLen() int {
 		n++
 	}
 	if p.outer != nil {
-		n += len(p.outer.env)
+		n += p.outer.queued()
 	}
 	return n + int(p.batch.Load())
 }

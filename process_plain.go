@@ -209,9 +209,11 @@ func ReceiveOf[T any](ctx context.Context, self *Self) (T, error) {
 // scan looks through the save queue from a position on.
 func (p *Self) scan(from int, match []Matcher) (any, bool) {
 	b := p.inner
+	gaps := 0
 	for i := from; i < len(b.env); i++ {
 		e := &b.env[i]
 		if e.rec == nil {
+			gaps++
 			continue
 		}
 		m, ok := p.picks(match, infoPeek(e))
@@ -224,6 +226,9 @@ func (p *Self) scan(from int, match []Matcher) (any, bool) {
 		}
 		*e = envelope{}
 		p.batch.Add(-1)
+		if gaps > maxGaps && gaps > (i-b.pos)/2 {
+			b.closeBefore(i + 1)
+		}
 		for b.pos < len(b.env) && b.env[b.pos].rec == nil {
 			b.pos++
 		}
@@ -343,8 +348,7 @@ func (p *Self) takeQueue() (from int) {
 		p.first, p.firstState = envelope{}, firstEmpty
 		n++
 	}
-	outer := p.outer
-	p.outer = nil
+	outer := p.takeOuter()
 	if outer != nil {
 		b.env = append(b.env, outer.env...)
 		n += len(outer.env)

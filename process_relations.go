@@ -4,7 +4,6 @@ package banyan
 
 import (
 	"context"
-	"slices"
 
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -382,20 +381,17 @@ func (p *Self) flushDown(ref Reference) {
 		return
 	}
 	if b := p.outer; b != nil {
-		if i := slices.IndexFunc(b.env, func(e envelope) bool { return e.isDown(ref) }); i >= 0 {
-			b.env = slices.Delete(b.env, i, i+1)
+		if i := b.findDown(ref); i >= 0 {
+			b.remove(i)
 			return
 		}
 	}
 	if _, ok := p.mine(); !ok || p.inner == nil { // a stray goroutine must not reach into the batch
 		return
 	}
-	for i := p.inner.pos; i < len(p.inner.env); i++ {
-		if e := &p.inner.env[i]; e.isDown(ref) {
-			*e = envelope{}
-			p.batch.Add(-1)
-			return
-		}
+	if i := p.inner.findDown(ref); i >= 0 {
+		p.inner.env[i] = envelope{}
+		p.batch.Add(-1)
 	}
 }
 

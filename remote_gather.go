@@ -129,7 +129,7 @@ func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
 	for i := p.takeAll(list); i < len(list); i++ {
 		n := 0
 		if p.outer != nil {
-			n = len(p.outer.env)
+			n = p.outer.queued()
 		}
 		if why := p.take(&list[i], n, false); why != nil {
 			refused, err = refused+1, why
