@@ -5,6 +5,7 @@ package route
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,7 @@ type PoolServer struct {
 	core      *restart.Core[int]
 	slots     []slot
 	byPID     map[banyan.PID]int
+	perNode   map[banyan.Atom]int // counts byPID, because each start needs it; has no zeros
 	leaving   map[banyan.PID]bool
 	bad       map[banyan.Atom]failure
 	began     time.Time
@@ -95,6 +97,7 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 	p := &PoolServer{
 		cfg: c, parent: parent, core: core, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
 		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]failure{}, began: time.Now(),
+		perNode: map[banyan.Atom]int{},
 	}
 	for i := range p.slots {
 		if err := core.Add(i, restart.Spec{Type: restart.Permanent}); err != nil {
@@ -121,12 +124,24 @@ func (p *PoolServer) begin(self *banyan.Self) error {
 }
 
 // count is the workers of each node.
-func (p *PoolServer) count() map[banyan.Atom]int {
-	n := map[banyan.Atom]int{}
-	for pid := range p.byPID {
-		n[pid.Node]++
+func (p *PoolServer) count() map[banyan.Atom]int { return maps.Clone(p.perNode) }
+
+func (p *PoolServer) addWorker(pid banyan.PID, slot int) {
+	if !p.running(pid) {
+		p.perNode[pid.Node]++
 	}
-	return n
+	p.byPID[pid] = slot
+}
+
+func (p *PoolServer) removeWorker(pid banyan.PID) {
+	if !p.running(pid) {
+		return
+	}
+	delete(p.byPID, pid)
+	p.perNode[pid.Node]--
+	if p.perNode[pid.Node] == 0 {
+		delete(p.perNode, pid.Node)
+	}
 }
 
 // failures are the nodes to be passed over.
@@ -209,9 +224,9 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 	}
 	pausepoint.Here("pool: worker started, not published")
 	old := p.slots[i].pid
-	delete(p.byPID, old)
+	p.removeWorker(old)
 	p.slots[i] = slot{pid: pid, why: why}
-	p.byPID[pid] = i
+	p.addWorker(pid, i)
 	p.publish(self)
 	p.core.Started(i)
 	p.tell(self, Moved{p.cfg.name, i, old, pid, why})
@@ -260,7 +275,7 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 	if !ours {
 		return nil
 	}
-	delete(p.byPID, pid)
+	p.removeWorker(pid)
 	p.publish(self)
 	if why, lost := p.withItsNode(self, pid.Node, reason); lost { // not its own fault, so not counted
 		p.core.Terminated(i)
