@@ -317,6 +317,15 @@ func (a *activation) target() codec.Target {
 	return to
 }
 
+// explainLimit names what else fills the commit, if the state was refused with less than half of it left.
+func (a *activation) explainLimit(err error) error {
+	if !errors.Is(err, ErrStateTooLarge) || a.target().Limit > store.MaxCommit/2 {
+		return err
+	}
+	return fmt.Errorf("of the %d bytes of a commit, reminders take %d, and posts, jobs and log entries %d: %w",
+		store.MaxCommit, store.RemindersSize(a.reminders.all()), a.work().itemsSize, err)
+}
+
 // refusedChange is the error of a turn whose result cannot be stored. Unlike the failure of a Snapshot method, it
 // leaves a state that can be rolled back.
 type refusedChange struct{ error }
@@ -346,7 +355,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 		}
 		c, differs, err := a.saved.capture(a.target(), force)
 		if _, fields := a.saved.(*fieldState); err != nil && fields || errors.Is(err, ErrStateTooLarge) {
-			err = refusedChange{err}
+			err = refusedChange{a.explainLimit(err)}
 		}
 		if err != nil {
 			return false, unsavable(err)

@@ -23,7 +23,8 @@ var (
 	// [SavedEvery] or [SavedOnMove], or those of Terminate: the last save kept failing, or the last turn was cut short.
 	ErrNotSaved = errors.New("its latest changes were not saved")
 	// ErrStateTooLarge is the error of a turn whose state, reminders and changed elements of a [Map] do not fit into
-	// one commit of about 4 MiB. Nothing of the turn is saved, and repeating it does not help.
+	// one commit of about 4 MiB. Nothing of the turn is saved, and repeating it does not help. The error of
+	// a post, job argument, log entry or workflow value that exceeds its own limit matches it too.
 	ErrStateTooLarge = codec.ErrTooLarge
 	// ErrKeyReused is the error of a call whose key of [Once] was first used with another message.
 	ErrKeyReused = errors.New("the idempotency key was used for another message")

@@ -34,16 +34,7 @@ func Decode[T any](data []byte) (v T, err error) {
 	return v, err
 }
 
-func encodeItem(v reflect.Value) (data []byte, _ error) {
-	t, err := codec.ValueType(v.Type())
-	if err == nil {
-		data, err = t.Marshal(v)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%v cannot be saved: %w", v.Type(), err)
-	}
-	return data, nil
-}
+func encodeItem(v reflect.Value) ([]byte, error) { return codec.MarshalWithin(v, codec.Limit{}) }
 
 // decodeItem is the reverse of encodeItem.
 func decodeItem(data []byte, ptr reflect.Value) error {

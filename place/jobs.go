@@ -114,7 +114,7 @@ func (j *Job[T]) EnqueueOnce(ctx context.Context, key banyan.CallOption, arg T, 
 func (j *Job[T]) intercepted(ctx context.Context, arg T, opts []PostOption, inTurn bool, key ...banyan.CallOption) error {
 	a, _ := hooks.Sender(ctx).(*activation)
 	add := func(ctx context.Context) error {
-		item, err := newItem(ctx, j.d.name, reflect.ValueOf(&arg).Elem())
+		item, err := newItem(ctx, "the job argument", j.d.name, reflect.ValueOf(&arg).Elem())
 		if err == nil && j.d.job.tenant != nil {
 			item.Tenant, err = j.d.job.tenant(item.Data)
 		}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -131,12 +132,13 @@ func (w *turnWork) appendEntry(l *logType, v reflect.Value) error {
 }
 
 func (w *turnWork) encodeEntry(l *logType, v reflect.Value) ([]byte, error) {
-	data, err := w.a.format.logs[l].typ.Marshal(v)
+	limit := codec.Limit{Bytes: maxLogEntry, What: "the log entry"}
+	data, err := w.a.format.logs[l].typ.AppendWithin(nil, v, limit)
 	switch {
+	case errors.Is(err, ErrStateTooLarge):
+		return nil, err
 	case err != nil:
 		return nil, codecError{fmt.Errorf("%v cannot be saved: %w", v.Type(), err)}
-	case len(data) > maxLogEntry:
-		return nil, fmt.Errorf("%w: the entry has %d bytes, and the limit is %d", ErrStateTooLarge, len(data), maxLogEntry)
 	}
 	return data, nil
 }

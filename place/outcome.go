@@ -40,12 +40,13 @@ func encodeOutcome(value any, err error) (outcome []byte) { //lint:any a pointer
 		t, failed := codec.ValueType(v.Type().Elem())
 		var data []byte
 		if failed == nil {
-			data, failed = t.Append(append(make([]byte, 0, 16), kind), v.Elem())
+			limit := codec.Limit{Bytes: maxOutcome, What: "the reply", OrTerm: true}
+			data, failed = t.AppendWithin(append(make([]byte, 0, 16), kind), v.Elem(), limit)
 		}
 		if failed == nil && err != nil {
 			data = append([]byte{kind}, codec.WithErrorClass(data[1:], verdict.Encode())...)
 		}
-		if failed != nil {
+		if failed != nil && !codec.TermExceeds(v, maxOutcome) {
 			data, failed = etf.Append([]byte{kind}, v.Interface())
 		}
 		if failed == nil && len(data) <= maxOutcome {

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -195,21 +196,15 @@ func (o PostOption) applyTo(item *store.Item, clock *wallclock.Clock) error {
 
 const maxItem = 1 << 20
 
-// newItem returns an item without an id: see identity.go.
-func newItem(ctx context.Context, name string, v reflect.Value) (store.Item, error) {
+// newItem returns an item without an id: see identity.go. what names v in an error.
+func newItem(ctx context.Context, what, name string, v reflect.Value) (store.Item, error) {
 	carried, err := carry.From(ctx)
 	item := store.Item{Name: name, Carried: string(carried)}
 	if err != nil {
 		return item, err
 	}
-	item.Data, err = encodeItem(v)
-	switch {
-	case err != nil:
-		return item, codecError{err}
-	case len(item.Data) > maxItem:
-		return item, fmt.Errorf("%w: the message has %d bytes, and the limit is %d", ErrStateTooLarge, len(item.Data), maxItem)
-	}
-	return item, nil
+	item.Data, err = codec.MarshalWithin(v, codec.Limit{Bytes: maxItem, What: what})
+	return item, asCodecError(err)
 }
 
 func newPost[S any, M banyan.Note[S]](ctx context.Context, to banyan.Dest[S], m M) (t target, item store.Item, err error) {
@@ -256,7 +251,7 @@ func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, e
 	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
 		return item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
-	item, err = newItem(ctx, name, v)
+	item, err = newItem(ctx, "the message", name, v)
 	item.Fields = fields
 	return item, err
 }

@@ -4,7 +4,9 @@ package place
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"math"
 	"reflect"
 	"strings"
 	"sync"
@@ -92,11 +94,18 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 	}
 	typ, _, _ := f.codecOf(t)
 	strict := typ != nil && f.d.saving == transactional
+	limit := codec.Limit{Bytes: codec.MaxRow, What: "the reminder message", OrTerm: !strict || !f.db.Upgraded()}
+	if len(f.d.stores) > 0 { // such a store sets its own limit
+		limit.Bytes = math.MaxInt
+	}
 	if typ != nil {
-		data, err = typ.Marshal(message)
-		if f.db.Upgraded() && err == nil || strict && err != nil {
+		data, err = typ.AppendWithin(nil, message, limit)
+		if f.db.Upgraded() && err == nil || strict && err != nil || errors.Is(err, ErrStateTooLarge) {
 			return t.name, data, asCodecError(err)
 		}
+	}
+	if typ == nil && len(f.d.stores) == 0 && codec.TermExceeds(message, limit.Bytes) {
+		return "", nil, limit.Exceeded(t.message)
 	}
 	back := reflect.New(t.message)
 	term, termErr := etf.Marshal(message.Interface()) // as earlier releases store it
@@ -114,9 +123,10 @@ func (f *format) encodeReminder(message reflect.Value) (name string, data []byte
 	return t.name, data, asCodecError(err)
 }
 
+// asCodecError marks an error of encoding as a defect of the program, which the size of a value is not.
 func asCodecError(err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, ErrStateTooLarge) {
+		return err
 	}
 	return codecError{err}
 }

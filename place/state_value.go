@@ -54,9 +54,15 @@ func (s snapshot) equal(o snapshot) bool {
 	return s.version == o.version && bytes.Equal(s.data, o.data)
 }
 
-func (s *snapshotState) snapshot() (now snapshot, err error) {
+// borrow returns a snapshot whose data the state may reuse.
+func (s *snapshotState) borrow() (now snapshot, err error) {
 	defer guard.Catch(&err, "Snapshot")
 	now.version, now.data, err = s.state.Snapshot()
+	return now, err
+}
+
+func (s *snapshotState) snapshot() (snapshot, error) {
+	now, err := s.borrow()
 	now.data = bytes.Clone(now.data)
 	return now, err
 }
@@ -80,7 +86,7 @@ func (s *snapshotState) begin() (err error) {
 }
 
 func (s *snapshotState) capture(to codec.Target, _ bool) (c captured, changed bool, err error) {
-	now, err := s.snapshot()
+	now, err := s.borrow()
 	if err != nil {
 		return c, false, err
 	}
@@ -90,7 +96,7 @@ func (s *snapshotState) capture(to codec.Target, _ bool) (c captured, changed bo
 			"and keep the largest collection in a place.Map", ErrStateTooLarge, len(now.data), to.Limit)
 	}
 	if changed {
-		s.last = now
+		s.last = snapshot{now.version, bytes.Clone(now.data)}
 	}
 	return captured{codec.Capture{Data: s.last.data}, s.last.version}, changed, nil
 }
@@ -101,7 +107,7 @@ func (s *snapshotState) rollBack() bool {
 }
 
 func (s *snapshotState) changed() bool {
-	now, err := s.snapshot()
+	now, err := s.borrow()
 	return err != nil || !now.equal(s.last)
 }
 

@@ -121,7 +121,7 @@ func fromJSON[T any](text []byte) ([]byte, error) {
 	if err := decoder.Decode(&v); err != nil {
 		return nil, err
 	}
-	return encodeValue(v)
+	return encodeValue("the result", v)
 }
 
 // work is the function of a step with its input. It returns the encoded result, or a setback with an error.
@@ -143,7 +143,7 @@ func (a activity[I, O]) bind(r *Run, e entry, input I) work {
 		if err != nil {
 			return nil, setback{err: errorchain.Usable(err), unsent: sent != nil && !sent.Load()}
 		}
-		value, err := encodeValue(out)
+		value, err := encodeValue("the result", out)
 		if err != nil {
 			return nil, setback{err: fmt.Errorf("%w: %w", errResultLost, err)}
 		}

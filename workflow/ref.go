@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -107,7 +108,7 @@ func checkResult(done bool, result json.RawMessage) error {
 	case !done:
 		return errors.New("a step that is not done has no result")
 	case len(result) > maxValue:
-		return fmt.Errorf("%w: the result has %d bytes, and the limit is %d", place.ErrStateTooLarge, len(result), maxValue)
+		return codec.TooLarge(fmt.Sprintf("the result has %d bytes, and the limit is %d", len(result), maxValue))
 	case !json.Valid(result):
 		return errors.New(`the result is not JSON: write a string as "text", with the quotes`)
 	}

@@ -23,7 +23,7 @@ type Signal[T any] string
 // has too many unread signals. Otherwise Send returns when it is durable, or [ErrFinished], or place.ErrOutboxFull for
 // too many signals, and opts may have an idempotency key.
 func (s Signal[T]) Send(ctx context.Context, to Ref, value T, opts ...banyan.CallOption) error {
-	data, err := encodeValue(value)
+	data, err := encodeValue("the signal", value)
 	if err != nil {
 		return to.wrap("signal", err)
 	}

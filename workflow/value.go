@@ -5,9 +5,11 @@ package workflow
 import (
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/codec"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/place"
 )
@@ -70,19 +72,24 @@ func (f *failure) text() string {
 	return f.Text
 }
 
-func encodeValue[T any](v T) ([]byte, error) {
+// encodeValue is place.Encode with a limit. what names v in an error.
+func encodeValue[T any](what string, v T) ([]byte, error) {
+	limit := codec.Limit{Bytes: maxValue, What: what}
+	value := reflect.ValueOf(&v).Elem()
+	if value.Type() != reflect.TypeFor[error]() {
+		return codec.MarshalWithin(value, limit)
+	}
 	//lint:ignore SA1019 it is deprecated for users, not for this package
-	data, err := place.Encode(v)
+	data, err := place.Encode(v) // it adds the class of the error
 	if len(data) > maxValue {
-		return nil, fmt.Errorf("%w: a %T has %d bytes, and the limit is %d: store it elsewhere, and pass a reference",
-			place.ErrStateTooLarge, v, len(data), maxValue)
+		return nil, limit.Exceeded(value.Type())
 	}
 	return data, err
 }
 
 // encode and decode park the run if they fail.
 func encode[T any](r *Run, what string, v T) []byte {
-	data, err := encodeValue(v)
+	data, err := encodeValue("the value", v)
 	if err != nil {
 		r.fault("%s cannot be stored: %v", what, err)
 	}

@@ -167,7 +167,7 @@ func (w *Workflow[I, O]) Of(id string) Ref { return Ref{w.name, id} }
 // ctx, the start commits with the turn. Otherwise Start returns when it is durable. An id has 1 to 128 bytes of UTF-8.
 func (w *Workflow[I, O]) Start(ctx context.Context, id string, input I) error {
 	run := w.Of(id)
-	data, err := encodeValue(input)
+	data, err := encodeValue("the input", input)
 	if err != nil {
 		return run.wrap("start", err)
 	}

@@ -27,6 +27,7 @@ var ErrTooLarge = errors.New("the state is too large")
 // encoder writes the fields that this build knows. Values must be addressable.
 type encoder struct {
 	buf   []byte
+	limit int // of buf, or 0: see limit.go
 	depth int
 	path  map[visit]bool // references being encoded, below cycleDepth
 	// lossy, if set, is told of a value in an any that is stored as its Erlang term. Otherwise that is an error.
@@ -65,7 +66,11 @@ func (e *encoder) value(p *plan, v reflect.Value) error {
 		e.float(real(v.Complex()))
 		e.float(imag(v.Complex()))
 	case classString:
-		e.buf = appendString(e.buf, v.String())
+		s := v.String()
+		if e.exceeds(len(s)) {
+			return errLimit
+		}
+		e.buf = appendString(e.buf, s)
 	case classTime:
 		e.buf = appendTime(e.buf, *timeIn(v))
 	case classOpaque:
@@ -140,6 +145,8 @@ func (e *encoder) reference(p *plan, v reflect.Value) (err error) {
 	case kind != reflect.Array && v.IsNil():
 		e.buf = append(e.buf, itemNull)
 		return nil
+	case e.exceeds(0):
+		return errLimit
 	case len(e.buf) > maxEncoded:
 		return fmt.Errorf("%w: it has more than %d MiB", ErrTooLarge, maxEncoded>>20)
 	case e.depth == maxDepth:
@@ -161,7 +168,7 @@ func (e *encoder) reference(p *plan, v reflect.Value) (err error) {
 	e.depth++
 	switch p.class {
 	case classBytes:
-		e.buf = appendBytes(e.buf, v.Bytes())
+		err = e.byteString(v.Bytes())
 	case classList:
 		err = e.list(p, v)
 	case classMap:
@@ -173,6 +180,14 @@ func (e *encoder) reference(p *plan, v reflect.Value) (err error) {
 	}
 	e.depth--
 	return err
+}
+
+func (e *encoder) byteString(data []byte) error {
+	if e.exceeds(len(data)) {
+		return errLimit
+	}
+	e.buf = appendBytes(e.buf, data)
+	return nil
 }
 
 func (e *encoder) pointer(p *plan, v reflect.Value) error {
@@ -187,8 +202,12 @@ func (e *encoder) pointer(p *plan, v reflect.Value) error {
 }
 
 func (e *encoder) list(p *plan, v reflect.Value) error {
-	e.buf = appendLen(e.buf, majorArray, v.Len())
-	for i := range v.Len() {
+	n := v.Len()
+	e.buf = appendLen(e.buf, majorArray, n)
+	for i := range n {
+		if e.exceeds(n - i) { // an element has at least one byte
+			return errLimit
+		}
 		if err := e.value(p.elem, v.Index(i)); err != nil {
 			return at(fmt.Sprintf("[%d]", i), err)
 		}
@@ -202,9 +221,15 @@ func (e *encoder) mapping(p *plan, v reflect.Value) error {
 	if v.Len() == 0 {
 		return nil
 	}
+	if e.exceeds(2 * v.Len()) { // before spans is allocated
+		return errLimit
+	}
 	start, spans := len(e.buf), make([]span, 0, v.Len())
 	key, elem := reflect.New(p.key.typ).Elem(), reflect.New(p.elem.typ).Elem()
 	for it := v.MapRange(); it.Next(); {
+		if e.exceeds(0) {
+			return errLimit
+		}
 		key.SetIterKey(it)
 		elem.SetIterValue(it)
 		s := span{key: len(e.buf) - start}

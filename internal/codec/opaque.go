@@ -136,6 +136,9 @@ func (e *encoder) opaque(p *plan, v reflect.Value) (err error) {
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.name, err)
 	}
+	if e.exceeds(len(data)) {
+		return errLimit
+	}
 	start := len(e.buf)
 	e.buf = appendBytes(appendTag(e.buf, m.tag), data)
 	if pkg := p.typ.PkgPath(); pkg == "math/big" || pkg == "net/netip" {

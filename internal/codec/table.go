@@ -4,6 +4,7 @@ package codec
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -55,13 +56,31 @@ func (t *Table) Len() int {
 	return len(t.elements)
 }
 
-func encodeValue[T any](v *T) ([]byte, error) {
+const remedyDivide = "divide it into several elements"
+
+// storedKeyStep is keyStep for an encoded key.
+func storedKeyStep(p *plan, key string) string {
+	v := reflect.New(p.typ).Elem()
+	if _, err := new(decoder).decode(p, v, bytesOf(key)); err != nil {
+		return "[]"
+	}
+	return keyStep(v)
+}
+
+func encodeKey[K any](key *K) ([]byte, error) { return encodeValue(key, "the key", "use a hash of it") }
+
+// encodeValue refuses only what fits into no commit. The exact limits are checked later.
+func encodeValue[T any](v *T, name, remedy string) ([]byte, error) {
 	p, err := planOf(reflect.TypeFor[T]())
 	if err != nil {
 		return nil, err
 	}
-	var e encoder
-	err = e.value(p, reflect.ValueOf(v).Elem())
+	e := encoder{limit: MaxRow}
+	value := reflect.ValueOf(v).Elem()
+	err = e.value(p, value)
+	if errors.Is(err, errLimit) {
+		return nil, e.explain(p, value, name, MaxRow, remedy)
+	}
 	return e.buf, err
 }
 
@@ -82,7 +101,7 @@ func Get[K, V any](t *Table, key K) (v V, ok bool) {
 	if t.Len() == 0 {
 		return v, false
 	}
-	k, err := encodeValue(&key)
+	k, err := encodeKey(&key)
 	if data, ok := t.elements[string(k)]; ok && err == nil {
 		return decodeValue[V](data), true
 	}
@@ -108,13 +127,13 @@ func bytesOf(s string) []byte { return unsafe.Slice(unsafe.StringData(s), len(s)
 
 // Set stores a copy of v. If that cannot be encoded, the next capture fails.
 func Set[K, V any](t *Table, key K, v V) {
-	k, err := encodeValue(&key)
+	k, err := encodeKey(&key)
 	if err == nil && len(k) > MaxKey {
-		err = fmt.Errorf("%w: the key has %d bytes, and the limit is %d", ErrTooLarge, len(k), MaxKey)
+		err = TooLarge(fmt.Sprintf("the key has %d bytes, and the limit is %d", len(k), MaxKey))
 	}
 	var data []byte
 	if err == nil {
-		data, err = encodeValue(&v)
+		data, err = encodeValue(&v, "the element", remedyDivide)
 	}
 	switch {
 	case err != nil && t.err == nil:
@@ -129,7 +148,7 @@ func Delete[K any](t *Table, key K) {
 	if t.Len() == 0 {
 		return
 	}
-	if k, err := encodeValue(&key); err == nil && t.elements[string(k)] != nil {
+	if k, err := encodeKey(&key); err == nil && t.elements[string(k)] != nil {
 		t.edit(string(k), nil)
 	}
 }

@@ -134,8 +134,13 @@ func (t *Tracker) slot(i int) **Table {
 	return tableIn(v)
 }
 
+func (t *Tracker) newEncoder(limit int) encoder {
+	buf := make([]byte, 0, len(t.known)+len(t.known)/8+16)
+	return encoder{buf: buf, limit: limit, lossy: t.lossy, absent: t.absent}
+}
+
 func (t *Tracker) encode() ([]byte, error) {
-	e := encoder{buf: make([]byte, 0, len(t.known)+len(t.known)/8+16), lossy: t.lossy, absent: t.absent}
+	e := t.newEncoder(0)
 	err := e.value(t.typ.plan, t.state)
 	return e.buf, err
 }
@@ -190,7 +195,7 @@ func (t *Tracker) rollBack(e *encoder, p *plan, v reflect.Value, known []byte) e
 		}
 		return nil
 	}
-	*e = encoder{buf: e.buf[:0], lossy: t.lossy}
+	*e = encoder{buf: e.buf[:0], limit: len(known), lossy: t.lossy} // what is longer has changed
 	if known[0] == itemAbsent || p.class == classTable || e.value(p, v) == nil && bytes.Equal(e.buf, known) {
 		return nil
 	}

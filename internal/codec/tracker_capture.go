@@ -4,6 +4,7 @@ package codec
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -32,7 +33,7 @@ type Capture struct {
 
 // Capture encodes the state if it has changed, or if force is set. Otherwise Data is nil.
 func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err error) {
-	known, err := t.encode()
+	known, err := t.encodeFor(to)
 	if err != nil {
 		return c, false, err
 	}
@@ -61,10 +62,28 @@ func (t *Tracker) Capture(to Target, force bool) (c Capture, changed bool, err e
 	return c, changed, nil
 }
 
+// encodeFor stops as soon as it is certain that store would refuse the state.
+func (t *Tracker) encodeFor(to Target) ([]byte, error) {
+	e := t.newEncoder(max(to.Limit, len(t.known))) // a state that has not changed need not fit
+	err := e.value(t.typ.plan, t.state)
+	switch {
+	case !errors.Is(err, errLimit):
+		return e.buf, err
+	case t.lossy != nil && (to.Legacy || len(t.tables) == 0) && !TermExceeds(t.state, to.Limit): // see legacy
+		return t.encode()
+	}
+	return nil, t.refuse(&e, to)
+}
+
+func (t *Tracker) refuse(e *encoder, to Target) error {
+	return e.explain(t.typ.plan, t.state, "the state", to.Limit, "keep large collections in a place.Map")
+}
+
 // Changed reports whether the state differs from the last capture, or cannot be encoded.
 func (t *Tracker) Changed() bool {
-	known, err := t.encode()
-	return err != nil || t.differs(known)
+	e := t.newEncoder(len(t.known)) // what is longer has changed
+	err := e.value(t.typ.plan, t.state)
+	return err != nil || t.differs(e.buf)
 }
 
 func (t *Tracker) differs(known []byte) bool {
@@ -183,16 +202,17 @@ func (t *Tracker) store(data []byte, k *kept, tables []*Table, to Target) (c Cap
 	room := to.Limit - len(data) - len(tables)*idSize
 	switch {
 	case room < 0:
-		return c, fmt.Errorf("%w: it has %d bytes, and the limit is %d: keep its largest collection in a place.Map", ErrTooLarge, len(data), to.Limit)
+		return c, t.refuse(new(t.newEncoder(len(data))), to)
 	case to.Legacy:
 		return c, fmt.Errorf("%w: until \"banyan db upgrade\" its %d bytes are stored twice, and the limit is %d", ErrTooLarge, len(data), to.Limit)
 	}
 	ids := make([]uint64, len(tables))
 	for i, table := range tables {
 		var rows []Row
-		ids[i], rows, err = table.changes(to, &room)
+		path := t.typ.tables[i]
+		ids[i], rows, err = table.changes(path[len(path)-1].plan, to, &room)
 		if err != nil {
-			return c, at("."+pathName(t.typ.tables[i]), err)
+			return c, at("."+pathName(path), err)
 		}
 		c.Rows = append(c.Rows, rows...)
 	}
@@ -238,7 +258,7 @@ func (t *Tracker) legacy(current []byte, k *kept, to Target) []byte {
 //
 // If the changes do not fit, all elements are written under a new id. That is refused unless a quarter of them have
 // changed, so that the cost of a turn stays proportional to its changes.
-func (t *Table) changes(to Target, room *int) (id uint64, rows []Row, err error) {
+func (t *Table) changes(p *plan, to Target, room *int) (id uint64, rows []Row, err error) {
 	if t == nil || t.id == 0 && len(t.elements) == 0 {
 		return 0, nil, nil
 	}
@@ -252,7 +272,7 @@ func (t *Table) changes(to Target, room *int) (id uint64, rows []Row, err error)
 	for _, key := range keys {
 		row := Row{t.id, key, t.elements[key]}
 		if to.RowSize(row) > to.Limit {
-			return 0, nil, fmt.Errorf("%w: an element has %d bytes, and the limit is %d", ErrTooLarge, to.RowSize(row), to.Limit)
+			return 0, nil, at(storedKeyStep(p.key, key), tooLarge("the element", to.Limit, "", remedyDivide))
 		}
 		rows, size = append(rows, row), size+to.RowSize(row)
 	}

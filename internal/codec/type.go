@@ -217,9 +217,7 @@ func (t *Type) Marshal(v reflect.Value) ([]byte, error) { return t.Append(nil, v
 
 // Append is Marshal onto b.
 func (t *Type) Append(b []byte, v reflect.Value) ([]byte, error) {
-	e := encoder{buf: append(slices.Grow(b, 32), magic...), hints: true}
-	err := e.value(t.plan, addressable(v))
-	return e.buf, err
+	return t.AppendWithin(b, v, Limit{})
 }
 
 func addressable(v reflect.Value) reflect.Value {

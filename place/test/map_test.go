@@ -126,7 +126,7 @@ func TestMapExceedsOneCommit(t *testing.T) {
 			s.Orders.Set("7", purchase{Notes: slices.Repeat(note, 1000)})
 			return nil
 		})
-		expectError(t, err, "field Orders: ", "an element has")
+		expectError(t, err, "field Orders[", "the element is too large")
 		if !errors.Is(err, place.ErrStateTooLarge) {
 			t.Errorf("an element of 5 MB: %v", err)
 		}
