@@ -126,6 +126,7 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 		}
 	} else {
 		v.it.SetBounds(from, to)
+		v.it.ResetStats()
 	}
 	it, share := v.it, pageBytes/(int(s.More)+1)
 	err = s.Each(it, func(from, to []byte) error {
@@ -154,5 +155,15 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 	if err != nil {
 		return nil, fmt.Errorf("db: %w", err)
 	}
+	if state.Wasteful(it) {
+		v.store.Reclaim(state.Scan{Spans: s.Spans(), Rows: longestRun(runs), Backward: backward})
+	}
 	return runs, nil
+}
+
+func longestRun(runs []run) (rows int) {
+	for _, r := range runs {
+		rows = max(rows, len(r.rows))
+	}
+	return rows
 }

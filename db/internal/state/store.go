@@ -53,7 +53,8 @@ type Store struct {
 
 	reached sync.Map // group to *atomic.Uint64; see Reached
 
-	trackers trackers
+	trackers  trackers
+	reclaimer reclaimer
 
 	hotMu sync.Mutex
 	hots  map[uint64]*hot // by group; see Warmer
@@ -244,5 +245,6 @@ func (s *Store) commit(b *pebble.Batch) (err error) {
 	if err := b.Commit(pebble.NoSync); err != nil {
 		return s.guard.Fail("apply", err)
 	}
+	s.reclaimer.written.Store(uint64(b.SeqNum()))
 	return s.guard.Err()
 }

@@ -6,6 +6,8 @@ import (
 	"bytes"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/banyan-go/banyan/db/internal/state"
 )
 
 // Scan is a range that was gone through, in one slot or in several, and how many rows it had.
@@ -46,6 +48,17 @@ func (s Scan) Bounds() (from, to []byte) {
 		return s.From, s.To
 	}
 	return s.From, InSlot(s.To, slotOf(s.From)+s.More)
+}
+
+// Spans returns a copy of the range in each of its slots.
+func (s Scan) Spans() []state.Span {
+	spans := make([]state.Span, 0, int(s.More)+1)
+	spans = append(spans, state.Span{From: bytes.Clone(s.From), To: bytes.Clone(s.To)})
+	for i := range s.More {
+		slot := slotOf(s.From) + i + 1
+		spans = append(spans, state.Span{From: InSlot(s.From, slot), To: InSlot(s.To, slot)})
+	}
+	return spans
 }
 
 // Halves divides the slots of a range that has several.
