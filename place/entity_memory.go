@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/memlimit"
 )
 
@@ -55,6 +57,13 @@ type candidate struct {
 	idleSince time.Time
 }
 
+// workMemory returns the part of the node's budget that is for queued work. It is well below evictFrom, so that a
+// backlog alone evicts no entity.
+func (p *Placer) workMemory(total uint64) int {
+	const part, withoutBudget = 4, 1 << 30
+	return cmp.Or(nodelocal.Get[placehook.Limits](p.node).Memory, int(min(total/part, math.MaxInt32)), withoutBudget)
+}
+
 // watchMemory returns when ctx is done.
 func (p *Placer) watchMemory(ctx context.Context) {
 	meter := memlimit.Open()
@@ -79,6 +88,7 @@ func (p *Placer) watchMemory(ctx context.Context) {
 		saving, wait = nil, clock.Align(memoryPoll)
 		u := read()
 		p.known.resize(u.Budget)
+		p.memory.Resize(p.workMemory(u.Budget))
 		if u.Budget == 0 || u.Cycle == cycle {
 			continue
 		}

@@ -55,6 +55,9 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 		return
 	}
 	current, err := c.IsCurrent(p.Parcel)
+	if current {
+		err = c.ReadBody(p.Parcel)
+	}
 	run.ID, run.Node = fmt.Sprintf("%016x", rand.Uint64()), c.p.node.Name()
 	c.p.step("before job", p.From)
 	switch {
@@ -79,6 +82,9 @@ func (r *jobRunner) attempt(p dueJob, started func()) {
 }
 
 func (r *jobRunner) requeue(p dueJob, after time.Duration) {
+	if p.step == nil {
+		p.c.DropBody(p.Parcel)
+	}
 	time.AfterFunc(after, func() { r.add(p) })
 }
 
@@ -140,6 +146,7 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	if p.Run != "" { // it never started
 		_ = c.Note(p.Parcel, "", "") // if the note stays, it costs the job one death
 	}
+	c.DropBody(p.Parcel)
 	c.Work(-1)
 	if pace.Sleep(c.Context(), retry.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
 		r.add(p)

@@ -58,7 +58,7 @@ func (p *Placer) logsOf(d *declaration) *logs.Kind {
 	for _, l := range d.logs {
 		keep[l.name] = l.keep
 	}
-	return &logs.Kind{Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Scheduler: consumerScheduler{p.office, d.name}}
+	return &logs.Kind{Memory: p.memory, Name: d.name, Keep: keep, Node: p.node, Clock: p.clock, Step: p.step, Scheduler: consumerScheduler{p.office, d.name}}
 }
 
 // addConsumers attaches the consumers that Start was given to their kinds.

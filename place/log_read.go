@@ -218,6 +218,10 @@ func (l *logType) follower(ctx context.Context, key, cursor string) (r reader, f
 func follow(ctx context.Context, r reader, f *logs.Follower) (err error) {
 	id := watchedID{r.declaration(), f.Query.Key, f.Query.Log}
 	tail := &tailSource{logs.Tail{Query: store.LogQuery{Log: id.log, Key: id.key}, Read: f.Read}}
+	if local, ok := r.(*localKind); ok {
+		f.Memory = local.p.memory.Open("followers")
+		tail.Memory = local.p.memory.Open("windows")
+	}
 	ended := r.subscriptions().watch(ctx, r, id, tail, func(v *version) (more bool) {
 		more, err = f.CatchUp(ctx, v.state.(*logs.Window))
 		return more
@@ -239,10 +243,18 @@ func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) 
 	return &version{state: window}, more, nil
 }
 
+func (t *tailSource) close() { t.Memory.Close() }
+
 func (l *localKind) log(ctx context.Context, q store.LogQuery) (store.LogPage, error) {
 	if err := l.checkReadable(); err != nil {
 		return store.LogPage{}, err
 	}
+	const entrySize = 1 << 10 // a guess: it bounds how many followers read at a time
+	release, err := l.p.memory.Reserve(ctx, fmt.Sprint("logs of group ", l.space.GroupOf(q.Key)), q.Limit*entrySize)
+	if err != nil {
+		return store.LogPage{}, err
+	}
+	defer release()
 	return l.space.Log(ctx, q)
 }
 

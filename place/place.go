@@ -24,6 +24,7 @@ import (
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -45,6 +46,7 @@ type Placer struct {
 	office   *office
 	latency  *latency.Recorder
 	pressure *pressure.Gauge
+	memory   *budget.Pool
 	caller   caller
 	exports  exports
 	watching subscriptions
@@ -98,6 +100,7 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	p.store = store.Open(ctx, d, p.clock)
 	p.office, p.caller.id, p.latency = newOffice(p), rand.Uint64(), latency.Of(p.node)
 	p.pressure = pressure.Of(p.node)
+	p.memory = budget.New(p.workMemory(0))
 	fail := func(err error) (*Placer, error) {
 		p.office.close()
 		p.store.Close()
@@ -202,8 +205,10 @@ func Start(ctx context.Context, c *cluster.Cluster, d *db.DB, placed ...Placed) 
 	if p.office.polls {
 		p.office.spawn(p.office.run)
 	}
-	if len(p.kinds) > 0 {
+	if len(p.kinds) > 0 || p.office.polls {
 		p.work.Go(func() { p.watchMemory(p.life) })
+	}
+	if len(p.kinds) > 0 {
 		p.fences = append(p.fences, hooks.OnLateCast(p.node.Context(context.Background()), p.takeLate),
 			hooks.OnDormant(p.node.Context(context.Background()), &waker{p: p}))
 	}

@@ -281,6 +281,13 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]remi
 	return at, false, retries
 }
 
+// storedBackoffs reports whether the record of a stopped entity has all its backoffs.
+func (a *activation) storedBackoffs() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.failed == nil && len(a.backoffs.fired) == 0 && len(a.durable.Retries) > 0
+}
+
 func retryID(r store.Reminder) []byte { return []byte(digestOf(r.Name, strconv.FormatInt(r.At, 10))) }
 
 // reminderItem returns a reminder as a post of its entity to itself, which has the cause of the reminder.

@@ -445,6 +445,10 @@ func (s *shard) stopped(e *entity) {
 		var indexed bool
 		at, indexed, e.todo().retries = a.wakeTime()
 		e.woken = false
+		if len(e.todo().retries) > 0 && a.storedBackoffs() && s.wakeups.leaveOnDisk(a.entry.Wake()) {
+			e.todo().retries = nil
+			at = 0
+		}
 		s.wakeups.set(e.key, at, indexed)
 	}
 	if a.purpose < forDelete && a.reason != errStartAborted {

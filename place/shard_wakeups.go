@@ -11,6 +11,8 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/retry"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -20,6 +22,8 @@ import (
 type wakeups struct {
 	s    *shard
 	kick chan struct{}
+	// memory has the keys in times, and pages those that wait for a start.
+	memory, pages *budget.Account
 
 	mu sync.Mutex
 	// Every row of the index before cursor has been reported. next is when to read on from there; 0: never.
@@ -28,6 +32,9 @@ type wakeups struct {
 	rewind int64 // a row may have appeared at this time since the last read began; 0: none
 	times  map[string]int64
 	queue  wakeQueue // times by time, and entries that times no longer has
+	// The index is read again at revisitAt, from the time revisitFrom, for keys that did not fit into times. Both are 0
+	// if there are none.
+	revisitAt, revisitFrom int64
 	// See reminder_schedule.go.
 	rescheduled map[string]bool
 	// See shard_expiry.go.
@@ -43,13 +50,18 @@ const (
 
 	duePage    = 16 // rows of the first read; doubled while all are due
 	maxDuePage = 512
+	dueRowSize = 256
+	// backoffSize is the memory of a sleeping key whose reminder waits for a retry.
+	backoffSize = 1 << 10
+
 	// expiryRecheck is the pause between two passes of indexExpiry.
 	expiryRecheck = time.Minute
 )
 
 func newWakeups(s *shard) *wakeups {
 	return &wakeups{s: s, kick: make(chan struct{}, 1), cursor: store.FirstWake, times: map[string]int64{},
-		rescheduled: map[string]bool{}}
+		rescheduled: map[string]bool{}, memory: s.p.memory.Open("reminders of " + s.kind.d.name),
+		pages: s.p.memory.Open("due keys")}
 }
 
 // set replaces the wake-up time of a key; 0 is none. indexed says that the store has this time.
@@ -59,6 +71,7 @@ func (w *wakeups) set(key string, at int64, indexed bool) {
 	}
 	w.mu.Lock()
 	delete(w.times, key)
+	w.memory.Set(len(w.times) * backoffSize)
 	inIndex := indexed && at > w.s.p.clock.Now().UnixMicro() && w.s.local.space.Indexed()
 	sooner := inIndex && store.Earlier(w.next, at) != w.next
 	if inIndex {
@@ -80,6 +93,7 @@ func (w *wakeups) add(key string, at int64) {
 		return
 	}
 	w.times[key] = at
+	w.memory.Set(len(w.times) * backoffSize)
 	if len(w.queue) > 2*len(w.times)+duePage {
 		w.queue = w.queue[:0]
 		for key, at := range w.times {
@@ -94,12 +108,41 @@ func (w *wakeups) add(key string, at int64) {
 	}
 }
 
+// leaveOnDisk reports whether the budget has no memory for a key whose reminder waits for a retry. The key is then
+// woken again within a minute by its row in the index, which has the time due.
+func (w *wakeups) leaveOnDisk(due int64) bool {
+	now := w.s.p.clock.Now()
+	if due == 0 || due > now.UnixMicro() || !w.s.local.space.Indexed() || w.memory.Allows(backoffSize, budget.Essential) {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.revisitFrom = store.Earlier(w.revisitFrom, due)
+	w.revisitAt = store.Earlier(w.revisitAt, now.Add(retry.LastPause).UnixMicro())
+	w.poke()
+	return true
+}
+
+// revisit rewinds the index for the keys that were left on disk, and returns when to call it again.
+func (w *wakeups) revisit() (next int64) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.revisitAt != 0 && w.s.p.clock.Until(w.revisitAt) <= 0 {
+		w.rewind = store.Earlier(w.rewind, w.revisitFrom)
+		w.next = w.rewind
+		w.revisitAt = 0
+		w.revisitFrom = 0
+	}
+	return w.revisitAt
+}
+
 func (w *wakeups) poke() {
 	pace.Poke(w.kick)
 }
 
 // run returns when ctx is done.
 func (w *wakeups) run(ctx context.Context) {
+	defer w.memory.Close()
 	var upgraded, migrated <-chan struct{}
 	if space := w.s.local.space; space != nil {
 		upgraded, migrated = space.Upgraded(), space.Migrated()
@@ -117,11 +160,14 @@ func (w *wakeups) run(ctx context.Context) {
 			return
 		case <-upgraded: // the first read also writes the shard's fence
 			upgraded, restart = nil, true
+			if w.s.local.space.Indexed() { // one read serves both
+				migrated = nil
+			}
 			if w.s.local.format.mayHaveTables() {
 				w.s.tenure.store.Sweep()
 			}
 		case <-migrated:
-			migrated, restart = nil, true
+			migrated, restart = nil, upgraded == nil
 		case <-w.kick:
 		case <-timer.C:
 		}
@@ -134,6 +180,7 @@ func (w *wakeups) run(ctx context.Context) {
 			return
 		}
 		next := store.Earlier(w.wakeHeld(ctx), w.wakeFromMemory(ctx))
+		next = store.Earlier(next, w.revisit())
 		next = store.Earlier(next, w.wakeFromIndex(ctx))
 		if next == 0 {
 			timer.Stop()
@@ -195,7 +242,12 @@ func (w *wakeups) wakeFromIndex(ctx context.Context) (next int64) {
 	cursor := w.cursor
 	w.rewind, next = 0, 0
 	w.mu.Unlock()
+	defer w.pages.Set(0)
 	for limit, more := duePage, true; more; limit = min(2*limit, maxDuePage) {
+		if !w.pages.Allows(limit*dueRowSize, budget.Spare) {
+			limit = duePage
+		}
+		w.pages.Set(limit * dueRowSize)
 		page, err := w.s.tenure.store.Due(ctx, cursor, limit)
 		now := w.s.p.clock.Now()
 		if err != nil {

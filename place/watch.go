@@ -112,6 +112,8 @@ type subscription struct {
 type source interface {
 	// read returns nil if nothing has changed since the last call. more asks for another call.
 	read(ctx context.Context) (_ *version, more bool, _ error)
+	// close is called after the last read.
+	close()
 }
 
 // stateSource is the source of a subscription to a state.
@@ -134,6 +136,8 @@ func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error)
 	}
 	return &version{state: decoded.value, digest: sync.OnceValue(stored.digest)}, false, err
 }
+
+func (s *stateSource) close() {}
 
 // version is a published state, or the error that ends the subscription.
 type version struct {
@@ -240,6 +244,7 @@ func (all *subscriptions) fail(s *subscription, err error) {
 
 // run returns why the subscription ends.
 func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-chan struct{}) error {
+	defer s.source.close()
 	var due []*watcher
 	for {
 		select {

@@ -11,6 +11,8 @@ type Limits struct {
 	PerSender int
 	// Lane is the number of due jobs of one tenant that a shard keeps in memory.
 	Lane int
+	// Memory is the number of bytes that a node has for queued work.
+	Memory int `json:",omitempty"`
 	// Positions is the number of different posts and jobs that one attempt can add.
 	Positions int
 	// Retention is how long the calls of stored work are remembered at least.

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -23,6 +24,7 @@ type Kind struct {
 	Feeders []*Feeder
 	Node    *banyan.Node
 	Clock   *wallclock.Clock
+	Memory  *budget.Pool
 	Step    func(what, name string) // reports a point at which a test may kill the node
 	// Scheduler has the rules that consumers share with jobs.
 	Scheduler Scheduler

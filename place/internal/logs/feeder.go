@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/retry"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -46,6 +47,7 @@ type Feeder struct {
 
 	// Of the goroutine.
 	round    round
+	memory   *budget.Account // of round
 	size     batchSize
 	failures int       // of the feed, in a row
 	resumeAt time.Time // of the feed
@@ -72,6 +74,7 @@ func (k *Kind) AddFeeder(id store.Consumer, run func(context.Context, []store.Lo
 		ID:      id,
 		kind:    k,
 		run:     run,
+		memory:  k.Memory.Open("consumer " + id.Name),
 		kick:    make(chan struct{}, 1),
 		size:    batchSize{limit: maxBatch},
 		behind:  map[*Book]*arrears{},

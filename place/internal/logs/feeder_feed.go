@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -44,6 +45,7 @@ type round struct {
 type share struct {
 	b       *Book
 	commits int
+	turn    time.Time        // of the shard, before this round
 	entries []store.LogEntry // that the consumer has not passed
 	more    bool
 	err     error
@@ -66,6 +68,7 @@ func (f *Feeder) stepFeed(ctx context.Context) time.Duration {
 		f.round.shares = nil
 	}
 	if len(f.round.shares) == 0 {
+		f.memory.Set(0)
 		shares := f.next()
 		if len(shares) == 0 {
 			f.endFailures()
@@ -91,8 +94,8 @@ func (f *Feeder) next() (shares []*share) {
 	maps.DeleteFunc(f.behind, func(b *Book, _ *arrears) bool { return b.tenure.Running().Err() != nil })
 	order := slices.SortedFunc(maps.Keys(f.behind), func(a, b *Book) int { return f.behind[a].turn.Compare(f.behind[b].turn) })
 	for _, b := range order[:min(len(order), batchShards)] {
+		shares = append(shares, &share{b: b, commits: f.behind[b].commits, turn: f.behind[b].turn})
 		f.behind[b].turn = time.Now()
-		shares = append(shares, &share{b: b, commits: f.behind[b].commits})
 	}
 	return shares
 }
@@ -115,7 +118,11 @@ func (f *Feeder) readRound(shares []*share) (unread error) {
 			moreShards = false // it stays behind, and would make the feeder spin
 		case len(s.entries) == 0:
 			f.finish(s, f.round.began)
+		case len(f.round.shares) > 0 && !f.memory.Allows(sizeOf(s.entries), budget.Essential):
+			f.putFirst(s)
+			f.round.urgent = true
 		default:
+			f.memory.Add(sizeOf(s.entries))
 			f.round.shares = append(f.round.shares, s)
 			f.round.urgent = f.round.urgent || s.more
 		}
@@ -141,6 +148,20 @@ func (f *Feeder) read(s *share, of int) {
 	s.entries, s.err = s.b.shard.WithData(ctx, feed, maxBatchSize/of)
 	s.more = s.more || len(s.entries) < len(feed)
 	f.setArrears(s.b, time.UnixMicro(feed[0].At))
+}
+
+// putFirst gives a shard its turn back.
+func (f *Feeder) putFirst(s *share) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.behind[s.b].turn = s.turn
+}
+
+func sizeOf(entries []store.LogEntry) (bytes int) {
+	for _, e := range entries {
+		bytes += e.Size()
+	}
+	return bytes
 }
 
 func (f *Feeder) setArrears(b *Book, since time.Time) {

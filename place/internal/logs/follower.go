@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -55,6 +56,8 @@ type Shared struct {
 type Tail struct {
 	Query store.LogQuery // has the log and the key
 	Read  Read
+	// Memory has the window. The caller closes it.
+	Memory *budget.Account
 
 	window *Window // nil before the first read
 	bytes  int     // of its entries
@@ -62,6 +65,7 @@ type Tail struct {
 
 // Advance reads once. It returns the new window, or nil if nothing has changed, and whether there is more to read.
 func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
+	defer func() { t.Memory.Set(t.bytes) }()
 	q := t.Query
 	q.Edits = true
 	if t.window == nil {
@@ -82,6 +86,11 @@ func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
 	case page.Absent && q.From != "":
 		t.window, t.bytes = &Window{epoch: t.window.epoch + 1}, 0
 		return t.window, false, nil
+	}
+	if n := len(page.Entries); n > 0 && !t.Memory.Allows(sizeOf(page.Entries), budget.Useful) {
+		t.window = &Window{epoch: t.window.epoch, after: page.Entries[n-1].Seq} // each follower reads for itself
+		t.bytes = 0
+		return t.window, page.More, nil
 	}
 	next, now := *t.window, time.Now()
 	for len(next.entries) > 0 && (t.bytes > windowBytes || now.Sub(next.entries[0].read) > windowTime) {
@@ -113,6 +122,7 @@ type Follower struct {
 	FromEnd bool
 	Last    int
 	Read    Read
+	Memory  *budget.Account // has the page that it is yielding
 	Yield   func(*Shared) (more bool, _ error)
 
 	began bool
@@ -171,6 +181,7 @@ func (f *Follower) begin(ctx context.Context, w *Window) error {
 }
 
 func (f *Follower) readAll(ctx context.Context) (more bool, _ error) {
+	defer f.Memory.Set(0)
 	f.Query.Edits, f.Query.Limit = true, followPage
 	for {
 		page, err := f.Read(ctx, f.Query)
@@ -181,17 +192,29 @@ func (f *Follower) readAll(ctx context.Context) (more bool, _ error) {
 			return false, ErrForeignCursor
 		}
 		f.Query.Verify = false
-		entries := make([]*Shared, len(page.Entries))
-		now := time.Now()
-		for i, e := range page.Entries {
-			entries[i] = &Shared{LogEntry: e, read: now}
-		}
+		entries := f.keep(page.Entries)
+		last := !page.More && len(entries) == len(page.Entries)
+		page.Entries = nil // or the entries that it has not kept stay in memory
 		sent, more, err := f.send(entries)
-		if !more || !page.More && sent == len(entries) {
+		if !more || last && sent == len(entries) {
 			return more, err
 		}
 		f.Query.Limit = min(2*sent+1, followPage) // a slow follower would discard most of a full page
 	}
+}
+
+// keep returns the first entry of a page, and as many more as the budget allows.
+func (f *Follower) keep(page []store.LogEntry) (entries []*Shared) {
+	f.Memory.Set(0)
+	now := time.Now()
+	for i, e := range page {
+		if i > 0 && !f.Memory.Allows(e.Size(), budget.Useful) {
+			break
+		}
+		f.Memory.Add(e.Size())
+		entries = append(entries, &Shared{LogEntry: e, read: now})
+	}
+	return entries
 }
 
 // send yields entries until one is too old, and returns how many it has passed.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -66,6 +67,7 @@ const maxBacklog = 10_000_000
 type queueState struct {
 	id store.Queue
 	queueBounds
+	memory         *budget.Account
 	lanes          map[string]*volume // in memory; none is empty
 	direct, loaded volume             // in memory, by whether they came from the backlog
 
@@ -77,6 +79,10 @@ type queueState struct {
 	cursor store.Key // where the next refill begins; zero: at floor
 	laps   int       // how often the refill must still reach the end
 	page   int
+	// wanted has the lanes to refill once the laps are over.
+	wanted []string
+	// misfiled says that some rows are not under their lane, because their type has got LimitBy since.
+	misfiled bool
 
 	retries dueTimes // of the jobs that wait for a retry
 }
@@ -89,6 +95,9 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 		if id.Job != "" {
 			q.queueBounds = jobBounds(c.cfg.Limits.Lane, c.host.Concurrency(id.Job))
 		}
+		if c.ctx.Err() == nil { // else Stop may not close it
+			q.memory = c.cfg.Memory.Open("queue " + id.Job)
+		}
 		c.queues[id] = q
 	}
 	return q
@@ -97,6 +106,9 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 // takesDirectly reports whether an item need not go through the backlog. Posts keep their order. A job may overtake
 // those in the backlog.
 func (q *queueState) takesDirectly(lane string) bool {
+	if !q.affords(q.inLane(lane).count, refillSize) { // with less, new items would take all that a refill waits for
+		return false
+	}
 	v := q.lanes[lane]
 	if v == nil {
 		return q.direct.below(q.window) && (q.id.Job != "" || !q.waits)
@@ -121,11 +133,55 @@ func (q *queueState) count(p *Parcel, sign int) bool {
 	if v.count == 0 {
 		delete(q.lanes, lane)
 	}
-	return q.waits && (v.count == 0 || !laneWas && v.below(q.lane.half()) || !totalWas && q.loaded.below(q.window.half()))
+	switch {
+	case !q.waits || sign > 0:
+		return false
+	case !totalWas && q.loaded.below(q.window.half()):
+		q.hunger()
+	case v.count == 0 || !laneWas && v.below(q.lane.half()):
+		q.want(lane)
+	}
+	return q.needsRefill()
+}
+
+func (q *queueState) inLane(lane string) volume {
+	if v := q.lanes[lane]; v != nil {
+		return *v
+	}
+	return volume{}
+}
+
+// want has a lane refilled. A lap reads a page for each lane that is in memory, so it pays only if there are few, or if
+// many are wanted.
+func (q *queueState) want(lane string) {
+	const few = 16
+	switch n := len(q.wanted); {
+	case len(q.lanes) <= few || n > len(q.lanes)/4 || q.misfiled:
+		q.hunger()
+	case n == 0 || q.wanted[n-1] != lane:
+		q.wanted = append(q.wanted, lane)
+	}
+}
+
+// needsRefill reports whether a refill is due, if the budget allows it.
+func (q *queueState) needsRefill() bool {
+	nearLimit := bound{q.limit.count * 7 / 8, q.limit.size, q.limit.least}
+	return q.waits && q.laps+len(q.wanted) > 0 && q.loaded.below(nearLimit)
+}
+
+// isStarved reports whether a refill may be waiting for the budget. With mu held.
+func (c *Outbox) isStarved() bool {
+	for _, q := range c.queues {
+		if q.needsRefill() {
+			return true
+		}
+	}
+	return false
 }
 
 // hunger has the whole backlog considered for a refill.
 func (q *queueState) hunger() {
+	q.wanted = nil
 	q.laps = 1
 	if q.cursor != (store.Key{}) {
 		q.laps = 2
@@ -142,16 +198,18 @@ func (q *queueState) spilled(row store.Queued, committed bool) bool {
 		q.stored++
 	}
 	v := q.lanes[row.Lane()]
-	return v == nil || v.below(q.lane.half())
+	return v == nil || v.below(q.lane.half()) && q.loaded.below(q.window) && q.affords(v.count, refillSize)
 }
 
 // findBacklog returns the first row of each queue that has one.
 func (c *Outbox) findBacklog() (first []store.Queued, _ error) {
 	for from := store.FirstBacklog; ; {
-		page, err := c.cfg.Shard.Items(c.ctx, from, 1)
+		page, release, err := c.readPage(from, 1)
+		release()
 		if err != nil || len(page) == 0 {
 			return first, err
 		}
+		page[0].Data = nil
 		first, from = append(first, page[0]), page[0].Queue().End()
 	}
 }
@@ -166,7 +224,8 @@ func (c *Outbox) countBacklog() error {
 	if c.uncounted == (store.Key{}) {
 		return nil
 	}
-	page, err := c.cfg.Shard.Items(c.ctx, c.uncounted, 4*Page)
+	page, release, err := c.readPage(c.uncounted, 4*Page)
+	defer release()
 	if err != nil {
 		return err
 	}
@@ -188,7 +247,7 @@ func (c *Outbox) countBacklog() error {
 func (c *Outbox) refill() error {
 	c.mu.Lock()
 	queues := slices.DeleteFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool {
-		return q.laps == 0 || !q.waits || !q.loaded.below(bound{q.limit.count * 7 / 8, q.limit.size, q.limit.least}) || c.phase != phaseRunning
+		return !q.needsRefill() || q.lacksMemory() || c.phase != phaseRunning
 	})
 	c.mu.Unlock()
 	for _, q := range queues {
@@ -202,6 +261,12 @@ func (c *Outbox) refill() error {
 
 func (c *Outbox) refillPage(q *queueState) error {
 	c.mu.Lock()
+	if q.laps == 0 {
+		lane := q.wanted[0]
+		q.wanted = q.wanted[1:]
+		c.mu.Unlock()
+		return c.refillLane(q, lane)
+	}
 	from, end := q.cursor, q.id.End()
 	fromFloor := from == store.Key{}
 	q.page = max(q.page, Page/8)
@@ -209,8 +274,12 @@ func (c *Outbox) refillPage(q *queueState) error {
 		from, q.floor = q.floor, end // spilled lowers it again
 	}
 	limit := q.page
+	if !q.affords(0, refillSize) {
+		limit = minItems
+	}
 	c.mu.Unlock()
-	page, err := c.cfg.Shard.Items(c.ctx, from, limit)
+	page, release, err := c.readPage(from, limit)
+	defer release()
 	page = slices.DeleteFunc(page, func(row store.Queued) bool { return row.Row.Compare(end) >= 0 })
 	c.findTenants(page)
 
@@ -228,6 +297,8 @@ func (c *Outbox) refillPage(q *queueState) error {
 		page = q.choose(page)
 	case fromFloor && q.floor == end:
 		q.waits, q.stored, q.laps = false, 0, 0
+		q.wanted = nil
+		q.misfiled = false
 		if !slices.ContainsFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool { return q.waits }) {
 			clear(c.spilled) // commits with an unknown outcome may have left it too high
 		}
@@ -235,6 +306,33 @@ func (c *Outbox) refillPage(q *queueState) error {
 	default:
 		q.cursor, q.laps = store.Key{}, q.laps-1
 	}
+	c.mu.Unlock()
+	return c.takeChosen(q, page, err)
+}
+
+// refillLane is refillPage for one lane, between laps.
+func (c *Outbox) refillLane(q *queueState, lane string) error {
+	const limit = Page / 16
+	from := q.id.FirstOf(lane)
+	page, release, err := c.readPage(from, limit)
+	defer release()
+	page = slices.DeleteFunc(page, func(row store.Queued) bool { return err != nil || row.Row.Name != from.Name })
+	c.findTenants(page)
+
+	c.mu.Lock()
+	chosen := q.choose(page)
+	laneIsFull := q.cursor == from.NextName()
+	q.cursor = store.Key{}
+	if len(page) > 0 && !laneIsFull {
+		q.want(lane)
+	}
+	c.mu.Unlock()
+	return c.takeChosen(q, chosen, err)
+}
+
+// takeChosen moves rows of the backlog into memory, unless their read has failed with err.
+func (c *Outbox) takeChosen(q *queueState, page []store.Queued, err error) error {
+	c.mu.Lock()
 	var counted []store.Item
 	for _, row := range page {
 		if c.own(row.Row) || c.uncounted == (store.Key{}) || row.Row.Compare(c.uncounted) < 0 {
@@ -249,6 +347,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 	defer c.mu.Unlock()
 	if err != nil {
 		q.cursor = store.Key{} // posts must not overtake those that were not taken
+		q.hunger()
 		return err
 	}
 	for _, item := range counted {
@@ -261,17 +360,22 @@ func (c *Outbox) refillPage(q *queueState) error {
 // choose returns the rows of a page that fit, and advances the cursor. With mu held.
 func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 	total, lanes := q.loaded, map[string]volume{}
+	bytes := 0
 	q.page = min(2*q.page, Page)
 	for _, row := range page {
 		v, seen := lanes[row.Lane()]
-		if in := q.lanes[row.Lane()]; !seen && in != nil {
-			v = *in
+		if !seen {
+			v = q.inLane(row.Lane())
 		}
+		q.misfiled = q.misfiled || row.Row.Name != q.id.FirstOf(row.Lane()).Name
+		needed := bytes + min(headerSize(row.Item), refillSize) // a refill that has begun takes at least one item
+		affords := func(inLane int) bool { return total.count < minItems || q.affords(inLane, needed) }
 		switch {
-		case !total.below(q.limit):
+		case !total.below(q.limit) || !affords(0):
 			return chosen
 		case row.Row.Compare(q.cursor) < 0: // its lane has been skipped
-		case v.count == 0 || v.below(q.lane) && total.below(q.window):
+		case v.count == 0 || v.below(q.lane) && total.below(q.window) && affords(v.count):
+			bytes = needed
 			chosen, q.cursor = append(chosen, row), row.Row.Next()
 			v.add(1, row.Size())
 			total.add(1, row.Size())

@@ -7,7 +7,7 @@
 //
 //	tenure    Load, Serve, Notify; Finish before a move; Stop
 //	turn      Admits; Stage before the commit, and Committed after it
-//	attempt   Begin, Work, IsCurrent, Update, Note, Track, Untrack; in the end Remove or Replace
+//	attempt   Begin, Work, ReadBody, IsCurrent, Update, Note, Track, Untrack; in the end Remove or Replace
 //	operator  Posts, Jobs, Retrying, Runs, Ranges
 //
 // Each item that is ready has a row and a parcel in memory:

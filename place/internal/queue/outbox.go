@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -44,6 +45,7 @@ type Config struct {
 	Clock   *wallclock.Clock
 	Failing *Failing
 	Limits  placehook.Limits
+	Memory  *budget.Pool
 
 	Shard     *store.Shard
 	Token     uint64
@@ -62,10 +64,13 @@ type Outbox struct {
 	running  context.Context // until the phase is no longer phaseRunning
 	pause    context.CancelFunc
 	kick     chan struct{}
+	stacks   *budget.Account // of the workers
 
 	mu       sync.Mutex
 	loaded   bool
-	early    []*Parcel // staged before loaded
+	early    []*Parcel             // staged before loaded
+	left     map[store.Key]*Parcel // by earlier holders, until loaded
+	largest  int                   // of the items that it has seen
 	phase    phase
 	last     uint64    // the counter of the last number
 	posts    list.List // of *parcel, in the order of their numbers
@@ -85,9 +90,10 @@ type Outbox struct {
 	names     map[store.Key]*nameState
 	runs      map[*Parcel]Run
 
-	doubts []*Parcel
-	due    int64 // no delayed item is due earlier; 0: there is none
-	posted bool  // other nodes may have written items
+	doubts   []*Parcel
+	due      int64 // no delayed item is due earlier; 0: there is none
+	promoted int   // by the last read of the delayed items
+	posted   bool  // other nodes may have written items
 }
 
 type phase uint8
@@ -101,8 +107,11 @@ const (
 // Parcel is an item in memory. Only its one attempt changes Queued, through Update or Note.
 type Parcel struct {
 	store.Queued
-	size   int
-	loaded bool // from the backlog
+	size    int
+	loaded  bool // from the backlog
+	charged int  // to the budget
+	// bodyOnDisk says that Data is nil between attempts: see ReadBody.
+	bodyOnDisk bool
 	// Inherited says that its next attempt is noted in its row first: a node may have died of the last.
 	Inherited bool
 	state     parcelState
@@ -137,6 +146,8 @@ func New(cfg Config, host Host) *Outbox {
 	c := &Outbox{cfg: cfg, host: host, kick: make(chan struct{}, 1), last: uint64(cfg.Clock.Now().UnixNano()),
 		routes: map[routeID]*postRoute{}, bySender: map[string]int{}, spilled: map[string]int{}, jobsOf: map[string]int{},
 		queues: map[store.Queue]*queueState{}, names: map[store.Key]*nameState{}, runs: map[*Parcel]Run{}}
+	c.left = map[store.Key]*Parcel{}
+	c.stacks = cfg.Memory.Open("deliveries")
 	c.firstSeq = store.NewSeq(cfg.Token, c.last)
 	c.ctx, c.cancel = context.WithCancel(cfg.Life)
 	c.running, c.pause = context.WithCancel(c.ctx)
@@ -157,9 +168,9 @@ func (c *Outbox) poke() { pace.Poke(c.kick) }
 // Admits returns the reason if a sender may not add an item to the given number that its turn has. A turn that
 // handles a post has twice the limits, because it is what drains an outbox. So does an urgent post.
 func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
-	factor := 1
+	factor, priority := 1, budget.Accepting
 	if handlesPost || item.To != "" && item.Urgent {
-		factor = 2
+		factor, priority = 2, budget.Draining
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -171,6 +182,9 @@ func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
 	case item.To != "" && !c.inMemory.below(bound{count: factor * maxOutbox, size: factor * maxOutboxSize}):
 		return fmt.Errorf("%d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",
 			c.inMemory.count, c.inMemory.size>>20)
+	case item.To != "" && c.inMemory.count >= factor*minPosts && !q.memory.Allows(headerSize(item), priority):
+		return errors.New("waiting posts have used up the node's memory for queued work; try again later, and check " +
+			"their receivers")
 	}
 	return nil
 }
@@ -195,7 +209,9 @@ func (c *Outbox) countSpilled(i store.Item, sign int) {
 func (c *Outbox) Stage(items []store.Queued, ofTurn bool) (parcels []*Parcel) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.last = max(c.last, uint64(c.cfg.Clock.Now().UnixNano())) // a receiver takes the counter for the age of a post
 	for i, q := range items {
+		c.largest = max(c.largest, q.Size())
 		if q.IsName() {
 			c.useName(q.Row, nil, 1)
 		}
@@ -230,6 +246,7 @@ func (c *Outbox) Stage(items []store.Queued, ofTurn bool) (parcels []*Parcel) {
 // newParcel returns a parcel that counts toward the limits. With mu held.
 func (c *Outbox) newParcel(q store.Queued, loaded bool) *Parcel {
 	p := &Parcel{Queued: q, size: q.Size(), loaded: loaded, Since: time.Now()}
+	c.queue(p.Queue()).charge(p)
 	c.count(p, 1)
 	return p
 }
@@ -237,7 +254,6 @@ func (c *Outbox) newParcel(q store.Queued, loaded bool) *Parcel {
 // count adds a parcel to the totals, or with sign -1 removes it. With mu held.
 func (c *Outbox) count(p *Parcel, sign int) {
 	if q := c.queue(p.Queue()); q.count(p, sign) {
-		q.hunger()
 		c.poke()
 	}
 	if p.Named != "" {
@@ -286,6 +302,7 @@ func (c *Outbox) release(p *Parcel) {
 
 // forget removes a parcel whose row is gone, or never was there. With mu held.
 func (c *Outbox) forget(p *Parcel) {
+	c.queue(p.Queue()).memory.Add(-p.charged)
 	c.count(p, -1)
 	if wasStaged := p.state == parcelStaged; p.inPosts != nil {
 		c.posts.Remove(p.inPosts)
@@ -313,7 +330,7 @@ func (c *Outbox) Committed(items []store.Queued, parcels []*Parcel, err error) {
 				c.countSpilled(q.Item, -1)
 			}
 			if queue := c.queue(q.Queue()); queue.spilled(q, err == nil) {
-				queue.hunger()
+				queue.want(q.Lane())
 				c.poke()
 			}
 		case store.Earlier(c.due, at) != c.due:
@@ -353,70 +370,21 @@ func (c *Outbox) Serve(clock *doze.Clock) {
 		}
 		err := errors.Join(c.resolveDoubts(), c.pickUp(), c.promote(), c.refill(), c.countBacklog())
 		c.mu.Lock()
-		due := c.due
+		due, starved := c.due, c.isStarved()
 		c.mu.Unlock()
+		poll := pace.MaxSleep
+		if starved {
+			poll = memoryPoll
+		}
 		switch {
 		case err != nil:
 			timer.ResetDeadline(pace.ScanRetry, pace.MaxSleep)
 		case due != 0:
-			timer.ResetDeadline(max(c.cfg.Clock.Until(due), pace.MinScanPause), pace.MaxSleep)
+			timer.ResetDeadline(max(c.cfg.Clock.Until(due), pace.MinScanPause), poll)
+		case starved:
+			timer.Reset(poll)
 		}
 	}
-}
-
-// Load reads the items that earlier holders have left.
-func (c *Outbox) Load() error {
-	var left []store.Queued
-	var due int64
-	for from := store.FirstReady; due == 0; {
-		page, err := c.cfg.Shard.Items(c.ctx, from, min(1+len(left), Page))
-		if err != nil {
-			return err
-		}
-		if len(page) == 0 {
-			break
-		}
-		for _, q := range page {
-			from = q.Row
-			if q.Seq() == "" {
-				due = q.Row.At
-				break
-			}
-			left = append(left, q)
-		}
-		from.Name += "\x00"
-	}
-	backlog, err := c.findBacklog()
-	if err != nil {
-		return err
-	}
-	c.findTenants(left)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.loaded, c.due = true, store.Earlier(c.due, due)
-	for _, first := range backlog {
-		q := c.queue(first.Queue())
-		q.spilled(first, false)
-		q.hunger()
-		c.uncounted = store.FirstBacklog
-	}
-	own := map[store.Key]bool{}
-	for _, p := range c.early {
-		own[p.Row] = true
-	}
-	for _, q := range left {
-		if !own[q.Row] {
-			p := c.newParcel(q, false)
-			p.state, p.Uncertain = parcelReady, p.Since
-			p.Inherited = p.To == "" || len(c.route(p).parcels) == 0 // of a route, only the first was under way
-			c.enqueue(p)
-		}
-	}
-	for _, p := range c.early {
-		c.enqueue(p)
-	}
-	c.early = nil
-	return nil
 }
 
 // resolveDoubts finds out which items of failed commits have a row.
@@ -454,7 +422,8 @@ func (c *Outbox) pickUp() error {
 	if !wanted {
 		return nil
 	}
-	page, err := c.cfg.Shard.Items(c.ctx, store.FirstPosted, Page)
+	page, release, err := c.readPage(store.FirstPosted, Page)
+	defer release()
 	if err == nil {
 		err = c.take(page)
 	}
@@ -480,7 +449,10 @@ func (c *Outbox) promote() error {
 	if !wanted {
 		return nil
 	}
-	page, err := c.cfg.Shard.Items(c.ctx, store.DelayedFrom(from), Page)
+	limit := max(c.promoted*2, Page/16) // most rows of a full page would not be due
+	limit = min(limit, Page)
+	page, release, err := c.readPage(store.DelayedFrom(from), limit)
+	defer release()
 	var next int64
 	for i, q := range page {
 		next = q.Row.At
@@ -498,7 +470,8 @@ func (c *Outbox) promote() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.due = store.Earlier(c.due, next)
-	if len(page) == Page && err == nil {
+	c.promoted = len(page)
+	if len(page) == limit && err == nil {
 		c.poke()
 	}
 	return err
@@ -577,7 +550,9 @@ func (c *Outbox) Stop() {
 			run.Local.Interrupt()
 		}
 	}
+	c.stacks.Close()
 	for id, q := range c.queues {
+		q.memory.Close()
 		if id.Job != "" && len(q.lanes) > 0 {
 			c.host.RecallAll(id.Job)
 		}

@@ -2,7 +2,11 @@
 
 package queue
 
-import "time"
+import (
+	"time"
+
+	"github.com/banyan-go/banyan/place/internal/budget"
+)
 
 const maxDeliveries = 128 // of one shard at a time
 
@@ -46,8 +50,9 @@ func (c *Outbox) schedule(r *postRoute) {
 		delete(c.routes, r.routeID)
 	case r.parcels[0].state == parcelReady:
 		r.active, c.runnable = true, append(c.runnable, r)
-		if c.workers < maxDeliveries {
+		if c.workers < minDeliveries || c.workers < maxDeliveries && c.stacks.Allows(workerSize, budget.Essential) {
 			c.workers++
+			c.stacks.Add(workerSize)
 			c.cfg.Spawn(c.deliverAll)
 		}
 	}
@@ -59,6 +64,7 @@ func (c *Outbox) deliverAll() {
 		c.mu.Lock()
 		if len(c.runnable) == 0 || c.phase != phaseRunning || c.ctx.Err() != nil {
 			c.workers--
+			c.stacks.Add(-workerSize)
 			c.mu.Unlock()
 			return
 		}

@@ -43,6 +43,13 @@ func (q Queue) First() Key {
 	return k
 }
 
+// FirstOf returns the key before the rows of a lane.
+func (q Queue) FirstOf(lane string) Key {
+	k := q.First()
+	k.Name += lane
+	return k
+}
+
 // End returns the key after all rows of q.
 func (q Queue) End() Key {
 	k := q.First()
@@ -55,8 +62,8 @@ var FirstBacklog = Key{Family: familyBacklog}
 
 // InBacklog returns i as the item of its queue and lane that has the given number.
 func (i Item) InBacklog(seq Seq) Queued {
-	k := i.Queue().First()
-	k.Name, k.Sub = k.Name+i.Lane(), string(seq)
+	k := i.Queue().FirstOf(i.Lane())
+	k.Sub = string(seq)
 	return Queued{Item: i, Row: k}
 }
 

@@ -105,8 +105,8 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 	return value, ok, err
 }
 
-// scanBytes ends a scan early, so that a page of large records stays small.
-const scanBytes = 1 << 20
+// ScanBytes ends a scan early, so that a page of large records stays small.
+const ScanBytes = 1 << 20
 
 func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
 	if err := r.acquire(ctx); err != nil {
@@ -141,7 +141,7 @@ func readPage(tx *db.Tx, t *db.Table[rowKey, []byte], from, end rowKey, limit in
 		}
 		page = append(page, row)
 		size += len(row.Value)
-		if len(page) == limit || size > scanBytes {
+		if len(page) == limit || size > ScanBytes {
 			break
 		}
 	}

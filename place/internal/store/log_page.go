@@ -117,7 +117,7 @@ func (d *DB) readLog(tx *db.Tx, id shardID, q LogQuery, after, before Seq) (LogP
 		slices.Reverse(all)
 	}
 	n := 0
-	for size := 0; n < min(len(all), q.Limit) && size <= scanBytes; n++ {
+	for size := 0; n < min(len(all), q.Limit) && size <= ScanBytes; n++ {
 		if all[n].IsEdit() {
 			if err := d.resolveEdit(tx, id, &all[n]); err != nil {
 				return LogPage{}, err
@@ -141,7 +141,7 @@ func (d *DB) scanLog(tx *db.Tx, id shardID, q LogQuery, after, before Seq) (page
 	end := LogEntry{Log: q.Log, Key: q.Key, Seq: before}.row()
 	size := 0
 	for row, err := range scan(tx, db.Within(id.key(first), id.key(end))) {
-		page.More = len(page.Entries) == q.Limit || size > scanBytes
+		page.More = len(page.Entries) == q.Limit || size > ScanBytes
 		if err != nil || page.More {
 			return page, err
 		}

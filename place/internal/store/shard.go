@@ -48,6 +48,9 @@ func (s *Space) ShardFor(part Part, token uint64) *Shard {
 
 func (s *Shard) id() shardID { return s.space.partID(s.part) }
 
+// Group returns the Raft group of the shard's rows.
+func (s *Shard) Group() uint64 { return s.space.Group(s.part) }
+
 // enter returns the shard's rows. If it has none yet, the caller uses the Simple store and then calls leave.
 func (s *Shard) enter(ctx context.Context) (Rows, error) {
 	space := s.space

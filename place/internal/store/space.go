@@ -151,6 +151,9 @@ func (s *Space) InDB() bool { return s.simple == nil }
 // Group returns the Raft group of a shard's rows.
 func (s *Space) Group(p Part) uint64 { return hooks.Group(s.d.db, s.partID(p).bucket()) }
 
+// GroupOf returns the Raft group that has the rows of a key, or had them before its shard was split.
+func (s *Space) GroupOf(key string) uint64 { return s.Group(PartOf(key, s.shards)) }
+
 // Holders returns the nodes that should have a replica of each Raft group, the leader first.
 func (s *Space) Holders() map[uint64][]string { return hooks.Holders(s.d.db) }
 

@@ -215,7 +215,7 @@ func (sp *Split) replay(ctx context.Context, all bool) error {
 			var rows []Row
 			err = d.db.View(ctx, func(tx *db.Tx) error {
 				rows = nil
-				for size := 0; len(rows) < min(len(keys), copyPage) && size < scanBytes; {
+				for size := 0; len(rows) < min(len(keys), copyPage) && size < ScanBytes; {
 					key := keys[len(rows)]
 					value, ok, err := d.shards.Lookup(tx, sp.from.key(key))
 					if err != nil {
