@@ -139,6 +139,9 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 		return fail(fmt.Errorf("the entity has %d reminders, which is the limit", maxReminders))
 	}
 	stored, data, err := a.format.encodeReminder(reflect.ValueOf(message))
+	if errors.Is(err, ErrStateTooLarge) {
+		a.work().refuseTurn(fail(err))
+	}
 	if err != nil {
 		return fail(err)
 	}
