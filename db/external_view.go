@@ -43,6 +43,8 @@ type serverView struct {
 	snapshot external.Snapshot // nil for an Update
 	broken   bool              // the snapshot has failed
 	paged    []external.Row    // what the pages of an Update had, without values
+
+	prefetched map[rangeID]external.Page
 }
 
 func (s *server) open(tx *Tx) (view, error) {
@@ -94,6 +96,12 @@ func (v *serverView) read(ctx context.Context, f func(context.Context, external.
 }
 
 func (v *serverView) get(ctx context.Context, key []byte) (r row, err error) {
+	if page, ok := v.prefetched[idOfKey(externalKey(key))]; ok {
+		if len(page.Rows) == 0 {
+			return row{key: key}, nil
+		}
+		return row{key, page.Rows[0].Value, page.Rows[0].Version}, nil
+	}
 	err = v.read(ctx, func(ctx context.Context, from external.Reader) error {
 		stored, err := from.Get(ctx, externalKey(key))
 		r = row{key, stored.Value, stored.Version}
@@ -104,16 +112,19 @@ func (v *serverView) get(ctx context.Context, key []byte) (r row, err error) {
 
 // page returns the rows of all slots as one run, because the engine orders them without their slots.
 func (v *serverView) page(ctx context.Context, s txn.Scan, backward bool, most int) ([]run, error) {
-	var page []external.Row
-	var r run
-	err := v.read(ctx, func(ctx context.Context, from external.Reader) (err error) {
-		page, r.more, err = from.Scan(ctx, externalRange(s), backward, most, pageBytes)
-		return err
-	})
-	if err != nil {
-		return nil, err
+	within := externalRange(s)
+	page, ok := v.prefetched[idOfRange(within)]
+	if !ok || backward {
+		err := v.read(ctx, func(ctx context.Context, from external.Reader) (err error) {
+			page.Rows, page.More, err = from.Scan(ctx, within, backward, most, pageBytes)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
 	}
-	for _, stored := range page {
+	r := run{more: page.More}
+	for _, stored := range page.Rows {
 		r.rows = append(r.rows, row{append(txn.Prefix(stored.Slot, stored.Table), stored.Bytes...), stored.Value, stored.Version})
 		if v.snapshot == nil {
 			v.paged = append(v.paged, external.Row{Key: stored.Key, Version: stored.Version})

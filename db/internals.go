@@ -128,25 +128,32 @@ func (internals) Oldest(d *DB) string {
 
 var keyCodecs sync.Map // reflect.Type to keyCodec
 
+func cachedKeyCodec(t reflect.Type) (keyCodec, error) {
+	if codec, ok := keyCodecs.Load(t); ok {
+		return codec.(keyCodec), nil
+	}
+	codec, err := keyCodecOf(t)
+	if err == nil {
+		keyCodecs.Store(t, codec)
+	}
+	return codec, err
+}
+
 // DecodeKey decodes the stored key of a row into a pointer to the table's key type.
 func (internals) DecodeKey(stored []byte, into any) bool { //lint:any a pointer to the key of a table
 	v := reflect.ValueOf(into).Elem()
-	codec, ok := keyCodecs.Load(v.Type())
-	if !ok {
-		made, err := keyCodecOf(v.Type())
-		if err != nil {
-			return false
-		}
-		codec, _ = keyCodecs.LoadOrStore(v.Type(), made)
+	codec, err := cachedKeyCodec(v.Type())
+	if err != nil {
+		return false
 	}
-	rest, err := codec.(keyCodec).cut(stored, v)
+	rest, err := codec.cut(stored, v)
 	return err == nil && len(rest) == 0
 }
 
 // EncodeKey is the reverse of DecodeKey.
 func (internals) EncodeKey(key any) ([]byte, error) { //lint:any the key of a table
 	v := reflect.ValueOf(key)
-	codec, err := keyCodecOf(v.Type())
+	codec, err := cachedKeyCodec(v.Type())
 	if err != nil {
 		return nil, err
 	}

@@ -64,6 +64,19 @@ type Reader interface {
 	Scan(ctx context.Context, r Range, backward bool, limit, maxBytes int) (rows []Row, more bool, err error)
 }
 
+// BatchReader is a Reader that can begin many scans in one round trip.
+type BatchReader interface {
+	// ScanEach returns up to limit rows from the beginning of each range. A page ends before a large value, and may
+	// thus be empty although it has more. The ranges are of one table, and have a To.
+	ScanEach(ctx context.Context, ranges []Range, limit int) ([]Page, error)
+}
+
+// Page is the first rows of a range.
+type Page struct {
+	Rows []Row
+	More bool // there may be others
+}
+
 // Snapshot reads as of one moment. It belongs to one goroutine, and is of no use after an error.
 type Snapshot interface {
 	Reader

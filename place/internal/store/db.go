@@ -55,6 +55,9 @@ type DB struct {
 
 	statements *statementSlots
 
+	scansMu sync.Mutex            // taken before mu
+	scans   map[uint64]*scanQueue // by group
+
 	kick chan struct{} // a lane is wanted
 
 	queues sync.Mutex // guards these, the lanes' own fields, and dbRows.lane
@@ -104,6 +107,7 @@ func Open(ctx context.Context, d *db.DB, clock *wallclock.Clock) *DB {
 	defer cancel()
 	_ = hooks.SeedTokens(seed, d) // a database that was just created has a quorum; an older one can wait for the next start
 	s := &DB{db: d, clock: clock, versions: hooks, upgraded: newEvent(), kick: make(chan struct{}, 1), suspect: make(chan struct{}, 1)}
+	s.scans = map[uint64]*scanQueue{}
 	s.statements = newStatementSlots()
 	s.life, s.cancel = context.WithCancel(context.Background())
 	return s

@@ -221,6 +221,9 @@ func (a *attempt) fill(tx *db.Tx) error {
 		hooks.Lazy(tx)
 	}
 	trusted := !a.ran
+	if err := a.prefetchFences(tx, trusted); err != nil {
+		return err
+	}
 	a.fenced, a.refused, a.ran = map[*dbRows]bool{}, nil, true
 	group := hooks.GroupIn(tx, a.batch[0].rows.id.bucket())
 	for _, c := range a.batch {
@@ -247,6 +250,20 @@ func (a *attempt) fill(tx *db.Tx) error {
 		}
 	}
 	return nil
+}
+
+// prefetchFences reads the rows that checkFence will need.
+func (a *attempt) prefetchFences(tx *db.Tx, trusted bool) error {
+	var keys []rowKey
+	seen := map[*dbRows]bool{}
+	for _, c := range a.batch {
+		r := c.rows
+		if known := trusted && !c.refence && r.fence.Load() != 0; !known && !seen[r] {
+			seen[r] = true
+			keys = append(keys, r.id.key(Key{Family: familyFence}), r.id.key(completeKey))
+		}
+	}
+	return a.batch[0].rows.d.prefetch(tx, keys)
 }
 
 // end takes note of the outcome of the transaction.

@@ -5,7 +5,6 @@ package store
 import (
 	"context"
 	"hash/maphash"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -112,19 +111,25 @@ func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
 	if err := r.acquire(ctx); err != nil {
 		return nil, err
 	}
-	return r.read(ctx, from, limit)
+	if from.scansAlone() {
+		return r.read(ctx, from, limit)
+	}
+	return r.readShared(ctx, from, limit)
 }
 
 // read is Scan without acquiring the shard.
-func (r *dbRows) read(ctx context.Context, from Key, limit int) ([]Row, error) {
-	first := r.id.key(from)
-	end := rowKey{Space: first.Space, Slot: first.Slot, Family: first.Family + "\x00", At: math.MinInt64}
-	var page []db.Row[rowKey, []byte]
-	err := r.d.db.View(ctx, func(tx *db.Tx) (err error) {
+func (r *dbRows) read(ctx context.Context, from Key, limit int) (list []Row, err error) {
+	err = r.d.db.View(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
-		page, err = readPage(tx, r.d.shards, first, end, limit)
+		list, err = r.d.readRows(tx, r.id, from, limit)
 		return err
 	})
+	return list, err
+}
+
+func (d *DB) readRows(tx *db.Tx, shard shardID, from Key, limit int) ([]Row, error) {
+	first := shard.key(from)
+	page, err := readPage(tx, d.shards, first, first.familyEnd(), limit)
 	var list []Row
 	for _, row := range page {
 		k := row.Key

@@ -76,14 +76,19 @@ func (r reader) Scan(ctx context.Context, in external.Range, backward bool, limi
 			return rows, true, nil
 		}
 		f := fields{columns: columns}
-		row := external.Row{Key: external.Key{Table: in.Table, Bytes: f.bytes(), Slot: uint16(f.number())}}
-		row.Version, row.Value = uint64(f.number()), f.bytes()
+		row := f.row(in.Table)
 		if f.invalid {
 			return nil, false, errResult
 		}
 		rows = append(rows, row)
 	}
 	return rows, false, err
+}
+
+// row reads the columns key, slot, version and value.
+func (f *fields) row(table uint32) external.Row {
+	key := external.Key{Table: table, Bytes: f.bytes(), Slot: uint16(f.number())}
+	return external.Row{Key: key, Version: uint64(f.number()), Value: f.bytes()}
 }
 
 // snapshot is a read-only transaction. It begins with its first read, in the same round trip.
