@@ -252,9 +252,6 @@ func (a *activation) commit(next *store.Record, changes store.Changes, ofTurn bo
 		}
 		changes.Receipts = append(changes.Receipts, added.list...)
 	}
-	if next != nil && !next.Exists {
-		a.tenure.outbox.expireSoon(changes.Receipts)
-	}
 	if !changes.Empty() { // changes are saved only with a record, even if that is the same
 		next = record
 	}

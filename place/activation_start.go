@@ -91,7 +91,6 @@ func (st *startup) erase(receipts []store.Receipt, cut bool) error {
 	a := st.a
 	changes := store.Changes{Receipts: append(receipts, erasedCalls(a.durable.Calls, a.calls.callHorizon())...)}
 	changes.Log = a.tenure.logbook.Stage(nil, a.key, cut)
-	a.tenure.outbox.expireSoon(changes.Receipts)
 	if slices.ContainsFunc(a.durable.Reminders, a.wasDueBeforeMove) {
 		a.tenure.store.Move([]store.Key{store.AttemptRow(a.key)}, nil, func(error) {}) // see adoptCrashes
 	}

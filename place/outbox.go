@@ -3,7 +3,6 @@
 package place
 
 import (
-	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
@@ -11,7 +10,6 @@ import (
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
-	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // courier is the queue.Host of one shard for one tenure. It delivers posts (outbox_send.go) and starts jobs
@@ -22,8 +20,9 @@ type courier struct {
 	t      *tenure
 	d      *declaration
 	stream string
-	began  int64        // what was due before, an earlier holder may have attempted
-	erased atomic.Int64 // when the receipts of the latest deletion expire; 0: they have
+	began  int64 // what was due before, an earlier holder may have attempted
+	// inboxSweep is when its inbox is next swept. Only office.sweep uses it.
+	inboxSweep time.Time
 }
 
 // newCourier starts the courier of a tenure.
@@ -34,16 +33,17 @@ func newCourier(t *tenure, d *declaration) *courier {
 		Memory: t.p.memory,
 		Limits: nodelocal.Get[placehook.Limits](t.p.node),
 		Shard:  t.store, Token: t.token.Value(), Name: d.name, Keyed: d.shards != 0, Unlimited: d.name == deskKind}, c)
+	c.inboxSweep = time.Now().Add(min(o.inboxAge(), firstInboxSweep))
 	o.enter(at, c)
 	o.spawn(func() {
 		defer o.leave(at, c)
-		c.run(d.keepsReceipts())
+		c.run()
 	})
 	return c
 }
 
 // run does the courier's reading, until the tenure ends.
-func (c *courier) run(retention time.Duration) {
+func (c *courier) run() {
 	select {
 	case <-c.p.store.WhenUpgraded():
 	case <-c.Context().Done():
@@ -54,7 +54,11 @@ func (c *courier) run(retention time.Duration) {
 			return
 		}
 	}
-	c.p.office.spawn(func() { c.expireReceipts(retention) })
+	for c.t.store.LoadExpiry(c.Context()) != nil {
+		if !pace.Sleep(c.Context(), pace.ScanRetry) {
+			return
+		}
+	}
 	c.Serve(doze.Of(c.p.node))
 }
 
@@ -64,31 +68,5 @@ func (c *courier) Valid() bool { return c.t.valid() }
 func (c *courier) stop() {
 	if c != nil {
 		c.Stop()
-	}
-}
-
-// expireReceipts deletes the shard's expired receipts now and then, until the tenure ends.
-func (c *courier) expireReceipts(retention time.Duration) {
-	period := min(max(retention/4, time.Second), time.Hour)
-	next := time.Now().Add(min(period, time.Minute))
-	for doze.Of(c.p.node).Sleep(c.Context(), min(period, time.Minute)) {
-		now := time.Now()
-		if erased := c.erased.Load(); c.p.clock.Expired(erased, store.ReceiptLifetime) {
-			c.erased.CompareAndSwap(erased, 0)
-		} else if now.Before(next) && erased == 0 {
-			continue
-		}
-		if c.t.store.ExpireReceipts(c.Context()) == nil {
-			next = now.Add(period)
-		}
-	}
-}
-
-// expireSoon has the receipts that a deletion leaves removed within a minute of their expiry, unless they have a key.
-func (c *courier) expireSoon(list []store.Receipt) {
-	for _, r := range list {
-		if r.ID[0] == byte(stampNumbered) && r.Expires > c.erased.Load() && c.p.clock.Until(r.Expires) < time.Hour {
-			c.erased.Store(r.Expires)
-		}
 	}
 }

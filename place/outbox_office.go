@@ -213,6 +213,7 @@ func (o *office) run() {
 		return
 	}
 	o.pauses.changed()
+	o.spawn(o.sweep)
 	for _, t := range o.jobs {
 		if t.cron != "" {
 			o.spawn(func() { o.announceCron(t) })

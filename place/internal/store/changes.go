@@ -46,6 +46,7 @@ func (e *Entry) ElementSize(el Element) int { return e.rowSize(el.Key, len(el.Va
 // ReceiptSize bounds how much of a commit a receipt takes.
 func (e *Entry) ReceiptSize(r Receipt) int {
 	n := e.rowSize(r.ID, 48+len(r.Digest)+len(r.Outcome))
+	n += e.rowSize(r.ID, 0) // its hint
 	if r.Detail != "" {
 		n += e.rowSize(detailPrefix+r.ID, 48+len(r.Digest)+len(r.Detail))
 	}
@@ -103,12 +104,5 @@ func (e *Entry) commit(writes []Row, c Changes, done func(error)) {
 		e.rows.Commit(writes, done)
 		return
 	}
-	for _, r := range c.Receipts {
-		writes = append(writes, Row{Key: receiptKey(e.key, r.ID), Value: r.encode()})
-	}
-	if len(c.Statements) > 0 {
-		e.shard.expiring.commitWith(e.rows, writes, c.Statements, done)
-		return
-	}
-	e.shard.expiring.commit(e.rows, writes, done)
+	e.commitReceipts(writes, c, done)
 }

@@ -309,7 +309,8 @@ func (r *dbRows) checkFence(tx *db.Tx, trusted bool) (rewritten bool, err error)
 	if version := r.fence.Load(); trusted && version != 0 {
 		return false, r.d.shards.Unchanged(tx, key, version)
 	}
-	switch value, ok, err := r.d.shards.Lookup(tx, key); {
+	value, ok, err := r.d.shards.Lookup(tx, key)
+	switch {
 	case err != nil:
 		return false, err
 	case ok && len(value) < 8:
@@ -318,6 +319,9 @@ func (r *dbRows) checkFence(tx *db.Tx, trusted bool) (rewritten bool, err error)
 		return false, ErrStale
 	case len(value) == 9 && value[8] == journalMark:
 		r.journal.Store(true)
+	}
+	if ok && binary.BigEndian.Uint64(value) != r.token {
+		r.predecessor.Store(binary.BigEndian.Uint64(value))
 	}
 	if err := r.forgetIndexes(tx); err != nil {
 		return false, err

@@ -28,8 +28,9 @@ type dbRows struct {
 
 	// fence is the version of the fence row as this holder wrote it. It is 0 before the first commit and after a
 	// failed one. The next commit then rewrites the row, which makes any late copy of an earlier commit conflict.
-	fence   atomic.Uint64
-	indexes []string // that the holder maintains
+	fence       atomic.Uint64
+	predecessor atomic.Uint64 // the token that the fence had before, or 0
+	indexes     []string      // that the holder maintains
 
 	// exclusive reports whether the holder is the only writer: a migration also writes.
 	exclusive func() bool
@@ -51,6 +52,8 @@ func (r *dbRows) Commit(writes []Row, done func(error)) {
 func (r *dbRows) CommitLater(writes []Row, done func(error)) {
 	r.d.add(&commit{rows: r, writes: writes, rides: true, deadline: time.Now().Add(Timeout), done: done})
 }
+
+func (r *dbRows) Predecessor() uint64 { return r.predecessor.Load() }
 
 // wrote takes note of a commit.
 func (r *dbRows) wrote(writes []Row, version uint64) {

@@ -49,7 +49,9 @@ func tableFamily(id uint64) string { return fmt.Sprintf("%s%016x", familyTable, 
 
 const (
 	elementPage = 8192
-	sweepPage   = 512
+	// A sweep doubles its page while all of it is due.
+	firstSweepPage = 8
+	sweepPage      = 512
 
 	sweepRetry    = time.Second
 	sweepAttempts = 60 // then the rows wait for the shard's next holder, or for more garbage

@@ -13,7 +13,7 @@ import (
 // A shard remembers each post that took effect by a row, in the same commit as its effect. The posts of one sending
 // shard form a stream with rising numbers. With each post the sender reports its floor: it will never again send one
 // with a lower number. The receiver stores the floor and deletes the rows below it. So no time decides what is a
-// duplicate, and what remains is a few rows for each pair of shards, without the keys of entities.
+// duplicate. A few rows remain for each pair of shards, without the keys of entities, until SweepInbox deletes them.
 
 // Delivery identifies a post.
 type Delivery struct {
@@ -30,6 +30,8 @@ type inbox struct {
 	// unread is the name of the stream in which that page ended, or "" if it had all rows. Streams before it that
 	// are not in streams have no rows.
 	unread string
+	// forgotten is at least the counter of every post that a sweep has forgotten. It is valid with streams.
+	forgotten string
 }
 
 type stream struct {
@@ -55,7 +57,7 @@ func (s *Shard) IsNew(d Delivery, floor Seq) bool {
 	}
 	st.floor = max(st.floor, floor)
 	_, found := slices.BinarySearch(st.rows, d.Seq)
-	return !found && d.Seq >= st.floor
+	return !found && d.Seq >= st.floor && !s.inbox.mayHaveForgotten(d.Seq)
 }
 
 // known returns a stream unless it has to be read. With mu held.
@@ -110,6 +112,10 @@ func (s *Shard) readInbox(ctx context.Context) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.streams == nil { // else it may have pruned what this scan missed
+		if mark := streams[forgottenRow.Name]; mark != nil {
+			in.forgotten = string(mark.floor)
+			delete(streams, forgottenRow.Name)
+		}
 		in.streams, in.unread = streams, unread
 	}
 	return nil
@@ -127,9 +133,15 @@ func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, err
 	}
 	_, found, err := rows.Get(ctx, d.key()) // before the floor is read
 	s.inbox.mu.Lock()
-	defer s.inbox.mu.Unlock()
 	st.floor = max(st.floor, floor)
-	return found || d.Seq < st.floor, err
+	found = found || d.Seq < st.floor
+	doubtful := s.inbox.mayHaveForgotten(d.Seq)
+	s.inbox.mu.Unlock()
+	if found || !doubtful || err != nil {
+		return found, err
+	}
+	pending, err := s.space.d.pending(ctx, d)
+	return !pending, err
 }
 
 // Arrived reports whether a post that its sender still has took effect at its receiver. Any node may ask.
@@ -181,10 +193,18 @@ func (s *Shard) stream(ctx context.Context, name string) (*stream, error) {
 	return st, nil
 }
 
+// used returns a stream that has been read. A sweep may have dropped it since. With mu held.
+func (in *inbox) used(name string) *stream {
+	if in.streams[name] == nil {
+		in.streams[name] = &stream{}
+	}
+	return in.streams[name]
+}
+
 // prune returns the rows that raise the floors of the streams of posts. With mu held.
 func (in *inbox) prune(list []Delivery) (writes []Row) {
 	for _, d := range list {
-		st := in.streams[d.Stream]
+		st := in.used(d.Stream)
 		if n, _ := slices.BinarySearch(st.rows, st.floor); n >= minPrune {
 			n = min(n, maxPrune)
 			writes = append(writes, Row{Key: Delivery{Stream: d.Stream}.key(), Value: []byte(st.floor)})
@@ -200,7 +220,7 @@ func (in *inbox) prune(list []Delivery) (writes []Row) {
 // writes returns the rows that record posts. IsNew or Delivered has been called for each. With mu held.
 func (in *inbox) writes(list []Delivery) (writes []Row) {
 	for _, d := range list {
-		st := in.streams[d.Stream]
+		st := in.used(d.Stream)
 		if i, found := slices.BinarySearch(st.rows, d.Seq); !found {
 			st.rows = slices.Insert(st.rows, i, d.Seq)
 		}

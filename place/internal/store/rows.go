@@ -32,6 +32,8 @@ type Rows interface {
 	CommitWith(writes []Row, statements []external.Statement, done func(error))
 	// CommitLater is Commit for writes that may wait a moment to share the transaction of another commit.
 	CommitLater(writes []Row, done func(error))
+	// Predecessor returns the token of the holder before this one, or 0. It is valid after any successful operation.
+	Predecessor() uint64
 }
 
 // Key is the key of a row within its shard. Rows are ordered by its fields.
@@ -69,6 +71,7 @@ const (
 	familyRelease = "release" // see UniqueMark
 
 	familyReceipt = "receipt"
+	familyTTL     = "ttl"
 	familyInbox   = "inbox"
 	familyOutbox  = "outbox"
 	familyBacklog = "backlog"
@@ -101,7 +104,7 @@ const Buckets = dbhook.Slots
 func BucketOf(key string) int { return int(hash(key) >> 52) }
 
 // ShardOf returns which of n shards a key belongs to.
-func ShardOf(key string, n int) int { return BucketOf(key) * n / Buckets }
+func ShardOf(key string, n int) int { return PartOf(key, n).Number }
 
 // firstBucket returns the lowest bucket of one of n shards.
 func firstBucket(shard, n int) int { return (shard*Buckets + n - 1) / n }
@@ -110,7 +113,9 @@ func firstBucket(shard, n int) int { return (shard*Buckets + n - 1) / n }
 type Part struct{ Number, Of int }
 
 // PartOf returns the part of a key.
-func PartOf(key string, of int) Part { return Part{ShardOf(key, of), of} }
+func PartOf(key string, of int) Part { return partOfBucket(BucketOf(key), of) }
+
+func partOfBucket(bucket, of int) Part { return Part{bucket * of / Buckets, of} }
 
 // Follows reports whether p can result from splitting the shards of a kind that has n.
 func (p Part) Follows(n int) bool {

@@ -385,7 +385,7 @@ func (d *DB) locateBucket(tx *db.Tx, at Address, bucket int) (shardID, error) {
 		if err != nil || into == 0 {
 			return id, err
 		}
-		id = raisedShard(kind, Part{bucket * into / Buckets, into})
+		id = raisedShard(kind, partOfBucket(bucket, into))
 	}
 	return id, nil
 }
