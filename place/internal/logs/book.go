@@ -66,19 +66,20 @@ type Book struct {
 	open     []store.Seq
 	readings map[store.Consumer]*reading // nil until they have been loaded
 	staged   bool                        // an entry or a cut has been
-	cuts     bool                        // there may be some
+	cuts     []store.LogEntry            // whose commits have ended since the last pass, up to maxNewCuts
 	idle     bool                        // no entry waits for its retention
 	held     bool                        // consumers keep entries from being deleted
 	putBack  bool                        // there may be entries before trimmed
 
 	// Of the goroutine: by log, up to where entries have been deleted.
 	trimmed map[string]store.Seq
+	blocked blockedCuts // likewise of the goroutine
 }
 
 // NewBook returns the book of a shard that is held under a token. The caller starts Run.
 func NewBook(k *Kind, t Tenure, shard *store.Shard, token uint64) *Book {
 	b := &Book{kind: k, tenure: t, shard: shard, token: token, kick: make(chan struct{}, 1),
-		last: firstCounter(k.Clock.Now()), cuts: true, trimmed: map[string]store.Seq{}}
+		last: firstCounter(k.Clock.Now()), blocked: blockedCuts{unknown: true}, trimmed: map[string]store.Seq{}}
 	b.first = store.NewSeq(token, b.last)
 	b.used.Store(true)
 	return b
@@ -132,7 +133,8 @@ func (b *Book) Committed(entries []store.LogEntry) {
 			b.open = slices.Delete(b.open, i, i+1)
 		}
 		if e.Log == "" {
-			b.cuts, wake = true, true
+			b.noteCut(e)
+			wake = true
 		}
 		if e.IsEdit() { // retention may have deleted the entry that the commit has replaced
 			b.putBack, wake = true, true
@@ -219,7 +221,7 @@ func (b *Book) Run(ready <-chan struct{}) {
 		} else if next != 0 {
 			timer.ResetDeadline(b.kind.Clock.Until(next), pace.MaxSleep)
 		}
-		pace.Sleep(ctx, max(pace.ScanRetry, 4*time.Since(began))) // a pass reads all cuts that wait for a consumer
+		pace.Sleep(ctx, max(pace.ScanRetry, 4*time.Since(began))) // cleaning takes a fifth of the time at most
 	}
 }
 

@@ -33,12 +33,9 @@ func (b *Book) clean() (int64, error) {
 		clear(b.trimmed)
 	}
 	cuts := b.cuts
-	b.cuts, b.idle, b.held = false, true, true // until the pass knows better, everything causes another
+	b.cuts, b.idle, b.held = nil, true, true // until the pass knows better, everything causes another
 	b.mu.Unlock()
-	var err error
-	if cuts {
-		cuts, err = pass.sweep()
-	}
+	err := pass.sweep(cuts)
 	idle := false
 	for _, log := range slices.Sorted(maps.Keys(b.kind.Keep)) {
 		if keep := b.kind.Keep[log]; keep > 0 {
@@ -51,7 +48,7 @@ func (b *Book) clean() (int64, error) {
 	for _, c := range pass.forgotten {
 		b.readings[c].forget()
 	}
-	b.cuts, b.idle, b.held = b.cuts || cuts, b.idle && idle, pass.waits
+	b.idle, b.held = b.idle && idle, pass.waits
 	return pass.next, err
 }
 
@@ -82,23 +79,6 @@ func (p *cleaning) free(e store.LogEntry) bool {
 		p.forgotten = append(p.forgotten, c)
 	}
 	return true
-}
-
-// sweep deletes the entries of deleted entities, and reports whether some are left.
-func (p *cleaning) sweep() (left bool, _ error) {
-	for after := (store.LogEntry{}); ; {
-		cuts, err := p.shard.Cuts(p.tenure.Context(), after)
-		if err != nil || len(cuts) == 0 {
-			return left || err != nil, err
-		}
-		for _, after = range cuts {
-			done, err := p.shard.SweepCut(p.tenure.Context(), after, p.free)
-			left = left || !done
-			if err != nil {
-				return true, err
-			}
-		}
-	}
 }
 
 const trimPage = 256

@@ -145,6 +145,11 @@ func (s *Shard) Cuts(ctx context.Context, after LogEntry) (list []LogEntry, err 
 	return list, err
 }
 
+// HasCut reports whether a cut is stored.
+func (s *Shard) HasCut(ctx context.Context, cut LogEntry) (bool, error) {
+	return s.Has(ctx, cut.cutRow())
+}
+
 // LastCut returns the number of the latest cut of a key, or "".
 func (s *Shard) LastCut(ctx context.Context, key string) (last Seq, _ error) {
 	for {
@@ -186,8 +191,8 @@ func (s *Shard) PutEntries(ctx context.Context, entries []LogEntry) error {
 // the order of each log.
 func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) bool) (done bool, err error) {
 	done = true
-	for from := (Key{Family: familyLog, Name: cut.Key}); ; {
-		rows, err := s.scan(ctx, from, sweepPage)
+	for from, limit := (Key{Family: familyLog, Name: cut.Key}), firstSweepPage; ; {
+		rows, err := s.scan(ctx, from, limit)
 		rows = slices.DeleteFunc(rows, func(r Row) bool { return r.Key.Name != cut.Key })
 		if err != nil {
 			return false, err
@@ -211,6 +216,7 @@ func (s *Shard) SweepCut(ctx context.Context, cut LogEntry, free func(LogEntry) 
 			}
 			list = append(list, e)
 		}
+		limit = min(max(2*len(list), firstSweepPage), sweepPage)
 		if err := s.Drop(ctx, list); err != nil {
 			return false, err
 		}
