@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -75,12 +77,13 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 		_ = changed.Wait(look)
 		cancel()
 		if ctx.Err() != nil {
-			return fmt.Errorf("place: %d processes have not moved to other nodes: %w", len(held), context.Cause(ctx))
+			return fmt.Errorf("place: %d processes have not moved to other nodes (%s): %w", len(held), p.unmoved(held),
+				context.Cause(ctx))
 		}
 	}
 	if p.agent != nil {
 		if err := p.agent.handOver(ctx); err != nil {
-			return fmt.Errorf("place: children of trees have not moved to other nodes: %w", err)
+			return fmt.Errorf("place: children of trees have not moved to other nodes (%s): %w", p.unmoved(nil), err)
 		}
 	}
 	p.handedOver(ctx)
@@ -91,6 +94,29 @@ func (p *Placer) drain(ctx context.Context) (err error) {
 	}
 	finishJobs()
 	return nil
+}
+
+// unmoved names the given singletons, and counts the shards and children that are still on this node.
+func (p *Placer) unmoved(held map[*slot]bool) string {
+	var list []string
+	for s := range held {
+		list = append(list, strconv.Quote(s.d.name))
+	}
+	counts := map[*Supervisor]int{}
+	if p.agent != nil {
+		for _, t := range p.agent.tenures() {
+			counts[t.tree]++
+		}
+	}
+	for tree, n := range counts {
+		unit := "children"
+		if p.kindWith(tree) != nil {
+			unit = "shards"
+		}
+		list = append(list, fmt.Sprintf("%s of %q: %d", unit, tree.Name(), n))
+	}
+	slices.Sort(list)
+	return strings.Join(list, ", ")
 }
 
 // resumeVotes lets a node vote again that was drained and is back in service.

@@ -330,7 +330,3 @@ func Key(self *banyan.Self) string {
 		return a.key
 	}
 }
-
-// shardWave is how many shards of a kind are on their way at one time, when a node drains: who calls one of their
-// entities waits some milliseconds, and hardly anybody does at any moment.
-const shardWave = 4

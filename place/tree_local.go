@@ -189,6 +189,7 @@ func (l *localTree) restarted() (tooMany bool) {
 func (l *localTree) report(ctx context.Context) {
 	l.box.run(l.p.node.Context(ctx), func(ctx context.Context, seq uint64, batch []planner.Status) error {
 		r := report{Node: l.p.node.Name(), Agent: l.p.agent.token().Value(), Seq: seq, List: batch}
+		r.Wave = l.suggestedWave()
 		l.mu.Lock()
 		r.Round = l.round
 		for _, at := range l.restarts {

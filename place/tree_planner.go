@@ -40,6 +40,7 @@ type treePlanner struct {
 	pause        time.Duration             // the last one after too many restarts
 	failed       time.Time                 // when that was
 	asked        []asked
+	waves        waves
 	splitFailure string // see ShardCount
 	// homeless is how many children had no node when that was logged last.
 	homeless int
@@ -72,6 +73,7 @@ func newTreePlanner(_ context.Context, self *banyan.Self, t *Supervisor) (*treeP
 	}
 	p := v.(*Placer)
 	pl := &treePlanner{p: p, local: p.trees[t], began: time.Now(), lines: map[banyan.Atom]*line{},
+		waves:  waves{},
 		lapsed: map[banyan.Atom]time.Time{},
 		heard:  map[banyan.Atom]reported{}, store: treeStore{p.db, p.treeRows, t.Name(), Token(self).Value()}}
 	pl.orders.Store(pl.local.planners.Add(1) * ordersPerPlanner)
@@ -215,6 +217,7 @@ func (pl *treePlanner) look(self *banyan.Self) *planner.View {
 	})
 	see.Busy = pl.p.pressure.High()
 	if pl.local.t.wave > 0 {
+		see.Wave = pl.waves.size()
 		see.Updated = planner.Updated(see.Members, pl.p.clock.Now())
 	}
 	held := map[banyan.Atom]uint64{}
@@ -329,6 +332,7 @@ type report struct {
 	Round      uint64
 	Restarts   []time.Duration // how long ago the last ones were
 	List       []planner.Status
+	Wave       int `etf:",omitempty"` // see suggestedWave
 }
 
 // Idempotent: a report that comes twice is known by its number.
@@ -345,6 +349,7 @@ func (r report) Call(pl *treePlanner, self *banyan.Self) (banyan.Atom, error) {
 		return "", err
 	}
 	pl.heard[r.Node] = reported{r.Agent, r.Seq}
+	pl.waves[r.Node] = waveSuggestion{r.Wave, time.Now()}
 	switch rest {
 	case planner.RestFailed:
 		wait := pl.resumeLater(self)

@@ -15,8 +15,6 @@ import (
 const (
 	balanceAfter = 3 * time.Second // without a change among the nodes: in a rolling update nothing moves back and forth
 	balanceEvery = time.Second
-	balanceMoves = 4 // shards at one time
-	busyMoves    = 2 // likewise under pressure, with balanceEvery in between; a swap needs two
 )
 
 // balancer is the part of a kind's planner that gives a node its share of the shards after it has joined, and
@@ -61,16 +59,17 @@ func (s *Tree) Balance(see *View, now time.Time) (changes []Change) {
 			held[c.Row.Node] = append(held[c.Row.Node], i)
 		}
 	}
-	moves := evenOut(held, members, b.burdens.less, max(want.Size, 1), see.Rows)
+	limit := s.waveSize(see)
+	if see.Busy { // and balanceEvery passes before the next
+		limit = max(limit/4, 1) * 2 // a swap needs two
+	}
+	moves := evenOut(held, members, b.burdens.less, max(want.Size, 1), see.Rows, limit)
 	if len(moves) == 0 && want.Apart == Anywhere {
 		maps.DeleteFunc(held, func(node banyan.Atom, _ []int) bool { return !slices.Contains(nodes, node) })
-		moves = see.Rows.swaps(held)
+		moves = see.Rows.swaps(held, limit)
 		if len(moves) == 0 {
-			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.Rows)
+			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.Rows, limit)
 		}
-	}
-	if see.Busy {
-		moves = moves[:min(len(moves), busyMoves)]
 	}
 	b.moving = len(moves) > 0 && !see.Busy
 	for _, m := range moves {
@@ -100,11 +99,12 @@ func withinSlack(held map[banyan.Atom][]int, members []Member, less map[banyan.A
 func weightOf(m Member) float64 { return cmp.Or(max(m.Weight, 0), 1) }
 
 // toLeaders moves shards to the leaders of their groups, as far as leaderSlack allows.
-func toLeaders(held map[banyan.Atom][]int, members []Member, less map[banyan.Atom]int, size int, rows Locality) (moves []shardMove) {
+func toLeaders(held map[banyan.Atom][]int, members []Member, less map[banyan.Atom]int, size int, rows Locality,
+	limit int) (moves []shardMove) {
 	for _, from := range members {
 		for _, shard := range slices.Clone(held[from.Name]) {
 			i := slices.IndexFunc(members, func(m Member) bool { return rows.leads(m.Name, shard) })
-			if i < 0 || members[i].Name == from.Name || len(moves) == balanceMoves || rows.Degraded {
+			if i < 0 || members[i].Name == from.Name || len(moves) == limit || rows.Degraded {
 				continue
 			}
 			to := members[i]
@@ -120,11 +120,12 @@ func toLeaders(held map[banyan.Atom][]int, members []Member, less map[banyan.Ato
 
 // evenOut moves shards from the members that have the most for their weight to those that have the fewest and the
 // capacity for one more of the given size. less is how many fewer than its share a member is to have.
-func evenOut(held map[banyan.Atom][]int, members []Member, less map[banyan.Atom]int, size int, rows Locality) (moves []shardMove) {
+func evenOut(held map[banyan.Atom][]int, members []Member, less map[banyan.Atom]int, size int, rows Locality,
+	limit int) (moves []shardMove) {
 	load := func(m Member, more int) float64 {
 		return float64(len(held[m.Name])+less[m.Name]+more) / weightOf(m)
 	}
-	for len(moves) < balanceMoves {
+	for len(moves) < limit {
 		byLoad := func(more int) []Member {
 			return slices.SortedStableFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(load(a, more), load(b, more)) })
 		}
@@ -223,7 +224,7 @@ func (b *burdens) look(members []cluster.Member, nodes []banyan.Atom, shards int
 const mixedAfter = 5 * time.Minute
 
 // wave takes as many of the children that are to move as may be away at one time.
-func (s *Tree) wave(moving []*Child) []*Child {
+func (s *Tree) wave(see *View, moving []*Child) []*Child {
 	if s.t.Wave == 0 || len(moving) == 0 {
 		return moving
 	}
@@ -233,8 +234,10 @@ func (s *Tree) wave(moving []*Child) []*Child {
 			away++
 		}
 	}
-	return moving[:min(len(moving), max(s.t.Wave-away, 0))]
+	return moving[:min(len(moving), max(s.waveSize(see)-away, 0))]
 }
+
+func (s *Tree) waveSize(see *View) int { return max(s.t.Wave, see.Wave) }
 
 // Updated are the nodes that run the version of the one that was started last; nil if all have the same one, or if
 // that was long ago. In a rolling update shards go there: on others they would have to move again.

@@ -37,12 +37,12 @@ func TestShardsFollowLeadersWithinSlack(t *testing.T) {
 			return held
 		}
 		for step := 0; ; step++ {
-			moves := evenOut(held(), members, nil, 1, rows)
+			moves := evenOut(held(), members, nil, 1, rows, 4)
 			if len(moves) == 0 {
-				moves = rows.swaps(held())
+				moves = rows.swaps(held(), 4)
 			}
 			if len(moves) == 0 {
-				moves = toLeaders(held(), members, nil, 1, rows)
+				moves = toLeaders(held(), members, nil, 1, rows, 4)
 			}
 			if len(moves) == 0 {
 				break
@@ -82,7 +82,7 @@ func TestBurdenedNodeGivesShardsAway(t *testing.T) {
 		}
 		for end := now.Add(d); now.Before(end); now = now.Add(time.Second) {
 			b.look(members, nodes, 96, now)
-			moves += len(evenOut(on, []Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}, b.less, 1, Locality{}))
+			moves += len(evenOut(on, []Member{{Name: "a"}, {Name: "b"}, {Name: "c"}}, b.less, 1, Locality{}, 4))
 		}
 		return moves
 	}

@@ -59,7 +59,7 @@ func (l Locality) count(shards []int) map[uint64]int {
 
 // swaps returns pairs of moves that bring shards closer to their rows, and leave each node as many as it has. held has
 // the nodes that may take shards.
-func (l Locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
+func (l Locality) swaps(held map[banyan.Atom][]int, limit int) (moves []shardMove) {
 	cells := map[banyan.Atom]map[uint64][]int{}
 	for node, shards := range held {
 		cells[node] = map[uint64][]int{}
@@ -80,7 +80,7 @@ func (l Locality) swaps(held map[banyan.Atom][]int) (moves []shardMove) {
 			for _, to := range l.Holders[group] {
 				gain := l.cost(group, from) - l.cost(group, to)
 				loss := func(g uint64) int { return l.cost(g, from) - l.cost(g, to) }
-				for gain > 0 && len(cells[from][group]) > 0 && len(cells[to]) > 0 && len(moves) < balanceMoves {
+				for gain > 0 && len(cells[from][group]) > 0 && len(cells[to]) > 0 && len(moves) < limit {
 					back := slices.MinFunc(slices.Sorted(maps.Keys(cells[to])), func(a, b uint64) int { return cmp.Compare(loss(a), loss(b)) })
 					if loss(back) >= gain {
 						break

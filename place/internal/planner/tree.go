@@ -118,6 +118,8 @@ type View struct {
 	Rows    Locality
 	// Busy says that the planner's node is short of CPU. Fewer shards then move or split at a time.
 	Busy bool
+	// Wave raises Spec.Wave for shards that have few entities awake.
+	Wave int
 	// Returning has the nodes whose lease has lapsed, and that are about to renew it. Their shards wait for them.
 	Returning map[banyan.Atom]bool
 }
@@ -178,7 +180,7 @@ func (s *Tree) Next(see *View) (changes []Change, orders []Order) {
 		head.Round++
 		return []Change{{nil, head}}, nil
 	}
-	moving = s.wave(moving)
+	moving = s.wave(see, moving)
 	if len(moving) > 0 {
 		return s.restartWithDependents(moving, false), nil
 	}

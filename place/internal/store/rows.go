@@ -150,9 +150,13 @@ const entitySpace = "entities/"
 // entityShard places a shard in the slot of one of its own buckets. Neighboring shards therefore share a Raft group,
 // and a node that holds a range of shards commits to few groups.
 func entityShard(kind string, shard, n int) shardID {
+	return shardID{entitySpace + kind, entityBucket(kind, shard, n)}
+}
+
+func entityBucket(kind string, shard, n int) int {
 	first := firstBucket(shard, n)
 	span := firstBucket(shard+1, n) - first
-	return shardID{entitySpace + kind, first + int(hash(kind)%uint64(span))}
+	return first + int(hash(kind)%uint64(span))
 }
 
 // raisedShard is entityShard for a shard that a split has created.

@@ -149,7 +149,12 @@ func (s *Space) Indexed() bool { return s.migrated.happened() }
 func (s *Space) InDB() bool { return s.simple == nil }
 
 // Group returns the Raft group of a shard's rows.
-func (s *Space) Group(p Part) uint64 { return hooks.Group(s.d.db, s.partID(p).bucket()) }
+func (s *Space) Group(p Part) uint64 {
+	if s.shards == 0 {
+		return hooks.Group(s.d.db, BucketOf(s.name))
+	}
+	return hooks.Group(s.d.db, entityBucket(s.name, p.Number, p.Of))
+}
 
 // GroupOf returns the Raft group that has the rows of a key, or had them before its shard was split.
 func (s *Space) GroupOf(key string) uint64 { return s.Group(PartOf(key, s.shards)) }
