@@ -70,7 +70,7 @@ func (a *analysis) checkFailure(e *effect) {
 	if errors.Is(e.err, place.ErrNoEntity) && !a.mayBeAbsent(e) {
 		a.report(wrongReply, append(a.factsOf(e.token), string(IfExists)), "%v: %v", e, e.err)
 	}
-	full := errors.Is(e.err, place.ErrOutboxFull) && a.scenario.Limits.PerSender > 0
+	full := errors.Is(e.err, place.ErrOutboxFull) && (a.scenario.Limits.PerSender > 0 || a.scenario.Limits.Memory > 0)
 	explained := isFinal(e.err) && !errors.Is(e.err, banyan.ErrReplyLost) || full || a.isBeyondPositions(e.op, e.err)
 	// A graceful stop cancels the jobs that outlast their grace, and ends goroutines of processes.
 	interrupted := e.by != nil && (e.by.canceled || e.by.op.has(Deferred))

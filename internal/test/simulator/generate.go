@@ -82,6 +82,9 @@ func Generate(seed uint64) *Scenario {
 	s.AbsentReads = g.oneIn(3)
 	g.addUndosByID()
 	g.addLateSignal()
+	if g.oneIn(3) {
+		s.Limits.Memory = pick(g, 128<<10, 512<<10, 4<<20)
+	}
 	return s
 }
 

@@ -21,6 +21,7 @@ func Shrink(s *Scenario, hint string, fails func(*Scenario) bool, more func() bo
 		k.try(func(s *Scenario) { s.Carries = false })
 		k.apply(stepRemovals)
 		k.try(func(s *Scenario) { s.Limits.Lane = 0 })
+		k.try(func(s *Scenario) { s.Limits.Memory = 0 })
 		k.try(func(s *Scenario) { s.Limits.PerSender = 0 })
 		k.try(func(s *Scenario) { s.Limits.Positions = 0 })
 		k.try(func(s *Scenario) { s.Limits.Retention = 0 })
