@@ -202,6 +202,7 @@ func (f *fakeTenure) Work(delta int)           { f.work.Add(int64(delta)) }
 // faultyRows injects faults between a shard and the database.
 type faultyRows struct {
 	store.Rows
+	asked       atomic.Int64 // rows, by all scans
 	failScans   atomic.Bool
 	failCommits atomic.Bool // they write nothing
 }
@@ -221,6 +222,7 @@ func injectFaults(t *testing.T, shard *store.Shard) *faultyRows {
 }
 
 func (r *faultyRows) Scan(ctx context.Context, from store.Key, limit int) ([]store.Row, error) {
+	r.asked.Add(int64(limit))
 	if r.failScans.Load() {
 		return nil, errInjected
 	}

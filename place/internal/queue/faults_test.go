@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -36,6 +37,8 @@ func eachFailure(t *testing.T, test func(*testing.T, *database, outcome)) {
 // faultyRows injects faults between a shard and the database.
 type faultyRows struct {
 	store.Rows
+
+	scanned atomic.Int64 // rows
 
 	mu        sync.Mutex
 	moves     []outcome // of the next commits that delete a row
@@ -105,6 +108,7 @@ func (r *faultyRows) Get(ctx context.Context, k store.Key) ([]byte, bool, error)
 
 func (r *faultyRows) Scan(ctx context.Context, from store.Key, limit int) ([]store.Row, error) {
 	rows, err := r.Rows.Scan(ctx, from, limit)
+	r.scanned.Add(int64(len(rows)))
 	if err := r.endRead(err); err != nil {
 		return nil, err
 	}

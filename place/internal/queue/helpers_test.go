@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/internal/wallclock"
+	"github.com/banyan-go/banyan/place/internal/budget"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -90,6 +91,7 @@ type database struct {
 	space  *store.Space
 	token  uint64
 	limits placehook.Limits
+	memory int // of each new holder
 }
 
 func withDatabase(t *testing.T, test func(*testing.T, *database)) {
@@ -97,7 +99,7 @@ func withDatabase(t *testing.T, test func(*testing.T, *database)) {
 		opened, err := db.Open("")
 		must(t, err)
 		t.Cleanup(func() { must(t, opened.Close()) })
-		d := &database{t: t, db: opened, limits: placehook.Limits{Lane: laneSize}}
+		d := &database{t: t, db: opened, memory: 1 << 30, limits: placehook.Limits{Lane: laneSize}}
 		d.store = store.Open(t.Context(), opened, &wallclock.Clock{})
 		t.Cleanup(d.store.Close)
 		kind := store.Kind{Name: kindName, Shards: 1, Saved: true, Check: func(int, bool) error { return nil }}
@@ -142,6 +144,7 @@ func (d *database) acquire() *holder {
 		Clock:   &wallclock.Clock{},
 		Failing: NewFailing(),
 		Limits:  d.limits,
+		Memory:  budget.New(d.memory),
 		Shard:   shard,
 		Token:   d.token,
 		Name:    kindName,
@@ -280,6 +283,7 @@ func (h *holder) expectEmpty() {
 	defer h.mu.Unlock()
 	expect(t, "posts", h.posts.Len(), 0)
 	expect(t, "volume of posts", h.inMemory, volume{})
+	expect(t, "bytes of the budget", h.cfg.Memory.Used(), 0)
 	expect(t, "routes", len(h.routes), 0)
 	expect(t, "workers", h.workers, 0)
 	expect(t, "work under way", h.busy, 0)

@@ -145,6 +145,7 @@ func (m *model) runJobs() {
 
 // takeOver replaces the holder, gracefully or not.
 func (m *model) takeOver() {
+	m.d.memory = []int{1, 160 << 10, 1 << 30}[m.random.IntN(3)]
 	if m.h != nil {
 		if m.random.IntN(2) == 0 {
 			m.h.Finish(m.t.Context())
