@@ -21,8 +21,8 @@ type courier struct {
 	d      *declaration
 	stream string
 	began  int64 // what was due before, an earlier holder may have attempted
-	// inboxSweep is when its inbox is next swept. Only office.sweep uses it.
-	inboxSweep time.Time
+
+	inboxSwept time.Time // only sweepInboxes uses it
 }
 
 // newCourier starts the courier of a tenure.
@@ -33,7 +33,6 @@ func newCourier(t *tenure, d *declaration) *courier {
 		Memory: t.p.memory,
 		Limits: nodelocal.Get[placehook.Limits](t.p.node),
 		Shard:  t.store, Token: t.token.Value(), Name: d.name, Keyed: d.shards != 0, Unlimited: d.name == deskKind}, c)
-	c.inboxSweep = time.Now().Add(min(o.inboxAge(), firstInboxSweep))
 	o.enter(at, c)
 	o.spawn(func() {
 		defer o.leave(at, c)

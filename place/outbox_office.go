@@ -213,7 +213,8 @@ func (o *office) run() {
 		return
 	}
 	o.pauses.changed()
-	o.spawn(o.sweep)
+	o.spawn(o.sweepReceipts)
+	o.spawn(o.sweepInboxes)
 	for _, t := range o.jobs {
 		if t.cron != "" {
 			o.spawn(func() { o.announceCron(t) })

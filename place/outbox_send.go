@@ -42,7 +42,7 @@ func (c *courier) Deliver(r *queue.Tries, p *queue.Parcel, floor store.Seq) time
 	if wait := c.p.clock.Until(p.RetryAt); p.RetryAt != 0 && r.Retries == 0 && wait > 0 { // an earlier holder has set it
 		return min(wait, pace.MaxSleep)
 	}
-	release, unread := c.BorrowBody(p)
+	release, unread := c.BorrowBody(p, r)
 	if unread != nil {
 		return pace.ScanRetry
 	}

@@ -16,8 +16,8 @@ const (
 	// sweepers is how many shards a node sweeps at a time. Their reads and commits share transactions.
 	sweepers = 16
 
-	// firstInboxSweep comes early, so that daily deploys do not prevent all sweeps.
-	firstInboxSweep = time.Hour
+	// inboxPoll is when a new holder sweeps at the latest, so that daily deploys do not prevent all sweeps.
+	inboxPoll = time.Hour
 )
 
 // inboxAge returns how long the rows of a post stay in its receiver's inbox at least.
@@ -25,8 +25,8 @@ func (o *office) inboxAge() time.Duration {
 	return cmp.Or(nodelocal.Get[placehook.Limits](o.p.node).Retention, 24*time.Hour)
 }
 
-// sweep deletes the expired receipts and old inbox rows of the node's shards, until the office is closed.
-func (o *office) sweep() {
+// sweepReceipts deletes the expired receipts of the node's shards, until the office is closed.
+func (o *office) sweepReceipts() {
 	period := time.Minute
 	for _, f := range o.p.formats {
 		period = min(period, max(f.d.keepsReceipts()/4, time.Second))
@@ -35,12 +35,12 @@ func (o *office) sweep() {
 	for doze.Of(o.p.node).Sleep(o.life, period) {
 		var sweeps sync.WaitGroup
 		for _, c := range o.allCouriers() {
-			if !c.t.store.ReceiptsDue() && time.Now().Before(c.inboxSweep) {
+			if !c.t.store.ReceiptsDue() {
 				continue
 			}
 			slots <- struct{}{}
 			sweeps.Go(func() {
-				c.sweep()
+				_ = c.t.store.ExpireReceipts(c.Running()) // after an error, they are due in the next round
 				<-slots
 			})
 		}
@@ -48,13 +48,15 @@ func (o *office) sweep() {
 	}
 }
 
-// sweep leaves what has failed to the next round.
-func (c *courier) sweep() {
-	if c.t.store.ExpireReceipts(c.Running()) != nil || time.Now().Before(c.inboxSweep) {
-		return
-	}
-	age := c.p.office.inboxAge()
-	if c.t.store.SweepInbox(c.Running(), age) == nil {
-		c.inboxSweep = time.Now().Add(age)
+// sweepInboxes deletes the old inbox rows of the node's shards, until the office is closed. Nothing waits for that, so
+// it takes one shard at a time.
+func (o *office) sweepInboxes() {
+	for doze.Of(o.p.node).Sleep(o.life, min(o.inboxAge(), inboxPoll)) {
+		for _, c := range o.allCouriers() {
+			age := o.inboxAge()
+			if time.Since(c.inboxSwept) >= age && c.t.store.SweepInbox(c.Running(), age) == nil {
+				c.inboxSwept = time.Now()
+			}
+		}
 	}
 }

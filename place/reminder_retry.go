@@ -281,11 +281,16 @@ func (a *activation) wakeTime() (at int64, indexed bool, retries map[string]remi
 	return at, false, retries
 }
 
-// storedBackoffs reports whether the record of a stopped entity has all its backoffs.
-func (a *activation) storedBackoffs() bool {
+// mayWaitOnDisk reports whether the record of a stopped entity has all its backoffs, and no other reminder that would
+// be late after the longest pause.
+func (a *activation) mayWaitOnDisk() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.failed == nil && len(a.backoffs.fired) == 0 && len(a.durable.Retries) > 0
+	wouldBeLate := func(r store.Reminder) bool {
+		return a.backoffs.of(r).until == 0 && a.clock().Until(r.At) < retry.LastPause
+	}
+	stored := a.failed == nil && len(a.backoffs.fired) == 0 && len(a.durable.Retries) > 0
+	return stored && !slices.ContainsFunc(a.durable.Reminders, wouldBeLate)
 }
 
 func retryID(r store.Reminder) []byte { return []byte(digestOf(r.Name, strconv.FormatInt(r.At, 10))) }

@@ -387,7 +387,7 @@ func (s *shard) start(e *entity, why purpose) {
 	e.a = a
 	e.ready = false
 	e.began = time.Now()
-	e.todo().retries = nil
+	s.setRetries(e, nil)
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
@@ -439,18 +439,19 @@ func (s *shard) stopped(e *entity) {
 	s.live--
 	e.freeSlot()
 	s.checkIn(e, 0)
-	e.todo().retries = a.backoffs.all()
+	retries := a.backoffs.all()
 	if a.entry != nil {
 		var at int64
 		var indexed bool
-		at, indexed, e.todo().retries = a.wakeTime()
+		at, indexed, retries = a.wakeTime()
 		e.woken = false
-		if len(e.todo().retries) > 0 && a.storedBackoffs() && s.wakeups.leaveOnDisk(a.entry.Wake()) {
-			e.todo().retries = nil
+		if len(retries) > 0 && a.mayWaitOnDisk() && s.wakeups.leaveOnDisk(a.entry.Wake()) {
+			retries = nil
 			at = 0
 		}
 		s.wakeups.set(e.key, at, indexed)
 	}
+	s.setRetries(e, retries)
 	if a.purpose < forDelete && a.reason != errStartAborted {
 		s.local.errors.note(e.key, a)
 	}
@@ -474,6 +475,13 @@ func (s *shard) stopped(e *entity) {
 		s.advance(e)
 		s.leaveIfEmpty()
 	}
+}
+
+func (s *shard) setRetries(e *entity, retries map[string]reminderRetry) {
+	if added := len(retries) - len(e.todo().retries); added != 0 {
+		s.wakeups.memory.Add(added * backoffSize)
+	}
+	e.todo().retries = retries
 }
 
 // deleted answers the request that an activation has carried out.

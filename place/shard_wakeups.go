@@ -22,7 +22,7 @@ import (
 type wakeups struct {
 	s    *shard
 	kick chan struct{}
-	// memory has the keys in times, and pages those that wait for a start.
+	// memory has the sleeping keys with a backoff, and pages those that wait for a start.
 	memory, pages *budget.Account
 
 	mu sync.Mutex
@@ -71,7 +71,6 @@ func (w *wakeups) set(key string, at int64, indexed bool) {
 	}
 	w.mu.Lock()
 	delete(w.times, key)
-	w.memory.Set(len(w.times) * backoffSize)
 	inIndex := indexed && at > w.s.p.clock.Now().UnixMicro() && w.s.local.space.Indexed()
 	sooner := inIndex && store.Earlier(w.next, at) != w.next
 	if inIndex {
@@ -93,7 +92,6 @@ func (w *wakeups) add(key string, at int64) {
 		return
 	}
 	w.times[key] = at
-	w.memory.Set(len(w.times) * backoffSize)
 	if len(w.queue) > 2*len(w.times)+duePage {
 		w.queue = w.queue[:0]
 		for key, at := range w.times {

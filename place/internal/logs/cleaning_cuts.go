@@ -111,15 +111,15 @@ func (p *cleaning) obstacleOf(e store.LogEntry) obstacle {
 
 // obstacleMoved reports whether it is time to read the blocked cuts again.
 func (p *cleaning) obstacleMoved() bool {
+	some, all := false, true
 	for o, s := range p.blocked.waits {
 		passed := func(e store.LogEntry) bool { return p.free(e) || p.obstacleOf(e) != o }
-		if !passed(s.first) {
-			continue
-		}
-		if len(p.blocked.waits) == 1 && passed(s.last) || p.kind.Clock.Until(p.blocked.notBefore) <= 0 {
-			return true
-		}
-		p.next = store.Earlier(p.next, p.blocked.notBefore)
+		some = passed(s.first) || some
+		all = passed(s.last) && all
 	}
-	return false
+	if some && !all && p.kind.Clock.Until(p.blocked.notBefore) > 0 {
+		p.next = store.Earlier(p.next, p.blocked.notBefore)
+		return false
+	}
+	return some
 }

@@ -83,6 +83,8 @@ type queueState struct {
 	wanted []string
 	// misfiled says that some rows are not under their lane, because their type has got LimitBy since.
 	misfiled bool
+	cutShort bool // the budget has kept a lane below the concurrency of its type
+	reading  bool // a page of a lap
 
 	retries dueTimes // of the jobs that wait for a retry
 }
@@ -96,7 +98,7 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 			q.queueBounds = jobBounds(c.cfg.Limits.Lane, c.host.Concurrency(id.Job))
 		}
 		if c.ctx.Err() == nil { // else Stop may not close it
-			q.memory = c.cfg.Memory.Open("queue " + id.Job)
+			q.openAccounts(c.cfg.Memory)
 		}
 		c.queues[id] = q
 	}
@@ -106,7 +108,8 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 // takesDirectly reports whether an item need not go through the backlog. Posts keep their order. A job may overtake
 // those in the backlog.
 func (q *queueState) takesDirectly(lane string) bool {
-	if !q.affords(q.inLane(lane).count, refillSize) { // with less, new items would take all that a refill waits for
+	// With less than refillSize, new items would take all that a refill waits for.
+	if !q.directMemory.Allows(refillSize, q.priority(q.inLane(lane).count)) {
 		return false
 	}
 	v := q.lanes[lane]
@@ -138,7 +141,7 @@ func (q *queueState) count(p *Parcel, sign int) bool {
 		return false
 	case !totalWas && q.loaded.below(q.window.half()):
 		q.hunger()
-	case v.count == 0 || !laneWas && v.below(q.lane.half()):
+	case v.count == 0 || v.count+1 == q.lane.half().least || !laneWas && v.below(q.lane.half()):
 		q.want(lane)
 	}
 	return q.needsRefill()
@@ -172,7 +175,7 @@ func (q *queueState) needsRefill() bool {
 // isStarved reports whether a refill may be waiting for the budget. With mu held.
 func (c *Outbox) isStarved() bool {
 	for _, q := range c.queues {
-		if q.needsRefill() {
+		if q.needsRefill() || q.cutShort {
 			return true
 		}
 	}
@@ -183,7 +186,7 @@ func (c *Outbox) isStarved() bool {
 func (q *queueState) hunger() {
 	q.wanted = nil
 	q.laps = 1
-	if q.cursor != (store.Key{}) {
+	if q.cursor != (store.Key{}) || q.reading {
 		q.laps = 2
 	}
 }
@@ -246,6 +249,12 @@ func (c *Outbox) countBacklog() error {
 // refill moves a page of each hungry queue into memory.
 func (c *Outbox) refill() error {
 	c.mu.Lock()
+	for _, q := range c.queues {
+		if q.cutShort && q.loadedMemory.Allows(refillSize, budget.Spare) { // well below the limit that it has met
+			q.cutShort = false
+			q.hunger()
+		}
+	}
 	queues := slices.DeleteFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool {
 		return !q.needsRefill() || q.lacksMemory() || c.phase != phaseRunning
 	})
@@ -273,6 +282,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 	if fromFloor {
 		from, q.floor = q.floor, end // spilled lowers it again
 	}
+	q.reading = true
 	limit := q.page
 	if !q.affords(0, refillSize) {
 		limit = minItems
@@ -284,6 +294,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 	c.findTenants(page)
 
 	c.mu.Lock()
+	q.reading = false
 	if len(page) > 0 {
 		from = page[0].Row
 	}
@@ -299,6 +310,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 		q.waits, q.stored, q.laps = false, 0, 0
 		q.wanted = nil
 		q.misfiled = false
+		q.cutShort = false
 		if !slices.ContainsFunc(slices.Collect(maps.Values(c.queues)), func(q *queueState) bool { return q.waits }) {
 			clear(c.spilled) // commits with an unknown outcome may have left it too high
 		}
@@ -360,7 +372,7 @@ func (c *Outbox) takeChosen(q *queueState, page []store.Queued, err error) error
 // choose returns the rows of a page that fit, and advances the cursor. With mu held.
 func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 	total, lanes := q.loaded, map[string]volume{}
-	bytes := 0
+	bytes, inMemory := 0, len(q.lanes)
 	q.page = min(2*q.page, Page)
 	for _, row := range page {
 		v, seen := lanes[row.Lane()]
@@ -369,12 +381,16 @@ func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 		}
 		q.misfiled = q.misfiled || row.Row.Name != q.id.FirstOf(row.Lane()).Name
 		needed := bytes + min(headerSize(row.Item), refillSize) // a refill that has begun takes at least one item
-		affords := func(inLane int) bool { return total.count < minItems || q.affords(inLane, needed) }
+		guaranteed := min(total.count, inMemory) < minItems && v.count < minItems/2
+		affords := guaranteed || q.affords(v.count, needed)
 		switch {
-		case !total.below(q.limit) || !affords(0):
+		case !total.below(q.limit) || v.count == 0 && !affords:
 			return chosen
 		case row.Row.Compare(q.cursor) < 0: // its lane has been skipped
-		case v.count == 0 || v.below(q.lane) && total.below(q.window) && affords(v.count):
+		case v.count == 0 || v.below(q.lane) && total.below(q.window) && affords:
+			if v.count == 0 {
+				inMemory++
+			}
 			bytes = needed
 			chosen, q.cursor = append(chosen, row), row.Row.Next()
 			v.add(1, row.Size())

@@ -26,7 +26,7 @@ const (
 	smallBody      = 256     // is not worth a read
 
 	// A shard has these whatever the budget.
-	minItems      = 8 // of a queue, from its backlog
+	minItems      = 8 // lanes or items of a queue, from its backlog; one lane gets half as many
 	minPosts      = 32
 	minDeliveries = 4
 
@@ -39,31 +39,65 @@ const (
 // headerSize returns the memory of a parcel without its body.
 func headerSize(i store.Item) int { return parcelOverhead + i.Size() - len(i.Data) }
 
-// affords reports whether the budget has bytes for a lane that has a number of items in memory.
-func (q *queueState) affords(inLane, bytes int) bool {
-	switch {
-	case inLane == 0:
-		return q.memory.Allows(bytes, budget.Essential)
-	case inLane < q.lane.least:
-		return q.memory.Allows(bytes, budget.Useful)
+// account returns where the items are charged that come from the backlog, or the others.
+func (q *queueState) account(loaded bool) *budget.Account {
+	if loaded {
+		return q.loadedMemory
 	}
-	return q.memory.Allows(bytes, budget.Spare)
+	return q.directMemory
 }
 
-// lacksMemory reports whether a refill must wait for the budget.
+func (q *queueState) openAccounts(pool *budget.Pool) {
+	direct, loaded := "jobs "+q.id.Job, "jobs "+q.id.Job
+	if q.id.Job == "" { // turns may take more than a refill, and must not stop that
+		direct, loaded = "posts", "loaded posts"
+	}
+	q.directMemory = pool.Open(direct)
+	q.loadedMemory = pool.Open(loaded)
+}
+
+// priority returns that of one more item for a lane that has a number of them in memory.
+func (q *queueState) priority(inLane int) budget.Priority {
+	switch {
+	case inLane == 0:
+		return budget.Essential
+	case inLane < q.lane.least:
+		return budget.Useful
+	}
+	return budget.Spare
+}
+
+// affords reports whether a refill may give a lane bytes, and notes if that costs the lane concurrency.
+func (q *queueState) affords(inLane, bytes int) bool {
+	p := q.priority(inLane)
+	ok := q.loadedMemory.Allows(bytes, p)
+	q.cutShort = q.cutShort || !ok && p == budget.Useful
+	return ok
+}
+
+// lacksMemory reports whether a refill must wait for the budget. One lane cannot cause that, because it may be stalled.
 func (q *queueState) lacksMemory() bool {
-	return q.loaded.count > minItems/2 && !q.affords(0, refillSize)
+	return min(q.loaded.count, len(q.lanes)) > minItems/2 && !q.affords(0, refillSize)
+}
+
+// admitsPost reports whether the budget has memory for a post of a turn. With mu held.
+func (c *Outbox) admitsPost(item store.Item, drains bool) bool {
+	q, priority := c.queue(item.Queue()), budget.Accepting
+	if drains || q.lanes[item.Lane()] == nil { // nothing suggests that its receiver is stalled
+		priority = budget.Draining
+	}
+	return q.directMemory.Allows(headerSize(item), priority)
 }
 
 // charge counts a new parcel against the budget, and drops its body if that does not fit.
 func (q *queueState) charge(p *Parcel) {
 	mayBeRunning := p.To == "" && p.Run != ""
-	if len(p.Data) > smallBody && !mayBeRunning && !q.memory.Allows(len(p.Data), budget.Spare) {
+	if len(p.Data) > smallBody && !mayBeRunning && !q.account(p.loaded).Allows(len(p.Data), budget.Spare) {
 		p.Data = nil
 		p.bodyOnDisk = true
 	}
 	p.charged = headerSize(p.Item) + len(p.Data)
-	q.memory.Add(p.charged)
+	q.account(p.loaded).Add(p.charged)
 }
 
 var errRowGone = errors.New("the row of the item is gone")
@@ -95,11 +129,11 @@ func (c *Outbox) DropBody(p *Parcel) {
 
 // BorrowBody is ReadBody for a post. Unlike jobs, posts have no concurrency that would bound their bodies, so it waits
 // for the budget. Call release after the attempt.
-func (c *Outbox) BorrowBody(p *Parcel) (release func(), _ error) {
+func (c *Outbox) BorrowBody(p *Parcel, t *Tries) (release func(), _ error) {
 	if !p.bodyOnDisk {
 		return func() {}, nil
 	}
-	free, err := c.cfg.Memory.Reserve(c.running, "posts to "+p.To, p.size)
+	free, err := c.reserveBody(p, t)
 	if err != nil {
 		return nil, err
 	}
@@ -113,22 +147,48 @@ func (c *Outbox) BorrowBody(p *Parcel) (release func(), _ error) {
 	}, nil
 }
 
+func (c *Outbox) reserveBody(p *Parcel, t *Tries) (release func(), _ error) {
+	if p.size <= workerSize { // the number of workers bounds these
+		return func() {}, nil
+	}
+	class := "posts to " + p.To
+	if t.Timeouts > 0 { // its attempt may take minutes
+		class = "slow " + class
+	}
+	ctx, cancel := context.WithTimeout(c.running, memoryPoll) // the worker may have other routes
+	defer cancel()
+	return c.cfg.Memory.Reserve(ctx, class, p.size)
+}
+
 // readPage returns items as store.Shard.Items does. Call release when they are no longer needed, also after an error.
 func (c *Outbox) readPage(from store.Key, limit int) (page []store.Queued, release func(), _ error) {
-	const copies = 3 // as rows, as items, and in the commit that moves them
-	c.mu.Lock()
-	estimate := copies * min(limit*max(c.largest, parcelOverhead), store.ScanBytes)
-	c.mu.Unlock()
-	// Each Raft group has its own class, so that one that is down does not hold up the others.
-	release, err := c.cfg.Memory.Reserve(c.ctx, "items of group "+strconv.FormatUint(c.cfg.Shard.Group(), 10), estimate)
+	release, err := c.reservePage(limit)
 	if err != nil {
 		return nil, func() {}, err
 	}
 	page, err = c.cfg.Shard.Items(c.ctx, from, limit)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	size := 0
 	for _, q := range page {
+		size += q.Size()
 		c.largest = max(c.largest, q.Size())
 	}
+	if size <= workerSize { // other shards need not wait for its commit
+		release()
+		release = func() {}
+	}
 	return page, release, err
+}
+
+func (c *Outbox) reservePage(limit int) (release func(), _ error) {
+	if limit == 1 { // a shard that starts must not wait behind the backlogs of others
+		return func() {}, nil
+	}
+	const copies = 3 // as rows, as items, and in the commit that moves them
+	c.mu.Lock()
+	estimate := copies * min(limit*max(c.largest, parcelOverhead), store.ScanBytes)
+	c.mu.Unlock()
+	// Each Raft group has its own class, so that one that is down does not hold up the others.
+	return c.cfg.Memory.Reserve(c.ctx, "items of group "+strconv.FormatUint(c.cfg.Shard.Group(), 10), estimate)
 }

@@ -114,7 +114,7 @@ func TestPostsKeepTheirBodiesOnDiskUntilRefused(t *testing.T) {
 		must(t, h.Admits(post("", "x"), 0, true))
 
 		h.host.onDeliver(func(tries *Tries, p *Parcel) time.Duration {
-			release, err := h.BorrowBody(p)
+			release, err := h.BorrowBody(p, tries)
 			if err != nil || !bytes.Equal(p.Data, bodyOf(p.ID)) {
 				t.Errorf("post %s has %d bytes: %v", p.ID, len(p.Data), err)
 				return time.Hour
@@ -147,4 +147,31 @@ func TestRefillOfALaneDoesNotReadTheOthers(t *testing.T) {
 		})
 	}
 	expect(t, "rows read next to ten times the lanes", rows[1], rows[0])
+}
+
+func TestLanesTakeTurnsWithoutMemory(t *testing.T) {
+	withDatabase(t, func(t *testing.T, d *database) {
+		d.limits.Lane = 0
+		d.memory = 1
+		h := d.start()
+		h.add(jobs("a", 100)...)
+		h.host.takeAll() // they never finish
+		h.add(jobs("b", 10)...)
+		expectList(t, "jobs", h.runJobs(), idsOf(jobs("b", 10))...)
+	})
+}
+
+func TestStalledReceiverLeavesMemoryForOthers(t *testing.T) {
+	withDatabase(t, func(t *testing.T, d *database) {
+		d.memory = smallBudget
+		h := d.start()
+		h.host.onDeliver(reject)
+		for h.Admits(post("", "stalled"), 0, false) == nil {
+			h.stage(post("stalled", "stalled")).end(succeeds)
+		}
+		must(t, h.Admits(post("", "x"), 0, false))
+		h.add(slices.Repeat([]store.Item{delayed(post("due", "stalled"), time.Second)}, 20)...)
+		h.add(delayed(post("healthy", "x"), time.Second))
+		expectList(t, "sent", h.host.sent(), "stalled", "healthy")
+	})
 }

@@ -168,9 +168,9 @@ func (c *Outbox) poke() { pace.Poke(c.kick) }
 // Admits returns the reason if a sender may not add an item to the given number that its turn has. A turn that
 // handles a post has twice the limits, because it is what drains an outbox. So does an urgent post.
 func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
-	factor, priority := 1, budget.Accepting
+	factor := 1
 	if handlesPost || item.To != "" && item.Urgent {
-		factor, priority = 2, budget.Draining
+		factor = 2
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +182,7 @@ func (c *Outbox) Admits(item store.Item, inTurn int, handlesPost bool) error {
 	case item.To != "" && !c.inMemory.below(bound{count: factor * maxOutbox, size: factor * maxOutboxSize}):
 		return fmt.Errorf("%d posts of its shard are waiting, with %d MiB; try again later, and check their receivers",
 			c.inMemory.count, c.inMemory.size>>20)
-	case item.To != "" && c.inMemory.count >= factor*minPosts && !q.memory.Allows(headerSize(item), priority):
+	case item.To != "" && c.inMemory.count+inTurn >= factor*minPosts && !c.admitsPost(item, factor > 1):
 		return errors.New("waiting posts have used up the node's memory for queued work; try again later, and check " +
 			"their receivers")
 	}
@@ -302,7 +302,7 @@ func (c *Outbox) release(p *Parcel) {
 
 // forget removes a parcel whose row is gone, or never was there. With mu held.
 func (c *Outbox) forget(p *Parcel) {
-	c.queue(p.Queue()).memory.Add(-p.charged)
+	c.queue(p.Queue()).account(p.loaded).Add(-p.charged)
 	c.count(p, -1)
 	if wasStaged := p.state == parcelStaged; p.inPosts != nil {
 		c.posts.Remove(p.inPosts)
@@ -552,7 +552,8 @@ func (c *Outbox) Stop() {
 	}
 	c.stacks.Close()
 	for id, q := range c.queues {
-		q.memory.Close()
+		q.directMemory.Close()
+		q.loadedMemory.Close()
 		if id.Job != "" && len(q.lanes) > 0 {
 			c.host.RecallAll(id.Job)
 		}

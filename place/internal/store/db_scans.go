@@ -38,10 +38,11 @@ type scanRequest struct {
 	err  error
 }
 
-// scansAlone reports whether a family does not wait for other scans. A request is waiting for its rows, or they may be
+// scansAlone reports whether a scan does not wait for others. A request is waiting for its rows, or they may be
 // locked by a transaction of another node, which would hold up the whole view.
 func (k Key) scansAlone() bool {
-	return k.isShared() || k.Family == familyInbox || strings.HasPrefix(k.Family, familyTable)
+	logOfKey := (k.Family == familyLog || k.Family == familyCut) && k.Name != ""
+	return k.isShared() || logOfKey || k.Family == familyInbox || strings.HasPrefix(k.Family, familyTable)
 }
 
 // readShared is read in a view that begins after the call.

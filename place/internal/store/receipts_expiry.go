@@ -132,6 +132,7 @@ func (s *Shard) LoadExpiry(ctx context.Context) error {
 	}
 	if len(receipts) == 0 {
 		x.unmarked.Store(true)
+		x.lowerFirst(1) // a split or an earlier release may have left hints
 		return nil
 	}
 	rows, err := s.scan(ctx, ttlMark, 2)
