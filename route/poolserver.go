@@ -28,10 +28,10 @@ type PoolServer struct {
 	slots     []slot
 	byPID     map[banyan.PID]int
 	perNode   map[banyan.Atom]int // counts byPID, because each start needs it; has no zeros
+	list      *workerList
 	leaving   map[banyan.PID]bool
 	bad       map[banyan.Atom]failure
 	began     time.Time
-	started   bool                           // all workers have been started once
 	moving    bool                           // a balance message is on its way
 	followers map[banyan.Reference]*follower // by their monitors
 	crashes   repeated.Series                // of workers
@@ -97,7 +97,7 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 	p := &PoolServer{
 		cfg: c, parent: parent, core: core, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
 		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]failure{}, began: time.Now(),
-		perNode: map[banyan.Atom]int{},
+		perNode: map[banyan.Atom]int{}, list: &workerList{bySlot: make([]banyan.PID, c.plan.size)},
 	}
 	for i := range p.slots {
 		if err := core.Add(i, restart.Spec{Type: restart.Permanent}); err != nil {
@@ -227,7 +227,7 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 	p.removeWorker(old)
 	p.slots[i] = slot{pid: pid, why: why}
 	p.addWorker(pid, i)
-	p.publish(self)
+	p.list.set(i, pid)
 	p.core.Started(i)
 	p.tell(self, Moved{p.cfg.name, i, old, pid, why})
 	return nil
@@ -276,7 +276,7 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 		return nil
 	}
 	p.removeWorker(pid)
-	p.publish(self)
+	p.list.set(i, banyan.PID{})
 	if why, lost := p.withItsNode(self, pid.Node, reason); lost { // not its own fault, so not counted
 		p.core.Terminated(i)
 		p.slots[i] = slot{pid: pid, why: why}

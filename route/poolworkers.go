@@ -4,7 +4,9 @@ package route
 
 import (
 	"context"
+	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
 )
@@ -47,7 +49,34 @@ func (w workers[S]) ResolveAll(ctx context.Context) ([]banyan.Ref[S], error) {
 }
 
 // pools has the workers of each pool of this program, by the pool's process.
-var pools sync.Map // banyan.PID to []banyan.PID, which is not changed
+var pools sync.Map // banyan.PID to *workerList
+
+// workerList has the workers of a pool for the routers of its node. A change copies nothing, so that restarting all
+// workers takes linear time.
+type workerList struct {
+	mu     sync.Mutex
+	bySlot []banyan.PID                 // zero where none runs
+	cached atomic.Pointer[[]banyan.PID] // nil after a change; the slice is not modified
+}
+
+func (w *workerList) set(slot int, pid banyan.PID) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bySlot[slot] = pid
+	w.cached.Store(nil)
+}
+
+func (w *workerList) running() []banyan.PID {
+	if list := w.cached.Load(); list != nil {
+		return *list
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.cached.Load() == nil {
+		w.cached.Store(new(slices.DeleteFunc(slices.Clone(w.bySlot), banyan.PID.IsZero)))
+	}
+	return *w.cached.Load()
+}
 
 // published is the workers of a pool of this node; false: there is none, or it is only starting.
 func published(n *banyan.Node, pool banyan.Atom) ([]banyan.PID, bool) {
@@ -59,21 +88,13 @@ func published(n *banyan.Node, pool banyan.Atom) ([]banyan.PID, bool) {
 	if !ok {
 		return nil, false
 	}
-	return v.([]banyan.PID), true
-}
-
-// publish tells the routers of this node who the workers are.
-func (p *PoolServer) publish(self *banyan.Self) {
-	if p.started {
-		pools.Store(self.PID(), p.workers())
-	}
+	return v.(*workerList).running(), true
 }
 
 // begun is when all workers have been started once. What is published goes with the process.
 func (p *PoolServer) begun(self *banyan.Self) {
-	p.started = true
-	p.publish(self)
 	pid := self.PID()
+	pools.Store(pid, p.list)
 	self.Go(func(ctx context.Context) error {
 		<-ctx.Done()
 		pools.Delete(pid)
@@ -82,15 +103,7 @@ func (p *PoolServer) begun(self *banyan.Self) {
 }
 
 // workers are those that run.
-func (p *PoolServer) workers() []banyan.PID {
-	pids := make([]banyan.PID, 0, len(p.slots))
-	for _, s := range p.slots {
-		if p.running(s.pid) {
-			pids = append(pids, s.pid)
-		}
-	}
-	return pids
-}
+func (p *PoolServer) workers() []banyan.PID { return slices.Clone(p.list.running()) }
 
 // members asks for the workers that run.
 type members struct{}
