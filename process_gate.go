@@ -359,7 +359,7 @@ func (p *Self) deliverLeftover(l Leftover) error {
 		return nil
 	}
 	if !l.Due.IsZero() {
-		p.inheritTimer(l, e)
+		p.inheritTimer(l, e, map[*record]bool{})
 		return nil
 	}
 	_, err := p.enqueue(&e, nil, false)

@@ -67,11 +67,12 @@ func newLeftover(server reflect.Type, name string, fields int) (l Leftover, ok b
 func (p *Self) Inherit(list []Leftover) {
 	_, mine := p.mine()
 	first := mine && p.plain == nil && p.starting.Load() != nil
+	awaited := map[*record]bool{}
 	for _, l := range list {
 		switch e, ok := p.envelopeOf(l); {
 		case !ok:
 		case !l.Due.IsZero():
-			p.inheritTimer(l, e)
+			p.inheritTimer(l, e, awaited)
 		case first:
 			p.enqueueFirst(&e)
 		default:
@@ -99,8 +100,12 @@ func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 	return e, true
 }
 
-func (p *Self) inheritTimer(l Leftover, e envelope) {
-	if !p.awaits(l.rec) {
+// inheritTimer keeps the results of awaits in awaited, because each is a search of all timers.
+func (p *Self) inheritTimer(l Leftover, e envelope, awaited map[*record]bool) {
+	if _, known := awaited[l.rec]; !known {
+		awaited[l.rec] = p.awaits(l.rec)
+	}
+	if !awaited[l.rec] {
 		(&Timer{p: p, rec: l.rec, inherited: true, typed: func(*Self) (envelope, error) { return e, nil }}).begin(max(time.Until(l.Due), 0))
 	}
 }
