@@ -4,7 +4,6 @@ package db
 
 import (
 	"context"
-	"iter"
 	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
@@ -27,12 +26,13 @@ func (r *tableRef) number() uint32 { return r.id }
 
 // Prefetch reads the beginnings of ranges in one round trip, for a transaction that is about to read them one by one.
 // It does nothing on the built-in database. The bounds are results of EncodeKey. A nil end stands for a single row.
-func (internals) Prefetch(tx *Tx, table interface{ number() uint32 }, bounds iter.Seq2[[]byte, []byte]) error {
+func (internals) Prefetch(tx *Tx, table interface{ number() uint32 }, bounds func() [][2][]byte) error {
 	if tx.db.server == nil {
 		return nil
 	}
 	var ranges []external.Range
-	for from, end := range bounds {
+	for _, b := range bounds() {
+		from, end := b[0], b[1]
 		if end == nil {
 			end = append(slices.Clip(from), 0)
 		}

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"iter"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -132,14 +133,17 @@ func (c *courier) Recall(p *queue.Parcel) bool {
 	return r.queueOf(p).Remove(fair.Lane{Key: p.Lane(), Urgent: p.Urgent}, dueJob{Parcel: p, c: c})
 }
 
-func (c *courier) RecallAll(job string) {
-	if r, ok := c.p.office.runners.Load(job); ok {
+func (c *courier) RecallAll(from store.Queue, lanes iter.Seq[string]) {
+	if r, ok := c.p.office.runners.Load(from.Job); ok {
 		r := r.(*jobRunner)
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		isOwn := func(p dueJob) bool { return p.c == c }
-		r.queue.DeleteFunc(isOwn)
-		r.stepless.DeleteFunc(isOwn)
+		for key := range lanes {
+			lane := fair.Lane{Key: key, Urgent: from.Urgent}
+			r.queue.DeleteFunc(lane, isOwn)
+			r.stepless.DeleteFunc(lane, isOwn)
+		}
 	}
 }
 

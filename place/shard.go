@@ -73,6 +73,7 @@ type agenda struct {
 	err      error // of the last start
 	failures int   // of starts, in a row
 	failedAt time.Time
+	charged  int // see charge; 0 while it has an activation
 	crashes  int // since left was last empty
 }
 
@@ -343,7 +344,10 @@ func (s *shard) serve(e *entity) {
 func (s *shard) rest(e *entity) {
 	now, retryAt := time.Now(), e.retryAt(lastUnattendedRetry)
 	castAt, casts := firstLeftover(e.todo().left)
+	s.charge(e, len(e.todo().retries)+min(e.todo().failures, 1))
 	switch {
+	case now.Before(retryAt) && e.woken && !casts && len(e.todo().retries) == 0 && s.wakeups.leaveOnDisk(1):
+		s.forget(e)
 	case now.Before(retryAt) && (casts || e.woken):
 		s.wakeups.add(e.key, storedTime(s.p.clock.At(retryAt)))
 	case casts && !castAt.After(now):
@@ -361,6 +365,7 @@ func (s *shard) rest(e *entity) {
 
 func (s *shard) forget(e *entity) {
 	s.checkIn(e, 0)
+	s.charge(e, 0)
 	delete(s.entities, e.key)
 }
 
@@ -387,7 +392,8 @@ func (s *shard) start(e *entity, why purpose) {
 	e.a = a
 	e.ready = false
 	e.began = time.Now()
-	s.setRetries(e, nil)
+	e.todo().retries = nil
+	s.charge(e, 0)
 	s.live++
 	s.checkIn(e, 0)
 	s.self.Go(func(ctx context.Context) error {
@@ -451,7 +457,7 @@ func (s *shard) stopped(e *entity) {
 		}
 		s.wakeups.set(e.key, at, indexed)
 	}
-	s.setRetries(e, retries)
+	e.todo().retries = retries
 	if a.purpose < forDelete && a.reason != errStartAborted {
 		s.local.errors.note(e.key, a)
 	}
@@ -477,11 +483,12 @@ func (s *shard) stopped(e *entity) {
 	}
 }
 
-func (s *shard) setRetries(e *entity, retries map[string]reminderRetry) {
-	if added := len(retries) - len(e.todo().retries); added != 0 {
-		s.wakeups.memory.Add(added * backoffSize)
+// charge sets how many backoffs of a key count against the budget.
+func (s *shard) charge(e *entity, backoffs int) {
+	if g := e.agenda; g != nil && g.charged != backoffs {
+		s.wakeups.memory.Add((backoffs - g.charged) * backoffSize)
+		g.charged = backoffs
 	}
-	e.todo().retries = retries
 }
 
 // deleted answers the request that an activation has carried out.

@@ -107,7 +107,7 @@ func (w *wakeups) add(key string, at int64) {
 }
 
 // leaveOnDisk reports whether the budget has no memory for a key whose reminder waits for a retry. The key is then
-// woken again within a minute by its row in the index, which has the time due.
+// woken again within a minute by its row in the index, whose time is not before due.
 func (w *wakeups) leaveOnDisk(due int64) bool {
 	now := w.s.p.clock.Now()
 	if due == 0 || due > now.UnixMicro() || !w.s.local.space.Indexed() || w.memory.Allows(backoffSize, budget.Essential) {

@@ -28,14 +28,13 @@ func TestPrefetchChangesNoResult(t *testing.T) {
 	}))
 
 	ranges := [][2]int{{0, 1}, {0, 16}, {0, 17}, {40, 60}, {48, 52}, {98, 200}, {200, 300}}
-	bounds := func(yield func(from, end []byte) bool) {
+	bounds := func() (list [][2][]byte) {
 		for _, r := range ranges {
 			from, _ := hooks.EncodeKey(r[0])
 			end, _ := hooks.EncodeKey(r[1])
-			if !yield(from, end) || !yield(from, nil) {
-				return
-			}
+			list = append(list, [2][]byte{from, end}, [2][]byte{from})
 		}
+		return list
 	}
 	read := func(tx *db.Tx) (text string) {
 		for _, r := range ranges {

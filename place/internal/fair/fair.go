@@ -125,13 +125,15 @@ func (q *Queue[T]) Remove(from Lane, v T) bool {
 	return i >= 0
 }
 
-// DeleteFunc removes the values for which del returns true.
-func (q *Queue[T]) DeleteFunc(del func(T) bool) {
-	for _, e := range q.lanes {
-		l := e.Value.(*lane[T])
-		l.values = slices.DeleteFunc(l.values, del)
-		if len(l.values) == 0 {
-			q.drop(e)
-		}
+// DeleteFunc removes the values of a lane for which del returns true.
+func (q *Queue[T]) DeleteFunc(from Lane, del func(T) bool) {
+	e := q.lanes[from]
+	if e == nil {
+		return
+	}
+	l := e.Value.(*lane[T])
+	l.values = slices.DeleteFunc(l.values, del)
+	if len(l.values) == 0 {
+		q.drop(e)
 	}
 }

@@ -11,7 +11,8 @@ func TestLanesTakeTurns(t *testing.T) {
 			q.Push(Lane{string(rune('0' + key)), values == "+-"}, v)
 		}
 	}
-	q.DeleteFunc(func(v rune) bool { return v == 'x' || v == 'y' })
+	q.DeleteFunc(Lane{Key: "0"}, func(v rune) bool { return v == 'x' })
+	q.DeleteFunc(Lane{Key: "2"}, func(v rune) bool { return v == 'y' })
 	first, _ := q.PopKey("0")
 	got := string(first)
 	for v, ok := q.Pop(); ok; v, ok = q.Pop() {

@@ -67,9 +67,9 @@ const maxBacklog = 10_000_000
 type queueState struct {
 	id store.Queue
 	queueBounds
-	memory         *budget.Account
-	lanes          map[string]*volume // in memory; none is empty
-	direct, loaded volume             // in memory, by whether they came from the backlog
+	directMemory, loadedMemory *budget.Account
+	lanes                      map[string]*volume // in memory; none is empty
+	direct, loaded             volume             // in memory, by whether they came from the backlog
 
 	// waits says that the backlog may have rows, and stored how many there are, once they have been counted.
 	waits  bool

@@ -4,6 +4,7 @@ package queue
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"sync"
 	"testing"
@@ -343,10 +344,12 @@ func (f *fakeHost) Recall(p *Parcel) bool {
 	return true
 }
 
-func (f *fakeHost) RecallAll(job string) {
+func (f *fakeHost) RecallAll(from store.Queue, lanes iter.Seq[string]) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.offered = slices.DeleteFunc(f.offered, func(p *Parcel) bool { return p.Name == job })
+	for lane := range lanes {
+		f.offered = slices.DeleteFunc(f.offered, func(p *Parcel) bool { return p.Queue() == from && p.Lane() == lane })
+	}
 }
 
 func (f *fakeHost) Concurrency(string) int { return 1 }

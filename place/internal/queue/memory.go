@@ -5,6 +5,7 @@ package queue
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -151,7 +152,8 @@ func (c *Outbox) reserveBody(p *Parcel, t *Tries) (release func(), _ error) {
 	if p.size <= workerSize { // the number of workers bounds these
 		return func() {}, nil
 	}
-	class := "posts to " + p.To
+	const classes = 16 // so that a key that hangs delays few others
+	class := fmt.Sprint("posts to ", p.To, " ", store.ShardOf(p.Key, classes))
 	if t.Timeouts > 0 { // its attempt may take minutes
 		class = "slow " + class
 	}

@@ -8,6 +8,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"sync"
 	"time"
 
@@ -30,8 +32,8 @@ type Host interface {
 	Recall(p *Parcel) bool
 	// Revoke says that a running job has been canceled or replaced.
 	Revoke(job string, run Run)
-	// RecallAll takes back the waiting jobs of a type.
-	RecallAll(job string)
+	// RecallAll takes back the waiting jobs of a queue, which are in the given lanes.
+	RecallAll(from store.Queue, lanes iter.Seq[string])
 	// Concurrency returns how many jobs of a type a node runs at a time.
 	Concurrency(job string) int
 	// Tenant returns the tenant of a job, or "".
@@ -555,7 +557,7 @@ func (c *Outbox) Stop() {
 		q.directMemory.Close()
 		q.loadedMemory.Close()
 		if id.Job != "" && len(q.lanes) > 0 {
-			c.host.RecallAll(id.Job)
+			c.host.RecallAll(id, maps.Keys(q.lanes))
 		}
 	}
 }

@@ -221,7 +221,7 @@ func (a *attempt) fill(tx *db.Tx) error {
 		hooks.Lazy(tx)
 	}
 	trusted := !a.ran
-	if err := a.prefetchFences(tx, trusted); err != nil {
+	if err := a.batch[0].rows.d.prefetch(tx, a.wantFences); err != nil {
 		return err
 	}
 	a.fenced, a.refused, a.ran = map[*dbRows]bool{}, nil, true
@@ -252,18 +252,17 @@ func (a *attempt) fill(tx *db.Tx) error {
 	return nil
 }
 
-// prefetchFences reads the rows that checkFence will need.
-func (a *attempt) prefetchFences(tx *db.Tx, trusted bool) error {
-	var keys []rowKey
+// wantFences lists the rows that checkFence will read.
+func (a *attempt) wantFences(want *wanted) {
 	seen := map[*dbRows]bool{}
 	for _, c := range a.batch {
 		r := c.rows
-		if known := trusted && !c.refence && r.fence.Load() != 0; !known && !seen[r] {
+		if known := !a.ran && !c.refence && r.fence.Load() != 0; !known && !seen[r] {
 			seen[r] = true
-			keys = append(keys, r.id.key(Key{Family: familyFence}), r.id.key(completeKey))
+			want.row(r.id.key(Key{Family: familyFence}))
+			want.row(r.id.key(completeKey))
 		}
 	}
-	return a.batch[0].rows.d.prefetch(tx, keys)
 }
 
 // end takes note of the outcome of the transaction.

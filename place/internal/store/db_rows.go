@@ -131,8 +131,8 @@ func (r *dbRows) read(ctx context.Context, from Key, limit int) (list []Row, err
 }
 
 func (d *DB) readRows(tx *db.Tx, shard shardID, from Key, limit int) ([]Row, error) {
-	first := shard.key(from)
-	page, err := readPage(tx, d.shards, first, first.familyEnd(), limit)
+	within := shard.from(from)
+	page, err := readPage(tx, d.shards, *within.From, *within.To, limit)
 	var list []Row
 	for _, row := range page {
 		k := row.Key

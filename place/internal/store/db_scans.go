@@ -4,7 +4,6 @@ package store
 
 import (
 	"context"
-	"math"
 	"slices"
 	"strings"
 	"time"
@@ -113,12 +112,9 @@ func (d *DB) readBatch(batch []*scanRequest) (served int, err error) {
 	defer cancel()
 	err = d.db.View(ctx, func(tx *db.Tx) error {
 		hooks.Narrow(tx)
-		err := hooks.Prefetch(tx, d.shards, func(yield func(from, end []byte) bool) {
+		err := d.prefetch(tx, func(want *wanted) {
 			for _, request := range batch {
-				first := request.shard.key(request.from)
-				if !yield(first.encode(), first.familyEnd().encode()) {
-					return
-				}
+				want.rows(request.shard.from(request.from))
 			}
 		})
 		size, began := 0, time.Now()
@@ -137,25 +133,22 @@ func (d *DB) readBatch(batch []*scanRequest) (served int, err error) {
 	return served, err
 }
 
-// prefetch reads rows in one round trip to a database server, so that their lookups in tx need none.
-func (d *DB) prefetch(tx *db.Tx, keys []rowKey) error {
-	if len(keys) == 0 {
-		return nil
-	}
-	return hooks.Prefetch(tx, d.shards, func(yield func(from, end []byte) bool) {
-		for _, k := range keys {
-			if !yield(k.encode(), nil) {
-				return
-			}
-		}
+// wanted has the encoded bounds of the reads that a transaction is about to make.
+type wanted [][2][]byte
+
+func (w *wanted) row(k rowKey)            { *w = append(*w, [2][]byte{k.encode()}) }
+func (w *wanted) rows(r db.Range[rowKey]) { *w = append(*w, [2][]byte{r.From.encode(), r.To.encode()}) }
+
+// prefetch makes reads in one round trip to a database server. It does not call list on the built-in database.
+func (d *DB) prefetch(tx *db.Tx, list func(*wanted)) error {
+	return hooks.Prefetch(tx, d.shards, func() [][2][]byte {
+		var want wanted
+		list(&want)
+		return want
 	})
 }
 
 func (k rowKey) encode() []byte {
 	b, _ := hooks.EncodeKey(k) // the table has accepted the type
 	return b
-}
-
-func (k rowKey) familyEnd() rowKey {
-	return rowKey{Space: k.Space, Slot: k.Slot, Family: k.Family + "\x00", At: math.MinInt64}
 }

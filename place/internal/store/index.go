@@ -118,7 +118,10 @@ type Mark struct {
 func (m Mark) Covers(index string) bool { return m.unused || slices.Contains(m.complete, index) }
 
 // Marks returns the marks of all current shards, in no order.
-func (s *Space) Marks(ctx context.Context) ([]Mark, error) { return readShards(ctx, s, s.readMark) }
+func (s *Space) Marks(ctx context.Context) ([]Mark, error) {
+	reads := func(want *wanted, id shardID) { want.row(id.key(Key{Family: familyFence})) }
+	return readShards(ctx, s, reads, s.readMark)
+}
 
 func (s *Space) readMark(tx *db.Tx, p Part) (Mark, error) {
 	id := s.partID(p)

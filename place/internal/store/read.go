@@ -135,7 +135,10 @@ const MaxPage = 8192
 func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	q.Limit = min(max(q.Limit, 1), MaxPage)
 	each := min(q.Limit, 2*q.Limit/s.shards+8)
-	parts, err := readShards(ctx, s, func(tx *db.Tx, p Part) (Page, error) { return s.d.listShard(tx, s.partID(p), q, each) })
+	reads := func(want *wanted, id shardID) { want.rows(q.within(id)) }
+	parts, err := readShards(ctx, s, reads, func(tx *db.Tx, p Part) (Page, error) {
+		return s.d.listShard(tx, s.partID(p), q, each)
+	})
 	if err != nil {
 		return page, err
 	}
@@ -158,22 +161,28 @@ func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	return page, nil
 }
 
-func (d *DB) listShard(tx *db.Tx, id shardID, q Query, limit int) (page Page, err error) {
+func (q Query) within(id shardID) db.Range[rowKey] {
 	family := familyState
 	if q.Index != "" {
-		if complete, err := d.indexComplete(tx, id, q.Index); err != nil || !complete {
-			return Page{Incomplete: 1}, err
-		}
 		family = familyIndex + q.Index
 	}
 	rows := id.from(Key{Family: family, Name: q.From.Name, Sub: q.From.Sub})
 	if q.Bounded {
-		if q.From.compare(Position{Name: q.To}) >= 0 {
-			return page, nil
-		}
 		rows.To = new(id.key(Key{Family: family, Name: q.To}))
 	}
-	for row, err := range d.shards.All(tx, rows) {
+	return rows
+}
+
+func (d *DB) listShard(tx *db.Tx, id shardID, q Query, limit int) (page Page, err error) {
+	if q.Index != "" {
+		if complete, err := d.indexComplete(tx, id, q.Index); err != nil || !complete {
+			return Page{Incomplete: 1}, err
+		}
+	}
+	if q.Bounded && q.From.compare(Position{Name: q.To}) >= 0 {
+		return page, nil
+	}
+	for row, err := range d.shards.All(tx, q.within(id)) {
 		if err != nil {
 			return page, err
 		}
@@ -210,7 +219,9 @@ const readers = 8
 const shardsPerView = 64
 
 // readShards returns the results of read for all current shards, in no order. read may run more than once for a shard.
-func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, Part) (T, error)) (results []T, err error) {
+// reads lists what it needs besides the complete indexes.
+func readShards[T any](ctx context.Context, s *Space, reads func(*wanted, shardID),
+	read func(*db.Tx, Part) (T, error)) (results []T, err error) {
 	ctx, cancel := context.WithCancel(ctx) // that of a process is valid only on its own goroutine
 	defer cancel()
 	var mu sync.Mutex
@@ -230,6 +241,9 @@ func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, Part) (T
 			err := s.d.db.View(ctx, func(tx *db.Tx) error {
 				hooks.Narrow(tx)
 				found, successors = nil, nil
+				if err := s.prefetchShards(tx, parts, reads); err != nil {
+					return err
+				}
 				for _, p := range parts {
 					into, err := s.d.splitInto(tx, s.partID(p))
 					if err == nil && into != 0 {
@@ -252,6 +266,17 @@ func readShards[T any](ctx context.Context, s *Space, read func(*db.Tx, Part) (T
 		})
 	}
 	return results, err
+}
+
+func (s *Space) prefetchShards(tx *db.Tx, parts []Part, reads func(*wanted, shardID)) error {
+	return s.d.prefetch(tx, func(want *wanted) {
+		for _, p := range parts {
+			id := s.partID(p)
+			want.row(id.key(Key{Family: familySplit}))
+			want.row(id.key(completeKey))
+			reads(want, id)
+		}
+	})
 }
 
 func (s *Space) firstParts() []Part { return Part{0, 1}.Successors(s.shards) }

@@ -270,7 +270,12 @@ func (s *Shard) findExpired(ctx context.Context, hints []Row, horizon int64) (ma
 	}
 	expired := map[rowKey]bool{}
 	err := d.db.View(ctx, func(tx *db.Tx) error {
-		if err := d.prefetch(tx, keys); err != nil {
+		err := d.prefetch(tx, func(want *wanted) {
+			for _, k := range keys {
+				want.row(k)
+			}
+		})
+		if err != nil {
 			return err
 		}
 		for _, k := range keys {
