@@ -70,6 +70,7 @@ func (l *localTree) shardOf(key string) *localChild {
 
 // current returns the children that have not been replaced.
 func (l *localTree) current() (list []*localChild) {
+	list = make([]*localChild, 0, len(l.children))
 	var visit func(c *localChild)
 	visit = func(c *localChild) {
 		into := c.replacedBy()

@@ -76,7 +76,7 @@ func (p *Placer) Outbox() OutboxStats {
 func (o *office) allCouriers() []*courier {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return slices.Collect(maps.Values(o.couriers))
+	return slices.AppendSeq(make([]*courier, 0, len(o.couriers)), maps.Values(o.couriers))
 }
 
 // Outbox is [Placer.Outbox] of that node.

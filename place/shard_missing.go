@@ -5,6 +5,7 @@ package place
 import (
 	"slices"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -16,9 +17,10 @@ func (internals) MissingShards(p *Placer) (names []string) {
 	if p.agent == nil || !p.names.Held() {
 		return nil
 	}
+	agents := map[banyan.Atom]uint64{}
 	for _, l := range p.kinds {
 		for _, c := range l.tree.current() {
-			if p.isMissing(l, c.at.Load(), c.part) {
+			if p.isMissing(l, c.at.Load(), c.part, agents) {
 				names = append(names, c.d.name)
 			}
 		}
@@ -27,8 +29,8 @@ func (internals) MissingShards(p *Placer) (names []string) {
 	return names
 }
 
-// isMissing judges a shard by the last order for it, which may be nil.
-func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part) bool {
+// isMissing judges a shard by the last order for it, which may be nil. agents keeps the results of liveAgent.
+func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part, agents map[banyan.Atom]uint64) bool {
 	switch {
 	case o == nil:
 		return true
@@ -38,9 +40,21 @@ func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part) bool
 		_, running := l.running.Load(part)
 		return !running
 	}
-	if member, known := p.cluster.Member(o.Node); known && member.Reach >= cluster.Unreachable { // it may have a long lease
-		return true
+	agent, known := agents[o.Node]
+	if !known {
+		agent = p.liveAgent(o.Node)
+		agents[o.Node] = agent
 	}
-	agent, held := p.names.WhereIs(agentKey(o.Node))
-	return !held || agent.Token != o.Agent // the node of a valid order reports its own shards
+	return agent == 0 || agent != o.Agent // the node of a valid order reports its own shards
+}
+
+// liveAgent returns the token of a node's agent, or 0.
+func (p *Placer) liveAgent(node banyan.Atom) uint64 {
+	if member, known := p.cluster.Member(node); known && member.Reach >= cluster.Unreachable { // it may have a long lease
+		return 0
+	}
+	if agent, held := p.names.WhereIs(agentKey(node)); held {
+		return agent.Token
+	}
+	return 0
 }

@@ -5,6 +5,7 @@ package planner
 import (
 	"cmp"
 	"maps"
+	"reflect"
 	"slices"
 	"time"
 
@@ -24,6 +25,16 @@ type balancer struct {
 	since, last time.Time // since when nodes is the same; when next last looked
 	burdens     burdens
 	moving      bool // the last look has found something to move
+	// even is what the last look was based on, if it found nothing to move and no row has changed since.
+	even *balanceInput
+}
+
+// balanceInput is what moves depend on, besides the rows.
+type balanceInput struct {
+	members  []Member
+	less     map[banyan.Atom]int
+	holders  map[uint64][]banyan.Atom
+	degraded bool
 }
 
 // Balance returns the shards to move now. While any shard is on its way there are none.
@@ -38,15 +49,25 @@ func (s *Tree) Balance(see *View, now time.Time) (changes []Change) {
 	var nodes []banyan.Atom
 	for _, m := range see.Members {
 		if member := MemberOf(m); see.Agents[m.Name] != 0 && m.Usable() && want.Suits(member) == nil {
+			member.Load = 0 // it counts through the burdens
 			members, nodes = append(members, member), append(nodes, m.Name)
 		}
 	}
 	if !slices.Equal(nodes, b.nodes) {
 		b.nodes, b.since, b.burdens = nodes, now, burdens{}
 	}
-	shards, _, _ := s.Count()
+	shards := 0
+	for _, c := range s.Children {
+		if c.wanted() {
+			shards++
+		}
+	}
 	b.burdens.look(see.Members, nodes, shards, now)
 	if now.Sub(b.since) < balanceAfter || see.Updated != nil || s.Head.Rest != RestNone {
+		return nil
+	}
+	input := &balanceInput{members, maps.Clone(b.burdens.less), see.Rows.Holders, see.Rows.Degraded}
+	if reflect.DeepEqual(input, b.even) {
 		return nil
 	}
 	held := map[banyan.Atom][]int{}
@@ -70,6 +91,9 @@ func (s *Tree) Balance(see *View, now time.Time) (changes []Change) {
 		if len(moves) == 0 {
 			moves = toLeaders(held, members, b.burdens.less, max(want.Size, 1), see.Rows, limit)
 		}
+	}
+	if len(moves) == 0 {
+		b.even = input
 	}
 	b.moving = len(moves) > 0 && !see.Busy
 	for _, m := range moves {

@@ -403,6 +403,7 @@ func (s *Tree) tell(c *Child, run bool, orders []Order) []Order {
 
 // Stored takes over what was written.
 func (s *Tree) Stored(changes []Change) {
+	s.balancer.even = nil
 	for _, c := range changes {
 		if c.child == nil {
 			s.Head = c.Row

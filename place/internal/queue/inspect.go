@@ -19,7 +19,10 @@ func (c *Outbox) Posts() (n int, oldest time.Duration) {
 	if first := c.posts.Front(); first != nil {
 		oldest = time.Since(first.Value.(*Parcel).Since)
 	}
-	return c.queue(store.Queue{}).due(), oldest
+	if q := c.queues[store.Queue{}]; q != nil {
+		n = q.due()
+	}
+	return n, oldest
 }
 
 // Jobs calls add, with the lock held, with numbers whose sums are the waiting and running jobs of each type.
