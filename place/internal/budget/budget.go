@@ -26,7 +26,10 @@ const (
 // Pool is the budget of a node.
 type Pool struct {
 	size, used atomic.Int64
-	classes    sync.Map // name to *class
+	// reserved is the part of used that Reserve has granted. Accounts do not yield to it: a page that is read in order
+	// to fill an account would otherwise take the memory for its own items.
+	reserved atomic.Int64
+	classes  sync.Map // name to *class
 }
 
 type class struct {
@@ -58,8 +61,9 @@ func (p *Pool) class(name string) *class {
 	return c.(*class)
 }
 
-func (c *class) allows(bytes int, p Priority) bool {
-	free := c.pool.size.Load() - c.pool.used.Load() - int64(bytes)
+// allows treats a number of used bytes as free.
+func (c *class) allows(bytes int, p Priority, ignored int64) bool {
+	free := c.pool.size.Load() - c.pool.used.Load() + ignored - int64(bytes)
 	return 4*(c.used.Load()+int64(bytes)) <= int64(p)*free
 }
 
@@ -86,7 +90,9 @@ func (p *Pool) Open(class string) *Account {
 }
 
 // Allows reports whether the account's class may grow by a number of bytes.
-func (a *Account) Allows(bytes int, p Priority) bool { return a == nil || a.class.allows(bytes, p) }
+func (a *Account) Allows(bytes int, p Priority) bool {
+	return a == nil || a.class.allows(bytes, p, a.class.pool.reserved.Load())
+}
 
 // Add charges bytes, whether or not they are allowed. A negative number returns them.
 func (a *Account) Add(bytes int) { a.update(func() { a.held += bytes }) }
@@ -139,6 +145,7 @@ func (p *Pool) Reserve(ctx context.Context, class string, bytes int) (release fu
 		defer c.mu.Unlock()
 		if pace.Closed(r.granted) {
 			c.add(-bytes)
+			p.reserved.Add(-int64(bytes))
 		} else {
 			c.waiting.Remove(queued)
 		}
@@ -160,10 +167,11 @@ func (p *Pool) Reserve(ctx context.Context, class string, bytes int) (release fu
 func (c *class) grant() {
 	for c.waiting.Len() > 0 {
 		r := c.waiting.Front().Value.(*reservation)
-		if c.used.Load() > 0 && !c.allows(r.bytes, Spare) {
+		if c.used.Load() > 0 && !c.allows(r.bytes, Spare, 0) {
 			return
 		}
 		c.waiting.Remove(c.waiting.Front())
+		c.pool.reserved.Add(int64(r.bytes))
 		c.add(r.bytes)
 		close(r.granted)
 	}

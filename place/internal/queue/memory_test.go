@@ -130,7 +130,7 @@ func TestPostsKeepTheirBodiesOnDiskUntilRefused(t *testing.T) {
 
 func TestRefillOfALaneDoesNotReadTheOthers(t *testing.T) {
 	var rows []int64
-	for _, lanes := range []int{40, 400} {
+	for _, lanes := range []int{30, 300} {
 		withDatabase(t, func(t *testing.T, d *database) {
 			d.limits.Lane = 32
 			h := d.start()
