@@ -59,7 +59,7 @@ func TestPageAfterLargeDeletion(t *testing.T) {
 			if n := steps(); n < count-kept {
 				t.Fatalf("%s: the first page took only %d steps, so the test shows nothing", name, n)
 			}
-			time.Sleep(20 * time.Second)
+			time.Sleep(20 * time.Second) //lint:sleep virtual time
 			if n := steps(); n > 2*before {
 				t.Errorf("%s: a page takes %d steps, and took %d before the deletion", name, n, before)
 			}

@@ -83,9 +83,9 @@ func runNode() {
 		placed = append(placed, k)
 	}
 	if os.Getenv("BANYAN_POSTGRES") != "" {
-		service.Main("growth", n.routes, place.Bundle(placed...), postgres.Backend())
+		service.Main("growth", service.HTTP(n.routes), place.Bundle(placed...), postgres.Backend())
 	} else {
-		service.Main("growth", n.routes, place.Bundle(placed...))
+		service.Main("growth", service.HTTP(n.routes), place.Bundle(placed...))
 	}
 }
 

@@ -44,12 +44,12 @@ func TestReclaimWaitsForSnapshotsAndExits(t *testing.T) {
 		flushes := s.db.Metrics().Flush.Count
 		view := s.View()
 		leaveTombstones(t, s)
-		time.Sleep(minReclaimPause + time.Second)
+		time.Sleep(minReclaimPause + time.Second) //lint:sleep virtual time
 		if s.db.Metrics().Flush.Count != flushes {
 			t.Error("it has flushed although a snapshot keeps the tombstones")
 		}
 		_ = view.Close() // it never fails
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) //lint:sleep virtual time
 		synctest.Wait()
 		if left := firstPage.repeat(s.db); left != nil {
 			t.Errorf("the scan still crosses %v", left)
@@ -66,7 +66,7 @@ func TestReclaimBacksOff(t *testing.T) {
 		flushes := s.db.Metrics().Flush.Count
 		for range 60 {
 			leaveTombstones(t, s)
-			time.Sleep(1001 * time.Millisecond)
+			time.Sleep(1001 * time.Millisecond) //lint:sleep virtual time
 		}
 		// Four rounds, and what pebble flushes on its own.
 		if n := s.db.Metrics().Flush.Count - flushes; n < 4 || n > 8 {
