@@ -129,6 +129,9 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 		v.it.ResetStats()
 	}
 	it, share := v.it, pageBytes/(int(s.More)+1)
+	if max == firstPage {
+		share = min(share, firstRunBytes)
+	}
 	err = s.Each(it, func(from, to []byte) error {
 		var r run
 		ok, step := true, it.Next

@@ -16,6 +16,9 @@ const firstPage, lastPage = 16, 256
 // pageBytes is how large a page is, about. It has one row of each slot at least.
 const pageBytes = 2 << 20
 
+// firstRunBytes bounds what the first page has of one slot. Many scans stop at their first row, which may be large.
+const firstRunBytes = 8 << 10
+
 // cursor goes through the rows of one slot, a page at a time.
 type cursor struct {
 	p        *part

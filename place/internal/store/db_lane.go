@@ -50,9 +50,9 @@ type commit struct {
 	done       func(error)
 }
 
-func (c *commit) size() (n int) {
-	for _, w := range c.writes {
-		n += w.size()
+func sizeOfRows(rows []Row) (n int) {
+	for _, row := range rows {
+		n += row.size()
 	}
 	return n
 }
@@ -67,6 +67,7 @@ func (d *DB) laneOf(group uint64) *lane {
 }
 
 func (d *DB) add(c *commit) {
+	c.rows.families.add(c.writes)
 	d.queues.Lock()
 	if d.life.Err() != nil {
 		d.queues.Unlock()
@@ -138,7 +139,7 @@ func (l *lane) free() {
 func (l *lane) next() []*commit {
 	n, size := 0, 0
 	for n < len(l.waiting) && n < batchCommits {
-		size += l.waiting[n].size()
+		size += sizeOfRows(l.waiting[n].writes)
 		if n > 0 && size > batchBytes {
 			break
 		}

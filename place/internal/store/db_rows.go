@@ -22,7 +22,9 @@ type dbRows struct {
 	lane  *lane // has its waiting commits; guarded by DB.queues
 
 	// written has the version of the last commit to a row, by a hash of its name and subkey.
-	written [128]atomic.Uint64
+	written  [128]atomic.Uint64
+	families families
+
 	// journal is set once the fence has asked for one: see Split.
 	journal atomic.Bool
 
@@ -39,7 +41,7 @@ type dbRows struct {
 }
 
 func (d *DB) rows(id shardID, token uint64, exclusive func() bool) *dbRows {
-	return &dbRows{d: d, id: id, token: token, exclusive: exclusive}
+	return &dbRows{d: d, id: id, token: token, exclusive: exclusive, families: families{turn: make(chan struct{}, 1)}}
 }
 
 // group returns the shard's Raft group, which changes when that splits. Versions keep rising across a split.
@@ -111,34 +113,51 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 const ScanBytes = 1 << 20
 
 func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
-	if err := r.acquire(ctx); err != nil {
+	empty, err := r.lacks(ctx, from)
+	if err == nil {
+		err = r.acquire(ctx)
+	}
+	if empty || err != nil {
 		return nil, err
 	}
 	if from.scansAlone() {
+		ctx, cancel := context.WithTimeout(ctx, Timeout)
+		defer cancel()
 		return r.read(ctx, from, limit)
 	}
-	return r.readShared(ctx, from, limit)
+	return r.readShared(ctx, r.id.from(from), pageLimit{limit, ScanBytes})
 }
 
 // read is Scan without acquiring the shard.
 func (r *dbRows) read(ctx context.Context, from Key, limit int) (list []Row, err error) {
 	err = r.d.db.View(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
-		list, err = r.d.readRows(tx, r.id, from, limit)
+		list, err = r.d.readRows(tx, r.id.from(from), pageLimit{limit, ScanBytes})
 		return err
 	})
+	for i := range list {
+		list[i].Key.Family = from.Family // a shared row has its kind there
+	}
 	return list, err
 }
 
-func (d *DB) readRows(tx *db.Tx, shard shardID, from Key, limit int) ([]Row, error) {
-	within := shard.from(from)
-	page, err := readPage(tx, d.shards, *within.From, *within.To, limit)
-	var list []Row
-	for _, row := range page {
+// pageLimit ends a page at a number of rows, unless that is 0, or with the row that exceeds a size.
+type pageLimit struct{ rows, bytes int }
+
+func (d *DB) readRows(tx *db.Tx, within db.Range[rowKey], limit pageLimit) (list []Row, _ error) {
+	size := 0
+	for row, err := range d.shards.All(tx, within) {
+		if err != nil {
+			return nil, err
+		}
 		k := row.Key
-		list = append(list, Row{Key: Key{from.Family, k.At, k.Name, k.Sub}, Value: row.Value})
+		list = append(list, Row{Key: Key{k.Family, k.At, k.Name, k.Sub}, Value: row.Value})
+		size += len(row.Value)
+		if len(list) == limit.rows || size > limit.bytes {
+			break
+		}
 	}
-	return list, err
+	return list, nil
 }
 
 func readPage(tx *db.Tx, t *db.Table[rowKey, []byte], from, end rowKey, limit int) (page []db.Row[rowKey, []byte], err error) {

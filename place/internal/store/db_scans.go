@@ -26,10 +26,9 @@ type scanQueue struct {
 }
 
 type scanRequest struct {
-	ctx   context.Context
-	shard shardID
-	from  Key
-	limit int
+	ctx    context.Context
+	within db.Range[rowKey]
+	limit  pageLimit
 
 	done chan struct{}
 	// These are valid once done is closed.
@@ -44,10 +43,11 @@ func (k Key) scansAlone() bool {
 	return k.isShared() || logOfKey || k.Family == familyInbox || strings.HasPrefix(k.Family, familyTable)
 }
 
-// readShared is read in a view that begins after the call.
-func (r *dbRows) readShared(ctx context.Context, from Key, limit int) ([]Row, error) {
+// readShared is read in a view that begins after the call. Only the view has a timeout. If the wait for it counted,
+// a long queue would be busy with scans that time out and begin again.
+func (r *dbRows) readShared(ctx context.Context, within db.Range[rowKey], limit pageLimit) ([]Row, error) {
 	d, group := r.d, r.group()
-	request := &scanRequest{ctx: ctx, shard: r.id, from: from, limit: limit, done: make(chan struct{})}
+	request := &scanRequest{ctx: ctx, within: within, limit: limit, done: make(chan struct{})}
 	d.scansMu.Lock()
 	q := d.scans[group]
 	if q == nil {
@@ -114,7 +114,7 @@ func (d *DB) readBatch(batch []*scanRequest) (served int, err error) {
 		hooks.Narrow(tx)
 		err := d.prefetch(tx, func(want *wanted) {
 			for _, request := range batch {
-				want.rows(request.shard.from(request.from))
+				want.rows(request.within)
 			}
 		})
 		size, began := 0, time.Now()
@@ -123,10 +123,8 @@ func (d *DB) readBatch(batch []*scanRequest) (served int, err error) {
 				break
 			}
 			request := batch[served]
-			request.rows, err = d.readRows(tx, request.shard, request.from, request.limit)
-			for _, row := range request.rows {
-				size += row.size()
-			}
+			request.rows, err = d.readRows(tx, request.within, request.limit)
+			size += sizeOfRows(request.rows)
 		}
 		return err
 	})

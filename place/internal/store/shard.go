@@ -57,6 +57,8 @@ func (s *Shard) enter(ctx context.Context) (Rows, error) {
 	s.mu.Lock()
 	if space.simple == nil && s.rows == nil && !s.confirmed && !space.Indexed() {
 		s.mu.Unlock()
+		ctx, cancel := context.WithTimeout(ctx, Timeout)
+		defer cancel()
 		// An earlier holder may have heard of the upgrade before this node.
 		if _, err := space.d.confirmUpgraded(ctx); err != nil {
 			return nil, err
@@ -110,8 +112,6 @@ func (s *Shard) Rows(ctx context.Context) (Rows, error) {
 
 // scan is Rows.Scan. A shard that has no rows yet is empty.
 func (s *Shard) scan(ctx context.Context, from Key, limit int) ([]Row, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
 	rows, err := s.enter(ctx)
 	if err != nil {
 		return nil, err

@@ -184,3 +184,26 @@ func TestStoredSweepRows(t *testing.T) {
 	}
 	compareStored(t, got.String(), "sweeps.txt")
 }
+
+func TestSurveyHidesNoRow(t *testing.T) {
+	for _, others := range []int{0, surveyRows - 2, 2 * surveyRows} {
+		synctest.Test(t, func(t *testing.T) {
+			space := declare(t, openStore(t, openDB(t)), Kind{Name: "k", Shards: 1})
+			row := func(family string, at int) Row { return Row{Key: Key{Family: family, At: int64(at)}, Value: []byte{1}} }
+			s, _ := takeOver(t, space, 1)
+			commitRows(t, s, row(familyOutbox, 0))
+			for i := range others {
+				commitRows(t, s, row(familyDue, i))
+			}
+
+			s, _ = takeOver(t, space, 2)
+			commitRows(t, s, row(familyBacklog, 0))
+			for family, want := range map[string]int{familyOutbox: 1, familyBacklog: 1, familyDue: others, familyHold: 0} {
+				rows, err := s.scan(t.Context(), Key{Family: family}, 100)
+				if err != nil || len(rows) != want {
+					t.Errorf("%d rows of the family %s, want %d: %v", len(rows), family, want, err)
+				}
+			}
+		})
+	}
+}
