@@ -49,7 +49,7 @@ func (p *Placer) Outbox() OutboxStats {
 	o := p.office
 	s := OutboxStats{Delivered: o.delivered.Load(), Ran: o.ran.Load(), Failures: o.failures.Load(), DeadLetters: int(o.dead.Load()),
 		Failing: o.failing.Count()}
-	for _, c := range o.allCouriers() {
+	for _, c := range o.usedCouriers() {
 		n, oldest := c.Posts()
 		s.Posts, s.Oldest = s.Posts+n, max(s.Oldest, oldest)
 	}
@@ -71,6 +71,18 @@ func (p *Placer) Outbox() OutboxStats {
 	}
 	s.OldestJob = min(s.OldestJob, time.Since(o.pauses.since))
 	return s
+}
+
+// usedCouriers is for statistics, which are read every second. Most shards never have a post or a job.
+func (o *office) usedCouriers() (list []*courier) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, c := range o.couriers {
+		if c.Used() {
+			list = append(list, c)
+		}
+	}
+	return list
 }
 
 func (o *office) allCouriers() []*courier {
@@ -143,7 +155,7 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 	for _, name := range paused {
 		of(name).Paused = true
 	}
-	for _, c := range o.allCouriers() {
+	for _, c := range o.usedCouriers() {
 		c.Jobs(func(job string, waiting, running int) {
 			j := of(job)
 			j.Waiting, j.Running = j.Waiting+waiting, j.Running+running

@@ -101,6 +101,7 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 			q.openAccounts(c.cfg.Memory)
 		}
 		c.queues[id] = q
+		c.used.Store(true)
 	}
 	return q
 }

@@ -25,6 +25,9 @@ func (c *Outbox) Posts() (n int, oldest time.Duration) {
 	return n, oldest
 }
 
+// Used reports whether the outbox has had an item. If not, Posts, Jobs and Retrying report nothing.
+func (c *Outbox) Used() bool { return c.used.Load() }
+
 // Jobs calls add, with the lock held, with numbers whose sums are the waiting and running jobs of each type.
 func (c *Outbox) Jobs(add func(job string, waiting, running int)) {
 	c.mu.Lock()

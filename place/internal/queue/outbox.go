@@ -11,6 +11,7 @@ import (
 	"iter"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/doze"
@@ -67,6 +68,7 @@ type Outbox struct {
 	pause    context.CancelFunc
 	kick     chan struct{}
 	stacks   *budget.Account // of the workers
+	used     atomic.Bool     // queues is not empty
 
 	mu       sync.Mutex
 	loaded   bool
