@@ -30,6 +30,8 @@ const (
 	fixedReserve = 32 << 20
 	// capacityReads is the number of reads after which the capacity is detected again: a container can be resized.
 	capacityReads = 32
+	// trimGrowth is the growth outside the runtime that is worth another trim.
+	trimGrowth = 16 << 20
 )
 
 // Meter is the process's view of its memory. All nodes of a process share one.
@@ -38,15 +40,17 @@ type Meter struct {
 	capacity func() uint64 // 0: unknown
 	resident func() uint64 // likewise
 	setLimit func(int64) int64
+	trim     func()
 
 	mu       sync.Mutex
 	users    int
 	reads    int
 	detected uint64 // the last capacity
+	trimmed  uint64 // the least memory outside the runtime since the last trim
 	applied  int64  // the soft limit that the meter has set, or noLimit
 }
 
-var process = Meter{capacity: capacity, resident: resident, setLimit: debug.SetMemoryLimit, applied: noLimit}
+var process = Meter{capacity: capacity, resident: resident, setLimit: debug.SetMemoryLimit, trim: trim, applied: noLimit}
 
 // Open returns the process's meter. Call Close once for each Open.
 func Open() *Meter {
@@ -75,6 +79,11 @@ func (m *Meter) Read() Usage {
 func (m *Meter) update(u Usage, mapped uint64) Usage {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.reads%capacityReads == 0 {
+		m.detected = m.capacity()
+	}
+	m.reads++
+	foreign := m.outsideRuntime(mapped)
 	// To the runtime, GOMEMLIMIT=off is the same as no setting.
 	if limit := m.setLimit(-1); limit != m.applied || os.Getenv("GOMEMLIMIT") != "" {
 		u.Explicit = true
@@ -83,19 +92,27 @@ func (m *Meter) update(u Usage, mapped uint64) Usage {
 		}
 		return u
 	}
-	if m.reads%capacityReads == 0 {
-		m.detected = m.capacity()
-	}
-	m.reads++
 	if m.detected == 0 {
 		return u
 	}
-	foreign := max(m.resident(), mapped) - mapped
 	taken := min(m.detected/10+fixedReserve+foreign, m.detected-m.detected/8)
 	u.Budget = m.detected - taken
 	// A soft limit below the live heap would free nothing, and keep the collector running.
 	m.apply(int64(min(max(u.Budget, u.Used+u.Used/8), noLimit)))
 	return u
+}
+
+// outsideRuntime returns the resident memory that is not Go's. If that is a large part of the capacity, it first has the
+// unused part released. With mu held.
+func (m *Meter) outsideRuntime(mapped uint64) uint64 {
+	foreign := max(m.resident(), mapped) - mapped
+	m.trimmed = min(m.trimmed, foreign)
+	if foreign < m.detected/4 || foreign < m.trimmed+trimGrowth {
+		return foreign
+	}
+	m.trim()
+	m.trimmed = max(m.resident(), mapped) - mapped
+	return m.trimmed
 }
 
 // apply sets the soft limit, which briefly stops the world, unless the change is small. With mu held.

@@ -18,6 +18,7 @@ type host struct {
 
 func (h *host) meter() *Meter {
 	return &Meter{users: 1, applied: noLimit,
+		trim:     func() {},
 		capacity: func() uint64 { return h.capacity },
 		resident: func() uint64 { return h.resident },
 		setLimit: func(limit int64) int64 {
@@ -108,5 +109,21 @@ func TestThisProcess(t *testing.T) {
 	defer m.Close()
 	if u := m.Read(); u.Used == 0 || u.Budget <= u.Used || u.Budget >= capacity() || resident() == 0 {
 		t.Errorf("%+v, capacity %d, resident %d", u, capacity(), resident())
+	}
+}
+
+func TestFreeMemoryOutsideGoIsReleased(t *testing.T) {
+	t.Setenv("GOMEMLIMIT", "")
+	h := &host{1000 * mib, 700 * mib, noLimit}
+	m := h.meter()
+	trims := 0
+	m.trim = func() {
+		trims++
+		h.resident = 400 * mib
+	}
+	for range 3 {
+		if u := m.update(Usage{}, 100*mib); u.Budget != 568*mib || trims != 1 {
+			t.Errorf("a budget of %d MiB after %d trims, want 568 after 1", u.Budget/mib, trims)
+		}
 	}
 }
