@@ -20,6 +20,7 @@ import (
 type local struct {
 	*engine
 	group uint64
+	empty emptyScans
 	floor atomic.Uint64 // the index that the replica here had come to when the disk failed the last time: before it is there again nobody reads here
 }
 
@@ -73,12 +74,13 @@ func (l *local) view(context.Context, bool) (view, error) {
 	if err != nil {
 		return nil, errors.Join(err, snap.Close())
 	}
-	return &localView{store: store, group: l.group, snap: snap, index: index, splits: level}, nil
+	return &localView{store: store, empty: &l.empty, group: l.group, snap: snap, index: index, splits: level}, nil
 }
 
 // localView is a snapshot of this process's state store.
 type localView struct {
 	store  *state.Store
+	empty  *emptyScans
 	group  uint64
 	snap   *pebble.Snapshot
 	it     *pebble.Iterator // made when it is needed, and then moved about
@@ -119,6 +121,9 @@ func cutRow(key, stored []byte) (row, error) {
 }
 
 func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) (runs []run, err error) {
+	if v.empty.has(v.index, s) {
+		return nil, nil
+	}
 	from, to := s.Bounds()
 	if v.it == nil {
 		if v.it, err = v.snap.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to}); err != nil {
@@ -157,6 +162,9 @@ func (v *localView) page(_ context.Context, s txn.Scan, backward bool, max int) 
 	})
 	if err != nil {
 		return nil, fmt.Errorf("db: %w", err)
+	}
+	if len(runs) == 0 {
+		v.empty.add(v.index, s)
 	}
 	if state.Wasteful(it) {
 		v.store.Reclaim(state.Scan{Spans: s.Spans(), Rows: longestRun(runs), Backward: backward})

@@ -66,3 +66,26 @@ func TestPageAfterLargeDeletion(t *testing.T) {
 		})
 	}
 }
+
+func TestEmptyScanIsRepeatedOnlyAfterAWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openOn(t, vfs.NewMem())
+		queue := table[int, int](t, d, "queue")
+		expectScan := func(wantRuns int, wantRead bool) {
+			t.Helper()
+			synctest.Wait()
+			v, err := d.localOf(queue.GroupOf(0)).view(t.Context(), true)
+			noError(t, err)
+			defer v.close()
+			runs, err := v.page(t.Context(), txn.Scan{From: queue.at(0), To: queue.at(9), More: 1}, false, 1)
+			noError(t, err)
+			if read := v.(*localView).it != nil; len(runs) != wantRuns || read != wantRead {
+				t.Errorf("%d runs, read %v; want %d, %v", len(runs), read, wantRuns, wantRead)
+			}
+		}
+		expectScan(0, true)
+		expectScan(0, false)
+		update(t, d, func(tx *Tx) error { return queue.Put(tx, 1, 1) })
+		expectScan(1, true)
+	})
+}

@@ -186,7 +186,7 @@ func (r *reclaimer) retire() bool {
 }
 
 // stopReclaimer returns when the goroutine has exited or the store has failed. It lets a compaction finish: pebble's
-// Close would wait for that too, but for ever if the disk failed meanwhile.
+// Close would wait for that too.
 func (s *Store) stopReclaimer() {
 	r := &s.reclaimer
 	r.mu.Lock()
