@@ -29,10 +29,9 @@ func TestEmptyShardsDrainInFewCommits(t *testing.T) {
 		before := proposed()
 		must(t, c.Service(2).Cluster.Quiesce(c.On(2)))
 		c.Pass(time.Second)
-		if n := proposed() - before; n > shards/3 {
+		if n := proposed() - before; n > shards/6 {
 			t.Errorf("moving about %d shards took %d commits", shards/3, n)
 		}
-		t.Log(proposed() - before)
 	}, kind)
 }
 
