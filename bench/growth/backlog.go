@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/place"
 )
 
 const ranPrefix = "ran job"
@@ -89,7 +90,7 @@ func (b *backlogRun) start(ctx context.Context) error {
 			return err
 		}
 	}
-	return b.Ready(ctx)
+	return b.await(ctx, "/shards", kinds*defaultShards) // a node that was down copies gigabytes before it is ready
 }
 
 func (b *backlogRun) noteJob(line string) bool {
@@ -115,18 +116,30 @@ func (b *backlogRun) fill(ctx context.Context) error {
 		return err
 	}
 	pace.Sleep(ctx, settleTime)
+	keys := keysByShard(*jobs / jobsPerKey)
 	const clients = 6
 	errs := make([]error, clients)
 	var requests sync.WaitGroup
 	for client := range clients {
 		requests.Go(func() {
-			for key := client; key < *jobs/jobsPerKey && errs[client] == nil; key += clients {
-				errs[client] = b.insist(ctx, client%nodes, fmt.Sprint("/notify/", key))
+			for i := client; i < len(keys) && errs[client] == nil; i += clients {
+				errs[client] = b.insist(ctx, client%nodes, fmt.Sprint("/notify/", keys[i]))
 			}
 		})
 	}
 	requests.Wait()
 	return cmp.Or(errs...)
+}
+
+// keysByShard returns the keys below n in an order that saves the database most compactions.
+func keysByShard(n int) []int {
+	kind := place.Entities("user0", newUser, place.Transactional(), place.Shards(defaultShards))
+	shards := make([][]int, defaultShards)
+	for key := range n {
+		shard := kind.ShardOf(strconv.Itoa(key))
+		shards[shard] = append(shards[shard], key)
+	}
+	return slices.Concat(shards...)
 }
 
 func (b *backlogRun) killOne(context.Context) error {

@@ -5,9 +5,10 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
+	"crypto/sha512"
 	"fmt"
 	"net/http"
 	"os"
@@ -44,10 +45,16 @@ type mail struct {
 	Body   []byte
 }
 
+// bodyOf compresses well. That saves time on disk, but no memory.
+func bodyOf(number int) []byte {
+	line := fmt.Appendf(nil, "%x", sha512.Sum512(fmt.Append(nil, number)))
+	return bytes.Repeat(line, jobSize/len(line))
+}
+
 // mails prints the number of each job that it runs.
 var mails = place.Jobs("mail", func(_ context.Context, m mail) error {
-	if len(m.Body) != jobSize {
-		return fmt.Errorf("job %d has %d bytes", m.Number, len(m.Body))
+	if !bytes.Equal(m.Body, bodyOf(m.Number)) {
+		return fmt.Errorf("job %d has another body", m.Number)
 	}
 	fmt.Println(ranPrefix, m.Number)
 	return nil
@@ -58,9 +65,8 @@ type notify struct{ Key int }
 
 func (m notify) Call(u *user, self *banyan.Self) (int, error) {
 	for ; u.Visits < jobsPerKey; u.Visits++ {
-		body := make([]byte, jobSize)
-		rand.Read(body) // so that the database cannot compress it
-		if err := mails.Add(self, mail{m.Key*jobsPerKey + u.Visits, body}); err != nil {
+		number := m.Key*jobsPerKey + u.Visits
+		if err := mails.Add(self, mail{number, bodyOf(number)}); err != nil {
 			return 0, err
 		}
 	}
@@ -141,7 +147,7 @@ func (n *node) notify(r *http.Request) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return banyan.Call(r.Context(), n.kinds[key%kinds].Of(strconv.Itoa(key)), notify{key})
+	return banyan.Call(r.Context(), n.kinds[0].Of(strconv.Itoa(key)), notify{key})
 }
 
 // visitEachShard returns when one key of each shard has committed a write.
