@@ -5,6 +5,7 @@ package budget
 import (
 	"container/list"
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 
@@ -49,6 +50,14 @@ func New(size int) *Pool {
 
 // Resize takes nothing back that is held.
 func (p *Pool) Resize(size int) { p.size.Store(int64(size)) }
+
+// Size returns the bytes of the pool. A nil Pool has no limit.
+func (p *Pool) Size() int {
+	if p == nil {
+		return math.MaxInt
+	}
+	return int(p.size.Load())
+}
 
 // Used returns the bytes that all classes hold.
 func (p *Pool) Used() int { return int(p.used.Load()) }

@@ -69,7 +69,8 @@ type queueState struct {
 	queueBounds
 	directMemory, loadedMemory *budget.Account
 	lanes                      map[string]*volume // in memory; none is empty
-	direct, loaded             volume             // in memory, by whether they came from the backlog
+	direct, loaded             volume             // in memory, by whether they came from the backlog	// refillSize is the memory for which a refill waits, so that it does not read a page for each item.
+	refillSize                 int
 
 	// waits says that the backlog may have rows, and stored how many there are, once they have been counted.
 	waits  bool
@@ -110,7 +111,7 @@ func (c *Outbox) queue(id store.Queue) *queueState {
 // those in the backlog.
 func (q *queueState) takesDirectly(lane string) bool {
 	// With less than refillSize, new items would take all that a refill waits for.
-	if !q.directMemory.Allows(refillSize, q.priority(q.inLane(lane).count)) {
+	if !q.directMemory.Allows(q.refillSize, q.priority(q.inLane(lane).count)) {
 		return false
 	}
 	v := q.lanes[lane]
@@ -142,7 +143,9 @@ func (q *queueState) count(p *Parcel, sign int) bool {
 		return false
 	case !totalWas && q.loaded.below(q.window.half()):
 		q.hunger()
-	case v.count == 0 || v.count+1 == q.lane.half().least || !laneWas && v.below(q.lane.half()):
+	case v.count == 0 || q.belowMinimum(v.count) && v.below(q.lane.half()):
+		q.want(lane)
+	case v.count+1 == q.lane.half().least || !laneWas && v.below(q.lane.half()):
 		q.want(lane)
 	}
 	return q.needsRefill()
@@ -202,7 +205,11 @@ func (q *queueState) spilled(row store.Queued, committed bool) bool {
 		q.stored++
 	}
 	v := q.lanes[row.Lane()]
-	return v == nil || v.below(q.lane.half()) && q.loaded.below(q.window) && q.affords(v.count, refillSize)
+	if v == nil {
+		return true
+	}
+	hasRoom := v.below(q.lane.half()) && q.loaded.below(q.window)
+	return hasRoom && (q.affords(v.count, q.refillSize) || q.belowMinimum(v.count))
 }
 
 // findBacklog returns the first row of each queue that has one.
@@ -251,7 +258,7 @@ func (c *Outbox) countBacklog() error {
 func (c *Outbox) refill() error {
 	c.mu.Lock()
 	for _, q := range c.queues {
-		if q.cutShort && q.loadedMemory.Allows(refillSize, budget.Spare) { // well below the limit that it has met
+		if q.cutShort && q.loadedMemory.Allows(q.refillSize, budget.Spare) { // well below the limit that it has met
 			q.cutShort = false
 			q.hunger()
 		}
@@ -285,7 +292,7 @@ func (c *Outbox) refillPage(q *queueState) error {
 	}
 	q.reading = true
 	limit := q.page
-	if !q.affords(0, refillSize) {
+	if !q.affords(0, q.refillSize) {
 		limit = minItems
 	}
 	c.mu.Unlock()
@@ -381,7 +388,7 @@ func (q *queueState) choose(page []store.Queued) (chosen []store.Queued) {
 			v = q.inLane(row.Lane())
 		}
 		q.misfiled = q.misfiled || row.Row.Name != q.id.FirstOf(row.Lane()).Name
-		needed := bytes + min(headerSize(row.Item), refillSize) // a refill that has begun takes at least one item
+		needed := bytes + min(headerSize(row.Item), q.refillSize) // a refill that has begun takes at least one item
 		guaranteed := min(total.count, inMemory) < minItems && v.count < minItems/2
 		affords := guaranteed || q.affords(v.count, needed)
 		switch {

@@ -31,9 +31,8 @@ const (
 	minPosts      = 32
 	minDeliveries = 4
 
-	// refillSize is the memory for which a refill waits, so that it does not read a page for each item.
-	refillSize = 64 << 10
-	// memoryPoll is how often it checks whether other shards have freed that.
+	maxRefillSize = 64 << 10
+	// memoryPoll is how often a refill checks whether other shards have freed memory.
 	memoryPoll = time.Second
 )
 
@@ -53,6 +52,7 @@ func (q *queueState) openAccounts(pool *budget.Pool) {
 	if q.id.Job == "" { // turns may take more than a refill, and must not stop that
 		direct, loaded = "posts", "loaded posts"
 	}
+	q.refillSize = min(pool.Size()/32+1, maxRefillSize)
 	q.directMemory = pool.Open(direct)
 	q.loadedMemory = pool.Open(loaded)
 }
@@ -78,7 +78,12 @@ func (q *queueState) affords(inLane, bytes int) bool {
 
 // lacksMemory reports whether a refill must wait for the budget. One lane cannot cause that, because it may be stalled.
 func (q *queueState) lacksMemory() bool {
-	return min(q.loaded.count, len(q.lanes)) > minItems/2 && !q.affords(0, refillSize)
+	return !q.belowMinimum(0) && !q.affords(0, q.refillSize)
+}
+
+// belowMinimum reports whether a lane with a number of items in memory is refilled whatever the budget.
+func (q *queueState) belowMinimum(inLane int) bool {
+	return min(q.loaded.count, len(q.lanes)) <= minItems/2 && inLane < minItems/2
 }
 
 // admitsPost reports whether the budget has memory for a post of a turn. With mu held.

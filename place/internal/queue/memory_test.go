@@ -175,3 +175,16 @@ func TestStalledReceiverLeavesMemoryForOthers(t *testing.T) {
 		expectList(t, "sent", h.host.sent(), "stalled", "healthy")
 	})
 }
+
+func TestSlowJobDoesNotStallItsLaneWithoutMemory(t *testing.T) {
+	withDatabase(t, func(t *testing.T, d *database) {
+		d.limits.Lane = 0
+		d.memory = 1
+		h := d.start()
+		all := jobs("a", 20)
+		h.add(all[0])
+		h.take(all[0].ID) // it never finishes
+		h.add(all[1:]...)
+		expectList(t, "jobs", h.runJobs(), idsOf(all[1:])...)
+	})
+}
