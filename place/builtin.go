@@ -20,7 +20,11 @@ func init() { banyan.RegisterError("place.protected", ErrProtected) }
 const runKind = "banyan_workflow"
 
 // run is the state of runKind.
-type run interface{ Unfinished() bool }
+type run interface {
+	Unfinished() bool
+	// DeleteRun deletes the run of a key with its descendants, and reports whether there was one.
+	DeleteRun(ctx context.Context, key string) (bool, error)
+}
 
 const (
 	deskCommands = `use "banyan job" to pause jobs, "banyan dead" for those that have failed, and a deploy to change a limit or a schedule`
@@ -38,8 +42,8 @@ func checkReplaceable(kind string) error {
 	return nil
 }
 
-// checkDeletable returns an error unless an operator may delete a key.
-func (l *localKind) checkDeletable(ctx context.Context, key string) error {
+// deleteForOperator deletes a key, unless it is protected.
+func (l *localKind) deleteForOperator(ctx context.Context, key string) error {
 	switch l.kind.d.name {
 	case deskKind:
 		for name, t := range l.p.office.jobs {
@@ -52,13 +56,23 @@ func (l *localKind) checkDeletable(ctx context.Context, key string) error {
 		if err != nil {
 			return err
 		}
-		if _, state := l.show(ctx, record, elements); state != nil {
-			if r, ok := state.value.(run); ok && r.Unfinished() {
-				return fmt.Errorf("%w: run %q has not finished, and would leave its steps and its parent behind: %s", ErrProtected, key, runCommands)
-			}
+		_, state := l.show(ctx, record, elements)
+		if state == nil {
+			break
+		}
+		r, ok := state.value.(run)
+		if !ok {
+			break
+		}
+		if r.Unfinished() {
+			return fmt.Errorf("%w: run %q has not finished, and would leave its steps and its parent behind: %s", ErrProtected, key, runCommands)
+		}
+		if deleted, err := r.DeleteRun(ctx, key); deleted || err != nil {
+			return err
 		}
 	}
-	return nil
+	_, err := l.kind.delete(ctx, deleteEntity{Key: key})
+	return err
 }
 
 // checkDiscardable returns an error unless an operator may discard a dead letter. A run replaces its own job and its

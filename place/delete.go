@@ -380,11 +380,7 @@ func (m deleteQuery) Call(s *remoteServer, self *banyan.Self) (int, error) {
 		if m.Prune {
 			return k.prune(ctx)
 		}
-		if err := s.p.kinds[k].checkDeletable(ctx, m.Key); err != nil {
-			return 0, err
-		}
-		_, err := k.delete(ctx, deleteEntity{Key: m.Key})
-		return 0, err
+		return 0, s.p.kinds[k].deleteForOperator(ctx, m.Key)
 	})
 	return 0, nil
 }

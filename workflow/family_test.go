@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -66,6 +67,8 @@ func TestDeleteErasesDescendants(t *testing.T) {
 		expectRuns(t, c, 10+4)
 		must(t, loop.Of("a").Delete(c.On(0)))
 		expectRuns(t, c, 4)
+		must(t, place.At("").Delete(c.On(0), "banyan_workflow", "loop/other"))
+		expectRuns(t, c, 0)
 	}, leaf, middle, loop)
 }
 

@@ -3,6 +3,8 @@
 package workflow
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -140,6 +142,15 @@ func (s *state) erase(self *banyan.Self) error {
 		}
 	}
 	return place.Delete(self)
+}
+
+// DeleteRun lets "banyan entity delete" reach the descendants too.
+func (*state) DeleteRun(ctx context.Context, key string) (bool, error) {
+	deleted, err := banyan.Call(ctx, runs.Of(key), deletion{})
+	if errors.Is(err, ErrNotFound) {
+		return false, nil
+	}
+	return deleted, err
 }
 
 type erasure struct{}
