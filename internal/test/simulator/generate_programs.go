@@ -470,6 +470,9 @@ func (g *generator) activity(op *Op, depth int) {
 		op.To = g.callee(site{}, func(t traits) bool { return t.posts })
 		op.Body = g.body(site{depth: depth + 1, process: op.To, bound: true, inHandler: true})
 		g.outcomes(op, 5, Refusal, Temporary, RetryAfter, Permanent, Panic)
+		if timeInRelays(op.Body) >= hastyTimeout { // no retry could succeed
+			op.Flags = slices.DeleteFunc(op.Flags, func(f Flag) bool { return f == Hasty })
+		}
 		return
 	}
 	if g.sometimes("calling steps", 3) {
@@ -487,6 +490,20 @@ func (g *generator) activity(op *Op, depth int) {
 	if len(op.Outcomes) == 0 && op.Takes > 0 && g.sometimes("loop", 3) {
 		op.Times = pick(g, 4, 12, 30)
 	}
+}
+
+// timeInRelays returns how long a body waits for relays. They store no replies, so each attempt waits again.
+func timeInRelays(body []*Op) (total Duration) {
+	for _, op := range body {
+		if op.Do != Call {
+			continue
+		}
+		if declarationOf(op.To) == relay {
+			total += op.Takes
+		}
+		total += timeInRelays(op.Body)
+	}
+	return total
 }
 
 // command fills in a signal or a cancellation for a run of an earlier program, which may begin later.
