@@ -102,8 +102,8 @@ func (m *Meter) update(u Usage, mapped uint64) Usage {
 	return u
 }
 
-// outsideRuntime returns the resident memory that is not Go's. If that is a large part of the capacity, it first has the
-// unused part released. With mu held.
+// outsideRuntime returns the resident memory that is not Go's. If that is a large part of the capacity, it first has
+// the unused part released. With mu held.
 func (m *Meter) outsideRuntime(mapped uint64) uint64 {
 	foreign := max(m.resident(), mapped) - mapped
 	m.trimmed = min(m.trimmed, foreign)

@@ -69,8 +69,8 @@ type queueState struct {
 	queueBounds
 	directMemory, loadedMemory *budget.Account
 	lanes                      map[string]*volume // in memory; none is empty
-	direct, loaded             volume             // in memory, by whether they came from the backlog	// refillSize is the memory for which a refill waits, so that it does not read a page for each item.
-	refillSize                 int
+	direct, loaded             volume             // in memory, by whether they came from the backlog
+	refillSize                 int                // a refill waits for so much memory, to read fewer pages
 
 	// waits says that the backlog may have rows, and stored how many there are, once they have been counted.
 	waits  bool

@@ -9,7 +9,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 )
 
-// Most scans of a shard that starts are for families that it does not have. One read of its first rows answers them all,
+// Most scans of a shard that starts are for families that it does not have. One read of its first rows answers them,
 // because only the holder adds rows.
 
 // These cover the fence and the marks of a shard that has no work.
