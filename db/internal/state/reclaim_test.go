@@ -48,7 +48,7 @@ func TestReclaimWaitsForSnapshotsAndExits(t *testing.T) {
 		if s.db.Metrics().Flush.Count != flushes {
 			t.Error("it has flushed although a snapshot keeps the tombstones")
 		}
-		_ = view.Close() // it never fails
+		_ = view.Close()        // it never fails
 		time.Sleep(time.Minute) //lint:sleep virtual time
 		synctest.Wait()
 		if left := firstPage.repeat(s.db); left != nil {
