@@ -114,6 +114,13 @@ func (p *positions) nextIn(tx *db.Tx, sort string) string {
 	return idAt(sort, int(p.count[keyOf(sort)])+p.inTx[sort])
 }
 
+// unused reports whether no id has been given out.
+func (p *positions) unused() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.count) == 0 && p.tx == nil
+}
+
 func (p *positions) reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

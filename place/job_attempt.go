@@ -243,7 +243,9 @@ func (r *jobRunner) record(p dueJob, result jobResult) {
 			result.Setback = waitForBuild(result.Setback.Text)
 		}
 		if result.Setback.Asked && !result.Setback.Blocked {
-			item.Rounds++
+			if !result.Idle { // a restored job may poll more or less often before it adds its work
+				item.Rounds++
+			}
 			item.Trail = calltrail.NextRound(item.Trail)
 		}
 		wait, dead = c.failed(&item, result.Setback, r.d)

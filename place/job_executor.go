@@ -62,8 +62,10 @@ type jobResult struct {
 	Setback retry.Setback
 	Stuck   bool // the function has not returned
 	Yielded bool
-	Reply   *store.Item
-	Trail   []byte // replaces the stored one, unless it is empty
+	// Idle says that a failed attempt has added no work, and so has used no ids.
+	Idle  bool
+	Reply *store.Item
+	Trail []byte // replaces the stored one, unless it is empty
 }
 
 type runState uint8
@@ -161,7 +163,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 		// JobTimeout cancels only a child of e.ctx, so a timeout is a failure, not an interruption.
 		e.result = jobResult{State: runInterrupted, Yielded: errors.Is(err, placehook.ErrYield)}
 	default:
-		e.result = jobResult{State: runFailed, Setback: setbackOf(err)}
+		e.result = jobResult{State: runFailed, Setback: setbackOf(err), Idle: job.added.unused()}
 	}
 	e.result.Stuck = stuck != nil
 	e.result.Trail = job.trail.Close()

@@ -107,6 +107,30 @@ func TestRoundsOfJobAddTheirOwnWork(t *testing.T) {
 	}, poll, child, flow, funds)
 }
 
+// The number of polls that find nothing differs between the runs of a job, as after a restore.
+func TestIdlePollsKeepIDs(t *testing.T) {
+	var ran events
+	var attempts atomic.Int32
+	child := ran.idJob("child")
+	poll := place.Jobs("poll", func(ctx context.Context, _ int) error {
+		switch attempts.Add(1) {
+		case 1:
+			return errors.Join(child.Enqueue(ctx, "pay"), errors.New("failed"))
+		case 2, 3:
+			return place.RetryAfter(errors.New("not ready"), time.Second)
+		}
+		return child.Enqueue(ctx, "pay")
+	})
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, poll.Enqueue(c.On(0), 1))
+		c.Pass(10 * time.Second)
+		ran.expectDistinctIDs(t, 1)
+		if len(ran.all()) != 2 {
+			t.Errorf("got %q, want the job twice", ran.all())
+		}
+	}, poll, child)
+}
+
 // A rerun adds a detached job again only if its argument differs.
 func TestDetachedJobsOfRerun(t *testing.T) {
 	var ran events
