@@ -16,7 +16,8 @@
 // A [Router] is a banyan.Dest, so Call and Cast accept it. It is also a banyan.Many of all usable targets:
 // banyan.CallAll calls all of them, [Gather] waits for the first few replies, and [Broadcast] casts to all. The default
 // [Policy] is [Adaptive]. Every policy avoids draining and suspect nodes ([Nodes]), respects [Locality], temporarily
-// ejects failing or silent targets ([Ejection]), and ramps up new ones ([SlowStart]).
+// ejects failing or silent targets ([Ejection]), and ramps up new ones ([SlowStart]). A policy that looks at load also
+// avoids a target that returns more errors than the others.
 //
 // A message that was certainly not delivered is retried on each other target once, within the call's deadline. A
 // message with an unknown outcome is retried only if it is banyan.Idempotent. Such calls can also be hedged; see
@@ -45,7 +46,8 @@
 //     waits for one.
 //   - User functions are called without locks, and a panic in one does not stop the router or the pool.
 //   - A pool exits after its workers. They are killed if they take longer than its Patience.
-//   - A pool's restart intensity counts crashes on all nodes together. Rebalancing always terminates.
+//   - A pool's restart intensity counts crashes on all nodes together, except on those that it has set aside.
+//   - Rebalancing always terminates.
 //
 // # Not guaranteed
 //

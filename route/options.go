@@ -85,6 +85,7 @@ func Slack(times float64) Option { return option(func(c *config) { c.balance.Sla
 func Among(n Nodes) Option { return option(func(c *config) { c.nodes = n }) }
 
 // Ejection says when a target that fails, or is silent, gets nothing for a while. The zero value is the defaults.
+// An error of a handler is a failure if it is one of I/O, a timeout or place.Temporary. Any other error ejects no target.
 type Ejection struct {
 	Failures int           // so many in a row; 5
 	Rate     float64       // or such a share of the last ones; 0.5

@@ -3,6 +3,7 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -29,7 +30,7 @@ const (
 	Zone
 )
 
-// PoolOption changes a pool: Spread, Where, Over, Intensity, Pace, Grace, Patience, OnMove.
+// PoolOption changes a pool: Spread, Where, Over, Intensity, Pace, Grace, Patience, StartTimeout, OnMove.
 type PoolOption interface{ pool(*poolConfig) }
 
 type poolConfig struct {
@@ -40,10 +41,11 @@ type poolConfig struct {
 	pace    time.Duration
 	grace   time.Duration
 	// patience is how long workers may take to end with the pool.
-	patience time.Duration
-	onMove   func(Moved)
+	patience     time.Duration
+	startTimeout time.Duration // 0 unless the option is given
+	onMove       func(Moved)
 	// start starts one worker, retired asks one to end when its queue is empty. They know the type of the servers.
-	start  func(self *banyan.Self, node banyan.Atom) (banyan.PID, error)
+	start  func(c *poolConfig, self *banyan.Self, node banyan.Atom) (banyan.PID, error)
 	retire func(self *banyan.Self, pid banyan.PID) error
 }
 
@@ -64,8 +66,12 @@ func Where(fit func(NodeInfo) bool) PoolOption {
 // Over is where the pool learns of nodes. The default is Links.
 func Over(n Nodes) PoolOption { return poolOption(func(c *poolConfig) { c.nodes = n }) }
 
-// Intensity allows n restarts of crashed workers within the period, all of them together, wherever they run; one more ends
-// the pool, and it is for its supervisor to go on. The loss of a node is no crash. 3 in 5 s by default.
+// Intensity allows n restarts of workers within the period, on all nodes together; 3 in 5 s by default. The loss of a
+// node does not count.
+//
+// With one more, the pool sets aside the node with the most restarts, and no longer counts those. That node gets no new
+// workers for 5 s, and twice as long each time, up to five minutes. The pool exits instead if no other node may have
+// workers, or if no node has had two restarts.
 func Intensity(n int, period time.Duration) PoolOption {
 	return poolOption(func(c *poolConfig) { c.options.Intensity, c.options.Period = n, period })
 }
@@ -75,11 +81,12 @@ func Intensity(n int, period time.Duration) PoolOption {
 func Pace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.pace = d }) }
 
 // Grace is how long a worker that was moved still takes messages of routers which have not heard of it; 1 s by default. Then
-// it ends when it has handled what is queued and has given the replies that it has deferred, or else after 30 s.
+// it ends when it has handled what is queued and has given the replies that it has deferred, or else after 30 s
+// or its Patience, whichever is longer.
 func Grace(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.grace = d }) }
 
 // Patience is how long workers may take to end when the pool does, all of them at once; 5 s by default. Then they are killed. The pool's own
-// end, and so its supervisor's, waits for theirs.
+// end, and so its supervisor's, waits for theirs. banyan.Node.Stop may kill them sooner.
 func Patience(d time.Duration) PoolOption { return poolOption(func(c *poolConfig) { c.patience = d }) }
 
 // Moved tells that a worker's slot has another process now. It is an event of a pool: see OnMove and Follow.
@@ -99,21 +106,21 @@ func OnMove(f func(Moved)) PoolOption { return poolOption(func(c *poolConfig) { 
 //
 // A worker that crashes is restarted, where there is most room. When a node is lost its workers are started elsewhere; when one
 // joins it gets its share. A worker that moves is started at its new place first, and the old one ends after it has handled its
-// messages. On the way there may be more workers than size.
+// messages. On the way there may be more workers than size. See [StartTimeout] for a slow constructor.
 func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, error), size int, opts ...PoolOption) supervisor.Spec {
 	Register(name, start)
 	c := poolConfig{
 		name: name, plan: planner{size: size}, grace: time.Second, patience: 5 * time.Second,
 		options: restart.Options{Strategy: restart.OneForOne, Intensity: 3, Period: 5 * time.Second},
 		pace:    min(200*time.Millisecond, 4*time.Second/time.Duration(max(size, 1))),
-		start: func(self *banyan.Self, node banyan.Atom) (banyan.PID, error) {
+		start: func(c *poolConfig, self *banyan.Self, node banyan.Atom) (banyan.PID, error) {
 			if node == self.Node().Name() {
-				ref, err := banyan.Spawn(self, start, banyan.Linked())
+				ref, err := banyan.Spawn(self, start, banyan.Linked(), banyan.StartTimeout(c.startTimeout))
 				return ref.PID(), err
 			}
 			ctx, stop := whileItAnswers(self, node)
 			defer stop()
-			ref, err := banyan.SpawnAt[S](banyan.Within(ctx, startTimeout), node, name, banyan.Linked())
+			ref, err := banyan.SpawnAt[S](banyan.Within(ctx, c.remoteStartTimeout()), node, name, banyan.Linked())
 			if err != nil && self.Err() == nil && errors.Is(context.Cause(ctx), banyan.ErrNoConnection) {
 				err = context.Cause(ctx)
 			}
@@ -143,8 +150,15 @@ func Pool[S any](name string, start func(context.Context, *banyan.Self) (S, erro
 	}
 }
 
-// startTimeout is how long a worker's constructor may take on another node.
-const startTimeout = 5 * time.Second
+// StartTimeout is how long the constructor of a worker may take. The pool starts one worker at a time, and waits for it.
+// By default the limit is 30 s on other nodes, and there is none on the pool's own.
+func StartTimeout(d time.Duration) PoolOption {
+	return poolOption(func(c *poolConfig) { c.startTimeout = max(d, 0) })
+}
+
+func (c *poolConfig) remoteStartTimeout() time.Duration {
+	return cmp.Or(c.startTimeout, 30*time.Second)
+}
 
 // Explain asks a pool where its workers are, and why.
 func Explain(ctx context.Context, pool banyan.Dest[*PoolServer], opts ...banyan.CallOption) (Placement, error) {

@@ -66,7 +66,7 @@ func (p *PoolServer) retire(self *banyan.Self, m retiring) {
 		self.SendAfter(look, m)
 	default:
 		m.step = min(m.step+1, retireKill)
-		self.SendAfter(stopTimeout, m)
+		self.SendAfter(max(stopTimeout, p.cfg.patience), m)
 	}
 }
 
@@ -79,7 +79,7 @@ type explain struct{}
 
 func (explain) Call(p *PoolServer, _ *banyan.Self) (Placement, error) {
 	e := Placement{
-		Pool: p.cfg.name, Size: len(p.slots), Restarts: p.core.Restarts(time.Since(p.began)),
+		Pool: p.cfg.name, Size: len(p.slots), Restarts: p.restarts.count(time.Now()),
 		Nodes: p.cfg.plan.candidates(p.cfg.nodes.List(), p.count(), p.failures()),
 	}
 	for i, s := range p.slots {

@@ -15,7 +15,6 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 	"github.com/banyan-go/banyan/internal/repeated"
-	"github.com/banyan-go/banyan/internal/restart"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -24,14 +23,13 @@ import (
 type PoolServer struct {
 	cfg       poolConfig
 	parent    banyan.PID
-	core      *restart.Core[int]
+	restarts  restartLog
 	slots     []slot
 	byPID     map[banyan.PID]int
 	perNode   map[banyan.Atom]int // counts byPID, because each start needs it; has no zeros
 	list      *workerList
 	leaving   map[banyan.PID]bool
-	bad       map[banyan.Atom]failure
-	began     time.Time
+	bad       map[banyan.Atom]nodeFailure
 	moving    bool                           // a balance message is on its way
 	followers map[banyan.Reference]*follower // by their monitors
 	crashes   repeated.Series                // of workers
@@ -45,8 +43,8 @@ type slot struct {
 	waiting bool // for a node that may have it: see fill
 }
 
-// failure is why a node was not able to start a worker, and until when it is not asked again.
-type failure struct {
+// nodeFailure is why a node was not able to start a worker, and until when it is not asked again.
+type nodeFailure struct {
 	why   string
 	until time.Time
 }
@@ -84,8 +82,7 @@ const (
 )
 
 func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer, error) {
-	core, err := restart.New[int](c.options)
-	if err != nil {
+	if err := c.options.Validate(); err != nil {
 		return nil, err
 	}
 	if c.plan.size < 0 {
@@ -95,14 +92,10 @@ func startPool(self *banyan.Self, c poolConfig, parent banyan.PID) (*PoolServer,
 		c.nodes = Links(self.Node())
 	}
 	p := &PoolServer{
-		cfg: c, parent: parent, core: core, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
-		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]failure{}, began: time.Now(),
+		cfg: c, parent: parent, slots: make([]slot, c.plan.size), byPID: map[banyan.PID]int{},
+		leaving: map[banyan.PID]bool{}, followers: map[banyan.Reference]*follower{}, bad: map[banyan.Atom]nodeFailure{},
 		perNode: map[banyan.Atom]int{}, list: &workerList{bySlot: make([]banyan.PID, c.plan.size)},
-	}
-	for i := range p.slots {
-		if err := core.Add(i, restart.Spec{Type: restart.Permanent}); err != nil {
-			return nil, err
-		}
+		restarts: restartLog{intensity: c.options.Intensity, period: c.options.Period, aside: map[banyan.Atom]exclusion{}},
 	}
 	if err := p.begin(self); err != nil {
 		p.Terminate(self, err) // some may run, and trap exits
@@ -155,6 +148,11 @@ func (p *PoolServer) failures() map[banyan.Atom]string {
 		}
 		list[node] = f.why
 	}
+	for node := range p.restarts.aside {
+		if p.restarts.isAside(node, now) {
+			list[node] = "it is set aside, because its workers keep crashing"
+		}
+	}
 	return list
 }
 
@@ -206,10 +204,12 @@ func (p *PoolServer) start(self *banyan.Self, i int, why string) error {
 // constructorFailed tells the failure of a worker's constructor from that of its node, or of the way to it.
 func (p *PoolServer) constructorFailed(self *banyan.Self, node banyan.Atom, err error, took time.Duration) bool {
 	switch here := self.Node(); {
-	case errors.Is(err, banyan.ErrNodeStopped), errors.Is(err, banyan.ErrNotRegistered), errors.Is(err, banyan.ErrTimeout) && took >= startTimeout:
+	case errors.Is(err, banyan.ErrNodeStopped), errors.Is(err, banyan.ErrNotRegistered):
 		return false
 	case node == here.Name():
 		return true
+	case errors.Is(err, banyan.ErrTimeout) && took >= p.cfg.remoteStartTimeout():
+		return false
 	default:
 		return !errors.Is(err, banyan.ErrNoConnection) && slices.Contains(here.Nodes(), node)
 	}
@@ -217,9 +217,9 @@ func (p *PoolServer) constructorFailed(self *banyan.Self, node banyan.Atom, err 
 
 func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why string) error {
 	began := time.Now()
-	pid, err := p.cfg.start(self, node)
+	pid, err := p.cfg.start(&p.cfg, self, node)
 	if err != nil {
-		p.bad[node] = failure{"it could not start a worker: " + fmt.Sprint(err), time.Now().Add(max(badFor, tooLong*time.Since(began)))}
+		p.bad[node] = nodeFailure{"it could not start a worker: " + fmt.Sprint(err), time.Now().Add(max(badFor, tooLong*time.Since(began)))}
 		return err
 	}
 	pausepoint.Here("pool: worker started, not published")
@@ -228,7 +228,6 @@ func (p *PoolServer) startAt(self *banyan.Self, i int, node banyan.Atom, why str
 	p.slots[i] = slot{pid: pid, why: why}
 	p.addWorker(pid, i)
 	p.list.set(i, pid)
-	p.core.Started(i)
 	p.tell(self, Moved{p.cfg.name, i, old, pid, why})
 	return nil
 }
@@ -241,7 +240,7 @@ func (p *PoolServer) Info(self *banyan.Self, m any) error {
 	case banyan.Down:
 		delete(p.followers, m.Monitor)
 	case retry:
-		return p.follow(self, m.slot, p.core.Retry(m.slot, time.Since(p.began)), "its restart is tried again")
+		return p.restart(self, m.slot, "", "its restart is tried again")
 	case NodesChanged, banyan.NodeUp, banyan.NodeDown, banyan.NodeDraining, lookNow:
 		p.soon(self, 0)
 	case balanceNow:
@@ -278,9 +277,8 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 	p.removeWorker(pid)
 	p.list.set(i, banyan.PID{})
 	if why, lost := p.withItsNode(self, pid.Node, reason); lost { // not its own fault, so not counted
-		p.core.Terminated(i)
 		p.slots[i] = slot{pid: pid, why: why}
-		p.bad[pid.Node] = failure{why + " a moment ago", time.Now().Add(badFor)}
+		p.bad[pid.Node] = nodeFailure{why + " a moment ago", time.Now().Add(badFor)}
 		logqueue.Of(self.Node()).Warn("worker lost with its node", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "why", why)
 		if err := p.start(self, i, why+": "+string(pid.Node)); err != nil {
 			return p.failed(self, i, err)
@@ -288,19 +286,17 @@ func (p *PoolServer) exited(self *banyan.Self, pid banyan.PID, reason error) err
 		p.soon(self, badFor)
 		return nil
 	}
-	class := restart.Normal
 	why := "it ended"
 	if reason != nil {
 		why += ": " + fmt.Sprint(reason)
 	}
 	if banyan.Abnormal(reason) {
-		class = restart.Crash
 		if times, say := p.crashes.Count(guard.ErrorText(reason), time.Now()); say {
 			logqueue.Of(self.Node()).Error("worker crashed", "pool", p.cfg.name, "slot", i, "pid", pid.String(), "reason", guard.ErrorText(reason), "times", times)
 		}
 	}
 	p.slots[i] = slot{pid: pid, why: why}
-	return p.follow(self, i, p.core.Exited(i, class, time.Since(p.began)), why)
+	return p.restart(self, i, pid.Node, why)
 }
 
 // withItsNode reports whether a worker ended because its node did, or was lost. A node that stops tells each of its processes to shut
@@ -319,19 +315,28 @@ func (p *PoolServer) withItsNode(self *banyan.Self, node banyan.Atom, reason err
 	return "", false
 }
 
-// follow does what was decided about a slot.
-func (p *PoolServer) follow(self *banyan.Self, i int, d restart.Decision[int], why string) error {
-	switch d.Outcome {
-	case restart.Restart:
-		if err := p.start(self, i, why); err != nil {
-			return p.failed(self, i, err)
-		}
-	case restart.GiveUp:
+// restart starts the worker of a slot again, after it has exited on a node. An error stops the pool.
+func (p *PoolServer) restart(self *banyan.Self, i int, node banyan.Atom, why string) error {
+	culprit, ok := p.restarts.add(node, time.Now(), p.replaceable)
+	if !ok {
 		logqueue.Of(self.Node()).Error("restart intensity reached", "pool", p.cfg.name, "slot", i,
 			"restarts", p.cfg.options.Intensity, "period", p.cfg.options.Period, "outcome", "the pool ends")
 		return banyan.Shutdown(fmt.Errorf("pool %q: %w", p.cfg.name, supervisor.ErrIntensity))
 	}
+	if culprit != "" {
+		logqueue.Of(self.Node()).Warn("node is set aside because its workers keep crashing", "pool", p.cfg.name,
+			"target", string(culprit), "for", p.restarts.aside[culprit].length)
+	}
+	if err := p.start(self, i, why); err != nil {
+		return p.failed(self, i, err)
+	}
 	return nil
+}
+
+// replaceable reports whether any other node may have workers.
+func (p *PoolServer) replaceable(node banyan.Atom) bool {
+	nodes := p.cfg.plan.candidates(p.cfg.nodes.List(), p.count(), p.failures())
+	return slices.ContainsFunc(nodes, func(c Candidate) bool { return c.Fit && c.Node != node })
 }
 
 // failed has a start tried again a little later. If a constructor failed each try counts as a restart, as in a
@@ -346,12 +351,10 @@ func (p *PoolServer) failed(self *banyan.Self, i int, err error) error {
 		if !p.slots[i].waiting {
 			logqueue.Of(self.Node()).Warn("worker waits for a node", "pool", p.cfg.name, "slot", i, "why", err.Error())
 		}
-		p.core.Terminated(i)
 		p.slots[i] = slot{why: err.Error(), waiting: true}
 		return nil
 	}
 	logqueue.Of(self.Node()).Error("worker not started", "pool", p.cfg.name, "slot", i, "error", err.Error())
-	p.core.StartFailed(i)
 	p.slots[i] = slot{why: err.Error()}
 	self.SendAfter(badFor, retry{i})
 	return nil

@@ -24,7 +24,7 @@ type Stats struct {
 
 func (s *Stats) count(cast bool, o balance.Outcome, err error) {
 	switch {
-	case o == balance.Answered, cast && err == nil:
+	case o == balance.Answered, o == balance.Refused, o == balance.Faulted, cast && err == nil:
 		s.Answered++
 	case o == balance.Failed:
 		s.Failed++

@@ -5,9 +5,13 @@ package route
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/errclass"
+	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/route/internal/balance"
 )
@@ -72,7 +76,7 @@ func (k *trial[S]) End(err error, load banyan.Load) {
 		r.until = 0
 	}
 	if load.Known {
-		r.group.Report(now, t, balance.Report{Backlog: load.Backlog, Service: load.Service})
+		r.group.Report(now, t, balance.Report{Backlog: load.Backlog, Service: load.Service, AfterError: err != nil})
 	}
 	k.ref = banyan.Ref[S]{}
 	if len(r.free) < maxFree {
@@ -96,18 +100,44 @@ func (k *trial[S]) outcome(err error) balance.Outcome {
 	switch {
 	case err == context.Canceled:
 		return balance.Dropped
+	case !k.ref.Failed(err) && isFault(failure.Usable(err)):
+		return balance.Faulted
 	case !k.ref.Failed(err):
-		return balance.Answered
+		return balance.Refused
 	case errors.Is(err, context.Canceled), errors.Is(err, banyan.ErrCallingSelf):
 		return balance.Dropped
 	case errors.Is(err, banyan.ErrNotUnderstood), errors.Is(err, banyan.ErrNotRegistered): // the message is to blame
-		return balance.Answered
+		return balance.Refused
 	case errors.Is(err, banyan.ErrTimeout):
 		return balance.Silent
 	case k.ref.Unreached(err), errors.Is(err, banyan.ErrDied), errors.Is(err, banyan.ErrNoConnection):
 		return balance.Failed
 	}
 	return balance.Dropped
+}
+
+// isFault reports whether the error of a handler is about its server, and not about the request.
+func isFault(err error) bool {
+	if failure.Find[*failure.Declared](err) != nil {
+		return false
+	}
+	for cause := range failure.Causes(err) {
+		class, _ := errclass.Get(cause)
+		if verdict, ok := failure.Decode(class); ok {
+			return verdict.Class != failure.Refusal
+		}
+		if slices.ContainsFunc(outages, func(outage error) bool { return errors.Is(cause, outage) }) {
+			return true
+		}
+	}
+	class, _ := failure.OfFlattenedIO(err) // a node without package place sends only the text
+	timedOut := strings.HasSuffix(err.Error(), context.DeadlineExceeded.Error())
+	return class != failure.Refusal || timedOut || failure.MarkTemporary.On(err)
+}
+
+// outages are the errors of a handler's own calls that show a dependency to be down.
+var outages = []error{
+	context.DeadlineExceeded, banyan.ErrTimeout, banyan.ErrNoConnection, banyan.ErrNoProcess, banyan.ErrDied,
 }
 
 // gone: the process, or the way to it.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -24,7 +23,8 @@ func (e *Declared) Error() string { return e.Text }
 
 // Temporary reports whether the status asks the client to retry.
 func (e *Declared) Temporary() bool {
-	return e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable
+	const tooManyRequests, unavailable = 429, 503 // a program with only a router need not link net/http
+	return e.Status == tooManyRequests || e.Status == unavailable
 }
 
 // Mark gives an error a class. It also follows the text of the error, for earlier releases and for Erlang, which get no
@@ -128,3 +128,6 @@ func Usable(err error) error {
 func endsWithin(err error, depth int) bool {
 	return depth > 0 && !slices.ContainsFunc(Wrapped(err), func(cause error) bool { return !endsWithin(cause, depth-1) })
 }
+
+// ErrOffline is registry.ErrOffline. Stored work that gets it waits.
+var ErrOffline error = &Declared{Status: 503, Text: "the client is not connected"}

@@ -68,6 +68,7 @@ func (g *Group[K]) worked(now time.Duration, t *Target[K]) {
 	}
 	if h.passed++; h.passed >= passes {
 		*h = health{times: h.times, until: now}
+		t.errorRate = g.meanErrorRate()
 		t.joined = now // slowly, as if it were new
 		g.dirty = true
 	}

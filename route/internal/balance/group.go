@@ -58,6 +58,7 @@ type Group[K comparable] struct {
 	trial   []*Target[K] // ejected ones whose time is over: they get a trickle
 	dirty   bool
 	recheck time.Duration
+	erring  bool // a target may have an error rate
 	panics  bool // too few are fit: ejection is ignored
 	trickle time.Duration
 	tokens  []*Target[K] // believed to be idle, the latest last
@@ -80,12 +81,13 @@ func New[K comparable](o Options, r *rand.Rand) *Group[K] {
 func (g *Group[K]) Set(now time.Duration, members []Member[K]) {
 	g.gen++
 	first := len(g.all) == 0
+	errorRate := g.meanErrorRate() // a new target has yet to show that it does better
 	g.all = g.all[:0]
 	for _, m := range members {
 		t := g.byID[m.ID]
 		switch {
 		case t == nil:
-			t = &Target[K]{joined: now}
+			t = &Target[K]{joined: now, errorRate: errorRate}
 			if first {
 				t.joined = -never / 2
 			}
@@ -124,10 +126,7 @@ type Request[K comparable] struct {
 // Pick chooses a target; false if there is none that may be chosen.
 func (g *Group[K]) Pick(now time.Duration, r Request[K]) (*Target[K], bool) {
 	for range len(g.all) + 1 {
-		in := g.candidates(now)
-		if r.Skip != nil {
-			in = g.without(in, r.Skip)
-		}
+		in := g.eligible(now, r)
 		if t := g.trickled(now, in, r); t != nil {
 			return t, true
 		}
@@ -182,10 +181,10 @@ func (g *Group[K]) manyGrown(now time.Duration, in []*Target[K]) bool {
 	return float64(n) > g.opts.Ejection.Panic*float64(len(in))
 }
 
-func (g *Group[K]) without(in []*Target[K], skip func(K) bool) []*Target[K] {
+func (g *Group[K]) without(in []*Target[K], skip func(*Target[K]) bool) []*Target[K] {
 	g.scratch = g.scratch[:0]
 	for _, t := range in {
-		if !skip(t.ID) {
+		if !skip(t) {
 			g.scratch = append(g.scratch, t)
 		}
 	}
@@ -207,10 +206,12 @@ type Outcome uint8
 
 // The outcomes.
 const (
-	Answered Outcome = iota // also by an error of the application
+	Answered Outcome = iota // without an error
 	Failed                  // the target did not do it, and could not
 	Silent                  // no answer in time
 	Dropped                 // the caller lost interest: nothing is learned but that it took so long already
+	Refused                 // the handler returned an error that may be about the request
+	Faulted                 // the handler returned an error that is about the target, such as one of I/O
 )
 
 // End notes how a message ended.
@@ -230,12 +231,21 @@ func (g *Group[K]) End(now time.Duration, k *Ticket[K], o Outcome) {
 			t.service.add(float64(took) / float64(k.ahead+1))
 		}
 		g.worked(now, t)
+	case Refused:
+		t.heard = now
+		t.tookAtLeast(took)
+		g.worked(now, t)
+	case Faulted:
+		t.heard = now
+		t.tookAtLeast(took)
+		g.failed(now, t, o)
 	case Failed, Silent:
 		g.failed(now, t, o)
 	case Dropped:
-		if float64(took) > t.latency.v {
-			t.latency.add(float64(took))
-		}
+		t.tookAtLeast(took)
+	}
+	if o != Dropped && !k.Keyed {
+		g.noteResult(t, o == Answered)
 	}
 }
 
@@ -243,21 +253,24 @@ func (g *Group[K]) End(now time.Duration, k *Ticket[K], o Outcome) {
 type Report struct {
 	Backlog int           // messages in its mailbox
 	Service time.Duration // how long one keeps it busy, on average; 0 if it does not say
+	// AfterError says that the report came with an error. It can then only make the target look busier.
+	AfterError bool
 }
 
 // Report notes what a target told, with an answer or otherwise.
 func (g *Group[K]) Report(now time.Duration, t *Target[K], r Report) {
 	t.backlog, t.told, t.heard = float64(r.Backlog), now, now
-	if r.Service > 0 {
+	if r.Service > 0 && (!r.AfterError || float64(r.Service) > t.service.v) {
 		t.service.v, t.service.n, t.reported = float64(r.Service), 16, true
 	}
-	if r.Backlog == 0 && t.out == 0 && t.token == 0 {
+	idle := r.Backlog == 0 && t.out == 0 && !r.AfterError
+	if idle && t.token == 0 {
 		g.tokens = append(g.tokens, t)
 		if len(g.tokens) > 2*len(g.all)+8 {
 			g.tokens = g.tokens[1:]
 		}
 	}
-	if r.Backlog == 0 && t.out == 0 {
+	if idle {
 		t.token = now + tokenLife
 	} else {
 		t.token = 0

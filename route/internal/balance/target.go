@@ -26,14 +26,15 @@ type Target[K comparable] struct {
 	oldest, newest *Ticket[K]
 	heard          time.Duration // when it last answered anything
 
-	latency  ewma    // of answers, as the caller sees them
-	service  ewma    // how long one message keeps it busy: reported, else guessed from latencies
-	backlog  float64 // what it had queued when it last told
-	told     time.Duration
-	reported bool
-	token    time.Duration // until when it is believed to be idle
-	current  float64       // of the weighted round-robin
-	health   health
+	latency   ewma    // of answers, as the caller sees them
+	service   ewma    // how long one message keeps it busy: reported, else guessed from latencies
+	backlog   float64 // what it had queued when it last told
+	told      time.Duration
+	reported  bool
+	token     time.Duration // until when it is believed to be idle
+	current   float64       // of the weighted round-robin
+	health    health
+	errorRate float64 // of recent calls without a key: see errors.go
 }
 
 // Out is the number of messages begun and not ended.
@@ -41,6 +42,9 @@ func (t *Target[K]) Out() int { return t.out }
 
 // Ticket is one message to a target. Its zero value is ready; it may be used again after End.
 type Ticket[K comparable] struct {
+	// Keyed says that a key chose the target, so other targets do not get such requests.
+	Keyed bool
+
 	target     *Target[K]
 	start      time.Duration
 	ahead      int // messages of ours that were out before it
@@ -93,6 +97,13 @@ func (t *Target[K]) silence(now time.Duration) time.Duration {
 		return 0
 	}
 	return now - max(t.oldest.start, t.heard)
+}
+
+// tookAtLeast learns from a message without a good answer, which would have taken at least as long.
+func (t *Target[K]) tookAtLeast(d time.Duration) {
+	if float64(d) > t.latency.v {
+		t.latency.add(float64(d))
+	}
 }
 
 // weight is never zero.
