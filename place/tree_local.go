@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -95,6 +96,10 @@ func newLocalTree(ctx context.Context, p *Placer, t *Supervisor, shards int) (*l
 	for i, d := range t.children {
 		if _, worker := d.spec.Around(nil, nil); d.saving != unsaved && !worker {
 			return nil, fmt.Errorf("child %q: its state: only the state of a supervisor.Worker can be saved", d.spec.ID)
+		}
+		if friend.Of[supervisor.Spec]().HasBackoff(d.spec) {
+			return nil, fmt.Errorf("child %q: a place.Tree cannot delay restarts: put a child with supervisor.Backoff "+
+				"under a supervisor.New, and place that", d.spec.ID)
 		}
 		f, err := p.addFormat(ctx, d.typed(), t.Name()+"/"+d.spec.ID, false)
 		if err != nil {

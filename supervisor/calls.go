@@ -5,6 +5,7 @@ package supervisor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -14,6 +15,8 @@ import (
 // StartChild adds a child at the end of the list and starts it; it returns when the child is ready. A child that does not
 // start is not added. ErrExists: there is one with this id, running or not (never under a Dynamic supervisor). The zero
 // PID without an error means that the child chose not to run (ErrIgnore).
+//
+// Like any call, it times out after 5 s unless ctx or opts say otherwise. The start then continues.
 func StartChild(ctx context.Context, to banyan.Dest[*Server], s Spec, opts ...banyan.CallOption) (banyan.PID, error) {
 	return banyan.Call(ctx, to, startChild{s}, opts...)
 }
@@ -34,7 +37,7 @@ func TerminatePID(ctx context.Context, to banyan.Dest[*Server], pid banyan.PID, 
 }
 
 // RestartChild starts a child that is in the list and stopped. ErrRunning and ErrRestarting: it is not. If it does not
-// start it stays stopped.
+// start it stays stopped. It times out like StartChild.
 func RestartChild(ctx context.Context, to banyan.Dest[*Server], id string, opts ...banyan.CallOption) (banyan.PID, error) {
 	return banyan.Call(ctx, to, restartChild{id}, opts...)
 }
@@ -56,7 +59,7 @@ func Count(ctx context.Context, to banyan.Dest[*Server], opts ...banyan.CallOpti
 }
 
 // Stop stops all children in reverse order and then the supervisor, which ends with the reason (nil is normal). Like
-// TerminateChild it takes as long as that takes.
+// any call, it times out after 5 s unless ctx or opts say otherwise. The stop then continues.
 func Stop(ctx context.Context, to banyan.Dest[*Server], reason error, opts ...banyan.CallOption) error {
 	_, err := banyan.Call(ctx, to, stop{reason}, opts...)
 	return err
@@ -69,7 +72,7 @@ type ChildInfo struct {
 	Kind        Kind
 	Restart     Restart
 	Significant bool
-	Restarting  bool   // its restart failed and is being tried again
+	Restarting  bool   // its restart has failed and is retried, or waits for its Backoff
 	Restarts    uint64 // how often it was restarted, tries included
 }
 
@@ -202,5 +205,10 @@ func (s *Server) terminate(self *banyan.Self, c *child) {
 	if running {
 		s.stop(self, []*child{c})
 	}
-	c.rest, c.waiting = nil, time.Time{}
+	waiting := slices.DeleteFunc(c.group, func(o *child) bool { return o == c || s.core.CanStart(o) != nil })
+	c.group, c.waiting = nil, time.Time{}
+	if c.spec.backoff != nil { // nothing else would start those that have waited for it
+		failed, err := s.startAll(self, waiting)
+		_ = s.failed(self, failed, err) // the node is stopping
+	}
 }

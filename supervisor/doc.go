@@ -52,7 +52,7 @@
 //
 // Reaching the restart intensity gives the exit reason Shutdown(ErrIntensity) rather than plain shutdown. A failed
 // start gives Shutdown(*StartError), so that it is logged only once. A restart waits for a name that is taken. [Stop]
-// stops a supervisor from outside.
+// stops a supervisor from outside. [Backoff] delays restarts.
 //
 // # Costs
 //

@@ -16,3 +16,6 @@ type grant = friend.Grant[internals]
 
 // StateOf returns the type of the state of a worker, and nil for any other child.
 func (internals) StateOf(s Spec) reflect.Type { return s.state }
+
+// HasBackoff reports whether a child has that option.
+func (internals) HasBackoff(s Spec) bool { return s.backoff != nil }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,16 +42,23 @@ type child struct {
 	crashes repeated.Series
 	// report is the last crash, stored by the dying process (or by whoever kills it) before its link breaks.
 	report atomic.Pointer[banyan.CrashReport]
-	// A restart that waits for a name: who is to start after this child, and since when it waits.
-	rest    []*child
+	// group is the children that start, in order, when a restart of this one has waited for a name or for its backoff.
+	group   []*child
+	retries uint64 // the number of the latest retry; earlier ones are obsolete
+
+	startedAt time.Duration
+	delay     time.Duration // the latest of its backoff
+
+	// Since when a restart waits for a name, and how long until it looks again.
 	waiting time.Time
 	pause   time.Duration
 }
 
 // retry is the message by which a supervisor tries a failed restart again, after what came meanwhile.
 type retry struct {
-	c    *child
-	free bool // not to be counted: it only waited for a name
+	c      *child
+	number uint64
+	free   bool // not to be counted: it only waited for a name, or for its backoff
 }
 
 // How long a restart waits for a name that is taken before it counts as failed, and how often it looks.
@@ -133,7 +141,8 @@ func (s *Server) start(self *banyan.Self, c *child) error {
 		return err
 	}
 	c.pid = pid
-	c.rest, c.waiting = nil, time.Time{}
+	c.startedAt = s.now()
+	c.group, c.waiting = nil, time.Time{}
 	s.byPID[pid] = c
 	s.core.Started(c)
 	return nil
@@ -168,6 +177,9 @@ func (s *Server) Info(self *banyan.Self, m any) error {
 	case checkIntensity:
 		s.check(self)
 	case retry:
+		if m.number != m.c.retries {
+			return nil
+		}
 		if m.free {
 			return s.resume(self, m.c)
 		}
@@ -244,6 +256,10 @@ func (s *Server) follow(self *banyan.Self, c *child, d restart.Decision[*child],
 		for _, o := range d.Drop {
 			s.forget(o)
 		}
+		if c.spec.backoff != nil {
+			s.restartLater(self, c, d.Start, e)
+			return nil
+		}
 		failed, err := s.startAll(self, d.Start)
 		s.logRestart(e, s.outcome(d, failed))
 		s.restarted = c.spec.ID
@@ -259,7 +275,7 @@ func (s *Server) startAll(self *banyan.Self, list []*child) (failed *child, err 
 		c.seen.Restarts.Add(1)
 		if err := s.start(self, c); err != nil {
 			s.core.StartFailed(c)
-			c.rest = append([]*child(nil), list[i+1:]...)
+			c.group = slices.Clone(list[i:])
 			return c, err
 		}
 	}
@@ -293,24 +309,29 @@ func (s *Server) again(self *banyan.Self, c *child, err error) (outcome string) 
 			c.waiting, c.pause = now, minPause
 		}
 		if now.Sub(c.waiting) < nameTimeout {
-			self.SendAfter(c.pause, retry{c, true})
+			s.retryAfter(self, c, c.pause, true)
 			c.pause = min(2*c.pause, maxPause)
 			return "" // nothing to tell yet
 		}
 	}
 	c.waiting = time.Time{}
-	self.SendAfter(0, retry{c, false})
+	s.retryAfter(self, c, 0, false)
 	return "tried again"
 }
 
-// resume goes on with a restart that waited for a name.
+func (s *Server) retryAfter(self *banyan.Self, c *child, d time.Duration, free bool) {
+	c.retries++
+	self.SendAfter(d, retry{c, c.retries, free})
+}
+
+// resume goes on with a restart that waited for a name, or for its backoff.
 func (s *Server) resume(self *banyan.Self, c *child) error {
 	if st, ok := s.core.Status(c); !ok || st != restart.Restarting {
 		return nil
 	}
-	list := []*child{c}
-	for _, o := range c.rest {
-		if s.core.CanStart(o) == nil {
+	var list []*child
+	for _, o := range c.group {
+		if o == c || s.core.CanStart(o) == nil {
 			list = append(list, o)
 		}
 	}

@@ -108,6 +108,8 @@ type Spec struct {
 	// NodeLoss says what follows when the child's node is lost, if that is another one.
 	NodeLoss NodeLoss
 
+	backoff *backoff // nil: it restarts at once
+
 	around func(before func(*banyan.Self) error, after func(any) error) StartFunc //lint:any the server's state
 	state  reflect.Type                                                           // of a Worker
 }
@@ -148,13 +150,16 @@ func (s Spec) validate(dynamic bool) error {
 		return fmt.Errorf("child %q has no Start function", s.ID)
 	case s.NodeLoss > LossIgnored:
 		return fmt.Errorf("child %q: NodeLoss %d: use LossRestarts, LossEscalates or LossIgnored", s.ID, s.NodeLoss)
+	case s.backoff != nil && (s.backoff.first <= 0 || s.backoff.longest < s.backoff.first):
+		return fmt.Errorf("child %q: invalid Backoff(%v, %v): use a positive delay, and a limit that is not shorter",
+			s.ID, s.backoff.first, s.backoff.longest)
 	case s.Shutdown < 0 && s.Shutdown != Kill:
 		return fmt.Errorf("child %q has a negative shutdown time %s: use a duration, Kill or Infinity", s.ID, s.Shutdown)
 	}
 	return nil
 }
 
-// ChildOption changes a child: Permanent, Transient, Temporary, Significant, Shutdown, NodeLoss, With.
+// ChildOption changes a child: Permanent, Transient, Temporary, Significant, Shutdown, Backoff, NodeLoss, With.
 type ChildOption interface{ child(*config) }
 
 // config is a child in the making.
@@ -170,6 +175,9 @@ type childOption func(*config)
 func (o childOption) child(c *config) { o(c) }
 
 // Shutdown is how long the child may take to stop before it is killed. Kill does not ask at all, Infinity waits.
+//
+// boot.Main and app.Run wait for that time, and so does a service for what service.Before has returned. A tree that is
+// left to banyan.Node.Stop gets only as long as that allows.
 func Shutdown(d time.Duration) ChildOption {
 	return childOption(func(c *config) { c.spec.Shutdown = d })
 }
@@ -243,7 +251,7 @@ func Process(id string, run func(*banyan.Self) error, opts ...ChildOption) Spec 
 // WorkerAt is a child on another node: a server whose constructor was registered there under that name (see
 // banyan.RegisterSpawn). Each start tries the nodes in order and takes the first that works, so that a child whose node is
 // lost comes back on the next. In a partition the old one may still be running: use package place if that matters.
-// The option banyan.Name applies only on the supervisor's own node; [Which] returns the child's current PID.
+// The option banyan.Name names the child on the node where it runs; [Which] returns its current PID.
 func WorkerAt(id string, nodes []banyan.Atom, constructor string, opts ...ChildOption) Spec {
 	c := newConfig(id, KindWorker, opts)
 	nodes = append([]banyan.Atom(nil), nodes...)

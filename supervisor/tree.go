@@ -124,7 +124,7 @@ func (t *Tree) Validate() error {
 }
 
 func (s Spec) rules() restart.Spec {
-	return restart.Spec{Type: restart.Type(s.Restart), Significant: s.Significant}
+	return restart.Spec{Type: restart.Type(s.Restart), Significant: s.Significant, Delayed: s.backoff != nil}
 }
 
 // Ref is the handle of a running supervisor.

@@ -98,7 +98,7 @@ func (c *Core[K]) endsWithout(ch *child[K]) bool {
 
 // restart enters a restart and says who has part in it. ch does not run.
 func (c *Core[K]) restart(ch *child[K], now time.Duration) Decision[K] {
-	if !c.window.add(now) {
+	if !ch.spec.Delayed && !c.window.add(now) {
 		c.set(ch, Stopped)
 		return Decision[K]{Outcome: GiveUp, Stop: c.StopAll()}
 	}

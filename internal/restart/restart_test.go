@@ -44,12 +44,12 @@ func TestSpecs(t *testing.T) {
 		{Never, Spec{}, ""},
 		{Never, Spec{Type: Temporary}, ""},
 		{Never, Spec{Type: 7}, "restart type unknown (7)"},
-		{AnySignificant, Spec{Permanent, true}, "cannot be significant"},
-		{Never, Spec{Transient, true}, "needs a supervisor with auto-shutdown"},
-		{Never, Spec{Temporary, true}, "needs a supervisor with auto-shutdown"},
-		{AllSignificant, Spec{Temporary, true}, ""},
-		{AnySignificant, Spec{Transient, true}, ""},
-		{AnySignificant, Spec{Permanent, false}, ""},
+		{AnySignificant, Spec{Type: Permanent, Significant: true}, "cannot be significant"},
+		{Never, Spec{Type: Transient, Significant: true}, "needs a supervisor with auto-shutdown"},
+		{Never, Spec{Type: Temporary, Significant: true}, "needs a supervisor with auto-shutdown"},
+		{AllSignificant, Spec{Type: Temporary, Significant: true}, ""},
+		{AnySignificant, Spec{Type: Transient, Significant: true}, ""},
+		{AnySignificant, Spec{Type: Permanent, Significant: false}, ""},
 	} {
 		c, err := New[int](Options{AutoShutdown: tc.auto})
 		if err != nil {

@@ -328,7 +328,7 @@ func (p *teller) do(verb, arg string) string {
 func (p *teller) add(s string) string {
 	f := strings.Split(s, ":")
 	typ := map[string]Type{"permanent": Permanent, "transient": Transient, "temporary": Temporary}[f[1]]
-	if err := p.core.Add(f[0], Spec{typ, len(f) > 2}); err != nil {
+	if err := p.core.Add(f[0], Spec{Type: typ, Significant: len(f) > 2}); err != nil {
 		return err.Error()
 	}
 	p.core.Started(f[0])

@@ -99,6 +99,8 @@ func (o Options) Validate() error {
 type Spec struct {
 	Type        Type
 	Significant bool
+	// Delayed says that the caller delays the restarts of this child, so they do not count toward the intensity.
+	Delayed bool
 }
 
 // check says whether a child may stand under a supervisor with these options.
