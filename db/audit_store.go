@@ -72,7 +72,7 @@ func (m *member) storeAudit(ctx context.Context) {
 func (m *member) storeAuditBatch(ctx context.Context, trail *audit.Trail, rows []auditRow) {
 	for attempt := 0; ; attempt++ {
 		bound, cancel := context.WithTimeout(ctx, auditTimeout)
-		err := m.db.Update(bound, func(tx *Tx) error { return appendAudit(tx, rows, auditMaxBytes) })
+		err := m.db.update(bound, func(tx *Tx) error { return appendAudit(tx, rows, auditMaxBytes) })
 		cancel()
 		trail.SetStoring(err == nil)
 		if err == nil {

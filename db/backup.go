@@ -202,7 +202,7 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Read
 			break
 		}
 		err = inHalves(list, func(part []txn.Write) error {
-			return d.Update(ctx, func(tx *Tx) error {
+			return d.update(ctx, func(tx *Tx) error {
 				for _, w := range part {
 					if err := errors.Join(tx.use(ref, tx.layout().GroupOf(w.Key)), tx.write(w)); err != nil {
 						return err
@@ -217,7 +217,7 @@ func (d *DB) restoreRows(ctx context.Context, ref *tableRef, in *backupfile.Read
 
 // nameRestored gives all restored tables their names, and raises the tokens above the clock and highest.
 func (d *DB) nameRestored(ctx context.Context, staged []tableRef, highest uint64) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		if err := addTokenStep(tx, max(clockOffset(time.Now(), 0), highest), nil); err != nil {
 			return err
 		}

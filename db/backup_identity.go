@@ -52,7 +52,7 @@ func (internals) UpdateBackupIdentity(ctx context.Context, d *DB, change func(*d
 	if err != nil {
 		return id, err
 	}
-	err = d.Update(ctx, func(tx *Tx) error {
+	err = d.update(ctx, func(tx *Tx) error {
 		name, err := names.Get(tx, nameKey)
 		if err != nil {
 			return err
@@ -93,7 +93,7 @@ func takeRestoredName(tx *Tx, staged []tableRef) (string, error) {
 
 // recordParent makes a restored database a new one, which names the database of its backup.
 func (d *DB) recordParent(ctx context.Context, staged []tableRef) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		err := tx.absent(nameTable)
 		if errors.Is(err, ErrExists) { // tables are added to a database that has a name
 			return nil

@@ -166,7 +166,7 @@ func (m *member) upgrade(rows []nodeRow) {
 
 // advanceVersion updates the version row from what the nodes can read, and returns it.
 func (d *DB) advanceVersion(ctx context.Context, next func(versionRow, []int) versionRow) (want versionRow, err error) {
-	err = d.Update(ctx, func(tx *Tx) error {
+	err = d.update(ctx, func(tx *Tx) error {
 		have, reads, _, err := versions(tx, 0)
 		want = next(have, reads)
 		if err == nil && want != have {
@@ -201,7 +201,7 @@ func versions(tx *Tx, want int) (row versionRow, reads []int, old []string, err 
 func (d *DB) Upgrade(ctx context.Context) error { return d.upgradeTo(ctx, newestVersion) }
 
 func (d *DB) upgradeTo(ctx context.Context, version int) error {
-	err := d.Update(ctx, func(tx *Tx) error {
+	err := d.update(ctx, func(tx *Tx) error {
 		have, _, old, err := versions(tx, version)
 		switch {
 		case err != nil || have.Now >= version:
@@ -220,7 +220,7 @@ func (d *DB) upgradeTo(ctx context.Context, version int) error {
 // settleVersion is for a database of one process: a new one has the newest version, an older one gets it when it
 // has been opened by this build for a day.
 func (d *DB) settleVersion(ctx context.Context, created bool) error {
-	err := d.Update(ctx, func(tx *Tx) error {
+	err := d.update(ctx, func(tx *Tx) error {
 		have, err := versionTable.Get(tx, versionKey)
 		if err != nil {
 			return err

@@ -157,7 +157,7 @@ func (s *server) checkVersion(ctx context.Context) error {
 // untilSettled repeats an idempotent transaction until it has a definite result, or ctx is done.
 func untilSettled(ctx context.Context, d *DB, fn func(*Tx) error) error {
 	for attempt := 0; ; attempt++ {
-		err := d.Update(ctx, fn)
+		err := d.update(ctx, fn)
 		if !errors.Is(err, ErrNoQuorum) && !errors.Is(err, ErrUnknown) && !errors.Is(err, ErrConflict) || d.pause(ctx, attempt) != nil {
 			return err
 		}

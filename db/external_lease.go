@@ -254,7 +254,7 @@ func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
 	if err != nil {
 		return err
 	}
-	if err := l.s.db.Update(ctx, func(tx *Tx) error {
+	if err := l.s.db.update(ctx, func(tx *Tx) error {
 		if err := addTokenStep(tx, offset, unused); err != nil {
 			return err
 		}

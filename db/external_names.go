@@ -171,7 +171,7 @@ func (l *serverLeases) bury(ctx context.Context) error {
 		}
 	}
 	if len(ended) > 2*keptLives {
-		errs = append(errs, l.s.db.Update(ctx, func(tx *Tx) (err error) {
+		errs = append(errs, l.s.db.update(ctx, func(tx *Tx) (err error) {
 			for _, id := range ended[:len(ended)-keptLives] {
 				err = errors.Join(err, livesTable.Delete(tx, id))
 			}

@@ -125,7 +125,7 @@ func (m *member) grow(r *roster) {
 // splitAll brings all groups from the level before to the given one. It continues the work of an earlier call.
 func (d *DB) splitAll(ctx context.Context, level uint8) error {
 	record := func(want layoutRow) error {
-		return d.Update(ctx, func(tx *Tx) error {
+		return d.update(ctx, func(tx *Tx) error {
 			row, err := layoutTable.Get(tx, layoutKey)
 			if err != nil || row.Level >= level || row == want {
 				return err

@@ -200,7 +200,7 @@ func hopeless(conf state.Conf, home homeRow, alive map[uint64]bool) bool {
 
 // keepStores changes which stores a group in memory may have replicas in: keep, if it is not nil, and without some. errUnmade: the group has begun anew.
 func (d *DB) keepStores(ctx context.Context, group, epoch uint64, keep func([]uint64) []uint64, without ...uint64) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		r, err := homesTable.Get(tx, group)
 		if err != nil {
 			return err

@@ -318,7 +318,7 @@ func (m *member) judge(rows []nodeRow) {
 			continue
 		}
 		m.once(0, func(ctx context.Context) { // one at a time
-			err := m.db.Update(ctx, func(tx *Tx) error {
+			err := m.db.update(ctx, func(tx *Tx) error {
 				if now, err := nodeOf(tx, r.number); err != nil || now.state != r.state {
 					return err // somebody knows better
 				}

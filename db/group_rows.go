@@ -75,7 +75,7 @@ func (tx *Tx) made(c txn.Class) error {
 func (d *DB) makeGroups(ctx context.Context, c txn.Class) error {
 	for attempt := 0; ; attempt++ {
 		ready, mine := true, false
-		err := d.Update(ctx, func(tx *Tx) error {
+		err := d.update(ctx, func(tx *Tx) error {
 			ready, mine = true, false
 			for _, g := range c.Groups() {
 				r, ok, err := homesTable.Lookup(tx, g)
@@ -173,7 +173,7 @@ func (d *DB) foundOne(ctx context.Context, group uint64, r homeRow, marks []byte
 	if err != nil && !errors.Is(err, host.ErrRefused) { // refused: it was here, and has moved on
 		return fmt.Errorf("db: group %d: %w", group, err)
 	}
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		now, err := homesTable.Get(tx, group)
 		if err != nil || now.Epoch != r.Epoch || now.Made {
 			return err
@@ -201,7 +201,7 @@ func (e *engine) abandon(ctx context.Context, group uint64) error {
 
 // renew lets groups begin anew of which nothing is left: those in memory, and those that were never made.
 func (d *DB) renew(ctx context.Context) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		alive := map[uint64]bool{d.log().ID(): true, d.ram.log().ID(): true}
 		if d.member != nil {
 			rows, err := nodesOf(tx)

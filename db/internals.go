@@ -203,7 +203,7 @@ func (internals) ConfirmUpgraded(ctx context.Context, d *DB) (bool, error) {
 }
 
 func seedTokens(ctx context.Context, d *DB, again bool) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		_, seeded, err := tokensTable.Lookup(tx, tokensKey)
 		if err != nil || seeded && !again {
 			return err

@@ -67,7 +67,7 @@ func (b *cleanup) look(rows []nodeRow) {
 	b.m.once(cleanupWork, func(ctx context.Context) {
 		err := b.sessions(ctx, dead)
 		if err == nil && len(old) > 0 {
-			err = b.m.db.Update(ctx, func(tx *Tx) error { return forgetNodes(tx, old) })
+			err = b.m.db.update(ctx, func(tx *Tx) error { return forgetNodes(tx, old) })
 		}
 		if err != nil && ctx.Err() == nil {
 			logqueue.Of(b.m.node).Debug("db: cleaning up after departed nodes failed, retrying", "error", err)

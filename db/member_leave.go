@@ -30,7 +30,7 @@ func (d *DB) Leave(ctx context.Context) error {
 	if _, err := m.removable(ctx, m.node.Name()); err != nil && !errors.Is(err, ErrNoNode) {
 		return err
 	}
-	err := d.Update(ctx, func(tx *Tx) error {
+	err := d.update(ctx, func(tx *Tx) error {
 		rows, err := nodesOf(tx)
 		if err != nil {
 			return err
@@ -50,7 +50,7 @@ func (d *DB) Leave(ctx context.Context) error {
 	if err := m.emptied(ctx, 1); err != nil { // all but the meta group's replica, which knows where the others go
 		return err
 	}
-	if err := d.Update(ctx, func(tx *Tx) error { return setState(tx, m.number, placement.Gone) }); err != nil {
+	if err := d.update(ctx, func(tx *Tx) error { return setState(tx, m.number, placement.Gone) }); err != nil {
 		return err
 	}
 	m.left.Store(true)
@@ -73,7 +73,7 @@ func (m *member) farewell() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), liveness.Farewell)
 	defer cancel()
-	err := m.db.Update(ctx, func(tx *Tx) error {
+	err := m.db.update(ctx, func(tx *Tx) error {
 		r, err := nodeOf(tx, m.number)
 		if r.state != placement.Gone || err != nil {
 			return err

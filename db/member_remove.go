@@ -48,7 +48,7 @@ func (d *DB) Remove(ctx context.Context, node banyan.Atom) error {
 		_, err := banyan.Call(m.node.Context(ctx), banyan.At[*rpcServer](rpcName, node), removeCall{node}, banyan.Timeout(time.Hour))
 		return err
 	}
-	return d.Update(ctx, func(tx *Tx) error { return setState(tx, number, placement.Gone) })
+	return d.update(ctx, func(tx *Tx) error { return setState(tx, number, placement.Gone) })
 }
 
 // electionWait is how long a group may be without a leader before a removal is refused for that.

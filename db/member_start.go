@@ -464,7 +464,7 @@ func (m *member) supervise(name string, children ...supervisor.Item) error {
 func (m *member) begin(ctx context.Context) error {
 	defer m.sayWait("waiting for a quorum of the database's nodes", m.knownNodes)()
 	for {
-		err := m.db.Update(ctx, m.appear)
+		err := m.db.update(ctx, m.appear)
 		for _, g := range groups() {
 			if err == nil {
 				err = m.db.txns().EndAll(ctx, g, m.db.mine)

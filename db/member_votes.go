@@ -36,7 +36,7 @@ func (m *member) setPhase(p phase) {
 // publishProfile brings this node's row up to date.
 func (m *member) publishProfile(r *roster) {
 	if have, ok := r.profiles[m.number]; ok && have.RAM == m.profile().RAM && have != m.profile() {
-		m.once(profileWork, func(ctx context.Context) { _ = m.db.Update(ctx, m.tellProfile) }) // tried again
+		m.once(profileWork, func(ctx context.Context) { _ = m.db.update(ctx, m.tellProfile) }) // tried again
 	}
 }
 

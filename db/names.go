@@ -376,7 +376,7 @@ func (n *Names) free(ctx context.Context, name string) {
 		if len(some) == 0 {
 			return
 		}
-		err := n.db.Update(ctx, func(tx *Tx) error {
+		err := n.db.update(ctx, func(tx *Tx) error {
 			for grant, name := range some {
 				r, ok, err := namesTable.Lookup(tx, name)
 				if err == nil && ok && r.Grant == grant {
@@ -433,7 +433,7 @@ func (n *Names) sweep() {
 	for len(names) > 0 {
 		some := names[:min(batch, len(names))]
 		names = names[len(some):]
-		err := n.db.Update(n.ctx, func(tx *Tx) error {
+		err := n.db.update(n.ctx, func(tx *Tx) error {
 			for _, name := range some {
 				if _, held, err := n.holder(tx, name); err != nil {
 					return err

@@ -60,7 +60,7 @@ type book struct{ db *DB }
 // Admit implements liveness.Book.
 func (b book) Admit(ctx context.Context, number uint64, name string, lock liveness.Lock, voters uint64) (lease.Life, error) {
 	var inc uint64
-	err := b.db.Update(ctx, func(tx *Tx) error {
+	err := b.db.update(ctx, func(tx *Tx) error {
 		conf, err := confOf(tx)
 		switch {
 		case err != nil:
@@ -104,7 +104,7 @@ func lastOf(tx *Tx, name string) (inc uint64, err error) {
 
 // CarryOut implements liveness.Book.
 func (b book) CarryOut(ctx context.Context, p lease.Proposal) error {
-	return b.db.Update(ctx, func(tx *Tx) error {
+	return b.db.update(ctx, func(tx *Tx) error {
 		conf, err := confOf(tx)
 		if err != nil {
 			return err
@@ -134,7 +134,7 @@ func (b book) CarryOut(ctx context.Context, p lease.Proposal) error {
 
 // End implements liveness.Book.
 func (b book) End(ctx context.Context, l lease.Life, state liveness.State, why string) error {
-	return b.db.Update(ctx, func(tx *Tx) error {
+	return b.db.update(ctx, func(tx *Tx) error {
 		r, err := livesTable.Get(tx, l.Node)
 		if err != nil || r.Inc != l.Inc || r.State != liveness.Up {
 			return err

@@ -105,7 +105,7 @@ func (n *Names) writeTogether(list []*registration) {
 	var done *Tx
 	var steps tokenSteps
 	refused := make([]error, len(list))
-	err := n.db.Update(ctx, func(tx *Tx) (err error) {
+	err := n.db.update(ctx, func(tx *Tx) (err error) {
 		done = tx
 		steps, err = stepsOf(tx)
 		if err != nil {

@@ -137,7 +137,7 @@ func (d *DB) Recover(ctx context.Context, confirm string) (r Recovery, err error
 		logqueue.Of(m.node).Warn("db: recovering a group from this node's replica", "group", g.Group, "last", g.Last, "lost", r.Lost)
 	}
 	for attempt := 0; ; attempt++ { // until the groups have leaders
-		err := d.Update(ctx, func(tx *Tx) error {
+		err := d.update(ctx, func(tx *Tx) error {
 			for _, n := range silent {
 				if err := setState(tx, n, placement.Gone); err != nil {
 					return err
@@ -286,7 +286,7 @@ func (d *DB) BeginEmpty(ctx context.Context, confirm string) (r Recovery, err er
 	case !strings.EqualFold(confirm, r.Database):
 		return r, fmt.Errorf("db: this is database %s, not %s: %w", r.Database, confirm, ErrNotLost)
 	}
-	err = d.Update(ctx, func(tx *Tx) error {
+	err = d.update(ctx, func(tx *Tx) error {
 		for _, g := range r.Empty {
 			was, err := homesTable.Get(tx, g.Group)
 			if err != nil {

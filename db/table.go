@@ -266,11 +266,11 @@ func (t *Table[K, V]) each(tx *Tx, r Range[K], backward bool, yield func(key, va
 		if r.To != nil {
 			s.To = txn.SameSlot(t.at(*r.To), s.From)
 		}
-		if bytes.Compare(s.From, s.To) >= 0 {
-			return tx.usable()
-		}
 		if err := tx.use(&t.tableRef, tx.layout().GroupOf(s.From)); err != nil {
 			return err
+		}
+		if bytes.Compare(s.From, s.To) >= 0 {
+			return nil
 		}
 	}
 	return tx.rows(ranges, backward, yield)

@@ -53,7 +53,7 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 			err = convertRows(ctx, d, newTable[K, V](old, oldKey, nil), newTable[L, W](staged, key, partOf), f)
 		}
 		if err == nil {
-			err = d.Update(ctx, func(tx *Tx) error {
+			err = d.update(ctx, func(tx *Tx) error {
 				if err := unconverted(tx); err != nil {
 					return err
 				}
@@ -111,7 +111,7 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 
 // createAll writes rows that must not be there yet.
 func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[K, V]) error {
-	return d.Update(ctx, func(tx *Tx) error {
+	return d.update(ctx, func(tx *Tx) error {
 		for _, r := range rows {
 			if err := t.Create(tx, r.Key, r.Value); errors.Is(err, ErrExists) {
 				return fmt.Errorf("%w: two rows get the key %v", ErrType, r.Key)
@@ -126,7 +126,7 @@ func createAll[K, V any](ctx context.Context, d *DB, t *Table[K, V], rows []Row[
 // closeTable takes a table's marks away, so that no transaction that uses it commits any more. It is done if the table
 // is as it is wanted.
 func (d *DB) closeTable(ctx context.Context, name string, key keyCodec, want definition) (ref tableRef, done bool, err error) {
-	err = d.Update(ctx, func(tx *Tx) error {
+	err = d.update(ctx, func(tx *Tx) error {
 		b, ok, err := tx.get(definitionKey(name))
 		if err == nil && !ok {
 			err = ErrNoTable

@@ -26,7 +26,8 @@ func MaxLag(d time.Duration) DirtyOption { return DirtyOption{d} }
 
 // Dirty reads a row as this process's replica has it: without a transaction, a lock, or a question to anybody. It sees what has been committed here, which may be
 // less than what has been committed, and of a transaction over several groups perhaps only a part. In a process without a replica of the
-// row's group, and beyond MaxLag, it reads in a View.
+// row's group, and beyond MaxLag, it reads in a View. Once the replica knows that the table was dropped, the error is
+// ErrNoTable.
 //
 // From a table that is stored as RAM or DiskRAM the value comes from memory. The caller owns the result and may
 // change it: a value that contains slices, maps or pointers is copied or decoded on each call.
@@ -38,8 +39,11 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 	}
 	if s := t.db.server; s != nil {
 		r, err := s.dirty(ctx, t.at(k))
-		if err != nil || r.version == 0 {
+		if err != nil {
 			return v, false, err
+		}
+		if r.version == 0 {
+			return v, false, s.checkTable(ctx, &t.tableRef)
 		}
 		decoded, err := t.decode(r.key, r.value)
 		return decoded.Value, err == nil, err
@@ -123,9 +127,9 @@ func (t *Table[K, V]) decodeCopy(r *rowCopy, cache bool) (V, error) {
 	return v, nil
 }
 
-// missing says that a row is not there, if the replica that did not have it is still one: what it had goes when it is removed.
+// missing says that a row is not there, if the replica that did not have it still has the table. Otherwise a View decides.
 func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, group uint64) (v V, ok bool, err error) {
-	if _, here := t.db.replica(group); !here || layout != t.db.layout.get() {
+	if !t.db.hasTable(&t.tableRef, t.copy, group) || layout != t.db.layout.get() {
 		return t.viewed(ctx, k)
 	}
 	return v, false, nil
@@ -153,4 +157,40 @@ func (t *Table[K, V]) lags(key []byte, options []DirtyOption) bool {
 		s.refresh()
 	}
 	return lag > most
+}
+
+// hasTable reports whether this process has a replica of a group, and the table exists in it. inMemory may be nil.
+func (d *DB) hasTable(t *tableRef, inMemory *tableCopy, group uint64) bool {
+	st, here := d.replica(group)
+	if !here || t.system {
+		return here
+	}
+	var version uint64
+	if inMemory != nil { // a miss in memory should not cost a read of the store
+		version = d.engineOf(group).copies.marksVersion()
+		if inMemory.markSeen.Load() == version {
+			return true
+		}
+	}
+	if !d.users.enter() {
+		return false
+	}
+	defer d.users.leave()
+	_, closer, err := st.Reader().Get(txn.MarkKey(group, t.id))
+	if err != nil {
+		return false
+	}
+	if inMemory != nil {
+		inMemory.markSeen.Store(version)
+	}
+	return closer.Close() == nil
+}
+
+// checkTable returns ErrNoTable if a table was dropped.
+func (s *server) checkTable(ctx context.Context, t *tableRef) error {
+	mark, err := s.dirty(ctx, txn.MarkKey(txn.MetaGroup, t.id))
+	if err == nil && mark.version == 0 && !t.system {
+		return fmt.Errorf("db: table %q: %w", t.name, ErrNoTable)
+	}
+	return err
 }

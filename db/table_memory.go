@@ -26,7 +26,11 @@ type copies struct {
 	some   atomic.Bool // there is a table, or there will be
 
 	replacements atomic.Uint64 // of groups, begun and ended: odd while one goes on, and rows are missing
+	markWrites   atomic.Uint64
 }
+
+// marksVersion is never 0, and changes whenever a table may have been dropped.
+func (c *copies) marksVersion() uint64 { return 1 + c.replacements.Load() + c.markWrites.Load() }
 
 // settled waits until no group is being replaced, and reports whether one was since so many replacements: then what was missing may be there.
 func (c *copies) settled(since uint64) bool {
@@ -40,8 +44,9 @@ func (c *copies) settled(since uint64) bool {
 
 // tableCopy is the copy of one table, in parts so that readers and the one who writes seldom meet.
 type tableCopy struct {
-	seed  maphash.Seed
-	parts [64]copyPart
+	seed     maphash.Seed
+	parts    [64]copyPart
+	markSeen atomic.Uint64 // the marksVersion at which the table last existed
 }
 
 type copyPart struct {
@@ -152,6 +157,9 @@ func (c *copies) Applied(_ uint64, b *pebble.Batch) {
 		kind, key, value, ok, err := r.Next()
 		if !ok || err != nil {
 			return
+		}
+		if _, _, isMark := txn.CutMark(key); isMark {
+			c.markWrites.Add(1)
 		}
 		t := c.of(key)
 		if t == nil {

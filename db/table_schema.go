@@ -240,7 +240,7 @@ func (d *DB) nodeCount() int {
 
 func (d *DB) defineOnce(ctx context.Context, name string, want definition, first func(*Tx) error, mayCreate bool) (ref tableRef, err error) {
 	tries := 0
-	err = d.Update(ctx, func(tx *Tx) error {
+	err = d.update(ctx, func(tx *Tx) error {
 		if err := first(tx); err != nil {
 			return err
 		}
@@ -319,7 +319,7 @@ func (tx *Tx) empty(ref tableRef) (err error) {
 // Drop removes a table with all its rows. Transactions that use it and are not committed yet end with ErrNoTable. A table that is not there is
 // ErrNoTable too.
 func (d *DB) Drop(ctx context.Context, name string) error {
-	return d.Update(ctx, func(tx *Tx) error { return tx.drop(name) })
+	return d.update(ctx, func(tx *Tx) error { return tx.drop(name) })
 }
 
 func (tx *Tx) drop(name string) error {

@@ -4,6 +4,7 @@ package db
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 	"github.com/banyan-go/banyan/internal/external"
@@ -31,11 +32,16 @@ type Tx struct {
 
 	statements []external.Statement // commit with it, on an external engine
 
+	runner atomic.Uintptr // the goroutine that runs its function, or 0
+	depth  int            // of nested Updates
+	undo   []overwritten  // while depth > 0
+
 	version uint64 // of what it has written, for after
 }
 
-// Context is the transaction's, with its deadline.
-func (tx *Tx) Context() context.Context { return tx.ctx }
+// Context is the transaction's, with its deadline. An Update with it joins the transaction. Nothing else does: a View
+// sees only what is committed, and calls, posts and jobs are repeated with each attempt.
+func (tx *Tx) Context() context.Context { return context.WithValue(tx.ctx, txKey{}, tx) }
 
 // OnCommit runs f once the transaction is committed, on the goroutine that called Update and before it returns: the place for messages. If the
 // process dies in between, f does not run.
@@ -101,6 +107,10 @@ func (tx *Tx) write(w txn.Write) error {
 	p, err := tx.part(tx.layout().GroupOf(w.Key))
 	if err != nil {
 		return err
+	}
+	if tx.depth > 0 {
+		was, existed := p.writes[string(w.Key)]
+		tx.undo = append(tx.undo, overwritten{p, string(w.Key), was, existed})
 	}
 	p.write(w)
 	return nil

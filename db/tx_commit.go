@@ -17,7 +17,21 @@ const freshEvery = 8
 
 // Update runs fn in a transaction, and commits it when fn returns nil; see the package's comment for how that can end. fn may
 // run several times. An error of fn ends the transaction and is returned as it is; nothing is written then. Without a deadline in ctx it tries for 10 s.
+//
+// With the [Tx.Context] of a running Update, fn becomes a part of that transaction, and commits with it. An error of fn
+// then undoes only its own writes. It cannot join a View, or a transaction of another goroutine or database, and fails.
 func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
+	switch outer, err := d.enclosing(ctx); {
+	case err != nil:
+		return err
+	case outer != nil:
+		return outer.nest(fn)
+	}
+	return d.update(ctx, fn)
+}
+
+// update runs a transaction of its own. Banyan's own code uses it, because it relies on the commit when it returns.
+func (d *DB) update(ctx context.Context, fn func(tx *Tx) error) error {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	start := uint64(time.Now().UnixNano())
@@ -87,7 +101,7 @@ func (d *DB) attempt(tx *Tx, fn func(*Tx) error) (txn.Outcome, error) {
 			return txn.Outcome{Verdict: txn.Conflict}, err
 		}
 	}
-	if err := fn(tx); err != nil {
+	if err := tx.run(fn); err != nil {
 		return tx.failed(err)
 	}
 	tx.done = true

@@ -38,7 +38,7 @@ func (d *DB) beginSession(old *twophase.Coordinator) error {
 		"folder", d.dir)
 	if d.member != nil {
 		d.later(func(ctx context.Context) error { // the other one has said that the node's memory is its own
-			err := d.Update(ctx, d.member.appear)
+			err := d.update(ctx, d.member.appear)
 			if errors.Is(err, ErrLeft) {
 				return nil
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -139,7 +140,7 @@ func (p *Placer) resolve(ctx context.Context, id string, retry bool) error {
 	case !p.office.polls:
 		err = ErrNoDeadLetter
 	default:
-		err = p.db.Update(ctx, func(tx *db.Tx) error {
+		err = friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error {
 			letter, err := p.store.Resolve(tx, l.Address, l.ID, retry)
 			if err != nil || retry {
 				return err

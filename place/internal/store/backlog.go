@@ -114,7 +114,7 @@ func pauseKey(job string) rowKey { return rowKey{Space: "paused", Name: job} }
 
 // SetPaused stores whether the jobs of a type may start.
 func (d *DB) SetPaused(ctx context.Context, job string, paused bool) error {
-	return d.db.Update(ctx, func(tx *db.Tx) error {
+	return d.update(ctx, func(tx *db.Tx) error {
 		if paused {
 			return d.shards.Put(tx, pauseKey(job), pauseValue)
 		}

@@ -78,7 +78,7 @@ func (s *Space) Claim(ctx context.Context, x IndexEntry) (c Claim, err error) {
 // SetClaim gives a value to the owners that change returns for its claim, if that says so. It returns the old claim.
 func (s *Space) SetClaim(ctx context.Context, x IndexEntry, change func(Claim) ([]Owner, bool)) (old Claim, set bool, err error) {
 	d := s.d
-	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
+	err = d.update(ctx, func(tx *db.Tx) (err error) {
 		old, err = s.readClaim(tx, x)
 		if err != nil {
 			return err
@@ -200,7 +200,7 @@ func (d *DB) Secret(ctx context.Context) (secret []byte, err error) {
 	if known := d.secret.Load(); known != nil {
 		return *known, nil
 	}
-	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
+	err = d.update(ctx, func(tx *db.Tx) (err error) {
 		key := rowKey{Space: "secret"}
 		secret, err = d.shards.Get(tx, key)
 		if err != nil || len(secret) > 0 {

@@ -219,3 +219,8 @@ func (d *DB) Removed() <-chan struct{} { return hooks.Removed(d.db) }
 
 // Unavailable returns why an external database has cost this node its lease, or nil.
 func (d *DB) Unavailable() error { return hooks.Unavailable(d.db) }
+
+// update runs a transaction of its own, also with the context of a user's transaction.
+func (d *DB) update(ctx context.Context, fn func(*db.Tx) error) error {
+	return hooks.Update(ctx, d.db, fn)
+}

@@ -199,7 +199,7 @@ type attempt struct {
 // try runs an attempt, and returns the shards that it has left out.
 func (l *lane) try(ctx context.Context, batch []*commit) (refused map[*dbRows]error, err error) {
 	a, version := attempt{batch: batch}, uint64(0)
-	err = l.d.db.Update(ctx, func(tx *db.Tx) error {
+	err = l.d.update(ctx, func(tx *db.Tx) error {
 		tx.OnCommit(func() { version = tx.Version() })
 		return a.fill(tx)
 	})

@@ -76,7 +76,7 @@ func (d *DB) probe(slot int) error {
 	id := shardID{space: "probe", slot: slot}
 	for _, row := range []Row{{Value: []byte{1}}, {Value: []byte{2}}, {Delete: true}} {
 		ctx, cancel := context.WithTimeout(d.life, Timeout)
-		err := d.db.Update(ctx, func(tx *db.Tx) error { return d.write(tx, id, []Row{row}) })
+		err := d.update(ctx, func(tx *db.Tx) error { return d.write(tx, id, []Row{row}) })
 		cancel()
 		if err != nil {
 			return err

@@ -68,7 +68,7 @@ func (d *DB) commitAlone(c *commit) error {
 			return err
 		}
 		fence, ran := r.fence.Load(), false
-		err := d.db.Update(ctx, func(tx *db.Tx) error {
+		err := d.update(ctx, func(tx *db.Tx) error {
 			if ran || fence == 0 {
 				return errFenceChanged
 			}

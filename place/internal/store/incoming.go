@@ -45,7 +45,7 @@ func (d *DB) MoveIncoming(ctx context.Context, earliest func() int64) (moved map
 	if err != nil || len(page) == 0 {
 		return nil, false, err
 	}
-	err = d.db.Update(ctx, func(tx *db.Tx) error {
+	err = d.update(ctx, func(tx *db.Tx) error {
 		moved = map[Address]Item{}
 		for _, row := range page {
 			if _, ok, err := d.shards.Lookup(tx, row.Key); err != nil {

@@ -36,7 +36,7 @@ type legacyStore struct{ *Space }
 // Load always writes the row, so that a late copy of an earlier save conflicts.
 func (s legacyStore) Load(ctx context.Context, key string, token uint64) (r Record, err error) {
 	name := s.simpleName(key)
-	err = s.d.db.Update(ctx, func(tx *db.Tx) error {
+	err = s.d.update(ctx, func(tx *db.Tx) error {
 		row, err := s.d.legacy.Get(tx, name)
 		r = (Record{})
 		if err != nil || slices.Contains(row.Copied, s.id()) {
@@ -53,7 +53,7 @@ func (s legacyStore) Load(ctx context.Context, key string, token uint64) (r Reco
 
 func (s legacyStore) Save(ctx context.Context, key string, token uint64, r Record) error {
 	name := s.simpleName(key)
-	return s.d.db.Update(ctx, func(tx *db.Tx) error {
+	return s.d.update(ctx, func(tx *db.Tx) error {
 		row, err := s.d.legacy.Get(tx, name)
 		if err != nil {
 			return err

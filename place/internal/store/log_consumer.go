@@ -152,7 +152,7 @@ func (w *ConsumerRows) SetLetter(letter Item, listed bool) {
 // DeleteLetter deletes a dead letter of another shard, if that still has it.
 func (s *Shard) DeleteLetter(ctx context.Context, in Address, id string) error {
 	d := s.space.d
-	return d.db.Update(ctx, func(tx *db.Tx) error {
+	return d.update(ctx, func(tx *db.Tx) error {
 		return d.shards.Delete(tx, shardID{in.Space, in.Slot}.key(Key{Family: familyDead, Name: id}))
 	})
 }

@@ -55,7 +55,7 @@ func (s *Space) Migrate(ctx context.Context, log *slog.Logger) {
 			err = hooks.ResolvePrepared(ctx, s.d.db)
 		}
 		if err == nil {
-			err = s.d.db.Update(ctx, func(tx *db.Tx) error {
+			err = s.d.update(ctx, func(tx *db.Tx) error {
 				row, err := s.d.kinds.Get(tx, s.name)
 				if err != nil {
 					return err
@@ -150,7 +150,7 @@ func (s *Space) adopt(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	err = d.db.Update(ctx, func(tx *db.Tx) error {
+	err = d.update(ctx, func(tx *db.Tx) error {
 		for _, name := range names {
 			if err := s.adoptRow(tx, name, s.sharers(name, inDB)); err != nil {
 				return err

@@ -117,5 +117,5 @@ func (d *DB) RecordSchemas(ctx context.Context, builds []Build) error {
 		}
 		return refused
 	}
-	return untilKnown(ctx, func() error { return d.db.Update(ctx, record) })
+	return untilKnown(ctx, func() error { return d.update(ctx, record) })
 }

@@ -186,7 +186,7 @@ func hintedKey(prefix, row string) (key string, ok bool) {
 func (s *Shard) setHint(ctx context.Context, key string, at int64) error {
 	d, row := s.space.d, hintKey(hintPrefixes(s.space.name)[0], key)
 	return untilKnown(ctx, func() error {
-		return d.db.Update(ctx, func(tx *db.Tx) error {
+		return d.update(ctx, func(tx *db.Tx) error {
 			switch have, ok, err := d.hints.Lookup(tx, row); {
 			case err != nil || !ok && at == 0:
 				return err

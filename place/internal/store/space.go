@@ -47,7 +47,7 @@ func (d *DB) Process(ctx context.Context, name string, simple Simple) (*Space, e
 	if err := d.openStates(ctx); err != nil || !strings.Contains(name, ":") {
 		return s, err
 	}
-	return s, d.db.Update(ctx, func(tx *db.Tx) error { return d.kinds.Put(tx, s.id(), kindRow{InDB: true}) })
+	return s, d.update(ctx, func(tx *db.Tx) error { return d.kinds.Put(tx, s.id(), kindRow{InDB: true}) })
 }
 
 // Kind is the declaration of a kind of entities.
@@ -101,7 +101,7 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err err
 // record checks and writes the kind's row.
 func (s *Space) record(ctx context.Context, k Kind, inDB bool) (row kindRow, err error) {
 	d := s.d
-	err = d.db.Update(ctx, func(tx *db.Tx) (err error) {
+	err = d.update(ctx, func(tx *db.Tx) (err error) {
 		row, err = d.kinds.Get(tx, k.Name)
 		if err != nil {
 			return err

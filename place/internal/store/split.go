@@ -48,7 +48,7 @@ func (d *DB) Raise(ctx context.Context, kind string, shards int) error {
 	if !hooks.CanSplit(d.db) {
 		return errors.New(`it needs database version 3: update all nodes, and run "banyan db upgrade"`)
 	}
-	return d.db.Update(ctx, func(tx *db.Tx) error {
+	return d.update(ctx, func(tx *db.Tx) error {
 		row, err := d.kinds.Get(tx, kind)
 		switch {
 		case err != nil || slices.Contains(row.Raised, shards):
@@ -107,7 +107,7 @@ func (sp *Split) Finish(ctx context.Context) error {
 	if err := sp.replay(ctx, true); err != nil {
 		return err
 	}
-	err := d.db.Update(ctx, func(tx *db.Tx) error {
+	err := d.update(ctx, func(tx *db.Tx) error {
 		return d.shards.Put(tx, sp.from.key(Key{Family: familySplit}), binary.BigEndian.AppendUint64(nil, uint64(sp.into)))
 	})
 	for err == nil {
@@ -116,7 +116,7 @@ func (sp *Split) Finish(ctx context.Context) error {
 		if len(page) == 0 {
 			break
 		}
-		err = d.db.Update(ctx, func(tx *db.Tx) error { return sp.movePosted(tx, page) })
+		err = d.update(ctx, func(tx *db.Tx) error { return sp.movePosted(tx, page) })
 	}
 	return err
 }
@@ -152,14 +152,14 @@ func (sp *Split) delete(ctx context.Context, page []Row) error {
 	for i := range page {
 		page[i] = Row{Key: page[i].Key, Delete: true}
 	}
-	return sp.space.d.db.Update(ctx, func(tx *db.Tx) error { return sp.space.d.write(tx, sp.from, page) })
+	return sp.space.d.update(ctx, func(tx *db.Tx) error { return sp.space.d.write(tx, sp.from, page) })
 }
 
 // setFence turns the journal on, and raises the fence to at least the given token. The holder's next commit conflicts,
 // and reads the fence again.
 func (sp *Split) setFence(ctx context.Context, token uint64) error {
 	d, key := sp.space.d, sp.from.key(Key{Family: familyFence})
-	return d.db.Update(ctx, func(tx *db.Tx) error {
+	return d.update(ctx, func(tx *db.Tx) error {
 		fence, _, err := d.shards.Lookup(tx, key)
 		if err != nil {
 			return err
@@ -338,7 +338,7 @@ func (sp *Split) write(ctx context.Context, rows []Row) error {
 					break
 				}
 			}
-			if err := d.db.Update(ctx, func(tx *db.Tx) error { return sp.writeIn(tx, list[:n]) }); err != nil {
+			if err := d.update(ctx, func(tx *db.Tx) error { return sp.writeIn(tx, list[:n]) }); err != nil {
 				return err
 			}
 			list = list[n:]

@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/goid"
+)
+
+// An Update with the context of a running transaction must not commit on its own: each retry of the outer one would
+// commit it again.
+
+// txKey is the context key of the *Tx whose Context it is.
+type txKey struct{}
+
+// overwritten undoes one write of a nested Update.
+type overwritten struct {
+	part    *part
+	key     string
+	was     txn.Write
+	existed bool
+}
+
+// run calls the function of a transaction.
+func (tx *Tx) run(fn func(*Tx) error) error {
+	tx.runner.Store(goid.ID())
+	defer tx.runner.Store(0)
+	return fn(tx)
+}
+
+// enclosing returns the transaction that an Update with ctx joins, or nil.
+func (d *DB) enclosing(ctx context.Context) (*Tx, error) {
+	outer, _ := ctx.Value(txKey{}).(*Tx)
+	if outer == nil {
+		return nil, nil
+	}
+	const remedy = "call it after the transaction, or from Tx.OnCommit"
+	switch runner := outer.runner.Load(); {
+	case runner == 0:
+		return nil, nil
+	case runner != goid.ID():
+		return nil, fmt.Errorf("db: Update cannot join a transaction of another goroutine: %s: %w", remedy, errors.ErrUnsupported)
+	case outer.db != d:
+		return nil, fmt.Errorf("db: Update cannot join a transaction of another database: %s: %w", remedy, errors.ErrUnsupported)
+	case outer.readOnly:
+		return nil, fmt.Errorf("db: Update cannot join a View: make that an Update: %w", ErrReadOnly)
+	}
+	return outer, ctx.Err()
+}
+
+// nest runs fn as a part of the transaction. If it fails, its writes are undone. Its reads stay conditions of the
+// commit, because the caller acts on the error.
+func (tx *Tx) nest(fn func(*Tx) error) error {
+	writes, callbacks, statements := len(tx.undo), len(tx.after), len(tx.statements)
+	succeeded := false
+	tx.depth++
+	defer func() { // also after a panic, from which the outer function may recover
+		tx.depth--
+		if !succeeded {
+			tx.undoFrom(writes)
+			tx.after = tx.after[:callbacks]
+			tx.statements = tx.statements[:statements]
+		}
+		if tx.depth == 0 {
+			tx.undo = nil
+		}
+	}()
+	err := fn(tx)
+	succeeded = err == nil
+	return err
+}
+
+func (tx *Tx) undoFrom(first int) {
+	for _, o := range slices.Backward(tx.undo[first:]) {
+		if o.existed {
+			o.part.writes[o.key] = o.was
+		} else {
+			delete(o.part.writes, o.key)
+		}
+	}
+	tx.undo = tx.undo[:first]
+}
+
+// Update is DB.Update that never joins another transaction.
+func (internals) Update(ctx context.Context, d *DB, fn func(*Tx) error) error {
+	return d.update(ctx, fn)
+}
