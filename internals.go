@@ -138,3 +138,37 @@ func (internals) KeepRunning(ctx context.Context, n *Node, name string, start fu
 
 // RestartFailure returns why processes of KeepRunning are not running, or nil if no restart is failing.
 func (internals) RestartFailure(n *Node) error { return n.residents.failures() }
+
+// OnUnwatched calls f when the parent of a plain process does not monitor it, now or later. f must not block.
+func (internals) OnUnwatched(p *Self, f func()) { p.onUnwatched(f) }
+
+// LeftoverOf returns the cast in a message that a Behaviour has kept or made. It reports false for other messages.
+func (internals) LeftoverOf(m Message) (Leftover, bool) {
+	if m.e.rec.kind != kindCast {
+		return Leftover{}, false
+	}
+	return m.e.leftover(), true
+}
+
+// ShowState sets the function that names the state of a state machine. Any goroutine may call that.
+func (internals) ShowState(p *Self, state func() string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.dead.Load() {
+		p.related().showState = state
+	}
+}
+
+// ShownState returns the function of ShowState, or nil.
+func (internals) ShownState(n *Node, pid PID) func() string {
+	p := n.procs.get(pid)
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ext == nil {
+		return nil
+	}
+	return p.ext.showState
+}

@@ -15,10 +15,13 @@ import (
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
-// Stop ends the node: every process gets the exit signal ErrShutdown and may clean up; what is left when ctx or the
-// grace time (5 s) ends is killed; then links are closed. Afterwards no goroutine of the node runs, but those of
-// handlers that do not return: they are named in the error, and in Stuck. Stopping again waits for the first, and
-// gives the same.
+// Stop stops the node. It calls the functions of AtStop, sends every process the exit signal ErrShutdown, kills those
+// that are left when ctx is done, and closes the connections. If ctx has no deadline, it gets one of 5 s. That time is
+// for all hooks and processes together, whatever their own settings. A hook or a transport that ignores it is abandoned
+// 5 s later.
+//
+// Afterwards no goroutine of the node runs, except in handlers that do not return. The error and Stuck name those.
+// Another call waits for the first, and returns the same result.
 func (n *Node) Stop(ctx context.Context) error {
 	if n.stopBegun.CompareAndSwap(false, true) {
 		n.stopErr = n.stop(ctx)
@@ -73,7 +76,11 @@ func (h stopHook) isOver() bool {
 const afterKill = time.Second / 2
 
 func (n *Node) stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, n.cfg.grace)
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(n.cfg.grace)
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	n.procs.mu.Lock()
 	hooks := n.atStop
@@ -106,6 +113,10 @@ func (n *Node) stop(ctx context.Context) error {
 		}
 		return true
 	})
+	if len(killed) > 0 && ctx.Err() == context.DeadlineExceeded {
+		logqueue.Of(n).Warn("processes did not stop in time and were killed", "processes", len(killed),
+			"first", killed[0].kind.name, "remedy", "stop them before the node, or give Node.Stop a later deadline")
+	}
 	err := n.closeTransport()
 	if errors.Is(err, ErrStuck) {
 		stuck = append(stuck, "the transport's Close")

@@ -23,7 +23,9 @@ func (t *nameTable) get(name Atom) *Self {
 func (t *nameTable) register(name Atom, p *Self) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.m[name] != nil {
+	if holder := t.m[name]; holder == p { // its constructor may register the name that its spawn has given it
+		return nil
+	} else if holder != nil {
 		return ErrNameTaken
 	}
 	p.mu.Lock()

@@ -20,7 +20,9 @@ type plainProcess struct {
 	fn    func(*Self) error
 	turns *Turns // on whose reader it runs, nil: on a goroutine of its own; the goroutine's
 	pace  *Pace  // of the function it was started for
-	taken int64  // bytes of messages taken out of the save queue that are still charged to the mailbox; the goroutine's
+	// unwatched is called when its parent stops monitoring it, or is nil. Self.mu guards it.
+	unwatched func()
+	taken     int64 // bytes of messages taken out of the save queue that are still charged to the mailbox; the goroutine's
 }
 
 func (pp *plainProcess) mine() bool { return pp.g.Load() == goid.ID() }

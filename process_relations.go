@@ -31,6 +31,7 @@ type relations struct {
 	exposed      bool              // see expose
 	leave        func([]Leftover)  // see Leftovers
 	last         string            // type of the message in which the process asked to stop
+	showState    func() string     // of a state machine
 	life         *lifeContext
 	turn         *turnContext
 	scope        context.Context // the values of the running handler, or nil
@@ -342,9 +343,37 @@ func (p *Self) watchedBy(ref Reference, w watcher) bool {
 
 func (p *Self) unwatchedBy(ref Reference) {
 	p.mu.Lock()
-	defer p.mu.Unlock()
 	if p.ext != nil {
 		p.ext.dropWatcher(ref)
+	}
+	notify := p.plain != nil && p.plain.unwatched != nil
+	p.mu.Unlock()
+	if notify {
+		p.checkUnwatched()
+	}
+}
+
+// onUnwatched calls f when the parent of a plain process does not monitor it, now or later. f must not block.
+func (p *Self) onUnwatched(f func()) {
+	p.mu.Lock()
+	p.plain.unwatched = f
+	p.mu.Unlock()
+	p.checkUnwatched()
+}
+
+func (p *Self) checkUnwatched() {
+	parent := p.Parent()
+	p.mu.Lock()
+	watched := false
+	if p.ext != nil {
+		for _, w := range p.ext.eachWatcher {
+			watched = watched || w.pid == parent
+		}
+	}
+	notify := p.plain.unwatched
+	p.mu.Unlock()
+	if !watched {
+		notify()
 	}
 }
 

@@ -38,6 +38,7 @@ type remoteNode struct {
 	since    int64       // on the node's clock
 	forgets  atomic.Bool // and of version 4 or later: it drops replies whose callers have given up
 	timed    atomic.Bool // and of version 7 or later: it takes the deadlines of calls
+	naming   atomic.Bool // and of version 8 or later: it names the processes that it spawns
 
 	greeting  greeting
 	abandoned abandonedCalls

@@ -38,8 +38,9 @@ type hello struct {
 
 // protocolVersion is that of docs/protocol.md. It is 3 since calls may ask for the load, and nodes say that they drain; 4 since callers
 // say that they have given up; 5 since nodes answer ring_wanted;
-// 6 since messages carry values; 7 since calls carry their deadlines, and messages have hints.
-const protocolVersion = 7
+// 6 since messages carry values; 7 since calls carry their deadlines, and messages have hints; 8 since a spawn
+// may name its process.
+const protocolVersion = 8
 
 // Cast is only what makes it a message.
 func (hello) Cast(*kernel, *Self) error { return nil }
@@ -61,6 +62,7 @@ func (l *remoteNode) greeted(s *Signal) bool {
 	}
 	m, ok := s.Body.Value.(*hello)
 	if ok {
+		l.naming.Store(m.Version >= 8)
 		l.timed.Store(m.Version >= 7)
 		l.carrier.Store(m.Version >= 6)
 		l.forgets.Store(m.Version >= 4)

@@ -54,12 +54,13 @@ func (s *spawning) giveUp(err error) {
 }
 
 // SpawnAt starts a server on another node (or this one) by the name its constructor was registered under, and waits until
-// it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout. The error
-// names the node if it has no such constructor.
+// it runs. Of the options Linked and Monitored count, for which ctx must come from a process, Name and StartTimeout.
+// The error names the node if it has no such constructor.
 //
 // The calling process is the server's parent, as on this node. Under a ctx that has ended already nothing is sent.
 //
-// A constructor may take any time, as on this node: only ctx, StartTimeout and the end of the link bound the wait.
+// A constructor may take any time, as on this node: only StartTimeout bounds the wait, and for another node also ctx
+// and the connection.
 // If ctx is over first, the process may come into being all the same. One that was to be Linked then ends, for the reason
 // abandoned, as soon as this node hears of it; the caller hears nothing more.
 func SpawnAt[S any](ctx context.Context, node Atom, name string, opts ...SpawnOption) (Ref[S], error) {
@@ -120,7 +121,7 @@ func (c *constructor) missing(args bool) error {
 
 // SpawnFunc starts a process on another node, or on this one, that runs a function of Erlang's kind, spawn(Node, Module, Function, Args), and
 // waits until it runs. Of the options Linked and Monitored count, for which ctx must come from a process, and StartTimeout.
-// A function that is not there is no error: the process starts, and ends with *UndefinedError.
+// So does Name, except on an Erlang node. A function that is not there is no error: the process starts, and ends with *UndefinedError.
 func SpawnFunc(ctx context.Context, node, module, function Atom, args []any, opts ...SpawnOption) (PID, error) { //lint:any terms
 	n := nodeOf(ctx)
 	if n == nil {
@@ -175,7 +176,7 @@ func RunAt(ctx context.Context, node, module, function Atom, args []any) (reason
 	if from := callerOf(ctx); node == n.name || node == "" {
 		s, err = n.runHere(ctx, from, req)
 	} else {
-		s, err = n.requestSpawn(ctx, from, node, req, nil, true)
+		s, err = n.requestSpawn(ctx, from, node, req, "", nil, true)
 	}
 	if err == nil && s.pid.IsZero() {
 		err = s.err
@@ -197,17 +198,13 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 	if err := from.over(ctx); err != nil {
 		return PID{}, undelivered(err)
 	}
-	if c.name != "" { // the protocol cannot carry it, and released programs pass it
-		logqueue.Of(n).Warn("the option Name is ignored on another node", "name", string(c.name), "target", string(node),
-			"remedy", "call self.Node().Register in the constructor")
-	}
 	req.Link, req.Monitor = c.linked, c.monitored != nil
 	if c.timeout > 0 {
 		bounded, cancel := context.WithTimeout(ctx, c.timeout)
 		defer cancel()
 		ctx = bounded
 	}
-	s, err := n.requestSpawn(ctx, from, node, req, from.self, false)
+	s, err := n.requestSpawn(ctx, from, node, req, c.name, from.self, false)
 	if err == nil {
 		err = s.err
 	}
@@ -221,8 +218,11 @@ func (n *Node) spawnRemote(ctx context.Context, from caller, node Atom, req Spaw
 }
 
 // requestSpawn asks for a process and waits for the answer, or with run for its end. An error means that there is none.
-func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req SpawnRequest, self *Self, run bool) (*spawning, error) {
+func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req SpawnRequest, name Atom, self *Self, run bool) (*spawning, error) {
 	l, err := n.link(ctx, from, node, 0)
+	if err == nil && name != "" {
+		name, err = l.spawnName(ctx, from, name)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +235,7 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 		pid = from.self.pid
 	}
 	req.GroupLeader = n.leaderFor(from)
-	if err := l.send(ctx, from, &Signal{Op: OpSpawn, From: pid, Ref: s.ref, Spawn: &req}, 0, false); err != nil {
+	if err := l.send(ctx, from, &Signal{Op: OpSpawn, From: pid, Name: name, Ref: s.ref, Spawn: &req}, 0, false); err != nil {
 		l.takeSpawn(s.ref)
 		return nil, err
 	}
@@ -250,6 +250,17 @@ func (n *Node) requestSpawn(ctx context.Context, from caller, node Atom, req Spa
 		return nil, s.gaveUp
 	}
 	return s, nil
+}
+
+// spawnName returns name if the peer can give it to a new process, and otherwise "". Released programs pass the option
+// to any peer.
+func (l *remoteNode) spawnName(ctx context.Context, from caller, name Atom) (Atom, error) {
+	if err := l.awaitGreeting(ctx, from, 0, hintTime); err != nil || l.naming.Load() {
+		return name, err
+	}
+	logqueue.Of(l.n).Warn("the option Name is ignored by an Erlang node or an earlier release", "name", string(name),
+		"target", string(l.name), "remedy", "let the process register itself")
+	return "", nil
 }
 
 // waitOver waits for w as long as ctx and the caller's process allow; if they do not, giveUp is called, which must wake it.
@@ -332,12 +343,13 @@ func (n *Node) spawnFrom(l *remoteNode, s *Signal, t *Turns) {
 		return
 	}
 	req := *s.Spawn
-	from, ref := s.From, s.Ref
+	from, ref, name := s.From, s.Ref, s.Name
 	reply := func(pid PID, err Atom) {
 		l.control(&Signal{Op: OpSpawnReply, To: from, Ref: ref, From: pid, Err: err,
 			Linked: req.Link && err == "", Monitored: req.Monitor && err == ""})
 	}
 	opt := spawnOption(func(c *spawnConfig) {
+		c.name = name
 		c.leader = req.GroupLeader
 		if from.ID != n.outsider().ID { // a goroutine that is no process is no parent, on any node
 			c.parent = from
@@ -372,6 +384,15 @@ func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
 		reply.Err = "system_limit"
 		l.control(reply)
 		return
+	}
+	if s.Name != "" {
+		if err := n.names.register(s.Name, p); err != nil {
+			n.takeBack(p, ErrNormal)
+			n.goroutines.end()
+			reply.Err = spawnFailed(err)
+			l.control(reply)
+			return
+		}
 	}
 	onReader := t != nil && !f.pace.lasts()
 	reply.From, reply.Linked, reply.Monitored, reply.Soon = p.pid, req.Link, req.Monitor, onReader

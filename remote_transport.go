@@ -74,7 +74,7 @@ const (
 type Signal struct {
 	Op        Op
 	From, To  PID
-	Name      Atom // in place of To (OpSendName, OpMonitor, OpDemonitor) or of From (OpDown)
+	Name      Atom // in place of To (OpSendName, OpMonitor, OpDemonitor) or of From (OpDown); of the new process (OpSpawn)
 	Ref       Reference
 	ID        uint64
 	Reason    error // an exit reason; nil is normal

@@ -94,7 +94,8 @@ func Needs(names ...string) Option {
 	return option(func(a *App) { a.needs = append(a.needs, names...) })
 }
 
-// StopTimeout is how long the application may take to stop before it is killed.
+// StopTimeout is how long the application may take to stop before it is killed. If it is left to
+// banyan.Node.Stop, that may kill it sooner. After a start that was canceled, each of its processes has at most 5 s.
 func StopTimeout(d time.Duration) Option { return option(func(a *App) { a.stop = d }) }
 
 // Name is the application's name.

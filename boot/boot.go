@@ -49,12 +49,15 @@ const connectTime = 5 * time.Second
 // node is connected to the members that it has found. Nodes of one user on one machine find each other without Join.
 //
 // The node is that of Cluster.Node. Call Cluster.Drain to leave gracefully, and then Node.Stop.
-func Start(ctx context.Context, c Config) (*cluster.Cluster, error) {
+func Start(ctx context.Context, c Config) (*cluster.Cluster, error) { return c.startOn(ctx, 0) }
+
+// startOn is Start with the port for other nodes, or 0 for any.
+func (c Config) startOn(ctx context.Context, port int) (*cluster.Cluster, error) {
 	name := cmp.Or(c.Name, program())
 	if !strings.Contains(name, "@") {
 		name += "@127.0.0.1"
 	}
-	members, err := c.start(ctx, name)
+	members, err := c.start(ctx, name, port)
 	if errors.Is(err, cluster.ErrSecret) {
 		err = fmt.Errorf("%w: give all nodes the same cookie in %s", err, cmp.Or(c.CookieFile, "~/.erlang.cookie"))
 	}
@@ -64,20 +67,20 @@ func Start(ctx context.Context, c Config) (*cluster.Cluster, error) {
 	return members, nil
 }
 
-func (c Config) start(ctx context.Context, name string) (*cluster.Cluster, error) {
+func (c Config) start(ctx context.Context, name string, port int) (*cluster.Cluster, error) {
 	host := listen.Host(name)
 	membership, err := c.membership(host)
 	if err != nil {
 		return nil, err
 	}
-	port, err := c.epmdPort()
+	epmdPort, err := c.epmdPort()
 	if err != nil {
 		return nil, err
 	}
 	transport := dist.New(dist.Config{
 		CookieFile: c.CookieFile,
-		Listen:     net.JoinHostPort(host, "0"),
-		Names:      &dist.EPMD{Port: port, Listen: host},
+		Listen:     net.JoinHostPort(host, strconv.Itoa(port)),
+		Names:      &dist.EPMD{Port: epmdPort, Listen: host},
 	})
 	node, err := banyan.Start(name, banyan.WithTransport(transport))
 	if err != nil {

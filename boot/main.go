@@ -20,13 +20,15 @@ import (
 const drainTime = 20 * time.Second
 
 // Main calls [Start] with the settings of the command line, and runs a function as the node's first process. It defines
-// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that.
+// -node, -cluster, -cookie-file, -join, -gossip and -epmd in flag.CommandLine, and parses that. It also defines -port,
+// unless the program has a flag of that name.
 //
 // After run has returned nil, its process stays, with its links and tables, and discards messages. On SIGTERM or Ctrl-C
 // the node drains for up to 20 seconds, and the program exits with 0. It exits with 1 if run returns an error or
 // panics, if a link stops the process, as when a linked supervisor gives up, or if a process ignores the node's stop.
 //
-// The node stops all its processes at once. To stop the children of a supervision tree in order, let run call app.Run.
+// After the drain, it stops the applications and supervision trees. Their children stop in order, each within its
+// supervisor.Shutdown; another signal ends that wait. All other processes then have 5 s together.
 func Main(run func(self *banyan.Self) error) {
 	var c Config
 	flag.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")
@@ -35,21 +37,28 @@ func Main(run func(self *banyan.Self) error) {
 	flag.StringVar(&c.Gossip, "gossip", "", "the listen `address` for nodes that join (default: port 7946)")
 	flag.IntVar(&c.EPMDPort, "epmd", 0, "the `port` of the port mapper (default: ERL_EPMD_PORT, or 4369)")
 	join := flag.String("join", "", "comma-separated `hosts` of nodes on other machines")
+	var port int
+	if flag.Lookup("port") == nil {
+		flag.IntVar(&port, "port", 0, "the `port` for connections from other nodes (default: any free one)")
+	}
 	flag.Parse()
 	c.Join = setting.Nodes(*join)
-	if err := serve(c, run); err != nil {
+	if err := serve(c, port, run); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 	os.Exit(0)
 }
 
-func serve(c Config, run func(*banyan.Self) error) error {
-	members, err := Start(context.Background(), c)
+func serve(c Config, port int, run func(*banyan.Self) error) error {
+	members, err := c.startOn(context.Background(), port)
 	if err != nil {
 		return err
 	}
 	node := members.Node()
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	defer signal.Stop(signals)
 	drained := members.DrainOn(context.Background(), drainTime, os.Interrupt, syscall.SIGTERM)
 	exited := make(chan error, 1)
 	_, err = banyan.Go(node, func(self *banyan.Self) error {
@@ -62,6 +71,10 @@ func serve(c Config, run func(*banyan.Self) error) error {
 		case <-drained.Done():
 		}
 	}
+	ctx, cancel := context.WithCancel(node.Context(context.Background()))
+	defer cancel()
+	go cancelAtSecond(ctx, cancel, signals)
+	stopTrees(ctx, node)
 	return errors.Join(err, node.Stop(context.Background()))
 }
 

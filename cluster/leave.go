@@ -20,6 +20,7 @@ import (
 
 // OnDrain has f called by Quiesce and Drain, after the node has become Draining and before its calls are waited for; the last one registered comes
 // first. f should return when what it stands for is finished or handed over, and when its ctx ends. It is called each time the node drains.
+// The drain continues without it 100 ms after that ctx is done.
 func (c *Cluster) OnDrain(f func(ctx context.Context) error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -46,13 +46,13 @@ func (r Remote) Members(ctx context.Context) ([]Member, error) {
 func (r Remote) Info(ctx context.Context) (Info, error) { return ask[Info](ctx, r, infoQuery{}) }
 
 // Quiesce has the node drain, and waits for it, see Cluster.Quiesce. When ctx ends the node stays Draining, and the
-// error says what it waited for.
+// error says what it waited for. Without a deadline in ctx, the drain has 5 s.
 func (r Remote) Quiesce(ctx context.Context) error {
 	return tell(ctx, r, drainQuery{Waits: waits(ctx)})
 }
 
 // Drain has the node drain and leave, see Cluster.Drain. If not all is finished when ctx ends it has not left: it
-// stays Draining, until it is asked again, or for Undrain.
+// stays Draining, until it is asked again, or for Undrain. Without a deadline in ctx, the drain has 5 s.
 func (r Remote) Drain(ctx context.Context) error {
 	return tell(ctx, r, drainQuery{Leave: true, Waits: waits(ctx)})
 }

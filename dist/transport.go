@@ -21,6 +21,8 @@ import (
 // Transport is the links of one node. Make it with New and give it to banyan.Start; after Close it is of no use.
 // All methods may be called from any goroutine.
 type Transport struct {
+	//lint:ignore U1000 friend.Of uses it
+	grant
 	cfg       Config
 	name      banyan.Atom
 	port      port

@@ -47,6 +47,8 @@ func (n syncNotify[E]) Call(m *Manager[E], self *banyan.Self) (banyan.Atom, erro
 // Add adds a handler under a name, before the others. start makes it, in the manager's process; what it refers to belongs to
 // the handler from then on. The manager must be on this node. ErrHandlerExists, ErrTooManyHandlers, or a *HandlerError with the
 // error of start. OTP: add_handler.
+//
+// Add, Delete and Swap time out after 5 s unless ctx has a deadline. The manager then still completes them.
 func Add[E any, H Handler[E]](ctx context.Context, to banyan.Dest[*Manager[E]], id banyan.Atom, start Starter[H]) error {
 	return add(ctx, to, id, start, nil)
 }

@@ -10,7 +10,8 @@
 //	err = global.Trans(ctx, global.ID{Resource: "stock"}, func() error { return count() }) // under a lock
 //
 // The node must be visible (dist.Config.Visible). It then connects to the nodes that its peers know, resolves duplicate
-// names by their [Method], and prevents overlapping partitions. On a hidden node, all names and locks are local.
+// names by their [Method], and prevents overlapping partitions. On a hidden node, all names and locks are local,
+// and its first connection logs a warning.
 //
 // # Protocol
 //

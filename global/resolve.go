@@ -34,6 +34,7 @@ var methods sync.Map // etf.Export to func
 // NewMethod makes a method of a function: it gets the name as a term and the two processes, and returns the one that keeps
 // the name, or the zero PID if none does. All nodes must register it under the same name, at start-up; Erlang nodes know it as
 // the fun banyan:Name/3, and call it only if they have a module of that name, for processes of their own. It panics if the name is taken.
+// If f takes more than a minute, neither process keeps the name.
 func NewMethod(name string, f func(ctx context.Context, name any, a, b banyan.PID) banyan.PID) Method { //lint:any the name is any term, as in Erlang
 	m := Method{etf.Export{Module: "banyan", Function: atom(name), Arity: 3}}
 	if _, had := methods.LoadOrStore(m.fun, f); had {

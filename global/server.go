@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -21,22 +22,23 @@ import (
 // server is the process global_name_server: it hands events to the core and does what that says. It never waits: who waits
 // are the locker, the registrar, and a process for each lock.
 type server struct {
-	table   *table
-	core    *core
-	box     outbox
-	locker  banyan.PID
-	clerk   banyan.PID // registers names
-	refs    map[banyan.PID]banyan.Reference
-	waits   map[int]wait                            // for Sync
-	foreign map[int]foreignWait                     // the same, of callers from other nodes
-	holders map[banyan.PID][]banyan.Later[struct{}] // processes that hold locks, and who has asked them to give these back
-	dialing map[atom]bool
-	lastID  int
-	owing   bool
-	putOff  int // questions that wait until names are not being changed
-	limits  limits
-	strict  bool   // all nodes are taken for Erlang's
-	refused uint64 // the node's count of messages that did not fit, when it was last looked at
+	table        *table
+	core         *core
+	box          outbox
+	locker       banyan.PID
+	clerk        banyan.PID // registers names
+	refs         map[banyan.PID]banyan.Reference
+	waits        map[int]wait                            // for Sync
+	foreign      map[int]foreignWait                     // the same, of callers from other nodes
+	holders      map[banyan.PID][]banyan.Later[struct{}] // processes that hold locks, and who has asked them to give these back
+	dialing      map[atom]bool
+	lastID       int
+	owing        bool
+	putOff       int // questions that wait until names are not being changed
+	limits       limits
+	warnedHidden bool
+	strict       bool   // all nodes are taken for Erlang's
+	refused      uint64 // the node's count of messages that did not fit, when it was last looked at
 }
 
 // server1 is the server of the calling node.
@@ -144,6 +146,7 @@ func (c Config) start(_ context.Context, self *banyan.Self) (*server, error) {
 	self.MonitorNodes(true)
 	self.Every(tickEvery, tick{})
 	self.Every(checkEvery, check{})
+	s.warnIfHidden(n)
 	visible := n.VisibleNodes()
 	if again && len(visible) > 0 {
 		// The others believe that we know names and locks, which went with the former server: let them forget us first.
@@ -275,6 +278,7 @@ func (s *server) Info(self *banyan.Self, m any) error {
 	case banyan.NodeUp:
 		if m.Hidden {
 			logqueue.Of(self.Node()).Debug("global: a hidden link, names are not shared over it", "node", string(m.Node))
+			s.warnIfHidden(self.Node())
 			return nil
 		}
 		s.step(self, func() {
@@ -393,4 +397,15 @@ func (m lockedNote) Cast(s *server, self *banyan.Self) error {
 func (m resolvedNote) Cast(s *server, self *banyan.Self) error {
 	s.step(self, func() { s.core.resolvedClashes(m.node, m.tag, m.clashes) })
 	return nil
+}
+
+// warnIfHidden logs once that a hidden node shares nothing with its peers.
+func (s *server) warnIfHidden(n *banyan.Node) {
+	t, ok := n.Transport().(*dist.Transport)
+	if s.warnedHidden || !ok || friend.Of[dist.Transport]().Visible(t) || len(n.Nodes()) == 0 {
+		return
+	}
+	s.warnedHidden = true
+	logqueue.Of(n).Warn("global names and locks are local, because the node is hidden",
+		"remedy", "set dist.Config.Visible, or use place.Singleton or db.Names")
 }

@@ -27,7 +27,7 @@ type Options struct {
 	// a member. Nor is one that a Handler has seen in a cluster, and that is out of it.
 	Cluster bool
 	// Checks are the program's own. The text of an error is the reason. They run at once, each on a goroutine of its
-	// own. One that panics, or has not returned when its context ends, has failed.
+	// own. One that panics, or has not returned after 2 s, has failed.
 	Checks []func(context.Context) error
 }
 

@@ -61,7 +61,7 @@
 //   - Arguments and results are copied, even within a node.
 //
 // A call that timed out or lost its connection may have run, or may still be running. A Cast may be lost. A function is
-// not stopped when its caller exits.
+// not stopped when its caller gives up or exits, but [WhileCallerWaits] lets it notice.
 //
 // # Costs
 //

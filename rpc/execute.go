@@ -20,7 +20,9 @@ func (s *Server) executeCall(self *banyan.Self, args []any) error {
 	if !ok {
 		return ofSystem(badargAtom).answer(args[0])
 	}
-	return s.run(req).answer(args[0])
+	c := newCall(req)
+	c.monitored = true
+	return s.run(c).answer(args[0])
 }
 
 // executeCast is erpc:execute_cast(M, F, Args). Nobody waits, so what goes wrong is logged.
@@ -35,7 +37,7 @@ func (s *Server) executeCast(self *banyan.Self, args []any) error {
 }
 
 func (s *Server) cast(req Request) {
-	o := s.execute(req) // its sender could not act on a refusal of the gate
+	o := s.execute(newCall(req)) // its sender could not act on a refusal of the gate
 	if o.class == returned {
 		return
 	}
@@ -54,20 +56,20 @@ func requestOf(self *banyan.Self, mfa []any) (Request, bool) {
 func (r Request) key() key { return key{r.Module, r.Function, len(r.Args)} }
 
 // run is execute, if the gate admits the call.
-func (s *Server) run(req Request) outcome {
+func (s *Server) run(c *call) outcome {
 	if s.gate == nil {
-		return s.execute(req)
+		return s.execute(c)
 	}
-	f, registered := s.find(req.key())
+	f, registered := s.find(c.req.key())
 	if f.ungated {
-		return s.execute(req)
+		return s.execute(c)
 	}
 	leave, reason := s.gate(registered)
 	if reason != nil {
 		return outcome{class: ClassError, value: reason, stack: etf.List{}}
 	}
 	defer leave()
-	o := s.execute(req)
+	o := s.execute(c)
 	// The function may pass on the refusal of another node's gate. But it has run, so its caller must not resend.
 	if t, ok := o.value.(etf.Tuple); ok && o.class == ClassError && len(t) == 3 &&
 		etf.Equal(t[:2], etf.Tuple{etf.Atom("banyan"), etf.Atom("unavailable")}) {
@@ -76,8 +78,9 @@ func (s *Server) run(req Request) outcome {
 	return o
 }
 
-// execute runs a registered function in the process of req, and nothing else.
-func (s *Server) execute(req Request) outcome {
+// execute runs a registered function in the process of c, and nothing else.
+func (s *Server) execute(c *call) outcome {
+	req := &c.req
 	if s.running.Add(1) > s.max {
 		s.running.Add(-1)
 		s.refused.Add(1)
@@ -89,11 +92,12 @@ func (s *Server) execute(req Request) outcome {
 		return undefined(req.key(), req.Args)
 	}
 	req.Self.Paced(f.pace)
-	return invoke(f, req)
+	return invoke(f, c)
 }
 
 // invoke calls the function; a panic in it is an error with the place where it happened.
-func invoke(f Function, req Request) (o outcome) {
+func invoke(f Function, c *call) (o outcome) {
+	req := &c.req
 	defer func() {
 		v := recover()
 		if v == nil {
@@ -106,7 +110,7 @@ func invoke(f Function, req Request) (o outcome) {
 		o = outcomeOf(f.key, req.Args, nil, p)
 		o.stack = etf.List{etf.Tuple{f.key.module, f.key.function, f.key.arity, panickedAt()}}
 	}()
-	v, err := f.invoke(&call{Self: req.Self, req: req})
+	v, err := f.invoke(c)
 	return outcomeOf(f.key, req.Args, v, err)
 }
 

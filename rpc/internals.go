@@ -53,7 +53,7 @@ func (internals) Invoke(ctx context.Context, s *Server, req Request) (value any,
 	if !registered {
 		return nil, true, fmt.Errorf("the service has no function %.200s: register it with Service.RPC", req.key())
 	}
-	c := &call{Self: req.Self, req: req}
+	c := newCall(req)
 	c.deadline, _ = ctx.Deadline()
 	req.Self.Paced(f.pace)
 	if p := guard.Call(func() { value, err = f.invoke(c) }); p != nil {

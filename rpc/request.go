@@ -4,9 +4,11 @@ package rpc
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 )
 
 // Request is what a registered function can know of its call, see From.
@@ -43,7 +45,36 @@ type call struct {
 	bad error // the first argument that does not fit
 
 	deadline time.Time // at which the process is killed; zero for none
+
+	monitored bool // the caller monitors the process for as long as it waits
+	watch     sync.Once
+	waiting   context.Context // see WhileCallerWaits
 }
+
+// WhileCallerWaits returns a context that is also canceled when the caller of the function has given up: it has timed
+// out, canceled the call, exited or lost its connection. Use it for work that is useless then, which would otherwise
+// keep its place among the [MaxCalls]. ctx is that of a registered function, or derives from it.
+//
+// Only calls by [Call], [Async], [MultiCall], erpc and rpc:call report that. Casts, block calls and C nodes do not.
+func WhileCallerWaits(ctx context.Context) (context.Context, context.CancelFunc) {
+	c, _ := ctx.Value(callKey{}).(*call)
+	ctx, cancel := context.WithCancel(ctx)
+	if c == nil || !c.monitored {
+		return ctx, cancel
+	}
+	c.watch.Do(func() {
+		waiting, gaveUp := context.WithCancel(context.Background())
+		c.waiting = waiting
+		friend.Of[banyan.Node]().OnUnwatched(c.Self, gaveUp)
+	})
+	stop := context.AfterFunc(c.waiting, cancel)
+	return ctx, func() {
+		stop()
+		cancel()
+	}
+}
+
+func newCall(req Request) *call { return &call{Self: req.Self, req: req} }
 
 // Deadline implements context.Context.
 func (c *call) Deadline() (time.Time, bool) {

@@ -68,7 +68,7 @@ func (r *rex) begin(self *banyan.Self, j job) {
 	s, req := r.s, j.req // the process gets its own, and nothing of rex
 	_, err := banyan.Go(self, func(p *banyan.Self) error {
 		req.Self = p
-		return &banyan.TermError{Term: s.run(req).reply(), Answer: true}
+		return &banyan.TermError{Term: s.run(newCall(req)).reply(), Answer: true}
 	}, banyan.Monitored(&m))
 	if err != nil {
 		r.finish(self, j, ofSystem(limitAtom).reply())

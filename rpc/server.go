@@ -25,7 +25,8 @@ type option func(*Server)
 func (o option) set(s *Server) { o(s) }
 
 // MaxCalls bounds how many functions run at a time, and how many calls wait to be blocked. One more call is answered with
-// {erpc, system_limit}, and one more cast is dropped and logged.
+// {erpc, system_limit}, and one more cast is dropped and logged. A function counts until it returns, even if its
+// caller has timed out: see [WhileCallerWaits].
 func MaxCalls(n int) Option { return option(func(s *Server) { s.max = int64(n) }) }
 
 // Server is the functions that a node answers. It serves one node: by Start, under a supervisor, or as an application.
@@ -239,8 +240,8 @@ func (s *Server) exportFunction(n *banyan.Node, k key) {
 	}
 	s.exported[k] = true
 	n.Export(k.module, k.function, k.arity, func(self *banyan.Self, args []any) error {
-		return s.run(Request{Self: self, Caller: self.Parent(), GroupLeader: self.GroupLeader(),
-			Module: k.module, Function: k.function, Args: args}).exit()
+		return s.run(newCall(Request{Self: self, Caller: self.Parent(), GroupLeader: self.GroupLeader(),
+			Module: k.module, Function: k.function, Args: args})).exit()
 	})
 }
 

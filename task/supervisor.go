@@ -43,7 +43,8 @@ type SupervisorOptions struct {
 	// MaxTasks is how many may run at a time, 100,000 by default.
 	MaxTasks int
 	// Shutdown is how long tasks may take to end when the supervisor ends, all together, before they are killed: 5 s by
-	// default, negative for no time.
+	// default, negative for no time. As a child of a tree, the supervisor itself has 5 s unless supervisor.Shutdown
+	// gives it longer.
 	Shutdown time.Duration
 }
 

@@ -168,7 +168,7 @@ func spawn(e *etf.Encoder, s *banyan.Signal) error {
 	e.Atom(req.Function)
 	e.Int(int64(len(req.Args)))
 	n := 0
-	for _, set := range []bool{req.Link, req.Monitor} {
+	for _, set := range []bool{req.Link, req.Monitor, s.Name != ""} {
 		if set {
 			n++
 		}
@@ -181,6 +181,11 @@ func spawn(e *etf.Encoder, s *banyan.Signal) error {
 	}
 	if req.Monitor {
 		e.Atom("monitor")
+	}
+	if s.Name != "" {
+		e.Tuple(2)
+		e.Atom(nameOption)
+		e.Atom(s.Name)
 	}
 	e.Nil()
 	return e.Err()

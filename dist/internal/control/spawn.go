@@ -7,6 +7,9 @@ import (
 	"github.com/banyan-go/banyan/etf"
 )
 
+// nameOption is the option of a spawn by which one Banyan node has another register the process.
+const nameOption = "banyan_name"
+
 // knownOption reports whether a pair that begins with name is an option of spawn_opt that has no meaning here: it tunes
 // a heap or a scheduler, or speaks to the caller's own node.
 func knownOption(name banyan.Atom) bool {
@@ -88,6 +91,9 @@ func (r *reader) option(m *Message) {
 		m.Signal.Spawn.Link = true
 	case name == "monitor":
 		m.Signal.Spawn.Monitor = true
+	case name == nameOption && pair && r.d.Peek() == etf.KindAtom:
+		m.Signal.Name = r.atom()
+		return
 	case !pair || !knownOption(name):
 		m.BadOption = true
 	}

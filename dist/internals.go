@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package dist
+
+import "github.com/banyan-go/banyan/internal/friend"
+
+// internals is what the other packages of this module may use: see package friend. Transport grants it.
+type internals struct{}
+
+//lint:ignore U1000 friend.Of uses it
+type grant = friend.Grant[internals]
+
+// Visible returns Config.Visible.
+func (internals) Visible(t *Transport) bool { return t.cfg.Visible }
