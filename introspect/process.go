@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -32,7 +33,8 @@ type Detail struct {
 	// More is how many names, links and monitors are left out: of each 100 are listed.
 	More int
 
-	// State is what its server holds, as text; see WithState. NoState says why it is missing.
+	// State is what its server holds, as text; see WithState. NoState says why it is missing. Without WithState, it is
+	// the current state of a statem.Machine.
 	State, NoState string
 	// Mailbox are the first messages that wait, by type.
 	Mailbox []banyan.Queued
@@ -188,6 +190,9 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 		d.NoState = "the process is busy, and earlier state requests are still pending"
 	} else if q.Aspects&WithState != 0 {
 		d.State, d.NoState = s.state(ctx, q.PID)
+	} else if shown := friend.Of[banyan.Node]().ShownState(s.node, q.PID); shown != nil {
+		// It stays empty if a String method does not return.
+		d.State, _ = inTime(ctx, &s.overdue, q.PID, Patience, func() (string, error) { return clip(shown(), maxName), nil })
 	}
 	for _, c := range slices.Backward(s.node.Crashes()) {
 		if c.PID != q.PID && (c.Name != "" && slices.Contains(i.Names, c.Name) || c.Label != "" && c.Label == i.Label && c.Kind == i.Kind) && len(d.Crashes) < 5 {

@@ -230,6 +230,9 @@ func (a *activation) Ready(state any) error { //lint:any the user's state
 		return withoutCrash(err)
 	}
 	a.self.Inherit(left)
+	if a.machine.beginsInConstructor() {
+		return nil
+	}
 	if err := a.End(turn.Outcome{}); err != nil {
 		hooks.Interrupt(a.self, err)
 	}

@@ -101,7 +101,11 @@ func (a *activation) Repeated(r turn.Stamped, kept bool) bool {
 		a.calls.resume(r.Stamp())
 		return false
 	}
-	return a.calls.receive(r)
+	repeated := a.calls.receive(r)
+	if repeated {
+		a.machine.setEvent(false)
+	}
+	return repeated
 }
 
 // receive reports whether a call is answered without its handler. If not, it becomes the cause of the open turn.

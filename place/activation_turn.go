@@ -26,11 +26,12 @@ type turnState struct {
 	// record is the result of the last completed turn. Once staged, a record is shared and never modified.
 	record *store.Record
 
-	reminders *reminderSet // nil until it has one
-	backlog   *backlog     // nil unless calls have been waiting
-	saveTimer *time.Timer  // onTime: a save is scheduled
-	message   string       // the type of the open turn's
-	turnWork  *turnWork    // see work
+	reminders *reminderSet   // nil until it has one
+	machine   *hostedMachine // nil unless the saved state is a state machine
+	backlog   *backlog       // nil unless calls have been waiting
+	saveTimer *time.Timer    // onTime: a save is scheduled
+	message   string         // the type of the open turn's
+	turnWork  *turnWork      // see work
 
 	// dirty says that record differs from the store although no turn has changed it: the constructor's state.
 	dirty bool
@@ -82,6 +83,7 @@ func (a *activation) restore(state any) error { //lint:any the user's state
 		return fail(unsavable(err))
 	}
 	a.saved = saved
+	a.hostMachine()
 	if a.purpose == forPrune {
 		if now, _ := saved.fingerprint(); !stored.Exists || bytes.Equal(now, pristine) && len(stored.Reminders)+len(a.d.logs) == 0 {
 			a.frozen, a.reminders, a.deleting = true, nil, stored.Exists
@@ -113,6 +115,14 @@ func loadState(state savedState, r store.Record, elements []store.Element) (diff
 
 // Begin implements turn.Gate.
 func (a *activation) Begin(m turn.Message) error {
+	err := a.beginTurn(m)
+	if a.machine != nil && !m.Continues {
+		a.machine.setEvent(err == nil && !strings.HasPrefix(m.Type, "place."))
+	}
+	return err
+}
+
+func (a *activation) beginTurn(m turn.Message) error {
 	if m.WireError != nil {
 		a.reportLocalMessage(m)
 	}
@@ -212,6 +222,7 @@ func (a *activation) endTurn(o turn.Outcome) (err error) {
 			a.work().warnOfFailedReminder()
 		}
 	}
+	a.machine.endTurn()
 	a.settleClaims()
 	if a.work().reserves {
 		a.releaseNumbers()
@@ -392,7 +403,7 @@ func (a *activation) updateRecord() (changed bool, err error) {
 // rollBack undoes a turn whose handler returned cause. If the state cannot be set back, the process restarts.
 func (a *activation) rollBack(cause error) error {
 	a.setReminders(a.record.Reminders)
-	undone := a.readOnly || a.saved.rollBack()
+	undone := a.undoState()
 	a.rejectTurn(cause)
 	if a.closeTurn(nil, false) {
 		_ = a.drain() // as in complete
@@ -407,7 +418,7 @@ func (a *activation) rollBack(cause error) error {
 // abandon discards a turn that did not complete. The process is about to exit.
 func (a *activation) abandon(reason error) {
 	if a.d.saving == transactional && a.saved != nil && !a.readOnly { // Terminate must not see half of a turn
-		a.saved.rollBack()
+		a.undoState()
 	}
 	a.mu.Lock()
 	if _, panicked := errors.AsType[*banyan.PanicError](reason); a.asked && !a.frozen && a.phase < flushing &&
@@ -435,6 +446,7 @@ func (a *activation) Terminating(reason error) {
 	if a.open { // the handler panicked
 		_ = a.End(turn.Outcome{Crash: reason})
 	}
+	a.machine.leaveCasts()
 	a.frozen = a.frozen || banyan.Abnormal(reason) || a.d.saving == onChange
 	_, hasTerminate := a.state.(banyan.Terminator)
 	var checkpoint *store.Record

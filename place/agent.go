@@ -194,8 +194,20 @@ func (a *agent) empty(ctx context.Context) error {
 	return l.Wait(ctx)
 }
 
+// noLimit is a timeout that never expires, and can be added to.
+const noLimit = 10 * 365 * 24 * time.Hour
+
 // closeTime is how long a node that closes waits for its children to stop.
-const closeTime = replyGrace + 2*stopTime + time.Second
+func (a *agent) closeTime() time.Duration {
+	limit := replyGrace + 2*stopTime + time.Second
+	for _, tree := range a.p.trees {
+		for _, c := range tree.t.children { // they stop in order; each has its time for a turn, and again for Terminate
+			extra := max(min(c.spec.Patience(), noLimit)-stopTime, 0)
+			limit = min(limit+2*extra, noLimit)
+		}
+	}
+	return limit
+}
 
 // close stops all children in order, and kills those that take too long. Then other nodes may start them.
 func (a *agent) close() {
@@ -206,7 +218,7 @@ func (a *agent) close() {
 	for _, k := range list {
 		k.close()
 	}
-	ctx, cancel := context.WithTimeout(a.p.node.Context(context.Background()), closeTime)
+	ctx, cancel := context.WithTimeout(a.p.node.Context(context.Background()), a.closeTime())
 	defer cancel()
 	if a.empty(ctx) != nil {
 		a.kill()

@@ -58,6 +58,7 @@ type constructor struct {
 	state     reflect.Type
 	spawn     func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
 	tickAfter func(*banyan.Self, time.Duration, uint64) *banyan.Timer
+	castType  func(stored string) *reminderType
 	// spawnBlank is spawn without the user's constructor, which construct runs in an existing process.
 	spawnBlank func(by banyan.Spawner, opts ...banyan.SpawnOption) (banyan.PID, error)
 	construct  func(*banyan.Self) (any, error) //lint:any the user's state
@@ -68,6 +69,7 @@ func constructorOf[S any](start func(context.Context, *banyan.Self) (S, error)) 
 		state:      reflect.TypeFor[S](),
 		spawn:      spawnerOf(start),
 		tickAfter:  tickAfter[S],
+		castType:   castType[S],
 		spawnBlank: spawnerOf(func(context.Context, *banyan.Self) (blank S, _ error) { return blank, nil }),
 		construct:  func(self *banyan.Self) (any, error) { return start(self, self) }, //lint:any the user's state
 	}
@@ -122,6 +124,8 @@ func (o option) apply(d *declaration) {
 // StartTimeout applies to [Entities], [Singleton] and [Child]. It limits how long the constructor may take. Then its
 // context is canceled and the start fails; it is retried like any failed start. The default is 30 seconds for entities,
 // and no limit otherwise. 0 means no limit.
+//
+// Whatever the limit, a cast waits for a start for about 5 s, and so does a shard that moves.
 func StartTimeout(d time.Duration) Option {
 	return option{"StartTimeout", func(decl *declaration) { decl.startTimeout = d }}
 }

@@ -3,6 +3,7 @@
 package place
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -248,7 +249,7 @@ func (k *entityKind) prune(ctx context.Context) (int, error) {
 }
 
 func (k *entityKind) pruneShard(ctx context.Context, to *Destination[*shard], count *atomic.Int64) error {
-	ctx = banyan.Within(ctx, k.d.startTimeout+leaveTime)
+	ctx = banyan.Within(ctx, cmp.Or(k.d.startTimeout, noLimit)+leaveTime)
 	for after := ""; ; {
 		page, err := banyan.Call(ctx, to, listPrunable{after})
 		if err != nil {

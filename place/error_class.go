@@ -95,7 +95,7 @@ func directiveOf(err error) failure.Directive {
 	if remote := remoteVerdict(err).Directive; remote != (failure.Directive{}) {
 		return remote
 	}
-	if errors.Is(err, ErrOutboxFull) {
+	if isAny(err, ErrOutboxFull, failure.ErrOffline) {
 		return failure.Directive{After: retry.FirstBlockedPause}
 	}
 	unknown := isAny(err, banyan.ErrNotUnderstood, ErrNotStarted, errJobNotGiven, codec.ErrUnknownType)

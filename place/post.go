@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/carry"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/typereg"
 	"github.com/banyan-go/banyan/internal/usersql"
 	"github.com/banyan-go/banyan/internal/wallclock"
@@ -241,19 +242,25 @@ func newMessage[S any](ctx context.Context, v reflect.Value) (item store.Item, e
 	if !v.IsValid() {
 		return item, errors.New("the message is nil")
 	}
-	name, form, ok := typereg.Name(v.Type())
-	fields := 0
-	if form == typereg.Struct {
-		name = "%" + name
-	} else if ok {
-		fields = typereg.Fields(v.Type())
-	}
+	name, fields := castName(v.Type())
 	if l, known := banyan.NewLeftover[S](name, fields); !known || reflect.TypeOf(l.Note).Elem() != v.Type() {
 		return item, fmt.Errorf("%w: call banyan.RegisterCast[%v](\"%%name\")", banyan.ErrNotRegistered, v.Type())
 	}
 	item, err = newItem(ctx, "the message", name, v)
 	item.Fields = fields
 	return item, err
+}
+
+// castName returns the arguments with which banyan.NewLeftover finds a type, if that is registered.
+func castName(t reflect.Type) (name string, fields int) {
+	name, form, ok := typereg.Name(t)
+	switch {
+	case form == typereg.Struct:
+		return "%" + name, 0
+	case ok:
+		return name, typereg.Fields(t)
+	}
+	return name, 0
 }
 
 // enqueueItem adds a post or job to the open turn. If there is an error, the turn will fail.
@@ -300,7 +307,7 @@ const maxTurnItems = 3 << 20
 
 // postAlone is postIn with a transaction of its own, whose outcome it finds out.
 func (p *Placer) postAlone(ctx context.Context, to target, item store.Item) error {
-	err := p.db.Update(ctx, func(tx *db.Tx) error { return p.postIn(tx, to, item) })
+	err := friend.Of[db.DB]().Update(ctx, p.db, func(tx *db.Tx) error { return p.postIn(tx, to, item) })
 	if unknown, ok := errors.AsType[*db.UnknownError](err); ok {
 		// The caller's context may have expired, and that may be why the outcome is unknown.
 		ctx, cancel := context.WithTimeout(p.life, store.Timeout)

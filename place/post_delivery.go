@@ -130,6 +130,7 @@ func (a *activation) receive(m postCall, handle func() error) (err error) {
 	if m.Deaths > 0 { // an earlier release may have left its own count
 		a.tenure.store.Forget([]store.Key{store.PostAttemptRow(a.key, deriveID(m.ID, m.Instance))}, func(error) {})
 	}
+	a.machine.setEvent(!second)
 	a.work().atomic, a.work().attempt = true, m.Failures+1
 	a.work().causedBy(m.ID, lineage{string(m.Origin), m.Instance})
 	// A crash would fail this call just like one of a later turn, which leaves the sender in doubt.

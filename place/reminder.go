@@ -138,7 +138,7 @@ func setReminder(ctx context.Context, self *banyan.Self, name, spec string, when
 	if len(list) >= maxReminders {
 		return fail(fmt.Errorf("the entity has %d reminders, which is the limit", maxReminders))
 	}
-	stored, data, err := a.format.encodeReminder(reflect.ValueOf(message))
+	stored, data, err := a.format.encodeReminder(reflect.ValueOf(message), strings.HasPrefix(name, timeoutPrefix))
 	if errors.Is(err, ErrStateTooLarge) {
 		a.work().refuseTurn(fail(err))
 	}

@@ -167,6 +167,7 @@ func (a *activation) Keep() {
 // fire handles the next reminder, if it is due.
 func (s *reminderSet) fire(tick uint64) error {
 	a := s.a
+	a.machine.setEvent(false)
 	r, wait, ok := a.nextReminder(s.firingFor(tick))
 	if !ok || a.frozen {
 		s.arm()
@@ -237,6 +238,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	}
 	fired := s.list
 	s.kept = false
+	a.machine.setEvent(!second && history.givenUp == nil)
 	if err := handle(a.state, a.self); err != nil {
 		return failure.Usable(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -35,10 +36,7 @@ var reminderTypes struct {
 // change. The message is stored as the fields of a state are, and can gain and lose fields.
 func RegisterReminder[M banyan.Note[S], S any](name string) {
 	banyan.RegisterCast[M](name)
-	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S]()}
-	t.cast = func(m reflect.Value, state any, self *banyan.Self) error { //lint:any see reminderType
-		return m.Interface().(M).Cast(state.(S), self)
-	}
+	t := &reminderType{name: name, message: reflect.TypeFor[M](), state: reflect.TypeFor[S](), cast: castTo[S]}
 	reminderTypes.Lock()
 	defer reminderTypes.Unlock()
 	for _, old := range reminderTypes.list {
@@ -50,6 +48,24 @@ func RegisterReminder[M banyan.Note[S], S any](name string) {
 		}
 	}
 	reminderTypes.list = append(reminderTypes.list, t)
+}
+
+// castType returns the type of a cast that only banyan.RegisterCast has named, or nil. It is stored as name/fields.
+func castType[S any](stored string) *reminderType {
+	slash := strings.LastIndexByte(stored, '/')
+	fields, err := strconv.Atoi(stored[slash+1:])
+	if slash < 0 || err != nil {
+		return nil
+	}
+	l, known := banyan.NewLeftover[S](stored[:slash], fields)
+	if !known {
+		return nil
+	}
+	return &reminderType{name: stored, message: reflect.TypeOf(l.Note).Elem(), state: reflect.TypeFor[S](), cast: castTo[S]}
+}
+
+func castTo[S any](m reflect.Value, state any, self *banyan.Self) error { //lint:any see reminderType
+	return m.Interface().(banyan.Note[S]).Cast(state.(S), self)
 }
 
 func findReminder(match func(*reminderType) bool) *reminderType {
@@ -83,11 +99,15 @@ func (f *format) codecOf(t *reminderType) (*codec.Type, *codec.Rules, []codec.Sc
 	return typ, nil, nil
 }
 
-// encodeReminder returns the stored name and form of a message.
-func (f *format) encodeReminder(message reflect.Value) (name string, data []byte, err error) {
+// encodeReminder returns the stored name and form of a message. That of a timeout may be any registered cast.
+func (f *format) encodeReminder(message reflect.Value, timeout bool) (name string, data []byte, err error) {
 	t := findReminder(func(t *reminderType) bool { return t.message == message.Type() })
+	if t == nil && timeout {
+		wireName, fields := castName(message.Type())
+		t = f.d.castType(fmt.Sprintf("%s/%d", wireName, fields))
+	}
 	switch {
-	case t == nil:
+	case t == nil || t.message != message.Type():
 		return "", nil, fmt.Errorf("%v is not registered: call place.RegisterReminder for it", message.Type())
 	case !f.d.state.AssignableTo(t.state):
 		return "", nil, fmt.Errorf("%v is a message for %v, not for %v", t.message, t.state, f.d.state)
@@ -134,6 +154,9 @@ func asCodecError(err error) error {
 // decodeReminder returns the handler of a stored reminder.
 func (f *format) decodeReminder(r store.Reminder) (func(state any, self *banyan.Self) error, error) { //lint:any see reminderType
 	t := findReminder(func(t *reminderType) bool { return t.name == r.Message && f.d.state.AssignableTo(t.state) })
+	if t == nil {
+		t = f.d.castType(r.Message)
+	}
 	if t == nil {
 		return nil, fmt.Errorf("this program has not registered message %q for %v: call place.RegisterReminder", r.Message, f.d.state)
 	}

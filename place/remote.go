@@ -34,7 +34,8 @@ func (r Remote) List(ctx context.Context) ([]Placement, error) {
 
 // Move has another node, or this one, run a placed process; of a tree all its children, or those that are named, like
 // "ingest/reader/7". The process stops first where it is; a saved state travels. Move returns when it has been started
-// there, or when ctx is done or two minutes have passed. It stays there until it exits, its node stops, or it is
+// there, or when ctx is done or a time has passed: a minute for a tree, and 100 s for a singleton.
+// It stays there until it exits, its node stops, or it is
 // moved again. Its callers wait meanwhile. Of several Moves at once each is carried out, one after the other.
 // The error is [ErrNotSaved] if the process has moved, but changes to its state were lost on the way.
 func (r Remote) Move(ctx context.Context, name string, to banyan.Atom) error {

@@ -91,7 +91,7 @@ func setbackOf(err error) retry.Setback {
 		return waitForBuild(s.Text)
 	case v.After > 0:
 		s.Asked = hasOwnDirective(err)
-		s.Blocked = wraps(err, ErrOutboxFull)
+		s.Blocked = wraps(err, ErrOutboxFull) || wraps(err, failure.ErrOffline)
 	}
 	return s
 }

@@ -39,7 +39,8 @@ type Single[S any] struct {
 var _ banyan.Via[int] = (*Single[int])(nil)
 
 // Singleton declares a server of which the cluster has at most one valid holder, under a unique name. start is
-// called wherever it is started; its context is canceled when the place is lost.
+// called wherever it is started; its context is canceled when the place is lost. At a stop, its running turn has 5 s,
+// and so has Terminate. For other limits, use a [Tree] and supervisor.Shutdown.
 func Singleton[S any](name string, start func(context.Context, *banyan.Self) (S, error), opts ...Option) *Single[S] {
 	s := &Single[S]{d: declare(name, opts).withConstructor(constructorOf(start))}
 	s.d.deliver, s.d.where = delivererOf(func(string) banyan.Dest[S] { return s }), s.where

@@ -14,7 +14,7 @@ import (
 
 // Store keeps the states of placed processes outside the database. It does not support [ExpireAfter], [Kind.Prune],
 // [Map], [Once], [Post] or [Jobs], and calls are not resent. A deleted state is saved as a State without data whose
-// Version is math.MinInt32.
+// Version is math.MinInt32. A call of Load or Save has 5 s, whatever [StartTimeout] or the caller allows.
 type Store interface {
 	// Load gives what was saved last under a name, nil if nothing was, and remembers the token: from then on lower
 	// ones are refused. Errors: ErrStale if it has seen a higher one.

@@ -22,6 +22,8 @@ func init() {
 
 // Stop has children end in order, and stay stopped, whatever happens to nodes, until Restart is called. child is
 // "reader/7", "reader" for all copies, or "" for the whole tree. ctx is of a node that takes part, or a process of it.
+//
+// Stop, Restart and Move wait for at most a minute. After a timeout, the tree still completes the request.
 func (t *Supervisor) Stop(ctx context.Context, child string) error {
 	return t.ask(ctx, treeRequest{Do: doStop, Child: child})
 }

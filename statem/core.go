@@ -77,7 +77,7 @@ type running[E any] struct {
 // state is entered, and then the enter handler may add orders; settle does the rest. Then next again, until there is
 // none; then the mailbox.
 type core[St comparable, E any] struct {
-	state St
+	state St // package codec finds it by its name
 	// queue is what comes before anything in the mailbox: inserted events and postponed ones to be tried again. The last is
 	// the next, so that putting events before all others costs no copying.
 	queue []E
@@ -147,12 +147,17 @@ func (c *core[St, E]) settle(s *said[St, E], changed bool) {
 		}
 	}
 	c.prepend(s.inserts)
-	for i := range s.orders { // of several about one time-out the last counts alone: an update behind a set finds nothing to update
-		o := &s.orders[i]
-		if !slices.ContainsFunc(s.orders[i+1:], func(later order[E]) bool { return later.key == o.key }) {
-			c.obey(o)
+	for i := range s.orders {
+		if !s.overruled(i) {
+			c.obey(&s.orders[i])
 		}
 	}
+}
+
+// overruled reports whether a later order is about the same timeout. Only the last counts, so an update behind a set
+// finds nothing to update.
+func (s *said[St, E]) overruled(i int) bool {
+	return slices.ContainsFunc(s.orders[i+1:], func(later order[E]) bool { return later.key == s.orders[i].key })
 }
 
 // keepQueue is how large a queue may be to be kept while it is empty.

@@ -53,6 +53,11 @@
 // those; timeouts are set and canceled. The machine then handles its queue, then zero timeouts, and then its mailbox.
 // If a step has several actions for one timeout, the last wins; those of Enter come after the handler's.
 //
+// # As an entity
+//
+// Package place saves the state of an embedded Machine like an exported field, and rolls it back with its turn. Its
+// timeouts are then stored as reminders, so their messages must be registered. docs/machines.md has the rules.
+//
 // # Concurrency
 //
 // Handlers run one at a time in the machine's process. A Machine must not be used from anywhere else.

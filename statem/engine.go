@@ -2,7 +2,10 @@
 
 package statem
 
-import "github.com/banyan-go/banyan"
+import (
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
+)
 
 // Behaviour connects the machine with its process. It is not for callers.
 func (m *Machine[St]) Behaviour() banyan.Behaviour { return (*engine[St])(m) }
@@ -21,6 +24,14 @@ type expiry[St comparable] struct {
 func (e *engine[St]) Begin(self *banyan.Self, state any) error {
 	m := (*Machine[St])(e)
 	m.enter, _ = state.(Enterer[St])
+	m.shown = &shownState[St]{state: m.core.state}
+	friend.Of[banyan.Node]().ShowState(self, m.shown.String)
+	if m.saving != nil && m.saving.resumed { // what the constructor said was for the first state
+		m.said.reset()
+		m.phase = resting
+		return nil
+	}
+	m.checkpoint()
 	if m.said.moves {
 		m.core.state, m.said.moves = m.said.next, false
 	}
@@ -51,12 +62,16 @@ func (e *engine[St]) Handle(self *banyan.Self, ev banyan.Message) error {
 // drain handles the events that come before the mailbox.
 func (m *Machine[St]) drain(self *banyan.Self) error {
 	for {
+		queued := len(m.core.queue) > 0
 		ev, ok := m.core.next()
 		if !ok {
 			return nil
 		}
 		if err := m.step(self, ev); err != nil || self.Ending() {
 			return err
+		}
+		if m.saving != nil && queued && !ev.IsCall() {
+			m.saving.undo.handled = append(m.saving.undo.handled, ev)
 		}
 	}
 }
@@ -69,8 +84,14 @@ func (m *Machine[St]) step(self *banyan.Self, ev banyan.Message) error {
 	if self.Ending() {
 		return nil // what was said does not matter any more
 	}
-	if m.said.postpone || !ev.Abandoned() { // a call that is dropped unread is no event: nobody would set the time-out anew
+	m.checkpoint()
+	switch {
+	case !m.said.postpone && ev.Abandoned(): // a call that is dropped unread is no event: nobody would set the time-out anew
+	case m.saving == nil:
 		m.core.handled()
+	case m.saving.host.WasEvent():
+		m.core.handled()
+		m.saving.host.CancelTimeout(timerKey{kind: eventTimer}.String())
 	}
 	return m.settle(self)
 }
@@ -82,6 +103,9 @@ func (m *Machine[St]) settle(self *banyan.Self) error {
 		return m.fault
 	}
 	old, changed, entered := m.core.move(&m.said)
+	if entered {
+		m.shown.set(m.core.state)
+	}
 	if entered && m.enter != nil {
 		m.phase = entering
 		if err := m.enter.Enter(self, old); err != nil {
@@ -101,9 +125,15 @@ func (m *Machine[St]) settle(self *banyan.Self) error {
 	case m.said.postpone:
 		m.bytes += m.said.event.Size()
 	}
+	if m.saving != nil {
+		m.saving.undo.inserted = append(m.saving.undo.inserted, m.said.inserts...)
+		m.storeTimeouts(changed)
+	}
 	m.core.settle(&m.said, changed)
 	m.said.reset()
-	m.ring(self)
+	if m.saving == nil {
+		m.ring(self)
+	}
 	return nil
 }
 

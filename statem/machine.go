@@ -51,6 +51,8 @@ type Machine[St comparable] struct {
 	self    *banyan.Self // while something runs
 	current banyan.Message
 	alarms  map[timerKey]*banyan.Timer
+	shown   *shownState[St] // nil until it begins
+	saving  *saving[St]     // nil unless its state is saved
 }
 
 type phase uint8

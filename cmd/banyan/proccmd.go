@@ -248,6 +248,9 @@ func detailLines(d introspect.Detail, now time.Time) [][2]string {
 	list := [][2]string{{"pid", d.PID.String()}, {"name", d.Name}, {"type", d.Kind}, {"status", d.Status}, {"messages waiting", known(d.Queue)},
 		{"received", fmt.Sprintf("%d, %s per second", d.Received, perSecond(max(d.In, 0)))}, {"handled", known(d.Handled)}, {"restarts", known(d.Restarts)},
 		{"age", age(d.Started, now)}, {"parent", join(d.Parent)}, {"linked with", join(d.Links...)}, {"monitored by", join(d.WatchedBy...)}, {"pending calls", known(int64(d.Owed))}}
+	if d.State != "" {
+		list = append(list, [2]string{"state", d.State})
+	}
 	for _, w := range d.Watches[:min(5, len(d.Watches))] {
 		whom := join(w.PID)
 		if w.Name != "" {

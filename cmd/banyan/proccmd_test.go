@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/rpc"
+	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -141,4 +142,13 @@ func TestOneIsSingular(t *testing.T) {
 	if have, want := remarks(b), "  (restarted 1 time, 1 message queued, 1 more child)"; have != want {
 		t.Errorf("%q, want %q", have, want)
 	}
+}
+
+func TestInfoShowsStateOfMachine(t *testing.T) {
+	type door struct{ statem.Machine[string] }
+	n, flags := shop(t)
+	if _, err := banyan.SpawnState(n, &door{statem.In("locked")}, banyan.Name("door")); err != nil {
+		t.Fatal(err)
+	}
+	try(t, 0, `(?s).*\nstate +locked\n.*`, flags, "proc", "info", "door")
 }

@@ -117,7 +117,11 @@ func appendLegacy(p *plan, v reflect.Value, k *kept, current []byte) (data []byt
 			exact = exact && m.isEmpty(v)
 			continue
 		}
-		term, err := etf.Marshal(v.Field(m.decl.Index[0]).Interface())
+		value := v.Field(m.decl.Index[0])
+		if m.field != nil && m.field.machine {
+			value = m.field.in(v)
+		}
+		term, err := etf.Marshal(value.Interface())
 		if err != nil {
 			term, exact = unreadable, false
 		}

@@ -13,13 +13,14 @@ import (
 
 // field is a saved field of a struct. The fields of embedded structs count as those of the outer one.
 type field struct {
-	name   string // as it is stored
-	key    []byte // name, encoded
-	goPath string // the Go name, behind those of the structs that it is embedded by
-	index  []int
-	decl   reflect.StructField
-	plan   *plan
-	hidden bool // a state has it by an embedded unexported struct, which earlier releases did not save
+	name    string // as it is stored
+	key     []byte // name, encoded
+	goPath  string // the Go name, behind those of the structs that it is embedded by
+	index   []int
+	decl    reflect.StructField
+	plan    *plan
+	hidden  bool // a state has it by an embedded unexported struct, which earlier releases did not save
+	machine bool // it is the state of a statem.Machine
 
 	wireKey string // its key in a map between nodes
 	hint    []byte // an encoded entry with wireKey, if that does not follow from name
@@ -96,6 +97,9 @@ func (c *compiler) fields(p *plan) (err error) {
 // members adds the fields of t, which lies at index in the struct of p, to p. If private is set, unexported fields are
 // the process's own and are not saved. Elsewhere they would silently be lost.
 func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, private bool) (list []member, err error) {
+	if isMachine(t) {
+		return nil, at(strings.TrimSuffix("."+prefix, "."), errMisplacedMachine)
+	}
 	for i := range t.NumField() {
 		decl := t.Field(i)
 		if excluded(decl) || isProtobufCache(t, decl) {
@@ -108,6 +112,13 @@ func (c *compiler) members(p *plan, t reflect.Type, index []int, prefix string, 
 		switch {
 		case strings.ContainsAny(tag, ",: "):
 			return nil, at("."+path, fmt.Errorf("invalid tag place:%q: give a name without commas, colons and spaces", tag))
+		case decl.Anonymous && isMachine(decl.Type) && p.root && (prefix == "" || !private):
+			m.field, err = c.machineField(decl, index, path)
+			if err != nil {
+				return nil, err
+			}
+			m.decl = m.field.decl
+			p.fields = append(p.fields, m.field)
 		case decl.Anonymous && tag == "" && c.flattens(decl.Type, hidden):
 			m.embedded, err = c.members(p, decl.Type, index, path+".", hidden)
 		case decl.IsExported() || decl.Anonymous && (tag != "" || !private || pointsToFields(decl.Type)):
@@ -170,7 +181,7 @@ func pointsToFields(t reflect.Type) bool {
 func nameFields(fields []*field) error {
 	var shadowed []*field
 	for _, f := range fields {
-		if len(f.index) > 1 && slices.ContainsFunc(fields, func(o *field) bool {
+		if len(f.index) > 1 && !f.machine && slices.ContainsFunc(fields, func(o *field) bool {
 			return o != f && o.name == f.name && len(o.index) <= len(f.index)
 		}) {
 			shadowed = append(shadowed, f)

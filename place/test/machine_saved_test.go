@@ -1,0 +1,247 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package place_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/servicetest"
+	"github.com/banyan-go/banyan/statem"
+)
+
+// seatMachine is held for a minute. It postpones notes meanwhile.
+type seatMachine struct {
+	statem.Machine[string]
+	Log  []string
+	Bulk []byte
+}
+
+type (
+	// seatStep runs the function that seatSteps has for it.
+	seatStep    struct{ Name string }
+	seatNote    struct{ Text string }
+	seatTimeout struct{ Text string }
+	seatRelease struct{}
+	seatLog     struct{}
+	seatUnknown struct{}
+)
+
+var errSeatRefused = errors.New("refused")
+
+var seatSteps = map[string]func(*seatMachine) error{
+	"nothing": func(*seatMachine) error { return nil },
+	"hold": func(s *seatMachine) error {
+		s.Next("held")
+		return nil
+	},
+	"sell": func(s *seatMachine) error {
+		s.Next("sold")
+		return nil
+	},
+	"refuse": func(s *seatMachine) error {
+		s.Next("sold")
+		statem.Insert(s, seatNote{"inserted"})
+		return errSeatRefused
+	},
+	"overflow": func(s *seatMachine) error { // it is refused only after its transition
+		s.Next("sold")
+		statem.Insert(s, seatNote{"inserted"})
+		s.Bulk = make([]byte, 5<<20)
+		return nil
+	},
+	"unregistered": func(s *seatMachine) error {
+		s.Next("sold")
+		statem.StateTimeout(s, time.Second, seatUnknown{})
+		return nil
+	},
+	"watch": func(s *seatMachine) error {
+		statem.EventTimeout(s, 10*time.Second, seatTimeout{"quiet"})
+		statem.Timeout(s, "fee", 30*time.Second, seatTimeout{"fee"})
+		return nil
+	},
+	"update": func(s *seatMachine) error {
+		statem.UpdateTimeout(s, "fee", seatTimeout{"late fee"})
+		return nil
+	},
+}
+
+func (m seatStep) Call(s *seatMachine, _ *banyan.Self) (bool, error) {
+	return true, seatSteps[m.Name](s)
+}
+
+func (s *seatMachine) Enter(*banyan.Self, string) error {
+	s.Log = append(s.Log, s.State())
+	if s.State() == "held" {
+		statem.StateTimeout(s, time.Minute, seatRelease{})
+	}
+	return nil
+}
+
+func (m seatNote) Cast(s *seatMachine, _ *banyan.Self) error {
+	if s.State() == "held" {
+		return s.Postpone()
+	}
+	s.Log = append(s.Log, m.Text)
+	return nil
+}
+
+func (m seatTimeout) Cast(s *seatMachine, _ *banyan.Self) error {
+	s.Log = append(s.Log, m.Text)
+	return nil
+}
+
+func (seatRelease) Cast(s *seatMachine, _ *banyan.Self) error {
+	s.Next("free")
+	return nil
+}
+
+func (seatUnknown) Cast(*seatMachine, *banyan.Self) error { return nil }
+func (seatLog) ReadOnly() bool                            { return true }
+
+func (seatLog) Call(s *seatMachine, _ *banyan.Self) ([]string, error) { return s.Log, nil }
+
+func init() {
+	banyan.RegisterCall[seatStep]("%seat_step")
+	banyan.RegisterCall[seatLog]("%seat_log")
+	banyan.RegisterCast[seatNote]("%seat_note")
+	banyan.RegisterCast[seatRelease]("seat_release")
+	place.RegisterReminder[seatTimeout]("%seat_timeout")
+}
+
+func newSeatMachine(context.Context, *banyan.Self) (*seatMachine, error) {
+	return &seatMachine{Machine: statem.In("free")}, nil
+}
+
+var seatMachines = place.Entities("seat", newSeatMachine, place.Transactional(), place.Shards(2), place.Idle(7*time.Second))
+
+func stepSeat(c *servicetest.Cluster, name string, opts ...banyan.CallOption) error {
+	_, err := banyan.Call(c.On(0), seatMachines.Of("a"), seatStep{name}, opts...)
+	return err
+}
+
+func expectSeat(t *testing.T, c *servicetest.Cluster, want string) {
+	t.Helper()
+	s, _, err := seatMachines.Peek(c.On(0), "a")
+	must(t, err)
+	if got := fmt.Sprint(s.State(), s.Log); got != want {
+		t.Fatalf("got %s, want %s", got, want)
+	}
+}
+
+func TestSavedMachineSurvivesMoveAndCrash(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		must(t, stepSeat(c, "hold"))
+		due := time.Now().Add(time.Minute)
+		c.Move(seatMachines, "a", 1)
+		must(t, stepSeat(c, "nothing"))
+		c.Kill(1)
+		c.Move(seatMachines, "a", 0)
+		must(t, banyan.Cast(c.On(0), seatMachines.Of("a"), seatNote{"note"}))
+		c.Pass(time.Second)
+		c.Move(seatMachines, "a", 2)
+		c.Pass(time.Until(due) - time.Second)
+		expectSeat(t, c, "held[free held]")
+		c.Pass(2 * time.Second)
+		expectSeat(t, c, "free[free held free note]")
+
+		must(t, errors.Join(stepSeat(c, "hold"), stepSeat(c, "sell")))
+		c.Pass(2 * time.Minute)
+		expectSeat(t, c, "sold[free held free note held sold]")
+	}, seatMachines)
+}
+
+func TestSavedMachineIsRolledBack(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, stepSeat(c, "hold"))
+		for _, step := range []string{"refuse", "overflow", "unregistered"} {
+			must(t, banyan.Cast(c.On(0), seatMachines.Of("a"), seatNote{step}))
+			if err := stepSeat(c, step); err == nil || errors.Is(err, banyan.ErrDied) {
+				t.Errorf("%s: got %v, want a refusal", step, err)
+			}
+			must(t, stepSeat(c, "nothing"))
+			expectSeat(t, c, "held[free held]")
+		}
+		c.Pass(2 * time.Minute)
+		expectSeat(t, c, "free[free held free refuse overflow unregistered]")
+	}, seatMachines)
+}
+
+func TestOnlyEventsCancelStoredEventTimeout(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, errors.Join(stepSeat(c, "watch", place.Once("k")), stepSeat(c, "watch", place.Once("k"))))
+		_, err := banyan.Call(c.On(0), seatMachines.Of("a"), seatLog{})
+		must(t, err)
+		_ = stepSeat(c, "refuse")
+		c.Pass(11 * time.Second)
+		expectSeat(t, c, "free[free quiet]")
+
+		must(t, errors.Join(stepSeat(c, "watch"), stepSeat(c, "update")))
+		c.Pass(29 * time.Second)
+		expectSeat(t, c, "free[free quiet]")
+		c.Pass(2 * time.Second)
+		expectSeat(t, c, "free[free quiet late fee]")
+	}, seatMachines)
+}
+
+func TestSavedMachineWithoutRemindersRefusesTimeout(t *testing.T) {
+	single := place.Singleton("seat", newSeatMachine, place.Transactional())
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		if _, err := banyan.Call(c.On(0), single, seatStep{"hold"}); !errors.Is(err, place.ErrNoReminders) {
+			t.Errorf("got %v, want ErrNoReminders", err)
+		}
+	}, single)
+}
+
+// snapshotSeat saves itself, and its Restore replaces the machine.
+type snapshotSeat struct {
+	statem.Machine[byte]
+	holds byte
+}
+
+func (s *snapshotSeat) Snapshot() (int, []byte, error) { return 1, []byte{s.State(), s.holds}, nil }
+
+func (s *snapshotSeat) Restore(_ int, data []byte) error {
+	*s = snapshotSeat{statem.In(data[0]), data[1]}
+	return nil
+}
+
+type (
+	holdSnapshotSeat struct{}
+	freeSnapshotSeat struct{}
+)
+
+func (holdSnapshotSeat) Call(s *snapshotSeat, _ *banyan.Self) (bool, error) {
+	s.holds++
+	s.Next(s.holds)
+	if s.holds > 1 {
+		return false, errSeatRefused
+	}
+	statem.StateTimeout(s, time.Second, freeSnapshotSeat{})
+	return true, nil
+}
+
+func (freeSnapshotSeat) Cast(s *snapshotSeat, _ *banyan.Self) error {
+	s.holds = 0
+	return nil
+}
+
+func init() { banyan.RegisterCall[holdSnapshotSeat]("%hold_snapshot_seat") }
+
+func TestRollbackKeepsTimersOfMachineWithSnapshot(t *testing.T) {
+	kind := place.Entities("seat", func(context.Context, *banyan.Self) (*snapshotSeat, error) { return &snapshotSeat{}, nil },
+		place.Transactional(), place.Shards(1))
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for _, want := range []error{nil, errSeatRefused, nil} {
+			if _, err := banyan.Call(c.On(0), kind.Of("a"), holdSnapshotSeat{}); !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
+			c.Pass(600 * time.Millisecond)
+		}
+	}, kind)
+}
