@@ -27,6 +27,8 @@ import (
 
 // config is the command line and the environment.
 type config struct {
+	tcp string // "" without the TCP option
+
 	node, nodes, meet, gossip, data, http, observer, cookieFile, otherCookieFile, tls string
 	epmd                                                                              int
 	drain                                                                             time.Duration
@@ -241,7 +243,7 @@ func (c *config) check() error {
 	if !slices.Contains(c.members(), banyan.Atom(c.node)) && c.sources["node"] == "" && c.postgres == "" {
 		errs = append(errs, fmt.Errorf("-nodes does not include this node, %s: set -node to one of its names", c.node))
 	}
-	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"observer", c.observer}, {"gossip", c.gossip},
+	for _, a := range []struct{ flag, address string }{{"http", c.http}, {"tcp", c.tcp}, {"observer", c.observer}, {"gossip", c.gossip},
 		{"admin", c.admin}} {
 		_, port, err := net.SplitHostPort(a.address)
 		if err == nil {

@@ -51,7 +51,7 @@ func diskReadings(err error) []sysmon.Reading {
 		Advice: diskAdvice}}
 }
 
-// diskDrainTime bounds one attempt to hand over the work of a node whose disk has failed.
+// diskDrainTime bounds one attempt to hand over the work of a node whose disk has failed, unless -drain is longer.
 const diskDrainTime = 30 * time.Second
 
 // A node drains with less free space than diskLow, while the database still writes to space that it has reserved. It
@@ -106,7 +106,7 @@ func (s *Service) drainWhileDiskFails(ctx context.Context) {
 
 // quiesce hands over the work of a node whose database has stopped.
 func (s *Service) quiesce(ctx context.Context) {
-	bound, cancel := context.WithTimeout(ctx, diskDrainTime)
+	bound, cancel := context.WithTimeout(ctx, max(s.drainTime, diskDrainTime))
 	defer cancel()
 	if err := s.Cluster.Quiesce(bound); err != nil && ctx.Err() == nil {
 		logqueue.Of(s.Node).Error("drained in part", "error", err)

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -64,21 +65,33 @@ func (srv server) close() error {
 	return srv.Close()
 }
 
-// stopper returns a function that waits for the requests in progress, then cancels those that are left, as WebSockets
-// are, and closes their connections. That is not a failure of the service.
+// stopper returns a function that waits for the requests in progress, WebSockets included, and then cancels those that
+// are left. That is not a failure of the service.
 func (s *Service) stopper(srv server, timeout time.Duration) func() error {
-	return sync.OnceValue(func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	return sync.OnceValue(func() (err error) {
+		deadline := time.Now().Add(timeout)
+		ctx, cancel := context.WithDeadline(context.Background(), deadline)
 		defer cancel()
-		if srv.Shutdown(ctx) != nil {
-			logqueue.Of(s.Node).Warn("closing connections that have not finished", "requests", s.handlers.Load(), "after", timeout)
-		}
-		err := srv.close()
-		for began := time.Now(); s.handlers.Load() > 0 && time.Since(began) < handlerExitTime; {
-			<-time.After(10 * time.Millisecond)
-		}
+		_ = srv.Shutdown(ctx) // it does not know of hijacked connections, so the handlers are counted instead
+		s.finishHandlers(&s.handlers, deadline, func() { err = srv.close() })
 		return err
 	})
+}
+
+// finishHandlers waits until no handler is running or the deadline has passed, and then calls abort.
+func (s *Service) finishHandlers(running *atomic.Int64, deadline time.Time, abort func()) {
+	await := func(deadline time.Time) {
+		for running.Load() > 0 && time.Now().Before(deadline) {
+			<-time.After(10 * time.Millisecond)
+		}
+	}
+	await(deadline)
+	if n := running.Load(); n > 0 {
+		logqueue.Of(s.Node).Warn("closing connections that have not finished", "requests", n,
+			"remedy", "close sockets with service.UntilDrain, or raise -http-stop-timeout")
+	}
+	abort()
+	await(time.Now().Add(handlerExitTime))
 }
 
 // handler serves the health endpoints, and the routes once the service is ready.

@@ -5,6 +5,7 @@ package service
 import (
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"slices"
 
@@ -124,6 +125,13 @@ func (in testInstance) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mux.ServeHTTP(w, r.WithContext(in.s.requestContext(r.Context())))
 	})
+}
+
+func (in testInstance) TCPHandler() func(context.Context, net.Conn) {
+	if in.parts.tcp == nil {
+		return nil
+	}
+	return in.serveTCP
 }
 
 func (in testInstance) Exited() <-chan struct{} { return in.exited }

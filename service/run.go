@@ -40,7 +40,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := c.makeDirectories(); err != nil {
 		return err
 	}
-	s := &Service{ending: make(chan struct{})}
+	s := &Service{ending: make(chan struct{}), drainTime: c.drain}
 	s.streams.longest = c.stopTimeout
 	ctx, stopWatching := s.watchSignals(ctx, c.drain, p.signals, p.systemd)
 	defer stopWatching()
@@ -135,6 +135,15 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return s.brokenOff(ctx, err)
 	}
 
+	stopTCP := func() {}
+	if p.tcp != nil {
+		stopTCP, err = in.listenTCP(c.tcp, c.stopTimeout)
+		if err != nil {
+			return err
+		}
+		defer stopTCP()
+	}
+
 	tasks, stopTasks := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -159,6 +168,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	var requests sync.WaitGroup // finish before placed processes stop
 	requests.Go(func() { s.gateway.Load().stop(c.stopTimeout) })
+	requests.Go(stopTCP)
 	_ = stopHTTP() // the deferred call returns its error
 	requests.Wait()
 	return nil
@@ -223,6 +233,7 @@ func (p *parts) describe(name string, c *config) []slog.Attr {
 	if p.http != nil {
 		add("http", c.http)
 	}
+	add("tcp", c.tcp)
 	add("admin", c.admin)
 	if c.postgres == "" {
 		add("data", c.dataDir())

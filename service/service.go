@@ -8,11 +8,13 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/signal"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
@@ -36,18 +38,20 @@ type Service struct {
 	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
 	RPC *rpc.Server
 
-	admission admission
-	refusals  refusalPace
-	handlers  atomic.Int64 // of HTTP that have not returned
-	slowDisk  atomic.Bool
-	stats     servicehook.Stats
-	ready     atomic.Bool
-	waiting   atomic.Pointer[string] // what the start is waiting for
-	isolated  atomic.Pointer[error]  // see watchGossip
-	routes    http.Handler           // of HTTP; set before ready
-	ending    chan struct{}          // closed when the service is asked to stop
-	streams   streams
-	gateway   atomic.Pointer[gateway] // nil without -erlang
+	admission   admission
+	refusals    refusalPace
+	handlers    atomic.Int64 // of HTTP that have not returned
+	tcpHandlers atomic.Int64
+	slowDisk    atomic.Bool
+	stats       servicehook.Stats
+	ready       atomic.Bool
+	waiting     atomic.Pointer[string] // what the start is waiting for
+	isolated    atomic.Pointer[error]  // see watchGossip
+	routes      http.Handler           // of HTTP; set before ready
+	ending      chan struct{}          // closed when the service is asked to stop
+	streams     streams
+	drainTime   time.Duration           // of -drain
+	gateway     atomic.Pointer[gateway] // nil without -erlang
 }
 
 // Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations. Each option says
@@ -63,6 +67,7 @@ type parts struct {
 	placed  []place.Placed
 	setups  []setup
 	http    func(*Service) http.Handler
+	tcp     func(context.Context, net.Conn)
 	start   []func(context.Context, *Service) error
 	nodes   []banyan.Atom
 	node    []banyan.Option
@@ -89,7 +94,7 @@ func HTTP(routes func(*Service) http.Handler) Option {
 }
 
 // Start applies to the startup of each node. It calls f when everything else has started, before the first request. An
-// error from f stops the service.
+// error from f stops the service. Processes that f starts have 5 s to stop: use [Before] for those that need longer.
 func Start(f func(context.Context, *Service) error) Option {
 	return option(func(p *parts) { p.start = append(p.start, f) })
 }
@@ -170,6 +175,9 @@ func launch(ctx context.Context, name string, args []string, list []any, p parts
 	}
 	c := newConfig(name, p.nodes, os.Stderr)
 	c.backupStores = p.backupStores
+	if p.tcp != nil {
+		c.addTCP()
+	}
 	if p.driver != nil {
 		c.addDriver(p.driver)
 	}

@@ -53,19 +53,20 @@ var rooms = []room{
 	{"cluster", []string{"", "dist", "internal/clockguard"}, middle},
 	{"db", []string{"", "etf", "supervisor", "internal/pressure"}, middle},
 	{"db/internal/proof/faults", []string{"", "dist", "cluster", "db", "internal/test"}, "a test program that runs nodes as processes"},
-	{"route", []string{"", "etf", "cluster", "supervisor"}, middle},
+	{"route", []string{"", "etf", "cluster", "supervisor", "internal/errclass", "internal/failure"}, middle},
 	{"place", []string{"", "etf", "cluster", "db", "route", "supervisor", "internal/clockguard", "internal/codec", "internal/errclass", "internal/failure", "internal/pace", "internal/pressure", leaves}, middle},
 	{"workflow", []string{"", "place", "internal/codec", "internal/failure", "internal/pace"}, "a run is an entity, and its function runs in a job"},
 	{"internal/workflowops", []string{"", "supervisor"}, "the observer uses it, and must not link the database"},
 	{"internal/workflowops/backend", []string{"", "place", "workflow", "internal/workflowops"}, "it serves operators with the public API of workflows"},
 	{"sysmon", []string{"", "dist"}, "alarms are for programs of any size: they need the runtime and the links"},
-	{"boot", []string{"", "dist", "cluster", "pg", "sysmon"}, "it starts a node for programs without a database"},
+	{"boot", []string{"", "app", "supervisor", "dist", "cluster", "pg", "sysmon"}, "it starts a node for programs without a database"},
 	{"introspect", []string{"", "etf", "dist", "supervisor", "ets", "pg", "global", "cluster", "route", "sysmon"}, looks},
 	{"introspect/storage", []string{"", "db", "place", "introspect"}, "what is asked of databases is apart, so that others need not carry them"},
 	{"health", []string{"", "cluster", "introspect"}, "it asks what package introspect knows"},
 	{"metrics", []string{"", "dist", "cluster", "introspect", "sysmon"}, "it reads the runtime, and what package introspect knows"},
 	{"observer", []string{"", "ets", "introspect", "sysmon", "internal/workflowops"}, "pages are made of what package introspect tells"},
 	{"service", []string{"", "etf", "rpc", "global", "backup", "internal/backupset", "internal/erltools", "internal/failure", "internal/pressure", leaves, "dist", "cluster", "pg", "db", "place", "health", "introspect", "introspect/storage", "metrics", "observer", "sysmon", "workflow", "internal/workflowops", "internal/workflowops/backend"}, "it starts what a service is made of"},
+	{"registry", []string{"", "place", "service", "internal/failure"}, "its keys are entities, and its connections close when a service drains"},
 	{"service/servicetest", []string{"", "internal/backupset", "banyantest", "cluster", "db", "pg", "place", "service"}, "it runs placed processes in tests"},
 	{"internal/seam", []string{"", "place", "service", "internal/codec", "internal/failure"}, "the contrib modules call it"},
 	{"banyantest", []string{"", "dist"}, "the test kit stands on public packages and the simulated network"},
@@ -261,7 +262,7 @@ func TestEnginesOnlyWithDB(t *testing.T) {
 				t.Errorf("%s depends on %s by way of %v, without package db", p.ImportPath, engine, via(pkgs, p, engine))
 			}
 			switch r, _ := roomOf(p.rel()); r.path {
-			case "db", "db/internal/proof/faults", "place", "workflow", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
+			case "db", "db/internal/proof/faults", "place", "workflow", "registry", "internal/seam", "internal/workflowops/backend", "introspect/storage", "service", "service/servicetest", "cmd", "examples", "cmd/banyan/internal/demo", "internal/test":
 			default:
 				t.Errorf("%s depends on %s, by way of %v.\n\tFix: only db and what is above it may.", p.ImportPath, engine, via(pkgs, p, engine))
 			}

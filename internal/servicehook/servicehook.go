@@ -4,6 +4,7 @@ package servicehook
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"reflect"
 )
@@ -25,6 +26,8 @@ type Instance interface {
 	Start(ctx context.Context) error
 	// Handler returns the routes and the health endpoints, or nil if the service has no HTTP option.
 	Handler() http.Handler
+	// TCPHandler returns the function that serves one connection, or nil if the service has no TCP option.
+	TCPHandler() func(context.Context, net.Conn)
 	// Exited receives a value when something that Before started has exited.
 	Exited() <-chan struct{}
 	// BeginShutdown begins to close the streams. It must be called at most once.

@@ -69,6 +69,7 @@ type webServer struct {
 	network *simnet.Network
 	server  *http.Server
 	address string
+	tcp     net.Listener
 	cancel  context.CancelFunc // the contexts of all requests
 }
 
@@ -106,14 +107,15 @@ func (in *incarnation) webServer(errors *log.Logger) (*webServer, error) {
 		ErrorLog:    errors,
 		BaseContext: func(net.Listener) context.Context { return base },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("Upgrade") == "" { // a service does not wait for its sockets either
-				in.requests.Add(1)
-				defer in.requests.Add(-1)
-			}
+			in.requests.Add(1)
+			defer in.requests.Add(-1)
 			in.handler.ServeHTTP(w, r)
 		}),
 	}
 	go func() { _ = web.server.Serve(listener) }() // exits with closeWeb
+	if err := in.listenTCP(base, web); err != nil {
+		return nil, err
+	}
 	in.web = web
 	return web, nil
 }
@@ -135,4 +137,5 @@ func (in *incarnation) closeWeb(grace func()) {
 	web.network.Host(webHost).Kill()
 	web.cancel()
 	_ = web.server.Close() // its listener is closed already
+	_ = web.tcp.Close()
 }

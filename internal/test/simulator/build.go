@@ -14,6 +14,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
 	"github.com/banyan-go/banyan/statem"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/workflow"
@@ -35,8 +36,10 @@ type build struct {
 	jobs      map[string]*place.Job[Message]
 	workflows map[string]*workflow.Workflow[Message, Reply]
 	recorder  *place.Job[int]
-	tree      *place.Supervisor   // nil if it is not used
-	tallies   *place.Kind[*tally] // likewise
+	tree      *place.Supervisor           // nil if it is not used
+	tallies   *place.Kind[*tally]         // likewise
+	lockers   *place.Kind[*locker]        // likewise
+	sockets   *registry.Registry[*socket] // likewise
 	accounts  accounts
 }
 
@@ -124,6 +127,9 @@ func (w *world) declare(spec Build) *build {
 	w.declareWork(b)
 	if w.scenario.AbsentReads {
 		b.declareTallies()
+	}
+	if w.scenario.Devices {
+		b.declareDevices()
 	}
 	return b
 }

@@ -80,6 +80,7 @@ func Generate(seed uint64) *Scenario {
 		s.Age = pick(g, 3*hour, 26*hour)
 	}
 	s.AbsentReads = g.oneIn(3)
+	s.Devices = s.Seed%5 < 2
 	g.addUndosByID()
 	g.addLateSignal()
 	if g.oneIn(3) {

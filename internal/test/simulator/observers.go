@@ -51,6 +51,9 @@ func (w *world) startObservers() *observers {
 			}
 		})
 	}
+	if w.scenario.Devices {
+		o.startDevices()
+	}
 	for i, key := range watchedKeys {
 		if !w.plan.processes[account+"/"+key] {
 			continue

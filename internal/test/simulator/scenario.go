@@ -25,6 +25,8 @@ type Scenario struct {
 	Alarms bool `json:"alarms,omitempty"`
 	// AbsentReads adds an observer that reads keys around their first write.
 	AbsentReads bool `json:"absent_reads,omitempty"`
+	// Devices adds the observers of a saved state machine and of a registry.
+	Devices bool `json:"devices,omitempty"`
 	// Carries declares a context value and an interceptor, with which messages take other paths.
 	Carries  bool      `json:"carries,omitempty"`
 	Settings []Setting `json:"settings,omitempty"`

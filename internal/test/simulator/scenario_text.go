@@ -30,6 +30,9 @@ func (s *Scenario) String() string {
 			step.Program.write(&b, head, len(head))
 		}
 	}
+	if s.Devices {
+		fmt.Fprintln(&b, "a device reconnects, and rents a locker")
+	}
 	if s.AbsentReads {
 		fmt.Fprintln(&b, "absent keys are read")
 	}

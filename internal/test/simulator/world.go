@@ -154,6 +154,9 @@ func (w *world) run() []Violation {
 	}
 	found := w.settle()
 	observers.stop()
+	if w.scenario.Devices && len(found) == 0 {
+		found = w.awaitLocker()
+	}
 	// Work that a known bug keeps retrying would make idle time costly.
 	if !slices.ContainsFunc(found, func(v Violation) bool { return v.mayResolve() || !v.known() }) && w.scenario.Age > 0 {
 		found = append(found, w.age()...)

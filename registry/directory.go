@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/place"
+)
+
+// Each connected key is an entity. A new connection takes it in three steps:
+//
+//  1. It claims the key, and learns of the holder if there is one.
+//  2. It asks that holder to yield, and waits for its exit.
+//  3. It claims the key in place of that holder. If there is another by then, it continues with step 2.
+//
+// So a claim that is delayed displaces nobody, and a crash between the steps leaves no open connection without its key.
+
+const (
+	entryIdle = time.Second
+	// entryLifetime removes what a crashed node has left. A connection renews its entry after renewAfter.
+	entryLifetime = 7 * 24 * time.Hour
+	renewAfter    = 24 * time.Hour
+
+	// claimTime outlasts the failover of an entry, which the crash that makes clients reconnect has also caused.
+	claimTime = 30 * time.Second
+	// yieldTime is longer than closeGrace, so an older connection on a node that answers is closed by then.
+	yieldTime = 2 * time.Second
+	// connectTime is how long a message waits for a node that is not connected, and has probably crashed.
+	connectTime = 250 * time.Millisecond
+)
+
+func init() {
+	banyan.RegisterCall[claim]("%banyan_registry_claim")
+	banyan.RegisterCall[release]("%banyan_registry_release")
+	banyan.RegisterCall[yield]("%banyan_registry_yield")
+}
+
+// entry is the stored state of a key. Its processes may have exited.
+type entry struct {
+	Process, Keeper banyan.PID
+	Claims          int // makes a renewal a change
+}
+
+func newEntry(context.Context, *banyan.Self) (*entry, error) { return &entry{}, nil }
+
+// claim takes a key that is free, or that the keeper Replaces holds. The reply is the keeper that holds it then.
+type claim struct{ Process, Keeper, Replaces banyan.PID }
+
+func (m claim) Call(e *entry, _ *banyan.Self) (banyan.PID, error) {
+	if e.Keeper.IsZero() || e.Keeper == m.Replaces {
+		*e = entry{m.Process, m.Keeper, e.Claims + 1}
+	}
+	return e.Keeper, nil
+}
+
+// release frees a key, unless another keeper has taken it.
+type release struct{ Keeper banyan.PID }
+
+func (m release) Call(e *entry, self *banyan.Self) (bool, error) {
+	if e.Keeper != m.Keeper {
+		return false, nil
+	}
+	return true, place.Delete(self)
+}
+
+// directory is the keys of a registry.
+type directory struct {
+	name    string
+	entries *place.Kind[*entry]
+}
+
+// take gives a connection its key.
+func (d directory) take(ctx context.Context, c *connection) error {
+	ctx, cancel := context.WithTimeout(ctx, claimTime)
+	defer cancel()
+	m := claim{Process: c.process, Keeper: c.keeper, Replaces: c.keeper}
+	for {
+		holder, err := banyan.Call(ctx, d.entries.Of(c.key), m)
+		switch {
+		case err != nil:
+			return fmt.Errorf("claim the key: %w", err)
+		case holder == c.keeper:
+			return nil
+		case keepsKey(ctx, holder, time.Since(c.opened)):
+			return ErrReplaced
+		}
+		m.Replaces = holder
+	}
+}
+
+// keepsKey asks a holder to yield to a connection of the given age, and reports whether it has refused.
+func keepsKey(ctx context.Context, holder banyan.PID, age time.Duration) bool {
+	ref, err := banyan.RefOf[*connection](banyan.NodeOf(ctx), holder)
+	if err != nil || !reaches(ctx, holder.Node) {
+		return false
+	}
+	refused, _ := banyan.Call(ctx, ref, yield{age}, banyan.Timeout(yieldTime)) // it answers by its exit
+	return refused
+}
+
+// lost reports whether a connection certainly does not hold its key any more.
+func (d directory) lost(ctx context.Context, c *connection) bool {
+	e, found, err := d.entries.Peek(ctx, c.key)
+	return err == nil && (!found || e.Keeper != c.keeper)
+}
+
+// renew keeps the entry of a connection from expiring.
+func (d directory) renew(ctx context.Context, c *connection) error {
+	_, err := banyan.Call(ctx, d.entries.Of(c.key), claim{Process: c.process, Keeper: c.keeper, Replaces: c.keeper})
+	return err
+}
+
+// free removes the entry of a connection. If that fails, the entry names a dead process, which is as good.
+func (d directory) free(ctx context.Context, c *connection) {
+	_, _ = banyan.Call(ctx, d.entries.Of(c.key), release{c.keeper}, banyan.Timeout(yieldTime))
+}
+
+// find returns the process of a key for one attempt at a message.
+func (d directory) find(ctx context.Context, key string, a banyan.Attempt) (banyan.PID, error) {
+	if deadline, ok := a.Deadline(); ok {
+		bounded, cancel := context.WithDeadline(ctx, deadline)
+		defer cancel()
+		ctx = bounded
+	}
+	e, found, err := d.entries.Peek(ctx, key)
+	switch {
+	case err != nil:
+		return banyan.PID{}, err
+	case !found, slices.Contains(a.Tried, e.Process), !reaches(ctx, e.Process.Node):
+		return banyan.PID{}, ErrOffline
+	}
+	return e.Process, nil
+}
+
+func reaches(ctx context.Context, peer banyan.Atom) bool {
+	node := banyan.NodeOf(ctx)
+	ctx, cancel := context.WithTimeout(ctx, connectTime)
+	defer cancel()
+	return peer == node.Name() || node.Connect(ctx, peer) == nil
+}

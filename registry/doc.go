@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package registry runs a process for each connection of a service, and finds it by key from any node.
+//
+//	var sockets = registry.New[*Socket]("socket") // pass it to service.Main
+//
+//	// In the handler of a TCP connection or a WebSocket:
+//	err := sockets.Serve(ctx, deviceID, conn, &Socket{conn}, readFrames)
+//
+//	// On any node:
+//	reply, err := banyan.Call(ctx, sockets.Of(deviceID), Command{"reboot"})
+//
+// docs/connections.md is the guide.
+//
+// # Guarantees
+//
+//   - A key has one connection, and the newest wins. The process of the older one is stopped before the newer one can
+//     be reached.
+//   - Each message looks up its key in the database, so none that is sent after a replacement goes to the older
+//     connection.
+//   - A node that does not answer within two seconds is not waited for. Its connection gets no further messages, and is
+//     closed about a minute after that node can read the database again.
+//   - While the database is unavailable, connections stay open. No key can be claimed or looked up.
+//
+// # Costs
+//
+// A connection has two processes, and uses the goroutine of its handler. It costs a commit when it opens and when it
+// closes, a read each minute, and a read for each message.
+package registry

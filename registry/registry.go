@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/failure"
+	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place"
+)
+
+var (
+	// ErrOffline is the error of a message to a key that has no connection. It comes with banyan.ErrNotDelivered, and
+	// service.Answer responds with 503. A job or other stored work that returns it waits for the connection: it is
+	// retried without limit, and logs nothing. Wrap it with place.Permanent to give up instead.
+	ErrOffline = failure.ErrOffline
+	// ErrReplaced is why a connection is closed when it has lost its key to a newer one.
+	ErrReplaced = errors.New("a newer connection has taken the key")
+)
+
+func init() {
+	banyan.RegisterError("registry.offline", ErrOffline)
+	banyan.RegisterError("registry.replaced", ErrReplaced)
+}
+
+// Registry names the processes of connections, whose state is an S. It is safe for concurrent use.
+type Registry[S any] struct {
+	declaration
+	keys directory
+}
+
+type declaration = place.Placed
+
+// New declares a registry. Pass it to service.Main on all nodes.
+//
+// It keeps its keys in a kind of entities with the given name, which therefore must not change. opts are for that kind,
+// such as place.Shards and place.Role.
+func New[S any](name string, opts ...place.Option) *Registry[S] {
+	own := []place.Option{place.Transactional(), place.Idle(entryIdle), place.ExpireAfter(entryLifetime)}
+	entries := place.Entities(name, newEntry, slices.Concat(opts, own)...)
+	return &Registry[S]{place.Bundle(entries), directory{name, entries}}
+}
+
+// Of returns the process of a key's connection, as a destination for banyan.Call and banyan.Cast. Without one, they fail
+// with [ErrOffline].
+func (r *Registry[S]) Of(key string) banyan.Dest[S] { return destination[S]{r.keys, key} }
+
+// destination is a banyan.Via, so that a message follows a connection that is replaced while it is on its way.
+type destination[S any] struct {
+	keys directory
+	key  string
+}
+
+func (d destination[S]) String() string { return d.keys.name + "/" + d.key }
+
+func (d destination[S]) Resolve(ctx context.Context) (banyan.Ref[S], error) {
+	t, err := d.Try(ctx, banyan.Attempt{})
+	if err != nil {
+		return banyan.Ref[S]{}, err
+	}
+	return t.Target(), nil
+}
+
+func (d destination[S]) Try(ctx context.Context, a banyan.Attempt) (banyan.Trial[S], error) {
+	pid, err := d.keys.find(ctx, d.key, a)
+	if err != nil {
+		return nil, turn.Verdict{Err: fmt.Errorf("%v: %w", d, err)}
+	}
+	ref, err := banyan.RefOf[S](banyan.NodeOf(ctx), pid)
+	return trial[S]{ref}, err
+}
+
+type trial[S any] struct{ ref banyan.Ref[S] }
+
+func (t trial[S]) Target() banyan.Ref[S] { return t.ref }
+func (trial[S]) Hedge() time.Duration    { return 0 }
+func (trial[S]) End(error, banyan.Load)  {}
+func (trial[S]) Unmeasured()             {}

@@ -1,0 +1,189 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package registry_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/warnings"
+	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
+	"github.com/banyan-go/banyan/service"
+	"github.com/banyan-go/banyan/service/servicetest"
+)
+
+// session is the process of a connection. Its client reads nothing unless a test does.
+type session struct {
+	name string
+	conn net.Conn
+}
+
+func (s *session) Terminate(_ *banyan.Self, reason error) {
+	if errors.Is(reason, registry.ErrReplaced) {
+		fmt.Fprint(s.conn, "replaced")
+	}
+}
+
+type (
+	identify struct{}
+	crash    struct{}
+)
+
+func (identify) Call(s *session, _ *banyan.Self) (string, error) { return s.name, nil }
+func (crash) Cast(*session, *banyan.Self) error                  { panic("a bug") }
+
+func init() {
+	banyan.RegisterCall[identify]("%identify")
+	banyan.RegisterCast[crash]("%crash")
+}
+
+var sessions = registry.New[*session]("session", place.Shards(2))
+
+const key = "device"
+
+type client struct {
+	net.Conn
+	served chan error
+}
+
+func open(ctx context.Context, key, name string) client {
+	near, far := net.Pipe()
+	c := client{far, make(chan error, 1)}
+	go func() {
+		c.served <- sessions.Serve(ctx, key, near, &session{name, near}, func(context.Context, banyan.Ref[*session]) error {
+			_, err := io.Copy(io.Discard, near)
+			return err
+		})
+	}()
+	return c
+}
+
+func (c client) expectEnd(t *testing.T, within time.Duration, want error) {
+	t.Helper()
+	select {
+	case err := <-c.served:
+		if !errors.Is(err, want) {
+			t.Errorf("Serve returned %v, want %v", err, want)
+		}
+	case <-time.After(within):
+		t.Errorf("Serve has not returned %v", want)
+	}
+}
+
+// expectHolder takes "" for none.
+func expectHolder(t *testing.T, ctx context.Context, want string) {
+	t.Helper()
+	got, err := banyan.Call(ctx, sessions.Of(key), identify{}, banyan.Timeout(time.Second))
+	offline := errors.Is(err, registry.ErrOffline) && errors.Is(err, banyan.ErrNotDelivered)
+	if got != want || want == "" && !offline {
+		t.Fatalf("got %q and %v, want %q", got, err, want)
+	}
+}
+
+func TestNewestConnectionWins(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		expectHolder(t, c.On(2), "")
+		first := open(c.On(0), key, "first")
+		c.Pass(time.Second)
+		expectHolder(t, c.On(2), "first")
+
+		second := open(c.On(1), key, "second")
+		if said, _ := io.ReadAll(first); string(said) != "replaced" {
+			t.Errorf("the older connection got %q", said)
+		}
+		first.expectEnd(t, time.Second, registry.ErrReplaced)
+		c.Pass(time.Second)
+		expectHolder(t, c.On(0), "second")
+
+		third := open(c.On(1), key, "third") // the second blocks in its Terminate
+		second.expectEnd(t, 2*time.Second, registry.ErrReplaced)
+		c.Pass(time.Second)
+		expectHolder(t, c.Dial("client@sim"), "third")
+
+		third.Close()
+		third.expectEnd(t, time.Second, nil)
+		expectHolder(t, c.On(2), "")
+	}, sessions)
+}
+
+func TestRaceOfConnections(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		var clients []client
+		for i := range 20 {
+			clients = append(clients, open(c.On(i%3), key, fmt.Sprint(i)))
+			c.Pass(20 * time.Millisecond)
+		}
+		for _, older := range clients[:19] {
+			older.expectEnd(t, 30*time.Second, registry.ErrReplaced)
+		}
+		c.Pass(time.Second)
+		expectHolder(t, c.On(0), "19")
+	}, sessions)
+}
+
+func TestConnectionBehindPartitionIsReplaced(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		older := open(c.On(0), key, "older")
+		c.Pass(time.Second)
+		c.Sim.Isolate("n0@sim")
+		c.Pass(2 * time.Minute)
+		expectHolder(t, c.On(2), "")
+		open(c.On(1), key, "newer")
+		c.Pass(time.Second)
+		expectHolder(t, c.On(2), "newer")
+		if got, err := banyan.Call(c.On(0), sessions.Of(key), identify{}); err == nil {
+			t.Errorf("the isolated node has reached %q", got)
+		}
+		c.Sim.HealAll()
+		older.expectEnd(t, 2*time.Minute, registry.ErrReplaced)
+		c.Pass(30 * time.Second)
+		expectHolder(t, c.On(0), "newer")
+	}, sessions)
+}
+
+func TestFailuresCloseConnection(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		open(c.On(0), "", "nameless").expectEnd(t, time.Second, place.ErrInvalidEntityKey)
+		open(context.Background(), key, "nowhere").expectEnd(t, time.Second, banyan.ErrNoNode)
+		buggy := open(c.On(0), key, "buggy")
+		c.Pass(time.Second)
+		if err := banyan.Cast(c.On(0), sessions.Of(key), crash{}); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-buggy.served; !errors.As(err, new(*banyan.PanicError)) {
+			t.Errorf("Serve returned %v", err)
+		}
+		expectHolder(t, c.On(0), "")
+	}, sessions)
+}
+
+func TestJobWaitsQuietlyForConnection(t *testing.T) {
+	var log warnings.Log
+	reached := make(chan string, 1)
+	job := place.Jobs("command", func(ctx context.Context, key string) error {
+		name, err := banyan.Call(ctx, sessions.Of(key), identify{})
+		if err == nil {
+			reached <- name
+		}
+		return err
+	}, place.MaxAttempts(2))
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		before := log.String()
+		if err := job.Enqueue(c.On(0), key); err != nil {
+			t.Fatal(err)
+		}
+		c.Pass(time.Hour)
+		open(c.On(0), key, "back")
+		c.Pass(time.Minute + time.Second)
+		if len(reached) != 1 || log.String() != before {
+			t.Errorf("the job has succeeded %d times, and the log has:\n%s", len(reached), &log)
+		}
+	}, sessions, job, service.With(log.Option()))
+}

@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package service
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/internal/logqueue"
+)
+
+// TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
+// that address. A node listens from when it is ready until it is asked to stop.
+//
+// The context is like that of an HTTP request: it carries the node, and works with [UntilDrain]. The connection is closed
+// when handle returns or panics, or at a stop after -http-stop-timeout. Package registry gives it a process and a key.
+func TCP(handle func(ctx context.Context, conn net.Conn)) Option {
+	return option(func(p *parts) { p.tcp = handle })
+}
+
+func (c *config) addTCP() {
+	c.flags.StringVar(&c.tcp, "tcp", "127.0.0.1:9000", "the listen `address` for TCP clients [BANYAN_TCP]")
+}
+
+// acceptPause is the time after a failed accept, as when the process is out of file descriptors.
+const acceptPause = time.Second
+
+// listenTCP serves the TCP option until stop is called, which waits for the handlers.
+func (in *instance) listenTCP(address string, stopTimeout time.Duration) (stop func(), err error) {
+	s := in.s
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, inUse(err, "tcp")
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() { // clients that a drain sends away must not come back
+		select {
+		case <-s.ending:
+		case <-ctx.Done():
+		}
+		_ = listener.Close() // stop may have closed it
+	}()
+	go in.acceptTCP(ctx, listener) // exits with the listener
+	return sync.OnceFunc(func() {
+		_ = listener.Close()
+		s.finishHandlers(&s.tcpHandlers, time.Now().Add(stopTimeout), cancel)
+	}), nil
+}
+
+func (in *instance) acceptTCP(ctx context.Context, listener net.Listener) {
+	for {
+		conn, err := listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil:
+			logqueue.Of(in.s.Node).Error("cannot accept a TCP connection, retrying", "error", err)
+			sleep(ctx.Done(), acceptPause)
+		default:
+			go in.serveTCP(ctx, conn)
+		}
+	}
+}
+
+// serveTCP calls the handler of a connection, which it closes when ctx is done.
+func (in *instance) serveTCP(ctx context.Context, conn net.Conn) {
+	s := in.s
+	s.tcpHandlers.Add(1)
+	defer s.tcpHandlers.Add(-1)
+	ctx, cancel := context.WithCancel(s.requestContext(ctx))
+	defer cancel()
+	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the handler may have closed it
+	if p := guard.Call(func() { in.parts.tcp(ctx, conn) }); p != nil {
+		logqueue.Of(s.Node).Error("TCP handler panicked", "client", conn.RemoteAddr(), "panic", p.Value, "stack", p.Stack)
+	}
+}
