@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
-	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // ControllerName is the registered name of the process that all applications belong to.
@@ -109,7 +108,6 @@ func Start(ctx context.Context, node *banyan.Node, apps ...Application) (*Runnin
 		<-r.done
 		return nil, err
 	}
-	nodelocal.Set(node, r)           // for boot.Main
 	node.AtStopUntil(r.done, atStop) // and then before what they have registered meanwhile
 	return r, nil
 }

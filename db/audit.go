@@ -97,7 +97,7 @@ func (q auditCall) Call(d *rpcServer, self *banyan.Self) (auditPage, error) {
 		if q.ID == 0 {
 			d.m.flushAudit()
 		}
-		err = d.m.db.View(ctx, func(tx *Tx) (err error) {
+		err = d.m.db.view(ctx, func(tx *Tx) (err error) {
 			page, err = q.read(tx)
 			return err
 		})

@@ -102,7 +102,7 @@ func (t TableInfo) HalfRestored() bool { return strings.HasSuffix(t.Name, halfRe
 //
 // Errors: ErrBackup; ErrExists, with the name of a table that is there; ErrOldBuild.
 func (d *DB) Restore(ctx context.Context, r io.Reader) error {
-	err := d.View(ctx, func(tx *Tx) error {
+	err := d.view(ctx, func(tx *Tx) error {
 		_, _, old, err := versions(tx, txn.VersionHolds)
 		if err == nil && len(old) > 0 {
 			err = fmt.Errorf("%w, and would give out tokens that restored rows refuse: update %s first", ErrOldBuild, strings.Join(old, ", "))

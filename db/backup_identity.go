@@ -37,7 +37,7 @@ type lineageRow struct {
 
 // RestoredAt returns lineageRow.Restored.
 func (internals) RestoredAt(ctx context.Context, d *DB) (at int64, _ error) {
-	err := d.View(ctx, func(tx *Tx) error {
+	err := d.view(ctx, func(tx *Tx) error {
 		row, err := lineageTable.Get(tx, lineageKey)
 		at = row.Restored
 		return err

@@ -412,7 +412,17 @@ func (d *DB) stopped() error {
 // View runs fn on the newest state, as it is at one moment that lies between the call and the return. What it reads is kept for it for as long as it
 // runs. It is checked at the end whether all of that was there at one moment; if not, fn runs again. If that has happened some times, those who write where fn reads are held up for a
 // moment, a few milliseconds, in which the view is opened.
+//
+// With the [Tx.Context] of a transaction of this database that runs on this goroutine, fn reads as a part of that.
 func (d *DB) View(ctx context.Context, fn func(tx *Tx) error) error {
+	if outer, _ := d.enclosing(ctx); outer != nil { // one that cannot join changes nothing, and runs on its own
+		return outer.nest(scope{ctx: ctx, readOnly: true}, fn)
+	}
+	return d.view(ctx, fn)
+}
+
+// view is View that never joins another transaction.
+func (d *DB) view(ctx context.Context, fn func(tx *Tx) error) error {
 	ctx, cancel := d.limit(ctx)
 	defer cancel()
 	var still []uint64

@@ -99,7 +99,7 @@ func remoteTimeout(ctx context.Context) time.Duration {
 // compactAll compacts every node of the database, and returns a result for each.
 func (m *member) compactAll(ctx context.Context) ([]compactResult, error) {
 	var rows []nodeRow
-	err := m.db.View(ctx, func(tx *Tx) (err error) {
+	err := m.db.view(ctx, func(tx *Tx) (err error) {
 		rows, err = nodesOf(tx)
 		return err
 	})

@@ -108,7 +108,7 @@ func (l *serverLeases) load(ctx context.Context) error {
 	d := l.s.db
 	var lives map[uint64]liveness.Row
 	var names map[string]cachedName
-	err := d.View(context.WithValue(ctx, loadingNames{}, true), func(tx *Tx) error {
+	err := d.view(context.WithValue(ctx, loadingNames{}, true), func(tx *Tx) error {
 		lives, names = map[uint64]liveness.Row{}, map[string]cachedName{}
 		steps, err := stepsOf(tx)
 		if err != nil {

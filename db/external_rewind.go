@@ -64,7 +64,7 @@ func (l *serverLeases) awaitOwnLeases(ctx context.Context) error {
 
 // unusedSteps returns the steps that apply to no name, and never will because a later step exists.
 func (l *serverLeases) unusedSteps(ctx context.Context) (unused tokenSteps, err error) {
-	err = l.s.db.View(context.WithValue(ctx, loadingNames{}, true), func(tx *Tx) error {
+	err = l.s.db.view(context.WithValue(ctx, loadingNames{}, true), func(tx *Tx) error {
 		steps, err := stepsOf(tx)
 		if err != nil || len(steps) == 0 {
 			return err

@@ -112,7 +112,7 @@ func (d *DB) makeGroups(ctx context.Context, c txn.Class) error {
 func (d *DB) found(ctx context.Context) error {
 	var todo []Row[uint64, homeRow]
 	marks := map[uint64][]byte{}
-	err := d.View(ctx, func(tx *Tx) error {
+	err := d.view(ctx, func(tx *Tx) error {
 		todo = nil
 		for r, err := range homesTable.All(tx, Range[uint64]{}) {
 			if err != nil {

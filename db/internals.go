@@ -186,7 +186,7 @@ func (internals) ConfirmUpgraded(ctx context.Context, d *DB) (bool, error) {
 	}
 	for began, attempt := time.Now(), 0; ; attempt++ {
 		var row versionRow
-		err := d.View(ctx, func(tx *Tx) (err error) {
+		err := d.view(ctx, func(tx *Tx) (err error) {
 			row, err = versionTable.Get(tx, versionKey)
 			return err
 		})
@@ -260,7 +260,7 @@ func (internals) Glance(ctx context.Context, d *DB, slots []int, fn func(*Tx) er
 // before the call. Unlike one view of all groups, it does not conflict with their commits.
 func (internals) ViewEachGroup(ctx context.Context, d *DB, fn func(*Tx) error) error {
 	if d.server != nil {
-		return d.View(ctx, fn)
+		return d.view(ctx, fn)
 	}
 	for viewed := 0; ; {
 		groups := d.layout.get().Groups(txn.Disk)
@@ -271,7 +271,7 @@ func (internals) ViewEachGroup(ctx context.Context, d *DB, fn func(*Tx) error) e
 		var views sync.WaitGroup
 		for i, g := range groups {
 			views.Go(func() {
-				errs[i] = d.View(ctx, func(tx *Tx) error {
+				errs[i] = d.view(ctx, func(tx *Tx) error {
 					tx.only = func(group uint64) bool { return group == g }
 					return fn(tx)
 				})

@@ -257,7 +257,7 @@ type textAnswer struct {
 // Call implements banyan.Query.
 func (q textCall) Call(d *rpcServer, self *banyan.Self) (textAnswer, error) {
 	return answerLater(d, self, func(ctx context.Context) (a textAnswer, err error) {
-		err = d.m.db.View(ctx, func(tx *Tx) (err error) {
+		err = d.m.db.view(ctx, func(tx *Tx) (err error) {
 			a, err = q.read(tx)
 			return err
 		})

@@ -57,7 +57,7 @@ const electionWait = 3 * time.Second
 // removable returns the number of a node that the database can do without.
 func (m *member) removable(ctx context.Context, node banyan.Atom) (number uint64, err error) {
 	var rows []nodeRow
-	err = m.db.View(ctx, func(tx *Tx) (err error) {
+	err = m.db.view(ctx, func(tx *Tx) (err error) {
 		rows, err = nodesOf(tx)
 		return err
 	})

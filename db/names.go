@@ -238,7 +238,7 @@ func (n *Names) WhereIsStrict(ctx context.Context, name string) (NameHolder, err
 	ctx, cancel := context.WithTimeout(ctx, namePatience)
 	defer cancel()
 	var h NameHolder
-	err := n.db.View(ctx, func(tx *Tx) error {
+	err := n.db.view(ctx, func(tx *Tx) error {
 		r, held, err := n.holder(tx, name)
 		if err == nil && !held {
 			err = ErrNoName

@@ -206,7 +206,7 @@ type Life struct {
 
 // Lives are the newest lives of all nodes, in no order.
 func (d *DB) Lives(ctx context.Context) (list []Life, err error) {
-	err = d.View(ctx, func(tx *Tx) error {
+	err = d.view(ctx, func(tx *Tx) error {
 		list = nil
 		for r, err := range livesTable.All(tx, Range[uint64]{}) {
 			if err != nil {

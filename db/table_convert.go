@@ -64,7 +64,7 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 			return err
 		}
 		// Another node has taken over. It may die, so it has only so much time: more with each round.
-		for began := time.Now(); time.Since(began) < wait && !errors.Is(d.View(ctx, unconverted), ErrNoTable); {
+		for began := time.Now(); time.Since(began) < wait && !errors.Is(d.view(ctx, unconverted), ErrNoTable); {
 			if err := d.rest(ctx, tick); err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func convertRows[K, V, L, W any](ctx context.Context, d *DB, from *Table[K, V], 
 	const page = 200
 	for next := (Range[K]{}); ; {
 		var rows []Row[K, V]
-		err := d.View(ctx, func(tx *Tx) error {
+		err := d.view(ctx, func(tx *Tx) error {
 			rows = nil
 			for r, err := range from.All(tx, next) {
 				if err != nil {

@@ -136,7 +136,7 @@ func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, grou
 }
 
 func (t *Table[K, V]) viewed(ctx context.Context, k K) (v V, ok bool, err error) {
-	err = t.db.View(ctx, func(tx *Tx) (err error) {
+	err = t.db.view(ctx, func(tx *Tx) (err error) {
 		v, ok, err = t.Lookup(tx, k)
 		return err
 	})

@@ -352,7 +352,7 @@ type TableInfo struct {
 // Tables lists the tables by name.
 func (d *DB) Tables(ctx context.Context) (list []TableInfo, err error) {
 	var refs []tableRef
-	err = d.View(ctx, func(tx *Tx) error {
+	err = d.view(ctx, func(tx *Tx) error {
 		list, refs = nil, nil
 		err := tx.definitions(func(name string, def definition) error {
 			list = append(list, TableInfo{Name: name, Key: def.Key, Value: def.Value, Partition: def.Part, Storage: def.Storage, Copies: def.copies()})

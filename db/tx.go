@@ -3,6 +3,7 @@
 package db
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 
@@ -33,15 +34,17 @@ type Tx struct {
 	statements []external.Statement // commit with it, on an external engine
 
 	runner atomic.Uintptr // the goroutine that runs its function, or 0
-	depth  int            // of nested Updates
-	undo   []overwritten  // while depth > 0
+	nested scope
+	undo   []overwritten // of the writes in nested
 
 	version uint64 // of what it has written, for after
 }
 
-// Context is the transaction's, with its deadline. An Update with it joins the transaction. Nothing else does: a View
-// sees only what is committed, and calls, posts and jobs are repeated with each attempt.
-func (tx *Tx) Context() context.Context { return context.WithValue(tx.ctx, txKey{}, tx) }
+// Context is the transaction's, with its deadline. An Update or View with it joins the transaction. Nothing else does:
+// calls, posts and jobs are repeated with each attempt.
+func (tx *Tx) Context() context.Context {
+	return context.WithValue(cmp.Or(tx.nested.ctx, tx.ctx), txKey{}, tx)
+}
 
 // OnCommit runs f once the transaction is committed, on the goroutine that called Update and before it returns: the place for messages. If the
 // process dies in between, f does not run.
@@ -55,6 +58,9 @@ func (tx *Tx) usable() error {
 	case <-tx.db.closed:
 		return ErrClosed
 	default:
+	}
+	if tx.nested.ctx != nil {
+		return cmp.Or(tx.ctx.Err(), tx.nested.ctx.Err())
 	}
 	return tx.ctx.Err()
 }
@@ -101,14 +107,14 @@ func (tx *Tx) write(w txn.Write) error {
 	if err := tx.usable(); err != nil {
 		return err
 	}
-	if tx.readOnly {
+	if tx.readOnly || tx.nested.readOnly {
 		return ErrReadOnly
 	}
 	p, err := tx.part(tx.layout().GroupOf(w.Key))
 	if err != nil {
 		return err
 	}
-	if tx.depth > 0 {
+	if tx.nested.ctx != nil {
 		was, existed := p.writes[string(w.Key)]
 		tx.undo = append(tx.undo, overwritten{p, string(w.Key), was, existed})
 	}

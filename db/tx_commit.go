@@ -25,7 +25,7 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	case err != nil:
 		return err
 	case outer != nil:
-		return outer.nest(fn)
+		return outer.nest(scope{ctx: ctx}, fn)
 	}
 	return d.update(ctx, fn)
 }

@@ -18,6 +18,12 @@ import (
 // txKey is the context key of the *Tx whose Context it is.
 type txKey struct{}
 
+// scope is the innermost nested Update or View of a transaction. It is zero outside of one.
+type scope struct {
+	ctx      context.Context
+	readOnly bool
+}
+
 // overwritten undoes one write of a nested Update.
 type overwritten struct {
 	part    *part
@@ -33,7 +39,7 @@ func (tx *Tx) run(fn func(*Tx) error) error {
 	return fn(tx)
 }
 
-// enclosing returns the transaction that an Update with ctx joins, or nil.
+// enclosing returns the transaction that an Update or View with ctx joins, or nil.
 func (d *DB) enclosing(ctx context.Context) (*Tx, error) {
 	outer, _ := ctx.Value(txKey{}).(*Tx)
 	if outer == nil {
@@ -47,26 +53,28 @@ func (d *DB) enclosing(ctx context.Context) (*Tx, error) {
 		return nil, fmt.Errorf("db: Update cannot join a transaction of another goroutine: %s: %w", remedy, errors.ErrUnsupported)
 	case outer.db != d:
 		return nil, fmt.Errorf("db: Update cannot join a transaction of another database: %s: %w", remedy, errors.ErrUnsupported)
-	case outer.readOnly:
-		return nil, fmt.Errorf("db: Update cannot join a View: make that an Update: %w", ErrReadOnly)
 	}
-	return outer, ctx.Err()
+	return outer, nil
 }
 
 // nest runs fn as a part of the transaction. If it fails, its writes are undone. Its reads stay conditions of the
 // commit, because the caller acts on the error.
-func (tx *Tx) nest(fn func(*Tx) error) error {
+func (tx *Tx) nest(inner scope, fn func(*Tx) error) error {
+	outer := tx.nested
+	if !inner.readOnly && (tx.readOnly || outer.readOnly) {
+		return fmt.Errorf("db: Update cannot join a View: make that an Update: %w", ErrReadOnly)
+	}
 	writes, callbacks, statements := len(tx.undo), len(tx.after), len(tx.statements)
 	succeeded := false
-	tx.depth++
+	tx.nested = inner
 	defer func() { // also after a panic, from which the outer function may recover
-		tx.depth--
+		tx.nested = outer
 		if !succeeded {
 			tx.undoFrom(writes)
 			tx.after = tx.after[:callbacks]
 			tx.statements = tx.statements[:statements]
 		}
-		if tx.depth == 0 {
+		if outer.ctx == nil {
 			tx.undo = nil
 		}
 	}()
@@ -90,3 +98,6 @@ func (tx *Tx) undoFrom(first int) {
 func (internals) Update(ctx context.Context, d *DB, fn func(*Tx) error) error {
 	return d.update(ctx, fn)
 }
+
+// View is DB.View that never joins another transaction.
+func (internals) View(ctx context.Context, d *DB, fn func(*Tx) error) error { return d.view(ctx, fn) }

@@ -78,7 +78,7 @@ func (d *DB) mine(s txn.Session) bool { return s != d.txns().Session && storeOf(
 
 // madeGroups are the groups that there are.
 func (d *DB) madeGroups(ctx context.Context) (list []uint64, err error) {
-	err = d.View(ctx, func(tx *Tx) error {
+	err = d.view(ctx, func(tx *Tx) error {
 		if err := tx.settleLayout(); err != nil {
 			return err
 		}

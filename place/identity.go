@@ -104,14 +104,25 @@ func (p *positions) giveBack(sort, id string) {
 
 // nextIn is next for work that a transaction adds.
 func (p *positions) nextIn(tx *db.Tx, sort string) string {
-	tx.OnCommit(func() { p.next(sort) })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.tx != tx {
 		p.tx, p.inTx = tx, map[string]int{}
 	}
 	p.inTx[sort]++
-	return idAt(sort, int(p.count[keyOf(sort)])+p.inTx[sort])
+	position := int(p.count[keyOf(sort)]) + p.inTx[sort]
+	tx.OnCommit(func() { p.advanceTo(sort, position) })
+	return idAt(sort, position)
+}
+
+// advanceTo counts work that has committed. A nested transaction that failed has left a gap before its position.
+func (p *positions) advanceTo(sort string, position int) {
+	p.next(sort)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.count != nil {
+		p.count[keyOf(sort)] = max(p.count[keyOf(sort)], int32(position))
+	}
 }
 
 // unused reports whether no id has been given out.

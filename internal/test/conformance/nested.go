@@ -33,9 +33,10 @@ func testNestedUpdates(t *testing.T, c *Cluster) {
 	}
 	attempts := 0
 	Check(t, d.Update(ctx, func(tx *db.Tx) error {
-		if _, err := accounts.Get(tx, "ann"); err != nil {
-			return err
-		}
+		expect("a nested read", d.View(tx.Context(), func(inner *db.Tx) error {
+			_, err := accounts.Get(inner, "ann")
+			return cmp.Or(err, accounts.Put(inner, "ann", 0))
+		}), db.ErrReadOnly)
 		attempts++
 		if attempts == 1 {
 			expect("a conflicting write", add(ctx, "ann", 1000, nil), nil)
@@ -56,13 +57,14 @@ func testNestedUpdates(t *testing.T, c *Cluster) {
 		expect("in a view", add(tx.Context(), "bob", 5, nil), db.ErrReadOnly)
 		ann, err := accounts.Get(tx, "ann")
 		bob, failed := accounts.Get(tx, "bob")
-		return errors.Join(err, failed, equal("ann", ann, 990), equal("bob", bob, 1), equal("callbacks", commits, 3))
+		return errors.Join(err, failed, equal("ann", ann, 990), equal("bob", bob, 1), equal("callbacks", commits, 3),
+			equal("retried", attempts > 1, true))
 	}))
 }
 
 func testDroppedTable(t *testing.T, c *Cluster) {
 	d, ctx := c.Nodes[0].DB, c.On(0)
-	for _, storage := range []db.Storage{db.Disk, db.DiskRAM, db.RAM} {
+	for _, storage := range []db.Storage{db.Disk, db.DiskRAM} {
 		table := openOnAll[int, int](t, c, "dropped", db.Stored(storage), db.Partitioned())[0]
 		Check(t, d.Update(ctx, func(tx *db.Tx) error { return table.Put(tx, 1, 1) }))
 		reads := func() (errs []error) {

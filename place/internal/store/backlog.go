@@ -124,7 +124,7 @@ func (d *DB) SetPaused(ctx context.Context, job string, paused bool) error {
 
 // Paused returns the paused job types, in order.
 func (d *DB) Paused(ctx context.Context) (jobs []string, err error) {
-	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = d.view(ctx, func(tx *db.Tx) (err error) {
 		jobs, err = d.readPaused(tx)
 		return err
 	})

@@ -68,7 +68,7 @@ func (s *Space) readClaim(tx *db.Tx, x IndexEntry) (Claim, error) {
 
 // Claim returns the claim of a value, which is zero if there is none.
 func (s *Space) Claim(ctx context.Context, x IndexEntry) (c Claim, err error) {
-	err = s.d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = s.d.view(ctx, func(tx *db.Tx) (err error) {
 		c, err = s.readClaim(tx, x)
 		return err
 	})

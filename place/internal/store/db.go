@@ -224,3 +224,6 @@ func (d *DB) Unavailable() error { return hooks.Unavailable(d.db) }
 func (d *DB) update(ctx context.Context, fn func(*db.Tx) error) error {
 	return hooks.Update(ctx, d.db, fn)
 }
+
+// view is likewise a view of its own.
+func (d *DB) view(ctx context.Context, fn func(*db.Tx) error) error { return hooks.View(ctx, d.db, fn) }

@@ -102,7 +102,7 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 			return value, ok, nil
 		}
 	}
-	err = r.d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = r.d.view(ctx, func(tx *db.Tx) (err error) {
 		value, ok, err = r.d.shards.Lookup(tx, r.id.key(k))
 		return err
 	})
@@ -130,7 +130,7 @@ func (r *dbRows) Scan(ctx context.Context, from Key, limit int) ([]Row, error) {
 
 // read is Scan without acquiring the shard.
 func (r *dbRows) read(ctx context.Context, from Key, limit int) (list []Row, err error) {
-	err = r.d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = r.d.view(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
 		list, err = r.d.readRows(tx, r.id.from(from), pageLimit{limit, ScanBytes})
 		return err

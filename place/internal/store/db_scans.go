@@ -110,7 +110,7 @@ func (d *DB) fillBatch(q *scanQueue, batch []*scanRequest) []*scanRequest {
 func (d *DB) readBatch(batch []*scanRequest) (served int, err error) {
 	ctx, cancel := context.WithTimeout(d.life, Timeout)
 	defer cancel()
-	err = d.db.View(ctx, func(tx *db.Tx) error {
+	err = d.view(ctx, func(tx *db.Tx) error {
 		hooks.Narrow(tx)
 		err := d.prefetch(tx, func(want *wanted) {
 			for _, request := range batch {

@@ -36,7 +36,7 @@ func (s *Space) PeekAll(ctx context.Context, keys []string, partOf func(key stri
 	}
 	d := s.d
 	return list, inParallel(slices.Collect(maps.Values(groups)), func(group []int) error {
-		return d.db.View(ctx, func(tx *db.Tx) error {
+		return d.view(ctx, func(tx *db.Tx) error {
 			hooks.Narrow(tx)
 			for _, i := range group {
 				id, err := d.locate(tx, s.Address(parts[i]), keys[i])

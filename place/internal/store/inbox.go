@@ -146,7 +146,7 @@ func (s *Shard) Delivered(ctx context.Context, d Delivery, floor Seq) (bool, err
 
 // Arrived reports whether a post that its sender still has took effect at its receiver. Any node may ask.
 func (d *DB) Arrived(ctx context.Context, i Item, post Delivery) (found bool, err error) {
-	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = d.view(ctx, func(tx *db.Tx) (err error) {
 		id, err := d.locate(tx, Address{i.ToSpace, i.ToSlot}, i.Key)
 		if err == nil {
 			_, found, err = d.shards.Lookup(tx, id.key(post.key()))

@@ -94,7 +94,7 @@ func (d *DB) pending(ctx context.Context, post Delivery) (found bool, _ error) {
 	if cut < 0 || err != nil {
 		return false, fmt.Errorf("invalid stream %q", post.Stream)
 	}
-	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = d.view(ctx, func(tx *db.Tx) (err error) {
 		found, err = d.hasReady(tx, shardID{post.Stream[:cut], slot}, post.Seq)
 		return err
 	})

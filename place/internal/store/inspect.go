@@ -24,7 +24,7 @@ func (d *DB) Shards(ctx context.Context, kind string) (n []int, err error) {
 	if err := d.openKinds(ctx); err != nil {
 		return nil, err
 	}
-	err = d.db.View(ctx, func(tx *db.Tx) error {
+	err = d.view(ctx, func(tx *db.Tx) error {
 		row, err := d.kinds.Get(tx, kind)
 		n = row.counts()
 		return err
@@ -48,7 +48,7 @@ func (d *DB) Records(ctx context.Context, name string, entities bool, visit func
 	space := SchemaOwner(name, entities)
 	for from := (rowKey{Space: space}); ; {
 		var page []db.Row[rowKey, []byte]
-		err := d.db.View(ctx, func(tx *db.Tx) (err error) {
+		err := d.view(ctx, func(tx *db.Tx) (err error) {
 			page, err = readPage(tx, d.shards, from, rowKey{Space: space, Slot: math.MaxInt}, pageSize)
 			return err
 		})

@@ -101,7 +101,7 @@ func (s *Shard) WithData(ctx context.Context, feed []LogEntry, limit int) (list 
 		return nil, nil
 	}
 	d := s.space.d
-	err = d.db.View(ctx, func(tx *db.Tx) error {
+	err = d.view(ctx, func(tx *db.Tx) error {
 		list = nil
 		for size := 0; len(list) < len(feed) && size < limit; {
 			e := feed[len(list)]

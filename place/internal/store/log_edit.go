@@ -74,7 +74,7 @@ func (s *Shard) Replacements(ctx context.Context, entries []LogEntry, after Seq)
 		keys[LogQuery{Log: EditsOf(e.Base()), Key: e.Key, Limit: pageSize}] = true
 	}
 	d := s.space.d
-	err = d.db.View(ctx, func(tx *db.Tx) error {
+	err = d.view(ctx, func(tx *db.Tx) error {
 		edits = map[Seq]LogEntry{}
 		for q := range keys {
 			for from, more := after, true; more; {

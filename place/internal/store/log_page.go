@@ -82,7 +82,7 @@ func (d *DB) isForeign(tx *db.Tx, id shardID, number Seq) (bool, error) {
 // deleted. Feed has been called.
 func (s *Shard) KeyFeed(ctx context.Context, log, key string, after, upTo Seq, limit int) (page LogPage, err error) {
 	d := s.space.d
-	err = d.db.View(ctx, func(tx *db.Tx) (err error) {
+	err = d.view(ctx, func(tx *db.Tx) (err error) {
 		hooks.Narrow(tx)
 		page, err = d.readLog(tx, s.id(), LogQuery{Log: log, Key: key, Limit: limit, Edits: true}, after, upTo+"\x00")
 		return err

@@ -96,7 +96,7 @@ func (s *Space) checkFences(ctx context.Context) error {
 // legacyNames returns the first names of the kind in the old table that follow the given one.
 func (s *Space) legacyNames(ctx context.Context, after string, limit int) (names []string, err error) {
 	from := max(s.name+":", after+"\x00")
-	err = s.d.db.View(ctx, func(tx *db.Tx) error {
+	err = s.d.view(ctx, func(tx *db.Tx) error {
 		names = nil
 		for row, err := range s.d.legacy.All(tx, db.Within(from, s.name+";")) {
 			if err != nil {
@@ -135,7 +135,7 @@ func (s *Space) sharers(name string, inDB []string) []string {
 func (s *Space) adopt(ctx context.Context, names []string) error {
 	d := s.d
 	var inDB []string
-	err := d.db.View(ctx, func(tx *db.Tx) error {
+	err := d.view(ctx, func(tx *db.Tx) error {
 		inDB = nil
 		for row, err := range d.kinds.All(tx, db.Range[string]{}) {
 			if err != nil {

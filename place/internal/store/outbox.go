@@ -322,7 +322,7 @@ func (d *DB) present(ctx context.Context, rows []db.Row[rowKey, []byte]) ([]db.R
 	}
 	exists := make([]bool, len(rows))
 	err := inParallel(slices.Collect(maps.Values(groups)), func(group []int) error {
-		return d.db.View(ctx, func(tx *db.Tx) (err error) {
+		return d.view(ctx, func(tx *db.Tx) (err error) {
 			for _, i := range group {
 				_, exists[i], err = d.shards.Lookup(tx, rows[i].Key)
 				if err != nil {

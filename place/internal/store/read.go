@@ -78,7 +78,7 @@ func (s *Space) Outbox(ctx context.Context, key string, limit int) (items []Item
 func (s *Space) viewShardOf(ctx context.Context, key string, read func(*db.Tx, shardID) error) error {
 	for of := s.shards; of != 0; {
 		id := s.partID(PartOf(key, of))
-		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
+		err := s.d.view(ctx, func(tx *db.Tx) (err error) {
 			hooks.Narrow(tx)
 			of, err = s.d.splitInto(tx, id)
 			if err != nil || of != 0 {
@@ -238,7 +238,7 @@ func readShards[T any](ctx context.Context, s *Space, reads func(*wanted, shardI
 		err = inParallel(batches, func(parts []Part) error {
 			var found []T
 			var successors []Part
-			err := s.d.db.View(ctx, func(tx *db.Tx) error {
+			err := s.d.view(ctx, func(tx *db.Tx) error {
 				hooks.Narrow(tx)
 				found, successors = nil, nil
 				if err := s.prefetchShards(tx, parts, reads); err != nil {
@@ -325,7 +325,7 @@ func (s *Space) countPart(ctx context.Context, p Part) (n int, err error) {
 	into := 0
 	for page := (Page{More: true}); page.More && into == 0; n += len(page.Rows) {
 		q := Query{From: page.Next}
-		err := s.d.db.View(ctx, func(tx *db.Tx) (err error) {
+		err := s.d.view(ctx, func(tx *db.Tx) (err error) {
 			hooks.Narrow(tx)
 			into, err = s.d.splitInto(tx, s.partID(p))
 			if err == nil && into == 0 {

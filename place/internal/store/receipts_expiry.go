@@ -269,7 +269,7 @@ func (s *Shard) findExpired(ctx context.Context, hints []Row, horizon int64) (ma
 		}
 	}
 	expired := map[rowKey]bool{}
-	err := d.db.View(ctx, func(tx *db.Tx) error {
+	err := d.view(ctx, func(tx *db.Tx) error {
 		err := d.prefetch(tx, func(want *wanted) {
 			for _, k := range keys {
 				want.row(k)

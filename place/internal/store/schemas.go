@@ -71,7 +71,7 @@ func (d *DB) WhenUpgraded() <-chan struct{} { return d.upgraded.c }
 
 // Schemas returns the history of a type, oldest first.
 func (d *DB) Schemas(ctx context.Context, k SchemaKey) (list []Schema, err error) {
-	err = d.db.View(ctx, func(tx *db.Tx) error {
+	err = d.view(ctx, func(tx *db.Tx) error {
 		list, err = d.readSchemas(tx, k)
 		return err
 	})

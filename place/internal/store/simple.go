@@ -207,7 +207,7 @@ func (s *Shard) Hints(ctx context.Context) (list []Wake, err error) {
 	if space.Indexed() {
 		return nil, nil
 	}
-	err = space.d.db.View(ctx, func(tx *db.Tx) error {
+	err = space.d.view(ctx, func(tx *db.Tx) error {
 		list = nil
 		for _, prefix := range hintPrefixes(space.name) {
 			within := db.Within(hintBound(prefix, s.part.Number, s.part.Of), hintBound(prefix, s.part.Number+1, s.part.Of))

@@ -178,7 +178,7 @@ func (sp *Split) eachPage(ctx context.Context, f func([]Row) error) error {
 	end := rowKey{Space: sp.from.space, Slot: sp.from.slot, Family: "\x7f"}
 	for {
 		var page []db.Row[rowKey, []byte]
-		err := d.db.View(ctx, func(tx *db.Tx) (err error) {
+		err := d.view(ctx, func(tx *db.Tx) (err error) {
 			hooks.Narrow(tx)
 			page, err = readPage(tx, d.shards, from, end, copyPage)
 			return err
@@ -213,7 +213,7 @@ func (sp *Split) replay(ctx context.Context, all bool) error {
 		keys, err := journalKeys(journal)
 		for err == nil && len(keys) > 0 {
 			var rows []Row
-			err = d.db.View(ctx, func(tx *db.Tx) error {
+			err = d.view(ctx, func(tx *db.Tx) error {
 				rows = nil
 				for size := 0; len(rows) < min(len(keys), copyPage) && size < ScanBytes; {
 					key := keys[len(rows)]
