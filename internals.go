@@ -4,6 +4,7 @@ package banyan
 
 import (
 	"context"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/carry"
@@ -147,7 +148,30 @@ func (internals) LeftoverOf(m Message) (Leftover, bool) {
 	if m.e.rec.kind != kindCast {
 		return Leftover{}, false
 	}
-	return m.e.leftover(), true
+	l := m.e.leftover()
+	l.fired = true // like the cast of a timer, it must not bring a deleted entity back
+	return l, true
+}
+
+// Crashing reports whether a server has been killed, or its handler has failed. Call it on the server's turn.
+func (internals) Crashing(p *Self) bool { return p.dead.Load() || p.stopped && Abnormal(p.stopWhy) }
+
+// StopProcess sends a process of n an exit signal that it cannot trap, and that does not spread to its links.
+func (internals) StopProcess(n *Node, pid PID) {
+	if p := n.procs.get(pid); p != nil {
+		p.receiveExit(pid, ErrNormal, exitStop)
+	}
+}
+
+// Starting reports whether the constructor of a process of n is running.
+func (internals) Starting(n *Node, pid PID) bool {
+	p := n.procs.get(pid)
+	return p != nil && p.starting.Load() != nil
+}
+
+// RunStopHooks calls and removes the functions of AtStop that were registered since a time.
+func (internals) RunStopHooks(ctx context.Context, n *Node, since time.Time) {
+	n.runHooksSince(ctx, since)
 }
 
 // ShowState sets the function that names the state of a state machine. Any goroutine may call that.

@@ -41,7 +41,7 @@ func (n *Node) AtStop(f func(context.Context)) { n.AtStopUntil(nil, f) }
 // AtStopUntil is AtStop for what may be over before the node stops: once over is closed f is not called any more, and
 // the node keeps it no longer than until the next function is given.
 func (n *Node) AtStopUntil(over <-chan struct{}, f func(context.Context)) {
-	hook := stopHook{over, f}
+	hook := stopHook{over, f, n.sched.Time(max(n.sched.Exact(), 1))} // comparable with ProcessInfo.Started
 	n.procs.mu.Lock()
 	if !n.hooksTaken {
 		n.atStop = append(slices.DeleteFunc(n.atStop, stopHook.isOver), hook)
@@ -59,8 +59,9 @@ func (n *Node) AtStopUntil(over <-chan struct{}, f func(context.Context)) {
 
 // stopHook is a function of AtStop.
 type stopHook struct {
-	over <-chan struct{} // nil: never
-	f    func(context.Context)
+	over  <-chan struct{} // nil: never
+	f     func(context.Context)
+	added time.Time
 }
 
 func (h stopHook) isOver() bool {
@@ -86,17 +87,7 @@ func (n *Node) stop(ctx context.Context) error {
 	hooks := n.atStop
 	n.atStop, n.hooksTaken = nil, true
 	n.procs.mu.Unlock()
-	var stuck []string
-	for i := len(hooks) - 1; i >= 0; i-- {
-		if hooks[i].isOver() {
-			continue
-		}
-		if err := n.patiently(ctx, func() error { hooks[i].f(ctx); return nil }); errors.Is(err, ErrStuck) {
-			stuck = append(stuck, "a function given to AtStop")
-		} else if err != nil {
-			logqueue.Of(n).Error("AtStop function failed", "error", err.Error())
-		}
-	}
+	stuck := n.runHooks(ctx, hooks)
 	n.residents.close()
 	n.procs.mu.Lock()
 	n.procs.closed = true
@@ -141,6 +132,36 @@ func (n *Node) stop(ctx context.Context) error {
 		return &OpError{Op: "stop", To: string(n.name), What: strings.Join(stuck, ", "), Err: ErrStuck}
 	}
 	return err
+}
+
+// runHooks calls hooks, the last one first, and describes those that have not returned.
+func (n *Node) runHooks(ctx context.Context, hooks []stopHook) (stuck []string) {
+	for _, hook := range slices.Backward(hooks) {
+		if hook.isOver() {
+			continue
+		}
+		if err := n.patiently(ctx, func() error { hook.f(ctx); return nil }); errors.Is(err, ErrStuck) {
+			stuck = append(stuck, "a function given to AtStop")
+		} else if err != nil {
+			logqueue.Of(n).Error("AtStop function failed", "error", err.Error())
+		}
+	}
+	return stuck
+}
+
+// runHooksSince runs the newest hooks ahead of Stop.
+func (n *Node) runHooksSince(ctx context.Context, since time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.grace)
+	defer cancel()
+	var hooks []stopHook
+	n.procs.mu.Lock()
+	if first := slices.IndexFunc(n.atStop, func(h stopHook) bool { return !h.added.Before(since) }); first >= 0 {
+		n.atStop, hooks = slices.Clip(n.atStop[:first]), n.atStop[first:]
+	}
+	n.procs.mu.Unlock()
+	if len(n.runHooks(ctx, hooks)) > 0 {
+		logqueue.Of(n).Error("AtStop function failed", "error", ErrStuck.Error())
+	}
 }
 
 func (n *Node) closeTransport() error {

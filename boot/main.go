@@ -28,7 +28,8 @@ const drainTime = 20 * time.Second
 // panics, if a link stops the process, as when a linked supervisor gives up, or if a process ignores the node's stop.
 //
 // After the drain, it stops the applications and supervision trees. Their children stop in order, each within its
-// supervisor.Shutdown; another signal ends that wait. All other processes then have 5 s together.
+// supervisor.Shutdown; a second signal ends that wait. A child that is still starting is killed after 5 s.
+// All other processes then have 5 s together.
 func Main(run func(self *banyan.Self) error) {
 	var c Config
 	flag.StringVar(&c.Name, "node", "", "the node's `name`, or name@host for several machines (default: the program's name)")

@@ -7,33 +7,55 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
-	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/supervisor"
 )
+
+var hooks = friend.Of[banyan.Node]()
+
+// startGrace is how long a stop waits for a supervisor that is in turn waiting for a constructor.
+const startGrace = 5 * time.Second
 
 // stopTrees stops the applications and the other supervision trees of a node, the newest first. Node.Stop would signal
 // all of their children at once, and give them 5 s.
 func stopTrees(ctx context.Context, node *banyan.Node) {
 	for _, root := range slices.Backward(roots(node)) {
-		if !isSupervisor(root) {
-			_ = nodelocal.Get[*app.Running](node).Stop(ctx) // what is left is for Node.Stop
-		} else if ref, err := banyan.RefOf[*supervisor.Server](node, root.PID); err == nil {
-			// A normal exit does not spread to its parent, and from there to other trees. If the tree is stopping
-			// already, the call fails when it has.
-			_ = supervisor.Stop(ctx, ref, nil, banyan.Timeout(supervisor.Infinity))
+		hooks.RunStopHooks(ctx, node, root.Started) // they may need it, and one of them stops the applications
+		if isSupervisor(root) {
+			hooks.StopProcess(node, root.PID)
+		}
+		awaitExit(ctx, node, root.PID)
+	}
+}
+
+func awaitExit(ctx context.Context, node *banyan.Node, pid banyan.PID) {
+	overdue := time.NewTicker(startGrace)
+	defer overdue.Stop()
+	for _, alive := node.Info(pid); alive && ctx.Err() == nil; _, alive = node.Info(pid) {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-overdue.C:
+			abortStarts(ctx, node)
+		}
+	}
+}
+
+// abortStarts kills the supervised children whose constructors have been running for startGrace.
+func abortStarts(ctx context.Context, node *banyan.Node) {
+	for _, p := range slices.Collect(node.Processes) {
+		if p.Label != "" && !isSupervisor(p) && time.Since(p.Started) >= startGrace && hooks.Starting(node, p.PID) {
+			_ = banyan.SendExit(node.Context(ctx), p.PID, banyan.ErrKill) // it may have exited
 		}
 	}
 }
 
 // roots returns the processes that manage others and have no such ancestor, the oldest first.
 func roots(node *banyan.Node) []banyan.ProcessInfo {
-	var controller banyan.PID
-	if nodelocal.Get[*app.Running](node) != nil {
-		controller, _ = node.Whereis(app.ControllerName)
-	}
+	controller, _ := node.Whereis(app.ControllerName)
 	manages := func(p banyan.ProcessInfo) bool { return p.PID == controller || isSupervisor(p) }
 	var list []banyan.ProcessInfo
 	for p := range node.Processes {

@@ -30,7 +30,7 @@ func (f *flusher) Terminate(*banyan.Self, error) {
 
 func TestTreesStopInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node, stopped := banyantest.Node(t), make(chan string, 6)
+		node, stopped := banyantest.Node(t), make(chan string, 7)
 		child := func(name string) supervisor.Spec {
 			start := func(context.Context, *banyan.Self) (*flusher, error) { return &flusher{name, stopped}, nil }
 			return supervisor.Worker(name, start, supervisor.Shutdown(20*time.Second))
@@ -40,6 +40,7 @@ func TestTreesStopInOrder(t *testing.T) {
 		}
 		_, err := banyan.Go(node, func(self *banyan.Self) error {
 			_, first := tree("1", "2").Start(self, banyan.Linked())
+			node.AtStop(func(context.Context) { stopped <- "h" })
 			<-time.After(time.Second)
 			_, second := tree("3", "4").Start(node)
 			<-time.After(time.Second)
@@ -56,7 +57,7 @@ func TestTreesStopInOrder(t *testing.T) {
 		for len(stopped) > 0 {
 			got += <-stopped
 		}
-		if got != "654321" {
+		if got != "6543h21" {
 			t.Errorf("they stopped in the order %s", got)
 		}
 	})
@@ -70,4 +71,30 @@ func TestPort(t *testing.T) {
 	harness.Check(t, serve(Config{Name: "a", Cluster: "test", EPMDPort: group.Port()}, port, func(self *banyan.Self) error {
 		return cmp.Or(harness.Listens(port)(self), banyan.ErrNormal)
 	}))
+}
+
+func TestStopReachesTreeThatIsRestarting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		node, restarted := banyantest.Node(t), false
+		top, err := supervisor.New("top", supervisor.OneForOne, supervisor.Worker("w", func(ctx context.Context, self *banyan.Self) (*int, error) {
+			if restarted {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			restarted = true
+			self.Go(func(context.Context) error {
+				<-time.After(time.Second)
+				return errors.New("the dependency is down")
+			})
+			return new(int), nil
+		})).Start(node)
+		harness.Check(t, err)
+		<-time.After(2 * time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		stopTrees(ctx, node)
+		if _, alive := node.Info(top.PID()); alive {
+			t.Error("the supervisor is still running")
+		}
+	})
 }
