@@ -43,3 +43,10 @@ func (s *Server) restartLater(self *banyan.Self, c *child, group []*child, e *en
 	s.retryAfter(self, c, c.delay+rand.N(c.delay/5+1), true)
 	s.logRestart(e, fmt.Sprintf("restarted in %v", c.delay))
 }
+
+// leaveGroups keeps a child from starting with any restart that is waiting.
+func (s *Server) leaveGroups(c *child) {
+	for _, other := range s.byID {
+		other.group = slices.DeleteFunc(other.group, func(o *child) bool { return o == c })
+	}
+}

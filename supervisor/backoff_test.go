@@ -71,10 +71,10 @@ func TestBackoffOutlastsAnOutage(t *testing.T) {
 
 			kill()
 			expect(time.Millisecond, whileDown)
-			if err := supervisor.TerminateChild(ctx, top, "database"); err != nil {
+			if err := errors.Join(supervisor.TerminateChild(ctx, top, "after"), supervisor.TerminateChild(ctx, top, "database")); err != nil {
 				t.Fatal(err)
 			}
-			expect(time.Minute, 2)
+			expect(time.Minute, 1)
 		})
 	}
 }

@@ -204,6 +204,8 @@ func (s *Server) terminate(self *banyan.Self, c *child) {
 	}
 	if running {
 		s.stop(self, []*child{c})
+	} else {
+		s.leaveGroups(c)
 	}
 	waiting := slices.DeleteFunc(c.group, func(o *child) bool { return o == c || s.core.CanStart(o) != nil })
 	c.group, c.waiting = nil, time.Time{}

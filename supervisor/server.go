@@ -335,6 +335,9 @@ func (s *Server) resume(self *banyan.Self, c *child) error {
 			list = append(list, o)
 		}
 	}
+	if len(list) > 1 {
+		s.core.Terminated(c) // if an earlier child fails, c waits for that one
+	}
 	failed, err := s.startAll(self, list)
 	return s.failed(self, failed, err)
 }
