@@ -179,3 +179,16 @@ func TestCommonFailureDoesNotEjectAll(t *testing.T) {
 		}
 	})
 }
+
+func TestOneFailingKeyEjectsNoServer(t *testing.T) {
+	withBackends(t, 6, backend{err: errNoDatabase, percent: 100}, "b@sim", route.Adaptive, func(b backends) {
+		for want, keys := range []int{1, 100} {
+			for i := range 100 {
+				_, _ = banyan.Call(b.ctx, b.router.Key(fmt.Sprint(i%keys)), query{})
+			}
+			if b.ejected() != want {
+				b.t.Errorf("%d failing keys have ejected %d servers, want %d", keys, b.ejected(), want)
+			}
+		}
+	})
+}

@@ -32,6 +32,8 @@ func (p *PoolServer) balance(self *banyan.Self) {
 		p.leaving[old] = true
 		self.SendAfter(p.cfg.grace, retiring{pid: old})
 		logqueue.Of(self.Node()).Info("worker moved", "pool", p.cfg.name, "slot", i, "from", old.String(), "to", p.slots[i].pid.String(), "why", why)
+	} else if p.constructorFailed(self, to, err, 0) {
+		p.restarts.setAside(to, time.Now())
 	}
 	p.soon(self, p.cfg.pace)
 }

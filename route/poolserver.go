@@ -149,7 +149,7 @@ func (p *PoolServer) failures() map[banyan.Atom]string {
 		list[node] = f.why
 	}
 	for node := range p.restarts.aside {
-		if p.restarts.isAside(node, now) {
+		if p.restarts.isAside(node, now) && list[node] == "" {
 			list[node] = "it is set aside, because its workers keep crashing"
 		}
 	}

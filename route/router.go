@@ -153,7 +153,7 @@ func (r *Router[S]) try(ctx context.Context, a banyan.Attempt, req balance.Reque
 	r.stats.Sent++
 	k := r.trial()
 	k.ref, k.cast = r.refs[t.ID], a.Cast
-	k.ticket.Keyed = req.Keyed
+	k.ticket.Keyed, k.ticket.Key = req.Keyed, req.Key
 	r.group.Begin(r.now(), t, &k.ticket)
 	return k, nil
 }

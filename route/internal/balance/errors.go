@@ -7,9 +7,10 @@ import (
 	"time"
 )
 
-// A target that answers with errors at once looks idle and fast. The error itself often cannot tell a broken target from
-// a refused request, but a comparison can: healthy targets that get the same requests refuse the same share of them. So
-// wherever load decides, a target takes part in a choice the less often, the further its success rate is below the mean.
+// A target that answers with errors at once looks idle and fast. The error itself often cannot tell a broken target
+// from a refused request, but a comparison can: healthy targets that get the same requests refuse the same share of
+// them. So wherever load decides, a target takes part in a choice the less often, the further its success rate is
+// below the mean.
 
 const (
 	// errorWeight is the weight of the latest call in an error rate.

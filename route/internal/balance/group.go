@@ -238,7 +238,10 @@ func (g *Group[K]) End(now time.Duration, k *Ticket[K], o Outcome) {
 	case Faulted:
 		t.heard = now
 		t.tookAtLeast(took)
-		g.failed(now, t, o)
+		if !k.Keyed || k.Key != t.faultyKey { // one key that keeps failing says nothing about its target
+			t.faultyKey = k.Key
+			g.failed(now, t, o)
+		}
 	case Failed, Silent:
 		g.failed(now, t, o)
 	case Dropped:

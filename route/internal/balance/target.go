@@ -34,6 +34,7 @@ type Target[K comparable] struct {
 	token     time.Duration // until when it is believed to be idle
 	current   float64       // of the weighted round-robin
 	health    health
+	faultyKey uint64  // of the last keyed call that was Faulted
 	errorRate float64 // of recent calls without a key: see errors.go
 }
 
@@ -44,6 +45,7 @@ func (t *Target[K]) Out() int { return t.out }
 type Ticket[K comparable] struct {
 	// Keyed says that a key chose the target, so other targets do not get such requests.
 	Keyed bool
+	Key   uint64
 
 	target     *Target[K]
 	start      time.Duration
