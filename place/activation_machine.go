@@ -6,15 +6,22 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
-// timeoutPrefix begins the names of the reminders that are timeouts of a state machine.
-const timeoutPrefix = "statem timeout: "
+// The reminder of a timeout is named timeoutPrefix and the timeout's name. While one that has fired is postponed,
+// the next one also gets a successorMark.
+const (
+	timeoutPrefix = "statem timeout: "
+	successorMark = "\x1f"
+)
 
 // hostedMachine ties a state machine to the turns of its saved process. Its unexported methods may be called on nil.
 type hostedMachine struct {
@@ -39,7 +46,7 @@ func (a *activation) engineOfState() turn.Machine[banyan.Message] {
 func (a *activation) hostMachine() {
 	engine := a.engineOfState()
 	fields, stored := a.saved.(*fieldState)
-	if engine == nil || stored && !fields.SavesMachine() {
+	if engine == nil || stored && !fields.MachineState().IsValid() {
 		return
 	}
 	a.machine = &hostedMachine{a: a, engine: engine, stored: stored}
@@ -49,7 +56,7 @@ func (a *activation) hostMachine() {
 // beginsInConstructor reports whether the machine enters its first state in the constructor's turn. In a turn of its
 // own, a crash could leave an entity that exists and has never entered it.
 func (m *hostedMachine) beginsInConstructor() bool {
-	return m != nil && m.stored && !m.a.exists && m.a.purpose != forPrune
+	return m.isStored() && !m.a.exists && m.a.purpose != forPrune
 }
 
 // setEvent says whether the current message reaches a handler of the user, and may take effect.
@@ -72,23 +79,59 @@ func (m *hostedMachine) SetTimeout(name string, after time.Duration, keepTime bo
 		}
 		return false
 	}
-	name = timeoutPrefix + name
+	name, running := m.reminderOf(name)
 	when := a.clock().Now().Add(after)
-	if i := indexOfReminder(a.reminders.all(), name); keepTime && i >= 0 {
-		when = time.UnixMicro(a.reminders.all()[i].At)
+	if keepTime && running != nil {
+		when = time.UnixMicro(running.At)
 	}
 	cast, _ := hooks.LeftoverOf(event)
 	m.refuse(Remind(a.self, name, when, reflect.ValueOf(cast.Note).Elem().Interface()))
 	return true
 }
 
-// CancelTimeout implements turn.MachineHost. A timeout that has fired and was postponed is an event like any other.
+// CancelTimeout implements turn.MachineHost.
 func (m *hostedMachine) CancelTimeout(name string) {
-	set := m.a.reminders
-	if i := indexOfReminder(set.all(), timeoutPrefix+name); i >= 0 && set.postponed[set.list[i].Name] == 0 {
-		m.refuse(Remind(m.a.self, timeoutPrefix+name, time.Time{}, nil))
+	if name, running := m.reminderOf(name); running != nil {
+		m.refuse(Remind(m.a.self, name, time.Time{}, nil))
 	}
 }
+
+// reminderOf returns the reminder of a running timeout and its name, or else nil and a free name. A timeout that has
+// fired and was postponed is not running: it is an event like any other.
+func (m *hostedMachine) reminderOf(timeout string) (name string, running *store.Reminder) {
+	set := m.a.reminders
+	for i, r := range slices.Backward(set.all()) {
+		if isTimeout(r, timeout) && set.postponed[r.Name] == 0 {
+			name, _ = splitReminder(r)
+			return name, &set.list[i]
+		}
+	}
+	name = timeoutPrefix + timeout
+	for indexOfReminder(set.all(), name) >= 0 {
+		name += successorMark
+	}
+	return name, nil
+}
+
+func isTimeout(r store.Reminder, timeout string) bool {
+	name, _ := splitReminder(r)
+	name, found := strings.CutPrefix(name, timeoutPrefix)
+	return found && strings.TrimRight(name, successorMark) == timeout
+}
+
+// remindersAfterEdit drops the timeouts of a state that an operator's edit has left. old is nil if it cannot be read.
+func remindersAfterEdit(list []store.Reminder, old *decodedState, next decodedState) []store.Reminder {
+	now, fields := next.saved.(*fieldState)
+	if !fields || !now.MachineState().IsValid() || old != nil && old.saved.(*fieldState).MachineState().Equal(now.MachineState()) {
+		return list
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(r store.Reminder) bool { return isTimeout(r, "state") || isTimeout(r, "event") })
+}
+
+// Completes implements turn.MachineHost.
+func (m *hostedMachine) Completes() bool { return m.stored && !m.a.frozen && !hooks.Crashing(m.a.self) }
+
+func (m *hostedMachine) isStored() bool { return m != nil && m.stored }
 
 // refuse fails the turn if err is not nil: no handler could see that error.
 func (m *hostedMachine) refuse(err error) {
@@ -105,7 +148,7 @@ func (m *hostedMachine) endTurn() {
 
 // leaveCasts hands the postponed casts to the next activation, ahead of those in the mailbox.
 func (m *hostedMachine) leaveCasts() {
-	if m == nil || !m.stored || m.a.erased {
+	if !m.isStored() || m.a.erased {
 		return
 	}
 	var casts []banyan.Leftover

@@ -417,7 +417,7 @@ func (a *activation) rollBack(cause error) error {
 
 // abandon discards a turn that did not complete. The process is about to exit.
 func (a *activation) abandon(reason error) {
-	if a.d.saving == transactional && a.saved != nil && !a.readOnly { // Terminate must not see half of a turn
+	if (a.d.saving == transactional || a.machine.isStored()) && a.saved != nil && !a.readOnly { // Terminate must not see half of a turn
 		a.undoState()
 	}
 	a.mu.Lock()

@@ -271,6 +271,7 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 	if err := a.start.checkResent(receipts); err != nil && m.Version == AnyVersion {
 		return err
 	}
+	a.setReminders(remindersAfterEdit(a.record.Reminders, old, next))
 	state := next
 	if _, fields := next.saved.(*fieldState); fields && old != nil { // its tracker keeps the fields of other builds
 		state = *old
@@ -280,12 +281,12 @@ func (m replaceEntity) apply(ctx context.Context, a *activation) error {
 		return unsavable(err)
 	}
 	reflect.ValueOf(state.value).Elem().Set(reflect.ValueOf(next.value).Elem())
-	a.setReminders(a.record.Reminders)
 	c, _, err := state.saved.capture(a.target(), true)
 	if err != nil {
 		return unsavable(err)
 	}
 	r := *a.record
+	r.Reminders = a.reminders.all()
 	r.Version, r.Data, r.Tables = c.version, c.Data, c.Tables
 	r.Index, err = a.d.indexEntries(state.value)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/failure"
 	"github.com/banyan-go/banyan/internal/placehook"
+	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -240,7 +241,7 @@ func (s *reminderSet) fire(tick uint64) error {
 	s.kept = false
 	a.machine.setEvent(!second && history.givenUp == nil)
 	if err := handle(a.state, a.self); err != nil {
-		return failure.Usable(err)
+		return s.failed(r, failure.Usable(err))
 	}
 	if !s.kept {
 		a.work().addReceipts(receipts...)
@@ -251,6 +252,28 @@ func (s *reminderSet) fire(tick uint64) error {
 	}
 	s.postpone(before, r, tick)
 	return nil
+}
+
+// failed returns the reason with which the process exits after the error of a reminder. One that only has to wait is
+// rolled back like a post, unless it shares its turn with the message that has released it.
+func (s *reminderSet) failed(r store.Reminder, err error) error {
+	a := s.a
+	if a.work().written || !setbackOf(err).Blocked {
+		return err
+	}
+	a.mu.Lock()
+	before := a.backoffs.of(r).until
+	a.backoffs.failOpen(err)
+	waits := a.backoffs.of(r).until != before
+	a.mu.Unlock()
+	if !waits {
+		return err
+	}
+	a.work().atomic = true
+	err = a.End(turn.Outcome{Err: err})
+	a.advance()
+	s.arm()
+	return err
 }
 
 // postpone keeps r, which is in list, until its tick runs again.

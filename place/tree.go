@@ -57,7 +57,8 @@ type placedSpec struct {
 }
 
 // Child is a child of a Tree, with how it is placed. Copies of one child are equals: they start and stop together, and
-// none depends on another. With supervisor.Infinity, Terminate has no limit, but a running turn is interrupted after 5 s.
+// none depends on another. With supervisor.Infinity, Terminate has no limit, but a running turn is interrupted after 5
+// s.
 func Child(spec supervisor.Spec, opts ...Option) supervisor.Item {
 	return placedSpec{spec, declare(spec.ID, opts)}
 }

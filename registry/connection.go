@@ -27,10 +27,11 @@ const (
 )
 
 // Serve starts a server with the given state as the process of a connection, and gives it a key of 1 to 200 bytes. It
-// then calls read, which should read from the connection until that fails. ctx is that of a service.TCP or HTTP handler.
+// then calls read, which should read from the connection until that fails. ctx is that of a service.TCP or HTTP
+// handler.
 //
-// The connection ends when read returns, the process exits, a newer connection takes the key, the node drains, or ctx is
-// done. Serve then stops the process, closes conn, and cancels the context of read. It returns the first cause: the
+// The connection ends when read returns, the process exits, a newer connection takes the key, the node drains, or ctx
+// is done. Serve then stops the process, closes conn, and cancels the context of read. It returns the first cause: the
 // result of read, the reason of the exit, [ErrReplaced], or the cause of the context.
 //
 // The running handler and Terminate have a second to write to conn before it is closed, and five until they are killed.
@@ -167,8 +168,8 @@ func (c *connection) Info(self *banyan.Self, m any) error { //lint:any of banyan
 
 // check closes a connection that has lost its key unnoticed: during a partition, or because an operator deleted it.
 func (c *connection) check(ctx context.Context, keeper *banyan.Self, m check) error {
-	if c.keys.lost(ctx, c) {
-		c.end(ErrReplaced)
+	if cause := c.keys.lost(ctx, c); cause != nil {
+		c.end(cause)
 		return nil
 	}
 	if time.Since(m.Renewed) > renewAfter && c.keys.renew(ctx, c) == nil {

@@ -4,6 +4,7 @@ package registry
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -35,6 +36,7 @@ const (
 )
 
 func init() {
+	banyan.RegisterType[entry]("#{}")
 	banyan.RegisterCall[claim]("%banyan_registry_claim")
 	banyan.RegisterCall[release]("%banyan_registry_release")
 	banyan.RegisterCall[yield]("%banyan_registry_yield")
@@ -43,19 +45,27 @@ func init() {
 // entry is the stored state of a key. Its processes may have exited.
 type entry struct {
 	Process, Keeper banyan.PID
-	Claims          int // makes a renewal a change
+	Opened          int64 // Unix microseconds
+	Claims          int   // makes a renewal a change
 }
 
 func newEntry(context.Context, *banyan.Self) (*entry, error) { return &entry{}, nil }
 
-// claim takes a key that is free, or that the keeper Replaces holds. The reply is the keeper that holds it then.
-type claim struct{ Process, Keeper, Replaces banyan.PID }
+// claim takes a key that is free, or that the keeper Replaces holds. The reply is the entry afterwards.
+type claim struct {
+	Process, Keeper, Replaces banyan.PID
+	Opened                    int64
+}
 
-func (m claim) Call(e *entry, _ *banyan.Self) (banyan.PID, error) {
+func claimOf(c *connection) claim {
+	return claim{Process: c.process, Keeper: c.keeper, Replaces: c.keeper, Opened: c.opened.UnixMicro()}
+}
+
+func (m claim) Call(e *entry, _ *banyan.Self) (entry, error) {
 	if e.Keeper.IsZero() || e.Keeper == m.Replaces {
-		*e = entry{m.Process, m.Keeper, e.Claims + 1}
+		*e = entry{m.Process, m.Keeper, m.Opened, e.Claims + 1}
 	}
-	return e.Keeper, nil
+	return *e, nil
 }
 
 // release frees a key, unless another keeper has taken it.
@@ -78,40 +88,51 @@ type directory struct {
 func (d directory) take(ctx context.Context, c *connection) error {
 	ctx, cancel := context.WithTimeout(ctx, claimTime)
 	defer cancel()
-	m := claim{Process: c.process, Keeper: c.keeper, Replaces: c.keeper}
+	m := claimOf(c)
 	for {
 		holder, err := banyan.Call(ctx, d.entries.Of(c.key), m)
 		switch {
 		case err != nil:
 			return fmt.Errorf("claim the key: %w", err)
-		case holder == c.keeper:
+		case holder.Keeper == c.keeper:
 			return nil
-		case keepsKey(ctx, holder, time.Since(c.opened)):
+		case keepsKey(ctx, holder, c.opened):
 			return ErrReplaced
 		}
-		m.Replaces = holder
+		m.Replaces = holder.Keeper
 	}
 }
 
-// keepsKey asks a holder to yield to a connection of the given age, and reports whether it has refused.
-func keepsKey(ctx context.Context, holder banyan.PID, age time.Duration) bool {
-	ref, err := banyan.RefOf[*connection](banyan.NodeOf(ctx), holder)
-	if err != nil || !reaches(ctx, holder.Node) {
-		return false
+// keepsKey asks a holder to yield to a connection that was opened at the given time, and reports whether it does not.
+func keepsKey(ctx context.Context, holder entry, opened time.Time) bool {
+	if ref, err := banyan.RefOf[*connection](banyan.NodeOf(ctx), holder.Keeper); err == nil && reaches(ctx, holder.Keeper.Node) {
+		refused, err := banyan.Call(ctx, ref, yield{time.Since(opened)}, banyan.Timeout(yieldTime)) // it yields by its exit
+		if !errors.Is(err, banyan.ErrTimeout) && !errors.Is(err, banyan.ErrNoConnection) {
+			return refused
+		}
 	}
-	refused, _ := banyan.Call(ctx, ref, yield{age}, banyan.Timeout(yieldTime)) // it answers by its exit
-	return refused
+	// Only the clocks can tell now. A time in the future is wrong, and must not lock the client out.
+	return holder.Opened > opened.UnixMicro() && holder.Opened < time.Now().UnixMicro()
 }
 
 // lost reports whether a connection certainly does not hold its key any more.
-func (d directory) lost(ctx context.Context, c *connection) bool {
-	e, found, err := d.entries.Peek(ctx, c.key)
-	return err == nil && (!found || e.Keeper != c.keeper)
+var errDeleted = errors.New("the entry of the key was deleted")
+
+// lost returns an error if a connection certainly does not hold its key any more.
+func (d directory) lost(ctx context.Context, c *connection) error {
+	switch e, found, err := d.entries.Peek(ctx, c.key); {
+	case err != nil:
+	case !found:
+		return errDeleted
+	case e.Keeper != c.keeper:
+		return ErrReplaced
+	}
+	return nil
 }
 
 // renew keeps the entry of a connection from expiring.
 func (d directory) renew(ctx context.Context, c *connection) error {
-	_, err := banyan.Call(ctx, d.entries.Of(c.key), claim{Process: c.process, Keeper: c.keeper, Replaces: c.keeper})
+	_, err := banyan.Call(ctx, d.entries.Of(c.key), claimOf(c))
 	return err
 }
 

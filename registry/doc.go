@@ -18,8 +18,9 @@
 //     be reached.
 //   - Each message looks up its key in the database, so none that is sent after a replacement goes to the older
 //     connection.
-//   - A node that does not answer within two seconds is not waited for. Its connection gets no further messages, and is
-//     closed about a minute after that node can read the database again.
+//   - A node that does not answer within two seconds is not waited for, and the clocks decide which connection is
+//     newer. If its own loses, that gets no further messages, and is closed about a minute after that node can read
+//     the database again.
 //   - While the database is unavailable, connections stay open. No key can be claimed or looked up.
 //
 // # Costs

@@ -47,8 +47,8 @@ func New[S any](name string, opts ...place.Option) *Registry[S] {
 	return &Registry[S]{place.Bundle(entries), directory{name, entries}}
 }
 
-// Of returns the process of a key's connection, as a destination for banyan.Call and banyan.Cast. Without one, they fail
-// with [ErrOffline].
+// Of returns the process of a key's connection, as a destination for banyan.Call and banyan.Cast. Without one, they
+// fail with [ErrOffline].
 func (r *Registry[S]) Of(key string) banyan.Dest[S] { return destination[S]{r.keys, key} }
 
 // destination is a banyan.Via, so that a message follows a connection that is replaced while it is on its way.

@@ -187,3 +187,27 @@ func TestJobWaitsQuietlyForConnection(t *testing.T) {
 		}
 	}, sessions, job, service.With(log.Option()))
 }
+
+func TestDelayedConnectionLosesToUnreachableNewerOne(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		c.Sim.Isolate("n0@sim")
+		var older []client
+		for i := range 6 {
+			older = append(older, open(c.On(0), fmt.Sprint(i), "older"))
+		}
+		c.Pass(2 * time.Second)
+		for i := range older {
+			open(c.On(1), fmt.Sprint(i), "newer")
+		}
+		c.Pass(5 * time.Second)
+		c.Sim.Heal("n0@sim", "n2@sim")
+		c.Pass(10 * time.Second)
+		c.Sim.HealAll()
+		c.Pass(time.Minute)
+		for i := range older {
+			if got, err := banyan.Call(c.On(2), sessions.Of(fmt.Sprint(i)), identify{}); got != "newer" {
+				t.Errorf("key %d: got %q: %v", i, got, err)
+			}
+		}
+	}, sessions)
+}

@@ -16,8 +16,9 @@ import (
 // TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
 // that address. A node listens from when it is ready until it is asked to stop.
 //
-// The context is like that of an HTTP request: it carries the node, and works with [UntilDrain]. The connection is closed
-// when handle returns or panics, or at a stop after -http-stop-timeout. Package registry gives it a process and a key.
+// The context is like that of an HTTP request: it carries the node, and works with [UntilDrain]. The connection is
+// closed when handle returns or panics, or at a stop after -http-stop-timeout. Package registry gives it a process and
+// a key.
 func TCP(handle func(ctx context.Context, conn net.Conn)) Option {
 	return option(func(p *parts) { p.tcp = handle })
 }

@@ -40,7 +40,7 @@
 //   - [Machine.Postpone] handles the event again after the next state change.
 //   - [Insert] queues a cast to be handled next.
 //   - [StateTimeout], [EventTimeout] and the named [Timeout] deliver a cast later, and can be updated or canceled.
-//   - self.Stop(reason) stops the machine, and discards the other actions.
+//   - self.Stop(reason) stops the machine, and discards the other actions unless its state is saved.
 //   - The result of Call is the reply. Use [banyan.Defer] to reply later, from another state.
 //
 // A machine may have an Enter method (see [Enterer]), and Info and Terminate like any server. Messages to Info are

@@ -81,7 +81,7 @@ func (m *Machine[St]) step(self *banyan.Self, ev banyan.Message) error {
 	m.self, m.current, m.phase = self, ev, handling
 	ev.Run(self)
 	m.current = banyan.Message{}
-	if self.Ending() {
+	if m.discards(self) {
 		return nil // what was said does not matter any more
 	}
 	m.checkpoint()
@@ -114,7 +114,7 @@ func (m *Machine[St]) settle(self *banyan.Self) error {
 		if m.fault != nil {
 			return m.fault
 		}
-		if self.Ending() {
+		if m.discards(self) {
 			return nil
 		}
 	}

@@ -37,6 +37,11 @@ func (e *engine[St]) Attach(host turn.MachineHost[banyan.Message], resumed bool)
 	e.saving = &saving[St]{host: host, resumed: resumed}
 }
 
+// discards reports whether the rest of a step is dropped, because the process exits.
+func (m *Machine[St]) discards(self *banyan.Self) bool {
+	return self.Ending() && (m.saving == nil || !m.saving.host.Completes())
+}
+
 // checkpoint is called before a turn changes the core.
 func (m *Machine[St]) checkpoint() {
 	if m.saving == nil || m.saving.undo.valid {

@@ -30,7 +30,12 @@ func (c *compiler) machineField(decl reflect.StructField, index []int, path stri
 	return f, nil
 }
 
-// SavesMachine reports whether the saved fields include the state of a machine.
-func (t *Tracker) SavesMachine() bool {
-	return slices.ContainsFunc(t.typ.plan.fields, func(f *field) bool { return f.machine })
+// MachineState returns the state of the machine among the saved fields, or the zero Value if there is none.
+func (t *Tracker) MachineState() reflect.Value {
+	for _, f := range t.typ.plan.fields {
+		if f.machine {
+			return f.in(t.state)
+		}
+	}
+	return reflect.Value{}
 }

@@ -22,6 +22,9 @@ type MachineHost[M any] interface {
 	// WasEvent reports whether the message that has just run counts as an event. One that was refused, repeated or
 	// rolled back does not.
 	WasEvent() bool
+	// Completes reports whether a step needs its transition although the process is about to exit, because the turn
+	// may still commit.
+	Completes() bool
 	// SetTimeout stores a timeout with the turn. With keepTime, one that is running keeps its time. It reports false
 	// if the host stores no timeouts.
 	SetTimeout(name string, after time.Duration, keepTime bool, event M) bool

@@ -3,14 +3,22 @@
 package place_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
+	"os"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/warnings"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/registry"
+	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/service/servicetest"
 	"github.com/banyan-go/banyan/statem"
 )
@@ -65,14 +73,26 @@ var seatSteps = map[string]func(*seatMachine) error{
 		statem.Timeout(s, "fee", 30*time.Second, seatTimeout{"fee"})
 		return nil
 	},
+	"remind": func(s *seatMachine) error {
+		statem.Timeout(s, "note", time.Second, seatNote{"reminded"})
+		return nil
+	},
+	"beep": func(s *seatMachine) error {
+		statem.Timeout(s, "beep", time.Second, seatTimeout{"beep"})
+		return nil
+	},
 	"update": func(s *seatMachine) error {
 		statem.UpdateTimeout(s, "fee", seatTimeout{"late fee"})
 		return nil
 	},
 }
 
-func (m seatStep) Call(s *seatMachine, _ *banyan.Self) (bool, error) {
-	return true, seatSteps[m.Name](s)
+func (m seatStep) Call(s *seatMachine, self *banyan.Self) (bool, error) {
+	name, stops := strings.CutSuffix(m.Name, " and stop")
+	if stops {
+		self.Stop(nil)
+	}
+	return true, seatSteps[name](s)
 }
 
 func (s *seatMachine) Enter(*banyan.Self, string) error {
@@ -93,6 +113,9 @@ func (m seatNote) Cast(s *seatMachine, _ *banyan.Self) error {
 
 func (m seatTimeout) Cast(s *seatMachine, _ *banyan.Self) error {
 	s.Log = append(s.Log, m.Text)
+	if m.Text == "beep" && s.State() != "sold" {
+		return registry.ErrOffline
+	}
 	return nil
 }
 
@@ -196,6 +219,77 @@ func TestSavedMachineWithoutRemindersRefusesTimeout(t *testing.T) {
 			t.Errorf("got %v, want ErrNoReminders", err)
 		}
 	}, single)
+}
+
+func TestTransitionOfStoppingMachineIsSaved(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, stepSeat(c, "hold and stop"))
+		c.Pass(2 * time.Minute)
+		expectSeat(t, c, "free[free held free]")
+	}, seatMachines)
+}
+
+func TestPostponedTimeoutIsNotReplaced(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		must(t, errors.Join(stepSeat(c, "hold"), stepSeat(c, "remind")))
+		c.Pass(2 * time.Second)
+		must(t, errors.Join(stepSeat(c, "remind"), stepSeat(c, "remind")))
+		c.Pass(2 * time.Minute)
+		expectSeat(t, c, "free[free held free reminded reminded]")
+	}, seatMachines)
+}
+
+func TestWaitingTimeoutDoesNotCrashEntity(t *testing.T) {
+	var log warnings.Log
+	servicetest.RunService(t, 1, func(c *servicetest.Cluster) {
+		must(t, stepSeat(c, "beep"))
+		c.Pass(time.Minute)
+		must(t, stepSeat(c, "sell"))
+		c.Pass(10 * time.Second)
+		expectSeat(t, c, "sold[free sold beep]")
+		if strings.Contains(log.String(), "seat") {
+			t.Errorf("the log has:\n%s", &log)
+		}
+	}, seatMachines, service.With(log.Option()))
+}
+
+func TestEditOfMachineCancelsItsStateTimeout(t *testing.T) {
+	servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+		for state, want := range map[string]string{"held": "free[free]", "sold": "sold[]"} {
+			must(t, stepSeat(c, "hold"))
+			_, err := nodeOf(c, 0).Set(c.On(0), "seat", "a", fmt.Appendf(nil, `{"Machine":%q,"Log":null,"Bulk":null}`, state), place.AnyVersion)
+			must(t, err)
+			c.Pass(2 * time.Minute)
+			expectSeat(t, c, want)
+		}
+	}, seatMachines)
+}
+
+var writeMachineSample = flag.String("write-machine-sample", "", "write a new sample backup to this file")
+
+func TestSampleOfMachinesOpens(t *testing.T) {
+	sockets := registry.New[*seatMachine]("socket", place.Shards(1))
+	connected := func(ctx context.Context, f func() error) error {
+		return sockets.Serve(ctx, "a", nil, &seatMachine{}, func(context.Context, banyan.Ref[*seatMachine]) error { return f() })
+	}
+	if *writeMachineSample != "" {
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			var backup bytes.Buffer
+			must(t, errors.Join(stepSeat(c, "hold"), stepSeat(c, "watch")))
+			must(t, connected(c.On(0), func() error { return c.Service(0).DB.Backup(c.On(0), &backup) }))
+			must(t, os.WriteFile(*writeMachineSample, backup.Bytes(), 0o644))
+		}, seatMachines, sockets)
+	}
+	sample, err := os.ReadFile("../testdata/format-5-machines.backup")
+	must(t, err)
+	synctest.Test(t, func(t *testing.T) {
+		ctx := restored(t, three[:1], sample, seatMachines, sockets).sim.Node(three[0]).Context(t.Context())
+		pass(90 * time.Second)
+		if log, err := banyan.Call(ctx, seatMachines.Of("a"), seatLog{}); fmt.Sprint(log) != "[free held quiet fee free]" {
+			t.Errorf("got %v: %v", log, err)
+		}
+		must(t, connected(ctx, func() error { return nil }))
+	})
 }
 
 // snapshotSeat saves itself, and its Restore replaces the machine.
