@@ -94,7 +94,8 @@ func TestDirty(t *testing.T) {
 			t.Fatal(err)
 		}
 		d.left.running.Wait()
-		want(t, read(tb), "[]")
+		_, _, err := tb.Dirty(t.Context(), 1)
+		want(t, errors.Is(err, ErrNoTable), true)
 	}
 }
 
