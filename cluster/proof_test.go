@@ -45,7 +45,7 @@ func TestOnlyLinksMakeMembers(t *testing.T) {
 				t.Errorf("n03 has started again, and sees\n%s", describe(c))
 			}
 			for _, name := range members {
-				w.await(w.c[name], 5*time.Second, "all members", usable(members...))
+				w.await(w.c[name], 30*time.Second, "all members", usable(members...)) // gossip may miss a node until a push-pull
 			}
 			stranger()
 		}
