@@ -17,12 +17,18 @@ import (
 )
 
 // DirtyOption is an option of Dirty.
-type DirtyOption struct{ maxLag time.Duration }
+type DirtyOption struct {
+	maxLag       time.Duration
+	neverDropped bool
+}
+
+// NeverDropped saves a read that finds no row from checking that its table exists. It must be the only option.
+func (internals) NeverDropped() DirtyOption { return DirtyOption{neverDropped: true} }
 
 // MaxLag bounds how old what Dirty reads may be: what was committed that long before the call is seen. The replica must have asked its leader, and have got all that the leader had then,
 // within that time; if not, a View reads instead, which takes a round trip, or fails. Reads keep the replica asking: who reads
 // twice as often as the bound is long is seldom made to wait.
-func MaxLag(d time.Duration) DirtyOption { return DirtyOption{d} }
+func MaxLag(d time.Duration) DirtyOption { return DirtyOption{maxLag: d} }
 
 // Dirty reads a row as this process's replica has it: without a transaction, a lock, or a question to anybody. It sees what has been committed here, which may be
 // less than what has been committed, and of a transaction over several groups perhaps only a part. In a process without a replica of the
@@ -37,9 +43,10 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 		return v, false, ErrClosed
 	default:
 	}
+	neverDropped := len(options) > 0 && options[0].neverDropped
 	if s := t.db.server; s != nil {
 		r, err := s.dirty(ctx, t.at(k))
-		if err != nil {
+		if err != nil || r.version == 0 && neverDropped {
 			return v, false, err
 		}
 		if r.version == 0 {
@@ -48,7 +55,7 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 		decoded, err := t.decode(r.key, r.value)
 		return decoded.Value, err == nil, err
 	}
-	if len(options) > 0 && t.lags(t.at(k), options) {
+	if len(options) > 0 && !neverDropped && t.lags(t.at(k), options) {
 		return t.viewed(ctx, k)
 	}
 	if t.copy != nil {
@@ -66,7 +73,7 @@ func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v
 	defer t.db.users.leave()
 	stored, closer, err := st.Reader().Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return t.missing(ctx, k, layout, layout.GroupOf(key))
+		return t.missing(ctx, k, layout, layout.GroupOf(key), neverDropped)
 	} else if err != nil {
 		return v, false, fmt.Errorf("db: table %q: %w", t.name, err)
 	}
@@ -100,7 +107,7 @@ func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err erro
 		r = t.copy.get(key)
 	}
 	if r == nil {
-		return t.missing(ctx, k, layout, group)
+		return t.missing(ctx, k, layout, group, false)
 	}
 	buf, isBytes := any(&v).(*[]byte)
 	if v, err = t.decodeCopy(r, t.flat || isBytes); isBytes {
@@ -128,8 +135,9 @@ func (t *Table[K, V]) decodeCopy(r *rowCopy, cache bool) (V, error) {
 }
 
 // missing says that a row is not there, if the replica that did not have it still has the table. Otherwise a View decides.
-func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, group uint64) (v V, ok bool, err error) {
-	if !t.db.hasTable(&t.tableRef, t.copy, group) || layout != t.db.layout.get() {
+func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, group uint64, neverDropped bool) (v V, ok bool, err error) {
+	exists := neverDropped || t.db.hasTable(&t.tableRef, t.copy, group)
+	if _, here := t.db.replica(group); !here || !exists || layout != t.db.layout.get() {
 		return t.viewed(ctx, k)
 	}
 	return v, false, nil

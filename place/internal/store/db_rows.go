@@ -97,7 +97,7 @@ func (r *dbRows) Get(ctx context.Context, k Key) (value []byte, ok bool, err err
 		return nil, false, err
 	}
 	if r.local(k) {
-		value, ok, err = r.d.shards.Dirty(ctx, r.id.key(k))
+		value, ok, err = r.d.shards.Dirty(ctx, r.id.key(k), hooks.NeverDropped())
 		if err == nil && r.local(k) { // the replica is still there
 			return value, ok, nil
 		}

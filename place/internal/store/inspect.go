@@ -83,7 +83,7 @@ func (s *Space) legacyRecords(ctx context.Context, visit func(Stored)) error {
 			}
 		}
 		for _, name := range names {
-			row, _, err := s.d.legacy.Dirty(ctx, name)
+			row, _, err := s.d.legacy.Dirty(ctx, name, hooks.NeverDropped())
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
 			}

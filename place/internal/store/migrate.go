@@ -82,7 +82,7 @@ var errUnfenced = errors.New("a shard still uses the old table")
 
 func (s *Space) checkFences(ctx context.Context) error {
 	for shard := range s.shards {
-		_, ok, err := s.d.shards.Dirty(ctx, s.shardID(shard).key(Key{Family: familyFence}))
+		_, ok, err := s.d.shards.Dirty(ctx, s.shardID(shard).key(Key{Family: familyFence}), hooks.NeverDropped())
 		if err != nil {
 			return err
 		}

@@ -91,7 +91,7 @@ func (d *DB) Entities(ctx context.Context, k Kind) (_ *Space, first int, err err
 			if !d.upgraded.happened() {
 				return false
 			}
-			row, _, err := d.kinds.Dirty(d.life, s.name)
+			row, _, err := d.kinds.Dirty(d.life, s.name, hooks.NeverDropped())
 			return err == nil && row.Migrated
 		})
 	}
