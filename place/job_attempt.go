@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -100,7 +101,7 @@ func (r *jobRunner) runHere(p dueJob, run queue.Run, e *execution, started func(
 	}
 	item := p.Item
 	c.Track(p.Parcel, run)
-	started()
+	defer r.whenStarted(run, started)()
 	x.run(e, item, c.answerable(), func() {
 		c.p.step("after job", p.From)
 		if r.finish(p, run, e.result) || !c.HandsOver() {
@@ -130,17 +131,19 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 			continue
 		}
 		r.refusals.Store(0)
-		started()
 		if err == nil && result.State != runRunning {
+			started()
 			r.record(p, result)
 			c.Work(-1)
 			r.outwait(run, result)
 			return
 		}
+		wait := r.whenStarted(run, started)
 		if p.Run != run.ID {
 			_ = c.Note(p.Parcel, run.ID, run.Node) // without the note, a crash of this node repeats the job
 		}
 		r.follow(p, run)
+		wait()
 		return
 	}
 	if p.Run != "" { // it never started
@@ -151,6 +154,25 @@ func (r *jobRunner) offer(p dueJob, run queue.Run, started func()) {
 	if pace.Sleep(c.Context(), retry.Jitter(backoff(int(r.refusals.Add(1)), firstWait, workersBusy), run.ID, 0)) {
 		r.add(p)
 	}
+}
+
+// whenStarted calls started when an execution has used its permit of a Rate. The job of a workflow does so only with
+// its first step, before which it loads and updates its run. Call wait when the execution has ended.
+func (r *jobRunner) whenStarted(run queue.Run, started func()) (wait func()) {
+	if !r.d.job.runsSteps || r.d.job.limits.Starts == 0 {
+		started()
+		return func() {}
+	}
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		if e, local := run.Local.(*execution); local {
+			_ = e.stepped.Wait(r.o.life) // the node may be stopping
+		} else {
+			r.await(run, runJob{Stepped: true, Unsaved: true}) // an earlier release must not take the trail for stored
+		}
+		started()
+	})
+	return watcher.Wait
 }
 
 // follow waits for an execution on any node, and records its result.

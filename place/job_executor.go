@@ -49,6 +49,9 @@ type execution struct {
 	fetched  bool          // guarded by executor.mu
 	polled   atomic.Bool   // a holder has asked for it since outlast last checked
 
+	// stepped opens when the job of a workflow calls its first step, or has a result.
+	stepped banyan.Latch
+
 	// These store the trail before the job's first keyed call: see saveTrail.
 	saveHere   func([]byte) error // nil on a worker
 	trail      atomic.Pointer[[]byte]
@@ -165,6 +168,7 @@ func (x *executor) run(e *execution, item store.Item, answerable bool, finished 
 	default:
 		e.result = jobResult{State: runFailed, Setback: setbackOf(err), Idle: job.added.unused()}
 	}
+	e.stepped.Open()
 	e.result.Stuck = stuck != nil
 	e.result.Trail = job.trail.Close()
 	e.cancel(nil)
@@ -296,6 +300,8 @@ type runJob struct {
 	// Unsaved also asks for an answer when the job has a trail to store. A holder that does not ask has stored it, or
 	// is of an earlier release.
 	Unsaved bool
+	// Stepped only waits for execution.stepped. The reply has the state runRunning until then.
+	Stepped bool
 }
 
 func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
@@ -319,6 +325,15 @@ func (m runJob) Call(s *remoteServer, self *banyan.Self) (jobResult, error) {
 			return jobResult{State: runRefused}, nil
 		}
 		o.spawn(func() { x.run(e, *m.Item, m.Answerable, func() { x.forget(e, keepResult) }) })
+	}
+	if m.Stepped {
+		answerAside(self, func(ctx context.Context) (jobResult, error) {
+			if e.stepped.Wait(banyan.Within(ctx, m.Wait)) != nil {
+				return jobResult{State: runRunning}, nil
+			}
+			return jobResult{State: runUnknown}, nil
+		})
+		return jobResult{}, nil
 	}
 	e.polled.Store(true)
 	hasTrail := e.hasTrail

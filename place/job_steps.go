@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/calltrail"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pace"
@@ -65,6 +66,7 @@ type stepSlot struct {
 	granted bool
 	// released is closed when a borrowed slot is free. It is nil for the job's own.
 	released chan struct{}
+	begun    banyan.Latch // of a borrowed slot: the step has been called, or will not be
 	// Release may overtake Detach.
 	detached, returned bool
 }
@@ -162,6 +164,7 @@ func (r *jobRunner) lend(p dueJob, started func()) {
 	if !slot.borrow() {
 		return
 	}
+	_ = slot.begun.Wait(r.o.life) // the node may be stopping
 	started()
 	select {
 	case <-slot.released:
@@ -185,8 +188,17 @@ func (slot *stepSlot) borrow() bool {
 	return true
 }
 
+// Begin implements placehook.Slot.
+func (slot *stepSlot) Begin() {
+	slot.begun.Open()
+	if slot.released == nil { // that does not change once the slot is granted
+		slot.steps.e.stepped.Open()
+	}
+}
+
 // Release implements placehook.Slot.
 func (slot *stepSlot) Release() {
+	slot.Begin()
 	s := slot.steps
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -188,6 +188,7 @@ func (r *Run) attempt(e entry, p policy, f work) entry {
 		return e
 	}
 
+	slot.Begin()
 	value, s := r.invoke(e, p, f, slot, trail)
 	e.closeTrail(trail)
 	switch {
@@ -258,6 +259,8 @@ func (r *Run) admit(e entry) placehook.Slot {
 
 // outerSlot is the slot of a step that the function of another has begun. It would wait for the other's slot in vain.
 type outerSlot struct{}
+
+func (outerSlot) Begin() {}
 
 func (outerSlot) Release() {}
 

@@ -130,6 +130,36 @@ func TestRateAppliesToEachStep(t *testing.T) {
 	}, flow)
 }
 
+// Runs are held up between their permits and their steps, as while their shard moves.
+func TestRateHoldsAfterRunsWereHeldUp(t *testing.T) {
+	const perPeriod, runs = 3, 8
+	for _, roles := range [][]place.Option{nil, {place.Role("worker")}} {
+		var m meter
+		var release time.Time
+		flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {
+			<-time.After(time.Until(release))
+			return true, m.sequence(r, 1, 0)
+		}, workflow.Jobs(append(roles, place.Rate(perPeriod, time.Second))...))
+		servicetest.Run(t, 1, func(c *servicetest.Cluster) {
+			if roles != nil {
+				c.AddWithRoles("worker")
+			}
+			release = time.Now().Add(3 * time.Second)
+			for i := range runs {
+				must(t, flow.Start(c.On(0), fmt.Sprint(i), 0))
+			}
+			for i := range runs {
+				expectResult(t, c.On(0), flow, fmt.Sprint(i), true, nil)
+			}
+			for i := perPeriod; i < runs; i++ {
+				if d := m.starts[i].Sub(m.starts[i-perPeriod]); d < time.Second {
+					t.Errorf("%d steps began within %v of virtual time", perPeriod+1, d)
+				}
+			}
+		}, flow)
+	}
+}
+
 func TestRunsTakeTurnsUnderLimit(t *testing.T) {
 	var m meter
 	flow := workflow.Define("flow", func(r *workflow.Run, _ int) (bool, error) {

@@ -25,6 +25,8 @@ type Steps interface {
 
 // Slot is the place of one step within the limits of its job type.
 type Slot interface {
+	// Begin says that the step is being called. Until then its permit of a rate does not age.
+	Begin()
 	// Release must be called once, when the function of the step has returned.
 	Release()
 	// Detach says that the job no longer waits for the function. The slot counts toward the limits until Release.
