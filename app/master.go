@@ -6,11 +6,11 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -156,6 +156,6 @@ func childrenOf(n *banyan.Node, parent banyan.PID) (list []banyan.PID) {
 		}
 		return true
 	})
-	slices.SortFunc(list, func(a, b banyan.PID) int { return cmp.Or(cmp.Compare(b.Serial, a.Serial), cmp.Compare(b.ID, a.ID)) })
+	coldsort.Sort(list, func(a, b banyan.PID) int { return cmp.Or(cmp.Compare(b.Serial, a.Serial), cmp.Compare(b.ID, a.ID)) })
 	return list
 }

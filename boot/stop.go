@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/app"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -71,7 +72,7 @@ func roots(node *banyan.Node) []banyan.ProcessInfo {
 		}
 		return !p.Parent.IsZero() && p.Parent.Node != node.Name() // its own supervisor would restart it
 	})
-	slices.SortFunc(list, func(a, b banyan.ProcessInfo) int { return a.Started.Compare(b.Started) })
+	coldsort.Sort(list, func(a, b banyan.ProcessInfo) int { return a.Started.Compare(b.Started) })
 	return list
 }
 

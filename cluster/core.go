@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // core decides who the members are. It is pure: it gets what was heard, and gives the events that follow. Not safe for concurrent
@@ -277,7 +278,7 @@ func (c *core) members() []Member {
 			list = append(list, m)
 		}
 	}
-	slices.SortFunc(list, byName)
+	coldsort.Sort(list, byName)
 	return list
 }
 
@@ -401,7 +402,7 @@ func (c *core) rivals(me record) (list []rival, replaced bool) {
 		living.alive = true
 		list = append(list, rival{*x, l.before(&living, own)})
 	}
-	slices.SortFunc(list, func(a, b rival) int {
+	coldsort.Sort(list, func(a, b rival) int {
 		return cmp.Or(cmp.Compare(a.inc, b.inc), cmp.Compare(a.instance, b.instance))
 	})
 	return list, replaced

@@ -10,6 +10,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // linkLayer is a transport whose links can be listened to, and can go through a third node. Package dist's is one.
@@ -127,7 +128,7 @@ func (c *Cluster) inquire(name banyan.Atom) {
 			to = append(to, gossip.ID{Name: string(other), Instance: m.Instance})
 		}
 	}
-	slices.SortFunc(to, func(a, b gossip.ID) int { return cmpID(a, b) }) // so that the choice depends on the seed alone
+	coldsort.Sort(to, func(a, b gossip.ID) int { return cmpID(a, b) }) // so that the choice depends on the seed alone
 	n := min(witnesses, len(to))
 	for i := range n {
 		j := i + int(c.cfg.random()%uint64(len(to)-i))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/repeated"
 	"github.com/banyan-go/banyan/internal/textfile"
 	"github.com/banyan-go/banyan/internal/wholefile"
@@ -150,9 +151,9 @@ func (c *Cluster) acquaintances(old []acquaintance, now time.Time) []acquaintanc
 		list = append(list, a)
 	}
 	if len(list) > maxRemembered {
-		slices.SortFunc(list, func(a, b acquaintance) int { return b.at.Compare(a.at) })
+		coldsort.Sort(list, func(a, b acquaintance) int { return b.at.Compare(a.at) })
 		list = list[:maxRemembered]
 	}
-	slices.SortFunc(list, func(a, b acquaintance) int { return cmp.Compare(a.addr, b.addr) })
+	coldsort.Sort(list, func(a, b acquaintance) int { return cmp.Compare(a.addr, b.addr) })
 	return list
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 func init() {
@@ -223,7 +224,7 @@ func (m *member) resilience(ctx context.Context) (Resilience, error) {
 		}
 	}
 	out.CriticalZones = slices.Sorted(maps.Keys(critical))
-	slices.SortFunc(out.CatchUps, func(a, b CatchUp) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.Group, b.Group)) })
+	coldsort.Sort(out.CatchUps, func(a, b CatchUp) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.Group, b.Group)) })
 	return out, err
 }
 

@@ -3,12 +3,12 @@
 package dist
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/align"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // LinkInfo is how a link is at one moment.
@@ -217,6 +217,6 @@ func (t *Transport) Links() []LinkInfo {
 		list[i] = LinkInfo{Node: l.peer, Creation: l.creation, Silent: time.Duration(l.silence(l.now())), Beat: time.Duration(l.promised.Load()),
 			Banyan: l.friend.Load(), Via: l.via, Began: l.born, BytesIn: l.bytesIn.Load(), BytesOut: l.bytesOut.Load(), Queued: l.queued()}
 	}
-	slices.SortFunc(list, func(a, b LinkInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
+	coldsort.Sort(list, func(a, b LinkInfo) int { return strings.Compare(string(a.Node), string(b.Node)) })
 	return list
 }

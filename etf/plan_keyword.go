@@ -9,6 +9,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/hint"
 )
 
@@ -89,7 +90,7 @@ func (c *compiler) keywordMap(p *plan, path string) error {
 		}
 		m := reflect.NewAt(t, p).Elem()
 		e.hintEmpty(m.Len(), m.UnsafePointer())
-		keys := slices.SortedFunc(slices.Values(m.MapKeys()), func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
+		keys := coldsort.Sorted(slices.Values(m.MapKeys()), func(a, b reflect.Value) int { return cmp.Compare(a.String(), b.String()) })
 		e.List(len(keys))
 		v := reflect.New(t.Elem())
 		for _, k := range keys {

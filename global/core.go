@@ -4,11 +4,11 @@ package global
 
 import (
 	"maps"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // core is what the name server knows and decides: an event goes in, effects come out. It does nothing itself and knows no
@@ -257,7 +257,7 @@ func (c *core) members() []member {
 	for n, v := range c.known {
 		list = append(list, member{n, v})
 	}
-	slices.SortFunc(list, func(a, b member) int {
+	coldsort.Sort(list, func(a, b member) int {
 		if a.node < b.node {
 			return -1
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -147,7 +148,7 @@ func (l *locker) drop(node atom, tag int64) {
 // requester names both lockers, so that both may hold the same lock.
 func (l *locker) requester(other banyan.PID) any {
 	pids := []any{l.self.PID(), other}
-	slices.SortFunc(pids, etf.Compare)
+	coldsort.Sort(pids, etf.Compare)
 	return etf.List(pids)
 }
 

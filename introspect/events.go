@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -43,9 +44,9 @@ func (q eventsQuery) Call(s *inspector, self *banyan.Self) (Events, error) {
 			all.Rows = append(all.Rows, p.value.Rows...)
 			all.Unwatched = append(all.Unwatched, p.value.Unwatched...)
 		}
-		slices.SortStableFunc(all.Alarms, func(a, b sysmon.Alarm) int { return a.Since.Compare(b.Since) })
+		coldsort.Stable(all.Alarms, func(a, b sysmon.Alarm) int { return a.Since.Compare(b.Since) })
 		oneEach(&all.Alarms)
-		slices.SortStableFunc(all.Rows, func(a, b sysmon.Event) int { return b.At.Compare(a.At) })
+		coldsort.Stable(all.Rows, func(a, b sysmon.Event) int { return b.At.Compare(a.At) })
 		all.Rows = all.Rows[:min(len(all.Rows), q.Most)]
 		all.Silent = failures(parts)
 		return all

@@ -11,6 +11,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/global"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/pg"
 )
 
@@ -114,7 +115,7 @@ func firstNames(terms []any, most int) []termName {
 	for i, term := range terms {
 		list[i] = termName{term, clip(nameText(term), 200)}
 	}
-	slices.SortFunc(list, func(a, b termName) int { return cmp.Compare(a.text, b.text) })
+	coldsort.Sort(list, func(a, b termName) int { return cmp.Compare(a.text, b.text) })
 	return list[:min(len(list), most)]
 }
 

@@ -5,10 +5,10 @@ package introspect
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -59,10 +59,10 @@ func (q historyQuery) Call(s *inspector, self *banyan.Self) (Histories, error) {
 			all.Nodes = append(all.Nodes, p.value.Nodes...)
 		}
 		if n := len(all.Nodes) - maxHistories; n > 0 {
-			slices.SortStableFunc(all.Nodes, func(a, b History) int { return cmp.Compare(b.sum(sysmon.Busy), a.sum(sysmon.Busy)) })
+			coldsort.Stable(all.Nodes, func(a, b History) int { return cmp.Compare(b.sum(sysmon.Busy), a.sum(sysmon.Busy)) })
 			all.Nodes, all.LeftOut = all.Nodes[:maxHistories], n
 		}
-		slices.SortFunc(all.Nodes, func(a, b History) int { return cmp.Compare(a.Node, b.Node) })
+		coldsort.Sort(all.Nodes, func(a, b History) int { return cmp.Compare(a.Node, b.Node) })
 		return all
 	})
 }

@@ -5,10 +5,10 @@ package introspect
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -49,7 +49,7 @@ func (q logsQuery) Call(s *inspector, self *banyan.Self) (Logs, error) {
 		for _, p := range parts {
 			all.Rows = append(all.Rows, p.value.Rows...)
 		}
-		slices.SortStableFunc(all.Rows, func(a, b LogRecord) int { return a.At.Compare(b.At) })
+		coldsort.Stable(all.Rows, func(a, b LogRecord) int { return a.At.Compare(b.At) })
 		all.Rows = all.Rows[max(0, len(all.Rows)-q.Most):]
 		all.Silent = failures(parts)
 		return all

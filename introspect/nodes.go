@@ -11,11 +11,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -193,7 +193,7 @@ func (q nodesQuery) Call(s *inspector, self *banyan.Self) ([]Node, error) {
 		if !answered {
 			list = append(list, hearsay(list)...)
 		}
-		slices.SortFunc(list, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
+		coldsort.Sort(list, func(a, b Node) int { return cmp.Compare(a.Name, b.Name) })
 		alarms := make([]*[]sysmon.Alarm, len(list))
 		for i := range list {
 			alarms[i] = &list[i].Alarms

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -58,7 +59,7 @@ func (q poolsQuery) Call(s *inspector, self *banyan.Self) (Pools, error) {
 			all.Rows = append(all.Rows, p.value.Rows...)
 			all.LeftOut += p.value.LeftOut
 		}
-		slices.SortFunc(all.Rows, func(a, b Pool) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.PID.Node, b.PID.Node)) })
+		coldsort.Sort(all.Rows, func(a, b Pool) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.PID.Node, b.PID.Node)) })
 		if n := len(all.Rows) - maxPools; n > 0 {
 			all.Rows, all.LeftOut = all.Rows[:maxPools], all.LeftOut+n
 		}
@@ -123,6 +124,6 @@ func shares(on map[banyan.Atom]int) (list []Share) {
 	for node, n := range on {
 		list = append(list, Share{node, n})
 	}
-	slices.SortFunc(list, func(a, b Share) int { return cmp.Compare(a.Node, b.Node) })
+	coldsort.Sort(list, func(a, b Share) int { return cmp.Compare(a.Node, b.Node) })
 	return list
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -177,7 +178,7 @@ func (q processQuery) here(ctx context.Context, s *inspector) (d Detail, err err
 	}
 	d.Known = known(s.node, d)
 	d.Timers = rel.Timers
-	slices.SortFunc(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
+	coldsort.Sort(d.Timers, func(a, b banyan.TimerInfo) int { return cmp.Compare(a.In, b.In) })
 	d.Mailbox = s.node.Mailbox(q.PID, maxMailbox)
 	switch n := runtime.NumGoroutine(); {
 	case d.Status == "idle" || q.Aspects&(WithStack|WithCheapStack) == 0:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Order says which processes come first.
@@ -110,7 +111,7 @@ func (q processesQuery) Call(s *inspector, self *banyan.Self) (Processes, error)
 			all.All += p.value.All
 			all.Matching += p.value.Matching
 		}
-		slices.SortFunc(all.Rows, q.Sort.compare)
+		coldsort.Sort(all.Rows, q.Sort.compare)
 		all.Rows = all.Rows[:min(len(all.Rows), q.Most)]
 		all.Silent = failures(parts)
 		return all
@@ -266,7 +267,7 @@ func (f *first) add(r *row) {
 }
 
 func (f *first) sorted() []Process {
-	slices.SortFunc(f.list, f.order.compare)
+	coldsort.Sort(f.list, f.order.compare)
 	if len(f.list) >= f.n {
 		f.list, f.cut = f.list[:f.n], true
 	}

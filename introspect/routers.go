@@ -5,9 +5,9 @@ package introspect
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/route"
 )
 
@@ -62,7 +62,7 @@ func (q routersQuery) Call(s *inspector, self *banyan.Self) (Routers, error) {
 			all.Rows = append(all.Rows, p.value.Rows...)
 			all.LeftOut += p.value.LeftOut
 		}
-		slices.SortStableFunc(all.Rows, func(a, b Router) int { return cmp.Compare(b.Sent, a.Sent) })
+		coldsort.Stable(all.Rows, func(a, b Router) int { return cmp.Compare(b.Sent, a.Sent) })
 		if n := len(all.Rows) - maxRouters; n > 0 {
 			all.Rows, all.LeftOut = all.Rows[:maxRouters], all.LeftOut+n
 		}

@@ -5,10 +5,10 @@ package introspect
 import (
 	"cmp"
 	"context"
-	"slices"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Table is a table of package ets, inside one node.
@@ -62,7 +62,7 @@ func (q tablesQuery) here(_ context.Context, s *inspector) (t Tables, err error)
 }
 
 func (t Tables) bounded() Tables {
-	slices.SortFunc(t.Rows, func(a, b Table) int {
+	coldsort.Sort(t.Rows, func(a, b Table) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Node, b.Node))
 	})
 	if n := len(t.Rows); n > maxTables {

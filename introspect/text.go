@@ -5,13 +5,13 @@ package introspect
 import (
 	"fmt"
 	"reflect"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 )
 
@@ -102,7 +102,7 @@ func (p *printer) other(v reflect.Value, deep int) {
 		for it := v.MapRange(); it.Next(); {
 			list = append(list, entry{it.Key().Interface(), it.Value().Interface()})
 		}
-		slices.SortFunc(list, func(a, b entry) int { return strings.Compare(fmt.Sprint(a.key), fmt.Sprint(b.key)) })
+		coldsort.Sort(list, func(a, b entry) int { return strings.Compare(fmt.Sprint(a.key), fmt.Sprint(b.key)) })
 		p.entries(list, deep)
 	case reflect.Slice, reflect.Array:
 		p.items("[", "]", v.Len(), deep, func(p *printer, i int) { p.value(v.Index(i).Interface(), deep+1) })

@@ -5,12 +5,12 @@ package introspect
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/supervisor"
 )
 
@@ -112,7 +112,7 @@ func (q treeQuery) here(ctx context.Context, s *inspector) ([]Tree, error) {
 			roots = append(roots, p)
 		}
 	}
-	slices.SortFunc(roots, func(a, b *parent) int {
+	coldsort.Sort(roots, func(a, b *parent) int {
 		return cmp.Or(zeroOne(!a.users)-zeroOne(!b.users), strings.Compare(a.self.Name, b.self.Name), cmp.Compare(a.self.PID.ID, b.self.PID.ID))
 	})
 	for _, p := range roots {

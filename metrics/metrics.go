@@ -19,6 +19,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/introspect"
@@ -230,7 +231,7 @@ func (c *collector) processes(out sink) {
 		most, bytes = max(most, s.Queue), bytes+s.Bytes
 		return true
 	})
-	slices.SortFunc(list, func(a, b *kind) int { return cmp.Or(cmp.Compare(b.n, a.n), strings.Compare(a.name, b.name)) })
+	coldsort.Sort(list, func(a, b *kind) int { return cmp.Or(cmp.Compare(b.n, a.n), strings.Compare(a.name, b.name)) })
 	if len(list) > maxKinds {
 		rest := &kind{name: "other"}
 		for _, k := range list[maxKinds:] {

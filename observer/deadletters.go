@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
 )
@@ -74,7 +75,7 @@ func loadDeadLetters(ctx context.Context, o *Observer, q url.Values, who visitor
 	if err != nil {
 		v.Incomplete = reason(err)
 	}
-	slices.SortStableFunc(v.Letters, func(a, b entityview.DeadLetter) int { return b.Failed.Compare(a.Failed) })
+	coldsort.Stable(v.Letters, func(a, b entityview.DeadLetter) int { return b.Failed.Compare(a.Failed) })
 	if v.Redacted {
 		for i := range v.Letters {
 			v.Letters[i].Payload = ""
@@ -189,7 +190,7 @@ func (o *Observer) resolveLetters(ctx context.Context, d deed, who visitor) erro
 		return fmt.Errorf("nothing was changed, because the dead letters could not be read: %s", reason(err))
 	}
 	list = slices.DeleteFunc(list, func(l entityview.DeadLetter) bool { return l.Failed.UnixMicro() > d.Until })
-	slices.SortStableFunc(list, byFailure)
+	coldsort.Stable(list, byFailure)
 	text := fmt.Sprintf("%s of %d %s", verb, len(list), plural(len(list), "dead letter", "dead letters"))
 	if d.Filter.Name != "" {
 		text += fmt.Sprintf(" named %.200q", d.Filter.Name)

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/introspect"
 )
@@ -199,7 +200,7 @@ func byKind(list []introspect.EntityKind) (kinds []entityKind) {
 		for _, h := range f.Hottest {
 			k.Hot = append(k.Hot, hotKey{h, f.Node})
 		}
-		slices.SortStableFunc(k.Hot, func(a, b hotKey) int {
+		coldsort.Stable(k.Hot, func(a, b hotKey) int {
 			return cmp.Or(cmp.Compare(b.Rate, a.Rate), cmp.Compare(b.Queue, a.Queue))
 		})
 		k.Hot = k.Hot[:min(len(k.Hot), maxHotKeys)]

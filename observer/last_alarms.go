@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -50,5 +51,5 @@ func (l *lastAlarms) complete(e *introspect.Events, now time.Time) {
 		l.of[a.Node] = toldAlarms{now, append(l.of[a.Node].list, a)}
 	}
 	e.Alarms = append(e.Alarms, old...)
-	slices.SortStableFunc(e.Alarms, func(a, b sysmon.Alarm) int { return a.Since.Compare(b.Since) })
+	coldsort.Stable(e.Alarms, func(a, b sysmon.Alarm) int { return a.Since.Compare(b.Since) })
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/childname"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/sysmon"
@@ -76,9 +77,9 @@ func loadOverview(ctx context.Context, o *Observer, _ url.Values, _ visitor) (an
 		v.Restarted = append(v.Restarted, n.Restarted...)
 	}
 	v.Splits = len(splits(v.Nodes))
-	slices.SortFunc(v.Queues, func(a, b introspect.Process) int { return cmp.Compare(b.Queue, a.Queue) })
-	slices.SortFunc(v.Busiest, func(a, b introspect.Process) int { return cmp.Compare(b.In, a.In) })
-	slices.SortFunc(v.Restarted, func(a, b introspect.Process) int { return cmp.Compare(b.Restarts, a.Restarts) })
+	coldsort.Sort(v.Queues, func(a, b introspect.Process) int { return cmp.Compare(b.Queue, a.Queue) })
+	coldsort.Sort(v.Busiest, func(a, b introspect.Process) int { return cmp.Compare(b.In, a.In) })
+	coldsort.Sort(v.Restarted, func(a, b introspect.Process) int { return cmp.Compare(b.Restarts, a.Restarts) })
 	v.Queues, v.Busiest, v.Restarted = v.Queues[:min(firstRows, len(v.Queues))], v.Busiest[:min(firstRows, len(v.Busiest))], v.Restarted[:min(firstRows, len(v.Restarted))]
 	return v, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/pace"
 )
 
@@ -72,7 +73,7 @@ func (p *Placer) Entities(ctx context.Context, hottest int) []EntityFigures {
 		list = append(list, EntityFigures{Kind: k.d.name, Node: p.node.Name(), Shards: int(f.shards.Load()), Awake: int(f.awake.Load()),
 			Starts: f.starts.Load(), Failed: f.failed.Load(), Moves: f.moves.Load(), Hot: hot[k]})
 	}
-	slices.SortFunc(list, func(a, b EntityFigures) int { return strings.Compare(a.Kind, b.Kind) })
+	coldsort.Sort(list, func(a, b EntityFigures) int { return strings.Compare(a.Kind, b.Kind) })
 	return list
 }
 
@@ -135,7 +136,7 @@ func (p *Placer) AllEntities(ctx context.Context, hottest int) EntityReport {
 		})
 	}
 	work.Wait()
-	slices.SortFunc(r.List, func(a, b EntityFigures) int {
+	coldsort.Sort(r.List, func(a, b EntityFigures) int {
 		return cmp.Or(strings.Compare(a.Kind, b.Kind), cmp.Compare(a.Node, b.Node))
 	})
 	slices.Sort(r.Silent)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/doze"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
@@ -151,7 +152,7 @@ func (p *Placer) idleEntities(explicitLimit bool) (list []candidate) {
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b candidate) int { return a.idleSince.Compare(b.idleSince) })
+	coldsort.Sort(list, func(a, b candidate) int { return a.idleSince.Compare(b.idleSince) })
 	return list
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -80,7 +81,7 @@ func (f *format) builds() (list []store.Build) {
 	if f.state != nil {
 		list = append(list, f.state.build(f.name))
 	}
-	for _, s := range slices.SortedFunc(maps.Values(f.reminders), func(a, b *storedType) int { return strings.Compare(a.prefix, b.prefix) }) {
+	for _, s := range coldsort.Sorted(maps.Values(f.reminders), func(a, b *storedType) int { return strings.Compare(a.prefix, b.prefix) }) {
 		list = append(list, s.build(f.name))
 	}
 	for _, l := range f.d.logs {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/codec"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -94,7 +95,7 @@ func (consumersQuery) Call(s *remoteServer, _ *banyan.Self) (list []ConsumerStat
 			list = append(list, ConsumerStats{l.logs.Name, f.ID.Log, f.ID.Name, stats.Lag, stats.Failure, stats.Held, paused})
 		}
 	}
-	slices.SortFunc(list, func(a, b ConsumerStats) int {
+	coldsort.Sort(list, func(a, b ConsumerStats) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Log, b.Log), cmp.Compare(a.Name, b.Name))
 	})
 	return list, nil

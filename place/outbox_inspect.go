@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/placehook"
 	"github.com/banyan-go/banyan/place/internal/queue"
 	"github.com/banyan-go/banyan/place/internal/store"
@@ -248,7 +249,7 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 		search := workSearch{workQuery: workQuery{m.Filter, min(positiveOr(m.Limit, maxWorkList), maxWorkList)}, running: map[string]bool{}}
 		search.Complete = true
 		couriers := s.p.office.allCouriers()
-		slices.SortFunc(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
+		coldsort.Sort(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
 		for _, c := range couriers {
 			c.Runs(func(i store.Item, run queue.Run) {
 				search.running[i.ID] = true

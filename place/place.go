@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/clockguard"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
@@ -329,7 +329,7 @@ func (p *Placer) List() []Placement {
 			list = append(list, pl)
 		}
 	}
-	slices.SortFunc(list, func(a, b Placement) int { return strings.Compare(a.Name, b.Name) })
+	coldsort.Sort(list, func(a, b Placement) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }
 

@@ -7,10 +7,10 @@ import (
 	"context"
 	"fmt"
 	"iter"
-	"slices"
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Presence is a family of topics whose members have metadata of type M. It is independent of a [Topics] of the same
@@ -130,7 +130,7 @@ func (s Snapshot[M]) Members() ([]Member[M], error) {
 	v := s.view
 	v.sorted.Do(func() {
 		v.members = v.log.present()
-		slices.SortFunc(v.members, func(a, b member) int {
+		coldsort.Sort(v.members, func(a, b member) int {
 			return cmp.Or(cmp.Compare(a.Member, b.Member), cmp.Compare(a.node, b.node), cmp.Compare(a.ID, b.ID))
 		})
 	})

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Candidate is a node as a pool sees it: how many workers it has, and why it gets, or does not get, the next.
@@ -74,7 +75,7 @@ func (p planner) candidates(nodes []NodeInfo, count map[banyan.Atom]int, bad map
 		c.Why = fmt.Sprintf("it has %d of a share of %.1f", c.Workers, c.Share)
 	}
 	next := func(c Candidate) float64 { return float64(c.Workers+1) / weights[c.Node] }
-	slices.SortStableFunc(list, func(a, b Candidate) int {
+	coldsort.Stable(list, func(a, b Candidate) int {
 		if a.Fit != b.Fit {
 			if a.Fit {
 				return -1

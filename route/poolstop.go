@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
 
@@ -36,7 +37,7 @@ func (p *PoolServer) Terminate(self *banyan.Self, _ error) {
 		return
 	}
 	// The last one first, as in a supervisor.
-	slices.SortFunc(pids, func(a, b banyan.PID) int { return p.byPID[b] - p.byPID[a] })
+	coldsort.Sort(pids, func(a, b banyan.PID) int { return p.byPID[b] - p.byPID[a] })
 	watch, err := banyan.Spawn(self, func(_ context.Context, me *banyan.Self) (*farewell, error) {
 		f := &farewell{left: map[banyan.PID]bool{}}
 		for _, pid := range pids {

@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"reflect"
 	"runtime"
-	"slices"
 	"sync"
 	"weak"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // RouterInfo is a router as somebody sees it who looks at its node.
@@ -41,7 +41,7 @@ func Routers(n *banyan.Node) (list []RouterInfo, others int) {
 			list = append(list, i)
 		}
 	}
-	slices.SortFunc(list, func(a, b RouterInfo) int {
+	coldsort.Sort(list, func(a, b RouterInfo) int {
 		return cmp.Or(cmp.Compare(b.Stats.Sent, a.Stats.Sent), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind))
 	})
 	return list, others

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // DefaultMaxCalls is how many functions a node runs at a time if MaxCalls does not say otherwise.
@@ -113,7 +114,7 @@ func (s *Server) Functions() []Function {
 	for _, f := range s.functions {
 		list = append(list, f)
 	}
-	slices.SortFunc(list, func(a, b Function) int {
+	coldsort.Sort(list, func(a, b Function) int {
 		return cmp.Or(cmp.Compare(a.key.module, b.key.module), cmp.Compare(a.key.function, b.key.function), cmp.Compare(a.key.arity, b.key.arity))
 	})
 	return list

@@ -4,10 +4,10 @@ package sysmon
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // core decides which alarms are set. It has no clock and no effects.
@@ -80,7 +80,7 @@ func (c *core) alarms() []Alarm {
 	for _, a := range c.active {
 		list = append(list, a.Alarm)
 	}
-	slices.SortFunc(list, func(a, b Alarm) int {
+	coldsort.Sort(list, func(a, b Alarm) int {
 		return cmp.Or(a.Since.Compare(b.Since), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.On, b.On))
 	})
 	return list

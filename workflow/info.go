@@ -4,9 +4,9 @@ package workflow
 
 import (
 	"context"
-	"slices"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -90,7 +90,7 @@ func (s *state) info(r Ref) Info {
 		Steps:    []StepInfo{},
 	}
 	entries := s.entries()
-	slices.SortFunc(entries, func(a, b entry) int { return a.Number - b.Number })
+	coldsort.Sort(entries, func(a, b entry) int { return a.Number - b.Number })
 	for _, e := range entries {
 		info.Steps = append(info.Steps, e.info())
 	}

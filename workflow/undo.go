@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Functions cannot be stored. So a run that compensates first calls its function again, only to find the undos of its
@@ -144,7 +145,7 @@ func (x *execution) compensate() {
 	}
 	x.call(undoing, func(r *Run) outcome {
 		steps := slices.DeleteFunc(x.journal.entries(), entry.isUndo)
-		slices.SortFunc(steps, latestFirst)
+		coldsort.Sort(steps, latestFirst)
 		for _, e := range steps {
 			r.reverse(e)
 		}

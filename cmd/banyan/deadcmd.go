@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/place"
 )
@@ -126,7 +127,7 @@ func (w *workFilter) letters(ctx context.Context, node banyan.Atom) (list []plac
 			list = append(list, l)
 		}
 	}
-	slices.SortFunc(list, func(a, b place.DeadLetter) int {
+	coldsort.Sort(list, func(a, b place.DeadLetter) int {
 		return cmp.Or(a.Failed.Compare(b.Failed), cmp.Compare(a.ID, b.ID))
 	})
 	return list, nil

@@ -9,13 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/place"
 )
@@ -138,7 +138,7 @@ func kindsOf(list []place.EntityFigures, hottest int) (kinds []kindJSON) {
 	}
 	for i := range kinds {
 		h := kinds[i].Hottest
-		slices.SortStableFunc(h, func(a, b hotJSON) int { return cmp.Compare(b.Rate, a.Rate) })
+		coldsort.Stable(h, func(a, b hotJSON) int { return cmp.Compare(b.Rate, a.Rate) })
 		kinds[i].Hottest = h[:min(len(h), hottest)]
 	}
 	return kinds

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/ets"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 func tableCommand() *cobra.Command {
@@ -168,7 +168,7 @@ func tableInfos(node string, list []ets.Stats) []tableInfo {
 			Rows: s.Rows, Cap: s.Cap, Bytes: s.Bytes, Blocks: s.Blocks, Writes: s.Writes, Splits: s.Splits, Joins: s.Joins,
 			Copies: s.Copies, Expired: s.Expired, Evicted: s.Evicted, Refused: s.Refused, EventsLost: s.EventsLost}
 	}
-	slices.SortFunc(all, func(a, b tableInfo) int {
+	coldsort.Sort(all, func(a, b tableInfo) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Types, b.Types), cmp.Compare(a.Owner, b.Owner))
 	})
 	return all

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/friend"
 )
 
@@ -139,7 +139,7 @@ func (t *tracer) poll(ctx context.Context, nodes []banyan.Atom) error {
 			events = append(events, traceEvent{e.At, string(node), e.Kind, e.Message, e.Queued.Seconds(), e.Took.Seconds(), e.Error, e.Values})
 		}
 	}
-	slices.SortStableFunc(events, func(a, b traceEvent) int { return a.At.Compare(b.At) })
+	coldsort.Stable(events, func(a, b traceEvent) int { return a.At.Compare(b.At) })
 	for _, e := range events {
 		if err := t.print(e); err != nil {
 			return err

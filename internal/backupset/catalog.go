@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/backup"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Catalog has the backups of one service in a store, by database.
@@ -61,7 +62,7 @@ func NewCatalog(objects []backup.Object, service, newcomer string) *Catalog {
 			c.Retirements = append(c.Retirements, r)
 		}
 	}
-	slices.SortStableFunc(c.Labels, func(a, b Label) int { return a.Time.Compare(b.Time) })
+	coldsort.Stable(c.Labels, func(a, b Label) int { return a.Time.Compare(b.Time) })
 	parents := map[string]string{}
 	for _, l := range c.Labels {
 		parents[l.Database] = l.Parent

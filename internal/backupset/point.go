@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/backup"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Point is one backup in a store.
@@ -91,7 +92,7 @@ func PointsOf(objects []backup.Object, service string) (points []Point) {
 			points = append(points, p)
 		}
 	}
-	slices.SortStableFunc(points, func(a, b Point) int { return a.Time.Compare(b.Time) })
+	coldsort.Stable(points, func(a, b Point) int { return a.Time.Compare(b.Time) })
 	return points
 }
 

@@ -7,8 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
-	"slices"
 	"unicode/utf8"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // The major types of RFC 8949, in the position that they have in an item's first byte.
@@ -94,7 +95,7 @@ type entry struct{ key, value []byte }
 
 // sortEntries sorts by key, and reports whether the keys are distinct.
 func sortEntries(entries []entry) (distinct bool) {
-	slices.SortFunc(entries, func(x, y entry) int { return bytes.Compare(x.key, y.key) })
+	coldsort.Sort(entries, func(x, y entry) int { return bytes.Compare(x.key, y.key) })
 	for i := 1; i < len(entries); i++ {
 		if bytes.Equal(entries[i-1].key, entries[i].key) {
 			return false

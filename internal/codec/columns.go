@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/typereg"
 )
 
@@ -137,7 +138,7 @@ func (s *splitter) splitMap(column int, p *plan, v reflect.Value) bool {
 		}
 		elements = append(elements, element{s.buf, addressable(it.Value())})
 	}
-	slices.SortFunc(elements, func(a, b element) int { return bytes.Compare(a.key, b.key) })
+	coldsort.Sort(elements, func(a, b element) int { return bytes.Compare(a.key, b.key) })
 	for _, e := range elements {
 		s.columns[column].Values = append(s.columns[column].Values, e.key...)
 		if !s.split(column, p.elem, e.value) {
@@ -166,7 +167,7 @@ func (a *ancestor) fields(p *plan) []*field {
 			list[i] = &earlier
 		}
 	}
-	slices.SortFunc(list, func(a, b *field) int { return bytes.Compare(a.key, b.key) })
+	coldsort.Sort(list, func(a, b *field) int { return bytes.Compare(a.key, b.key) })
 	return list
 }
 
@@ -188,7 +189,7 @@ func EarlierContents(v reflect.Value, times bool, limit int) (list [][]byte) {
 	}
 	var written []*field
 	own := content(&ancestor{written: &written})
-	slices.SortStableFunc(written, func(a, b *field) int { return slices.Compare(a.index, b.index) })
+	coldsort.Stable(written, func(a, b *field) int { return slices.Compare(a.index, b.index) })
 	direct := slices.DeleteFunc(slices.Clone(written), func(f *field) bool { return !slices.Contains(p.pointee().fields, f) })
 
 	lacking := [][]*field{nil}

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/readmostly"
 )
@@ -50,7 +51,7 @@ func jsonFormOf(p *plan) *jsonForm {
 		return form
 	}
 	form := &jsonForm{fields: slices.Clone(p.fields)}
-	slices.SortFunc(form.fields, func(a, b *field) int { return slices.Compare(a.index, b.index) })
+	coldsort.Sort(form.fields, func(a, b *field) int { return slices.Compare(a.index, b.index) })
 	// Strings, floats and times already use JSON strings. A comparison of encodings would miss the elements of tables.
 	if p.class != classString && p.class != classFloat && p.class != classTime && !p.root && !HoldsTable(p.typ) {
 		for _, m := range marshalersOf(p.typ) {

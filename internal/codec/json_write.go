@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"unicode/utf8"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // A value that has no lossless natural form is an object whose first member has one of these names. Each name is
@@ -248,7 +250,7 @@ func (w *jsonWriter) entries(p *plan, entries []jsonEntry) (err error) {
 			return at("[key]", err)
 		}
 	}
-	slices.SortFunc(entries, func(a, b jsonEntry) int {
+	coldsort.Sort(entries, func(a, b jsonEntry) int {
 		switch p.key.class {
 		case classInt:
 			return cmp.Compare(a.key.Int(), b.key.Int())

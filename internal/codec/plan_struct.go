@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // field is a saved field of a struct. The fields of embedded structs count as those of the outer one.
@@ -90,7 +92,7 @@ func (c *compiler) fields(p *plan) (err error) {
 			p.hinted = append(p.hinted, f)
 		}
 	}
-	slices.SortFunc(p.fields, func(a, b *field) int { return bytes.Compare(a.key, b.key) })
+	coldsort.Sort(p.fields, func(a, b *field) int { return bytes.Compare(a.key, b.key) })
 	return nil
 }
 

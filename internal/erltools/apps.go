@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -112,7 +113,7 @@ func scanForest(n *banyan.Node) forest {
 		}
 		return true
 	})
-	slices.SortFunc(all, func(a, b banyan.ProcessInfo) int { return etf.Compare(a.PID, b.PID) })
+	coldsort.Sort(all, func(a, b banyan.ProcessInfo) int { return etf.Compare(a.PID, b.PID) })
 	for _, p := range all {
 		f.labels[p.PID] = fmt.Sprintf("%s <%d.%d>", p.Kind, p.PID.ID, p.PID.Serial)
 		if len(p.Names) > 0 {

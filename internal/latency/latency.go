@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
@@ -147,7 +148,7 @@ func (r *Recorder) All() []Series {
 		}
 		list = append(list, s)
 	}
-	slices.SortFunc(list, byLabels)
+	coldsort.Sort(list, byLabels)
 	return list
 }
 

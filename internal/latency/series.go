@@ -4,8 +4,9 @@ package latency
 
 import (
 	"maps"
-	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Series is a copy of a histogram.
@@ -66,5 +67,5 @@ func Merge(reports []Report) []Total {
 			totals[s.Labels] = t
 		}
 	}
-	return slices.SortedFunc(maps.Values(totals), func(a, b Total) int { return byLabels(a.Series, b.Series) })
+	return coldsort.Sorted(maps.Values(totals), func(a, b Total) int { return byLabels(a.Series, b.Series) })
 }

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -120,7 +122,7 @@ func (v View) proposal() (_ Offset, votes int) {
 			return *v.Server, serverSupport + n
 		}
 	}
-	slices.SortFunc(machines, byOffset)
+	coldsort.Sort(machines, byOffset)
 	median := machines[(len(machines)-1)/2] // every majority includes it
 	if n := countNear(machines, median); 2*n > len(machines) {
 		return median, n
@@ -130,7 +132,7 @@ func (v View) proposal() (_ Offset, votes int) {
 
 // timeInUse returns the median of the nodes' times, weighted by their support. support is 0 if no node has decided yet.
 func (v View) timeInUse() (used Offset, support int) {
-	nodes := slices.SortedFunc(slices.Values(v.Nodes), func(a, b Reading) int { return byOffset(a.Time, b.Time) })
+	nodes := coldsort.Sorted(slices.Values(v.Nodes), func(a, b Reading) int { return byOffset(a.Time, b.Time) })
 	var total, sum int64
 	for _, n := range nodes {
 		total += int64(n.Support)

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Lag says that stored times may have been written by a clock that was behind this node's time. Such data looks older
@@ -36,7 +38,7 @@ func (l Lags) Within(now time.Time, lifetime time.Duration) time.Duration {
 // With returns the union of l and others.
 func (l Lags) With(others ...Lag) Lags {
 	all := slices.Concat(l, others)
-	slices.SortFunc(all, func(a, b Lag) int { return cmp.Or(cmp.Compare(b.By, a.By), b.Until.Compare(a.Until)) })
+	coldsort.Sort(all, func(a, b Lag) int { return cmp.Or(cmp.Compare(b.By, a.By), b.Until.Compare(a.Until)) })
 	var union Lags
 	for _, lag := range all {
 		switch last := len(union) - 1; {

@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/place"
 )
@@ -75,7 +75,7 @@ func mergeConsumers(nodes []string, answers [][]place.ConsumerStats) (merged []e
 	byName := func(a, b entityview.Consumer) int {
 		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Log, b.Log), cmp.Compare(a.Name, b.Name))
 	}
-	slices.SortStableFunc(all, func(a, b entityview.Consumer) int { return cmp.Or(byName(a, b), cmp.Compare(b.Lag, a.Lag)) })
+	coldsort.Stable(all, func(a, b entityview.Consumer) int { return cmp.Or(byName(a, b), cmp.Compare(b.Lag, a.Lag)) })
 	for _, c := range all {
 		if n := len(merged); n > 0 && byName(merged[n-1], c) == 0 {
 			merged[n-1].Error = cmp.Or(merged[n-1].Error, c.Error)

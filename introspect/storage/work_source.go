@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/entityview"
 	"github.com/banyan-go/banyan/place"
 )
@@ -62,7 +63,7 @@ func (s entitySource) Jobs(ctx context.Context, nodes []string) ([]entityview.Jo
 		}
 	}
 	byName := func(a, b entityview.JobType) int { return cmp.Compare(a.Name, b.Name) }
-	return slices.SortedFunc(maps.Values(sums), byName), silent
+	return coldsort.Sorted(maps.Values(sums), byName), silent
 }
 
 func (s entitySource) Work(ctx context.Context, nodes []string, f entityview.Filter, limit int) (entityview.WorkList, []entityview.Silent) {
@@ -81,7 +82,7 @@ func (s entitySource) Work(ctx context.Context, nodes []string, f entityview.Fil
 		found, all.More = append(found, a.list...), all.More || a.more
 	}
 	states := []place.WorkState{place.WorkRunning, place.WorkWaiting, place.WorkDelayed}
-	slices.SortFunc(found, func(a, b place.Work) int {
+	coldsort.Sort(found, func(a, b place.Work) int {
 		return cmp.Or(slices.Index(states, a.State)-slices.Index(states, b.State), a.Time.Compare(b.Time),
 			cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
 	})

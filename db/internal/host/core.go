@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Core is the host of all replicas of a node, without goroutines. See the package's comment for who may call what.
@@ -273,7 +274,7 @@ func (c *Core) firstConf(group uint64, members []state.Member) (conf state.Conf,
 			self = m.Replica
 		}
 	}
-	conf.Members = slices.SortedFunc(slices.Values(members), func(a, b state.Member) int { return int(a.Replica) - int(b.Replica) })
+	conf.Members = coldsort.Sorted(slices.Values(members), func(a, b state.Member) int { return int(a.Replica) - int(b.Replica) })
 	if self == 0 {
 		return conf, 0, fmt.Errorf("raft host: group %d has no replica in store %x: members %v", group, c.cfg.Log.ID(), members)
 	}

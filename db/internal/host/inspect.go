@@ -4,7 +4,6 @@ package host
 
 import (
 	"cmp"
-	"slices"
 
 	"go.etcd.io/raft/v3"
 	pb "go.etcd.io/raft/v3/raftpb"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/db/internal/raftlog"
 	"github.com/banyan-go/banyan/db/internal/state"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Status is what a replica looks like from outside.
@@ -63,7 +63,7 @@ func (c *Core) Status(group uint64) (Status, bool) {
 			}
 			st.Progress = append(st.Progress, at)
 		})
-		slices.SortFunc(st.Progress, func(a, b Progress) int { return cmp.Compare(a.Replica, b.Replica) })
+		coldsort.Sort(st.Progress, func(a, b Progress) int { return cmp.Compare(a.Replica, b.Replica) })
 	}
 	return st, true
 }

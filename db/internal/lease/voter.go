@@ -7,8 +7,9 @@ import (
 	"errors"
 	"hash/crc32"
 	"maps"
-	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // voter is the side of a node that supports others, or lets them be declared down.
@@ -199,7 +200,7 @@ func (v *voter) forget(now Time, view *View) {
 }
 
 func sortedLives[V any](m map[Life]V) []Life {
-	return slices.SortedFunc(maps.Keys(m), func(a, b Life) int {
+	return coldsort.Sorted(maps.Keys(m), func(a, b Life) int {
 		if a.Node != b.Node {
 			return int(a.Node) - int(b.Node)
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan/db/internal/lease"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Book is where it is written who lives and who votes on it: rows that are changed by transactions.
@@ -89,7 +90,7 @@ func (p *Page) view() lease.View {
 	for n, r := range p.Rows {
 		out.Members = append(out.Members, r.Member(n))
 	}
-	slices.SortFunc(out.Members, func(a, b lease.Member) int { return cmp.Compare(a.Node, b.Node) })
+	coldsort.Sort(out.Members, func(a, b lease.Member) int { return cmp.Compare(a.Node, b.Node) })
 	return out
 }
 

@@ -5,6 +5,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // State says what a node is to the groups.
@@ -115,8 +117,8 @@ func (r Rule) choose(up, dead, holders []Node, leader uint64, voters []uint64) [
 	pool := slices.DeleteFunc(slices.Clone(holders), ends)
 	least := min(3, r.Copies)
 	if len(pool) < len(holders) { // a vote must not go to a node that cannot use it
-		slices.SortStableFunc(serving, bySilence)
-		slices.SortStableFunc(pool, bySilence)
+		coldsort.Stable(serving, bySilence)
+		coldsort.Stable(pool, bySilence)
 		if heard := slices.IndexFunc(pool, func(n Node) bool { return n.Silent }); heard >= 0 {
 			pool = pool[:min(len(pool), max(heard+1-heard%2, least))]
 		}
@@ -127,7 +129,7 @@ func (r Rule) choose(up, dead, holders []Node, leader uint64, voters []uint64) [
 	absent := slices.DeleteFunc(slices.Concat(up, dead), func(n Node) bool {
 		return n.State == Up && !n.Ends || !slices.Contains(voters, n.ID)
 	})
-	slices.SortStableFunc(absent, func(a, b Node) int { return cmp.Or(cmp.Compare(btoi(a.Done), btoi(b.Done)), bySilence(a, b)) })
+	coldsort.Stable(absent, func(a, b Node) int { return cmp.Or(cmp.Compare(btoi(a.Done), btoi(b.Done)), bySilence(a, b)) })
 	switch missing := least - len(pool); {
 	case missing > 0 && len(absent) >= missing:
 		return append(pool, absent[:missing]...)

@@ -5,6 +5,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // hash is the same everywhere and for ever: groups would move about if it changed.
@@ -26,7 +28,7 @@ func order(nodes []Node, group, home uint64) {
 		}
 		return ^hash(group, n.ID)
 	}
-	slices.SortFunc(nodes, func(a, b Node) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID)) })
+	coldsort.Sort(nodes, func(a, b Node) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID)) })
 }
 
 // pick appends nodes to chosen until it has n. Each is the first of those whose zone has the fewest so far, and among
@@ -64,7 +66,7 @@ func Homes(groups []uint64, nodes []Node) map[uint64]uint64 {
 			pairs = append(pairs, pair{g, n.ID, hash(g, n.ID)})
 		}
 	}
-	slices.SortFunc(pairs, func(a, b pair) int { return cmp.Compare(b.hash, a.hash) })
+	coldsort.Sort(pairs, func(a, b pair) int { return cmp.Compare(b.hash, a.hash) })
 	homes, load := map[uint64]uint64{}, map[uint64]int{}
 	for limit := len(groups) / max(up, 1); up > 0 && len(homes) < len(groups); limit++ {
 		for _, p := range pairs {

@@ -5,6 +5,8 @@ package placement
 import (
 	"cmp"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Replica is a replica of a group as its leader sees it.
@@ -168,7 +170,7 @@ func rescue(g Group, node map[uint64]Node, lives func(Replica) bool) (s Step) {
 	if !done || 2*remaining > voters || len(heirs) == 0 {
 		return Step{}
 	}
-	slices.SortStableFunc(heirs, func(a, b Replica) int {
+	coldsort.Stable(heirs, func(a, b Replica) int {
 		return cmp.Or(cmp.Compare(btoi(b.ID == g.Leader), btoi(a.ID == g.Leader)), cmp.Compare(btoi(b.Voter), btoi(a.Voter)))
 	})
 	heirs = heirs[:g.Rule.Voters(len(heirs))]

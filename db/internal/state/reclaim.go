@@ -23,6 +23,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -142,7 +144,7 @@ func (s *Store) hasSnapshotBefore(seqNum uint64) bool {
 
 func (s *Store) compactWorst(ctx context.Context, spans []crossed) {
 	spans = s.joinNeighbors(spans)
-	slices.SortFunc(spans, func(a, b crossed) int { return cmp.Compare(b.skipped, a.skipped) })
+	coldsort.Sort(spans, func(a, b crossed) int { return cmp.Compare(b.skipped, a.skipped) })
 	for _, c := range spans[:min(len(spans), maxRoundSpans)] {
 		if c.skipped < minSkipped || !s.mayReclaim() {
 			return

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -100,7 +102,7 @@ func keyOr(it *pebble.Iterator, bound []byte) []byte {
 
 // joinNeighbors joins spans that overlap or are likely to share sstables, so that those are rewritten once.
 func (s *Store) joinNeighbors(spans []crossed) (joined []crossed) {
-	slices.SortFunc(spans, func(a, b crossed) int { return bytes.Compare(a.From, b.From) })
+	coldsort.Sort(spans, func(a, b crossed) int { return bytes.Compare(a.From, b.From) })
 	for _, c := range spans {
 		if len(joined) == 0 || !s.neighbors(joined[len(joined)-1].Span, c.Span) {
 			joined = append(joined, c)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 )
@@ -232,7 +233,7 @@ func (c *clubTest) checkConsumed() error {
 // checkPages reads each page through another node.
 func (c *clubTest) checkPages(states map[string]Member) {
 	want := slices.DeleteFunc(slices.Sorted(maps.Keys(states)), func(key string) bool { return states[key].City != city(1) })
-	slices.SortStableFunc(want, func(a, b string) int { return states[b].Visits - states[a].Visits })
+	coldsort.Stable(want, func(a, b string) int { return states[b].Visits - states[a].Visits })
 	var got []string
 	for node, cursor := 0, ""; node == 0 || cursor != ""; node++ {
 		rows, next, err := c.byVisits.Page(c.On(node), cursor, 2, city(1))

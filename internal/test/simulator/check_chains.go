@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -44,7 +45,7 @@ func (a *analysis) deletionsOf(process string) (list []deletion) {
 	for _, d := range byToken {
 		list = append(list, *d)
 	}
-	slices.SortFunc(list, func(a, b deletion) int { return cmp.Compare(a.period.to, b.period.to) })
+	coldsort.Sort(list, func(a, b deletion) int { return cmp.Compare(a.period.to, b.period.to) })
 	return list
 }
 

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // checkReads checks that each read has seen the turns that had committed before it began.
@@ -72,7 +74,7 @@ func (a *analysis) checkQueries() {
 	if !maps.Equal(s.sums, sums) {
 		a.report(wrongQuery, nil, "the index has %v, and the states have %v", s.sums, sums)
 	}
-	slices.SortStableFunc(keys, func(x, y string) int {
+	coldsort.Stable(keys, func(x, y string) int {
 		return cmp.Or(cmp.Compare(views[x].turns, views[y].turns), cmp.Compare(views[y].sum, views[x].sum))
 	})
 	if !slices.Equal(s.ranking, keys) {

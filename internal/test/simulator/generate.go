@@ -7,6 +7,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -74,7 +76,7 @@ func Generate(seed uint64) *Scenario {
 	g.addCanary()
 	g.shortenRetention()
 	g.delaySomePrograms()
-	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	// Idle time is not skipped with a monitor, a cron job or wrong clocks.
 	if g.oneIn(4) && !s.Alarms && !s.sets(payout, "Cron") && !s.shiftsClocks() {
 		s.Age = pick(g, 3*hour, 26*hour)

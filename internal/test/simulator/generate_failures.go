@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // This file generates the code and the circumstances in which the rules for failures meet.
@@ -156,5 +158,5 @@ func (g *generator) addLateSignal() {
 		Step{At: at, Program: start},
 		Step{At: at + second, Action: &Action{Do: pauseCommand, For: 8 * second}},
 		Step{At: at + 2*second, Program: turn})
-	slices.SortStableFunc(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	coldsort.Stable(s.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 }

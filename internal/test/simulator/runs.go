@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/workflowops"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -30,7 +31,7 @@ func (w *world) knownRuns() []*run {
 			w.noteRun(e.token, workflow.Ref{Workflow: e.op.To, ID: string(e.token)})
 		}
 	}
-	return slices.SortedFunc(maps.Values(w.runs), func(a, b *run) int { return cmp.Compare(a.token, b.token) })
+	return coldsort.Sorted(maps.Values(w.runs), func(a, b *run) int { return cmp.Compare(a.token, b.token) })
 }
 
 func (o operator) refreshRuns() error {

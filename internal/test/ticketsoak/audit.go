@@ -19,6 +19,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -114,7 +115,7 @@ func (b *books) check(s *shoppers) error {
 		for _, wallet := range b.sold[event] {
 			want[wallet] -= priceOf(event)
 		}
-		slices.SortFunc(orders, func(a, b order) int { return cmp.Compare(a.ID, b.ID) })
+		coldsort.Sort(orders, func(a, b order) int { return cmp.Compare(a.ID, b.ID) })
 		open, last := maps.Clone(b.sold[event]), int64(0) // open has the sold seats whose order has not been found
 		for _, o := range orders {
 			if o.ID != last+1 {

@@ -7,8 +7,9 @@ import (
 	"compress/gzip"
 	"fmt"
 	"io"
-	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Summary is a profile by process.
@@ -196,11 +197,11 @@ func (c *contents) sum() (s Summary) {
 			r.Busy += busy
 			r.Functions = append(r.Functions, Function{name, busy})
 		}
-		slices.SortFunc(r.Functions, func(a, b Function) int { return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name)) })
+		coldsort.Sort(r.Functions, func(a, b Function) int { return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Name, b.Name)) })
 		r.Functions = r.Functions[:min(len(r.Functions), maxFunctions)]
 		s.Rows = append(s.Rows, r)
 	}
-	slices.SortFunc(s.Rows, func(a, b Row) int {
+	coldsort.Sort(s.Rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(b.Busy, a.Busy), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Process, b.Process))
 	})
 	if n := len(s.Rows) - maxRows; n > 0 {

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place/internal/budget"
@@ -92,7 +93,7 @@ func (f *Feeder) next() (shares []*share) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	maps.DeleteFunc(f.behind, func(b *Book, _ *arrears) bool { return b.tenure.Running().Err() != nil })
-	order := slices.SortedFunc(maps.Keys(f.behind), func(a, b *Book) int { return f.behind[a].turn.Compare(f.behind[b].turn) })
+	order := coldsort.Sorted(maps.Keys(f.behind), func(a, b *Book) int { return f.behind[a].turn.Compare(f.behind[b].turn) })
 	for _, b := range order[:min(len(order), batchShards)] {
 		shares = append(shares, &share{b: b, commits: f.behind[b].commits, turn: f.behind[b].turn})
 		f.behind[b].turn = time.Now()

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 const (
@@ -151,7 +152,9 @@ func evenOut(held map[banyan.Atom][]int, members []Member, less map[banyan.Atom]
 	}
 	for len(moves) < limit {
 		byLoad := func(more int) []Member {
-			return slices.SortedStableFunc(slices.Values(members), func(a, b Member) int { return cmp.Compare(load(a, more), load(b, more)) })
+			sorted := slices.Clone(members)
+			coldsort.Stable(sorted, func(a, b Member) int { return cmp.Compare(load(a, more), load(b, more)) })
+			return sorted
 		}
 		shard, from, to := -1, Member{}, Member{}
 		takers := byLoad(1)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Row says how one node stands as a place for a process.
@@ -41,7 +42,7 @@ func Explain(members []Member, processes []Process, name string) []Row {
 		rows[m] = Row{Node: members[m].Name, Here: members[m].Name == p.On, Fits: why == "", Why: why}
 	}
 	better := func(a, b int) int { return t.compare(process, a, b, scores[a], scores[b]) }
-	slices.SortFunc(list, func(a, b int) int {
+	coldsort.Sort(list, func(a, b int) int {
 		for _, is := range []func(Row) bool{func(r Row) bool { return r.Here }, func(r Row) bool { return r.Fits }} {
 			if x, y := is(rows[a]), is(rows[b]); x != y {
 				if x {

@@ -4,9 +4,9 @@ package planner
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Member is a node whose life is not over.
@@ -162,7 +162,7 @@ func (t *table) order() []int {
 	for i := range list {
 		list[i] = i
 	}
-	slices.SortFunc(list, func(a, b int) int { return cmp.Compare(t.processes[a].Name, t.processes[b].Name) })
+	coldsort.Sort(list, func(a, b int) int { return cmp.Compare(t.processes[a].Name, t.processes[b].Name) })
 	wants := make([][]int, len(t.groups)) // of the first of each group
 	for _, i := range list {
 		if g := t.group[i]; wants[g] == nil {
@@ -187,7 +187,7 @@ func (t *table) order() []int {
 	for _, i := range list {
 		look(t.group[i])
 	}
-	slices.SortStableFunc(list, func(a, b int) int {
+	coldsort.Stable(list, func(a, b int) int {
 		return cmp.Or(cmp.Compare(t.processes[b].First, t.processes[a].First),
 			cmp.Compare(depth[t.group[a]], depth[t.group[b]]))
 	})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place/internal/store"
 	"github.com/banyan-go/banyan/supervisor"
 )
@@ -295,7 +296,7 @@ func (s *Tree) place(see *View, lost map[*Child]bool, stopping bool) (changes []
 			changes = append(changes, Change{c, row})
 		}
 	}
-	slices.SortStableFunc(changes, func(a, b Change) int {
+	coldsort.Stable(changes, func(a, b Change) int {
 		return cmp.Compare(s.t.Children[b.child.number].Want.First, s.t.Children[a.child.number].Want.First)
 	})
 	return changes[:min(len(changes), placeBatch)]

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
 
@@ -32,7 +33,7 @@ func (c *Outbox) Load() error {
 		q.hunger()
 		c.uncounted = store.FirstBacklog
 	}
-	for _, row := range slices.SortedFunc(maps.Keys(c.left), store.Key.Compare) {
+	for _, row := range coldsort.Sorted(maps.Keys(c.left), store.Key.Compare) {
 		p := c.left[row]
 		p.state = parcelReady
 		p.Uncertain = p.Since

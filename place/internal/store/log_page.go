@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // LogQuery asks for a page of a log. It travels as a map, so it may gain fields.
@@ -112,7 +113,7 @@ func (d *DB) readLog(tx *db.Tx, id shardID, q LogQuery, after, before Seq) (LogP
 		return page, err
 	}
 	all := slices.Concat(page.Entries, edits.Entries)
-	slices.SortFunc(all, func(a, b LogEntry) int { return cmp.Compare(a.Seq, b.Seq) })
+	coldsort.Sort(all, func(a, b LogEntry) int { return cmp.Compare(a.Seq, b.Seq) })
 	if q.Backward {
 		slices.Reverse(all)
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Any node reads committed rows without holding their shard. Each read of a shard is one view, in which it also checks
@@ -154,7 +155,7 @@ func (s *Space) List(ctx context.Context, q Query) (page Page, err error) {
 	if page.More {
 		page.Rows = slices.DeleteFunc(page.Rows, func(p Position) bool { return p.compare(page.Next) >= 0 })
 	}
-	slices.SortFunc(page.Rows, Position.compare)
+	coldsort.Sort(page.Rows, Position.compare)
 	if len(page.Rows) > q.Limit {
 		page.Rows, page.More, page.Next = page.Rows[:q.Limit], true, page.Rows[q.Limit]
 	}

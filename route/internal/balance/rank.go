@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Ranked is a target in the order in which a key would choose it.
@@ -43,7 +45,7 @@ func (g *Group[K]) Rank(now time.Duration, key uint64) []Ranked[K] {
 		}
 		list = append(list, r)
 	}
-	slices.SortStableFunc(list, func(x, y Ranked[K]) int {
+	coldsort.Stable(list, func(x, y Ranked[K]) int {
 		return cmp.Compare(g.score(now, y.Target, key), g.score(now, x.Target, key))
 	})
 	return list

@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"slices"
 	"sort"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // kind is why one transaction comes before another; a set of kinds has several bits.
@@ -118,7 +120,7 @@ func (c *lists) realtime(g graph) {
 			returns = append(returns, i)
 		}
 	}
-	slices.SortFunc(returns, func(a, b int) int { return cmp.Compare(c.history[a].Return, c.history[b].Return) })
+	coldsort.Sort(returns, func(a, b int) int { return cmp.Compare(c.history[a].Return, c.history[b].Return) })
 	n := len(c.history)
 	for at, i := range returns {
 		g.add(i, n+at, timed)

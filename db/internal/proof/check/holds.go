@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Hold is a time during which somebody believed to be the only holder of a name.
@@ -20,7 +22,7 @@ type Hold struct {
 // in several pieces.
 func Holds(history []Hold) error {
 	sorted := slices.Clone(history)
-	slices.SortFunc(sorted, func(a, b Hold) int {
+	coldsort.Sort(sorted, func(a, b Hold) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To))
 	})
 	for i := range sorted[:max(len(sorted)-1, 0)] {

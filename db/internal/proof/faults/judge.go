@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/db/internal/proof/check"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // bank: in every audit there is as much money as there was at first, in a family or altogether. And transfers go on, in nine of ten seconds in which a majority is connected.
@@ -105,7 +106,7 @@ func (v *verdict) dirtyReads() {
 		}
 	}
 	for _, l := range writes {
-		slices.SortFunc(l, func(a, b write) int { return cmp.Compare(a.acked, b.acked) })
+		coldsort.Sort(l, func(a, b write) int { return cmp.Compare(a.acked, b.acked) })
 		for i := range l[:max(len(l)-1, 0)] { // now value is the highest that was acknowledged by then
 			l[i+1].value = max(l[i+1].value, l[i].value)
 		}
