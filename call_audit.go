@@ -7,18 +7,18 @@ import (
 )
 
 // auditCall serves an operator's request and records it. If the reply is deferred, Later records it.
-func auditCall[S, R any, Q Query[S, R]](p *Self, q Q, c *call) (R, error) {
+func auditCall(p *Self, rec *record, q parcel, c *call) (parcel, error) {
 	claim := audit.DecodeClaim(c.note.carried)
 	actor := claim.Local(string(p.node.name))
 	if c.remote != nil {
 		conn, _ := c.remote.l.Peer.(audit.Connection)
 		actor = claim.Remote(string(c.remote.l.name), conn)
 	}
-	pending := p.node.trail.Begin(actor, any(q).(audit.Request).Audit())
+	pending := p.node.trail.Begin(actor, rec.msg.value(q).(audit.Request).Audit())
 	c.audit = pending
-	r, err := q.Call(stateOf[S](p), p)
+	r, err := rec.invoke(p, rec, q)
 	if err != nil || p.cur.Load() != nil {
-		pending.End(r, err)
+		pending.End(rec.reply.value(r), err)
 	}
 	return r, err
 }

@@ -110,30 +110,25 @@ func (p *Self) observes(rec *record) bool {
 // annotatedCast is the box of a cast with an annotation. It also serves as a *M.
 type annotatedCast[M any] struct {
 	message M
-	annotation
+	note    annotation
 }
 
 // hasAnnotation is word[1] of the envelope of a cast whose ptr is an annotatedCast.
 const hasAnnotation = 1
 
-// annotateCast moves the message of e into an annotatedCast.
-func annotateCast[M any](e envelope, a annotation) envelope {
-	box := &annotatedCast[M]{annotation: a}
-	if e.ptr == nil {
-		box.message = *(*M)(unsafe.Pointer(&e.word))
-	} else {
-		box.message = *(*M)(e.ptr)
-	}
-	e.ptr, e.word, e.size = unsafe.Pointer(box), [2]uint64{0, hasAnnotation}, e.size+uint32(len(a.carried))
-	return e
+// annotate moves the cast in e into an annotatedCast.
+func (e *envelope) annotate(a annotation) {
+	e.ptr = e.rec.annotatedBox(e.parcel(), a)
+	e.word = [2]uint64{0, hasAnnotation}
+	e.size += uint32(len(a.carried))
 }
 
-// carried returns the values of the cast in e.
-func (e *envelope) carried() carry.Set {
+// annotation returns that of the cast in e, which is zero if it has none.
+func (e *envelope) annotation() annotation {
 	if e.ptr == nil || e.word[1] != hasAnnotation {
-		return ""
+		return annotation{}
 	}
-	return e.rec.annotationIn(e.ptr).carried
+	return *(*annotation)(unsafe.Add(e.ptr, e.rec.annotationOffset))
 }
 
 // helloTime is how long after a link came up a peer is given to say that it is a Banyan node.

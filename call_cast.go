@@ -18,78 +18,73 @@ import (
 // handles is held back for moments. A note that finds the mailbox full on another node is dropped and counted there.
 // The note is copied if somebody could still change it.
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
-	if carry.Users.Load() != 0 {
-		if i := senderInterceptor(ctx, to, castRecord[S, M]()); i != nil {
-			return interceptCast(ctx, i, to, m)
-		}
-	}
-	return castNow(ctx, to, m)
+	rec := castRecord[S, M]()
+	ref, isRef := to.(Ref[S])
+	o := outgoing{rec: rec, message: pack(&rec.msg, m), dest: to, isRef: isRef, ref: ref.h}
+	return o.cast(ctx)
 }
 
-// castNow is Cast inside the interceptor.
-func castNow[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
+// cast implements Cast.
+func (o *outgoing) cast(ctx context.Context) error {
+	if carry.Users.Load() != 0 {
+		if i := o.interceptor(ctx); i != nil {
+			return interceptCast(ctx, i, *o)
+		}
+	}
+	rec := o.rec
 	if anyGate.Load() {
 		from := callerOf(ctx)
-		if g := from.holder(reflect.TypeFor[S]()); g != nil {
-			return holdCast(ctx, from, g, to, m)
+		if g := from.holder(rec.server); g != nil {
+			return holdCast(ctx, from, g, *o)
 		}
 	}
-	ref, ok := to.(Ref[S])
-	if !ok {
-		if via, ok := to.(Via[S]); ok {
-			return castVia(ctx, via, m)
+	h := o.ref
+	if !o.isRef {
+		if rec.dests.isVia(o.dest) {
+			return o.castVia(ctx)
 		}
 		var err error
-		if ref, err = resolve(ctx, to); err != nil {
-			return undeliveredOp("cast", "", m, err)
+		if h, err = rec.dests.resolve(ctx, o.dest); err != nil {
+			return o.undelivered("", err)
 		}
 	}
-	h := ref.h
 	if h == nil {
-		return undeliveredOp("cast", "zero Ref", m, ErrNoProcess)
+		return o.undelivered("zero Ref", ErrNoProcess)
 	}
-	rec := findRecord(keyOf[castKey[S, M]]()) // castRecord does that too, for the price of a call
-	if rec == nil {
-		rec = castRecord[S, M]()
-	}
-	if rec.err != nil {
-		return undeliveredOp("cast", h.String(), m, rec.err)
-	}
-	if rec.nilable && isNil(m) {
-		return undeliveredOp("cast", h.String(), m, errNilMessage)
+	if err := rec.check(o.message); err != nil {
+		return o.undelivered(h.String(), err)
 	}
 	carried, err := carriedBy(ctx, rec)
 	if err != nil {
-		return undeliveredOp("cast", h.String(), m, err)
+		return o.undelivered(h.String(), err)
 	}
 	if h.proc == nil {
-		box := new(M) // not &m: that would put every local message on the heap
-		*box = m
+		box := rec.msg.pointer(rec.msg.onHeap(o.message))
 		if err := castRemote(ctx, h, rec, box, carried); err != nil {
-			return undeliveredOp("cast", h.String(), m, err)
+			return o.undelivered(h.String(), err)
 		}
 		return nil
 	}
 	e := envelope{rec: rec}
 	var typed *record
 	if rec.server == foreignType {
-		if tell, ok := any(m).(Tell); ok { //lint:any to test the type of M
+		if tell, ok := o.value().(Tell); ok {
 			typed, e.ptr, err = h.proc.typed(tell, false)
 		}
 	}
 	if typed != nil {
 		e.rec, e.size = typed, uint32(min(typed.msg.plan.Size(e.ptr), 1<<31))
 	} else if err == nil {
-		err = putMessage(&e, &rec.msg, m)
+		err = e.put(&rec.msg, o.message, o.owner)
 	}
 	if err != nil {
-		return undeliveredOp("cast", h.String(), m, err)
+		return o.undelivered(h.String(), err)
 	}
 	if a := h.proc.annotate(e.rec, carried); a != (annotation{}) {
-		e = e.rec.annotate(e, a)
+		e.annotate(a)
 	}
 	if err := h.proc.deliver(ctx, callerOf(ctx), &e); err != nil {
-		return undeliveredOp("cast", h.String(), m, err)
+		return o.undelivered(h.String(), err)
 	}
 	return nil
 }
@@ -115,22 +110,17 @@ func (p *Self) deliver(ctx context.Context, from caller, e *envelope) error {
 }
 
 // runCast handles a note, on the server's turn.
-func runCast[S any, M Note[S]](p *Self, e *envelope) {
-	var m M
-	if e.ptr == nil {
-		m = *(*M)(unsafe.Pointer(&e.word))
-	} else {
-		m = *(*M)(e.ptr)
-	}
+func runCast(p *Self, e *envelope) {
+	rec, m := e.rec, e.parcel()
 	var err error
 	switch {
-	case e.rec.mayNeedServer && p.absent(m) != nil:
+	case rec.mayNeedServer && p.absent(rec.msg.value(m)) != nil:
 	case e.ptr != nil && e.word[1] == hasAnnotation:
-		err = observeCast[S](p, m, (*annotatedCast[M])(e.ptr).annotation)
-	case p.node.observers.Load() != 0 && p.observes(e.rec): // of a timer, for one
-		err = observeCast[S](p, m, annotation{})
+		err = observeCast(p, rec, m, e.annotation())
+	case p.node.observers.Load() != 0 && p.observes(rec): // of a timer, for one
+		err = observeCast(p, rec, m, annotation{})
 	default:
-		err = m.Cast(stateOf[S](p), p)
+		_, err = rec.invoke(p, rec, m)
 	}
 	if err != nil {
 		p.stopped, p.stopWhy = true, err
@@ -209,7 +199,7 @@ func (e *envelope) copyInfo(v any) error {
 func infoPayload(t reflect.Type) (*payload, error) {
 	id := uintptr((*[2]unsafe.Pointer)(unsafe.Pointer(&t))[1]) // the address of what describes the type
 	recent := &recentPayloads[id>>5%uintptr(len(recentPayloads))]
-	if p := recent.Load(); p != nil && p.typ == t {
+	if p := recent.Load(); p != nil && uintptr(dataOf(p.typ)) == id {
 		return p, nil
 	}
 	pl, ok := infoPayloads.Load(t)

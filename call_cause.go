@@ -62,7 +62,7 @@ func bypassed(ctx context.Context) gate {
 }
 
 // nestedTicket returns the ticket of a call that a turn makes to h without a turn.Stamper, or nil.
-func nestedTicket[Q any](ctx context.Context, h *handle, rec *record, q Q, until int64) (turn.Ticket, error) {
+func (o *outgoing) nestedTicket(ctx context.Context, h *handle, rec *record, until int64) (turn.Ticket, error) {
 	cause := turn.CauseOf(ctx)
 	if cause == nil {
 		return nil, nil
@@ -71,7 +71,7 @@ func nestedTicket[Q any](ctx context.Context, h *handle, rec *record, q Q, until
 	if rec.server != foreignType {
 		to.State = rec.server
 	}
-	return cause.Stamp(ctx, to, q, h.node.sched.Time(until))
+	return cause.Stamp(ctx, to, o.value(), h.node.sched.Time(until))
 }
 
 // replay ends an open call with the outcome that an earlier run of its turn has recorded, if there is one.

@@ -12,7 +12,10 @@ import (
 )
 
 // Later is a ticket for the reply of a call, to be given after the handler has returned, from any process or goroutine.
-type Later[R any] struct {
+type Later[R any] struct{ reply deferredReply }
+
+// deferredReply is a Later without the type of its reply.
+type deferredReply struct {
 	p     *Self
 	c     *call
 	gen   uint32
@@ -26,19 +29,22 @@ type Later[R any] struct {
 // Defer takes over the reply of the call being served. The handler's own reply value is then ignored; an error it returns
 // is not. R must be the call's reply type, or the call fails at once with ErrWrongTicket. A ticket that is never answered
 // ends with the process: its caller then gets a ProcessError.
-func Defer[R any](self *Self) Later[R] {
+func Defer[R any](self *Self) Later[R] { return Later[R]{deferReply(self, (*R)(nil))} }
+
+// deferReply takes the type of the reply as a nil pointer to it.
+func deferReply(self *Self, nilPointer any) deferredReply {
 	c, gen, err := self.takeCall()
 	if err != nil {
-		return Later[R]{fail: err}
+		return deferredReply{fail: err}
 	}
-	if keyOf[R]() != c.rec.replyKey {
+	if nilPointer != c.rec.reply.nilPointer {
 		c.fail(gen, &OpError{Op: "defer", What: c.rec.name, Err: ErrWrongTicket}, true, self.co.Load())
-		return Later[R]{fail: ErrWrongTicket}
+		return deferredReply{fail: ErrWrongTicket}
 	}
 	if err := self.addTicket(c, gen); err != nil {
-		return Later[R]{fail: err}
+		return deferredReply{fail: err}
 	}
-	l := Later[R]{p: self, c: c, gen: gen, pl: &c.rec.reply, stamp: c.stamp}
+	l := deferredReply{p: self, c: c, gen: gen, pl: &c.rec.reply, stamp: c.stamp}
 	if c.rec.audited {
 		l.audit = c.audit
 	}
@@ -94,15 +100,22 @@ func (p *Self) addTicket(c *call, gen uint32) error {
 }
 
 // Reply answers the call. Only the first answer counts; ErrTimeout tells that the caller had given up or was answered.
-func (l Later[R]) Reply(v R) error { return l.answer(v, nil) }
-
-// Fail answers the call with an error.
-func (l Later[R]) Fail(err error) error {
-	var zero R
-	return l.answer(zero, Nested(reasonOrNormal(err)))
+func (l Later[R]) Reply(v R) error {
+	var reply parcel
+	if l.reply.pl != nil {
+		reply = pack(l.reply.pl, v)
+	}
+	return l.reply.answer(reply, nil)
 }
 
-func (l Later[R]) answer(v R, err error) error {
+// Fail answers the call with an error.
+func (l Later[R]) Fail(err error) error { return l.reply.refuse(err) }
+
+func (l *deferredReply) refuse(err error) error {
+	return l.answer(parcel{}, Nested(reasonOrNormal(err)))
+}
+
+func (l *deferredReply) answer(v parcel, err error) error {
 	if l.fail != nil {
 		return l.fail
 	}
@@ -110,11 +123,11 @@ func (l Later[R]) answer(v R, err error) error {
 		return ErrWrongTicket
 	}
 	if l.audit != nil {
-		l.audit.End(v, err).Wait()
+		l.audit.End(l.pl.value(v), err).Wait()
 	}
 	var reply envelope
 	if err == nil {
-		if err := putMessage(&reply, l.pl, v); err != nil {
+		if err := reply.put(l.pl, v, consumed); err != nil {
 			return err
 		}
 	}

@@ -35,23 +35,20 @@ type Many[S any] interface {
 type Ref[S any] struct{ h *handle }
 
 // PID is the process's number; the zero PID if the Ref is zero.
-func (r Ref[S]) PID() PID {
-	if r.h == nil {
+func (r Ref[S]) PID() PID { return r.h.pidOrZero() }
+
+func (h *handle) pidOrZero() PID {
+	if h == nil {
 		return PID{}
 	}
-	return r.h.pid
+	return h.pid
 }
 
 // IsZero reports whether r refers to nothing.
 func (r Ref[S]) IsZero() bool { return r.h == nil }
 
 // String is the pid.
-func (r Ref[S]) String() string {
-	if r.h == nil {
-		return "<none>"
-	}
-	return r.h.String()
-}
+func (r Ref[S]) String() string { return r.h.String() }
 
 // Resolve makes a Ref a Dest: it is its own target.
 func (r Ref[S]) Resolve(context.Context) (Ref[S], error) { return r, nil }
@@ -64,21 +61,27 @@ func (r Ref[S]) MarshalTerm() (any, error) { return r.PID(), nil }
 
 // UnmarshalTerm makes a pid from the wire a Ref. env is the node that received it.
 func (r *Ref[S]) UnmarshalTerm(t any, env any) error {
+	return decodeRef(&r.h, reflect.TypeFor[S](), t, env)
+}
+
+func decodeRef(h **handle, state reflect.Type, t, env any) (err error) {
 	pid, ok := t.(PID)
 	n, isNode := env.(*Node)
 	if !ok || !isNode {
 		return &OpError{Op: "decode Ref", What: typeString(t), Err: ErrNotUnderstood}
 	}
 	if pid.IsZero() {
-		r.h = nil
+		*h = nil
 		return nil
 	}
-	got, err := RefOf[S](n, pid)
-	r.h = got.h
+	*h, err = n.handleOf(pid, state)
 	return err
 }
 
 func (h *handle) String() string {
+	if h == nil {
+		return "<none>"
+	}
 	if h.name != nil {
 		return string(*h.name) + "@" + string(h.pid.Node)
 	}
@@ -96,34 +99,40 @@ func (h *handle) atom() Atom {
 // RefOf makes a typed handle from a pid. For a process of this node the server's type is checked; for another node it is
 // trusted, and a message that its server has no handler for is answered with ErrNotUnderstood.
 func RefOf[S any](n *Node, pid PID) (Ref[S], error) {
+	h, err := n.handleOf(pid, reflect.TypeFor[S]())
+	return Ref[S]{h}, err
+}
+
+func (n *Node) handleOf(pid PID, state reflect.Type) (*handle, error) {
 	if pid.Node != n.name {
-		return Ref[S]{&handle{pid: pid, node: n}}, nil
+		return &handle{pid: pid, node: n}, nil
 	}
 	p := n.procs.get(pid)
 	if p == nil {
-		return Ref[S]{&handle{pid: pid, node: n}}, nil // a tombstone: every send says that there is no process
+		return &handle{pid: pid, node: n}, nil // a tombstone: every send says that there is no process
 	}
-	if err := understands[S](p); err != nil {
-		return Ref[S]{}, err
+	if err := p.understands(state); err != nil {
+		return nil, err
 	}
-	return Ref[S]{&p.handle}, nil
+	return &p.handle, nil
 }
 
 // Me is the calling server's own Ref: to give it to others, or to cast to itself. S is what its constructor returned, or an
 // interface that this has. It panics if the process is another one: the process then ends with that as its reason.
 //
 //	err := banyan.Cast(self, feed, Subscribe{banyan.Me[*Page](self)})
-func Me[S any](self *Self) Ref[S] {
-	if err := understands[S](self); err != nil {
-		panic(fmt.Sprintf("banyan: Me[%v] was called in a process with a different state type: %v", reflect.TypeFor[S](), self.kind.name))
+func Me[S any](self *Self) Ref[S] { return Ref[S]{self.ownHandle(reflect.TypeFor[S]())} }
+
+func (p *Self) ownHandle(state reflect.Type) *handle {
+	if err := p.understands(state); err != nil {
+		panic(fmt.Sprintf("banyan: Me[%v] was called in a process with a different state type: %v", state, p.kind.name))
 	}
-	self.expose()
-	return Ref[S]{&self.handle}
+	p.expose()
+	return &p.handle
 }
 
-// understands checks that the process is a server whose state is S, or has the methods of the interface S.
-func understands[S any](p *Self) error {
-	want := reflect.TypeFor[S]()
+// understands checks that the process is a server whose state has the type want, or implements it.
+func (p *Self) understands(want reflect.Type) error {
 	if p.kind.server == want {
 		return nil
 	}
@@ -147,21 +156,31 @@ func (d Named[S]) String() string { return string(d.name) + " at " + string(d.no
 
 // Resolve finds the process on this node, or makes a handle that the other node resolves.
 func (d Named[S]) Resolve(ctx context.Context) (Ref[S], error) {
+	h, err := resolveName(ctx, d.name, d.node, reflect.TypeFor[S]())
+	return Ref[S]{h}, err
+}
+
+func resolveName(ctx context.Context, name, node Atom, state reflect.Type) (*handle, error) {
 	n := nodeOf(ctx)
 	if n == nil {
-		return Ref[S]{}, ErrNoNode
+		return nil, ErrNoNode
 	}
-	if d.node != "" && d.node != n.name {
-		return Ref[S]{&handle{pid: PID{Node: d.node}, node: n, name: &d.name}}, nil
+	if node != "" && node != n.name {
+		both := &struct { // one allocation
+			handle handle
+			name   Atom
+		}{name: name}
+		both.handle = handle{pid: PID{Node: node}, node: n, name: &both.name}
+		return &both.handle, nil
 	}
-	p := n.names.get(d.name)
+	p := n.names.get(name)
 	if p == nil {
-		return Ref[S]{}, &OpError{Op: "resolve", To: string(d.name), Err: undelivered(ErrNoProcess)}
+		return nil, &OpError{Op: "resolve", To: string(name), Err: undelivered(ErrNoProcess)}
 	}
-	if err := understands[S](p); err != nil {
-		return Ref[S]{}, err
+	if err := p.understands(state); err != nil {
+		return nil, err
 	}
-	return Ref[S]{&p.handle}, nil
+	return &p.handle, nil
 }
 
 // Refs is a list of servers as one Many.
@@ -170,13 +189,6 @@ func Refs[S any](refs ...Ref[S]) Many[S] { return refList[S](refs) }
 type refList[S any] []Ref[S]
 
 func (l refList[S]) ResolveAll(context.Context) ([]Ref[S], error) { return l, nil }
-
-func resolve[S any](ctx context.Context, to Dest[S]) (Ref[S], error) {
-	if to == nil {
-		return Ref[S]{}, ErrNoProcess
-	}
-	return to.Resolve(ctx)
-}
 
 // nodeOf is the node that ctx belongs to.
 func nodeOf(ctx context.Context) *Node {
@@ -200,11 +212,13 @@ func typeString(v any) string {
 }
 
 // Backlog is the number of messages that wait in the server's mailbox. It is known for servers of this node that live.
-func (r Ref[S]) Backlog() (n int, known bool) {
-	if r.h == nil || r.h.proc == nil {
+func (r Ref[S]) Backlog() (n int, known bool) { return r.h.backlog() }
+
+func (h *handle) backlog() (n int, known bool) {
+	if h == nil || h.proc == nil {
 		return 0, false
 	}
-	p := r.h.proc
+	p := h.proc
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.queueLen(), !p.dead.Load()

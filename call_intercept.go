@@ -103,16 +103,15 @@ func aroundSend(ctx context.Context, i Interceptor, s Step, send func(context.Co
 	})
 }
 
-// senderInterceptor returns the interceptor of the node that sends a message, or nil.
-func senderInterceptor(ctx context.Context, to any, rec *record) Interceptor { //lint:any a Dest or a Many
-	n := nodeOf(ctx)
-	if ref, ok := to.(interface{ handleOf() *handle }); ok && n == nil && ref.handleOf() != nil {
-		n = ref.handleOf().node
-	}
-	if n == nil || rec.own {
+// interceptor returns the interceptor that has yet to run around the sending of a message, or nil.
+func (o *outgoing) interceptor(ctx context.Context) Interceptor {
+	if o.rec.own || o.intercepted {
 		return nil
 	}
-	return n.cfg.interceptor
+	if n := o.node(ctx); n != nil {
+		return n.cfg.interceptor
+	}
+	return nil
 }
 
 func (r Ref[S]) handleOf() *handle { return r.h }
@@ -124,20 +123,22 @@ func titleOf(to any) string { //lint:any a Dest
 	return ""
 }
 
-func interceptCall[S, R any, Q Query[S, R]](ctx context.Context, i Interceptor, to Dest[S], q Q, opts []CallOption) (R, error) {
-	var r, zero R
-	err := aroundSend(ctx, i, Step{Kind: "call", To: titleOf(to), Message: q}, func(ctx context.Context) (err error) {
-		r, err = callNow[S, R](ctx, to, q, opts)
+// interceptCall takes o by value, so that only intercepted calls move it to the heap.
+func interceptCall(ctx context.Context, i Interceptor, o outgoing, opts []CallOption) (reply parcel, err error) {
+	o.intercepted = true
+	err = aroundSend(ctx, i, Step{Kind: "call", To: titleOf(o.dest), Message: o.value()}, func(ctx context.Context) (err error) {
+		reply, err = o.call(ctx, opts)
 		return err
 	})
 	if err != nil {
-		return zero, err
+		return parcel{}, err
 	}
-	return r, nil
+	return reply, nil
 }
 
-func interceptCast[S any, M Note[S]](ctx context.Context, i Interceptor, to Dest[S], m M) error {
-	return aroundSend(ctx, i, Step{Kind: "cast", To: titleOf(to), Message: m}, func(ctx context.Context) error { return castNow(ctx, to, m) })
+func interceptCast(ctx context.Context, i Interceptor, o outgoing) error {
+	o.intercepted = true
+	return aroundSend(ctx, i, Step{Kind: "cast", To: titleOf(o.dest), Message: o.value()}, o.cast)
 }
 
 // observe runs a handler with the values that its message has carried, inside the interceptor and the traces.
@@ -156,19 +157,21 @@ func (p *Self) observe(kind string, message any, a annotation, handle func() err
 	return around(a.carried.Into(turnView{p}), n.cfg.interceptor, s, func(ctx context.Context) error { return p.inScope(ctx, handle) })
 }
 
-func observeCall[S, R any, Q Query[S, R]](p *Self, q Q, a annotation) (r R, err error) {
-	err = p.observe("call", q, a, func() (err error) {
-		r, err = q.Call(stateOf[S](p), p)
+func observeCall(p *Self, rec *record, q parcel, a annotation) (r parcel, err error) {
+	err = p.observe("call", rec.msg.value(q), a, func() (err error) {
+		r, err = rec.invoke(p, rec, q)
 		return err
 	})
 	return r, err
 }
 
 // observeCast returns only the handler's error, because that ends the process.
-func observeCast[S any, M Note[S]](p *Self, m M, a annotation) (result error) {
+func observeCast(p *Self, rec *record, message parcel, a annotation) (result error) {
+	m := rec.msg.value(message)
 	ran := false
 	err := p.observe("cast", m, a, func() error {
-		ran, result = true, m.Cast(stateOf[S](p), p)
+		ran = true
+		_, result = rec.invoke(p, rec, message)
 		return result
 	})
 	if !ran {

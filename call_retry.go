@@ -17,15 +17,23 @@ import (
 // A Ref is one process, which does not come back: use a name. Processes of package place need no CallRetry, for Call
 // waits for them.
 func CallRetry[S, R any, Q Query[S, R]](ctx context.Context, to Dest[S], q Q, opts ...CallOption) (R, error) {
-	until := retryUntil(ctx, to, opts)
+	rec := callRecord[S, R, Q]()
+	ref, isRef := to.(Ref[S])
+	o := outgoing{rec: rec, message: pack(&rec.msg, q), owner: borrowed, dest: to, isRef: isRef, ref: ref.h}
+	reply, err := o.callRetry(ctx, opts)
+	return unpack[R](reply), err
+}
+
+func (o *outgoing) callRetry(ctx context.Context, opts []CallOption) (parcel, error) {
+	until := retryUntil(ctx, o.node(ctx), opts)
 	opts = slices.Concat([]CallOption{nil}, opts) // the first timeout counts
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		opts[0] = Timeout(time.Until(until))
-		r, err := Call[S, R](ctx, to, q, opts...)
-		if err == nil || !harmless(err, q) || time.Until(until) <= pause {
+		r, err := o.call(ctx, opts)
+		if err == nil || !harmless(err, o.value()) || time.Until(until) <= pause {
 			return r, err
 		}
-		if _, bound := to.(Ref[S]); bound && gone(err) {
+		if o.isRef && gone(err) {
 			return r, err
 		}
 		var over Latch
@@ -44,11 +52,7 @@ const (
 )
 
 // retryUntil is when a single call would be over.
-func retryUntil[S any](ctx context.Context, to Dest[S], opts []CallOption) time.Time {
-	n := nodeOf(ctx)
-	if ref, ok := to.(Ref[S]); ok && n == nil && ref.h != nil {
-		n = ref.h.node
-	}
+func retryUntil(ctx context.Context, n *Node, opts []CallOption) time.Time {
 	if n != nil {
 		return n.sched.Time(n.deadlineOf(ctx, callerOf(ctx), opts))
 	}

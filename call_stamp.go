@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -48,18 +47,18 @@ func stampIn(opts []CallOption) (string, error) {
 }
 
 // callStamped is callVia for a destination that stamps its calls.
-func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], s turn.Stamper, q Q, opts []CallOption, until int64) (r R, err error) {
+func (o *outgoing) callStamped(ctx context.Context, n *Node, s turn.Stamper, opts []CallOption, until int64) (r parcel, err error) {
 	if n.latency.Enabled() {
-		if message := reflect.TypeFor[Q]().String(); !strings.HasPrefix(message, "place.") { // not those of the runtime
+		if message := o.rec.name; !strings.HasPrefix(message, "place.") { // not those of the runtime
 			defer n.latency.Observe(latency.Labels{Operation: latency.Call, Name: s.Name(), Detail: message}, time.Now())
 		}
 	}
-	t, err := s.Stamp(ctx, q, onceIn(opts), n.sched.Time(until))
+	t, err := s.Stamp(ctx, o.value(), onceIn(opts), n.sched.Time(until))
 	if err != nil {
-		return r, undeliveredOp("call", "", q, err)
+		return r, o.undelivered("", err)
 	}
 	if t == nil {
-		return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
+		return o.callAttempts(ctx, n, opts, until, nil)
 	}
 	returned := false
 	defer func() {
@@ -74,35 +73,40 @@ func callStamped[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[
 	}{}
 	opts = append(append(last.opts[:0], opts...), &last.stamp)
 	if j := t.Journal(); j == nil {
-		r, err = callAttempts[S, R](ctx, n, via, q, opts, until, t)
+		r, err = o.callAttempts(ctx, n, opts, until, t)
 	} else {
-		err = callerOf(ctx).flush()
-		if err != nil { // a replayed call must release the same casts as the first
-			err = undeliveredOp("call", "", q, err)
-		} else {
-			reply, done := new(R), false
-			done, err = j.Replay(reply)
-			if !done {
-				*reply, err = callAttempts[S, R](ctx, n, via, q, opts, until, t)
-				if err == nil || ctx.Err() == nil || errors.Is(err, ErrNotDelivered) { // else the caller has given up
-					j.Record(reply, err)
-				}
-			}
-			r = *reply
-		}
+		r, err = o.callJournaled(ctx, j, func() (parcel, error) { return o.callAttempts(ctx, n, opts, until, t) })
 	}
 	returned = true
 	return r, err
 }
 
+// callJournaled returns the outcome that an earlier run of the turn has recorded, or makes the call and records it.
+func (o *outgoing) callJournaled(ctx context.Context, j turn.Journal, call func() (parcel, error)) (parcel, error) {
+	if err := callerOf(ctx).flush(); err != nil { // a replayed call must release the same casts as the first
+		return parcel{}, o.undelivered("", err)
+	}
+	pl := &o.rec.reply
+	reply := parcel{box: pl.allocate()}
+	if done, err := j.Replay(pl.pointer(reply.box)); done {
+		return reply, err
+	}
+	reply, err := call()
+	if err == nil || ctx.Err() == nil || errors.Is(err, ErrNotDelivered) { // else the caller has given up
+		reply.box = pl.onHeap(reply)
+		j.Record(pl.pointer(reply.box), err)
+	}
+	return reply, err
+}
+
 // resendable reports whether a call with a ticket may fare better in another attempt. A handler that panics would do
 // so again.
-func resendable[S any](ctx context.Context, ref Ref[S], err error) bool {
+func resendable(ctx context.Context, to *handle, err error) bool {
 	if from := callerOf(ctx); ctx.Err() != nil || from.self != nil && from.self.dead.Load() {
 		return false
 	}
 	_, panicked := errors.AsType[*PanicError](err)
-	return ref.Failed(err) && errors.Is(err, ErrDied) && !panicked
+	return to.failed(err) && errors.Is(err, ErrDied) && !panicked
 }
 
 // stampedReply is a heldReply to a call with a stamp. Its c is nil if the caller has given up: the gate still records

@@ -77,15 +77,19 @@ var unreached = []error{ErrNoProcess, ErrNoConnection, ErrMailboxFull, ErrNodeBu
 
 // Failed reports whether an error that a call or cast to r came to is the runtime's word on r itself (gone, full, silent, out of
 // reach), and not an answer of its server: that may well be an error which the server in turn got from somebody else.
-func (r Ref[S]) Failed(err error) bool {
+func (r Ref[S]) Failed(err error) bool { return r.h.failed(err) }
+
+func (h *handle) failed(err error) bool {
 	e, ok := err.(*OpError)
-	return ok && r.h != nil && e.To == r.h.String()
+	return ok && h != nil && e.To == h.String()
 }
 
 // Unreached reports whether an error that a call or cast to r came to says that the message was not handled, for a reason
 // that is r's: sent to another target it may well be handled, and not twice.
-func (r Ref[S]) Unreached(err error) bool {
-	if !r.Failed(err) || !errors.Is(err, ErrNotDelivered) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrNotUnderstood) {
+func (r Ref[S]) Unreached(err error) bool { return r.h.unreached(err) }
+
+func (h *handle) unreached(err error) bool {
+	if !h.failed(err) || !errors.Is(err, ErrNotDelivered) || errors.Is(err, ErrTimeout) || errors.Is(err, ErrNotUnderstood) {
 		return false
 	}
 	var ended *ProcessError
@@ -101,14 +105,14 @@ func (r Ref[S]) Unreached(err error) bool {
 }
 
 // another reports whether a message that failed is to go to another target.
-func another[S any](ctx context.Context, ref Ref[S], err error, m any) bool {
+func (o *outgoing) another(ctx context.Context, to *handle, err error) bool {
 	if err == nil || ctx.Err() != nil {
 		return false
 	}
 	if from := callerOf(ctx); from.self != nil && from.self.dead.Load() {
 		return false
 	}
-	return ref.Unreached(err) || ref.Failed(err) && errors.Is(err, ErrDied) && idempotent(m)
+	return to.unreached(err) || to.failed(err) && errors.Is(err, ErrDied) && idempotent(o.value())
 }
 
 // callUntil is a CallOption: a deadline on the node's clock, which all tries share.
@@ -117,35 +121,35 @@ type callUntil int64
 func (callUntil) callOption() {}
 
 // callVia is Call through a Via.
-func callVia[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], q Q, opts []CallOption) (r R, last error) {
+func (o *outgoing) callVia(ctx context.Context, opts []CallOption) (parcel, error) {
+	o.owner = borrowed // each attempt sends its own copy
 	var until int64
 	n := nodeOf(ctx)
 	if n != nil { // before the first try, which may have to wait for a target
 		until = n.deadlineOf(ctx, callerOf(ctx), opts)
-		if s := turn.StamperOf(via); s != nil {
-			return callStamped[S, R](ctx, n, via, s, q, opts, until)
+		if s := turn.StamperOf(o.dest); s != nil {
+			return o.callStamped(ctx, n, s, opts, until)
 		}
 	}
-	return callAttempts[S, R](ctx, n, via, q, opts, until, nil)
+	return o.callAttempts(ctx, n, opts, until, nil)
 }
 
 // callAttempts tries targets until a time on the clock of n. With a ticket, the last option is a *callStamp.
-func callAttempts[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via[S], q Q, opts []CallOption, until int64, ticket turn.Ticket) (r R, last error) {
+func (o *outgoing) callAttempts(ctx context.Context, n *Node, opts []CallOption, until int64, ticket turn.Ticket) (r parcel, last error) {
 	var tried []PID
 	var died error // of the last try that may have been handled: the call as a whole is then not ErrNotDelivered
 	crashes := 0
 	for {
 		attempt := Attempt{Tried: tried, node: n, until: until}
 		if ticket != nil {
-			attempt.rec, attempt.stamp = callRecord[S, R, Q](), ticket.Stamp(died != nil)
+			attempt.rec, attempt.stamp = o.rec, ticket.Stamp(died != nil)
 			opts[len(opts)-1].(*callStamp).stamp = attempt.stamp
 		}
-		t, err := via.Try(ctx, attempt)
+		t, err := o.rec.dests.try(ctx, o.dest, attempt)
 		if err != nil {
-			return r, viaFailed("call", q, cmp.Or(died, last), err)
+			return r, o.viaFailed(cmp.Or(died, last), err)
 		}
-		ref := t.Target()
-		if h := ref.h; h != nil && h.node != n {
+		if h := t.to; h != nil && h.node != n {
 			if n == nil {
 				until = h.node.deadlineOf(ctx, callerOf(ctx), opts)
 			} else {
@@ -153,24 +157,24 @@ func callAttempts[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via
 			}
 			n = h.node
 		}
-		if d := hedgeAfter(t, q); d > 0 && ref.h != nil && onceIn(opts).ID == "" {
+		if d := t.Hedge(); d > 0 && idempotent(o.value()) && t.to != nil && onceIn(opts).ID == "" {
 			var second PID
-			if r, second, last = callHedged[S, R](ctx, via, t, q, tried, d, until); !second.IsZero() {
+			if r, second, last = o.callHedged(ctx, t, tried, d, until); !second.IsZero() {
 				tried = append(tried, second)
 			}
 		} else {
 			var load Load
 			told := &load
-			if _, unmeasured := t.(Unmeasured); unmeasured {
+			if _, unmeasured := t.untypedTrial.(Unmeasured); unmeasured {
 				told = nil
 			}
-			r, last = callRef[S, R](ctx, ref.h, q, opts, until, told)
+			r, last = o.callRef(ctx, t.to, opts, until, told)
 			t.End(last, load)
 		}
 		if last == nil {
 			return r, nil
 		}
-		if !another(ctx, ref, last, q) && (ticket == nil || !ticket.Resends() || !resendable(ctx, ref, last)) { // not asked if all is well: that would put q on the heap
+		if !o.another(ctx, t.to, last) && (ticket == nil || !ticket.Resends() || !resendable(ctx, t.to, last)) {
 			if died != nil && errors.Is(last, ErrNotDelivered) {
 				last = died
 			}
@@ -184,46 +188,38 @@ func callAttempts[S, R any, Q Query[S, R]](ctx context.Context, n *Node, via Via
 				return r, last
 			}
 		}
-		tried = append(tried, ref.PID())
+		tried = append(tried, t.to.pidOrZero())
 	}
-}
-
-func hedgeAfter[S, Q any](t Trial[S], q Q) time.Duration {
-	if d := t.Hedge(); d > 0 && idempotent(q) {
-		return d
-	}
-	return 0
 }
 
 // castVia is Cast through a Via.
-func castVia[S any, M Note[S]](ctx context.Context, via Via[S], m M) (last error) {
+func (o *outgoing) castVia(ctx context.Context) (last error) {
 	var tried []PID
 	for {
-		t, err := via.Try(ctx, Attempt{Tried: tried, Cast: true})
+		t, err := o.rec.dests.try(ctx, o.dest, Attempt{Tried: tried, Cast: true})
 		if err != nil {
-			return viaFailed("cast", m, last, err)
+			return o.viaFailed(last, err)
 		}
-		ref := t.Target()
-		last = castNow(ctx, ref, m)
+		attempt := outgoing{rec: o.rec, message: o.message, owner: borrowed, intercepted: true, isRef: true, ref: t.to}
+		last = attempt.cast(ctx)
 		t.End(last, Load{})
-		if last == nil || !another(ctx, ref, last, m) {
+		if last == nil || !o.another(ctx, t.to, last) {
 			return last
 		}
-		tried = append(tried, ref.PID())
+		tried = append(tried, t.to.pidOrZero())
 	}
 }
 
 // callHedged is one call that goes to a second target if the first takes long. second is who that was.
-func callHedged[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], first Trial[S], q Q, tried []PID, after time.Duration, until int64) (r R, second PID, last error) {
+func (o *outgoing) callHedged(ctx context.Context, first trial, tried []PID, after time.Duration, until int64) (r parcel, second PID, last error) {
 	from := callerOf(ctx)
-	rec := callRecord[S, R, Q]()
 	g := &gathering{}
-	var trials []Trial[S]
+	var trials []trial
 	var calls []*call
 	var gens []uint32
 	opts := []CallOption{callUntil(until)}
-	start := func(t Trial[S]) error {
-		c, gen, err := startCall(ctx, t.Target().h, rec, q, from, g, len(calls), opts, true)
+	start := func(t trial) error {
+		c, gen, err := o.startCall(ctx, t.to, from, g, len(calls), opts, true)
 		if err != nil {
 			t.End(err, Load{})
 			return err
@@ -258,24 +254,24 @@ func callHedged[S, R any, Q Query[S, R]](ctx context.Context, via Via[S], first 
 		}
 		if err != nil {
 			giveUp(context.Canceled)
-			return r, second, callFailed(first.Target().h, rec, err)
+			return r, second, callFailed(first.to, o.rec, err)
 		}
 		if i == isTimer {
-			t, err := via.Try(ctx, Attempt{Tried: append(tried[:len(tried):len(tried)], first.Target().PID()), Hedge: true,
-				node: first.Target().h.node, until: until})
+			t, err := o.rec.dests.try(ctx, o.dest, Attempt{Tried: append(tried[:len(tried):len(tried)], first.to.pidOrZero()), Hedge: true,
+				node: first.to.node, until: until})
 			if err == nil {
-				second = t.Target().PID()
+				second = t.to.pidOrZero()
 				_ = start(t) // it was told its failure; the first is still out
 			}
 			continue
 		}
-		c, to := calls[i], trials[i].Target()
-		r, last = resultOf[R](c, c.outcome(ctx, from))
+		c, to := calls[i], trials[i].to
+		r, last = o.result(c, c.outcome(ctx, from))
 		load := c.told()
 		calls[i] = nil
 		c.release(from)
 		trials[i].End(last, load)
-		if !another(ctx, to, last, q) {
+		if !o.another(ctx, to, last) {
 			giveUp(context.Canceled)
 			return r, second, last
 		}
@@ -295,10 +291,10 @@ func crashedIn(err error) bool {
 
 // viaFailed chooses the error of a message for which the Via has no further target. last is the error of the last
 // try, or nil.
-func viaFailed(op string, m any, last, err error) error { //lint:any the message
+func (o *outgoing) viaFailed(last, err error) error {
 	_, verdict := errors.AsType[turn.Verdict](err)
 	if last == nil || verdict && errors.Is(last, ErrNotDelivered) && !errors.Is(last, ErrMailboxFull) {
-		return undeliveredOp(op, "", m, err)
+		return o.undelivered("", err)
 	}
 	return last
 }

@@ -41,7 +41,7 @@ func (p *Self) typed(m termMessage, isCall bool) (*record, unsafe.Pointer, error
 	if err := terms.Into(t, msg, p.node); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotUnderstood, err)
 	}
-	return mt.r, mt.r.msgPtr(msg), nil
+	return mt.r, mt.r.msg.address(msg), nil
 }
 
 func (t *Target) lookupTerm(isCall bool, message any) *MessageType { //lint:any a term
@@ -63,13 +63,13 @@ func (t *Target) lookupTerm(isCall bool, message any) *MessageType { //lint:any 
 }
 
 // askedResult is the result of an Ask that a typed handler has served, as if it had come from another node.
-func askedResult[R any](c *call, failure error) (r R, err error) {
+func askedResult(c *call, want *payload, failure error) (r parcel, err error) {
 	var reply any //lint:any a term
 	if failure == nil {
-		reply = reflect.ValueOf(c.rec.replyAny(&c.reply)).Elem().Interface()
+		reply = c.rec.reply.value(c.reply.parcel())
 	} else {
 		form, ok := typereg.Errors()
-		if !ok || c.state.Load()&callDone == 0 || reflect.TypeFor[R]() != anyPayload().typ {
+		if !ok || c.state.Load()&callDone == 0 || want.typ != anyPayload().typ {
 			return r, failure
 		}
 		reason := form.Term(failure)
@@ -78,14 +78,22 @@ func askedResult[R any](c *call, failure error) (r R, err error) {
 		}
 		reply = term.Tuple{Atom("error"), reason}
 	}
-	if err := typereg.Terms.Load().Into(reply, &r, c.node); err != nil {
+	r.box = want.allocate()
+	if err := typereg.Terms.Load().Into(reply, want.pointer(r.box), c.node); err != nil {
 		return r, errors.Join(ErrReplyLost, fmt.Errorf("the reply cannot be decoded: %w", err))
 	}
 	return r, nil
 }
 
-// typedSend is Call or Cast of a registered message. to is a Dest of its server, and m points to the message.
-type typedSend func(ctx context.Context, to, m any, once string) (reply any, err error) //lint:any of the message's types
+// sendDecoded is Call or Cast for a message that was decoded from a term. dest is a Dest of its server.
+func (r *record) sendDecoded(ctx context.Context, dest any, message unsafe.Pointer, once string) (any, error) {
+	o := outgoing{rec: r, message: parcel{box: message}, owner: borrowed, dest: dest}
+	if r.kind == kindCast {
+		return nil, o.cast(ctx)
+	}
+	reply, err := o.call(ctx, []CallOption{callOnce{ID: once}})
+	return r.reply.value(reply), err
+}
 
 // Typed converts a term to the call or cast that is registered for it with a type of state.
 func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any) (typed turn.Typed, _ error) { //lint:any a term
@@ -111,8 +119,9 @@ func (internals) Typed(node *Node, state reflect.Type, isCall bool, message any)
 	if err := terms.Strictly(t, m, node); err != nil {
 		return typed, err
 	}
-	send := mt.r.wire.Load().send
-	typed.Send = func(ctx context.Context, to any, once string) (any, error) { return send(ctx, to, m, once) } //lint:any likewise
+	typed.Send = func(ctx context.Context, to any, once string) (any, error) {
+		return mt.r.sendDecoded(ctx, to, mt.r.msg.address(m), once)
+	}
 	typed.ReadOnly = func() bool {
 		reads, ok := m.(readOnlyMessage)
 		return ok && reads.ReadOnly()

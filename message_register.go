@@ -20,7 +20,6 @@ type wireName struct {
 	tag    Atom // "": a map with __struct__
 	strct  string
 	fields int
-	send   typedSend
 }
 
 // wire is the program's registry for messages, constructors and errors that cross the wire. It is filled at start-up, by
@@ -84,16 +83,12 @@ type constructor struct {
 // It panics when two types of one server have the same name (tuples: and number of fields), and when the type cannot be
 // sent; call it at start-up.
 func RegisterCall[Q Query[S, R], S, R any](name string) {
-	register(callRecord[S, R, Q](), name, func(ctx context.Context, to, m any, once string) (any, error) { //lint:any see typedSend
-		return Call[S, R](ctx, to.(Dest[S]), *m.(*Q), callOnce{ID: once})
-	})
+	register(callRecord[S, R, Q](), name)
 }
 
 // RegisterCast is RegisterCall for a note.
 func RegisterCast[M Note[S], S any](name string) {
-	register(castRecord[S, M](), name, func(ctx context.Context, to, m any, _ string) (any, error) { //lint:any see typedSend
-		return nil, Cast(ctx, to.(Dest[S]), *m.(*M))
-	})
+	register(castRecord[S, M](), name)
 }
 
 // RegisterType makes a plain struct known to the wire: it may then stand in messages. Its name as for RegisterCall;
@@ -103,25 +98,28 @@ func RegisterCast[M Note[S], S any](name string) {
 //
 // An interface in a saved state stores its content under this name. For that, T may also be a declared type that is
 // not a struct; its term is the same as without the call.
-func RegisterType[T any](name ...string) {
+func RegisterType[T any](name ...string) { registerType((*T)(nil), name) }
+
+func registerType(nilPointer any, name []string) {
+	t := reflect.TypeOf(nilPointer).Elem()
 	if len(name) > 1 {
-		panic(fmt.Sprintf("banyan: RegisterType[%v]: want at most one name, got %q", reflect.TypeFor[T](), name))
+		panic(fmt.Sprintf("banyan: RegisterType[%v]: want at most one name, got %q", t, name))
 	}
 	n := ""
 	if len(name) == 1 {
 		n = name[0]
 	}
-	if typereg.RegisterStored(reflect.TypeFor[T](), n) {
+	if typereg.RegisterStored(t, n) {
 		return
 	}
-	if err := typereg.Register(reflect.TypeFor[T](), n); err != nil {
+	if err := typereg.Register(t, n); err != nil {
 		panic("banyan: " + err.Error())
 	}
-	typereg.Imply(reflect.TypeFor[T]())
+	typereg.Imply(t)
 	wire.registrations.Add(1)
 }
 
-func register(r *record, name string, send typedSend) {
+func register(r *record, name string) {
 	t := r.msg.typ
 	if r.err != nil {
 		panic("banyan: register " + t.String() + ": " + r.err.Error())
@@ -143,7 +141,7 @@ func register(r *record, name string, send typedSend) {
 		typereg.NameOneofs(r.reply.typ)
 	}
 	defer wire.registrations.Add(1)
-	w := &wireName{fields: typereg.Fields(t), send: send}
+	w := &wireName{fields: typereg.Fields(t)}
 	wire.mu.Lock()
 	defer wire.mu.Unlock()
 	if form == typereg.Struct {

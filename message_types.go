@@ -3,6 +3,7 @@
 package banyan
 
 import (
+	"cmp"
 	"encoding"
 	"errors"
 	"reflect"
@@ -18,20 +19,18 @@ import (
 // record is all that the runtime knows of one type of message to one type of server. It is made at the first send and
 // found again by two nanoseconds of look-up; no reflection afterwards.
 type record struct {
-	key          unsafe.Pointer // see keyOf
-	kind         recordKind
-	run          func(p *Self, e *envelope) // handles one message, on the process's own turn
-	server       reflect.Type
-	msg          payload
-	reply        payload // calls only
-	replyKey     unsafe.Pointer
-	name         string                              // the message type, for logs and errors
-	err          error                               // the types cannot be messages
-	nilable      bool                                // a message may be nil, which nobody can handle
-	own          bool                                // see isOwnMessage
-	audited      bool                                // it is an audit.Request
-	annotate     func(envelope, annotation) envelope // casts only
-	annotationIn func(box unsafe.Pointer) annotation // casts only; box is an annotatedCast
+	key              unsafe.Pointer // see keyOf
+	kind             recordKind
+	run              func(p *Self, e *envelope) // handles one message, on the process's own turn
+	server           reflect.Type
+	msg              payload
+	reply            payload // calls only
+	name             string  // the message type, for logs and errors
+	err              error   // the types cannot be messages
+	nilable          bool    // a message may be nil, which nobody can handle
+	own              bool    // see isOwnMessage
+	audited          bool    // it is an audit.Request
+	annotationOffset uintptr // casts only; in an annotatedCast
 	// mayBeReadOnly: the message has a method ReadOnly, or is an interface whose value may have one.
 	mayBeReadOnly bool
 	// mayNeedServer is the same for the method IfExists.
@@ -41,39 +40,32 @@ type record struct {
 	replyFits atomic.Bool               // the reply's type can come from other nodes
 	checked   atomic.Pointer[wireCheck] // see wireError
 	asType    MessageType               // the record for a transport
-	// For transports, which know messages as pointers in an any.
-	newMsg, newReply func() any
-	msgPtr, replyPtr func(any) unsafe.Pointer
+
+	// The only code that is compiled for each type.
+	invoke       invoker
+	dests        destinations
+	annotatedBox func(parcel, annotation) unsafe.Pointer // casts only
 }
+
+// invoker runs the method Call or Cast of a message, and returns the reply.
+type invoker func(p *Self, rec *record, message parcel) (parcel, error)
 
 var errNilMessage = errors.New("the message is nil")
 
-func isNil(m any) bool {
-	if m == nil {
-		return true
+// check returns why a message cannot be sent to any server, or nil.
+func (r *record) check(message parcel) error {
+	if r.nilable && r.err == nil {
+		return r.checkNil(message)
 	}
-	v := reflect.ValueOf(m)
-	return v.Kind() == reflect.Pointer && v.IsNil()
+	return r.err
 }
 
-// replyAny is the reply in an envelope as a transport wants it: a pointer.
-func (r *record) replyAny(e *envelope) any { return r.reply.pointerIn(e) }
-
-// pointerIn returns a pointer to the value in e.
-func (pl *payload) pointerIn(e *envelope) any {
-	p := e.ptr
-	if p == nil {
-		p = unsafe.Pointer(&e.word)
+func (r *record) checkNil(message parcel) error {
+	v := reflect.ValueOf(r.msg.value(message))
+	if !v.IsValid() || v.Kind() == reflect.Pointer && v.IsNil() {
+		return errNilMessage
 	}
-	return reflect.NewAt(pl.typ, p).Interface()
-}
-
-func (pl *payload) allocate() unsafe.Pointer { return reflect.New(pl.typ).UnsafePointer() }
-
-// pointerTo gives the *T in v as an envelope holds it, nil if it is none.
-func pointerTo[T any](v any) unsafe.Pointer {
-	p, _ := v.(*T)
-	return unsafe.Pointer(p)
+	return nil
 }
 
 type recordKind uint8
@@ -94,6 +86,8 @@ type payload struct {
 	direct bool // in an interface the value is the data word itself, not behind it
 	refers bool // holds pointers (strings count): what it costs must be measured
 	size   int  // bytes of the value itself
+
+	zero, nilPointer any // of typ, and to typ; zero is nil for an interface type
 }
 
 // termMarshaler is etf.TermMarshaler.
@@ -105,31 +99,25 @@ var marshalers = []reflect.Type{
 	reflect.TypeFor[encoding.BinaryMarshaler](), reflect.TypeFor[interface{ MarshalJSON() ([]byte, error) }](),
 }
 
+// payloadOf describes a type. With an error, the result still serves to pack a value and to name it.
 func payloadOf(t reflect.Type) (payload, error) {
+	pl := payload{
+		typ:        t,
+		size:       int(t.Size()),
+		zero:       reflect.Zero(t).Interface(),
+		nilPointer: reflect.Zero(reflect.PointerTo(t)).Interface(),
+	}
 	plan, err := clone.Of(t)
 	if err != nil {
-		return payload{typ: t}, err
+		return pl, err
 	}
-	refers := plan.Pointers()
-	return payload{
-		typ: t, plan: plan, flat: plan.Flat(), refers: refers, direct: isDirect(t),
-		inline: plan.Flat() && !refers && t.Size() <= 16 && t.Align() <= 8,
-		size:   int(t.Size()),
-		plain:  !plan.MayHaveMethod(marshalers...),
-	}, nil
-}
-
-// isDirect reports whether interfaces hold values of t in their data word: types that are one pointer.
-func isDirect(t reflect.Type) bool {
-	switch t.Kind() {
-	case reflect.Pointer, reflect.Map, reflect.Chan, reflect.Func, reflect.UnsafePointer:
-		return true
-	case reflect.Struct:
-		return t.NumField() == 1 && isDirect(t.Field(0).Type)
-	case reflect.Array:
-		return t.Len() == 1 && isDirect(t.Elem())
-	}
-	return false
+	pl.plan = plan
+	pl.flat = plan.Flat()
+	pl.refers = plan.Pointers()
+	pl.direct = pl.zero != nil && dataOf(pl.zero) == nil // the rule differs between versions of Go
+	pl.inline = pl.flat && !pl.refers && t.Size() <= unsafe.Sizeof(inlineWords{}) && t.Align() <= 8
+	pl.plain = !plan.MayHaveMethod(marshalers...)
+	return pl, nil
 }
 
 // keyOf is a number for a type, found without reflection: the address of the type's descriptor.
@@ -210,41 +198,51 @@ func addRecord(r *record) *record {
 }
 
 func callRecord[S, R any, Q Query[S, R]]() *record {
-	k := keyOf[callKey[S, R, Q]]()
-	if r := findRecord(k); r != nil {
+	key := keyOf[callKey[S, R, Q]]()
+	if r := findRecord(key); r != nil {
 		return r
 	}
-	r := newRecord[S, Q](k, kindCall)
-	r.run = runCall[S, R, Q]
-	r.replyKey = keyOf[R]()
-	r.newReply = func() any { return new(R) }
-	r.replyPtr = pointerTo[R]
-	if r.err == nil {
-		r.reply, r.err = payloadOf(reflect.TypeFor[R]())
-	} else {
-		r.reply.typ = reflect.TypeFor[R]()
-	}
+	return addCallRecord(key, destinationsOf[S]{}, (*Q)(nil), (*R)(nil), func(p *Self, rec *record, query parcel) (parcel, error) {
+		reply, err := unpack[Q](query).Call(p.state.(S), p)
+		if err != nil || p.cur.Load() == nil { // the reply is not used
+			return parcel{}, err
+		}
+		return pack(&rec.reply, reply), nil
+	})
+}
+
+// addCallRecord takes the types of the query and the reply as nil pointers to them.
+func addCallRecord(key unsafe.Pointer, dests destinations, query, reply any, invoke invoker) *record {
+	r := newRecord(key, kindCall, dests, query)
+	r.run = runCall
+	r.invoke = invoke
+	var err error
+	r.reply, err = payloadOf(reflect.TypeOf(reply).Elem())
+	r.err = cmp.Or(r.err, err)
 	return addRecord(r)
 }
 
 func castRecord[S any, M Note[S]]() *record {
-	k := keyOf[castKey[S, M]]()
-	if r := findRecord(k); r != nil {
+	key := keyOf[castKey[S, M]]()
+	if r := findRecord(key); r != nil {
 		return r
 	}
-	r := newRecord[S, M](k, kindCast)
-	r.run, r.annotate = runCast[S, M], annotateCast[M]
-	r.annotationIn = func(box unsafe.Pointer) annotation { return (*annotatedCast[M])(box).annotation }
-
+	r := newRecord(key, kindCast, destinationsOf[S]{}, (*M)(nil))
+	r.run = runCast
+	r.invoke = func(p *Self, _ *record, message parcel) (parcel, error) {
+		return parcel{}, unpack[M](message).Cast(p.state.(S), p)
+	}
+	r.annotationOffset = unsafe.Offsetof(annotatedCast[M]{}.note)
+	r.annotatedBox = func(message parcel, a annotation) unsafe.Pointer {
+		return unsafe.Pointer(&annotatedCast[M]{unpack[M](message), a})
+	}
 	return addRecord(r)
 }
 
-func newRecord[S, M any](k unsafe.Pointer, kind recordKind) *record {
-	t := reflect.TypeFor[M]()
-	r := &record{key: k, kind: kind, server: reflect.TypeFor[S](), name: t.String()}
+func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPointer any) *record {
+	t := reflect.TypeOf(nilPointer).Elem()
+	r := &record{key: key, kind: kind, dests: dests, server: dests.state(), name: t.String()}
 	r.msg, r.err = payloadOf(t)
-	r.newMsg = func() any { return new(M) }
-	r.msgPtr = pointerTo[M]
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())

@@ -97,7 +97,7 @@ var systemRecord = sync.OnceValue(func() *record {
 			p.ext.systems--
 		}
 		p.mu.Unlock()
-		runCall[Foreign, any, systemQuery](p, e)
+		runCall(p, e)
 	}
 	return r
 })
@@ -279,7 +279,7 @@ func systemCall(ctx context.Context, pid PID, req SystemRequest) (any, error) {
 		c.release(from)
 		return nil, op(err)
 	}
-	r := takeReply[any](c)
+	r := unpack[any](c.reply.parcel())
 	c.release(from)
 	return r, nil
 }

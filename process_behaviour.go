@@ -27,14 +27,16 @@ type Message struct {
 // NewMessage makes a message that a server sends to itself past its mailbox: a note, copied as in Cast.
 func NewMessage[S any, M Note[S]](m M) (Message, error) {
 	rec := castRecord[S, M]()
-	if rec.err != nil {
-		return Message{}, &OpError{Op: "new message", What: rec.name, Err: rec.err}
-	}
-	if rec.nilable && isNil(m) {
-		return Message{}, &OpError{Op: "new message", What: rec.name, Err: errNilMessage}
-	}
+	return newMessage(rec, pack(&rec.msg, m))
+}
+
+func newMessage(rec *record, message parcel) (Message, error) {
 	e := &envelope{rec: rec}
-	if err := putMessage(e, &rec.msg, m); err != nil {
+	err := rec.check(message)
+	if err == nil {
+		err = e.put(&rec.msg, message, consumed)
+	}
+	if err != nil {
 		return Message{}, &OpError{Op: "new message", What: rec.name, Err: err}
 	}
 	return Message{e, true}, nil

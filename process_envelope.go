@@ -107,27 +107,6 @@ func (b *buffer) calls() (list []envelope) {
 	return list
 }
 
-// putMessage stores a message for e: inside, boxed, or copied if somebody could still change it. p may be nil.
-func putMessage[M any](e *envelope, pl *payload, m M) error {
-	if pl.inline {
-		*(*M)(unsafe.Pointer(&e.word)) = m
-		return nil
-	}
-	box := new(M)
-	*box = m
-	if !pl.flat {
-		if err := pl.plan.Copy(unsafe.Pointer(box), unsafe.Pointer(box)); err != nil {
-			return cloneFailed(err)
-		}
-	}
-	e.size = uint32(pl.size)
-	if pl.refers {
-		e.size = uint32(min(pl.plan.Size(unsafe.Pointer(box)), 1<<31))
-	}
-	e.ptr = unsafe.Pointer(box)
-	return nil
-}
-
 // cloneFailed makes a panic of a Clone method an error of this package.
 func cloneFailed(err error) error {
 	if p, ok := err.(*guard.PanicError); ok {

@@ -138,7 +138,7 @@ func (e *envelope) readOnly() bool { return e.rec.mayBeReadOnly && isReadOnly(e.
 type readOnlyMessage interface{ ReadOnly() bool }
 
 func isReadOnly(rec *record, holder *envelope) (is bool) {
-	if m, ok := reflect.ValueOf(holder.pointer(rec)).Elem().Interface().(readOnlyMessage); ok {
+	if m, ok := rec.msg.value(holder.parcel()).(readOnlyMessage); ok {
 		_ = guard.Call(func() { is = m.ReadOnly() }) // a message whose method panics may write
 	}
 	return is
@@ -209,7 +209,7 @@ func (r *heldReply) Fail(reason error) { r.p.failCall(r.c, r.gen, reason, nil) }
 
 // holder returns the gate that holds the sender's casts to a type of state, or nil.
 func (c caller) holder(to reflect.Type) gate {
-	if c.self == nil {
+	if c.self == nil || c.self.hooks&hookGate == 0 {
 		return nil
 	}
 	if g := c.self.gate(); g != nil && g.HoldsCasts(to) {
@@ -265,15 +265,12 @@ func releaseContext(ctx context.Context, from caller, g gate) context.Context {
 	return later
 }
 
-// holdCast gives a copy of m to the sender's gate. It reports the errors that are certain already.
-func holdCast[S any, M Note[S]](ctx context.Context, from caller, g gate, to Dest[S], m M) error {
-	rec := castRecord[S, M]()
-	err := rec.err
-	if err == nil && rec.nilable && isNil(m) {
-		err = errNilMessage
-	}
-	if ref, ok := to.(Ref[S]); ok && err == nil {
-		switch h := ref.h; {
+// holdCast gives a copy of a cast to the sender's gate. It reports the errors that are certain already.
+func holdCast(ctx context.Context, from caller, g gate, o outgoing) error {
+	rec := o.rec
+	err := rec.check(o.message)
+	if o.isRef && err == nil {
+		switch h := o.ref; {
 		case h == nil, h.proc != nil && h.proc.dead.Load(), h.proc == nil && h.pid.Node == h.node.name:
 			err = ErrNoProcess
 		case h.proc == nil && rec.wire.Load() == nil:
@@ -282,21 +279,21 @@ func holdCast[S any, M Note[S]](ctx context.Context, from caller, g gate, to Des
 	}
 	var e envelope
 	if err == nil {
-		err = putMessage(&e, &rec.msg, m)
+		err = e.put(&rec.msg, o.message, o.owner)
 	}
 	var carried carry.Set
 	if err == nil {
 		carried, err = carriedBy(ctx, rec)
 	}
 	if err == nil {
-		ctx, copied := carried.Into(releaseContext(ctx, from, g)), m
-		if e.ptr != nil {
-			copied = *(*M)(e.ptr)
-		}
-		err = g.Cast(func() error { return castNow(ctx, to, copied) }, rec.server, int(e.size))
+		ctx := carried.Into(releaseContext(ctx, from, g))
+		o.message = e.parcel()
+		o.owner = borrowed
+		o.intercepted = true
+		err = g.Cast(func() error { return o.cast(ctx) }, rec.server, int(e.size))
 	}
 	if err != nil {
-		return undeliveredOp("cast", "", m, err)
+		return o.undelivered("", err)
 	}
 	return nil
 }

@@ -4,12 +4,11 @@ package banyan
 
 import (
 	"reflect"
-	"slices"
 	"strings"
 	"time"
-	"unsafe"
 
 	"github.com/banyan-go/banyan/internal/carry"
+	"github.com/banyan-go/banyan/internal/coldsort"
 )
 
 // Leftover is a note that a server did not come to handle before it ended.
@@ -57,7 +56,7 @@ func newLeftover(server reflect.Type, name string, fields int) (l Leftover, ok b
 	if l.rec == nil {
 		return l, false
 	}
-	l.Note = l.rec.newMsg()
+	l.Note = l.rec.asType.New()
 	return l, true
 }
 
@@ -84,7 +83,7 @@ func (p *Self) Inherit(list []Leftover) {
 // envelopeOf wraps a leftover. One that the process cannot handle is counted as a dead letter.
 func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 	if l.rec != nil && (l.rec.server == p.kind.server || p.kind.server != nil && p.kind.server.AssignableTo(l.rec.server)) {
-		e = envelope{rec: l.rec, ptr: l.rec.msgPtr(l.Note)}
+		e = envelope{rec: l.rec, ptr: l.rec.msg.address(l.Note)}
 	}
 	if e.ptr == nil {
 		p.node.deadLetters.Add(1)
@@ -95,7 +94,7 @@ func (p *Self) envelopeOf(l Leftover) (e envelope, ok bool) {
 	}
 	e.size = uint32(min(l.rec.msg.plan.Size(e.ptr), 1<<31))
 	if l.carried != "" {
-		e = l.rec.annotate(e, p.annotate(l.rec, l.carried))
+		e.annotate(p.annotate(l.rec, l.carried))
 	}
 	return e, true
 }
@@ -176,7 +175,7 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 			list = append(list, l)
 		}
 	}
-	slices.SortFunc(list[waiting:], func(a, b Leftover) int { return a.Due.Compare(b.Due) })
+	coldsort.Sort(list[waiting:], func(a, b Leftover) int { return a.Due.Compare(b.Due) })
 	if len(list) > 0 {
 		r.leave(list)
 	}
@@ -184,15 +183,5 @@ func (r *relations) leaveNotes(p *Self, notes []envelope, timers bool) {
 
 // leftover is the note in an envelope.
 func (e *envelope) leftover() Leftover {
-	return Leftover{Note: e.pointer(e.rec), rec: e.rec, fired: e.gen == timerCast, carried: e.carried()}
-}
-
-// pointer returns a pointer to the message in e, whose type is that of rec.
-func (e *envelope) pointer(rec *record) any {
-	ptr := e.ptr
-	if ptr == nil {
-		word := e.word
-		ptr = unsafe.Pointer(&word)
-	}
-	return reflect.NewAt(rec.msg.typ, ptr).Interface()
+	return Leftover{Note: e.rec.msg.pointer(e.rec.msg.onHeap(e.parcel())), rec: e.rec, fired: e.gen == timerCast, carried: e.annotation().carried}
 }

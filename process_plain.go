@@ -39,10 +39,8 @@ func (pp *plainProcess) resume() { pp.Acquire() }
 //
 // What a call costs depends on who makes it, too. On one node a call takes about 0.4 us from a handler, from a plain process and from
 // any other goroutine: the latter two run the handler of an idle callee themselves, as they would only wait. It takes about 1 us if the callee is at
-// work or its handlers run long, and from a goroutine that runtime.LockOSThread has locked to its thread. To another node a call costs about the same from
-// everywhere, if it is the only one on its way there: the caller goes on in the thread that has read the reply.
-// That does not hold up the link. Where many call at a time, a handler's call is the cheapest, since other callers have
-// to be woken.
+// work or its handlers run long, and from a goroutine that runtime.LockOSThread has locked to its thread. To another node a handler's call is the
+// cheapest, because the reader of the connection resumes the handler, and has to wake any other caller.
 func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error) {
 	n, parent := by.spawner()
 	p := n.newPlain(fn)
@@ -104,6 +102,8 @@ func (p *Self) runPlain() {
 // Matcher picks messages in Receive.
 type Matcher interface {
 	match(m any) bool
+	// matchesType is match if that runs no code of the user, and otherwise false.
+	matchesType(m any) bool
 	// matchRecord returns the struct for a message that is its Erlang record, if that matches.
 	matchRecord(n *Node, m any) (value any, ok bool)
 }
@@ -120,11 +120,13 @@ func (ofType[T]) matchRecord(n *Node, m any) (any, bool) {
 	return nil, false
 }
 
-func (ofType[T]) byTypeAlone() {}
+func (ofType[T]) matchesType(m any) bool { _, ok := m.(T); return ok }
 
 type when[T any] func(T) bool
 
 func (f when[T]) match(m any) bool { v, ok := m.(T); return ok && f(v) }
+
+func (when[T]) matchesType(any) bool { return false }
 
 func (f when[T]) matchRecord(n *Node, m any) (any, bool) {
 	if v, ok := fromRecord[T](n, m); ok && f(v) {
@@ -144,7 +146,7 @@ func When[T any](f func(T) bool) Matcher { return when[T](f) }
 // until ctx ends (then the error is ErrTimeout, or what the context says). Messages that no one picks stay, in order. It
 // returns the exit reason when the process is to end. Only for the goroutine of a plain process.
 func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
-	if _, ok := p.mine(); !ok || p.plain == nil {
+	if p.plain == nil || !p.plain.mine() {
 		return nil, &OpError{Op: "receive", To: p.pid.String(), What: p.kind.name, Err: ErrNotUnderstood}
 	}
 	p.plain.leaveReader()
@@ -190,7 +192,7 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 		p.plain.pause() // before anybody can call Wake
 		p.scheduled = false
 		p.mu.Unlock()
-		if ctx == context.Context(p) {
+		if self, _ := ctx.(*Self); self == p {
 			<-p.plain.Woken()
 		} else if err := p.sleep(ctx, &timer); err != nil {
 			return nil, err
@@ -273,11 +275,7 @@ func (p *Self) takeFirst(match []Matcher) (any, bool) {
 	e.set(&p.first)
 	p.first = envelope{}
 	p.firstState = firstEmpty
-	picked := len(match) == 0
-	if !picked {
-		_, ours := match[0].(interface{ byTypeAlone() }) // the user's code must not run under the lock
-		picked = ours && match[0].match(infoPeek(&e))
-	}
+	picked := len(match) == 0 || match[0].matchesType(infoPeek(&e)) // the user's code must not run under the lock
 	if picked {
 		p.unchargeAll()
 	} else {

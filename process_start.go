@@ -81,47 +81,59 @@ func OnCrash(f func(CrashReport)) SpawnOption {
 // Spawn starts a server: a process whose state is what the constructor returns. The constructor runs in the new process;
 // Spawn waits for it and returns its error, if any. The options' name, link and monitor hold before it runs.
 func Spawn[S any](by Spawner, start func(context.Context, *Self) (S, error), opts ...SpawnOption) (Ref[S], error) {
-	p, err := newServer[S](by, opts)
-	if err != nil {
-		return Ref[S]{}, err
-	}
-	n, parent := by.spawner()
-	run := func(self *Self) error {
+	h, err := spawnServer(by, reflect.TypeFor[S](), opts, func(self *Self) error {
 		s, err := start(self, self)
 		if err == nil {
 			self.setState(s)
 		}
 		return err
+	})
+	return Ref[S]{h}, err
+}
+
+func spawnServer(by Spawner, state reflect.Type, opts []SpawnOption, construct func(*Self) error) (*handle, error) {
+	p, err := newServer(by, state)
+	if err != nil {
+		return nil, err
 	}
-	if err := n.startAndWait(p, parent, run, opts); err != nil {
-		return Ref[S]{}, err
+	n, parent := by.spawner()
+	if err := n.startAndWait(p, parent, construct, opts); err != nil {
+		return nil, err
 	}
-	return Ref[S]{&p.handle}, nil
+	return &p.handle, nil
 }
 
 // SpawnState starts a server with a ready-made state, which from then on belongs to the process alone.
 func SpawnState[S any](by Spawner, state S, opts ...SpawnOption) (Ref[S], error) {
-	if _, ok := any(state).(Behaved); ok { // it has to begin, on a turn
-		return Spawn(by, func(context.Context, *Self) (S, error) { return state, nil }, opts...)
+	h, err := spawnState(by, reflect.TypeFor[S](), state, opts)
+	return Ref[S]{h}, err
+}
+
+func spawnState(by Spawner, declared reflect.Type, state any, opts []SpawnOption) (*handle, error) {
+	if _, ok := state.(Behaved); ok { // it has to begin, on a turn
+		return spawnServer(by, declared, opts, func(self *Self) error {
+			self.setState(state)
+			return nil
+		})
 	}
-	p, err := newServer[S](by, opts)
+	p, err := newServer(by, declared)
 	if err != nil {
-		return Ref[S]{}, err
+		return nil, err
 	}
 	p.state = state
 	n, parent := by.spawner()
 	if err := n.introduce(p, parent, opts); err != nil {
-		return Ref[S]{}, err
+		return nil, err
 	}
-	return Ref[S]{&p.handle}, nil
+	return &p.handle, nil
 }
 
-func newServer[S any](by Spawner, opts []SpawnOption) (*Self, error) {
+func newServer(by Spawner, state reflect.Type) (*Self, error) {
 	if by == nil {
 		return nil, &OpError{Op: "spawn", Err: ErrNoNode}
 	}
 	n, _ := by.spawner()
-	p := &Self{kind: serverKind[S](), limits: &n.cfg.limits}
+	p := &Self{kind: kindFor(state, ""), limits: &n.cfg.limits}
 	p.node = n
 	p.proc = p
 	return p, nil

@@ -42,34 +42,40 @@ func (p *Self) Every(d time.Duration, m any) *Timer {
 // CastAfter casts m to the process itself after d: self-addressed work, checked by the compiler.
 func CastAfter[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
 	rec := castRecord[S, M]()
-	return (&Timer{p: self, rec: rec, typed: noteToSelf[S](rec, m)}).begin(d)
+	return (&Timer{p: self, rec: rec, typed: castToSelf(rec, pack(&rec.msg, m))}).begin(d)
 }
 
 // CastEvery casts m to the process itself after each d, which must be positive. As with Every, ticks are not piled up: the
 // next one is sent once the last one has been taken.
 func CastEvery[S any, M Note[S]](self *Self, d time.Duration, m M) *Timer {
-	t := &Timer{p: self, every: max(d, 1)}
 	rec := castRecord[S, M]()
+	return castEvery(self, d, rec, pack(&rec.msg, m))
+}
+
+func castEvery(self *Self, d time.Duration, rec *record, m parcel) *Timer {
+	t := &Timer{p: self, every: max(d, 1)}
 	// Of kindInfo, as all ticks: they are not left to the next process, whose constructor starts an interval of its own.
-	t.rec = &record{kind: kindInfo, server: rec.server, msg: rec.msg, name: rec.name, err: rec.err}
+	t.rec = &record{kind: kindInfo, server: rec.server, msg: rec.msg, name: rec.name, err: rec.err, invoke: rec.invoke}
 	t.rec.run = func(p *Self, e *envelope) {
 		t.taken()
 		rec.run(p, e)
 	}
-	t.typed = noteToSelf[S](t.rec, m)
+	t.typed = castToSelf(t.rec, m)
 	return t.begin(d)
 }
 
-// noteToSelf gives the function that makes a copy of m for the mailbox of its own process, with rec to handle it.
-func noteToSelf[S any, M Note[S]](rec *record, m M) func(*Self) (envelope, error) {
+// castToSelf gives the function that makes a copy of m for the mailbox of its own process, with rec to handle it.
+//
+//go:noinline
+func castToSelf(rec *record, m parcel) func(*Self) (envelope, error) {
 	return func(p *Self) (envelope, error) {
 		e := envelope{rec: rec}
-		err := understands[S](p)
+		err := p.understands(rec.server)
 		if err == nil {
 			err = rec.err
 		}
 		if err == nil {
-			err = putMessage(&e, &rec.msg, m)
+			err = e.put(&rec.msg, m, borrowed)
 		}
 		return e, err
 	}

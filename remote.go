@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -425,7 +424,7 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 	if l.isFull(h.pid) {
 		return ErrMailboxFull
 	}
-	value := reflect.NewAt(c.rec.msg.typ, c.queryPtr()).Interface()
+	value := c.rec.msg.pointerIn(&c.query)
 	if !l.greeting.known.Load() && c.rec.server != foreignType {
 		if err = l.awaitHints(ctx, from, value, true, until); err == nil && !noWait(ctx) {
 			err = l.awaitGreeting(ctx, from, until, helloTime) // so that the deadline travels

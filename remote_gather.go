@@ -114,9 +114,9 @@ func (g *gathered) lost(q *Self, refused int, err error) {
 // castBody is the cast in e as it came.
 func (e *envelope) castBody() Body {
 	if e.rec == castRecord[Foreign, Tell]() {
-		return Body{Kind: BodyCast, Value: (*Tell)(e.ptr).Term, Carried: string(e.carried())}
+		return Body{Kind: BodyCast, Value: (*Tell)(e.ptr).Term, Carried: string(e.annotation().carried)}
 	}
-	return Body{Kind: BodyCast, Value: reflect.NewAt(e.rec.msg.typ, e.ptr).Interface(), Type: &e.rec.asType, Carried: string(e.carried())}
+	return Body{Kind: BodyCast, Value: reflect.NewAt(e.rec.msg.typ, e.ptr).Interface(), Type: &e.rec.asType, Carried: string(e.annotation().carried)}
 }
 
 // putAll is put for several messages. refused is how many of them the process did not take, err why.

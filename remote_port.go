@@ -54,7 +54,7 @@ func (p *Port) Down(peer Peer, reason error) { p.n.remotes.down(p.n, peer) }
 type MessageType struct{ r *record }
 
 // New makes a message to decode into: a pointer.
-func (m *MessageType) New() any { return m.r.newMsg() }
+func (m *MessageType) New() any { return reflect.New(m.r.msg.typ).Interface() }
 
 // Type is the message's Go type.
 func (m *MessageType) Type() reflect.Type { return m.r.msg.typ }
@@ -114,7 +114,7 @@ func (p *Port) complete(rt ReplyType, value any, err error, co *sched.Coro) {
 		return
 	}
 	if err == nil {
-		c.reply.ptr = rt.rec.replyPtr(value)
+		c.reply.ptr = rt.rec.reply.address(value)
 	} else {
 		err = rt.meaning(err)
 	}
@@ -246,7 +246,7 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 		n.deadLetters.Add(1)
 		return
 	case b.Kind == BodyCast && b.Type != nil:
-		e = envelope{rec: b.Type.r, ptr: b.Type.r.msgPtr(b.Value)}
+		e = envelope{rec: b.Type.r, ptr: b.Type.r.msg.address(b.Value)}
 		if e.ptr == nil {
 			n.deadLetters.Add(1)
 			return
@@ -262,7 +262,7 @@ func (n *Node) deliverBody(l *remoteNode, s *Signal, co *sched.Coro, t *Turns) {
 	} else {
 		e.size = uint32(min(e.rec.msg.plan.Size(e.ptr), 1<<31))
 		if a := q.annotate(e.rec, carry.Set(b.Carried)); a != (annotation{}) {
-			e = e.rec.annotate(e, a)
+			e.annotate(a)
 		}
 	}
 	if t != nil && t.gather(l, q, &e, s.Op == OpSend) {
@@ -324,7 +324,7 @@ func callFrom(l *remoteNode, b *Body, q *Self) envelope {
 	rec := callRecord[Foreign, any, Ask[any]]()
 	if c.remote.untyped = b.Type == nil; b.Type != nil {
 		rec = b.Type.r
-		c.query.ptr = rec.msgPtr(b.Value)
+		c.query.ptr = rec.msg.address(b.Value)
 	} else {
 		c.query.ptr = unsafe.Pointer(&Ask[any]{b.Value})
 	}

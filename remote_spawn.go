@@ -69,15 +69,20 @@ func SpawnAt[S any](ctx context.Context, node Atom, name string, opts ...SpawnOp
 
 // spawnAt has args nil, or a pointer to the argument.
 func spawnAt[S any](ctx context.Context, node Atom, name string, args any, opts []SpawnOption) (Ref[S], error) {
+	h, err := spawnNamed(ctx, reflect.TypeFor[S](), node, name, args, opts)
+	return Ref[S]{h}, err
+}
+
+func spawnNamed(ctx context.Context, state reflect.Type, node Atom, name string, args any, opts []SpawnOption) (*handle, error) {
 	n := nodeOf(ctx)
 	if n == nil {
-		return Ref[S]{}, &OpError{Op: "spawn", To: string(node), What: name, Err: ErrNoNode}
+		return nil, &OpError{Op: "spawn", To: string(node), What: name, Err: ErrNoNode}
 	}
 	from := callerOf(ctx)
 	if node == n.name || node == "" {
 		c := spawnable(Atom(name))
 		if c == nil || (c.args == nil) != (args == nil) {
-			return Ref[S]{}, &OpError{Op: "spawn", To: string(n.name), What: name, Err: c.missing(args != nil)}
+			return nil, &OpError{Op: "spawn", To: string(n.name), What: name, Err: c.missing(args != nil)}
 		}
 		by := Spawner(n)
 		if from.self != nil {
@@ -85,23 +90,23 @@ func spawnAt[S any](ctx context.Context, node Atom, name string, args any, opts 
 		}
 		pid, err := c.start(by, args, opts)
 		if err != nil {
-			return Ref[S]{}, err
+			return nil, err
 		}
-		return RefOf[S](n, pid)
+		return n.handleOf(pid, state)
 	}
 	req := SpawnRequest{Module: spawnModule, Function: Atom(name)}
 	if args != nil {
 		at, err := argsOf(reflect.TypeOf(args).Elem())
 		if err != nil {
-			return Ref[S]{}, &OpError{Op: "spawn", To: string(node), What: name, Err: err}
+			return nil, &OpError{Op: "spawn", To: string(node), What: name, Err: err}
 		}
 		req.Args = at.split(args)
 	}
 	pid, err := n.spawnRemote(ctx, from, node, req, opts)
 	if err != nil {
-		return Ref[S]{}, &OpError{Op: "spawn", To: string(node), What: name, Err: err}
+		return nil, &OpError{Op: "spawn", To: string(node), What: name, Err: err}
 	}
-	return Ref[S]{&handle{pid: pid, node: n}}, nil
+	return &handle{pid: pid, node: n}, nil
 }
 
 var errNoConstructor = fmt.Errorf("%w: no constructor has that name: call banyan.RegisterSpawn on the target node", ErrNotRegistered)
