@@ -79,11 +79,10 @@ func takeRestoredName(tx *Tx, staged []tableRef) (string, error) {
 	if i < 0 {
 		return "", nil
 	}
-	_, key, _, err := describe[string, string](nil)
+	names, err := tableAt[string, string](staged[i])
 	if err != nil {
 		return "", err
 	}
-	names := newTable[string, string](staged[i], key, nil)
 	name, err := names.Get(tx, nameKey)
 	if err != nil {
 		return "", err

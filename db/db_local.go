@@ -47,8 +47,8 @@ func eachIn(ctx context.Context, v view, s txn.Scan, f func(stored row) error) e
 }
 
 // inView goes through a table, with the versions of the rows.
-func (t *Table[K, V]) inView(ctx context.Context, v view, f func(r Row[K, V], version uint64)) error {
-	return eachIn(ctx, v, t.ranges(unsplit)[0], func(stored row) error {
+func inView[K, V any](ctx context.Context, t *Table[K, V], v view, f func(r Row[K, V], version uint64)) error {
+	return eachIn(ctx, v, t.core.ranges(unsplit)[0], func(stored row) error {
 		r, err := t.decode(stored.key, stored.value)
 		f(r, stored.version)
 		return err
@@ -59,7 +59,7 @@ func (t *Table[K, V]) inView(ctx context.Context, v view, f func(r Row[K, V], ve
 func localTable[K comparable, V any](d *DB, t *Table[K, V]) (map[K]V, error) {
 	all := map[K]V{}
 	err := d.locally(func(v view) error {
-		return t.inView(context.Background(), v, func(r Row[K, V], _ uint64) { all[r.Key] = r.Value })
+		return inView(context.Background(), t, v, func(r Row[K, V], _ uint64) { all[r.Key] = r.Value })
 	})
 	return all, err
 }

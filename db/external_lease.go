@@ -242,7 +242,7 @@ func (l *serverLeases) admit(former *uint64) error {
 
 // beginLife records the life of a new lease, and raises the tokens.
 func (l *serverLeases) beginLife(ctx context.Context, id uint64) error {
-	b, err := l.s.engine.Renew(ctx, l.own(id), external.Seen{}, []uint32{livesTable.id})
+	b, err := l.s.engine.Renew(ctx, l.own(id), external.Seen{}, []uint32{livesTable.core.id})
 	if err != nil || !b.Renewed {
 		return cmp.Or(err, errors.New("the new lease has expired"))
 	}
@@ -271,7 +271,7 @@ func (l *serverLeases) renew(h *heldLife) (external.Beat, error) {
 	defer cancel()
 	asked, sent := l.s.db.clock(), time.Now()
 	seen := external.Seen{Renewal: l.renewed, Commit: l.s.sessions.witnessFor(&serverSession{})}
-	b, err := l.s.engine.Renew(ctx, l.own(h.id), seen, []uint32{livesTable.id, namesTable.id, tokensTable.id})
+	b, err := l.s.engine.Renew(ctx, l.own(h.id), seen, []uint32{livesTable.core.id, namesTable.core.id, tokensTable.core.id})
 	if err != nil {
 		return b, err
 	}

@@ -33,7 +33,7 @@ func (namesChanged) Cast(d *rpcServer, _ *banyan.Self) error {
 
 // wrote is called for each row that this node has committed.
 func (l *serverLeases) wrote(table uint32) {
-	if table == namesTable.id || table == livesTable.id {
+	if table == namesTable.core.id || table == livesTable.core.id {
 		signal(l.stale)
 		signal(l.news)
 	}
@@ -115,10 +115,10 @@ func (l *serverLeases) load(ctx context.Context) error {
 			return err
 		}
 		v := tx.parts[txn.MetaGroup].view
-		if err := livesTable.inView(ctx, v, func(r Row[uint64, liveness.Row], _ uint64) { lives[r.Key] = r.Value }); err != nil {
+		if err := inView(ctx, livesTable, v, func(r Row[uint64, liveness.Row], _ uint64) { lives[r.Key] = r.Value }); err != nil {
 			return err
 		}
-		return namesTable.inView(ctx, v, func(r Row[string, nameRow], version uint64) {
+		return inView(ctx, namesTable, v, func(r Row[string, nameRow], version uint64) {
 			names[r.Key] = cachedName{r.Value, steps.token(version)}
 		})
 	})

@@ -22,7 +22,7 @@ func idOfKey(k external.Key) rangeID {
 	return rangeID{k.Table, string(k.Bytes), string(k.Bytes) + "\x00"}
 }
 
-func (r *tableRef) number() uint32 { return r.id }
+func (t *Table[K, V]) number() uint32 { return t.core.id }
 
 // Prefetch reads the beginnings of ranges in one round trip, for a transaction that is about to read them one by one.
 // It does nothing on the built-in database. The bounds are results of EncodeKey. A nil end stands for a single row.

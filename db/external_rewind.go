@@ -70,7 +70,7 @@ func (l *serverLeases) unusedSteps(ctx context.Context) (unused tokenSteps, err 
 			return err
 		}
 		unused = slices.Clone(steps[:len(steps)-1])
-		return namesTable.inView(ctx, tx.parts[txn.MetaGroup].view, func(_ Row[string, nameRow], version uint64) {
+		return inView(ctx, namesTable, tx.parts[txn.MetaGroup].view, func(_ Row[string, nameRow], version uint64) {
 			add := steps.token(version) - version
 			unused = slices.DeleteFunc(unused, func(s tokenStep) bool { return s.Add == add })
 		})

@@ -86,9 +86,9 @@ func (m *member) roster() *roster {
 	err := m.db.locally(func(v view) (err error) {
 		r.rows, err = nodesIn(m.ctx, v)
 		return errors.Join(err,
-			profilesTable.inView(m.ctx, v, func(p Row[uint64, profileRow], _ uint64) { r.profiles[p.Key] = p.Value }),
-			versionTable.inView(m.ctx, v, func(p Row[string, versionRow], _ uint64) { r.version = p.Value.Now }),
-			layoutTable.inView(m.ctx, v, func(p Row[string, layoutRow], _ uint64) { r.layout = p.Value }))
+			inView(m.ctx, profilesTable, v, func(p Row[uint64, profileRow], _ uint64) { r.profiles[p.Key] = p.Value }),
+			inView(m.ctx, versionTable, v, func(p Row[string, versionRow], _ uint64) { r.version = p.Value.Now }),
+			inView(m.ctx, layoutTable, v, func(p Row[string, layoutRow], _ uint64) { r.layout = p.Value }))
 	})
 	if err != nil {
 		logqueue.Of(m.node).Error("db: the table of nodes", "error", err)

@@ -155,8 +155,8 @@ func (b book) Read(ctx context.Context, known uint64) (*liveness.Page, error) {
 		return nil, nil
 	}
 	out := &liveness.Page{At: v.at(), Rows: map[uint64]liveness.Row{}}
-	voters := votersTable.inView(ctx, v, func(r Row[string, votersRow], version uint64) { out.Conf = r.Value.conf(version) })
-	lives := livesTable.inView(ctx, v, func(r Row[uint64, liveness.Row], _ uint64) { out.Rows[r.Key] = r.Value })
+	voters := inView(ctx, votersTable, v, func(r Row[string, votersRow], version uint64) { out.Conf = r.Value.conf(version) })
+	lives := inView(ctx, livesTable, v, func(r Row[uint64, liveness.Row], _ uint64) { out.Rows[r.Key] = r.Value })
 	nodes, err := nodesIn(ctx, v)
 	for _, r := range nodes {
 		if r.state == placement.Gone {

@@ -66,11 +66,11 @@ func (c *nameCache) load(d *DB) error {
 		return err
 	}
 	defer v.close()
-	err = tokensTable.inView(context.Background(), v, func(r Row[string, tokensRow], version uint64) { c.steps = r.Value.steps(version) })
+	err = inView(context.Background(), tokensTable, v, func(r Row[string, tokensRow], version uint64) { c.steps = r.Value.steps(version) })
 	if err != nil {
 		return err
 	}
-	return namesTable.inView(context.Background(), v, func(r Row[string, nameRow], version uint64) {
+	return inView(context.Background(), namesTable, v, func(r Row[string, nameRow], version uint64) {
 		c.rows[r.Key] = cachedName{r.Value, c.steps.token(version)}
 	})
 }

@@ -33,16 +33,17 @@ func Convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 }
 
 func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row[K, V]) Row[L, W], options []TableOption) error {
-	want, key, partOf, err := describe[L, W](options)
+	to := new(Table[L, W])
+	want, err := to.describe(options)
 	if err != nil {
 		return err
 	}
-	oldKey, err := keyCodecOf(reflect.TypeFor[K]())
+	from, err := tableAt[K, V](tableRef{})
 	if err != nil {
 		return err
 	}
 	for wait := patience; ; wait *= 2 {
-		old, done, err := d.closeTable(ctx, name, oldKey, want)
+		old, done, err := d.closeTable(ctx, name, from.core.key, want)
 		if done || err != nil {
 			return err
 		}
@@ -50,7 +51,9 @@ func convert[K, V, L, W any](ctx context.Context, d *DB, name string, f func(Row
 		unconverted := func(tx *Tx) error { _, err := tx.current(old); return err }
 		staged, err := d.stage(ctx, name, want, unconverted)
 		if err == nil {
-			err = convertRows(ctx, d, newTable[K, V](old, oldKey, nil), newTable[L, W](staged, key, partOf), f)
+			from.core.bind(old)
+			to.core.bind(staged)
+			err = convertRows(ctx, d, from, to, f)
 		}
 		if err == nil {
 			err = d.update(ctx, func(tx *Tx) error {

@@ -14,13 +14,13 @@ import (
 // they are, and the row is what they come to. Who reads the row in the same transaction conflicts with them as ever. Sums that an int64 cannot hold wrap
 // around.
 func Add[K any, V ~int | ~int64](tx *Tx, t *Table[K, V], k K, by V) error {
-	key, err := t.row(tx, k)
-	if err != nil {
+	key := t.at(k)
+	if err := t.core.use(tx, key); err != nil {
 		return err
 	}
-	if t.readBack.remedies != nil {
+	if t.core.readBack.remedies != nil {
 		if err := checkCounter(by); err != nil {
-			return fmt.Errorf("db: table %q: %w", t.name, err)
+			return fmt.Errorf("db: table %q: %w", t.core.name, err)
 		}
 	}
 	return tx.add(key, int64(by))

@@ -13,7 +13,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
-	"github.com/banyan-go/banyan/etf"
 )
 
 // DirtyOption is an option of Dirty.
@@ -38,121 +37,130 @@ func MaxLag(d time.Duration) DirtyOption { return DirtyOption{maxLag: d} }
 // From a table that is stored as RAM or DiskRAM the value comes from memory. The caller owns the result and may
 // change it: a value that contains slices, maps or pointers is copied or decoded on each call.
 func (t *Table[K, V]) Dirty(ctx context.Context, k K, options ...DirtyOption) (v V, ok bool, err error) {
+	var buf [keyCapacity]byte
+	value, err := t.core.dirty(ctx, t.encodeKey(buf[:0], k), options)
+	if value == nil {
+		return v, false, err
+	}
+	v = *value.(*V)
+	t.core.unshare(&v)
+	return v, true, nil
+}
+
+// unshare copies a byte slice that may come from the cache, which is cheaper than decoding it again.
+func (t *untypedTable) unshare(v typedPointer) {
+	if b, ok := v.(*[]byte); ok && t.copy != nil {
+		*b = bytes.Clone(*b)
+	}
+}
+
+// dirty returns the value of a row, or nil if there is none. The key is on the caller's stack, so that a read from
+// memory does not allocate: the other paths clone it.
+func (t *untypedTable) dirty(ctx context.Context, key []byte, options []DirtyOption) (typedPointer, error) {
 	select {
 	case <-t.db.closed:
-		return v, false, ErrClosed
+		return nil, ErrClosed
 	default:
 	}
 	neverDropped := len(options) > 0 && options[0].neverDropped
-	if s := t.db.server; s != nil {
-		r, err := s.dirty(ctx, t.at(k))
-		if err != nil || r.version == 0 && neverDropped {
-			return v, false, err
-		}
-		if r.version == 0 {
-			return v, false, s.checkTable(ctx, &t.tableRef)
-		}
-		decoded, err := t.decode(r.key, r.value)
-		return decoded.Value, err == nil, err
+	switch {
+	case t.db.server != nil:
+		return t.fromServer(ctx, bytes.Clone(key), neverDropped)
+	case len(options) > 0 && !neverDropped && t.lags(key, options):
+		return t.viewed(ctx, key)
+	case t.copy != nil:
+		return t.fromCopy(ctx, key)
 	}
-	if len(options) > 0 && !neverDropped && t.lags(t.at(k), options) {
-		return t.viewed(ctx, k)
+	return t.fromReplica(ctx, bytes.Clone(key), neverDropped)
+}
+
+func (t *untypedTable) fromServer(ctx context.Context, key []byte, neverDropped bool) (typedPointer, error) {
+	r, err := t.db.server.dirty(ctx, key)
+	if err != nil || r.version == 0 && neverDropped {
+		return nil, err
 	}
-	if t.copy != nil {
-		return t.fromCopy(ctx, k)
+	if r.version == 0 {
+		return nil, t.db.server.checkTable(ctx, &t.tableRef)
 	}
-	key := t.at(k)
+	return t.decodeValue(r.value)
+}
+
+func (t *untypedTable) fromReplica(ctx context.Context, key []byte, neverDropped bool) (typedPointer, error) {
 	layout := t.db.layout.get()
 	st, here := t.db.replica(layout.GroupOf(key))
 	if !here {
-		return t.viewed(ctx, k)
+		return t.viewed(ctx, key)
 	}
 	if !t.db.users.enter() {
-		return v, false, ErrClosed
+		return nil, ErrClosed
 	}
 	defer t.db.users.leave()
 	stored, closer, err := st.Reader().Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
-		return t.missing(ctx, k, layout, layout.GroupOf(key), neverDropped)
+		return t.missing(ctx, key, layout, neverDropped)
 	} else if err != nil {
-		return v, false, fmt.Errorf("db: table %q: %w", t.name, err)
+		return nil, tableError(t.name, err)
 	}
 	defer closer.Close()
 	_, value, err := txn.CutRow(stored)
-	var decoded V // it escapes, so decoding into v would cost reads from memory an allocation too
-	if err == nil {
-		err = etf.Unmarshal(value, &decoded)
+	if err != nil {
+		return nil, err
 	}
-	return decoded, err == nil, err
+	return t.decodeValue(value)
 }
 
 // fromCopy reads in memory.
-func (t *Table[K, V]) fromCopy(ctx context.Context, k K) (v V, ok bool, err error) {
-	var room [64]byte
-	key, ok := plainKey(room[:0], &k)
-	if !ok {
-		other := k // so that k itself stays off the heap
-		key = t.key.append(nil, reflect.ValueOf(&other).Elem())
-	}
+func (t *untypedTable) fromCopy(ctx context.Context, key []byte) (typedPointer, error) {
 	layout := t.db.layout.get()
-	group := layout.GroupOfSlot(t.slotOf(k, key))
+	group := layout.GroupOf(key)
 	if _, here := t.db.replica(group); !here {
-		return t.viewed(ctx, k)
+		return t.viewed(ctx, key)
 	}
 	all := t.db.engineOf(group).copies
 	since := all.replacements.Load()
-	r := t.copy.get(key)
+	r := t.copy.get(key[txn.PrefixLen:])
 	for r == nil && !all.settled(since) {
 		since = all.replacements.Load()
-		r = t.copy.get(key)
+		r = t.copy.get(key[txn.PrefixLen:])
 	}
 	if r == nil {
-		return t.missing(ctx, k, layout, group, false)
+		return t.missing(ctx, key, layout, false)
 	}
-	buf, isBytes := any(&v).(*[]byte)
-	if v, err = t.decodeCopy(r, t.flat || isBytes); isBytes {
-		*buf = bytes.Clone(*buf) // cheaper than decoding again
+	if cached := r.decoded.Load(); cached != nil && reflect.TypeOf(*cached) == t.cachedType {
+		return *cached, nil
 	}
-	return v, err == nil, err
-}
-
-// decodeCopy returns the value of a row in memory. If cache is set, all callers share one decoded value.
-func (t *Table[K, V]) decodeCopy(r *rowCopy, cache bool) (V, error) {
-	if d := r.decoded.Load(); d != nil && cache {
-		if v, ok := (*d).(V); ok {
-			return v, nil
-		}
+	value, err := t.decodeValue(r.value)
+	if err == nil && t.cachedType != nil {
+		r.decoded.Store(new(value))
 	}
-	var v V
-	if err := etf.Unmarshal(r.value, &v); err != nil {
-		return v, fmt.Errorf("db: table %q: %w", t.name, err)
-	}
-	if cache {
-		d := any(v)
-		r.decoded.Store(&d)
-	}
-	return v, nil
+	return value, err
 }
 
 // missing says that a row is not there, if the replica that did not have it still has the table. Otherwise a View decides.
-func (t *Table[K, V]) missing(ctx context.Context, k K, layout *txn.Layout, group uint64, neverDropped bool) (v V, ok bool, err error) {
+func (t *untypedTable) missing(ctx context.Context, key []byte, layout *txn.Layout, neverDropped bool) (typedPointer, error) {
+	group := layout.GroupOf(key)
 	exists := neverDropped || t.db.hasTable(&t.tableRef, t.copy, group)
 	if _, here := t.db.replica(group); !here || !exists || layout != t.db.layout.get() {
-		return t.viewed(ctx, k)
+		return t.viewed(ctx, key)
 	}
-	return v, false, nil
+	return nil, nil
 }
 
-func (t *Table[K, V]) viewed(ctx context.Context, k K) (v V, ok bool, err error) {
-	err = t.db.view(ctx, func(tx *Tx) (err error) {
-		v, ok, err = t.Lookup(tx, k)
+func (t *untypedTable) viewed(ctx context.Context, key []byte) (typedPointer, error) {
+	kept := bytes.Clone(key)
+	var value typedPointer
+	err := t.db.view(ctx, func(tx *Tx) (err error) {
+		value, err = t.lookup(tx, kept)
 		return err
 	})
-	return v, ok, err
+	if err != nil {
+		return nil, err
+	}
+	return value, nil
 }
 
 // lags reports whether what the replica here has may be too old. It has it asked anew when half of the time is over.
-func (t *Table[K, V]) lags(key []byte, options []DirtyOption) bool {
+func (t *untypedTable) lags(key []byte, options []DirtyOption) bool {
 	s, err := t.db.shard(t.db.layout.get().GroupOf(key))
 	if err != nil {
 		return true // a view tells

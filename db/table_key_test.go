@@ -65,7 +65,7 @@ func TestPlainKeys(t *testing.T) {
 	plain(t, 7, -7)
 	plain(t, int64(1)<<60, int64(-5))
 	plain(t, uint64(1)<<63, uint64(0))
-	if _, ok := plainKey(nil, new(bool)); ok {
+	if new(untypedTable).plainKey(nil, new(bool)) != nil {
 		t.Error("a bool is one of the commonest keys")
 	}
 }
@@ -77,8 +77,9 @@ func plain[K any](t *testing.T, keys ...K) {
 		t.Fatal(err)
 	}
 	for _, k := range keys {
-		b, ok := plainKey([]byte("p"), &k)
-		if slow := c.append([]byte("p"), reflect.ValueOf(&k).Elem()); !ok || string(b) != string(slow) {
+		table := untypedTable{key: c}
+		b := table.plainKey(nil, &k)
+		if slow := table.reflectedKey(&k); string(b) != string(slow) {
 			t.Errorf("%v is %x, and %x by its codec", k, b, slow)
 		}
 	}

@@ -58,7 +58,7 @@ type copyPart struct {
 type rowCopy struct {
 	slot    uint16
 	value   []byte
-	decoded atomic.Pointer[any] // the value; nil until Dirty has cached it
+	decoded atomic.Pointer[any] // points to the value; nil until Dirty has cached it
 }
 
 func newCopies(s *state.Store) *copies {

@@ -4,7 +4,6 @@ package db
 
 import (
 	"fmt"
-	"reflect"
 
 	"github.com/banyan-go/banyan/db/internal/txn"
 )
@@ -121,16 +120,4 @@ func PartitionBy[K any](name string, fn func(k K) []byte) TableOption {
 		o.def.Part, o.part = name, fn
 		return nil
 	})
-}
-
-// partition takes the function of PartitionBy as one of keys K.
-func partition[K any](o *tableOptions) (func(K) []byte, error) {
-	if o.part == nil {
-		return nil, nil
-	}
-	fn, ok := o.part.(func(K) []byte)
-	if !ok {
-		return nil, fmt.Errorf("the partition key is taken from a %v, and keys are %v", reflect.TypeOf(o.part).In(0), reflect.TypeFor[K]())
-	}
-	return fn, nil
 }

@@ -37,11 +37,12 @@ const (
 )
 
 // checkReadBack returns an error if encoded, the encoding of v, would not read back.
-func (t *Table[K, V]) checkReadBack(v V, encoded []byte) error {
-	var back V
-	if err := etf.Unmarshal(encoded, &back); err != nil {
+func (t *untypedTable) checkReadBack(v typedValue, encoded []byte) error {
+	decoded := reflect.New(t.valueType)
+	if err := etf.Unmarshal(encoded, decoded.Interface()); err != nil {
 		return fmt.Errorf("the value could not be read back: %w; %s", err, strings.Join(t.readBack.remedies, "; "))
 	}
+	back := decoded.Elem().Interface()
 	if t.readBack.oneWay == "" || reflect.DeepEqual(v, back) {
 		return nil
 	}

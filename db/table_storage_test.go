@@ -116,11 +116,11 @@ func TestCopyKeepsUp(t *testing.T) {
 		d.copies.mu.Lock()
 		clear(d.copies.tables)
 		d.copies.mu.Unlock()
-		if _, err := d.copies.table(&tb.tableRef); err != nil {
+		if _, err := d.copies.table(&tb.core.tableRef); err != nil {
 			t.Error(err)
 		}
 	}
-	last, err := d.copies.table(&tb.tableRef)
+	last, err := d.copies.table(&tb.core.tableRef)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,11 @@ func (tx *Tx) Version() uint64 { return tx.version }
 // written. Nothing is read for that, so it is for rows that one writer alone changes. If the row is another one, the
 // transaction's function runs again: it must read the row then.
 func (t *Table[K, V]) Unchanged(tx *Tx, k K, version uint64) error {
-	key, err := t.row(tx, k)
-	if err != nil {
+	return t.core.unchanged(tx, t.at(k), version)
+}
+
+func (t *untypedTable) unchanged(tx *Tx, key []byte, version uint64) error {
+	if err := t.use(tx, key); err != nil {
 		return err
 	}
 	p, err := tx.part(tx.layout().GroupOf(key))

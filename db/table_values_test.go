@@ -4,6 +4,7 @@ package db
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -98,7 +99,7 @@ func putAndGet[V anything](t *testing.T, d *DB, v V) (got V, putErr error) {
 	if err != nil {
 		return got, err
 	}
-	got, _, err = tb.viewed(t.Context(), 1)
+	got, _, err = lookupInView(t.Context(), tb, 1)
 	if err != nil {
 		t.Errorf("%T was written and cannot be read: %.300v", v, err)
 	}
@@ -226,7 +227,7 @@ func TestAddRefusesOtherEncodings(t *testing.T) {
 		t.Errorf("Add to a number that is stored as text: %v", err)
 	}
 	update(t, d, func(tx *Tx) error { return Add(tx, codes, 1, 5) })
-	if got, _, err := codes.viewed(t.Context(), 1); got != 5 || err != nil {
+	if got, _, err := lookupInView(t.Context(), codes, 1); got != 5 || err != nil {
 		t.Errorf("got %d, %v; want 5", got, err)
 	}
 }
@@ -254,7 +255,7 @@ func TestAddToRetypedRow(t *testing.T) {
 		}
 	}
 	update(t, d, func(tx *Tx) error { return Add(tx, after, 2, 5) })
-	if got, _, err := before.viewed(t.Context(), 1); got != 1.5 || err != nil || len(rows(t, d, other, Range[int]{}, false)) != 0 {
+	if got, _, err := lookupInView(t.Context(), before, 1); got != 1.5 || err != nil || len(rows(t, d, other, Range[int]{}, false)) != 0 {
 		t.Errorf("the refused transactions have written: got %v, %v", got, err)
 	}
 }
@@ -366,14 +367,14 @@ func build[V anything](t *testing.T, d *DB, name string) *Table[int, V] {
 
 func wantRow[V anything](t *testing.T, tb *Table[int, V], want V) {
 	t.Helper()
-	if got, _, err := tb.viewed(t.Context(), 1); err != nil || !reflect.DeepEqual(got, want) {
+	if got, _, err := lookupInView(t.Context(), tb, 1); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)
 	}
 }
 
 func wantReadError[V anything](t *testing.T, tb *Table[int, V]) {
 	t.Helper()
-	if got, _, err := tb.viewed(t.Context(), 1); err == nil {
+	if got, _, err := lookupInView(t.Context(), tb, 1); err == nil {
 		t.Errorf("got %+v, want an error", got)
 	}
 }
@@ -423,4 +424,12 @@ func TestChangedFields(t *testing.T) {
 	}
 	wantRow(t, build[[]turnedRectangle](t, d, "nested"), []turnedRectangle{{H: 1, W: 2}})
 	wantRow(t, build[*turnedRectangle](t, d, "pointers"), &turnedRectangle{H: 1, W: 2})
+}
+
+func lookupInView[K, V any](ctx context.Context, table *Table[K, V], k K) (v V, ok bool, err error) {
+	err = table.core.db.view(ctx, func(tx *Tx) (err error) {
+		v, ok, err = table.Lookup(tx, k)
+		return err
+	})
+	return v, ok, err
 }

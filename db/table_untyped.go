@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package db
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"reflect"
+	"slices"
+
+	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/internal/clone"
+)
+
+// untypedTable implements Table. Go compiles every method of Table for each pair of types, in each package that
+// mentions it, so those methods only convert keys and values.
+type untypedTable struct {
+	tableRef
+	db   *DB
+	copy *tableCopy // in memory, for dirty reads; nil if there is none
+	slot uint16     // of all rows, if part is empty
+
+	key                keyCodec
+	keyType, valueType reflect.Type
+	readBack           readBack // what Put verifies
+	// cachedType is the type of a pointer to a value, if callers of Dirty may share one decoded value.
+	cachedType reflect.Type
+}
+
+// A typedPointer is a *K or a *V of a table. A typedValue is a V.
+type (
+	typedPointer = any
+	typedValue   = any
+)
+
+func tableError(name string, err error) error { return fmt.Errorf("db: table %q: %w", name, err) }
+
+func systemRef(name string, id uint32) tableRef {
+	if id == 0 || id >= firstTable {
+		panic(fmt.Sprintf("db: system table %q has the invalid id %d", name, id))
+	}
+	return tableRef{name: name, id: id, class: txn.Meta, system: true}
+}
+
+func (t *untypedTable) setCodecs(key, value reflect.Type) (err error) {
+	t.keyType = key
+	t.valueType = value
+	t.readBack = readBackOf(value)
+	t.key, err = keyCodecOf(key)
+	return err
+}
+
+// setTypes is setCodecs for a table that may be created. It returns the options with the complete definition.
+func (t *untypedTable) setTypes(key, value reflect.Type, options []TableOption) (o tableOptions, err error) {
+	if err := t.setCodecs(key, value); err != nil {
+		return o, err
+	}
+	encoded, err := etf.Marshal(reflect.Zero(value).Interface())
+	if err != nil {
+		return o, err
+	}
+	for _, opt := range options {
+		if err := opt.apply(&o); err != nil {
+			return o, err
+		}
+	}
+	if o.part != nil && reflect.TypeOf(o.part).In(0) != key {
+		return o, fmt.Errorf("the partition key is taken from a %v, and keys are %v", reflect.TypeOf(o.part).In(0), key)
+	}
+	o.def.Key = t.key.sig
+	o.def.Value = cmp.Or(o.def.Value, value.String())
+	o.def.Fields = cmp.Or(o.def.Fields, t.key.names)
+	o.def.Order = orderOf(value, encoded)
+	return o, nil
+}
+
+func (t *untypedTable) bind(ref tableRef) {
+	t.tableRef = ref
+	if ref.part == "" {
+		t.slot = txn.TableSlot(ref.class, ref.id)
+	}
+}
+
+// open binds the table to its stored definition, which it creates if there is none.
+func (t *untypedTable) open(ctx context.Context, d *DB, name string, def definition) error {
+	ref, err := d.define(ctx, name, def)
+	if err != nil {
+		return err
+	}
+	t.bind(ref)
+	t.db = d
+	if plan, err := clone.Of(t.valueType); err == nil && plan.Flat() || t.valueType == reflect.TypeFor[[]byte]() {
+		t.cachedType = reflect.PointerTo(t.valueType)
+	}
+	t.copy, err = d.copyOf(&ref)
+	return err
+}
+
+// prefix starts a stored key in buf, which may be nil.
+func (t *untypedTable) prefix(buf []byte) []byte {
+	if buf == nil {
+		buf = make([]byte, 0, keyCapacity)
+	}
+	return txn.AppendPrefix(buf, t.slot, t.id)
+}
+
+// plainKey encodes the commonest types of keys without reflection. It returns nil for the others.
+func (t *untypedTable) plainKey(buf []byte, k typedPointer) []byte {
+	switch k := k.(type) {
+	case *string:
+		return appendString(t.prefix(buf), *k)
+	case *int:
+		return binary.BigEndian.AppendUint64(t.prefix(buf), uint64(*k)^1<<63)
+	case *int64:
+		return binary.BigEndian.AppendUint64(t.prefix(buf), uint64(*k)^1<<63)
+	case *uint64:
+		return binary.BigEndian.AppendUint64(t.prefix(buf), *k)
+	}
+	return nil
+}
+
+func (t *untypedTable) reflectedKey(k typedPointer) []byte {
+	return t.key.append(t.prefix(nil), reflect.ValueOf(k).Elem())
+}
+
+// setSlot moves a stored key to the slot of a partition key.
+func (t *untypedTable) setSlot(key, partition []byte) {
+	txn.AppendPrefix(key[:0], txn.PartSlot(t.class, partition), t.id)
+}
+
+func (t *untypedTable) groupOf(key []byte) uint64 { return t.db.layout.get().GroupOf(key) }
+
+// use records that a transaction uses the table in the group of a key.
+func (t *untypedTable) use(tx *Tx, key []byte) error {
+	return tx.use(&t.tableRef, tx.layout().GroupOf(key))
+}
+
+func (t *untypedTable) decodeRow(key, value []byte, k, v typedPointer) error {
+	rest, err := t.key.cut(key[txn.PrefixLen:], reflect.ValueOf(k).Elem())
+	if err == nil && len(rest) > 0 {
+		err = errKey
+	}
+	if err == nil {
+		err = etf.Unmarshal(value, v)
+	}
+	if err != nil {
+		return tableError(t.name, err)
+	}
+	return nil
+}
+
+func (t *untypedTable) decodeValue(value []byte) (typedPointer, error) {
+	v := reflect.New(t.valueType).Interface()
+	if err := etf.Unmarshal(value, v); err != nil {
+		return nil, tableError(t.name, err)
+	}
+	return v, nil
+}
+
+// lookup returns the value of a row, or nil if there is none.
+func (t *untypedTable) lookup(tx *Tx, key []byte) (typedPointer, error) {
+	if err := t.use(tx, key); err != nil {
+		return nil, err
+	}
+	value, ok, err := tx.get(key)
+	if err != nil || !ok {
+		return nil, err
+	}
+	return t.decodeValue(value)
+}
+
+func (t *untypedTable) put(tx *Tx, key []byte, v typedValue) error {
+	if err := t.use(tx, key); err != nil {
+		return err
+	}
+	value, err := etf.Marshal(v)
+	if err == nil && t.readBack.remedies != nil {
+		err = t.checkReadBack(v, value)
+	}
+	if err != nil {
+		return tableError(t.name, err)
+	}
+	return tx.write(txn.Write{Key: key, Value: value})
+}
+
+func (t *untypedTable) create(tx *Tx, key []byte, v typedValue) error {
+	existing, err := t.lookup(tx, key)
+	if err != nil {
+		return err
+	}
+	if existing != nil {
+		k := reflect.New(t.keyType).Elem()
+		_, _ = t.key.cut(key[txn.PrefixLen:], k) // it has just been encoded
+		return fmt.Errorf("db: table %q, key %v: %w", t.name, k, ErrExists)
+	}
+	return t.put(tx, key, v)
+}
+
+func (t *untypedTable) delete(tx *Tx, key []byte) error {
+	if err := t.use(tx, key); err != nil {
+		return err
+	}
+	return tx.write(txn.Write{Key: key, Delete: true})
+}
+
+// scan yields the rows between two stored keys. A nil key is no bound.
+func (t *untypedTable) scan(tx *Tx, from, to []byte, backward bool, yield func(key, value []byte) bool) error {
+	var ranges []txn.Scan
+	if tx.narrow {
+		ranges = []txn.Scan{{From: from}}
+	} else {
+		ranges = t.ranges(tx.layout())
+	}
+	if tx.only != nil {
+		ranges = slices.DeleteFunc(ranges, func(s txn.Scan) bool { return !tx.only(tx.layout().GroupOf(s.From)) })
+	}
+	for i := range ranges {
+		s := &ranges[i]
+		if from != nil {
+			s.From = txn.SameSlot(from, s.From)
+		}
+		if to != nil {
+			s.To = txn.SameSlot(to, s.From)
+		}
+		if err := t.use(tx, s.From); err != nil {
+			return err
+		}
+		if bytes.Compare(s.From, s.To) >= 0 {
+			return nil
+		}
+	}
+	return tx.rows(ranges, backward, yield)
+}
