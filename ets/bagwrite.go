@@ -28,10 +28,10 @@ func (t bagTable[K, V]) rows() Table[K, objects[V]] {
 func (t bagTable[K, V]) change(op string, k K, f func(o objects[V]) (objects[V], bool)) error {
 	rows := t.rows()
 	if !t.write.ok() {
-		return rows.void(op)
+		return rows.info.void(op)
 	}
 	c := t.r.core
-	return rows.storing(op, k, func(b *block[K, objects[V]], held bool) (left bool, err error) {
+	return storing(rows, op, k, func(b *block[K, objects[V]], held bool) (left bool, err error) {
 		old, _ := b.rows.get(k)
 		o, changed := f(old)
 		switch {

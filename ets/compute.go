@@ -8,16 +8,16 @@ import "time"
 // false the row is deleted. It gives what f gave. Nobody else reads or writes that part of the table meanwhile, so f must be
 // short, must not use the table, and must not keep what it gets. f is called once. If it panics the row stays as it is.
 func (t Table[K, V]) Compute(k K, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
-	return t.compute("compute", k, t.core.ttl, false, f)
+	return computeRow(t, "compute", k, t.core.ttl, false, f)
 }
 
-// compute is Compute; mustExist leaves a key alone that has no row.
-func (t Table[K, V]) compute(op string, k K, ttl time.Duration, mustExist bool, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
+// computeRow is Compute; mustExist leaves a key alone that has no row.
+func computeRow[K comparable, V any](t Table[K, V], op string, k K, ttl time.Duration, mustExist bool, f func(old V, exists bool) (v V, keep bool)) (v V, kept bool, err error) {
 	if !t.write.ok() {
-		return v, false, t.void(op)
+		return v, false, t.info.void(op)
 	}
 	c := t.core
-	err = t.storing(op, k, func(b *block[K, V], held bool) (left bool, err error) {
+	err = storing(t, op, k, func(b *block[K, V], held bool) (left bool, err error) {
 		old, exists := b.rows.get(k)
 		if !exists && mustExist {
 			return held, nil
@@ -68,7 +68,7 @@ func reserved[K comparable, V any](c *core[K, V], f func() (V, error)) (v V, err
 
 // Update changes a row that exists, as Compute does, and reports whether it did (ets:update_element).
 func (t Table[K, V]) Update(k K, f func(v V) V) (updated bool, err error) {
-	_, updated, err = t.compute("update", k, t.core.ttl, true, func(old V, _ bool) (V, bool) { return f(old), true })
+	_, updated, err = computeRow(t, "update", k, t.core.ttl, true, func(old V, _ bool) (V, bool) { return f(old), true })
 	return updated, err
 }
 
@@ -102,7 +102,7 @@ func AddUpTo[K comparable, V Number](to tableOf[K, V], k K, d, limit, reset V) (
 
 func count[K comparable, V Number](t Table[K, V], k K, f func(V) V) (v V, err error) {
 	if !t.write.ok() {
-		return v, t.void("add")
+		return v, t.info.void("add")
 	}
 	c := t.core
 	if c.capacity > 0 || c.check != nil || c.foreign || c.timed.Load() || c.ttl > 0 || k != k {
@@ -110,7 +110,7 @@ func count[K comparable, V Number](t Table[K, V], k K, f func(V) V) (v V, err er
 		if ttl == 0 {
 			ttl = sameExpiry
 		}
-		v, _, err = t.compute("add", k, ttl, false, func(old V, _ bool) (V, bool) { return f(old), true })
+		v, _, err = computeRow(t, "add", k, ttl, false, func(old V, _ bool) (V, bool) { return f(old), true })
 		return v, err
 	}
 	b, hash := c.lock(k)

@@ -28,6 +28,7 @@ var (
 	ErrCorrupt = errors.New("data are damaged")
 )
 
+//go:noinline
 func opError(op string, table banyan.Atom, err error) error {
 	return &banyan.OpError{Op: "ets " + op, To: string(table), Err: err}
 }

@@ -67,10 +67,10 @@ func (c *core[K, V]) tell(ctx context.Context, to banyan.PID, event func() any) 
 // the row is there.
 func (t Table[K, V]) Expire(k K, after time.Duration) (ok bool, err error) {
 	if !t.write.ok() {
-		return false, t.void("expire")
+		return false, t.info.void("expire")
 	}
 	c := t.core
-	err = t.locked(k, func(b *block[K, V]) error {
+	err = withLock(t, k, func(b *block[K, V]) error {
 		if _, ok = b.rows.get(k); ok {
 			c.setDue(b, k, max(after, 0))
 		}
@@ -198,7 +198,7 @@ const (
 // evict gives up one row and keeps its place; false if there is none.
 func (c *core[K, V]) evict(k K) bool {
 	start := func() *block[K, V] {
-		if _, ordered := c.dir.(*treeDir[K, V]); ordered {
+		if _, ordered := c.dir.(orderedDirectory[K, V]); ordered {
 			return c.dir.first()
 		}
 		b, _ := c.dir.find(k)

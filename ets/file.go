@@ -57,7 +57,7 @@ func (r Reader[K, V]) Save(path string) error {
 // as it is. It gives the number of rows. Load only files that you trust: gob is not made for hostile input.
 func (t Table[K, V]) Load(path string) (n int, err error) {
 	if !t.write.ok() {
-		return 0, t.void("load")
+		return 0, t.info.void("load")
 	}
 	t.loading = true
 	n, err = load(path, t.info, t.Insert)

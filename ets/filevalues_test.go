@@ -65,14 +65,17 @@ func init() {
 	gob.Register(invoice{})
 }
 
-// saveRow saves a table of one row.
-func saveRow[K comparable, V anything](t *testing.T, path string, k K, v V) error {
-	t.Helper()
-	s := newSet[K, V](t)
-	if err := s.Insert(k, v); err != nil {
-		t.Fatal(err)
-	}
-	return s.Save(path)
+// saveRow writes a file of one row. It uses no table, because each pair of types takes a second to compile.
+func saveRow[K comparable, V anything](path string, k K, v V) error {
+	return save(path, &info{kind: kindSet, types: typesOf[K, V]()}, func(yield func(K, V) bool) { yield(k, v) })
+}
+
+func loadRow[K comparable, V anything](path string) (v V, err error) {
+	_, err = load(path, &info{kind: kindSet, types: typesOf[K, V]()}, func(_ K, row V) error {
+		v = row
+		return nil
+	})
+	return v, err
 }
 
 func wantSaveRefused[K comparable, V anything](t *testing.T, k K, v V, parts ...string) {
@@ -81,25 +84,24 @@ func wantSaveRefused[K comparable, V anything](t *testing.T, k K, v V, parts ...
 	if err := os.WriteFile(path, []byte("previous"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	err := saveRow(t, path, k, v)
+	err := saveRow(path, k, v)
 	for _, part := range parts {
 		if err == nil || !strings.Contains(err.Error(), part) {
 			t.Errorf("Save of %T: got %v, want an error with %q", v, err, part)
 		}
 	}
 	if b, _ := os.ReadFile(path); string(b) != "previous" {
-		got, err := newSet[K, V](t).Load(path)
-		t.Errorf("Save of %T replaced the previous file; Load returns %d, %v", v, got, err)
+		t.Errorf("Save of %T replaced the previous file", v)
 	}
 }
 
 func wantLoaded[V anything](t *testing.T, v, want V) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "f")
-	if err := saveRow(t, path, 1, v); err != nil {
+	if err := saveRow(path, 1, v); err != nil {
 		t.Errorf("Save of %T: %v", v, err)
-	} else if got, _ := loaded[int, V](t, path).Lookup(1); !reflect.DeepEqual(got, want) {
-		t.Errorf("%#v loads as %#v, want %#v", v, got, want)
+	} else if got, err := loadRow[int, V](path); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("%#v loads as %#v, %v; want %#v", v, got, err, want)
 	}
 }
 
@@ -149,7 +151,7 @@ func TestValuesLoadBack(t *testing.T) {
 
 	path := filepath.Join(t.TempDir(), "f")
 	noon := time.Date(2026, 1, 2, 12, 0, 0, 5, time.FixedZone("Odd", 5*60))
-	if err := saveRow(t, path, noon, noon); err != nil {
+	if err := saveRow(path, noon, noon); err != nil {
 		t.Fatal(err)
 	}
 	s := loaded[time.Time, time.Time](t, path)

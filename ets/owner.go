@@ -25,6 +25,8 @@ type Transfer[H any] struct {
 func (Transfer[H]) Immutable() {}
 
 // newHandle makes transfer messages for one kind of handle.
+//
+//go:noinline
 func newHandle[K comparable, V, H any](of func(*core[K, V], *info) H) func(*core[K, V], *info, banyan.PID, any) any {
 	return func(c *core[K, V], i *info, from banyan.PID, data any) any {
 		return Transfer[H]{of(c, i), from, data}
@@ -63,7 +65,7 @@ func (r Reader[K, V]) Owner() banyan.PID { return r.info.ownerNow() }
 // Drop ends the table: its rows and its name are gone, all handles are void (ets:delete/1).
 func (t Table[K, V]) Drop() error {
 	if !t.write.ok() || !t.info.close() {
-		return t.void("drop")
+		return t.info.void("drop")
 	}
 	t.core.abandon()
 	ref, err := keeperOf(t.info.node)

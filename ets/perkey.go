@@ -61,6 +61,8 @@ func (p *perKey[K, T]) len() int {
 }
 
 // all gives what is noted, in no order. The body may delete.
+//
+//go:noinline
 func (p *perKey[K, T]) all() iter.Seq2[K, T] {
 	return func(yield func(K, T) bool) {
 		if p == nil {

@@ -71,6 +71,8 @@ func (r Reader[K, V]) All() iter.Seq2[K, V] {
 
 // Select gives the rows for which where is true, as All does. where gets rows that it must not change or keep; nil is every
 // row. Only rows that match are copied.
+//
+//go:noinline
 func (r Reader[K, V]) Select(where func(k K, v V) bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if !r.pass.ok() {

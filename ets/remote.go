@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/coldsort"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -153,9 +153,9 @@ func (m getPage[K, V]) Call(s *server[K, V], self *banyan.Self) (w rowsOnTheWire
 	page := c.takePage()
 	defer c.dropPage(page)
 	rows := page.rows
-	if d, ordered := c.dir.(*treeDir[K, V]); ordered {
+	if d, ordered := c.dir.(orderedDirectory[K, V]); ordered {
 		b := Bounds[K]{m.Lo, m.Hi, m.Low, m.High, m.LoOut, m.HiOut}
-		b, w.More = Scans[K, V]{s.t}.up(d, b, page)
+		b, w.More = d.up(c, b, page)
 		w.Lo, rows = b.lo, page.rows
 		if n := c.fitting(rows); n < len(rows) {
 			w.More, w.Lo, rows = true, rows[n].k, rows[:n]
@@ -197,7 +197,7 @@ func (c *core[K, V]) fitting(rows []row[K, V]) int {
 // begin.
 func (c *core[K, V]) byHash(rows []row[K, V], n int, end cursor[K]) ([]row[K, V], cursor[K]) {
 	place := func(x row[K, V]) uint64 { _, hash := c.dir.find(x.k); return hash &^ identityMask }
-	slices.SortFunc(rows, func(x, y row[K, V]) int { return cmp.Compare(place(x), place(y)) })
+	coldsort.Sort(rows, func(x, y row[K, V]) int { return cmp.Compare(place(x), place(y)) })
 	for ; n < len(rows); n++ {
 		if at := place(rows[n]); at != place(rows[n-1]) {
 			return rows[:n], cursor[K]{hash: at}

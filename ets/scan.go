@@ -20,47 +20,67 @@ type Scans[K comparable, V any] struct {
 
 // Range gives the rows within bounds in rising order of keys. What it promises is what All does. The body may write to the
 // table. It costs a look-up and then a copy of each row; rows are read in parts of about a hundred.
-func (s Scans[K, V]) Range(b Bounds[K]) iter.Seq2[K, V] { return s.scan(b, s.up, 0) }
+func (s Scans[K, V]) Range(b Bounds[K]) iter.Seq2[K, V] { return scanSeq(s.of, b, rising, nil) }
 
 // Backward is Range in falling order.
-func (s Scans[K, V]) Backward(b Bounds[K]) iter.Seq2[K, V] { return s.scan(b, s.down, 0) }
+func (s Scans[K, V]) Backward(b Bounds[K]) iter.Seq2[K, V] { return scanSeq(s.of, b, falling, nil) }
 
-// step fills a page with the next rows of a scan and gives what is left of its bounds; more is false if nothing is.
-type step[K comparable, V any] func(d *treeDir[K, V], left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool)
+type direction bool
 
-func (s Scans[K, V]) scan(b Bounds[K], next step[K, V], most int) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		c := s.of.core
-		if !s.of.pass.ok() {
-			return
+const (
+	rising  direction = false
+	falling direction = true
+)
+
+// orderedDirectory is a treeDir. Code that all tables share uses it, so that Go does not compile the tree for the types
+// of a table without order.
+type orderedDirectory[K comparable, V any] interface {
+	// up fills a page with the next rows of a scan and returns what is left of its bounds; more is false if nothing is.
+	up(c *core[K, V], left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool)
+}
+
+//go:noinline
+func scanSeq[K comparable, V any](r Reader[K, V], b Bounds[K], dir direction, where func(K, V) bool) iter.Seq2[K, V] {
+	return func(yield func(K, V) bool) { scanRows(r, b, dir, 0, where, yield) }
+}
+
+// scanRows reads up to pageRows rows at a time, or a block if that is 0. where may be nil.
+func scanRows[K comparable, V any](r Reader[K, V], left Bounds[K], dir direction, pageRows int, where, yield func(K, V) bool) {
+	c := r.core
+	if !r.pass.ok() {
+		return
+	}
+	page := c.takePage()
+	page.most = pageRows
+	defer c.dropPage(page)
+	d := c.dir.(*treeDir[K, V])
+	for more := true; more && r.pass.ok(); {
+		if dir == rising {
+			left, more = d.up(c, left, page)
+		} else {
+			left, more = d.down(c, left, page)
 		}
-		page := c.takePage()
-		page.most = most
-		defer c.dropPage(page)
-		d := c.dir.(*treeDir[K, V])
-		for left, more := b, true; more && s.of.pass.ok(); {
-			left, more = next(d, left, page)
-			for i := range page.rows {
-				if !yield(page.rows[i].k, c.copies.out(page.rows[i].v)) {
-					return
-				}
+		for i := range page.rows {
+			x := &page.rows[i]
+			if (where == nil || where(x.k, x.v)) && !yield(x.k, c.copies.out(x.v)) {
+				return
 			}
 		}
 	}
 }
 
 // up reads one block, the lowest of what is left.
-func (s Scans[K, V]) up(d *treeDir[K, V], left Bounds[K], p *page[K, V]) (Bounds[K], bool) {
+func (d *treeDir[K, V]) up(c *core[K, V], left Bounds[K], p *page[K, V]) (Bounds[K], bool) {
 	for {
 		b := d.at(cursor[K]{low: left.lo, keyed: left.low})
-		if rest, more, changed, alive := s.upBlock(d, b, left, p); alive {
-			s.of.core.complain(changed)
+		if rest, more, changed, alive := d.upBlock(c, b, left, p); alive {
+			c.complain(changed)
 			return rest, more
 		}
 	}
 }
 
-func (s Scans[K, V]) upBlock(d *treeDir[K, V], b *block[K, V], left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool, changed []row[K, V], alive bool) {
+func (d *treeDir[K, V]) upBlock(c *core[K, V], b *block[K, V], left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool, changed []row[K, V], alive bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if b.dead {
@@ -77,7 +97,7 @@ func (s Scans[K, V]) upBlock(d *treeDir[K, V], b *block[K, V], left Bounds[K], p
 	for ; i < j; i++ {
 		p.rows = append(p.rows, row[K, V]{r.keys[i], r.vals[i]})
 	}
-	changed = s.of.core.sift(b, p)
+	changed = c.sift(b, p)
 	if more && !cut {
 		n := d.next(b)
 		more = !n.end
@@ -87,17 +107,17 @@ func (s Scans[K, V]) upBlock(d *treeDir[K, V], b *block[K, V], left Bounds[K], p
 }
 
 // down reads one block, the highest of what is left.
-func (s Scans[K, V]) down(d *treeDir[K, V], left Bounds[K], p *page[K, V]) (Bounds[K], bool) {
+func (d *treeDir[K, V]) down(c *core[K, V], left Bounds[K], p *page[K, V]) (Bounds[K], bool) {
 	for {
 		b, first := d.highest(&left)
-		if rest, more, changed, alive := s.downBlock(d, b, first, left, p); alive {
-			s.of.core.complain(changed)
+		if rest, more, changed, alive := d.downBlock(c, b, first, left, p); alive {
+			c.complain(changed)
 			return rest, more
 		}
 	}
 }
 
-func (s Scans[K, V]) downBlock(d *treeDir[K, V], b *block[K, V], first bool, left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool, changed []row[K, V], alive bool) {
+func (d *treeDir[K, V]) downBlock(c *core[K, V], b *block[K, V], first bool, left Bounds[K], p *page[K, V]) (rest Bounds[K], more bool, changed []row[K, V], alive bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	if b.dead {
@@ -114,7 +134,7 @@ func (s Scans[K, V]) downBlock(d *treeDir[K, V], b *block[K, V], first bool, lef
 	for j--; j >= i; j-- {
 		p.rows = append(p.rows, row[K, V]{r.keys[j], r.vals[j]})
 	}
-	changed = s.of.core.sift(b, p)
+	changed = c.sift(b, p)
 	return left.Before(below), more, changed, true
 }
 
@@ -132,44 +152,29 @@ func (d *treeDir[K, V]) highest(left *Bounds[K]) (b *block[K, V], first bool) {
 }
 
 // First gives the row with the lowest key.
-func (s Scans[K, V]) First() (K, V, bool) { return one(s.scan(Bounds[K]{}, s.up, 1)) }
+func (s Scans[K, V]) First() (K, V, bool) { return firstRow(s.of, Bounds[K]{}, rising) }
 
 // Last gives the row with the highest key.
-func (s Scans[K, V]) Last() (K, V, bool) { return one(s.scan(Bounds[K]{}, s.down, 1)) }
+func (s Scans[K, V]) Last() (K, V, bool) { return firstRow(s.of, Bounds[K]{}, falling) }
 
 // Next gives the row with the lowest key above k, which need not be in the table.
-func (s Scans[K, V]) Next(k K) (K, V, bool) { return one(s.scan(Bounds[K]{}.After(k), s.up, 1)) }
+func (s Scans[K, V]) Next(k K) (K, V, bool) { return firstRow(s.of, Bounds[K]{}.After(k), rising) }
 
 // Prev gives the row with the highest key below k.
-func (s Scans[K, V]) Prev(k K) (K, V, bool) { return one(s.scan(Before(k), s.down, 1)) }
+func (s Scans[K, V]) Prev(k K) (K, V, bool) { return firstRow(s.of, Before(k), falling) }
 
-func one[K, V any](rows iter.Seq2[K, V]) (k K, v V, ok bool) {
-	for k, v := range rows {
-		return k, v, true
-	}
-	return k, v, false
+func firstRow[K comparable, V any](r Reader[K, V], b Bounds[K], dir direction) (key K, value V, ok bool) {
+	scanRows(r, b, dir, 1, nil, func(k K, v V) bool {
+		key, value, ok = k, v, true
+		return false
+	})
+	return key, value, ok
 }
 
 // SelectRange gives the rows within bounds for which where is true, in rising order. where gets rows that it must not change or
 // keep; only rows that match are copied.
 func (s Scans[K, V]) SelectRange(b Bounds[K], where func(k K, v V) bool) iter.Seq2[K, V] {
-	return func(yield func(K, V) bool) {
-		c := s.of.core
-		if !s.of.pass.ok() {
-			return
-		}
-		page := c.takePage()
-		defer c.dropPage(page)
-		d := c.dir.(*treeDir[K, V])
-		for left, more := b, true; more && s.of.pass.ok(); {
-			left, more = s.up(d, left, page)
-			for _, x := range page.rows {
-				if where(x.k, x.v) && !yield(x.k, c.copies.out(x.v)) {
-					return
-				}
-			}
-		}
-	}
+	return scanSeq(s.of, b, rising, where)
 }
 
 // OrderedSnapshot is a Snapshot of an ordered table.
@@ -187,6 +192,8 @@ func (s Scans[K, V]) snapshot() (*OrderedSnapshot[K, V], error) {
 }
 
 // Range gives the rows within bounds in rising order.
+//
+//go:noinline
 func (s *OrderedSnapshot[K, V]) Range(b Bounds[K]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		from := 0
@@ -209,6 +216,8 @@ func (s *OrderedSnapshot[K, V]) Range(b Bounds[K]) iter.Seq2[K, V] {
 }
 
 // Backward gives the rows within bounds in falling order.
+//
+//go:noinline
 func (s *OrderedSnapshot[K, V]) Backward(b Bounds[K]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		to := len(s.parts)

@@ -67,6 +67,8 @@ func (s *Snapshot[K, V]) Lookup(k K) (v V, ok bool) {
 }
 
 // All gives every row, in order if the table has one.
+//
+//go:noinline
 func (s *Snapshot[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for _, p := range s.parts {
@@ -78,6 +80,8 @@ func (s *Snapshot[K, V]) All() iter.Seq2[K, V] {
 }
 
 // Select gives the rows for which where is true.
+//
+//go:noinline
 func (s *Snapshot[K, V]) Select(where func(k K, v V) bool) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for _, p := range s.parts {

@@ -17,23 +17,24 @@ type Table[K comparable, V any] struct {
 // ReadOnly gives a handle that can only read.
 func (t Table[K, V]) ReadOnly() Reader[K, V] { return t.Reader }
 
-func (t Table[K, V]) void(op string) error { return opError(op, t.info.name, ErrNoTable) }
+//go:noinline
+func (i *info) void(op string) error { return opError(op, i.name, ErrNoTable) }
 
 // Insert stores a row in place of the one with the same key, if any. ErrFull, ErrNoTable, or an error that names what in the
 // value cannot be copied. banyan.ErrBadArgument: the key is NaN, in a table without order.
 func (t Table[K, V]) Insert(k K, v V) error {
-	return t.insert(k, v, t.core.ttl)
+	return insertRow(t, k, v, t.core.ttl)
 }
 
 // InsertFor is Insert for a row that expires: afterwards it is not seen any more, and swept within seconds. ttl must be
 // above 0.
 func (t Table[K, V]) InsertFor(k K, v V, ttl time.Duration) error {
-	return t.insert(k, v, max(ttl, 1))
+	return insertRow(t, k, v, max(ttl, 1))
 }
 
-func (t Table[K, V]) insert(k K, v V, ttl time.Duration) (err error) {
+func insertRow[K comparable, V any](t Table[K, V], k K, v V, ttl time.Duration) (err error) {
 	if !t.write.ok() {
-		return t.void("insert")
+		return t.info.void("insert")
 	}
 	c := t.core
 	if c.copies.plan != nil {
@@ -42,7 +43,7 @@ func (t Table[K, V]) insert(k K, v V, ttl time.Duration) (err error) {
 		}
 	}
 	if c.capacity > 0 || c.check != nil || ttl > 0 || c.foreign || c.timed.Load() || k != k {
-		return t.storing("insert", k, func(b *block[K, V], held bool) (bool, error) { return c.put(b, k, v, ttl, held) })
+		return storing(t, "insert", k, func(b *block[K, V], held bool) (bool, error) { return c.put(b, k, v, ttl, held) })
 	}
 	b, hash := c.lock(k)
 	if b.rows.putAt(k, hash, v) {
@@ -56,13 +57,13 @@ func (t Table[K, V]) insert(k K, v V, ttl time.Duration) (err error) {
 
 // storing runs a write that may add a row, with the block of k locked. If it finds the table full and that may evict,
 // room is made and the write runs again; it has the room then.
-func (t Table[K, V]) storing(op string, k K, f func(b *block[K, V], held bool) (left bool, err error)) error {
+func storing[K comparable, V any](t Table[K, V], op string, k K, f func(b *block[K, V], held bool) (left bool, err error)) error {
 	c := t.core
 	if k != k && !t.loading && c.unordered(k) {
 		return opError(op, t.info.name, errNaNKey)
 	}
 	if c.capacity == 0 { // there always is room
-		return t.locked(k, func(b *block[K, V]) error {
+		return withLock(t, k, func(b *block[K, V]) error {
 			_, err := f(b, false)
 			return err
 		})
@@ -74,7 +75,7 @@ func (t Table[K, V]) storing(op string, k K, f func(b *block[K, V], held bool) (
 		}
 	}()
 	for try := 0; ; try++ {
-		err := t.locked(k, func(b *block[K, V]) (err error) {
+		err := withLock(t, k, func(b *block[K, V]) (err error) {
 			held, err = f(b, held)
 			return err
 		})
@@ -92,8 +93,8 @@ func (t Table[K, V]) storing(op string, k K, f func(b *block[K, V], held bool) (
 	}
 }
 
-// locked runs f with the block of k locked for writing.
-func (t Table[K, V]) locked(k K, f func(b *block[K, V]) error) error {
+// withLock runs f with the block of k locked for writing.
+func withLock[K comparable, V any](t Table[K, V], k K, f func(b *block[K, V]) error) error {
 	c := t.core
 	b, _ := c.lock(k)
 	n := b.rows.count()
@@ -119,13 +120,13 @@ func (t Table[K, V]) locked(k K, f func(b *block[K, V]) error) error {
 // InsertNew stores a row if there is none of that key, and reports whether it did.
 func (t Table[K, V]) InsertNew(k K, v V) (inserted bool, err error) {
 	if !t.write.ok() {
-		return false, t.void("insert new")
+		return false, t.info.void("insert new")
 	}
 	c := t.core
 	if v, err = c.copies.in(v); err != nil {
 		return false, opError("insert new", t.info.name, err)
 	}
-	err = t.storing("insert new", k, func(b *block[K, V], held bool) (bool, error) {
+	err = storing(t, "insert new", k, func(b *block[K, V], held bool) (bool, error) {
 		if _, ok := b.rows.get(k); ok {
 			return held, nil
 		}
@@ -139,9 +140,9 @@ func (t Table[K, V]) InsertNew(k K, v V) (inserted bool, err error) {
 // Take removes a row and gives what it held.
 func (t Table[K, V]) Take(k K) (v V, ok bool, err error) {
 	if !t.write.ok() {
-		return v, false, t.void("take")
+		return v, false, t.info.void("take")
 	}
-	err = t.locked(k, func(b *block[K, V]) error {
+	err = withLock(t, k, func(b *block[K, V]) error {
 		if v, ok = b.rows.get(k); ok {
 			t.core.remove(b, k)
 		}
@@ -153,9 +154,9 @@ func (t Table[K, V]) Take(k K) (v V, ok bool, err error) {
 // Delete removes the row of a key, if there is one, and reports whether there was.
 func (t Table[K, V]) Delete(k K) (ok bool, err error) {
 	if !t.write.ok() {
-		return false, t.void("delete")
+		return false, t.info.void("delete")
 	}
-	err = t.locked(k, func(b *block[K, V]) error {
+	err = withLock(t, k, func(b *block[K, V]) error {
 		ok = t.core.remove(b, k)
 		return nil
 	})
@@ -166,7 +167,7 @@ func (t Table[K, V]) Delete(k K) (ok bool, err error) {
 // in it is left to the garbage collector.
 func (t Table[K, V]) DeleteAll() error {
 	if !t.write.ok() {
-		return t.void("delete all")
+		return t.info.void("delete all")
 	}
 	t.core.empty()
 	return nil
@@ -176,7 +177,7 @@ func (t Table[K, V]) DeleteAll() error {
 // removed at one moment; the table as a whole is not locked. where must not use the table, nor change or keep the row.
 func (t Table[K, V]) DeleteWhere(where func(k K, v V) bool) (n int, err error) {
 	if !t.write.ok() {
-		return 0, t.void("delete where")
+		return 0, t.info.void("delete where")
 	}
 	c := t.core
 	page := c.takePage()
@@ -184,7 +185,7 @@ func (t Table[K, V]) DeleteWhere(where func(k K, v V) bool) (n int, err error) {
 	for at := (cursor[K]{}); !at.end; {
 		at = c.page(at, page)
 		for _, x := range page.rows {
-			if where(x.k, x.v) && t.deleteIf(x.k, where) {
+			if where(x.k, x.v) && deleteIf(t, x.k, where) {
 				n++
 			}
 		}
@@ -192,8 +193,8 @@ func (t Table[K, V]) DeleteWhere(where func(k K, v V) bool) (n int, err error) {
 	return n, nil
 }
 
-func (t Table[K, V]) deleteIf(k K, where func(k K, v V) bool) (ok bool) {
-	_ = t.locked(k, func(b *block[K, V]) error {
+func deleteIf[K comparable, V any](t Table[K, V], k K, where func(k K, v V) bool) (ok bool) {
+	_ = withLock(t, k, func(b *block[K, V]) error {
 		if v, there := b.rows.get(k); there && where(k, v) {
 			ok = t.core.remove(b, k)
 		}

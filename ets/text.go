@@ -30,7 +30,7 @@ type rowsOfText[K comparable, V any] struct {
 // text begins to read.
 func (k *keptCore[K, V]) text(from, before string, bytes int) (textReader, error) {
 	t := &rowsOfText[K, V]{from: readerOf(k.core, k.info), bytes: bytes}
-	_, ordered := k.core.dir.(*treeDir[K, V])
+	_, ordered := k.core.dir.(orderedDirectory[K, V])
 	if !ordered && from+before != "" {
 		return nil, fmt.Errorf("%w: a %s has no order", ErrBounds, k.info.kind)
 	}
@@ -91,8 +91,8 @@ func (t *rowsOfText[K, V]) next() (r RowText, more bool, err error) {
 
 func (t *rowsOfText[K, V]) fetch() {
 	c := t.from.core
-	if d, ordered := c.dir.(*treeDir[K, V]); ordered {
-		t.left, t.done = Scans[K, V]{t.from}.up(d, t.left, &t.page)
+	if d, ordered := c.dir.(orderedDirectory[K, V]); ordered {
+		t.left, t.done = d.up(c, t.left, &t.page)
 		t.done = !t.done
 	} else {
 		t.cursor = c.page(t.cursor, &t.page)
