@@ -103,16 +103,16 @@ func covers(t, method reflect.Type) bool {
 // declares reports whether the method is written for t. The compiler generates those that are promoted.
 func declares(t, method reflect.Type) bool {
 	var m reflect.Method
-	switch method.Method(0).Name { // with constant names, the linker still removes unused methods
-	case "MarshalTerm":
+	switch method { // Type.Method, or a name that is not constant, would make the linker keep all methods
+	case reflect.TypeFor[etf.TermMarshaler]():
 		m, _ = t.MethodByName("MarshalTerm")
-	case "MarshalBinary":
+	case reflect.TypeFor[encoding.BinaryMarshaler]():
 		m, _ = t.MethodByName("MarshalBinary")
-	case "MarshalText":
+	case reflect.TypeFor[encoding.TextMarshaler]():
 		m, _ = t.MethodByName("MarshalText")
-	case "MarshalJSON":
+	case reflect.TypeFor[json.Marshaler]():
 		m, _ = t.MethodByName("MarshalJSON")
-	case "GobEncode":
+	case reflect.TypeFor[gob.GobEncoder]():
 		m, _ = t.MethodByName("GobEncode")
 	default: // the method that writes decides for the pair
 		return true
