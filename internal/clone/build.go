@@ -183,6 +183,7 @@ func (p *Plan) visit(q *Plan, below map[*Plan]bool) bool {
 // link chooses the functions of p once everything is known of its children.
 func (p *Plan) link() {
 	p.runs = layout(p.typ)
+	p.addSized(p, 0)
 	switch {
 	case p.flat:
 		p.copy = p.shallow()

@@ -23,6 +23,10 @@ type Plan struct {
 	fields  []field // of structs
 	pointer any     //lint:any of slices: a nil pointer to typ
 
+	// Of structs: what Size must visit.
+	stringOffsets []uintptr
+	sizedFields   []field
+
 	runs  []run // the memory of a flat value, as what the garbage collector has to be told of
 	steps []run // the memory of a struct that is not flat
 	maps  *mapOps

@@ -41,7 +41,9 @@ func (p *Plan) copyStruct(w *walk, dst, src unsafe.Pointer) error {
 	for i := range p.steps {
 		s := &p.steps[i]
 		if s.plan == nil {
-			s.assign(dst, src)
+			if dst != src {
+				s.assign(dst, src)
+			}
 			continue
 		}
 		if err := s.plan.copy(w, unsafe.Add(dst, s.off), unsafe.Add(src, s.off)); err != nil {

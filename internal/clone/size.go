@@ -14,10 +14,8 @@ const mapOverhead = 48
 func (p *Plan) flatExtra() func(*walk, unsafe.Pointer) int {
 	switch p.class {
 	case structure:
-		for _, f := range p.fields {
-			if holdsStrings(f.plan) {
-				return p.extraStruct
-			}
+		if holdsStrings(p) {
+			return p.extraStruct
 		}
 	case array:
 		if holdsStrings(p) {
@@ -47,9 +45,28 @@ func holdsStrings(p *Plan) bool {
 	return p.typ.Kind() == reflect.String
 }
 
+// addSized lists the parts of a struct at an offset that may refer to more memory. Nested structs are flattened, so
+// that measuring a message takes one loop and no call for each string.
+func (p *Plan) addSized(nested *Plan, offset uintptr) {
+	for _, f := range nested.fields {
+		f.off += offset
+		switch q := f.plan; {
+		case q.class == structure:
+			p.addSized(q, f.off)
+		case q.class == flat && q.typ.Kind() == reflect.String:
+			p.stringOffsets = append(p.stringOffsets, f.off)
+		case !q.flat || holdsStrings(q):
+			p.sizedFields = append(p.sizedFields, f)
+		}
+	}
+}
+
 func (p *Plan) extraStruct(w *walk, src unsafe.Pointer) (n int) {
-	for i := range p.fields {
-		if f := &p.fields[i]; f.plan.extra != nil {
+	for _, offset := range p.stringOffsets {
+		n += len(*(*string)(unsafe.Add(src, offset)))
+	}
+	for i := range p.sizedFields {
+		if f := &p.sizedFields[i]; f.plan.extra != nil {
 			n += f.plan.extra(w, unsafe.Add(src, f.off))
 		}
 	}
