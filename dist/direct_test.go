@@ -222,3 +222,36 @@ func TestLooksGoOnBehindASlowMessage(t *testing.T) {
 		t.Error("reads do not learn that something was written")
 	}
 }
+
+// countedBlob counts how often it is encoded.
+type countedBlob struct {
+	Data    []byte
+	encoded *int
+}
+
+func (b countedBlob) MarshalTerm() (any, error) {
+	*b.encoded++
+	return b.Data, nil
+}
+
+// A sender retries after ErrLinkFull, so encoding a message that is then refused would copy it twice.
+func TestRefusedLargeMessageIsNotEncoded(t *testing.T) {
+	for _, size := range []int{100 << 10, 600 << 10, 1 << 20, 3 << 20} {
+		l, _ := idleLink(t, Config{})
+		l.q.cut = true
+		l.writing = true // nothing leaves the queue
+		encoded, sent := 0, 0
+		blob := countedBlob{bytes.Repeat([]byte{1}, size), &encoded}
+		from, to := banyan.PID{Node: "a@127.0.0.1", ID: 7, Creation: 1}, banyan.PID{Node: "b@127.0.0.1", ID: 7, Creation: 1}
+		for l.Send(text(from, to, blob)) == nil {
+			sent++
+		}
+		if sent == 0 || encoded != sent {
+			t.Fatalf("%d messages of %d bytes were encoded %d times", sent, size, encoded)
+		}
+		clear(blob.Data)
+		if queued := l.q.streams[from].items[0].data; queued[len(queued)-1] != 1 {
+			t.Error("the queue refers to the sender's buffer")
+		}
+	}
+}

@@ -62,7 +62,7 @@ type link struct {
 
 	takesHints atomic.Bool // the peer understands hintedAtom; see Agreed
 
-	filled atomic.Bool // the queue was full, and nobody has found it otherwise since; written under mu
+	filled atomic.Bool // q.mayRefuse was true, and no sender has found it false since; written under mu
 
 	mu      sync.Mutex
 	q       queue         // guarded by mu

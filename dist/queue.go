@@ -83,9 +83,18 @@ func (q *queue) smallOnly() bool { return len(q.rest) == 0 && len(q.turn) == 0 &
 func (q *queue) smallFull() bool { return mark(&q.sawSmall, len(q.small) >= q.limit) }
 func (q *queue) bulkFull() bool  { return mark(&q.sawBulk, q.bulk >= bulkTimes*q.limit) }
 
-// full tells whether nothing small, and nothing large, would be taken, and remembers nothing.
-func (q *queue) full() (small, bulk bool) {
-	return len(q.small) >= q.limit, q.bulk >= bulkTimes*q.limit
+// mayRefuse reports whether refuses could be true for any message.
+func (q *queue) mayRefuse() bool { return len(q.small) >= q.limit || q.bulk >= q.limit }
+
+// refuses reports whether a sender must wait before its next message. fragmented says that it would open a stream.
+func (q *queue) refuses(from banyan.PID, fragmented bool) bool {
+	switch s := q.streams[from]; {
+	case s != nil:
+		return mark(&q.sawBulk, s.size >= q.limit) || q.bulkFull()
+	case fragmented:
+		return q.bulkFull()
+	}
+	return q.smallFull()
 }
 
 // mark remembers that somebody found it full.
@@ -102,11 +111,11 @@ func (q *queue) put(from banyan.PID, it item, limited bool) (kept bool, err erro
 	if it.urgent = !limited; it.urgent && q.overrun(&it) {
 		return false, errOverrun
 	}
+	fragmented := q.cut && len(it.data)-it.ctl > frame.PieceSize
+	if limited && q.mayRefuse() && q.refuses(from, fragmented) {
+		return false, banyan.ErrLinkFull
+	}
 	if s := q.streams[from]; s != nil {
-		if limited && (s.size >= q.limit || q.bulkFull()) {
-			q.sawBulk = true
-			return false, banyan.ErrLinkFull
-		}
 		q.hold(&it)
 		kept = len(it.data) > frame.PieceSize
 		it = it.own(kept)
@@ -115,16 +124,10 @@ func (q *queue) put(from banyan.PID, it item, limited bool) (kept bool, err erro
 		q.bulk += len(it.data)
 		return kept, nil
 	}
-	if q.cut && len(it.data)-it.ctl > frame.PieceSize {
-		if limited && q.bulkFull() {
-			return false, banyan.ErrLinkFull
-		}
+	if fragmented {
 		q.hold(&it)
 		q.openStream(from, it.own(true))
 		return true, nil
-	}
-	if limited && q.smallFull() {
-		return false, banyan.ErrLinkFull
 	}
 	q.frame(&it)
 	return false, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist/internal/frame"
+	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/term"
 	"github.com/banyan-go/banyan/internal/usercode"
 )
@@ -25,9 +26,6 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	if l.dead.Load() {
 		return banyan.ErrNoConnection
 	}
-	if limited && l.full(s) {
-		return banyan.ErrLinkFull
-	}
 	if l.simple {
 		if send, err := l.withoutFlags(s); !send {
 			return err
@@ -39,6 +37,9 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	}
 	if friend && s.From.ID == outsider && l.bulkAt.Load() != 0 {
 		ownLane(s)
+	}
+	if limited && l.full(s) {
+		return banyan.ErrLinkFull
 	}
 	e := l.t.encode.get()
 	defer l.t.encode.put(e)
@@ -76,7 +77,7 @@ func (l *link) send(s *banyan.Signal, limited bool) error {
 	default:
 		kept, err = l.q.put(lane(s), it, limited)
 	}
-	if small, bulk := l.q.full(); small || bulk {
+	if l.q.mayRefuse() {
 		l.filled.Store(true)
 	}
 	if err != nil {
@@ -242,22 +243,18 @@ func (l *link) full(s *banyan.Signal) bool {
 	if !l.filled.Load() {
 		return false
 	}
-	l.mu.Lock()
-	small, bulk := l.q.full()
-	if !small && !bulk {
-		l.filled.Store(false)
-	}
-	l.mu.Unlock()
-	if !small && !bulk {
-		return false
-	}
-	n := roughSize(reflect.ValueOf(s.Body.Value), 4)
+	large := roughSize(reflect.ValueOf(s.Body.Value), 4) > frame.PieceSize
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n > frame.PieceSize {
-		return l.reason == nil && l.q.bulkFull()
+	if !l.q.mayRefuse() {
+		l.filled.Store(false)
+		return false
 	}
-	return l.reason == nil && l.q.smallFull()
+	from := lane(s)
+	if s.From.ID == outsider && l.friend.Load() {
+		from = l.q.laneOf(from, goroutineLane())
+	}
+	return l.q.refuses(from, large && l.q.cut)
 }
 
 // roughSize guesses how large a message is, by the strings and binaries in it that are not nested deeper than depth.
@@ -266,7 +263,13 @@ func roughSize(v reflect.Value, depth int) int {
 	case reflect.String:
 		return v.Len()
 	case reflect.Slice:
-		return v.Len() * int(v.Type().Elem().Size())
+		n := v.Len() * int(v.Type().Elem().Size())
+		if v.Type() == reflect.TypeFor[etf.Tuple]() && depth > 0 {
+			for i := range v.Len() {
+				n += roughSize(v.Index(i), depth-1)
+			}
+		}
+		return n
 	case reflect.Pointer, reflect.Interface:
 		if depth > 0 {
 			return roughSize(v.Elem(), depth-1)
@@ -274,8 +277,8 @@ func roughSize(v reflect.Value, depth int) int {
 	case reflect.Struct:
 		n := 0
 		if depth > 0 {
-			for _, f := range v.Fields() {
-				n += roughSize(f, depth-1)
+			for i := range v.NumField() {
+				n += roughSize(v.Field(i), depth-1)
 			}
 		}
 		return n

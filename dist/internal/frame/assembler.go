@@ -5,6 +5,8 @@ package frame
 import (
 	"fmt"
 	"slices"
+	"strings"
+	"unsafe"
 
 	"github.com/banyan-go/banyan/etf"
 )
@@ -167,7 +169,7 @@ func (a *Assembler) reserve(s *sequence, n int) error {
 
 // grown is b with room for n bytes in all. Go cannot interrupt a copy, hence the pieces.
 func grown(b []byte, n int) []byte {
-	to := slices.Grow([]byte(nil), n)
+	to := uncleared(n)
 	for len(b) > copyPiece {
 		to = append(to, b[:copyPiece]...)
 		b = b[copyPiece:]
@@ -180,3 +182,12 @@ const copyPiece = 256 << 10
 
 // Pending is how many messages are unfinished, and their bytes.
 func (a *Assembler) Pending() (sequences, bytes int) { return len(a.open), a.total }
+
+// uncleared returns an empty buffer with a capacity of at least n. Unlike make, a strings.Builder does not clear memory,
+// which takes as long as reading a message into it. Only bytes that have been written become part of a message.
+func uncleared(n int) []byte {
+	var b strings.Builder
+	b.Grow(n)
+	b.WriteByte(0) // the address of an empty string is unspecified
+	return unsafe.Slice(unsafe.StringData(b.String()), b.Cap())[:0]
+}
