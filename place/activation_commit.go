@@ -524,8 +524,13 @@ func (a *activation) committed(r batch, err error) {
 		}
 	}
 	failed, failures := a.failed, a.exit.failedSaves()
+	writer := a.entry
+	if err != nil {
+		writer = nil
+	}
+	notifyWatchers := a.watched.changed(a.key, writer, r.Log) // under mu, so before the next commit begins
 	a.mu.Unlock()
-	a.watched.changed(a.key) // also after an error: the save may have taken effect
+	notifyWatchers()
 	if err == nil {
 		a.tenure.logbook.Committed(r.Log)
 	}

@@ -110,7 +110,8 @@ func (st *startup) saveWithoutProcess(r store.Record, changes store.Changes) err
 	a.entry.SaveWith(r, changes, func(err error) { result <- err })
 	err := <-result
 	a.tenure.logbook.Committed(changes.Log)
-	a.watched.changed(a.key)
+	notifyWatchers := a.watched.changed(a.key, nil, nil)
+	notifyWatchers()
 	if err != nil {
 		return err
 	}

@@ -150,8 +150,10 @@ func (m putEntriesBack) Call(s *shard, self *banyan.Self) (bool, error) {
 		return false, fmt.Errorf("%w: kind %q has no logs", errors.ErrUnsupported, s.kind.d.name)
 	}
 	answerAside(self, func(ctx context.Context) (bool, error) {
-		defer s.watched.changed(m.Key)
-		return true, s.tenure.logbook.PutBack(ctx, m.Key, m.Entries)
+		err := s.tenure.logbook.PutBack(ctx, m.Key, m.Entries)
+		notifyWatchers := s.watched.changed(m.Key, nil, nil)
+		notifyWatchers()
+		return true, err
 	})
 	return false, nil
 }

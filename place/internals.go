@@ -85,3 +85,11 @@ func (internals) MoveProcess(ctx context.Context, p *Placer, name string) error 
 	}
 	return p.Move(ctx, name, p.node.Name())
 }
+
+// LeaveAttemptRow writes, for a test, what release cf9841e8 leaves when its node dies during the first reminder of an
+// entity. In an export_test.go it would make Go compile package service a second time.
+func (internals) LeaveAttemptRow(self *banyan.Self, deaths int) {
+	a := activationOf(self)
+	row := store.Item{ID: a.reminderKey(a.reminders.all()[0]), Run: "earlier", Deaths: deaths}
+	a.work().addItems(row.Size(), store.Queued{Item: row, Row: store.AttemptRow(a.key), Direct: true})
+}

@@ -157,7 +157,7 @@ func Last(n int) string { return lastPrefix + strconv.Itoa(n) }
 // and through moves, failures and splits. The cursor is that of a [Logged], the result of [Last], or "" for all
 // entries. An edit may be about an entry that the follower has never had.
 //
-// It starts no process, and the followers of a key on a node share one read of each new entry. A slow reader holds one
+// It starts no process, and the followers of a key on a node share one copy of each new entry. A slow reader holds one
 // page in memory; entries that are deleted more than five seconds before it gets to them are skipped.
 //
 // The sequence ends only with an error, as that of [Kind.Watch] does, or with that of [KeyLog.Page] for an invalid
@@ -241,6 +241,14 @@ func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) 
 		return nil, false, err
 	}
 	return &version{state: window}, more, nil
+}
+
+func (t *tailSource) extend(appended []store.LogEntry) (*version, bool) {
+	window, ok := t.Extend(appended)
+	if window == nil {
+		return nil, ok
+	}
+	return &version{state: window}, true
 }
 
 func (t *tailSource) close() { t.Memory.Close() }

@@ -16,15 +16,16 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 // All watchers of a key on one node share a subscription. It has two goroutines:
 //
-//   - listen asks the node of the key's shard to answer when the key may have changed: see watch_shard.go. Each answer,
-//     and every failure, causes a read.
+//   - listen asks the node of the key's shard to answer when the key may have changed: see watch_shard.go.
 //   - run reads the committed state, or the new entries of a log, from the database, and publishes what has changed.
 //
-// So a notification carries no data, and losing one delays a watcher by watchPoll at most.
+// Each answer, and every failure, causes a read, unless the answer has all new entries of a log. So losing one delays a
+// watcher by watchPoll at most.
 
 // Watch yields the committed state of an entity, and then the newest one after each change. It yields nil while nothing
 // is stored for the key. A reader that is slower than the changes skips versions. Watching starts no process and keeps
@@ -102,6 +103,7 @@ type subscription struct {
 	joined chan struct{} // asks for a read; has room for one
 
 	current atomic.Pointer[version]
+	joins   atomic.Uint64 // watchers that have ever joined
 
 	// Guarded by subscriptions.mu.
 	watchers []*watcher
@@ -112,6 +114,8 @@ type subscription struct {
 type source interface {
 	// read returns nil if nothing has changed since the last call. more asks for another call.
 	read(ctx context.Context) (_ *version, more bool, _ error)
+	// extend is read for log entries that are known already. It reports false if a read is needed.
+	extend(appended []store.LogEntry) (_ *version, ok bool)
 	// close is called after the last read.
 	close()
 }
@@ -136,6 +140,8 @@ func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error)
 	}
 	return &version{state: decoded.value, digest: sync.OnceValue(stored.digest)}, false, err
 }
+
+func (s *stateSource) extend([]store.LogEntry) (*version, bool) { return nil, false }
 
 func (s *stateSource) close() {}
 
@@ -197,7 +203,7 @@ func (all *subscriptions) join(r reader, id watchedID, from source) (*subscripti
 			all.keys = map[watchedID]*subscription{}
 		}
 		all.keys[id] = s
-		changed := make(chan struct{})
+		changed := make(chan notification)
 		s.work.Go(func() { s.listen(ctx, changed) })
 		s.work.Go(func() { all.fail(s, all.run(ctx, s, changed)) })
 	}
@@ -205,6 +211,7 @@ func (all *subscriptions) join(r reader, id watchedID, from source) (*subscripti
 	// get it, but asks for a read that begins after it has joined.
 	w := &watcher{wake: make(chan struct{}, 1), after: s.reads, index: len(s.watchers)}
 	s.watchers = append(s.watchers, w)
+	s.joins.Add(1)
 	pace.Poke(s.joined)
 	return s, w
 }
@@ -242,31 +249,50 @@ func (all *subscriptions) fail(s *subscription, err error) {
 	}
 }
 
+// notification is what listen passes to run.
+type notification struct {
+	watchNotice
+	joins uint64 // subscription.joins when the query was sent
+}
+
+// advance returns the next version, or nil if nothing has changed.
+func (all *subscriptions) advance(ctx context.Context, s *subscription, n notification) (*version, error) {
+	// A watcher that has joined since the query must not get an entry that was deleted before it joined.
+	if n.Complete && n.joins == s.joins.Load() {
+		if next, ok := s.source.extend(n.Appended); ok {
+			return next, nil
+		}
+	}
+	all.mu.Lock()
+	s.reads++
+	all.mu.Unlock()
+	next, more, err := s.source.read(ctx)
+	if more {
+		pace.Poke(s.joined)
+	}
+	return next, err
+}
+
 // run returns why the subscription ends.
-func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-chan struct{}) error {
+func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-chan notification) error {
 	defer s.source.close()
 	var due []*watcher
 	for {
+		var n notification
 		select {
-		case <-changed:
+		case n = <-changed:
 		case <-s.joined:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		all.mu.Lock()
-		s.reads++
-		all.mu.Unlock()
 		began := time.Now()
-		next, more, err := s.source.read(ctx)
+		next, err := all.advance(ctx, s, n)
 		if err != nil {
 			return err
 		}
 		differs := next != nil
 		if differs {
 			s.current.Store(next)
-		}
-		if more {
-			pace.Poke(s.joined)
 		}
 		due = due[:0]
 		all.mu.Lock()
@@ -304,18 +330,20 @@ func persist[T any](ctx context.Context, read func(context.Context) (T, error)) 
 }
 
 // listen sends on changed whenever the key may have changed. While no node answers for it, that is once a second.
-func (s *subscription) listen(ctx context.Context, changed chan<- struct{}) {
+func (s *subscription) listen(ctx context.Context, changed chan<- notification) {
 	var node banyan.Atom
-	m := watchQuery{Kind: s.d.name, Key: s.key}
+	m := watchQuery{Kind: s.d.name, Key: s.key, Log: s.log}
 	for failures := 0; ; {
+		n := notification{joins: s.joins.Load()}
 		var err error
 		if node == "" {
 			node, err = s.r.holder(ctx, s.key)
 		}
 		if err == nil {
-			m.Seen, err = banyan.Call(ctx, At(node).at, m, banyan.Timeout(watchPoll+patience))
+			n.watchNotice, err = banyan.Call(ctx, At(node).at, m, banyan.Timeout(watchPoll+patience))
 		}
 		if err == nil {
+			m.Seen = n.Stamp
 			failures = 0
 		} else {
 			// The shard may have moved. No stamp is 0, so its holder answers the next query immediately.
@@ -323,7 +351,7 @@ func (s *subscription) listen(ctx context.Context, changed chan<- struct{}) {
 			pace.Sleep(ctx, backoff(failures, minWatchPause, lastListenWait))
 		}
 		select {
-		case changed <- struct{}{}:
+		case changed <- n:
 		case <-ctx.Done():
 			return
 		}

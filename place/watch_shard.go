@@ -3,12 +3,15 @@
 package place
 
 import (
+	"errors"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/etf"
+	"github.com/banyan-go/banyan/place/internal/store"
 )
 
 func init() { banyan.RegisterCall[watchQuery]("") } // it may get fields
@@ -18,6 +21,8 @@ const (
 	watchPoll = 10 * time.Second
 	// maxPolls limits the queries that wait for one key. Each node has one, and a few that it has given up.
 	maxPolls = 10_000
+	// maxNoticeBytes limits the log entries in a watchNotice. Larger ones are read within the memory budget.
+	maxNoticeBytes = 16 << 10
 )
 
 // watchQuery is answered with the stamp of a key as soon as that differs from Seen, or after watchPoll. It fails with
@@ -25,17 +30,43 @@ const (
 type watchQuery struct {
 	Kind, Key string
 	Seen      uint64
+	Log       string `etf:",omitempty"` // asks for the new entries of this log; release cf9841e8 ignores it
 }
 
-func (m watchQuery) Call(s *remoteServer, self *banyan.Self) (uint64, error) {
+// watchNotice answers a watchQuery.
+type watchNotice struct {
+	Stamp uint64
+	// Complete says that the log of the query has changed only by Appended since the stamp Seen.
+	Complete bool
+	Appended []store.LogEntry
+}
+
+// MarshalTerm encodes a notice that is not complete as its stamp, which is what earlier releases send and expect.
+func (n watchNotice) MarshalTerm() (any, error) {
+	if !n.Complete {
+		return n.Stamp, nil
+	}
+	return etf.Tuple{n.Stamp, n.Appended}, nil
+}
+
+func (n *watchNotice) UnmarshalTerm(term, env any) error {
+	pair, _ := term.(etf.Tuple)
+	if len(pair) != 2 {
+		return etf.FromTerm(term, &n.Stamp, env)
+	}
+	n.Complete = true
+	return errors.Join(etf.FromTerm(pair[0], &n.Stamp, env), etf.FromTerm(pair[1], &n.Appended, env))
+}
+
+func (m watchQuery) Call(s *remoteServer, self *banyan.Self) (watchNotice, error) {
 	k := s.p.kindNamed(m.Kind)
 	if k == nil {
-		return 0, s.p.unknownKind(m.Kind)
+		return watchNotice{}, s.p.unknownKind(m.Kind)
 	}
 	l := s.p.kinds[k]
 	w, ok := l.watched.Load(l.shardOf(m.Key).now().part)
 	if !ok {
-		return 0, ErrNowhere
+		return watchNotice{}, ErrNowhere
 	}
 	return w.(*watchedKeys).await(m, self)
 }
@@ -51,18 +82,24 @@ type watchedKeys struct {
 }
 
 type watchedKey struct {
-	stamp   uint64 // begins at random, and rises with each change
-	waiting []banyan.Later[uint64]
-	asked   bool // since the timer was set
+	stamp   uint64         // begins at random, and rises with each change
+	writer  *store.Entry   // of the process that has made the last change by a successful commit, or nil
+	waiting []waitingQuery // all have seen stamp
+	asked   bool           // since the timer was set
 	timer   *time.Timer
 }
 
-func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (uint64, error) {
+type waitingQuery struct {
+	log   string
+	reply banyan.Later[watchNotice]
+}
+
+func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (watchNotice, error) {
 	w.used.Store(true)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.closed {
-		return 0, ErrNowhere
+		return watchNotice{}, ErrNowhere
 	}
 	k := w.keys[m.Key]
 	if k == nil {
@@ -76,36 +113,61 @@ func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (uint64, error) {
 	}
 	k.asked = true
 	if len(k.waiting) >= maxPolls {
-		return 0, banyan.ErrMailboxFull
+		return watchNotice{}, banyan.ErrMailboxFull
 	}
 	if k.stamp == m.Seen {
-		k.waiting = append(k.waiting, banyan.Defer[uint64](self))
+		k.waiting = append(k.waiting, waitingQuery{m.Log, banyan.Defer[watchNotice](self)})
 	}
-	return k.stamp, nil
+	return watchNotice{Stamp: k.stamp}, nil
 }
 
-// changed is called after each save, also one that has failed and may have taken effect.
-func (w *watchedKeys) changed(key string) {
+// changed is called after each save, also one that has failed and may have taken effect. If a process has committed,
+// writer is its handle of the key and entries are those of the commit. The calls for one writer must be in commit order.
+//
+// It returns a function that answers the waiting queries. Call that without any lock.
+func (w *watchedKeys) changed(key string, writer *store.Entry, entries []store.LogEntry) (answer func()) {
 	if w == nil || !w.used.Load() {
-		return
+		return func() {}
 	}
 	w.mu.Lock()
-	answer := func() {}
-	if k := w.keys[key]; k != nil {
-		k.stamp++
-		answer = k.take()
+	defer w.mu.Unlock()
+	k := w.keys[key]
+	if k == nil {
+		return func() {}
 	}
-	w.mu.Unlock()
-	answer()
+	// Only between two commits of one process is it certain that nothing else has changed the log. Otherwise a restore
+	// may have, or a save that took effect after it had failed.
+	complete := writer != nil && k.writer == writer && fitsNotice(entries)
+	k.stamp++
+	k.writer = writer
+	return k.take(complete, entries)
+}
+
+// fitsNotice reports whether a commit only appends, and little.
+func fitsNotice(entries []store.LogEntry) bool {
+	size := 0
+	for _, e := range entries {
+		if e.Log == "" || e.IsEdit() {
+			return false
+		}
+		size += e.Size()
+	}
+	return size <= maxNoticeBytes
 }
 
 // take returns a function that answers the waiting queries. Call that without the lock.
-func (k *watchedKey) take() func() {
+func (k *watchedKey) take(complete bool, entries []store.LogEntry) func() {
 	waiting, stamp := k.waiting, k.stamp
 	k.waiting = nil
 	return func() {
-		for _, l := range waiting {
-			_ = l.Reply(stamp) // the caller may have given up
+		for _, q := range waiting {
+			notice := watchNotice{Stamp: stamp, Complete: complete && q.log != ""}
+			for _, e := range entries {
+				if notice.Complete && e.Log == q.log {
+					notice.Appended = append(notice.Appended, e)
+				}
+			}
+			_ = q.reply.Reply(notice) // the caller may have given up
 		}
 	}
 }
@@ -118,7 +180,7 @@ func (w *watchedKeys) expire(key string, k *watchedKey) {
 		delete(w.keys, key)
 	}
 	k.asked = false
-	answer := k.take()
+	answer := k.take(false, nil)
 	w.mu.Unlock()
 	answer()
 }
@@ -129,7 +191,7 @@ func (w *watchedKeys) close() {
 	var answers []func()
 	for _, k := range w.keys {
 		k.timer.Stop()
-		answers = append(answers, k.take())
+		answers = append(answers, k.take(false, nil))
 	}
 	w.keys, w.closed = nil, true
 	w.mu.Unlock()

@@ -8,7 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -270,4 +272,41 @@ func TestClientReadsConvertedState(t *testing.T) {
 			t.Errorf("got %v, %v, want 250 cents", s, err)
 		}
 	}, old)
+}
+
+// Most of these entries reach the followers with the notice of their commit. The large ones are read.
+func TestFollowersGetWhatPagesHave(t *testing.T) {
+	rooms := newChatRooms()
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		const count = 30
+		followed := make([][]place.Logged[string], 4)
+		var followers sync.WaitGroup
+		for i, ctx := range []context.Context{c.On(0), c.On(1), c.On(2), c.Dial("cli@sim")} {
+			followers.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, 5*time.Second) // less than the interval of polls
+				defer cancel()
+				for e, err := range rooms.log.Follow(ctx, "a", "") {
+					if err == nil {
+						followed[i] = append(followed[i], e)
+					}
+				}
+			})
+		}
+		for i := range count {
+			text := strconv.Itoa(i)
+			if i%10 == 5 {
+				text = strings.Repeat(text, 20<<10)
+			}
+			rooms.say(t, c, "a", text, "")
+			c.Pass(time.Duration(i%3) * 20 * time.Millisecond)
+		}
+		followers.Wait()
+		page, _, err := rooms.log.Page(c.On(0), "a", "", 100, place.Oldest)
+		must(t, err)
+		for i, got := range followed {
+			if len(got) != 2*count || !slices.Equal(got, page) {
+				t.Errorf("the %d entries of follower %d differ from the %d of a page", len(got), i, len(page))
+			}
+		}
+	}, rooms.kind)
 }

@@ -61,6 +61,7 @@ type Tail struct {
 
 	window *Window // nil before the first read
 	bytes  int     // of its entries
+	behind bool    // the last read has left entries for the next
 }
 
 // Advance reads once. It returns the new window, or nil if nothing has changed, and whether there is more to read.
@@ -87,10 +88,31 @@ func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
 		t.window, t.bytes = &Window{epoch: t.window.epoch + 1}, 0
 		return t.window, false, nil
 	}
-	if n := len(page.Entries); n > 0 && !t.Memory.Allows(sizeOf(page.Entries), budget.Useful) {
-		t.window = &Window{epoch: t.window.epoch, after: page.Entries[n-1].Seq} // each follower reads for itself
+	t.behind = page.More
+	return t.add(page.Entries), page.More, nil
+}
+
+// Extend is Advance without a read. appended must be all that has happened to the log since the last Advance began, or
+// since the last Extend. It reports false if a read is needed after all.
+func (t *Tail) Extend(appended []store.LogEntry) (_ *Window, ok bool) {
+	// Without a position it cannot tell new entries from those of a key that it has seen deleted.
+	if t.window == nil || t.behind || t.window.last() == "" && len(appended) > 0 {
+		return nil, false
+	}
+	for len(appended) > 0 && appended[0].Seq <= t.window.last() { // the last read has seen it
+		appended = appended[1:]
+	}
+	window := t.add(appended)
+	t.Memory.Set(t.bytes)
+	return window, true
+}
+
+// add returns a window with further entries, or nil if it would equal the last.
+func (t *Tail) add(entries []store.LogEntry) *Window {
+	if n := len(entries); n > 0 && !t.Memory.Allows(sizeOf(entries), budget.Useful) {
+		t.window = &Window{epoch: t.window.epoch, after: entries[n-1].Seq} // each follower reads for itself
 		t.bytes = 0
-		return t.window, page.More, nil
+		return t.window
 	}
 	next, now := *t.window, time.Now()
 	for len(next.entries) > 0 && (t.bytes > windowBytes || now.Sub(next.entries[0].read) > windowTime) {
@@ -101,15 +123,15 @@ func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
 	if len(next.entries) == 0 {
 		next.entries = nil // frees the array
 	}
-	if len(page.Entries) == 0 && len(next.entries) == len(t.window.entries) {
-		return nil, false, nil
+	if len(entries) == 0 && len(next.entries) == len(t.window.entries) {
+		return nil
 	}
-	for _, e := range page.Entries {
+	for _, e := range entries {
 		t.bytes += e.Size()
 		next.entries = append(next.entries, &Shared{LogEntry: e, read: now})
 	}
 	t.window = &next
-	return t.window, page.More, nil
+	return t.window
 }
 
 // ErrForeignCursor is the error for a cursor that the database cannot have issued.

@@ -212,3 +212,38 @@ func TestSlowFollowerGetsNoDeletedEntry(t *testing.T) {
 		})
 	}
 }
+
+// extend offers the tail the last n entries.
+func (l *followed) extend(n int) bool {
+	w, ok := l.tail.Extend(l.log[len(l.log)-n:])
+	if w != nil {
+		l.windows = append(l.windows, w)
+	}
+	return ok
+}
+
+func TestExtendNeedsNoReadAndRepeatsNothing(t *testing.T) {
+	l := newFollowed(t, 1)
+	f := l.follow(nil)
+	l.grow(1)
+	l.advance() // sees the commit before its notice arrives
+	l.reads = 0
+	expect(t, "extended by a known entry", l.extend(1), true)
+	l.grow(2)
+	expect(t, "extended", l.extend(2), true)
+	f.catchUp()
+	expectList(t, "yielded", f.yielded, dataOf(l.log)...)
+	expect(t, "reads", l.reads, 0)
+}
+
+func TestExtendLeavesNoGapAndRevivesNothing(t *testing.T) {
+	l := newFollowed(t, 1)
+	l.grow(followPage + 2)
+	_, _, err := l.tail.Advance(t.Context())
+	must(t, err)
+	expect(t, "extended while behind", l.extend(1), false)
+	l.advance()
+	l.absent = true
+	l.advance()
+	expect(t, "extended after a deletion", l.extend(1), false)
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/retry"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service/servicetest"
@@ -27,7 +28,7 @@ func init() {
 
 func (m leaveCrashes) Call(_ *crashedEntity, self *banyan.Self) (bool, error) {
 	err := place.Remind(self, "r", time.Now(), crashedReminder{})
-	place.LeaveAttemptRow(self, m.Deaths)
+	friend.Of[place.Placer]().LeaveAttemptRow(self, m.Deaths)
 	return true, err
 }
 
