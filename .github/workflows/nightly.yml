@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, arm64, otp, postgres, bugs, simulator, soaks]
+        part: [tests, rabbitmq, upgrade, pressure, contrib, race, builds, go, arm64, otp, postgres, bugs, simulator, soaks]
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     steps:

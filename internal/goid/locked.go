@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Raise the version in this file and in locked_other.go once the tests of this package and of sched pass with it.
+// Raise the version here, in locked_other.go and in .ci/nightly. Then run: bash .ci/nightly go
 
-//go:build (amd64 || arm64) && !banyan_portable && !go1.27
+//go:build (amd64 || arm64) && !banyan_portable && !go1.28
 
 package goid
 

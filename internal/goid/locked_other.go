@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build (!amd64 && !arm64) || banyan_portable || go1.27
+//go:build (!amd64 && !arm64) || banyan_portable || go1.28
 
 package goid
 

@@ -5,6 +5,7 @@ package simulator
 import (
 	"encoding/json"
 	"fmt"
+	gobuild "go/build"
 	"hash/crc32"
 	"io"
 	"net"
@@ -12,12 +13,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/cryptotest"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/simnet"
 )
 
@@ -54,7 +57,20 @@ var moduleEdits = []sourceEdit{
 		}`},
 }
 
-// runtimeEdits apply to Go 1.26.
+// hashEdits make maps hash a pointer by replayIdentity. Go 1.27 has moved the hash functions.
+func hashEdits() []sourceEdit {
+	if !slices.Contains(gobuild.Default.ReleaseTags, "go1.27") {
+		return []sourceEdit{{"hash64.go", "a := r8(p)\n\treturn", "a := replayIdentity(r8(p))\n\treturn"}}
+	}
+	const head = "func memHash64Fallback(k uint64, seed uintptr) uintptr {"
+	return []sourceEdit{
+		{"../internal/runtime/maps/runtime_hash64.go", head,
+			"var ReplayIdentity func(uintptr) uintptr; $0 k = uint64(ReplayIdentity(uintptr(k)))"},
+		{"proc.go", "maps.AlgInit()", "maps.ReplayIdentity = replayIdentity; $0"},
+	}
+}
+
+// runtimeEdits apply to Go 1.26 and 1.27.
 var runtimeEdits = []sourceEdit{
 	{"synctest.go", "bubble.now = synctestBaseTime", "$0; replayStart(gp)"},
 	{"proc.go", "func runqput(pp *p, gp *g, next bool) {", "$0 if replayPut(gp, next) { return }"},
@@ -69,7 +85,6 @@ var runtimeEdits = []sourceEdit{
 	{"rand.go", "func rand() uint64 {", "$0 if gp := getg(); gp == gp.m.curg { return replayRand(gp.bubble != nil) }"},
 	{"select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"},
 	{"time.go", "t.rand = cheaprand()", "t.rand = uint32(replayRand(true))"},
-	{"hash64.go", "a := r8(p)\n\treturn", "a := replayIdentity(r8(p))\n\treturn"},
 
 	// A select starts its timers in the order of their channels' addresses, which shapes the heap of timers.
 	{"select.go", "\tblockTimerChan(c)\n", ""},
@@ -106,8 +121,11 @@ func replayRand(inBubble bool) uint64 {
 	if inBubble {
 		state = &replay.inside
 	}
-	*state += 0xa0761d6478bd642f
-	return uint64(mix(*state, *state^0xe7037ed1a0b428db))
+	*state += 0x9e3779b97f4a7c15 // SplitMix64
+	z := uint64(*state)
+	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
+	z = (z ^ z>>27) * 0x94d049bb133111eb
+	return z ^ z>>31
 }
 
 func replayPut(gp *g, next bool) bool {
@@ -172,26 +190,34 @@ func replayIdentity(word uintptr) uintptr {
 }
 `
 
-// replayRunner builds this package's tests with the patched runtime. It skips the test if the patch does not apply.
+// replayRunner builds this package's tests with the patched runtime. If that fails on a version of Go for which Banyan
+// is not tested, it skips the test.
 func replayRunner(t *testing.T) Runner {
+	giveUp := t.Skipf
+	if goid.Tested {
+		giveUp = t.Fatalf
+	}
+	dir := t.TempDir()
+	root := goEnv("GOROOT")
+	if strings.HasPrefix(root, goEnv("GOMODCACHE")) { // GOTOOLCHAIN has put it there, where overlays do not apply
+		link := filepath.Join(dir, "go")
+		if err := os.Symlink(root, link); err != nil {
+			t.Fatal(err)
+		}
+		root = link
+	}
 	sources := patchedModule(t)
-	runtimeDir := filepath.Join(goEnv("GOROOT"), "src", "runtime")
-	if err := sources.edit(runtimeDir, runtimeEdits); err != nil {
-		t.Skipf("cannot replay: the patch for Go 1.26 does not apply to %s: %v", runtime.Version(), err)
+	runtimeDir := filepath.Join(root, "src", "runtime")
+	if err := sources.edit(runtimeDir, slices.Concat(runtimeEdits, hashEdits())); err != nil {
+		giveUp("cannot replay: the patch does not apply to %s: %v", runtime.Version(), err)
 	}
 	sources[filepath.Join(runtimeDir, "proc.go")] += runtimeAddition
-	dir := t.TempDir()
 	overlay := must(sources.write(dir))
 	binary := filepath.Join(dir, "replay.exe") // Windows needs the extension
-	output, err := exec.Command("go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary).CombinedOutput()
-	switch text := string(output); {
-	case err == nil:
-	case strings.Contains(text, "# runtime\n"):
-		t.Skipf("cannot replay: the patch for Go 1.26 does not compile with %s:\n%s", runtime.Version(), text)
-	case strings.Contains(text, "GOMODCACHE"):
-		t.Skipf("cannot replay with a toolchain in the module cache: install %s\n%s", runtime.Version(), text)
-	default:
-		t.Fatalf("build with the patched runtime: %v\n%s", err, text)
+	compile := exec.Command(filepath.Join(root, "bin", "go"), "test", "-c", "-vet=off", "-overlay", overlay, "-o", binary)
+	compile.Env = append(os.Environ(), "GOROOT="+root, "GOTOOLCHAIN=local")
+	if output, err := compile.CombinedOutput(); err != nil {
+		giveUp("cannot replay: build with the patched runtime of %s: %v\n%s", runtime.Version(), err, output)
 	}
 	return Runner{Binary: binary, Env: []string{
 		"GODEBUG=cpu.aes=off", // selects the hash function that is patched
