@@ -11,6 +11,7 @@ import (
 	"reflect"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/banyan-go/banyan/internal/clone"
 	"github.com/banyan-go/banyan/internal/codec"
@@ -243,8 +244,8 @@ func (t *tailSource) read(ctx context.Context) (_ *version, more bool, _ error) 
 	return &version{state: window}, more, nil
 }
 
-func (t *tailSource) extend(appended []store.LogEntry) (*version, bool) {
-	window, ok := t.Extend(appended)
+func (t *tailSource) extend(appended []store.LogEntry, asked time.Time) (*version, bool) {
+	window, ok := t.Extend(appended, asked)
 	if window == nil {
 		return nil, ok
 	}

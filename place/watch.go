@@ -115,7 +115,7 @@ type source interface {
 	// read returns nil if nothing has changed since the last call. more asks for another call.
 	read(ctx context.Context) (_ *version, more bool, _ error)
 	// extend is read for log entries that are known already. It reports false if a read is needed.
-	extend(appended []store.LogEntry) (_ *version, ok bool)
+	extend(appended []store.LogEntry, asked time.Time) (_ *version, ok bool)
 	// close is called after the last read.
 	close()
 }
@@ -141,7 +141,7 @@ func (s *stateSource) read(ctx context.Context) (_ *version, more bool, _ error)
 	return &version{state: decoded.value, digest: sync.OnceValue(stored.digest)}, false, err
 }
 
-func (s *stateSource) extend([]store.LogEntry) (*version, bool) { return nil, false }
+func (s *stateSource) extend([]store.LogEntry, time.Time) (*version, bool) { return nil, false }
 
 func (s *stateSource) close() {}
 
@@ -252,14 +252,15 @@ func (all *subscriptions) fail(s *subscription, err error) {
 // notification is what listen passes to run.
 type notification struct {
 	watchNotice
-	joins uint64 // subscription.joins when the query was sent
+	asked time.Time // when the query was sent
+	joins uint64    // subscription.joins at that time
 }
 
 // advance returns the next version, or nil if nothing has changed.
 func (all *subscriptions) advance(ctx context.Context, s *subscription, n notification) (*version, error) {
 	// A watcher that has joined since the query must not get an entry that was deleted before it joined.
 	if n.Complete && n.joins == s.joins.Load() {
-		if next, ok := s.source.extend(n.Appended); ok {
+		if next, ok := s.source.extend(n.Appended, n.asked); ok {
 			return next, nil
 		}
 	}
@@ -286,6 +287,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 			return ctx.Err()
 		}
 		began := time.Now()
+		before := s.reads // only this goroutine changes it
 		next, err := all.advance(ctx, s, n)
 		if err != nil {
 			return err
@@ -299,7 +301,7 @@ func (all *subscriptions) run(ctx context.Context, s *subscription, changed <-ch
 		for _, w := range s.watchers {
 			// A watcher that joined just before this read needs its first value, even if nothing has changed. One that
 			// joined during the read waits for the next.
-			if w.after == s.reads-1 || differs && w.after < s.reads {
+			if w.after < s.reads && (differs || w.after == before) {
 				due = append(due, w)
 			}
 		}
@@ -334,7 +336,7 @@ func (s *subscription) listen(ctx context.Context, changed chan<- notification) 
 	var node banyan.Atom
 	m := watchQuery{Kind: s.d.name, Key: s.key, Log: s.log}
 	for failures := 0; ; {
-		n := notification{joins: s.joins.Load()}
+		n := notification{asked: time.Now(), joins: s.joins.Load()}
 		var err error
 		if node == "" {
 			node, err = s.r.holder(ctx, s.key)

@@ -89,12 +89,15 @@ func (t *Tail) Advance(ctx context.Context) (_ *Window, more bool, _ error) {
 		return t.window, false, nil
 	}
 	t.behind = page.More
-	return t.add(page.Entries), page.More, nil
+	return t.add(page.Entries, time.Now()), page.More, nil
 }
 
 // Extend is Advance without a read. appended must be all that has happened to the log since the last Advance began, or
-// since the last Extend. It reports false if a read is needed after all.
-func (t *Tail) Extend(appended []store.LogEntry) (_ *Window, ok bool) {
+// since the last Extend, up to some moment after asked. It reports false if a read is needed after all.
+func (t *Tail) Extend(appended []store.LogEntry, asked time.Time) (_ *Window, ok bool) {
+	if time.Since(asked) > maxAge/2 { // the entries may have been under way for that long
+		return nil, false
+	}
 	// Without a position it cannot tell new entries from those of a key that it has seen deleted.
 	if t.window == nil || t.behind || t.window.last() == "" && len(appended) > 0 {
 		return nil, false
@@ -102,13 +105,13 @@ func (t *Tail) Extend(appended []store.LogEntry) (_ *Window, ok bool) {
 	for len(appended) > 0 && appended[0].Seq <= t.window.last() { // the last read has seen it
 		appended = appended[1:]
 	}
-	window := t.add(appended)
+	window := t.add(appended, asked)
 	t.Memory.Set(t.bytes)
 	return window, true
 }
 
 // add returns a window with further entries, or nil if it would equal the last.
-func (t *Tail) add(entries []store.LogEntry) *Window {
+func (t *Tail) add(entries []store.LogEntry, read time.Time) *Window {
 	if n := len(entries); n > 0 && !t.Memory.Allows(sizeOf(entries), budget.Useful) {
 		t.window = &Window{epoch: t.window.epoch, after: entries[n-1].Seq} // each follower reads for itself
 		t.bytes = 0
@@ -128,7 +131,7 @@ func (t *Tail) add(entries []store.LogEntry) *Window {
 	}
 	for _, e := range entries {
 		t.bytes += e.Size()
-		next.entries = append(next.entries, &Shared{LogEntry: e, read: now})
+		next.entries = append(next.entries, &Shared{LogEntry: e, read: read})
 	}
 	t.window = &next
 	return t.window

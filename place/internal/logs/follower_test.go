@@ -215,7 +215,7 @@ func TestSlowFollowerGetsNoDeletedEntry(t *testing.T) {
 
 // extend offers the tail the last n entries.
 func (l *followed) extend(n int) bool {
-	w, ok := l.tail.Extend(l.log[len(l.log)-n:])
+	w, ok := l.tail.Extend(l.log[len(l.log)-n:], time.Now())
 	if w != nil {
 		l.windows = append(l.windows, w)
 	}
@@ -230,6 +230,8 @@ func TestExtendNeedsNoReadAndRepeatsNothing(t *testing.T) {
 	l.reads = 0
 	expect(t, "extended by a known entry", l.extend(1), true)
 	l.grow(2)
+	_, late := l.tail.Extend(l.log[len(l.log)-2:], time.Now().Add(-maxAge))
+	expect(t, "extended by a delayed notice", late, false)
 	expect(t, "extended", l.extend(2), true)
 	f.catchUp()
 	expectList(t, "yielded", f.yielded, dataOf(l.log)...)
