@@ -122,7 +122,8 @@ func (w *watchedKeys) await(m watchQuery, self *banyan.Self) (watchNotice, error
 }
 
 // changed is called after each save, also one that has failed and may have taken effect. If a process has committed,
-// writer is its handle of the key and entries are those of the commit. The calls for one writer must be in commit order.
+// writer is its handle of the key and entries are those of the commit. The calls for one writer must be in commit
+// order.
 //
 // It returns a function that answers the waiting queries. Call that without any lock.
 func (w *watchedKeys) changed(key string, writer *store.Entry, entries []store.LogEntry) (answer func()) {

@@ -4,17 +4,12 @@ package service
 
 import (
 	"bytes"
-	"cmp"
-	"context"
 	"encoding/json"
-	"errors"
-	"log/slog"
 	"math"
 	"net/http"
 	"strconv"
-	"sync"
-	"sync/atomic"
-	"time"
+
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // Problem is the body of a response with an error status.
@@ -53,46 +48,13 @@ func Answer(w http.ResponseWriter, value any, err error) { //lint:any what JSON 
 	writeJSON(w, http.StatusOK, value)
 }
 
-func writeProblem(w http.ResponseWriter, o outcome, err error) {
-	if o.throttled && w.Header().Get("Retry-After") == "" {
-		seconds := max(math.Ceil(o.pause.Seconds()), 1)
+func writeProblem(w http.ResponseWriter, o outcome.Outcome, err error) {
+	if o.Throttled && w.Header().Get("Retry-After") == "" {
+		seconds := max(math.Ceil(o.Pause.Seconds()), 1)
 		w.Header().Set("Retry-After", strconv.FormatFloat(seconds, 'f', 0, 64))
 	}
-	failures.log(o, err)
-	writeJSON(w, o.status, Problem{Error: o.text, Maybe: o.maybe, Code: o.code})
-}
-
-// failureLog logs the errors that responses do not show, one per second for each public text. Answer has no context
-// from which to get a node, so the log is that of the service that the program started last.
-type failureLog struct {
-	logger atomic.Pointer[slog.Logger] // nil: the default
-
-	mu      sync.Mutex
-	last    map[string]time.Time
-	skipped map[string]int
-}
-
-var failures = failureLog{last: map[string]time.Time{}, skipped: map[string]int{}}
-
-func (f *failureLog) log(o outcome, err error) {
-	if o.expected || errors.Is(err, context.Canceled) {
-		return
-	}
-	f.mu.Lock()
-	skipped := f.skipped[o.text]
-	if time.Since(f.last[o.text]).Abs() < time.Second {
-		f.skipped[o.text]++
-		f.mu.Unlock()
-		return
-	}
-	f.last[o.text], f.skipped[o.text] = time.Now(), 0
-	f.mu.Unlock()
-	level := slog.LevelWarn
-	if o.status == http.StatusInternalServerError {
-		level = slog.LevelError
-	}
-	cmp.Or(f.logger.Load(), slog.Default()).Log(context.Background(), level, "request failed",
-		"status", o.status, "error", err, "suppressed", skipped)
+	outcome.Log(o, err)
+	writeJSON(w, o.Status, Problem{Error: o.Text, Maybe: o.Maybe, Code: o.Code})
 }
 
 func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JSON can have
@@ -102,10 +64,21 @@ func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JS
 	if err := out.Encode(body); err != nil {
 		status = http.StatusInternalServerError
 		text.Reset()
-		failures.log(outcome{status: status, text: internalError}, err)
-		_ = json.NewEncoder(&text).Encode(Problem{Error: internalError, Maybe: true}) // text always can
+		outcome.Log(outcome.Outcome{Status: status, Text: outcome.InternalError}, err)
+		_ = json.NewEncoder(&text).Encode(Problem{Error: outcome.InternalError, Maybe: true}) // text always can
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(text.Bytes()) // who asked may have gone
+}
+
+// responseTo is outcome.Of for the request that w answers.
+func responseTo(w http.ResponseWriter, err error) outcome.Outcome {
+	v := placeHooks.Classify(err)
+	if !outcome.IsRefusal(err) && isShortBody(w, err) {
+		return outcome.PlainRefusal(err)
+	}
+	o := outcome.Of(err)
+	o.Maybe = o.Maybe || v.Maybe && v.Temporary // a declared status does not take doubt back
+	return o
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/backup"
 	"github.com/banyan-go/banyan/internal/backupset"
+	"github.com/banyan-go/banyan/service/internal/backups"
 )
 
 // BackupStore applies to -backup-dir, -restore and -check-state. It lets them take URLs with the given scheme, such as
@@ -116,4 +117,9 @@ func (c *config) checkBackups() (errs []error) {
 		}
 	}
 	return errs
+}
+
+func (c *backupConfig) schedule(service string) backups.Config {
+	return backups.Config{Service: service, Location: c.backupDir, Store: c.backupStore,
+		Every: c.backupEvery, Increments: c.backupIncrements, Keep: c.backupKeep}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // jsonProgress follows the nesting of a request body that may be JSON.
@@ -51,8 +52,8 @@ func (j *jsonProgress) complete() bool { return j.nests() && j.depth <= 0 && !j.
 // errors for it as a broken connection to another system does, but it is the client's fault.
 func isShortBody(w http.ResponseWriter, err error) bool {
 	empty, truncated := errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF)
-	if !empty && !truncated || has[*turn.Temporary](err) || has[*banyan.OpError](err) || has[*url.Error](err) ||
-		has[*net.OpError](err) {
+	if !empty && !truncated || outcome.Has[*turn.Temporary](err) || outcome.Has[*banyan.OpError](err) || outcome.Has[*url.Error](err) ||
+		outcome.Has[*net.OpError](err) {
 		return false
 	}
 	x := exchangeOf(w)

@@ -23,6 +23,7 @@ import (
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
+	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
 // config is the command line and the environment.
@@ -110,7 +111,7 @@ func newConfig(name string, nodes []banyan.Atom, out io.Writer) *config {
 		"the `time` that a client may stall while it sends a request or reads a response; 0 for no limit")
 	f.DurationVar(&c.limits.idleTimeout, "http-idle-timeout", 2*time.Minute,
 		"the `time` after which an idle connection is closed; 0 for never")
-	f.DurationVar(&c.queueTimeout, "http-queue-timeout", defaultQueueTimeout,
+	f.DurationVar(&c.queueTimeout, "http-queue-timeout", admission.DefaultQueueTimeout,
 		"the `time` that a request may wait while the node is short of CPU; 0 to refuse it at once")
 	f.DurationVar(&c.stopTimeout, "http-stop-timeout", defaultStopTimeout, "the `time` over which streams are closed, and that requests get after the drain")
 	f.DurationVar(&c.drain, "drain", 25*time.Second, "the `time` that the node may take to hand over its work; 0 if all nodes stop at once")

@@ -16,23 +16,6 @@ import (
 	"github.com/banyan-go/banyan/sysmon"
 )
 
-func TestConsumerReadings(t *testing.T) {
-	got := consumerReadings([]place.ConsumerStats{
-		{Kind: "account", Log: "history", Name: "recent", Lag: 5 * time.Minute, Error: "refused"},
-		{Kind: "account", Log: "history", Name: "slow", Lag: 301 * time.Second},
-		{Kind: "account", Log: "history", Name: "failing", Lag: time.Hour, Error: "refused" + strings.Repeat("!", 10_000)},
-	}, maxConsumerLag)
-	if len(got) != 2 || got[0].On == got[1].On || !got[0].Over || !got[1].Over {
-		t.Fatalf("readings = %+v, want two separate alarms", got)
-	}
-	if want := `consumer "slow" of log "history" of "account" is 5m1s behind`; got[0].Text != want {
-		t.Errorf("text = %q, want %q", got[0].Text, want)
-	}
-	if text := got[1].Text; !strings.Contains(text, "failed: refused") || len(text) > 500 {
-		t.Errorf("text = %q, want the beginning of the error", text)
-	}
-}
-
 var sentMail = place.Log[string]("sent")
 
 type logMail struct{}
@@ -49,12 +32,14 @@ func TestFailingConsumerRaisesAlarm(t *testing.T) {
 	mailers := place.Entities("mailer", func(context.Context, *banyan.Self) (*mailer, error) { return &mailer{}, nil },
 		place.Transactional(), place.Shards(2), sentMail)
 	audit := sentMail.Consume("audit", func(context.Context, []place.Logged[string]) error { return errors.New("refused") })
-	isRaised := func(a sysmon.Alarm) bool { return a.Kind == consumerBehind && strings.Contains(a.Text, "refused") }
+	isRaised := func(a sysmon.Alarm) bool {
+		return a.Kind == "consumer is behind" && strings.Contains(a.Text, "refused")
+	}
 	raised := errors.New("raised")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	err := Run(ctx, "lagging", alone(t), mailers, audit, Start(func(ctx context.Context, s *Service) error {
-		s.watchConsumers(sysmon.Of(s.Node), time.Second)
+		s.alarms.WatchConsumers(time.Second)
 		_, err := banyan.Call(ctx, mailers.Of("ann"), logMail{})
 		for ; err == nil; err = ctx.Err() {
 			if slices.ContainsFunc(sysmon.Of(s.Node).Alarms(), isRaised) {

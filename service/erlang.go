@@ -3,6 +3,7 @@
 package service
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,9 +11,12 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/global"
 	"github.com/banyan-go/banyan/internal/erltools"
+	"github.com/banyan-go/banyan/internal/exposed"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/setting"
+	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
+	"github.com/banyan-go/banyan/service/internal/gateway"
 )
 
 // erlangEPMDPort is the variable that Erlang reads. It counts if neither -epmd nor its own variable is set.
@@ -65,6 +69,21 @@ func (s *Service) startErlang(c *config) error {
 	if err := errors.Join(rpc.RegisterErlang(s.RPC), erltools.Register(s.RPC)); err != nil {
 		return err
 	}
-	friend.Of[rpc.Server]().SetGate(s.RPC, s.gateway.Load().admitFunction)
+	friend.Of[rpc.Server]().SetGate(s.RPC, s.gateway.Load().AdmitFunction)
 	return friend.Of[rpc.Server]().KeepRunning(s.RPC, s.Node)
+}
+
+func (s *Service) startGateway(placed []place.Placed, operations map[exposed.ID]exposed.Operation) error {
+	host := gateway.Host{
+		Node:      s.Node,
+		Admission: &s.admission,
+		Ready:     s.ready.Load,
+		RPC:       func() *rpc.Server { return s.RPC },
+		UntilDrain: func() (context.Context, context.CancelFunc) {
+			return UntilDrain(s.requestContext(context.Background()))
+		},
+	}
+	g, err := gateway.Start(host, placeHooks.Targets(placed), operations)
+	s.gateway.Store(g)
+	return err
 }

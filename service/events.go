@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 const (
@@ -43,7 +45,7 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			}
 			data, err := json.Marshal(v)
 			if err != nil {
-				failures.log(outcome{status: http.StatusInternalServerError, text: internalError}, err)
+				outcome.Log(outcome.Outcome{Status: http.StatusInternalServerError, Text: outcome.InternalError}, err)
 				data, _ = json.Marshal(Problem{Error: "the event cannot be written", Maybe: true}) // text always can
 			}
 			text = "data: " + string(data) + "\n\n"

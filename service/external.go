@@ -10,7 +10,6 @@ import (
 
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/external"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 // addDriver adds the settings of postgres.Backend.
@@ -64,16 +63,4 @@ func (s *Service) startExternal(ctx context.Context, name string, c *config, n n
 		return errors.Join(err, s.DB.Close())
 	}
 	return nil
-}
-
-const databaseUnavailable sysmon.Kind = "database is unavailable"
-
-func (s *Service) watchServer(m *sysmon.Monitor) {
-	m.AddSource(func(time.Time) []sysmon.Reading {
-		if err := dbHooks.Unavailable(s.DB); err != nil {
-			return []sysmon.Reading{{Kind: databaseUnavailable, On: "database", Over: true, Text: err.Error(),
-				Advice: "Check that the database server is running and accepts connections. The node resumes automatically."}}
-		}
-		return nil
-	})
 }

@@ -25,8 +25,8 @@ func Handle[T any](f func(*http.Request) (T, error)) http.HandlerFunc {
 		value, err := f(r)
 		key, _ := idempotencyKey(r.Header)
 		if err != nil && key == "" && (r.Method == http.MethodPost || r.Method == http.MethodPatch) {
-			if o := responseTo(w, err); o.status == http.StatusServiceUnavailable && o.maybe {
-				o.status = http.StatusGatewayTimeout
+			if o := responseTo(w, err); o.Status == http.StatusServiceUnavailable && o.Maybe {
+				o.Status = http.StatusGatewayTimeout
 				writeProblem(w, o, err)
 				return
 			}

@@ -15,13 +15,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/health"
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/introspect/storage"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 const (
@@ -46,7 +46,7 @@ func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, paced b
 	}
 	base, cancel := context.WithCancel(context.Background())
 	if paced {
-		listener = newPacedListener(listener, &pressure.Of(s.Node).Accepts, &s.refusals)
+		listener = s.admission.Listener(listener, pressure.Of(s.Node))
 	}
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
 		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(logqueue.Of(s.Node).Handler(), slog.LevelError),
@@ -100,7 +100,7 @@ func (s *Service) handler(l httpLimits) http.Handler {
 	mux.Handle("/health/", health.Handler(s.Node, s.healthOptions()))
 	mux.Handle("/", s.countResponses(func(w http.ResponseWriter, r *http.Request) {
 		if !s.ready.Load() {
-			Answer(w, nil, errStarting)
+			Answer(w, nil, outcome.ErrStarting)
 			return
 		}
 		began := recorder.Start() // the wait in the queue is part of the latency
@@ -128,10 +128,10 @@ func (s *Service) healthOptions() health.Options {
 			if what := s.waiting.Load(); !s.ready.Load() && what != nil {
 				return errors.New("the service is starting: it is waiting for " + *what)
 			} else if !s.ready.Load() {
-				return errStarting
+				return outcome.ErrStarting
 			}
-			if err := s.isolated.Load(); err != nil {
-				return *err
+			if err := s.alarms.Isolated(); err != nil {
+				return err
 			}
 			if err := placeHooks.CommitsOf(s.Placer).CommitsRefused(); err != nil {
 				return err
@@ -148,17 +148,35 @@ func (s *Service) requestContext(ctx context.Context) context.Context {
 	return context.WithValue(s.Node.Context(ctx), streamsKey{}, &s.streams)
 }
 
-// errStarting: the message was not delivered, and may be sent again.
-var errStarting = fmt.Errorf("the service is starting: %w", banyan.ErrNotDelivered)
-
 // Ready returns nil if the node should get work, and otherwise the reason. It is what /health/ready reports.
 func (s *Service) Ready(ctx context.Context) error {
 	if !s.ready.Load() {
-		return errStarting
+		return outcome.ErrStarting
 	}
 	why := health.Ready(s.Node.Context(ctx), s.Node, s.healthOptions())
 	if len(why) > 0 {
 		return errors.New(strings.Join(why, "; "))
 	}
 	return nil
+}
+
+// statusClientGone is counted, as nginx logs it, for a request that failed because its client had given up.
+const statusClientGone = 499
+
+// countResponses counts the statuses of h, and a panic as 500. It must run inside withLimits.
+func (s *Service) countResponses(h http.HandlerFunc) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status := http.StatusInternalServerError
+		defer func() {
+			if status < len(s.stats.Responses) {
+				s.stats.Responses[status].Add(1)
+			}
+		}()
+		h(w, r)
+		x := w.(*exchange)
+		status = cmp.Or(int(x.status.Load()), http.StatusOK)
+		if gone := x.abandoned || r.Context().Err() != nil; gone && status > http.StatusInternalServerError {
+			status = statusClientGone
+		}
+	})
 }

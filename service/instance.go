@@ -109,7 +109,7 @@ func (in testInstance) Start(ctx context.Context) error {
 		if err := in.s.startGateway(in.parts.placed, in.parts.exposed); err != nil {
 			return err
 		}
-		in.s.gateway.Load().awaitClients(ctx)
+		in.s.gateway.Load().AwaitClients(ctx, in.s.Cluster)
 	}
 	if err := in.startProcesses(ctx); err != nil {
 		return err

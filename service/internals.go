@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/external"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/servicehook"
@@ -17,6 +18,7 @@ import (
 
 var (
 	nodeHooks  = friend.Of[banyan.Node]()
+	dbHooks    = friend.Of[db.DB]()
 	placeHooks = friend.Of[place.Placer]()
 )
 
@@ -42,9 +44,11 @@ func (internals) Bundle(middleware func(*Service, http.Handler) http.Handler, op
 
 // Watch raises the alarms of Run for a service that package servicetest has started, until ctx is done.
 func (internals) Watch(ctx context.Context, s *Service, m *sysmon.Monitor) {
-	s.watchDatabase(m)
-	s.watchProcesses(m)
-	s.keepWatch(ctx, m)
+	s.stats.Shed = &s.admission.Refused
+	s.alarms.Start(s.Node, m, &s.stats, s.ready.Load)
+	s.alarms.WatchDatabase(s.Cluster, s.DB)
+	s.alarms.WatchProcesses(s.Placer)
+	s.keepWatch(ctx)
 }
 
 // StartScope starts a scope for package servicetest, as Run does.

@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/live"
+	"github.com/banyan-go/banyan/service/internal/admission"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // httpLimits bound what a client can make a server hold. Zero means no limit.
@@ -30,9 +32,6 @@ const (
 	readQuantum  = 4 << 10
 	writeQuantum = 32 << 10
 )
-
-// errSlowBody is the error of reading a request body that has stalled.
-var errSlowBody = errors.New("the request body did not arrive in time")
 
 // Unlimited exempts a route from -http-max-body and -http-stall-timeout, for large uploads and request streams. The
 // handler should then set its own limits. A response may take any time as long as its client reads, so [Stream] and
@@ -58,7 +57,7 @@ type exchange struct {
 	conn   *http.ResponseController
 	status atomic.Int32 // 0 until the header is written
 	// ticket is 0 unless the request counts as in progress for admission, which is set before it.
-	admission *admission
+	admission *admission.Control
 	ticket    atomic.Uint64
 	abandoned bool // the client had hung up before the handler began
 	// counts is nil unless a route of the program has the request. counted is the one among them that includes it.
@@ -164,7 +163,7 @@ func (x *exchange) afterWrite() {
 // for days, and uses hardly any CPU.
 func (x *exchange) leave() {
 	if t := x.ticket.Swap(0); t != 0 {
-		x.admission.leave(ticket(t))
+		x.admission.Leave(admission.Ticket(t))
 	}
 }
 
@@ -283,7 +282,7 @@ func (b *limitedBody) Read(p []byte) (n int, err error) {
 		x.endOfBody(time.Time{})
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		x.endOfBody(began) // the server must not wait for the rest again
-		err = fmt.Errorf("%w: %w", errSlowBody, os.ErrDeadlineExceeded)
+		err = fmt.Errorf("%w: %w", outcome.ErrSlowBody, os.ErrDeadlineExceeded)
 	}
 	b.err = err
 	x.mu.Lock()

@@ -18,8 +18,6 @@ import (
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/listen"
 	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/introspect/storage"
-	"github.com/banyan-go/banyan/sysmon"
 )
 
 func hostOf(node string) string {
@@ -131,41 +129,4 @@ func (s *Service) join(ctx context.Context, m cluster.Config) (err error) {
 		case <-time.After(time.Second):
 		}
 	}
-}
-
-const noGossip sysmon.Kind = "gossip is blocked"
-
-// gossipTime is how long a node of the database may be unknown to gossip.
-const gossipTime = 10 * time.Second
-
-// watchGossip raises an alarm for nodes that the database hears and gossip does not know. They cannot share entities. A
-// node that gossip has told of no other is not ready meanwhile.
-func (s *Service) watchGossip(m *sysmon.Monitor) {
-	var since time.Time
-	m.AddSource(func(now time.Time) []sysmon.Reading {
-		d, _ := storage.New(s.Node).Replicas(context.Background(), "") // other alarms report a failure
-		var strangers []string
-		known := 0
-		for _, n := range d.Nodes {
-			if _, ok := s.Cluster.Member(n.Name); ok {
-				known++
-			} else if n.State == "up" && n.Silent < time.Second {
-				strangers = append(strangers, string(n.Name))
-			}
-		}
-		if strangers == nil || since.IsZero() {
-			since = now
-		}
-		text, lasting := "gossip does not reach "+strings.Join(strangers, ", "), now.Sub(since) >= gossipTime
-		var isolated *error
-		if lasting && known == 1 && len(d.Groups) > 0 {
-			isolated = new(errors.New(text))
-		}
-		s.isolated.Store(isolated)
-		if !lasting {
-			return nil
-		}
-		return []sysmon.Reading{{Kind: noGossip, On: "cluster", Over: true, Text: text,
-			Advice: "Open the port of -gossip for TCP and UDP between all nodes. Nodes with loopback names need -meet."}}
-	})
 }

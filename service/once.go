@@ -12,6 +12,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/turn"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // Once is [place.Once] with the key in the request's Idempotency-Key header. A client that repeats a request with the
@@ -58,10 +59,7 @@ func once(r *http.Request, scope func(key string) string) banyan.CallOption {
 }
 
 const (
-	maxKey = 255
-	// invalidKeyText replaces the text of place.ErrInvalidKey in a response, which would describe refusedKey.
-	invalidKeyText = "invalid idempotency key: send one Idempotency-Key header with 1 to 255 printable ASCII " +
-		"characters, either as a quoted string or without quotes and commas"
+	maxKey = outcome.MaxKey
 )
 
 // refusedKey stands for an invalid header. An option cannot return an error, but a call refuses a key of this length.

@@ -3,20 +3,14 @@
 package service
 
 import (
-	"cmp"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strconv"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/cpu"
-	"github.com/banyan-go/banyan/internal/pressure"
-	"github.com/banyan-go/banyan/sysmon"
+	"github.com/banyan-go/banyan/service/internal/admission"
 )
-
-const overloaded sysmon.Kind = "overloaded"
 
 const overloadedBody = `{"error":"the node is overloaded","maybe":false}` + "\n"
 
@@ -30,7 +24,7 @@ type connKey struct{}
 // has been refused.
 func (s *Service) admit(x *exchange, r *http.Request) bool {
 	arrived := time.Now()
-	t := s.admission.enter(r.Context(), arrived)
+	t := s.admission.Enter(r.Context(), arrived)
 	if t == 0 {
 		s.refuse(x, r)
 		return false
@@ -40,7 +34,7 @@ func (s *Service) admit(x *exchange, r *http.Request) bool {
 	if time.Since(arrived) < checkAfter {
 		return true
 	}
-	if conn, _ := r.Context().Value(connKey{}).(net.Conn); hungUp(conn) {
+	if conn, _ := r.Context().Value(connKey{}).(net.Conn); admission.HungUp(conn) {
 		x.leave()
 		x.abandoned = true
 		s.refuse(x, r)
@@ -49,7 +43,7 @@ func (s *Service) admit(x *exchange, r *http.Request) bool {
 	return true
 }
 
-// refuse sends the response at once, and may then keep the server from reading the connection: see refusalPace.
+// refuse sends the response at once, and may then keep the server from reading the connection.
 func (s *Service) refuse(x *exchange, r *http.Request) {
 	header := x.Header()
 	header.Set("Content-Type", "application/json")
@@ -57,55 +51,9 @@ func (s *Service) refuse(x *exchange, r *http.Request) {
 	header.Set("Retry-After", "1")
 	x.WriteHeader(http.StatusServiceUnavailable)
 	_, _ = io.WriteString(x, overloadedBody) // the client may have gone
-	hold := s.refusals.refused(time.Now())
-	if hold == 0 {
-		return
-	}
-	if r.Context().Err() == nil { // otherwise even the response can wait
-		x.Flush()
-	}
-	sleep(s.ending, hold)
-	s.admission.gauge.Retries.Wait(s.ending)
-}
-
-// watchLoad starts admission control, and an alarm for refused requests. Call it before requests are served.
-func (s *Service) watchLoad(m *sysmon.Monitor, queueTimeout time.Duration) {
-	s.admission.start(pressure.Of(s.Node), queueTimeout)
-	var w overloadWatch
-	m.AddSource(func(now time.Time) []sysmon.Reading {
-		return w.readings(now, s.admission.refused.Load(), s.admission.gauge.High())
-	})
-}
-
-// overloadTime is how long an overload lasts after its last refusal.
-const overloadTime = 10 * time.Second
-
-// overloadWatch follows the refusals of one overload.
-type overloadWatch struct {
-	before, total uint64 // refusals before this overload, and so far
-	lastRefusal   time.Time
-	throttling    cpu.Throttling
-	cause         string // "" unless the node has been throttled
-}
-
-func (w *overloadWatch) readings(now time.Time, refused uint64, high bool) []sysmon.Reading {
-	if refused != w.total {
-		w.total = refused
-		w.lastRefusal = now
-	}
-	if high {
-		w.cause = cmp.Or(w.throttling.Describe(), w.cause)
-	}
-	if now.Sub(w.lastRefusal) > overloadTime {
-		w.before = refused
-		if !high {
-			w.cause = ""
+	s.admission.AfterRefusal(s.ending, func() {
+		if r.Context().Err() == nil { // otherwise even the response can wait
+			x.Flush()
 		}
-		return nil
-	}
-	text := fmt.Sprintf("the node is short of CPU, and has refused %d requests with status 503", refused-w.before)
-	if w.cause != "" {
-		text += ": " + w.cause
-	}
-	return []sysmon.Reading{{Kind: overloaded, On: "http", Over: true, Text: text, Advice: "Add nodes or CPU, or reduce the load."}}
+	})
 }

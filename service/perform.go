@@ -4,20 +4,16 @@ package service
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
-	"slices"
 	"strings"
-	"time"
 
-	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/logqueue"
-	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/internal/gateway"
 )
+
+const maxModuleName = 200
 
 // Perform returns a function for place.Jobs that runs each attempt in Elixir, by the perform/1 of a module:
 //
@@ -42,175 +38,6 @@ func Perform[T any](module string) func(context.Context, T) error {
 		if err != nil {
 			return place.Permanent(fmt.Errorf("the argument cannot be sent to %s: %w", module, err))
 		}
-		return perform(ctx, elixirJob{Worker: worker, ID: place.JobID(ctx), Attempt: place.Attempt(ctx), Args: args})
-	}
-}
-
-const (
-	maxModuleName = 200
-	// workerWait is how long a job without a worker holds its slot. That bounds the commits of a backlog.
-	workerWait = 5 * time.Second
-	workerPoll = 100 * time.Millisecond
-)
-
-// elixirJob is one attempt. Its owner is a process that lives as long as the attempt may.
-type elixirJob struct {
-	Worker  etf.Atom
-	ID      string `etf:"id"`
-	Attempt int
-	Args    any           //lint:any a term
-	Timeout time.Duration `etf:",ms,nil"`
-	Owner   banyan.PID
-}
-
-// jobOutcome is the answer of a runner: {Kind, Text, Milliseconds}.
-type jobOutcome struct {
-	Kind  etf.Atom
-	Text  string
-	Pause time.Duration `etf:",ms"`
-}
-
-func init() {
-	banyan.RegisterType[elixirJob]("#{}")
-	banyan.RegisterType[jobOutcome]("{}")
-}
-
-func perform(ctx context.Context, job elixirJob) error {
-	node := banyan.NodeOf(ctx)
-	if node == nil {
-		return banyan.ErrNoNode
-	}
-	clients := nodelocal.Shared[gatewayClients](node) // it stays empty without -erlang
-	runner, found := clients.reserveRunner(node, job.Worker)
-	if !found {
-		return clients.awaitWorker(ctx, job.Worker)
-	}
-	defer clients.releaseRunner(runner)
-	if deadline, ok := ctx.Deadline(); ok {
-		// Zero would be sent as nil, which means no timeout.
-		job.Timeout = max(time.Until(deadline), time.Millisecond)
-	}
-	outcome, err := inProcess(ctx, func(owner *banyan.Self) (jobOutcome, error) { return job.own(owner, runner) })
-	if errors.Is(err, errRunnerGone) {
-		clients.forgetRunner(runner)
-		return place.RetryAfter(err, 0) // the attempt has not begun, so it does not count
-	}
-	if err != nil {
-		return fmt.Errorf("%s on %s: %w", moduleName(job.Worker), runner.Node, err)
-	}
-	reported := fmt.Errorf("%s on %s: %s", moduleName(job.Worker), runner.Node, plaintext.Of(outcome.Text))
-	switch outcome.Kind {
-	case "ok":
-		return nil
-	case "cancel":
-		logqueue.Of(node).Info("job canceled by its worker", "worker", moduleName(job.Worker), "id", job.ID, "reason", reported)
-		return nil
-	case "stopping":
-		clients.forgetRunner(runner)
-		return place.RetryAfter(reported, 0)
-	case "snooze":
-		return place.RetryAfter(reported, outcome.Pause)
-	case "discard":
-		return place.Permanent(reported)
-	}
-	return reported
-}
-
-func moduleName(worker etf.Atom) string { return strings.TrimPrefix(string(worker), "Elixir.") }
-
-var errRunnerGone = errors.New("the Elixir node has stopped running jobs")
-
-// own waits for the outcome of an attempt. The runner monitors the owner, and kills the attempt when that exits.
-// errRunnerGone means that the attempt has not begun.
-func (job elixirJob) own(owner *banyan.Self, runner banyan.PID) (outcome jobOutcome, _ error) {
-	job.Owner = owner.PID()
-	owner.Monitor(runner)
-	err := banyan.Send(banyan.NoConnect(owner), runner, etf.Tuple{etf.Atom("perform"), job})
-	if errors.Is(err, banyan.ErrNoConnection) {
-		return outcome, errRunnerGone
-	}
-	if err != nil {
-		return outcome, err
-	}
-	answer, err := owner.Receive(owner)
-	down, isDown := answer.(banyan.Down)
-	switch {
-	case err != nil:
-		return outcome, err
-	case isDown && (errors.Is(down.Reason, banyan.ErrNoProcess) || errors.Is(down.Reason, banyan.ErrShutdown)):
-		return outcome, errRunnerGone // one that stops has answered all that it has begun
-	case isDown:
-		return outcome, fmt.Errorf("the node or its runner has failed: %w", down.Reason)
-	}
-	err = etf.FromTerm(answer, &outcome, nil)
-	return outcome, err
-}
-
-// awaitWorker returns an error that puts the job back, so that its next attempt has the whole timeout.
-func (all *gatewayClients) awaitWorker(ctx context.Context, worker etf.Atom) error {
-	node := banyan.NodeOf(ctx)
-	missing := fmt.Errorf("no connected Elixir node runs %s", moduleName(worker))
-	began := time.Now()
-	for ctx.Err() == nil && time.Since(began) < workerWait {
-		sleep(ctx.Done(), workerPoll)
-		if runner, found := all.reserveRunner(node, worker); found {
-			all.releaseRunner(runner)
-			return place.RetryAfter(missing, 0)
-		}
-	}
-	if all.shouldWarn(time.Now()) {
-		logqueue.Of(node).Warn("jobs are waiting for an Elixir worker", "worker", moduleName(worker),
-			"remedy", "list the module in the option :workers of Banyan.Client, and start the service with -erlang")
-	}
-	return place.RetryAfter(missing, time.Second)
-}
-
-func (all *gatewayClients) shouldWarn(now time.Time) bool {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if now.Sub(all.warned) < time.Minute {
-		return false
-	}
-	all.warned = now
-	return true
-}
-
-// reserveRunner returns a runner of a module that has the fewest jobs of this node. Call releaseRunner afterwards.
-func (all *gatewayClients) reserveRunner(node *banyan.Node, worker etf.Atom) (best banyan.PID, found bool) {
-	connected := node.Nodes()
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, c := range all.heard { // in random order, which spreads the jobs of an idle service
-		if time.Since(c.at) >= clientSilence || !slices.Contains(c.Workers, worker) || !slices.Contains(connected, c.Runner.Node) {
-			continue
-		}
-		if !found || all.running[c.Runner] < all.running[best] {
-			best, found = c.Runner, true
-		}
-	}
-	if found {
-		all.running[best]++
-	}
-	return best, found
-}
-
-func (all *gatewayClients) releaseRunner(runner banyan.PID) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.running[runner]--
-	if all.running[runner] == 0 {
-		delete(all.running, runner)
-	}
-}
-
-// forgetRunner gives a runner no job until a heartbeat names it again.
-func (all *gatewayClients) forgetRunner(runner banyan.PID) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for pid, c := range all.heard {
-		if c.Runner == runner {
-			c.Workers = nil
-			all.heard[pid] = c
-		}
+		return gateway.Perform(ctx, worker, args)
 	}
 }

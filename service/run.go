@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"os/signal"
 	"sync"
 	"syscall"
 	"time"
@@ -22,11 +21,14 @@ import (
 	"github.com/banyan-go/banyan/internal/latency"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/setting"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
+	"github.com/banyan-go/banyan/service/internal/backups"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -52,18 +54,18 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	}
 	defer dependencies.Delete(s.Node)
 	nodelocal.Set(s.Node, directory)
-	defer failures.logger.CompareAndSwap(logqueue.Of(s.Node), nil)
+	defer outcome.LogTo(logqueue.Of(s.Node))()
 	defer end(func() error { return s.Node.Stop(context.Background()) })
 	ctx = s.Node.Context(ctx)
 	if c.postgres == "" && c.warnOfOtherData(logqueue.Of(s.Node)) {
 		c.backupKeep = math.MaxInt // backups of an empty database must not displace those of the real one
 	}
 	monitor := sysmon.Start(s.Node) // stops with the node
-	s.stats.Name, s.stats.Shed = name, &s.admission.refused
+	s.stats.Name, s.stats.Shed = name, &s.admission.Refused
 	nodelocal.Set(s.Node, &s.stats)
 	defer nodelocal.Set[*servicehook.Stats](s.Node, nil)
 	setting.WarnIfExposed(logqueue.Of(s.Node), c.adminAuth, c.cookieGroup)
-	s.watchCertificate(monitor) // before the join, which an expired one blocks
+	s.alarms.Start(s.Node, monitor, &s.stats, s.ready.Load) // before the join, which an expired certificate blocks
 
 	view := observer.Options{Title: name, Storage: storage.New(s.Node), Users: users}
 	failed, stopHTTP := make(chan error, 2), func() error { return nil }
@@ -106,22 +108,23 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer end(s.stopForRepair(ctx, damage, stopWatching))
 	defer stopWatching() // processes that wait for ctx must see it done before the node stops
 	defer end(s.DB.Close)
-	s.watchDatabase(monitor)
+	s.alarms.WatchDatabase(s.Cluster, s.DB)
 	if c.restore != "" {
 		s.waitsFor("a backup to be restored", p.systemd)
 		if err := s.restore(ctx, c); err != nil {
 			return s.brokenOff(ctx, err)
 		}
 	}
-	s.gateway.Load().awaitClients(ctx)
+	s.gateway.Load().AwaitClients(ctx, s.Cluster)
 	s.waitsFor("its processes to start", p.systemd)
 	in := p.newInstance(s)
 	defer end(in.stop)
 	if err := in.startProcesses(ctx); err != nil {
 		return s.brokenOff(ctx, err)
 	}
-	s.watchProcesses(monitor)
-	s.watchLoad(monitor, c.queueTimeout)
+	s.alarms.WatchProcesses(s.Placer)
+	s.admission.Start(pressure.Of(s.Node), c.queueTimeout)
+	s.admission.Watch(monitor)
 	if c.observer != "" {
 		o, err := observer.Start(s.Node, c.observer, view)
 		if errors.Is(err, observer.ErrOpen) {
@@ -149,9 +152,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	defer running.Wait()
 	defer stopTasks()
 	running.Go(func() { s.notifyWhenReady(tasks, p.systemd) })
-	running.Go(func() { s.keepWatch(tasks, monitor) })
+	running.Go(func() { s.keepWatch(tasks) })
 	if c.backupDir != "" {
-		go s.scheduleBackups(tasks, name, c, monitor) // exits with tasks, unless its volume hangs
+		go backups.Run(tasks, c.schedule(name), s.Cluster, s.DB, monitor, &s.stats) // exits with tasks, unless its volume hangs
 	}
 	logqueue.Of(s.Node).LogAttrs(ctx, slog.LevelInfo, "service started", p.describe(name, c)...)
 	if p.running != nil {
@@ -167,7 +170,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return err
 	}
 	var requests sync.WaitGroup // finish before placed processes stop
-	requests.Go(func() { s.gateway.Load().stop(c.stopTimeout) })
+	requests.Go(func() { s.gateway.Load().Stop(c.stopTimeout) })
 	requests.Go(stopTCP)
 	_ = stopHTTP() // the deferred call returns its error
 	requests.Wait()
@@ -218,7 +221,6 @@ func (p *parts) startNode(c *config, directory *clusterhook.Directory) (*banyan.
 		return nil, inUse(err, "node")
 	}
 	latency.Of(node).Enable()
-	failures.logger.Store(logqueue.Of(node))
 	return node, nil
 }
 
@@ -254,81 +256,6 @@ func inUse(err error, setting string) error {
 	return fmt.Errorf("-%s: %w", setting, err)
 }
 
-// watchSignals drains the node when parent is done or a signal arrives, and then cancels life. A second signal cancels
-// it at once. After stop, signals have their default effect again.
-func (s *Service) watchSignals(parent context.Context, grace time.Duration, signals []os.Signal, systemd notifier) (
-	life context.Context, stop func(),
-) {
-	life, stop = context.WithCancel(context.WithoutCancel(parent))
-	came := make(chan os.Signal, 2)
-	if len(signals) > 0 { // to Notify, none means all
-		signal.Notify(came, signals...)
-	}
-	go func() {
-		defer stop()
-		defer signal.Stop(came)
-		select {
-		case <-life.Done():
-			return
-		case <-parent.Done():
-		case <-came:
-		}
-		s.beginShutdown()
-		_ = systemd.send("STOPPING=1\nSTATUS=draining") // it sees the exit anyway
-		if s.ready.Load() {
-			s.drain(s.Node.Context(life), grace, came)
-		}
-	}()
-	return life, stop
-}
-
-func (s *Service) beginShutdown() {
-	close(s.ending)
-	s.streams.stop()
-	s.gateway.Load().stopAccepting()
-}
-
-func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan os.Signal) {
-	dbHooks.SetStopping(s.DB, true) // nodes that stop together wait for each other, also without a drain
-	if grace == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, grace)
-	defer cancel()
-	go func() {
-		select {
-		case <-abort:
-			logqueue.Of(s.Node).Warn("second signal received, stopping without a complete drain")
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	if s.alone() {
-		s.finishRequests(ctx)
-		return
-	}
-	logqueue.Of(s.Node).Info("draining", "grace", grace)
-	if err := s.Cluster.Drain(ctx); err != nil {
-		logqueue.Of(s.Node).Error("drained in part", "error", err)
-	}
-}
-
-// finishRequests is the last step of a drain.
-func (s *Service) finishRequests(ctx context.Context) {
-	s.streams.drain(ctx)
-	s.gateway.Load().finish(ctx)
-}
-
-// alone reports whether no other node could take over this one's work.
-func (s *Service) alone() bool {
-	for m := range s.Cluster.Members() {
-		if m.Name != s.Node.Name() && m.Usable() {
-			return false
-		}
-	}
-	return true
-}
-
 // brokenOff returns the error of a failed start, or nil if the service was asked to stop meanwhile.
 func (s *Service) brokenOff(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
@@ -336,4 +263,12 @@ func (s *Service) brokenOff(ctx context.Context, err error) error {
 	}
 	logqueue.Of(s.Node).Info("stopped during startup", "error", err)
 	return nil
+}
+
+// keepWatch runs the checks that poll, until ctx is done.
+func (s *Service) keepWatch(ctx context.Context) {
+	var checks sync.WaitGroup
+	checks.Go(func() { s.drainWhileDiskFails(ctx) })
+	checks.Go(func() { s.alarms.Poll(ctx) })
+	checks.Wait()
 }

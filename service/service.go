@@ -24,6 +24,9 @@ import (
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/rpc"
+	"github.com/banyan-go/banyan/service/internal/admission"
+	"github.com/banyan-go/banyan/service/internal/alarms"
+	"github.com/banyan-go/banyan/service/internal/gateway"
 )
 
 // Service is a node with what Main has started on it. It is complete when the functions of HTTP and Start get their
@@ -38,20 +41,18 @@ type Service struct {
 	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
 	RPC *rpc.Server
 
-	admission   admission
-	refusals    refusalPace
+	admission   admission.Control
 	handlers    atomic.Int64 // of HTTP that have not returned
 	tcpHandlers atomic.Int64
-	slowDisk    atomic.Bool
+	alarms      alarms.Set
 	stats       servicehook.Stats
 	ready       atomic.Bool
 	waiting     atomic.Pointer[string] // what the start is waiting for
-	isolated    atomic.Pointer[error]  // see watchGossip
 	routes      http.Handler           // of HTTP; set before ready
 	ending      chan struct{}          // closed when the service is asked to stop
 	streams     streams
-	drainTime   time.Duration           // of -drain
-	gateway     atomic.Pointer[gateway] // nil without -erlang
+	drainTime   time.Duration                   // of -drain
+	gateway     atomic.Pointer[gateway.Gateway] // nil without -erlang
 }
 
 // Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations. Each option says

@@ -32,6 +32,7 @@ import (
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 	"github.com/banyan-go/banyan/supervisor"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -309,12 +310,12 @@ func TestAnswer(t *testing.T) {
 	}{
 		{1, nil, http.StatusOK, "1"},
 		{nil, errors.New("sold out"), http.StatusUnprocessableEntity, `{"error":"sold out","maybe":false}`},
-		{nil, errStarting, http.StatusServiceUnavailable, `"maybe":false`},
+		{nil, outcome.ErrStarting, http.StatusServiceUnavailable, `"maybe":false`},
 		{nil, context.DeadlineExceeded, http.StatusServiceUnavailable, `"maybe":true`},
 		{nil, fmt.Errorf("stock: %w", db.ErrNoQuorum), http.StatusServiceUnavailable, `"maybe":true`},
 		{nil, fmt.Errorf("x: %w", banyan.ErrReplyLost), http.StatusInternalServerError, `"maybe":true`},
 		{nil, fmt.Errorf("x: %w: %w", banyan.ErrNotRegistered, banyan.ErrNotDelivered), http.StatusInternalServerError, `"maybe":false`},
-		{math.NaN(), nil, http.StatusInternalServerError, internalError},
+		{math.NaN(), nil, http.StatusInternalServerError, outcome.InternalError},
 	} {
 		w := httptest.NewRecorder()
 		Answer(w, c.value, c.err)
@@ -338,7 +339,7 @@ func TestStateThatCannotBeSaved(t *testing.T) {
 	done := errors.New("done")
 	err := Run(t.Context(), "unsaved", alone(t), printers, Start(func(ctx context.Context, _ *Service) error {
 		_, err := banyan.Call(ctx, printers.Of("hall"), count{})
-		if o := outcomeOf(err); o.status != http.StatusInternalServerError || o.maybe || !strings.Contains(err.Error(), "banyan.RegisterType[service.job]") {
+		if o := outcome.Of(err); o.Status != http.StatusInternalServerError || o.Maybe || !strings.Contains(err.Error(), "banyan.RegisterType[service.job]") {
 			t.Errorf("%+v: %v", o, err)
 		}
 		return done

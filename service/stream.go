@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // Stream serves a sequence of states as server-sent events, which a page reads with EventSource. Each event has a state
@@ -134,12 +135,12 @@ func (e *eventWriter) write(text string) bool {
 
 // fail reports an error. EventSource does not reconnect after any status but 200.
 func (e *eventWriter) fail(err error) {
-	o := outcomeOf(err)
-	if !e.begun && o.status != http.StatusServiceUnavailable {
+	o := outcome.Of(err)
+	if !e.begun && o.Status != http.StatusServiceUnavailable {
 		writeProblem(e.w, o, err)
 		return
 	}
-	failures.log(o, err)
-	data, _ := json.Marshal(Problem{Error: o.text, Code: o.code}) // text cannot fail
+	outcome.Log(o, err)
+	data, _ := json.Marshal(Problem{Error: o.Text, Code: o.Code}) // text cannot fail
 	e.write("event: problem\ndata: " + string(data) + "\n\n")
 }

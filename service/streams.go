@@ -4,10 +4,12 @@ package service
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 // UntilDrain returns a context for a WebSocket or another response without an end. It is canceled when the node drains
@@ -32,8 +34,6 @@ func UntilDrain(ctx context.Context) (context.Context, context.CancelFunc) {
 		all.remove(s)
 	}
 }
-
-var errDraining = errors.New("the node is draining")
 
 // streamsKey is the context key of the *streams of a request's service.
 type streamsKey struct{}
@@ -80,7 +80,7 @@ func (all *streams) remove(s *stream) {
 }
 
 func (s *stream) closeWithin(period time.Duration) {
-	s.closing = time.AfterFunc(rand.N(max(period, 1)), func() { s.cancel(errDraining) })
+	s.closing = time.AfterFunc(rand.N(max(period, 1)), func() { s.cancel(outcome.ErrDraining) })
 }
 
 // stop begins to close all streams, and those that are opened later.
@@ -113,6 +113,6 @@ func (all *streams) drain(ctx context.Context) {
 	wait := time.Until(all.closedBy)
 	all.mu.Unlock()
 	if wait > 0 {
-		sleep(ctx.Done(), wait)
+		pace.Sleep(ctx, wait)
 	}
 }

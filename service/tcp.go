@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
@@ -60,7 +61,7 @@ func (in *instance) acceptTCP(ctx context.Context, listener net.Listener) {
 			return
 		case err != nil:
 			logqueue.Of(in.s.Node).Error("cannot accept a TCP connection, retrying", "error", err)
-			sleep(ctx.Done(), acceptPause)
+			pace.Sleep(ctx, acceptPause)
 		default:
 			go in.serveTCP(ctx, conn)
 		}

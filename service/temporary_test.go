@@ -23,8 +23,6 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/dist"
-	"github.com/banyan-go/banyan/etf"
-	"github.com/banyan-go/banyan/internal/turn"
 	"github.com/banyan-go/banyan/place"
 )
 
@@ -89,21 +87,6 @@ func TestOneVerdictOnEveryNode(t *testing.T) {
 			if w.Code != c.status || p.Error != c.text || temporary != c.temporary || pause != c.pause {
 				t.Errorf("%s %v: got %d %q, temporary %v, Retry-After %v", where, err, w.Code, p.Error, temporary, pause)
 			}
-		}
-	}
-}
-
-func TestGatewayClassifiesTemporaryErrors(t *testing.T) {
-	for err, want := range map[error]failureClass{
-		fmt.Errorf("%w: %w", place.ErrOverloaded, banyan.ErrNotDelivered): classUnavailable,
-		&turn.Temporary{Err: place.Temporary(errors.New("later"))}:        classUnavailable,
-		&turn.Temporary{Err: errClosed}:                                   classUnavailable,
-		place.Temporary(errors.New("later")):                              classUnknown,
-		io.ErrUnexpectedEOF:                                               classUnknown,
-		sql.ErrNoRows:                                                     classInternal,
-	} {
-		if got := etf.Format((&gatewayRequest{verb: verbCall, isTuple: true}).result(nil, err)); !strings.HasPrefix(got, "{error,{banyan,"+string(want)) {
-			t.Errorf("%v: got %s, want %s", err, got, want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/service/internal/alarms"
 	"github.com/banyan-go/banyan/sysmon"
 	"github.com/banyan-go/banyan/workflow"
 )
@@ -25,12 +26,12 @@ func TestParkedRunsRaiseOneAlarm(t *testing.T) {
 	defer cancel()
 	err := Run(ctx, "parking", alone(t), broken, Start(func(ctx context.Context, s *Service) error {
 		m := sysmon.Of(s.Node)
-		watcher.Go(func() { watchParkedRuns(ctx, m, 100*time.Millisecond) })
+		watcher.Go(func() { alarms.WatchParkedRuns(ctx, m, 100*time.Millisecond) })
 		await := func(want int) error {
 			for got := -1; got != want && ctx.Err() == nil; time.Sleep(20 * time.Millisecond) { //lint:sleep polls the alarms
 				got = 0
 				for _, a := range m.Alarms() {
-					if a.Kind == runsParked {
+					if a.Kind == "workflow runs are parked" {
 						got++
 					}
 				}
