@@ -2,7 +2,11 @@
 
 package dist
 
-import "github.com/banyan-go/banyan/internal/friend"
+import (
+	"time"
+
+	"github.com/banyan-go/banyan/internal/friend"
+)
 
 // internals is what the other packages of this module may use: see package friend. Transport grants it.
 type internals struct{}
@@ -12,3 +16,6 @@ type grant = friend.Grant[internals]
 
 // Visible returns Config.Visible.
 func (internals) Visible(t *Transport) bool { return t.cfg.Visible }
+
+// TLSProblem returns why peers would refuse the node's next connection, now or after a restart.
+func (internals) TLSProblem(t *Transport) error { return t.keys.problem(time.Now()) }

@@ -23,7 +23,8 @@ import (
 // to us ends then, as Go's server side refuses that.
 //
 // Files are looked at for each handshake, and read again when they have changed: to rotate certificates, replace the files.
-// Links that are up go on. If what is new cannot be read, that is logged and the old is used on.
+// Established connections stay open. Files that cannot be read, or whose certificate peers would refuse for its name, its
+// authority or its dates, are logged and not loaded. To change the authority, list both in CAFile meanwhile.
 type TLS struct {
 	// CertFile has the certificate of this node and what leads to the authority, KeyFile its key, CAFile the authorities that
 	// certificates of peers must be signed by. All three are PEM and needed.
@@ -136,7 +137,7 @@ func (c *TLS) Host() (string, error) {
 	if err := c.validate(); err != nil {
 		return "", fmt.Errorf("dist: TLS: %w", err)
 	}
-	k, err := newKeyring(*c, slog.New(slog.DiscardHandler))
+	k, err := newKeyring(*c, "", slog.New(slog.DiscardHandler))
 	if err != nil {
 		return "", err
 	}

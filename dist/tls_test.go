@@ -289,7 +289,7 @@ func (c *countingConn) Write(b []byte) (int, error) { c.writes++; return c.Conn.
 // What is written at once leaves at once, however many records it is; nothing stays behind.
 func TestTLSGathersRecords(t *testing.T) {
 	ca := newAuthority(t)
-	keys, err := newKeyring(*ca.good(t, "n", "h"), slog.Default())
+	keys, err := newKeyring(*ca.good(t, "n", "h"), "", slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -380,7 +380,7 @@ func TestTLSConfigErrors(t *testing.T) {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		_, err := newKeyring(TLS{OptFile: name}, slog.Default())
+		_, err := newKeyring(TLS{OptFile: name}, "", slog.Default())
 		if (err == nil) != (want == "") || (err != nil && (!strings.Contains(err.Error(), want) || !errors.Is(err, ErrTLS) || !strings.Contains(err.Error(), name) && want != "needs a certfile" && want != "cacertfile")) {
 			t.Errorf("%.60s...\n%v, want %q", text, err, want)
 		}

@@ -21,8 +21,9 @@ import (
 // tlsConn is a connection under TLS. What is written at once leaves in few packets: records are gathered below it.
 type tlsConn struct {
 	*tls.Conn
-	raw *gather
-	cfg *tls.Config
+	raw  *gather
+	cfg  *tls.Config
+	keys *keyring
 }
 
 // secure puts TLS on a connection, where that is wanted. host is the peer's, or empty when it is the caller. It does no I/O.
@@ -37,7 +38,7 @@ func (t *Transport) secure(conn net.Conn, host string) (net.Conn, error) {
 	}
 	raw := &gather{Conn: conn}
 	if accept {
-		return &tlsConn{tls.Server(raw, cfg), raw, cfg}, nil
+		return &tlsConn{tls.Server(raw, cfg), raw, cfg, t.keys}, nil
 	}
 	cfg = cfg.Clone()
 	if cfg.ServerName == "" {
@@ -47,7 +48,7 @@ func (t *Transport) secure(conn net.Conn, host string) (net.Conn, error) {
 		cfg.InsecureSkipVerify = true // of which the rest is done here
 		cfg.VerifyConnection = verifyUnnamed(cfg)
 	}
-	return &tlsConn{tls.Client(raw, cfg), raw, cfg}, nil
+	return &tlsConn{tls.Client(raw, cfg), raw, cfg, t.keys}, nil
 }
 
 // plainAlert is what a node without TLS gets when it calls: a fatal alert (protocol_version), by which it can tell.
@@ -63,6 +64,7 @@ func shakeTLS(ctx context.Context, conn net.Conn) error {
 	if err == nil {
 		return nil
 	}
+	c.keys.handshakeFailed(err)
 	var plain tls.RecordHeaderError
 	switch {
 	case errors.As(err, &plain):

@@ -175,12 +175,12 @@ func TestErlangTLSRotation(t *testing.T) {
 		e.eval(t, "erlang:disconnect_node('go4@127.0.0.1')")
 		g.next(t, "down")
 	}
-	ca.issue(t, "g", time.Now().Add(-time.Minute), tlsHost) // now an expired one: read as well, and refused
-	if got := e.eval(t, "net_adm:ping('go4@127.0.0.1')"); got != "pang" {
+	ca.issue(t, "g", time.Now().Add(-time.Minute), tlsHost) // an expired one is not loaded
+	if got := e.eval(t, "net_adm:ping('go4@127.0.0.1')"); got != "pong" {
 		t.Error(got)
 	}
-	if _, err := tg.Peer(t.Context(), e.name); !errors.Is(err, ErrTLS) {
-		t.Error(err)
+	if tg.keys.problem(time.Now()) == nil {
+		t.Error("the expired certificate is not reported")
 	}
 }
 

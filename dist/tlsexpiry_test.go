@@ -95,7 +95,7 @@ func TestExpiringAuthority(t *testing.T) {
 	ca := newAuthority(t)
 	end := ca.cert.NotAfter
 	var logged strings.Builder
-	k, err := newKeyring(*ca.issue(t, "a", end.AddDate(1, 0, 0), "h"), slog.New(slog.NewTextHandler(&logged, nil)))
+	k, err := newKeyring(*ca.issue(t, "a", end.AddDate(1, 0, 0), "h"), "", slog.New(slog.NewTextHandler(&logged, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -20,15 +21,18 @@ import (
 	"github.com/banyan-go/banyan/internal/textfile"
 )
 
-// keyring gives the TLS configurations of a transport, and reads files anew when they have changed.
+// keyring gives the TLS configurations of a transport. It reloads files that have changed, and checks them first.
 type keyring struct {
-	cfg TLS
-	log *slog.Logger
+	cfg  TLS
+	host string // that the certificates must name, if any
+	log  *slog.Logger
 
-	mu           sync.Mutex
-	accept, dial *tls.Config // guarded by mu; what was read last
-	seen         stamps      // guarded by mu; the files at that time, or when reading them failed last
-	keyFiles     []string    // guarded by mu
+	mu       sync.Mutex
+	inUse    *credentials
+	pending  *credentials // those of the files, if they can be read but are refused
+	refusal  error        // why the files are not in use; nil if they are
+	seen     stamps       // the files when they were last read
+	keyFiles []string
 }
 
 // stamp is how a file looked; the zero value is a file that is not there.
@@ -42,16 +46,19 @@ type stamp struct {
 type stamps map[string]stamp
 
 // newKeyring reads everything once, so that a wrong file is found at the start.
-func newKeyring(cfg TLS, log *slog.Logger) (*keyring, error) {
-	k := &keyring{cfg: cfg, log: log}
+func newKeyring(cfg TLS, host string, log *slog.Logger) (*keyring, error) {
+	k := &keyring{cfg: cfg, host: host, log: log}
+	if cfg.SkipNames {
+		k.host = ""
+	}
 	if cfg.Provider != nil {
 		return k, nil
 	}
-	accept, dial, err := k.read()
+	first, err := k.read()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrTLS, err)
 	}
-	k.accept, k.dial = accept, dial
+	k.inUse = first
 	return k, nil
 }
 
@@ -62,17 +69,63 @@ func (k *keyring) config(accept bool) (*tls.Config, error) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.seen.changed() {
-		if a, d, err := k.read(); err != nil {
-			k.log.Warn("reloading TLS files failed, keeping the previous ones", "error", err)
-		} else {
-			k.accept, k.dial = a, d
+	k.reload(time.Now())
+	if accept {
+		return k.inUse.accept, nil
+	}
+	return k.inUse.dial, nil
+}
+
+// reload is called with mu held. Refused files are checked each time, because the verdict depends on the date.
+func (k *keyring) reload(now time.Time) {
+	changed := k.seen.changed()
+	if changed {
+		k.pending, k.refusal = k.read()
+	}
+	if k.pending != nil {
+		k.refusal = k.pending.mayReplace(k.inUse, k.host, now)
+		if k.refusal == nil {
+			k.takePending()
 		}
 	}
-	if accept {
-		return k.accept, nil
+	if changed && k.refusal != nil {
+		k.log.Warn("reloading TLS files failed, keeping the previous ones", "error", k.refusal)
 	}
-	return k.dial, nil
+}
+
+func (k *keyring) takePending() {
+	k.inUse = k.pending
+	k.pending = nil
+	k.refusal = nil
+}
+
+// handshakeFailed takes files with a new authority when a peer turns out to use that authority. The files were then
+// replaced on all nodes, and the peer has restarted since.
+func (k *keyring) handshakeFailed(err error) {
+	unverified, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	if !ok {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if errors.Is(k.refusal, errNewAuthority) && k.pending.trusts(unverified.UnverifiedCertificates, time.Now()) {
+		k.log.Info("a peer uses the new TLS authority, loading the files")
+		k.takePending()
+	}
+}
+
+// problem returns why peers would refuse this node's next connection, now or after a restart. k may be nil.
+func (k *keyring) problem(now time.Time) error {
+	if k == nil || k.cfg.Provider != nil {
+		return nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.reload(now)
+	if k.refusal != nil {
+		return fmt.Errorf("the TLS files have changed, and were not loaded: %w", k.refusal)
+	}
+	return k.inUse.checkDates(now)
 }
 
 // provided asks the program.
@@ -99,24 +152,28 @@ func (k *keyring) provided(accept bool) (_ *tls.Config, err error) {
 }
 
 // read reads everything. The stamps are taken before, so that a change meanwhile is seen the next time.
-func (k *keyring) read() (accept, dial *tls.Config, err error) {
+func (k *keyring) read() (_ *credentials, err error) {
 	a, d := k.cfg.roles()
 	k.seen = stamps{}
 	if k.cfg.OptFile != "" {
 		k.seen.add(k.cfg.OptFile)
 		if a, d, err = readOptFile(k.cfg.OptFile, a, d); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	for _, f := range []string{a.cert, a.key, a.ca, d.cert, d.key, d.ca} {
 		k.seen.add(f)
 	}
 	k.keyFiles = slices.Compact([]string{a.key, d.key})
-	if accept, err = a.build(true); err != nil {
-		return nil, nil, err
+	accept, err := a.build(true)
+	if err != nil {
+		return nil, err
 	}
-	dial, err = d.build(false)
-	return accept, dial, err
+	dial, err := d.build(false)
+	if err != nil {
+		return nil, err
+	}
+	return newCredentials(accept, dial), nil
 }
 
 // warnOfExposedKeys applies the cookie's permission check to the private keys.

@@ -30,9 +30,9 @@ func TestTLSFilesAsPeopleSaveThem(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		k, err := newKeyring(*c, slog.New(slog.DiscardHandler))
+		k, err := newKeyring(*c, "", slog.New(slog.DiscardHandler))
 		if err == nil {
-			_, err = chainOf(k.dial)[0].Verify(x509.VerifyOptions{Roots: k.dial.RootCAs})
+			_, err = chainOf(k.inUse.dial)[0].Verify(x509.VerifyOptions{Roots: k.inUse.dial.RootCAs})
 		}
 		if err != nil {
 			t.Errorf("%s: %v", name, err)

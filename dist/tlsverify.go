@@ -20,7 +20,7 @@ func verifyUnnamed(cfg *tls.Config) func(tls.ConnectionState) error {
 		}
 		chains, err := s.PeerCertificates[0].Verify(opts)
 		if err != nil {
-			return err
+			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 		}
 		s.VerifiedChains = chains
 		if next != nil {

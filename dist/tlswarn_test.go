@@ -12,7 +12,7 @@ import (
 func TestFirstToExpire(t *testing.T) {
 	ca := newAuthority(t)
 	for days, want := range map[int]string{-1: "a", 1: "authority"} {
-		k, err := newKeyring(*ca.issue(t, "a", ca.cert.NotAfter.AddDate(0, 0, days), "h"), slog.Default())
+		k, err := newKeyring(*ca.issue(t, "a", ca.cert.NotAfter.AddDate(0, 0, days), "h"), "", slog.Default())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -25,7 +25,7 @@ func TestFirstToExpire(t *testing.T) {
 func TestExposedKeyIsLogged(t *testing.T) {
 	cfg := newAuthority(t).good(t, "a", "h")
 	var logged strings.Builder
-	k, err := newKeyring(*cfg, slog.New(slog.NewTextHandler(&logged, nil)))
+	k, err := newKeyring(*cfg, "", slog.New(slog.NewTextHandler(&logged, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -125,7 +125,8 @@ func (t *Transport) start(ctx context.Context, port port) error {
 	}
 	var keys *keyring
 	if t.cfg.TLS != nil {
-		if keys, err = newKeyring(*t.cfg.TLS, port.Logger()); err != nil {
+		_, host, _ := strings.Cut(string(port.Name()), "@")
+		if keys, err = newKeyring(*t.cfg.TLS, host, port.Logger()); err != nil {
 			return err
 		}
 		keys.warnOfExposedKeys(t.cfg.CookieGroup)

@@ -71,7 +71,11 @@ func Read(path string, group bool) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("dist: reading the cookie: %w", err)
 	}
-	c, err := cookieOf(textfile.Decode(b))
+	text := textfile.Decode(b)
+	if filepath.Base(path) != ".erlang.cookie" { // which Erlang nodes read too, with the blanks
+		text = strings.TrimRight(text, " \t\r\n")
+	}
+	c, err := cookieOf(text)
 	if err != nil {
 		return "", fmt.Errorf("dist: the cookie file %s: %w", path, err)
 	}

@@ -53,12 +53,24 @@ func TestCookieText(t *testing.T) {
 	for text, want := range map[string]string{
 		"secret": "secret", "secret\n": "secret", "secret\r\n": "secret", "\nsecret\n \n": "secret", "two words\n": "two words",
 		"\xef\xbb\xbfsecret\n": "secret", "\xff\xfes\x00e\x00c\x00\r\x00\n\x00": "sec", "\xfe\xff\x00s\x00e\x00c": "sec", long: long,
-		"": "error: 0 non-empty lines", " \n\n": "error: 0 non-empty lines", "a\nb\n": "error: 2 non-empty lines", "secret \n": "error: blanks", " secret": "error: blanks",
+		"": "error: 0 non-empty lines", " \n\n": "error: 0 non-empty lines", "a\nb\n": "error: 2 non-empty lines", " secret": "error: blanks",
 		"\"secret\"\n": "error: quotes", "'secret'": "error: quotes", "a\tb": "error: control", long + "x": "error: not 256", "\u20ac": "error: Latin-1",
 	} {
 		got, err := cookieOf(textfile.Decode([]byte(text)))
 		if part, bad := strings.CutPrefix(want, "error: "); bad != (err != nil) || bad && !strings.Contains(err.Error(), part) || !bad && got != want {
 			t.Errorf("%q: %q, %v; want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestTrailingBlanks(t *testing.T) {
+	for name, want := range map[string]string{"cookie": "secret", ".erlang.cookie": ""} {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, []byte("secret \t\r\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := Read(path, false); got != want {
+			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
 }
