@@ -123,7 +123,10 @@ func (c *Core) handle(now Time, m Message) {
 		c.acked(now, m)
 	case KindAsk:
 		c.asked(now, m)
-	case KindSilent, KindAlive, KindGrant:
+	case KindSilent, KindAlive:
+		c.probeAnswered(now, m)
+		c.told(now, m)
+	case KindGrant:
 		c.told(now, m)
 	case KindClaim:
 		c.claimed(now, m)

@@ -10,6 +10,9 @@ import (
 // window is how many heartbeats may be unanswered; older ones are not counted any more.
 const window = 64
 
+// maxFutile is how many heartbeats a holder without a lease sends before it lets go: see the package's comment.
+const maxFutile = 10
+
 // holder is the side of a node that holds a lease.
 type holder struct {
 	life Life // zero: not admitted
@@ -31,11 +34,16 @@ type holder struct {
 	longest time.Duration
 	// roundTrip is how long the heartbeat took that has last extended the lease.
 	roundTrip time.Duration
+	// futile counts the heartbeats that were sent without a lease, since a majority last answered in time.
+	futile int
+	// answered has the time of each voter's last answer to a probe. It is used while futile exceeds maxFutile.
+	answered map[uint64]Time
 }
 
 // Hold begins to hold a lease for a life that the log has admitted.
 func (c *Core) Hold(now Time, l Life) {
-	c.holder = holder{life: l, seq: c.holder.seq, terms: c.holder.terms, longest: c.holder.longest, due: now}
+	c.holder = holder{life: l, seq: c.holder.seq, terms: c.holder.terms, longest: c.holder.longest, due: now,
+		answered: map[uint64]Time{}}
 	c.heartbeat(now)
 	c.settle(now)
 }
@@ -64,8 +72,34 @@ func (c *Core) heartbeat(now Time) {
 	h.seq++
 	s := &h.sent[h.seq%window]
 	s.seq, s.at, s.conf = h.seq, now, h.conf
+	h.futile++
+	if now < h.until {
+		h.futile = 0
+	}
+	kind := KindHeartbeat
+	if h.futile > maxFutile {
+		kind = KindAsk
+	}
 	for _, v := range c.view.Conf.Voters() {
-		c.send(Message{Kind: KindHeartbeat, To: v, Life: h.life, Num: h.seq, Conf: h.conf, TTL: c.cfg.TTL})
+		c.send(Message{Kind: kind, To: v, Life: h.life, Num: h.seq, Conf: h.conf, TTL: c.cfg.TTL})
+	}
+}
+
+// probeAnswered resumes the heartbeats when a majority answers quickly enough for a lease.
+func (c *Core) probeAnswered(now Time, m Message) {
+	h := &c.holder
+	if m.Life != h.life || h.futile <= maxFutile {
+		return
+	}
+	lasts := c.cfg.held(max(h.longest, c.cfg.Support))
+	if s := h.sent[m.Num%window]; m.Num != 0 && (s.seq != m.Num || now-s.at >= lasts) { // released builds send no number
+		return
+	}
+	h.answered[m.From] = now
+	if c.view.Conf.majority(func(v uint64) bool { return h.answered[v] > 0 && now-h.answered[v] < lasts }) {
+		h.futile = 0
+		h.due = now
+		c.heartbeat(now)
 	}
 }
 
