@@ -6,7 +6,9 @@ import (
 	"net"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/dist"
 	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
@@ -14,7 +16,7 @@ import (
 func (c *Cluster) attachDirectory() {
 	if directory := nodelocal.Get[*clusterhook.Directory](c.node); directory != nil {
 		c.me.port = directory.Port
-		directory.Attach(c.addressOf)
+		directory.Attach(c.addressOf, c.found)
 	}
 }
 
@@ -34,4 +36,22 @@ func (c *Cluster) addressOf(node string) (e clusterhook.Entry, ok bool) {
 		e.IP, _, _ = net.SplitHostPort(x.addr) // stays empty on an error
 	}
 	return e, true
+}
+
+func connectionsOf(layer linkLayer) clusterhook.Connections {
+	c := clusterhook.Connections{Relayed: map[string]string{}}
+	for _, link := range layer.Links() {
+		switch {
+		case link.Via != "":
+			c.Relayed[string(link.Node)] = string(link.Via)
+		case link.Beat == 0 || !lapsed(&link):
+			c.Direct = append(c.Direct, string(link.Node))
+		}
+	}
+	if t, ok := layer.(*dist.Transport); ok {
+		if err := friend.Of[dist.Transport]().TLSProblem(t); err != nil {
+			c.TLSProblem = err.Error()
+		}
+	}
+	return c
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster/internal/gossip"
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 // linkLayer is a transport whose links can be listened to, and can go through a third node. Package dist's is one.
@@ -26,6 +28,7 @@ func (c *Cluster) listen() error {
 	if !ok || c.cfg.NoLinks {
 		return nil
 	}
+	nodelocal.Set(c.node, clusterhook.Reporter(func() clusterhook.Connections { return connectionsOf(layer) }))
 	beat := c.cfg.Profile.beat()
 	if err := layer.Beat(beat); err != nil {
 		return err

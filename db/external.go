@@ -47,14 +47,24 @@ func (e *unavailableError) Error() string {
 	return fmt.Sprintf("%s is unavailable: %v", e.server, e.cause)
 }
 
-// Is also matches external.ErrRefused if the server has answered that it applied nothing.
+// Is also matches external.ErrRefused if the server has answered that it applied nothing, and the causes for which an
+// alarm has its own advice.
 func (e *unavailableError) Is(target error) bool {
-	return target == ErrNoQuorum || target == external.ErrRefused && errors.Is(e.cause, target)
+	switch target {
+	case external.ErrRefused, external.ErrSuperseded, external.ErrNoStandby:
+		return errors.Is(e.cause, target)
+	}
+	return target == ErrNoQuorum
 }
 
 // failure names the server in an error. A refusal, as for a full disk or a missing privilege, is no fault of the caller
 // either.
-func (s *server) failure(err error) error { return &unavailableError{s.engine.Name(), err} }
+func (s *server) failure(err error) error {
+	if s.engine.Health().NoStandby && !errors.Is(err, external.ErrNoStandby) {
+		err = fmt.Errorf("%w: %w", external.ErrNoStandby, err)
+	}
+	return &unavailableError{s.engine.Name(), err}
+}
 
 // retry repeats an idempotent request until it succeeds, is refused, or ctx is done.
 func (s *server) retry(ctx context.Context, request func(context.Context) error) error {

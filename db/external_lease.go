@@ -45,14 +45,16 @@ type serverLeases struct {
 	loading chan struct{} // has room for the one load that runs
 
 	// These are used by keep only.
-	warned  time.Time // when revoke last logged
-	renewed time.Time // the server's time of the last renewal
-	version uint64    // the highest that a renewal has returned
+	warned  time.Time         // when revoke last logged
+	renewed time.Time         // the server's time of the last renewal
+	version uint64            // the highest that a renewal has returned
+	shared  external.Timeline // see shareTimeline
 
 	life   atomic.Pointer[heldLife] // nil: there is none
 	lapses atomic.Pointer[func()]
 	page   atomic.Pointer[map[uint64]liveness.Row]
-	lost   atomic.Bool // the server has lost commits: see historyLost
+	lost   atomic.Bool               // the server has lost commits: see historyLost
+	lostAt atomic.Pointer[time.Time] // when that was last noticed
 
 	mu      sync.Mutex
 	leases  []external.Lease // as of the last renewal
@@ -298,6 +300,7 @@ func (l *serverLeases) renew(h *heldLife) (external.Beat, error) {
 		l.changed.tell()
 		signal(l.stale)
 	}
+	l.shareTimeline(b.Leases)
 	return b, nil
 }
 
@@ -324,7 +327,7 @@ func (l *serverLeases) revoke(leases []external.Lease) (next time.Duration) {
 
 // expire drops the node's names when its lease runs out, also while keep is waiting for the server.
 func (l *serverLeases) expire() {
-	log, name := logqueue.Of(l.s.rpc.node), l.s.engine.Name()
+	log := logqueue.Of(l.s.rpc.node)
 	timer := time.NewTimer(l.every)
 	defer timer.Stop()
 	for lapsed := false; ; {
@@ -340,7 +343,7 @@ func (l *serverLeases) expire() {
 			timer.Reset(time.Duration(h.until.Load()) - now)
 			if lapsed {
 				lapsed = false
-				log.Info("lease renewed, resuming", "database", name)
+				log.Info("lease renewed, resuming", "database", l.s.engine.Name())
 			}
 		case h != nil && !lapsed:
 			lapsed = true
@@ -353,6 +356,7 @@ func (l *serverLeases) expire() {
 // historyLost ends the life, so that every process here restarts from what the server has.
 func (l *serverLeases) historyLost() {
 	if !l.lost.Swap(true) {
+		l.lostAt.Store(new(time.Now()))
 		logqueue.Of(l.s.rpc.node).Error("database has lost acknowledged commits, restarting placed processes", "database", l.s.engine.Name(),
 			"cause", "a failover with asynchronous replication, or a restore")
 	}

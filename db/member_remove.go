@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/banyan-go/banyan"
@@ -97,6 +98,11 @@ func (m *member) removable(ctx context.Context, node banyan.Atom) (number uint64
 			return 0, err
 		}
 		err = m.needs(number, groups)
+		if err == nil && m.hears(number) { // it may be the relay of two others
+			if gaps := m.surveyMesh(ctx).gapsWithout(node); len(gaps) > 0 {
+				err = errors.New(strings.Join(gaps, "; "))
+			}
+		}
 		if err == nil {
 			return number, nil
 		}

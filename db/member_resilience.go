@@ -28,7 +28,7 @@ func init() {
 // Resilience says which failures the database can take. Tables that were created with Replicas(1) do not count.
 type Resilience struct {
 	// Tolerates is how many more nodes may fail, whichever they are, before a group has no quorum. It is -1 if one has
-	// none now.
+	// none now. It counts only on nodes that are directly connected to each other, and could connect again.
 	Tolerates int
 	// Leads, Votes and Learns count the groups of each node.
 	Leads, Votes, Learns map[banyan.Atom]int
@@ -211,14 +211,20 @@ func (m *member) resilience(ctx context.Context) (Resilience, error) {
 		}
 	}
 	critical := map[string]bool{}
+	connections := m.surveyMesh(ctx)
 	for _, g := range groups {
 		out.CatchUps = append(out.CatchUps, g.CatchUps...)
 		if txn.ClassOf(g.Group).Copies() == 1 {
 			continue
 		}
-		out.Tolerates = min(out.Tolerates, g.spareWithout(func(uint64) bool { return false }))
+		spareOf := func(nodes []uint64) int {
+			return max(spare(g.Voters, func(n uint64) bool { return slices.Contains(nodes, n) }), -1)
+		}
+		dependably := max(spareOf(connections.dependable(g.Alive, m.peers.name)), 0) // a quorum through a relay works for now
+		out.Tolerates = min(out.Tolerates, spareOf(g.Alive), dependably)
 		for zone := range out.Zones {
-			if g.spareWithout(func(n uint64) bool { return r.profiles[n].Zone == zone }) < 0 {
+			elsewhere := slices.DeleteFunc(slices.Clone(g.Alive), func(n uint64) bool { return r.profiles[n].Zone == zone })
+			if spareOf(connections.dependable(elsewhere, m.peers.name)) < 0 {
 				critical[zone] = true
 			}
 		}

@@ -11,7 +11,9 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db/internal/placement"
 	"github.com/banyan-go/banyan/db/internal/txn"
+	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 )
 
 func init() { banyan.RegisterType[profileRow]("#{}") }
@@ -102,6 +104,7 @@ func (m *member) roster() *roster {
 			m.peers.forget(n.number)
 		} else {
 			m.peers.read(n.number, n.name)
+			nodelocal.Get[*clusterhook.Directory](m.node).Introduce(string(n.name))
 		}
 	}
 	m.db.layout.learnAll(r.layout.Level)

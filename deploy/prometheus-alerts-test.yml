@@ -222,6 +222,15 @@ tests:
           - { value: 1, labels: '{alertname="BanyanHTTPErrors",instance="a"}' }
           - { value: 1, labels: '{alertname="BanyanRequestsShed",instance="a"}' }
           - { value: 1, labels: '{alertname="BanyanCommitsRefused",instance="a"}' }
+  - name: a failover loses commits
+    interval: 15s
+    input_series:
+      - { series: 'banyan_alarms{kind="commits were lost",instance="a"}', values: '0+0x20 1+0x19' }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing",alertname="BanyanCommitsLost"})'
+        eval_time: 7m
+        exp_samples:
+          - { value: 1, labels: '{alertname="BanyanCommitsLost",severity="critical"}' }
   - name: node a loses PostgreSQL, and node b only for one scrape
     interval: 15s
     input_series:

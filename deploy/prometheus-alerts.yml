@@ -190,6 +190,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: the database refuses all commits"
           description: "The node's /health/ready reports the cause."
+      - alert: BanyanCommitsLost
+        expr: banyan_alarms{kind="commits were lost"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }}: PostgreSQL has lost acknowledged commits"
+          description: "A standby that was behind was promoted, or the database was restored. Reconcile the last calls and jobs."
       - alert: BanyanDatabaseServerDown
         expr: banyan_db_server_up == 0
         for: 30s

@@ -93,6 +93,9 @@ type DatabaseGroup struct {
 	Behind    uint64 // entries that this replica has yet to carry out
 	Refused   string // why the replica does not run
 	Committed uint64
+	// AtRisk is how many of the voters that are alive are reached only through a relay, or could not reconnect. It is set
+	// only in a node's view of itself.
+	AtRisk int
 }
 
 // Tolerates returns how many more nodes may fail before one of the groups has no quorum, or -1 if one has none now. It
@@ -101,7 +104,8 @@ func (d Database) Tolerates() int {
 	least := len(d.Nodes) / 2
 	for i, g := range d.Groups {
 		if len(g.Voters) > 1 || len(g.Voters) == 1 && (g.Learners+g.Missing > 0 || i == 0) {
-			least = min(least, max(g.Alive-len(g.Voters)/2-1, -1))
+			spare := max(g.Alive-len(g.Voters)/2-1, -1)
+			least = min(least, spare, max(spare-g.AtRisk, 0))
 		}
 	}
 	return least

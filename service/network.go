@@ -83,20 +83,26 @@ func (c *config) membership(service string) cluster.Config {
 	return m
 }
 
-// seeds returns the gossip addresses of the other nodes in -nodes: at the default port, and at this node's own.
+// seeds returns the gossip addresses of the nodes in -nodes. The database adds those of its members when it is open.
 func (c *config) seeds() (list []string) {
-	_, ownPort, _ := net.SplitHostPort(c.gossip)
 	for _, n := range c.members() {
-		host := hostOf(string(n))
-		if string(n) == c.node {
-			continue
-		}
-		if !listen.Loopback(host) {
-			list = append(list, net.JoinHostPort(host, listen.GossipPort))
-		}
-		if ownPort != "" && ownPort != "0" && host != hostOf(c.node) && (ownPort != listen.GossipPort || listen.Loopback(host)) {
-			list = append(list, net.JoinHostPort(host, ownPort))
-		}
+		list = append(list, c.seedsOf(string(n))...)
+	}
+	return list
+}
+
+// seedsOf returns where the gossip of another node may listen: at the default port, and at this node's own.
+func (c *config) seedsOf(node string) (list []string) {
+	if node == c.node {
+		return nil
+	}
+	_, ownPort, _ := net.SplitHostPort(c.gossip)
+	host := hostOf(node)
+	if !listen.Loopback(host) {
+		list = append(list, net.JoinHostPort(host, listen.GossipPort))
+	}
+	if ownPort != "" && ownPort != "0" && host != hostOf(c.node) && (ownPort != listen.GossipPort || listen.Loopback(host)) {
+		list = append(list, net.JoinHostPort(host, ownPort))
 	}
 	return list
 }

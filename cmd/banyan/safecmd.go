@@ -20,7 +20,8 @@ func safeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "safe NODE", Short: "Check whether a node can be restarted safely", Args: cobra.ExactArgs(1),
 		Long: `Safe checks whether the cluster can tolerate restarting a node: every database group must keep its
-quorum, and no other node may be down.
+quorum, no other node may be down, the other nodes must be directly connected to each other, and all
+nodes must have TLS files with which they could reconnect.
 
 Exit codes: 0 safe to restart, 1 not safe, 2 invalid usage, 3 no such node, 4 unreachable or timed
 out, 5 denied.`,

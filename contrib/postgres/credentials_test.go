@@ -142,7 +142,9 @@ func TestLastGoodHostIsTriedFirst(t *testing.T) {
 		dial := c.DialFunc
 		c.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if strings.HasSuffix(address, fmt.Sprint(":", deadPort)) {
-				deadDials.Add(1)
+				if !strings.HasSuffix(c.RuntimeParams["application_name"], "_probe") {
+					deadDials.Add(1)
+				}
 				return nil, errors.New("the host is down")
 			}
 			return dial(ctx, network, address)
@@ -177,4 +179,32 @@ func TestBackupOutlastsTransactionTimeout(t *testing.T) {
 	query(t, server.Postgres, "SELECT pg_sleep(2.5)")
 	_, err = backup.Get(t.Context(), external.Key{Table: 1, Bytes: []byte("key")})
 	check(t, err)
+}
+
+func TestWrongPasswordFileIsNotLoaded(t *testing.T) {
+	t.Parallel()
+	server := serverWithRole(t)
+	passwords := filepath.Join(t.TempDir(), "passwords")
+	check(t, os.WriteFile(passwords, []byte("*:*:*:shop:first\n"), 0o600))
+	e, err := engine.Open(urlOfRole(server.Port)+"&passfile="+passwords, "shop")
+	check(t, err)
+	defer e.Close()
+	_, err = e.Prepare(t.Context())
+	check(t, err)
+	reconnect := func() {
+		query(t, server.Postgres, "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'shop'")
+		conformance.Eventually(t, func() error {
+			_, err := e.Leases(t.Context())
+			return err
+		})
+	}
+
+	check(t, os.WriteFile(passwords, []byte("*:*:*:shop:second\n"), 0o600))
+	reconnect()
+	if err := e.Health().Credentials; err == nil || !strings.Contains(err.Error(), "password authentication failed") {
+		t.Errorf("before the server has the password: got %v", err)
+	}
+	query(t, server.Postgres, "ALTER ROLE shop PASSWORD 'second'")
+	reconnect()
+	check(t, e.Health().Credentials)
 }

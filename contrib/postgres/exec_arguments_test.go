@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/banyan-go/banyan"
@@ -86,6 +87,10 @@ func TestExecStoresWhatPgxStores(t *testing.T) {
 		insert := fmt.Sprintf("INSERT INTO t%d VALUES ($1, $2, $3)", c)
 		for n, value := range values {
 			if _, err := conn.Exec(t.Context(), insert, n, "pgx", value); err != nil {
+				_, byServer := errors.AsType[*pgconn.PgError](err)
+				if !byServer && !strings.HasPrefix(column, "text") && s.exec(fmt.Sprint(column, n), insert, n, "turn", value) == nil {
+					t.Errorf("%#v as %s: Exec has taken what pgx refuses: %v", value, column, err)
+				}
 				continue
 			}
 			if err := s.exec("a", insert, n, "turn", value); err != nil {

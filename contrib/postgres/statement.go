@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -27,6 +28,9 @@ import (
 // dataStatement matches the statements that cannot end a transaction, as CALL and DO can. The server refuses a second
 // statement in the same string.
 var dataStatement = regexp.MustCompile(`^(?i:insert|update|upsert|delete|merge|with|select)\b`)
+
+var textTypes = []uint32{pgtype.TextOID, pgtype.VarcharOID, pgtype.BPCharOID,
+	pgtype.TextArrayOID, pgtype.VarcharArrayOID, pgtype.BPCharArrayOID}
 
 // typeMaps has values of *pgtype.Map, which is not safe for concurrent use.
 var typeMaps = sync.Pool{New: func() any { return pgtype.NewMap() }} //lint:any as sync.Pool
@@ -71,7 +75,7 @@ func typedStatement(server *engine.Engine, sql string, args []any) (external.Sta
 	defer typeMaps.Put(types)
 	for i, arg := range args {
 		p, err := encodeAs(types, oids[i], arg)
-		if err != nil { // earlier releases have taken more than pgx does, such as a number for a text
+		if err != nil && slices.Contains(textTypes, oids[i]) { // released programs may pass a number for a text
 			p, err = encodeAsText(types, arg)
 		}
 		if err != nil {

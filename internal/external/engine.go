@@ -42,7 +42,28 @@ type Engine interface {
 	// Leases returns all leases.
 	Leases(ctx context.Context) ([]Lease, error)
 
+	// Health returns at once.
+	Health() Health
+	// Observe makes the engine refuse the servers that a peer's timeline has superseded.
+	Observe(Timeline)
+
 	Close()
+}
+
+// Timeline identifies a primary server. Each promotion of a standby raises Number. The zero value is unknown.
+type Timeline struct {
+	System int64 // the same for a server and its physical copies
+	Number int64
+}
+
+// Health is what an engine has found out about its servers.
+type Health struct {
+	// Timeline is the latest that is known of the server in use.
+	Timeline Timeline
+	// NoStandby says that commits are waiting for a synchronous standby.
+	NoStandby bool
+	// Credentials is why reloaded credentials are not in use, or nil.
+	Credentials error
 }
 
 // Purpose is what a snapshot is for.
@@ -88,6 +109,10 @@ var (
 	ErrNotApplied = errors.New("not applied")
 	// ErrRefused marks an error of the server that a repetition does not cure. Nothing was changed.
 	ErrRefused = errors.New("refused")
+	// ErrSuperseded marks the refusal of a former primary.
+	ErrSuperseded = errors.New("a standby has been promoted in its place")
+	// ErrNoStandby marks a failure while Health.NoStandby is set.
+	ErrNoStandby = errors.New("commits are waiting for a synchronous standby")
 	// ErrNoSession is returned by Settle.
 	ErrNoSession = errors.New("the server has no record of the session")
 )

@@ -12,7 +12,10 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/entityview"
+	"github.com/banyan-go/banyan/internal/friend"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/introspect"
 	"github.com/banyan-go/banyan/place"
 )
@@ -46,6 +49,10 @@ func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.
 	}
 	names, up := map[uint64]banyan.Atom{}, map[uint64]bool{}
 	index := map[uint64]int{}
+	var own clusterhook.Connections
+	if s.own(node) == s.node.Name() {
+		own, _ = nodelocal.Get[clusterhook.Reporter](s.node).Report()
+	}
 	for _, n := range st.Nodes {
 		names[n.Number], up[n.Number], index[n.Number] = n.Name, n.State == "up" && n.Silent < silent, len(v.Nodes)
 		v.Nodes = append(v.Nodes, introspect.DatabaseNode{Name: n.Name, State: n.State, Silent: n.Silent})
@@ -53,10 +60,16 @@ func (s *Storage) Replicas(ctx context.Context, node banyan.Atom) (v introspect.
 	for _, g := range st.Groups {
 		x := introspect.DatabaseGroup{Number: g.Group, Leader: names[g.Leader], Storage: g.Storage, Missing: g.Missing, Refused: g.Refused,
 			Behind: g.Commit - min(g.Applied, g.Commit), Committed: g.Commit, Learners: len(g.Learners)}
+		if g.Applied == 0 { // it is installing its first snapshot, and the log of a table in memory begins at a high index
+			x.Behind = 0
+		}
 		for _, n := range g.Voters {
 			x.Voters = append(x.Voters, names[n])
 			if up[n] {
 				x.Alive++
+			}
+			if up[n] && (own.Relayed[string(names[n])] != "" || n == st.Node && own.TLSProblem != "") {
+				x.AtRisk++
 			}
 		}
 		for _, n := range slices.Concat(g.Voters, g.Learners) {
@@ -171,7 +184,8 @@ func (s *Storage) Rows(ctx context.Context, node banyan.Atom, table, from string
 	return rows, next, err
 }
 
-// Unsafe says which groups of the database would have no majority without a node, as that node sees them.
+// Unsafe returns why a node should not be restarted now: groups of the database would have no quorum without it, two
+// other nodes have no direct connection, or a node has TLS files with which it could not reconnect.
 func (s *Storage) Unsafe(ctx context.Context, node banyan.Atom) (reasons []string, err error) {
 	v, err := s.Replicas(ctx, node)
 	if errors.Is(err, banyan.ErrNoProcess) {
@@ -180,7 +194,8 @@ func (s *Storage) Unsafe(ctx context.Context, node banyan.Atom) (reasons []strin
 	if err != nil {
 		return nil, err
 	}
-	return without(v, s.own(node)), nil
+	obstacles, err := friend.Of[db.DB]().RestartObstacles(s.node.Context(ctx), s.own(node))
+	return append(without(v, s.own(node)), obstacles...), err
 }
 
 // without says what the other nodes of a database lose with one.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/dist"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -53,7 +54,7 @@ func (s *Set) watchCertificate() {
 		if now.Sub(read) >= certificateInterval {
 			first, read = t.FirstToExpire(), now
 		}
-		return certificateReadings(first, now)
+		return append(certificateReadings(first, now), tlsReadings(friend.Of[dist.Transport]().TLSProblem(t))...)
 	})
 }
 

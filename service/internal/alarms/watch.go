@@ -56,6 +56,7 @@ func (s *Set) WatchDatabase(c *cluster.Cluster, d *db.DB) {
 	s.watchReplicas()
 	s.watchConflicts()
 	s.watchGossip()
+	s.watchRelays()
 }
 
 // WatchProcesses adds the alarms that need the placed processes.

@@ -3,7 +3,6 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -23,25 +22,43 @@ type connector struct {
 	url  string
 	hook BeforeConnect // may be nil
 	name *serverName
+
+	credentials credentials
+	timelines   timelines
 }
 
-// configure changes a copy of the pool's configuration. It parses the URL again, which reads the files with passwords
-// and certificates.
+// configure changes a copy of the pool's configuration.
 func (c *connector) configure(ctx context.Context, config *pgx.ConnConfig) error {
-	// A file may be in the middle of its replacement. A change of the server needs a restart, which ends all leases.
-	if fresh, err := pgconn.ParseConfig(c.url); err == nil && sameDatabase(fresh, &config.Config) {
-		config.Config = withSettingsOf(fresh, &config.Config)
-	}
-	hosts := hostsOf(&config.Config)
-	if i := slices.IndexFunc(hosts, c.name.isLast); i > 0 { // a dead host before it would cost each connection a timeout
-		setHosts(&config.Config, slices.Concat(hosts[i:], hosts[:i]))
-	}
-	var err error
-	if c.hook != nil {
-		err = c.callHook(ctx, config)
-	}
-	addChecks(&config.Config)
+	c.reload(ctx, config)
+	config.Config = withSettingsOf(c.credentials.inUse(), &config.Config)
+	c.orderHosts(&config.Config)
+	err := c.callHook(ctx, config)
+	addChecks(&config.Config, &c.timelines)
 	return err
+}
+
+// orderHosts puts the last good host first. A dead one before it would cost each connection a timeout.
+func (c *connector) orderHosts(config *pgconn.Config) {
+	hosts := hostsOf(config)
+	if i := slices.IndexFunc(hosts, c.name.isLast); i > 0 {
+		setHosts(config, slices.Concat(hosts[i:], hosts[:i]))
+	}
+}
+
+// probe opens a connection that is not for data, and so may lead to any server.
+func (c *connector) probe(ctx context.Context, config *pgx.ConnConfig) (*pgconn.PgConn, error) {
+	config.AfterConnect = nil // it would name this host in errors
+	config.RuntimeParams["application_name"] += "_probe"
+	if err := c.callHook(ctx, config); err != nil {
+		return nil, err
+	}
+	return pgconn.ConnectConfig(ctx, &config.Config)
+}
+
+func closeProbe(conn *pgconn.PgConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), connectTime)
+	defer cancel()
+	_ = conn.Close(ctx) // it has changed nothing
 }
 
 func sameDatabase(a, b *pgconn.Config) bool {
@@ -51,10 +68,13 @@ func sameDatabase(a, b *pgconn.Config) bool {
 }
 
 // addChecks installs what durability depends on, in addition to the user's functions.
-func addChecks(c *pgconn.Config) {
+func addChecks(c *pgconn.Config, known *timelines) {
 	validate, onNotice := c.ValidateConnect, c.OnNotice
 	c.ValidateConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
 		err := pgconn.ValidateConnectTargetSessionAttrsReadWrite(ctx, conn) // a standby would serve stale rows
+		if err == nil {
+			err = known.validate(ctx, conn)
+		}
 		if err == nil && validate != nil {
 			err = validate(ctx, conn)
 		}
@@ -71,7 +91,6 @@ func addChecks(c *pgconn.Config) {
 // withSettingsOf returns fresh with what Open has set in old. The reverse would lose the client certificate, which pgx
 // keeps in an unexported field.
 func withSettingsOf(fresh, old *pgconn.Config) pgconn.Config {
-	fresh.Password = cmp.Or(fresh.Password, old.Password) // the program may have cleared its environment
 	fresh.RuntimeParams = old.RuntimeParams
 	fresh.ConnectTimeout = old.ConnectTimeout
 	fresh.ValidateConnect = old.ValidateConnect
@@ -82,6 +101,9 @@ func withSettingsOf(fresh, old *pgconn.Config) pgconn.Config {
 }
 
 func (c *connector) callHook(ctx context.Context, config *pgx.ConnConfig) (err error) {
+	if c.hook == nil {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, hookTime)
 	defer cancel()
 	defer func() {

@@ -24,6 +24,7 @@ func (e *Engine) number(ctx context.Context, sql string) (int64, error) {
 
 // Prepare implements external.Engine. The server's tools may have copied the tables, so it also checks their state.
 func (e *Engine) Prepare(ctx context.Context) (uint64, error) {
+	e.watching.Do(e.watch)
 	id, err := e.prepareSchema(ctx)
 	if err == nil && e.dialect.functions { // CockroachDB has no publications
 		err = e.checkReplication(ctx)

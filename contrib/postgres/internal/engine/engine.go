@@ -39,7 +39,10 @@ type Engine struct {
 	pool, leasePool *pgxpool.Pool
 	snapshots       chan struct{} // leaves connections of pool for commits
 	lastReset       atomic.Int64
-	closing         sync.WaitGroup // snapshots, and checks for stalled transactions
+	closing         sync.WaitGroup  // snapshots, and all checks in the background
+	life            context.Context // until Close
+	end             context.CancelFunc
+	watching        sync.Once
 	stalls          stallWatch
 	connector       *connector
 	descriptions    descriptions
@@ -91,7 +94,9 @@ func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) 
 		name: newServerName(&c.Config)}
 	e.descriptions = descriptions{turn: make(chan struct{}, 1), bySQL: map[string]description{}}
 	e.connector = &connector{url: url, hook: hook, name: e.name}
+	e.connector.credentials.config = c.Config.Copy()
 	config.BeforeConnect = e.connector.configure
+	config.PrepareConn = e.connector.timelines.stillValid
 	e.wantedSchema = c.RuntimeParams["banyan_schema"]
 	delete(c.RuntimeParams, "banyan_schema")
 	e.setSchema(e.wantedSchema)
@@ -109,7 +114,34 @@ func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) 
 		e.pool.Close()
 		return nil, err
 	}
+	e.life, e.end = context.WithCancel(context.Background())
 	return e, nil
+}
+
+// watch starts the checks in the background.
+func (e *Engine) watch() {
+	e.watchHosts()
+	e.closing.Go(func() {
+		e.every(credentialsPoll, func() { e.connector.reload(e.life, e.pool.Config().ConnConfig) })
+	})
+}
+
+// every calls f after each interval, until Close.
+func (e *Engine) every(interval time.Duration, f func()) {
+	for {
+		select {
+		case <-e.life.Done():
+			return
+		case <-time.After(interval):
+			f()
+		}
+	}
+}
+
+// Health implements external.Engine.
+func (e *Engine) Health() external.Health {
+	return external.Health{Timeline: e.connector.timelines.current(), NoStandby: e.stalls.awaitsStandby(),
+		Credentials: e.connector.credentials.problem()}
 }
 
 // Name implements external.Engine.
@@ -117,6 +149,7 @@ func (e *Engine) Name() string { return e.name.String() }
 
 // Close implements external.Engine.
 func (e *Engine) Close() {
+	e.end()
 	e.closing.Wait()
 	e.pool.Close()
 	e.leasePool.Close()

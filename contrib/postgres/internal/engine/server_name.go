@@ -65,7 +65,7 @@ func (n *serverName) connected(address string, configured []string) {
 
 // isLast reports whether a host is the one that last accepted a connection.
 func (n *serverName) isLast(host *pgconn.FallbackConfig) bool {
-	_, address := pgconn.NetworkAddress(host.Host, host.Port)
+	address := addressOf(host)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.hosts == address

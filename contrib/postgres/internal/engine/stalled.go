@@ -23,11 +23,24 @@ const terminateStalled = `SELECT pg_terminate_backend(a.pid) FROM pg_catalog.pg_
 		AND EXISTS (SELECT FROM pg_catalog.pg_locks l WHERE l.pid = a.pid
 			AND l.relation IN (to_regclass('@rows'), to_regclass('@sessions'), to_regclass('@leases')))`
 
+// countStandbyWaits finds the other common cause of a slow write.
+const countStandbyWaits = `SELECT count(*) FROM pg_catalog.pg_stat_activity
+	WHERE wait_event = 'SyncRep' AND query_start < now() - interval '500 milliseconds'`
+
+// standbyMemory spans several checks, because each finds only the commits that are waiting at its moment.
+const standbyMemory = 10 * stallTime
+
 // stallWatch is the state of the search for stalled transactions.
 type stallWatch struct {
-	sql       atomic.Pointer[string] // terminateStalled with its names; nil before Prepare, and on CockroachDB
-	checked   atomic.Pointer[time.Time]
-	suspected atomic.Bool // a write has timed out, perhaps before stallTime
+	sql         atomic.Pointer[string] // terminateStalled with its names; nil before Prepare, and on CockroachDB
+	checked     atomic.Pointer[time.Time]
+	suspected   atomic.Bool               // a write has timed out, perhaps before stallTime
+	standbyWait atomic.Pointer[time.Time] // when a commit was last seen waiting for a standby
+}
+
+func (w *stallWatch) awaitsStandby() bool {
+	seen := w.standbyWait.Load()
+	return seen != nil && time.Since(*seen) < standbyMemory
 }
 
 // watchWrite begins to watch a write. The caller passes its error to done.
@@ -77,4 +90,8 @@ func (e *Engine) endStalled(ctx context.Context) {
 	}
 	defer conn.Close(ctx)
 	_ = conn.Exec(ctx, *sql).Close() // the next slow write tries again
+	results, _, err := exchange(ctx, conn, []statement{{sql: countStandbyWaits}})
+	if waiting, _ := single(results, err); waiting > 0 {
+		e.stalls.standbyWait.Store(&now)
+	}
 }
