@@ -61,7 +61,8 @@ type DB struct {
 	losses listeners[Lost]
 	marks  marks
 
-	conflicts atomic.Uint64
+	conflicts       atomic.Uint64
+	updateConflicts atomic.Uint64 // those that DB.Update has returned
 
 	reopenDamage atomic.Pointer[error] // found by revive
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/place/internal/planner"
 	"github.com/banyan-go/banyan/place/internal/store"
 )
@@ -51,7 +53,10 @@ func (p *Placer) isMissing(l *localKind, o *planner.Order, part store.Part, agen
 // liveAgent returns the token of a node's agent, or 0.
 func (p *Placer) liveAgent(node banyan.Atom) uint64 {
 	if member, known := p.cluster.Member(node); known && member.Reach >= cluster.Unreachable { // it may have a long lease
-		return 0
+		connections, _ := nodelocal.Get[clusterhook.Reporter](p.node).Report()
+		if !slices.Contains(connections.Direct, string(node)) { // otherwise only its gossip is blocked
+			return 0
+		}
 	}
 	if agent, held := p.names.WhereIs(agentKey(node)); held {
 		return agent.Token

@@ -7,6 +7,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/db"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/place/internal/planner"
 )
 
@@ -32,7 +33,7 @@ func treeTable(ctx context.Context, d *db.DB) (*db.Table[treeKey, treeRow], erro
 
 // claim shuts out whoever planned before, and reads all rows.
 func (s *treeStore) claim(ctx context.Context) (head treeRow, rows map[string]planner.TreeRow, err error) {
-	err = s.db.Update(ctx, func(tx *db.Tx) error {
+	err = friend.Of[db.DB]().Update(ctx, s.db, func(tx *db.Tx) error {
 		head, err = s.table.Get(tx, treeKey{s.tree, ""})
 		if err == nil && head.Token > s.token {
 			err = ErrStale
@@ -63,7 +64,7 @@ func (s *treeStore) claim(ctx context.Context) (head treeRow, rows map[string]pl
 
 // write stores rows. It is ErrStale, and changes nothing, if another node plans the tree by now.
 func (s *treeStore) write(ctx context.Context, changes []planner.Change) error {
-	return s.db.Update(ctx, func(tx *db.Tx) error {
+	return friend.Of[db.DB]().Update(ctx, s.db, func(tx *db.Tx) error {
 		now, err := s.table.Get(tx, treeKey{s.tree, ""})
 		if err == nil && now.Token != s.token {
 			err = ErrStale

@@ -58,12 +58,16 @@ func (n Nodes) subscribe(word string, room int) (<-chan *nats.Msg, func(), error
 }
 
 // refused is the error of a server that does not let this connection use the subjects. It closes nothing for that, and
-// Subscribe and Publish have returned before it says so.
-func (n Nodes) refused() error {
+// Subscribe and Publish have returned before it says so. The connection keeps its last error for ever, so the caller passes
+// the one from before it subscribed.
+func (n Nodes) refused(stale error) error {
 	if !n.Conn.IsConnected() || n.Conn.FlushTimeout(flushFor) != nil {
 		return nil // told elsewhere
 	}
 	err := n.Conn.LastError()
+	if errors.Is(err, stale) { // each refusal is a new value
+		return nil
+	}
 	if errors.Is(err, nats.ErrPermissionViolation) && (strings.Contains(err.Error(), n.subject("who")) || strings.Contains(err.Error(), n.subject("here"))) {
 		return fmt.Errorf("nats: the connection's user must be allowed to publish and to subscribe to %s and %s: %w", n.subject("who"), n.subject("here"), err)
 	}
@@ -73,6 +77,7 @@ func (n Nodes) refused() error {
 // Discover asks who is there, and finds whoever says so, until ctx ends. A server that has been away for ten seconds is an
 // error.
 func (n Nodes) Discover(ctx context.Context, found func([]string)) error {
+	stale := n.Conn.LastError()
 	heard, end, err := n.subscribe("here", most) // what does not fit is said again
 	if err != nil {
 		return err
@@ -84,7 +89,7 @@ func (n Nodes) Discover(ctx context.Context, found func([]string)) error {
 		if err := n.Conn.Publish(n.subject("who"), nil); err != nil {
 			return fmt.Errorf("nats: asking on %s: %w", n.subject("who"), err)
 		}
-		if err := n.refused(); err != nil {
+		if err := n.refused(stale); err != nil {
 			return err
 		}
 		for asked := true; asked; {
@@ -107,6 +112,7 @@ func (n Nodes) Discover(ctx context.Context, found func([]string)) error {
 
 // Announce says addr when somebody asks, and now and then, until ctx ends. A connection that is lost and comes back goes on.
 func (n Nodes) Announce(ctx context.Context, addr string) error {
+	stale := n.Conn.LastError()
 	asked, end, err := n.subscribe("who", 1) // however many ask at once, one answer is heard by all
 	if err != nil {
 		return err
@@ -119,7 +125,7 @@ func (n Nodes) Announce(ctx context.Context, addr string) error {
 			return fmt.Errorf("nats: %w", err)
 		}
 		if !answers {
-			if err := n.refused(); err != nil {
+			if err := n.refused(stale); err != nil {
 				return err
 			}
 		}

@@ -117,15 +117,19 @@ func (c *Catalog) Owner(name string) string {
 	return ""
 }
 
-// Successors returns the databases that may delete the objects of a database, which may have no points left.
-func (c *Catalog) Successors(database string) (list []string) {
-	d := c.Database(database)
-	for _, r := range c.Retirements {
-		if r.Database == database && (d == nil || !d.Newest().Time.After(r.Time)) {
-			list = append(list, r.Successor)
+// Successors returns the databases that may delete the objects of a database, which may have no points left. A
+// successor that is retired passes that on to its own.
+func (c *Catalog) Successors(database string) []string {
+	line := []string{database}
+	for i := 0; i < len(line); i++ {
+		d := c.Database(line[i])
+		for _, r := range c.Retirements {
+			if r.Database == line[i] && (d == nil || !d.Newest().Time.After(r.Time)) && !slices.Contains(line, r.Successor) {
+				line = append(line, r.Successor)
+			}
 		}
 	}
-	return list
+	return append([]string(nil), line[1:]...)
 }
 
 // Labeled reports whether a full backup has a label.

@@ -5,6 +5,7 @@ package backupset
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,5 +62,13 @@ func TestOtherNamesAreNoMarkers(t *testing.T) {
 		"shop-20270131T060000.000Z-0123abcd.retired", "shop-20270131T060000Z-0123abcd-89abcdef.retired", "shop.label")
 	if len(c.Labels)+len(c.Retirements) > 0 {
 		t.Errorf("got %v and %v", c.Labels, c.Retirements)
+	}
+}
+
+func TestRetiredSuccessorPassesOn(t *testing.T) {
+	c := &Catalog{Retirements: []Retirement{{Database: "copy", Successor: "first"}, {Database: "first", Successor: "second"},
+		{Database: "second", Successor: "first"}}}
+	if got := c.Successors("copy"); !slices.Equal(got, []string{"first", "second"}) {
+		t.Errorf("got %v", got)
 	}
 }

@@ -21,7 +21,7 @@ const (
 // watchConflicts has that alarm set while the service runs.
 func (s *Set) watchConflicts() {
 	d, w := s.db, conflictWatch{}
-	s.monitor.AddSource(func(now time.Time) []sysmon.Reading { return w.readings(now, d.Conflicts()) })
+	s.monitor.AddSource(func(now time.Time) []sysmon.Reading { return w.readings(now, dbHooks.UpdateConflicts(d)) })
 }
 
 // conflictWatch follows a series of conflicts.

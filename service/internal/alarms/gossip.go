@@ -5,9 +5,13 @@ package alarms
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/banyan-go/banyan/cluster"
+	"github.com/banyan-go/banyan/internal/clusterhook"
+	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/introspect/storage"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -17,18 +21,22 @@ const noGossip sysmon.Kind = "gossip is blocked"
 // gossipTime is how long a node of the database may be unknown to gossip.
 const gossipTime = 10 * time.Second
 
-// watchGossip raises an alarm for nodes that the database hears and gossip does not know. They cannot share entities. A
+// watchGossip raises an alarm for nodes that the database hears and gossip does not. They cannot share entities. A
 // node that gossip has told of no other is not ready meanwhile.
 func (s *Set) watchGossip() {
 	var since time.Time
 	s.monitor.AddSource(func(now time.Time) []sysmon.Reading {
 		d, _ := storage.New(s.node).Replicas(context.Background(), "") // other alarms report a failure
+		connections, _ := nodelocal.Get[clusterhook.Reporter](s.node).Report()
 		var strangers []string
 		known := 0
 		for _, n := range d.Nodes {
-			if _, ok := s.cluster.Member(n.Name); ok {
+			m, ok := s.cluster.Member(n.Name)
+			if ok {
 				known++
-			} else if n.State == "up" && n.Silent < time.Second {
+			}
+			lost := m.Reach == cluster.Unreachable && slices.Contains(connections.Direct, string(n.Name))
+			if (!ok || lost) && n.State == "up" && n.Silent < time.Second {
 				strangers = append(strangers, string(n.Name))
 			}
 		}

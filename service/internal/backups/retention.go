@@ -220,7 +220,10 @@ func (b *backupSchedule) deleteMarkers(ctx context.Context, id dbhook.BackupIden
 		}
 	}
 	for _, r := range catalog.Retirements {
-		if r.Successor == id.Database && catalog.Database(r.Database) == nil && !hasLabels[r.Database] {
+		passesOn := slices.ContainsFunc(catalog.Retirements, func(earlier backupset.Retirement) bool {
+			return earlier.Successor == r.Database && earlier.Database != id.Database
+		})
+		if manages(id, catalog, r.Successor) && catalog.Database(r.Database) == nil && !hasLabels[r.Database] && !passesOn {
 			spent = append(spent, r.Name())
 		}
 	}
