@@ -38,6 +38,9 @@ func Events[T any](w http.ResponseWriter, r *http.Request, news <-chan T) {
 			return
 		}
 		_ = out.SetWriteDeadline(time.Time{}) // HTTP/2 resets an idle stream at its deadline
+		if r.Method == http.MethodHead {      // net/http discards the body, and the client sends its next request
+			return
+		}
 		select {
 		case v, more := <-news:
 			if !more {

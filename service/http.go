@@ -46,7 +46,7 @@ func (s *Service) serve(flag, addr string, h http.Handler, l httpLimits, paced b
 	}
 	base, cancel := context.WithCancel(context.Background())
 	if paced {
-		listener = s.admission.Listener(listener, pressure.Of(s.Node))
+		listener = s.admission.Listener(listener, pressure.Of(s.Node), s.queueTimeout)
 	}
 	srv := &http.Server{Handler: h, ReadHeaderTimeout: min(cmp.Or(l.stallTimeout, headerTimeout), headerTimeout),
 		IdleTimeout: l.idleTimeout, ErrorLog: slog.NewLogLogger(logqueue.Of(s.Node).Handler(), slog.LevelError),
@@ -103,6 +103,9 @@ func (s *Service) handler(l httpLimits) http.Handler {
 			Answer(w, nil, outcome.ErrStarting)
 			return
 		}
+		if !s.proxied.Load() && len(r.Header[routeHeader]) > 0 {
+			s.proxied.Store(true)
+		}
 		began := recorder.Start() // the wait in the queue is part of the latency
 		x := w.(*exchange)
 		if !s.admit(x, r) {
@@ -115,7 +118,7 @@ func (s *Service) handler(l httpLimits) http.Handler {
 		defer s.handlers.Add(-1)
 		r.Pattern = "" // the program's mux sets its own
 		s.routes.ServeHTTP(w, r)
-		if r.Header.Get("Upgrade") == "" && !isEventStream(w.Header()) {
+		if x.status.Load() != http.StatusSwitchingProtocols && !isEventStream(w.Header()) {
 			recorder.Observe(latency.Labels{Operation: latency.HTTP, Name: cmp.Or(r.Pattern, "unmatched")}, began)
 		}
 	}))
@@ -129,6 +132,9 @@ func (s *Service) healthOptions() health.Options {
 				return errors.New("the service is starting: it is waiting for " + *what)
 			} else if !s.ready.Load() {
 				return outcome.ErrStarting
+			}
+			if s.stopping() && !s.Node.Draining(s.Node.Name()) { // a drain is reported as such
+				return errors.New("the service is stopping")
 			}
 			if err := s.alarms.Isolated(); err != nil {
 				return err

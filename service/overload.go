@@ -12,11 +12,6 @@ import (
 	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
-const overloadedBody = `{"error":"the node is overloaded","maybe":false}` + "\n"
-
-// checkAfter is the wait in the queue from which it is worth a system call to ask whether the client is still there.
-const checkAfter = 50 * time.Millisecond
-
 // connKey is the context key of a request's net.Conn.
 type connKey struct{}
 
@@ -31,7 +26,7 @@ func (s *Service) admit(x *exchange, r *http.Request) bool {
 	}
 	x.admission = &s.admission
 	x.ticket.Store(uint64(t))
-	if time.Since(arrived) < checkAfter {
+	if time.Since(arrived) < admission.CheckAfter {
 		return true
 	}
 	if conn, _ := r.Context().Value(connKey{}).(net.Conn); admission.HungUp(conn) {
@@ -47,10 +42,10 @@ func (s *Service) admit(x *exchange, r *http.Request) bool {
 func (s *Service) refuse(x *exchange, r *http.Request) {
 	header := x.Header()
 	header.Set("Content-Type", "application/json")
-	header.Set("Content-Length", strconv.Itoa(len(overloadedBody))) // the response is complete before the handler returns
+	header.Set("Content-Length", strconv.Itoa(len(admission.RefusalBody))) // the response is complete before the handler returns
 	header.Set("Retry-After", "1")
 	x.WriteHeader(http.StatusServiceUnavailable)
-	_, _ = io.WriteString(x, overloadedBody) // the client may have gone
+	_, _ = io.WriteString(x, admission.RefusalBody) // the client may have gone
 	s.admission.AfterRefusal(s.ending, func() {
 		if r.Context().Err() == nil { // otherwise even the response can wait
 			x.Flush()

@@ -13,8 +13,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -53,22 +51,25 @@ func TestHAProxyRoutesToTheHolder(t *testing.T) {
 	t.Parallel()
 	cluster, err := harness.New(t).NewCluster(harness.Self().WithEnv("PROXIED_NODE=1"), 3, rand.Text())
 	harness.Check(t, err)
-	harness.Check(t, cluster.Up(t.Context()))
-	p := startProxy(t, haproxy, cluster)
+	adminPorts := []int{cluster.Port(), cluster.Port(), cluster.Port()}
+	start := func(i int) error {
+		return cluster.Nodes[i].Start(cluster.Command.WithEnv(fmt.Sprint("BANYAN_ADMIN=127.0.0.1:", adminPorts[i])))
+	}
+	harness.Check(t, errors.Join(start(0), start(1), start(2), cluster.Ready(t.Context())))
+	p := proxy{t: t, cluster: cluster}
+	p.addr, err = cluster.StartProxy(t.Context(),
+		harness.Proxy{Program: haproxy, Page: "../docs/proxy.md", AdminPorts: adminPorts, Connections: 100})
+	harness.Check(t, err)
 
 	keys := p.learn(3)
 
 	// Requests continue while a node drains and exits.
-	stopped := make(chan error, 1)
-	go func() { stopped <- cluster.Nodes[0].Stop(syscall.SIGTERM, harness.Timeout) }()
-	for cluster.Nodes[0].Running() {
-		p.round(keys, "during")
-	}
-	harness.Check(t, <-stopped)
+	stop := func() error { return cluster.Nodes[0].Stop(syscall.SIGTERM, harness.Timeout) }
+	p.during(keys, stop)
 	p.await("routes to the remaining nodes", func() error { return p.twice(keys, 2) })
 
 	// When the node takes shards again, their keys have routes to nodes that are up, but wrong.
-	harness.Check(t, cluster.Up(t.Context()))
+	harness.Check(t, errors.Join(start(0), cluster.Ready(t.Context())))
 	p.await("the proxy to use the restarted node", func() error {
 		if arrivals(p.round(newKeys(), "probe")) < 3 {
 			return errors.New("its health check has not passed yet")
@@ -76,6 +77,20 @@ func TestHAProxyRoutesToTheHolder(t *testing.T) {
 		return nil
 	})
 	p.await("routes to the restarted node", func() error { return p.twice(keys, 3) })
+
+	// The proxy cannot resend these, and the next process listens at once.
+	p.keyless = true
+	p.during(keys, func() error { return errors.Join(stop(), start(0), cluster.Ready(t.Context())) })
+}
+
+// during sends requests until step has returned.
+func (p proxy) during(keys []string, step func() error) {
+	done := make(chan error, 1)
+	go func() { done <- step() }()
+	for len(done) == 0 {
+		p.round(keys, "during")
+	}
+	harness.Check(p.t, <-done)
 }
 
 // proxy is HAProxy in front of a cluster.
@@ -83,40 +98,7 @@ type proxy struct {
 	t       *testing.T
 	cluster *harness.Cluster
 	addr    string
-}
-
-// startProxy runs the configuration of the manual, in which it replaces only the addresses.
-func startProxy(t *testing.T, haproxy string, cluster *harness.Cluster) proxy {
-	page, err := os.ReadFile("../docs/proxy.md")
-	harness.Check(t, err)
-	block := regexp.MustCompile("(?s)```haproxy\n(.*?)```").FindSubmatch(page)
-	if block == nil {
-		t.Fatal("docs/proxy.md has no haproxy block")
-	}
-	config := string(block[1])
-	replace := func(documented, loopback string) {
-		if strings.Count(config, documented) != 1 {
-			t.Fatalf("the configuration must have %q once", documented)
-		}
-		config = strings.Replace(config, documented, loopback, 1)
-	}
-	port := cluster.Port()
-	addr := fmt.Sprint("127.0.0.1:", port)
-	replace("bind :80\n", "bind "+addr+"\n")
-	for i, node := range cluster.Nodes {
-		replace(fmt.Sprintf("10.0.0.%d:8080", i+1), node.Addr)
-	}
-	if strings.Count(config, "\n    server ") != len(cluster.Nodes) {
-		t.Fatal("the configuration has a server that is not a node of the test")
-	}
-
-	file := filepath.Join(cluster.Dir, "haproxy.cfg")
-	harness.Check(t, os.WriteFile(file, []byte(config), 0o600))
-	// Without -n, HAProxy sizes its tables by the limit of open files, which is huge in some containers.
-	_, err = cluster.Start(harness.Cmd(haproxy, "-db", "-n", "100", "-f", file))
-	harness.Check(t, err)
-	harness.Check(t, cluster.Await(t.Context(), "HAProxy", harness.Listens(port)))
-	return proxy{t: t, cluster: cluster, addr: addr}
+	keyless bool // requests have no idempotency key
 }
 
 func (p proxy) await(what string, check func() error) {
@@ -168,7 +150,9 @@ func (p proxy) post(path string) (j journey) {
 	request, err := http.NewRequestWithContext(p.t.Context(), "POST", "http://"+p.addr+path, body)
 	harness.Check(p.t, err)
 	request.ContentLength = 2
-	request.Header.Set("Idempotency-Key", rand.Text())
+	if !p.keyless {
+		request.Header.Set("Idempotency-Key", rand.Text())
+	}
 	response, err := p.cluster.Client.Do(request)
 	harness.Check(p.t, err)
 	defer response.Body.Close()

@@ -42,12 +42,12 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	if err := c.makeDirectories(); err != nil {
 		return err
 	}
-	s := &Service{ending: make(chan struct{}), drainTime: c.drain}
+	s := &Service{ending: make(chan struct{}), drainTime: c.drain, queueTimeout: c.queueTimeout}
 	s.streams.longest = c.stopTimeout
 	ctx, stopWatching := s.watchSignals(ctx, c.drain, p.signals, p.systemd)
 	defer stopWatching()
 
-	directory := &clusterhook.Directory{Port: uint16(c.port)}
+	directory := &clusterhook.Directory{Port: uint16(c.port), Seeds: c.seedsOf}
 	s.Node, err = p.startNode(c, directory)
 	if err != nil {
 		return err
@@ -174,6 +174,9 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 	requests.Go(stopTCP)
 	_ = stopHTTP() // the deferred call returns its error
 	requests.Wait()
+	if p.ownsProgram && s.drainTimedOut.Load() { // the exit code 0 means a graceful stop
+		return errDrainTimedOut
+	}
 	return nil
 }
 

@@ -41,18 +41,21 @@ type Service struct {
 	// RPC serves erpc and rpc calls of Erlang nodes; register your own functions with it. It is nil without -erlang.
 	RPC *rpc.Server
 
-	admission   admission.Control
-	handlers    atomic.Int64 // of HTTP that have not returned
-	tcpHandlers atomic.Int64
-	alarms      alarms.Set
-	stats       servicehook.Stats
-	ready       atomic.Bool
-	waiting     atomic.Pointer[string] // what the start is waiting for
-	routes      http.Handler           // of HTTP; set before ready
-	ending      chan struct{}          // closed when the service is asked to stop
-	streams     streams
-	drainTime   time.Duration                   // of -drain
-	gateway     atomic.Pointer[gateway.Gateway] // nil without -erlang
+	admission     admission.Control
+	handlers      atomic.Int64 // of HTTP that have not returned
+	tcpHandlers   atomic.Int64
+	alarms        alarms.Set
+	stats         servicehook.Stats
+	ready         atomic.Bool
+	waiting       atomic.Pointer[string] // what the start is waiting for
+	routes        http.Handler           // of HTTP; set before ready
+	ending        chan struct{}          // closed when the service is asked to stop
+	streams       streams
+	drainTime     time.Duration // of -drain
+	queueTimeout  time.Duration
+	proxied       atomic.Bool // a request has come through the proxy of the manual
+	drainTimedOut atomic.Bool
+	gateway       atomic.Pointer[gateway.Gateway] // nil without -erlang
 }
 
 // Option configures a service. Pass it to [Main], [Run] or [Open], together with the declarations. Each option says

@@ -4,6 +4,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"time"
@@ -11,6 +12,13 @@ import (
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/logqueue"
 )
+
+// proxyNoticeTime is how long a node behind a proxy keeps serving after it has begun to fail its readiness check. The
+// configuration in docs/proxy.md needs three checks, 300 ms apart. If the node stopped sooner, the proxy could send a
+// request on a connection that is being closed, or to the next process while that is starting.
+const proxyNoticeTime = 1200 * time.Millisecond
+
+var errDrainTimedOut = errors.New("the drain has not finished in time, so calls may have failed: raise -drain, or shorten long handlers")
 
 // watchSignals drains the node when parent is done or a signal arrives, and then cancels life. A second signal cancels
 // it at once. After stop, signals have their default effect again.
@@ -33,8 +41,12 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 		}
 		s.beginShutdown()
 		_ = systemd.send("STOPPING=1\nSTATUS=draining") // it sees the exit anyway
+		noticed := time.After(proxyNoticeTime)
 		if s.ready.Load() {
 			s.drain(s.Node.Context(life), grace, came)
+		}
+		if s.proxied.Load() {
+			<-noticed
 		}
 	}()
 	return life, stop
@@ -68,6 +80,7 @@ func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan o
 	logqueue.Of(s.Node).Info("draining", "grace", grace)
 	if err := s.Cluster.Drain(ctx); err != nil {
 		logqueue.Of(s.Node).Error("drained in part", "error", err)
+		s.drainTimedOut.Store(errors.Is(ctx.Err(), context.DeadlineExceeded))
 	}
 }
 

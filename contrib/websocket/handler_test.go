@@ -22,6 +22,10 @@ func watchWallet(w http.ResponseWriter, r *http.Request) {
 	defer conn.CloseNow()
 	ctx, cancel := service.UntilDrain(conn.CloseRead(r.Context())) // also done when the client disconnects
 	defer cancel()
+	go func() {
+		defer cancel()
+		_ = keepAlive(ctx, conn) // any error means that the client has gone
+	}()
 	for wallet, err := range wallets.Watch(ctx, r.PathValue("wallet")) {
 		if err != nil {
 			_ = conn.Close(websocket.StatusTryAgainLater, "watch failed") // the client may have disconnected

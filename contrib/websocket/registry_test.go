@@ -29,9 +29,25 @@ func connectScreen(w http.ResponseWriter, r *http.Request) {
 	}
 	defer ws.CloseNow()
 	_ = screens.Serve(r.Context(), r.PathValue("id"), nil, &Screen{ws}, func(ctx context.Context, _ banyan.Ref[*Screen]) error {
-		<-ws.CloseRead(ctx).Done()
-		return nil
+		return keepAlive(ws.CloseRead(ctx), ws)
 	})
+}
+
+// keepAlive returns when ctx is done, or the client does not answer a ping. Proxies close a socket that is silent.
+func keepAlive(ctx context.Context, ws *websocket.Conn) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(30 * time.Second):
+		}
+		ping, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err := ws.Ping(ping)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
 }
 
 func (s *Screen) Terminate(_ *banyan.Self, reason error) {

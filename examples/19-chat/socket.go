@@ -40,7 +40,24 @@ func socket(w http.ResponseWriter, r *http.Request) {
 	go forward(conn, cancel, "activity", activities)
 	go forward(conn, cancel, "online", onlineCount(ctx, room))
 	go forward(conn, cancel, "mentions", mentionsOf(ctx, user))
-	<-ctx.Done()
+	_ = keepAlive(ctx, conn) // any error means that the client has gone
+}
+
+// keepAlive returns when ctx is done, or the client does not answer a ping. Proxies close a socket that is silent.
+func keepAlive(ctx context.Context, ws *websocket.Conn) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(30 * time.Second):
+		}
+		ping, cancel := context.WithTimeout(ctx, 10*time.Second)
+		err := ws.Ping(ping)
+		cancel()
+		if err != nil {
+			return err
+		}
+	}
 }
 
 // forward sends each value as {"name": value}. When that ends, so does the socket.

@@ -5,6 +5,7 @@
 package pressure
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"path/filepath"
@@ -29,14 +30,15 @@ type cluster struct {
 	t      *testing.T
 	route  string // of the next load
 	quotas map[*harness.Node]*harness.Quota
-	admin  map[*harness.Node]string // its address
+	admin  map[*harness.Node]int // its port
+	proxy  string                // if set, the address of all loads
 }
 
 // startCluster returns three ready nodes without a CPU limit.
 func startCluster(t *testing.T, env ...string) *cluster {
 	needs.Nightly(t)
 	needs.Root(t)
-	c := &cluster{t: t, route: "counters", quotas: map[*harness.Node]*harness.Quota{}, admin: map[*harness.Node]string{}}
+	c := &cluster{t: t, route: "counters", quotas: map[*harness.Node]*harness.Quota{}, admin: map[*harness.Node]int{}}
 	t.Cleanup(func() { // after the processes have exited
 		for _, q := range c.quotas {
 			harness.Check(t, q.Remove())
@@ -54,8 +56,8 @@ func startCluster(t *testing.T, env ...string) *cluster {
 }
 
 func (c *cluster) start(n *harness.Node) {
-	c.admin[n] = fmt.Sprint("127.0.0.1:", c.Port())
-	command := c.Command.WithEnv("BANYAN_ADMIN=" + c.admin[n])
+	c.admin[n] = c.Port()
+	command := c.Command.WithEnv(fmt.Sprint("BANYAN_ADMIN=127.0.0.1:", c.admin[n]))
 	if *logDir != "" {
 		command.LogFile = filepath.Join(*logDir, n.Name+".log")
 	}
@@ -63,6 +65,18 @@ func (c *cluster) start(n *harness.Node) {
 	quota, err := harness.NewQuota(n.Process)
 	harness.Check(c.t, err)
 	c.quotas[n] = quota
+}
+
+// startProxy puts HAProxy in front of the nodes. It opens a new connection for each request.
+func (c *cluster) startProxy(clients int) {
+	p := harness.Proxy{Program: needs.HAProxy(c.t), Page: "../../../docs/proxy.md", Connections: clients + 100,
+		Options: "    option http-server-close\n"}
+	for _, n := range c.Nodes {
+		p.AdminPorts = append(p.AdminPorts, c.admin[n])
+	}
+	var err error
+	c.proxy, err = c.StartProxy(c.t.Context(), p)
+	harness.Check(c.t, err)
 }
 
 func (c *cluster) limit(cores float64) {
@@ -75,7 +89,7 @@ func (c *cluster) limit(cores float64) {
 func (c *cluster) load(clients int, nodes ...*harness.Node) *load {
 	var addresses []string
 	for _, n := range nodes {
-		addresses = append(addresses, n.Addr)
+		addresses = append(addresses, cmp.Or(c.proxy, n.Addr))
 	}
 	l := startLoad(c.t.Context(), addresses, c.route, clients, *clientTimeout)
 	c.t.Cleanup(l.stop)
@@ -94,7 +108,7 @@ func (c *cluster) measure(clients int, d time.Duration) result {
 
 // metric returns the sum of a node's series with a name.
 func (c *cluster) metric(n *harness.Node, name string) (sum float64) {
-	text, err := harness.Request(c.t.Context(), c.Client, "GET", "http://"+c.admin[n]+"/metrics")
+	text, err := harness.Request(c.t.Context(), c.Client, "GET", fmt.Sprint("http://127.0.0.1:", c.admin[n], "/metrics"))
 	harness.Check(c.t, err)
 	for _, match := range regexp.MustCompile(`(?m)^`+name+`(?:\{.*\})? (\S+)$`).FindAllSubmatch(text, -1) {
 		value, err := strconv.ParseFloat(string(match[1]), 64)

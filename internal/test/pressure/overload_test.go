@@ -24,9 +24,13 @@ func TestBurst(t *testing.T) {
 	for _, setting := range []struct {
 		cores   float64
 		clients int
-	}{{0.25, 5000}, {0.05, 500}} {
-		t.Run(fmt.Sprintf("%d clients, %v cores", setting.clients, setting.cores), func(t *testing.T) {
+		proxy   bool
+	}{{0.25, 5000, false}, {0.05, 500, false}, {0.25, 5000, true}} {
+		t.Run(fmt.Sprintf("%d clients, %v cores, proxy %v", setting.clients, setting.cores, setting.proxy), func(t *testing.T) {
 			c := startCluster(t)
+			if setting.proxy {
+				c.startProxy(setting.clients)
+			}
 			c.measure(10, 3*time.Second) // the shards start
 			c.limit(setting.cores)
 			normal := c.measure(normalClients, 15*time.Second)

@@ -3,14 +3,11 @@
 package admission
 
 import (
-	"context"
-	"net"
 	"runtime"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/cpu"
-	"github.com/banyan-go/banyan/internal/pressure"
 )
 
 // A client that ignores Retry-After sends its next request as soon as it is refused, and enough such clients would use
@@ -38,7 +35,15 @@ func (a *Control) AfterRefusal(done <-chan struct{}, flush func()) {
 	}
 	flush()
 	sleep(done, hold)
-	a.gauge.Retries.Wait(done)
+	granted := make(chan struct{})
+	if a.gauge.Retries.Take(func() { close(granted) }) {
+		return
+	}
+	select {
+	case <-granted:
+	case <-done:
+	case <-time.After(DefaultQueueTimeout):
+	}
 }
 
 // refusalPace is safe for concurrent use. The zero value is ready.
@@ -86,40 +91,6 @@ func (p *refusalPace) acceptDelay(now time.Time) time.Duration {
 		return 0
 	}
 	return p.interval
-}
-
-// pacedListener accepts slowly while refusals exceed their rate, or the node is short of CPU. Each connection costs a
-// goroutine and buffers before its request can be queued.
-type pacedListener struct {
-	net.Listener
-	life   context.Context // until Close
-	cancel context.CancelFunc
-	budget *pressure.Budget
-	pace   *refusalPace
-	// next is when the next connection is due. A throttled node oversleeps, and makes up for that.
-	next time.Time
-}
-
-// Listener paces the connections of l. Unlike the other methods, it may be called before Start.
-func (a *Control) Listener(l net.Listener, gauge *pressure.Gauge) net.Listener {
-	life, cancel := context.WithCancel(context.Background())
-	return &pacedListener{Listener: l, life: life, cancel: cancel, budget: &gauge.Accepts, pace: &a.pace}
-}
-
-func (l *pacedListener) Close() error {
-	defer l.cancel()
-	return l.Listener.Close()
-}
-
-func (l *pacedListener) Accept() (net.Conn, error) {
-	now := time.Now()
-	if delay := l.pace.acceptDelay(now); delay > 0 {
-		wait := max(l.next.Sub(now), -refusalBurst) + delay
-		l.next = now.Add(wait)
-		sleep(l.life.Done(), wait)
-	}
-	l.budget.Wait(l.life.Done()) // if that is done, the listener is closed
-	return l.Listener.Accept()
 }
 
 func sleep(done <-chan struct{}, d time.Duration) {

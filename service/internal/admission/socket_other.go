@@ -6,5 +6,8 @@ package admission
 
 import "net"
 
-// HungUp leaves it to net/http to notice that a client has gone.
-func HungUp(net.Conn) bool { return false }
+// stateOf leaves it to net/http to notice that a client has gone.
+func stateOf(net.Conn) socketState { return socketState{} }
+
+// respond is never called, because no connection is known to have waited.
+func respond(net.Conn, []byte) {}
