@@ -52,6 +52,7 @@ func connectionsOf(layer linkLayer) clusterhook.Connections {
 		if err := friend.Of[dist.Transport]().TLSProblem(t); err != nil {
 			c.TLSProblem = err.Error()
 		}
+		c.Chain, c.Authorities = friend.Of[dist.Transport]().TLSCertificates(t)
 	}
 	return c
 }

@@ -60,7 +60,8 @@ func (e *unavailableError) Is(target error) bool {
 // failure names the server in an error. A refusal, as for a full disk or a missing privilege, is no fault of the caller
 // either.
 func (s *server) failure(err error) error {
-	if s.engine.Health().NoStandby && !errors.Is(err, external.ErrNoStandby) {
+	explained := errors.Is(err, external.ErrNotApplied) || errors.Is(err, external.ErrRefused) || errors.Is(err, ErrNoQuorum)
+	if !explained && s.engine.Health().NoStandby {
 		err = fmt.Errorf("%w: %w", external.ErrNoStandby, err)
 	}
 	return &unavailableError{s.engine.Name(), err}
@@ -114,6 +115,9 @@ func startExternal(ctx context.Context, node *banyan.Node, o external.Options) (
 	m.cluster, err = s.prepare(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if s.engine.Health().Timeline == (external.Timeline{}) {
+		logqueue.Of(node).Warn("database does not report its timeline, so a former primary cannot be detected", "database", s.engine.Name())
 	}
 	if err := s.checkVersion(ctx); err != nil {
 		return nil, err

@@ -121,6 +121,9 @@ func (all mesh) obstacles(node banyan.Atom) (reasons []string) {
 		if c := all[name]; c != nil && c.TLSProblem != "" {
 			reasons = append(reasons, fmt.Sprintf("%s could not reconnect: %s", name, c.TLSProblem))
 		}
+		if name != node && (all[name].Distrusts(all[node]) || all[node].Distrusts(all[name])) {
+			reasons = append(reasons, fmt.Sprintf("%s could not reconnect to %s: list the TLS authorities of both on both", node, name))
+		}
 	}
 	return append(reasons, all.gapsWithout(node)...)
 }
@@ -142,22 +145,27 @@ func (all mesh) gapsWithout(node banyan.Atom) (reasons []string) {
 	return reasons
 }
 
-// obstaclesCall asks a node what its peers' connections have against its restart.
-type obstaclesCall struct{}
+// obstaclesCall asks any member what the connections have against the restart of a node.
+type obstaclesCall struct{ Node banyan.Atom }
 
 // Call implements banyan.Query.
-func (obstaclesCall) Call(d *rpcServer, self *banyan.Self) ([]string, error) {
+func (q obstaclesCall) Call(d *rpcServer, self *banyan.Self) ([]string, error) {
 	return answerLater(d, self, func(ctx context.Context) ([]string, error) {
-		return d.m.surveyMesh(ctx).obstacles(d.m.node.Name()), nil
+		return d.m.surveyMesh(ctx).obstacles(q.Node), nil
 	})
 }
 
-// RestartObstacles returns the faults of connections that make it unsafe to restart a node. A node of an earlier release
-// reports none.
-func (internals) RestartObstacles(ctx context.Context, node banyan.Atom) ([]string, error) {
-	reasons, err := banyan.Call(ctx, At(node).server(), obstaclesCall{})
-	if errors.Is(err, banyan.ErrNotUnderstood) {
-		return nil, nil
+// RestartObstacles returns the faults of connections that make it unsafe to restart a node. If that runs an earlier
+// release, it asks the first of its peers that does not.
+func (internals) RestartObstacles(ctx context.Context, node banyan.Atom, peers []banyan.Atom) ([]string, error) {
+	reasons, err := banyan.Call(ctx, At(node).server(), obstaclesCall{node})
+	if !errors.Is(err, banyan.ErrNotUnderstood) {
+		return reasons, err
 	}
-	return reasons, err
+	for _, peer := range peers {
+		if reasons, err := banyan.Call(ctx, At(peer).server(), obstaclesCall{node}, banyan.Timeout(2*meshTimeout)); err == nil {
+			return reasons, nil
+		}
+	}
+	return nil, nil
 }

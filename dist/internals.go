@@ -19,3 +19,15 @@ func (internals) Visible(t *Transport) bool { return t.cfg.Visible }
 
 // TLSProblem returns why peers would refuse the node's next connection, now or after a restart.
 func (internals) TLSProblem(t *Transport) error { return t.keys.problem(time.Now()) }
+
+// TLSCertificates returns, in DER, the chain with which the node accepts connections, and the authorities with which it
+// verifies the nodes that it dials. Do not modify them.
+func (internals) TLSCertificates(t *Transport) (chain, authorities [][]byte) {
+	k := t.keys
+	if k == nil || k.cfg.Provider != nil {
+		return nil, nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.inUse.accept.Certificates[0].Certificate, k.inUse.authorities
+}

@@ -4,6 +4,7 @@ package dist
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -82,26 +83,31 @@ func (c *TLS) roles() (accept, dial role) {
 }
 
 // build reads the files of r.
-func (r *role) build(accept bool) (*tls.Config, error) {
+func (r *role) build(accept bool) (_ *tls.Config, authorities [][]byte, _ error) {
 	// No resumption: it would go on with what was verified before authorities were changed.
 	cfg := &tls.Config{MinVersion: r.min, MaxVersion: r.max, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true}
 	if r.cert != "" {
 		cert, err := textfile.KeyPair(r.cert, r.key)
 		if err != nil {
-			return nil, fmt.Errorf("the certificate in %s with the key in %s: %w", r.cert, r.key, err)
+			return nil, nil, fmt.Errorf("the certificate in %s with the key in %s: %w", r.cert, r.key, err)
 		}
 		cfg.Certificates = []tls.Certificate{cert}
 	} else if accept {
-		return nil, errors.New("a node that accepts connections needs a certfile")
+		return nil, nil, errors.New("a node that accepts connections needs a certfile")
 	}
 	if r.ca != "" {
-		pool, err := readAuthorities(r.ca)
+		list, err := readAuthorities(r.ca)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
+		}
+		pool := x509.NewCertPool()
+		for _, cert := range list {
+			pool.AddCert(cert)
+			authorities = append(authorities, cert.Raw)
 		}
 		cfg.RootCAs, cfg.ClientCAs = pool, pool
 	} else if r.verify {
-		return nil, errors.New("peers cannot be verified without a cacertfile")
+		return nil, nil, errors.New("peers cannot be verified without a cacertfile")
 	}
 	switch {
 	case !accept:
@@ -128,7 +134,7 @@ func (r *role) build(accept bool) (*tls.Config, error) {
 			return fmt.Errorf("dist: more than %d certificates between the peer's and the authority's", depth)
 		}
 	}
-	return cfg, nil
+	return cfg, authorities, nil
 }
 
 // Host is a host that this node's certificate is for. A node whose name has that host is taken by peers that look whether a certificate

@@ -16,6 +16,8 @@ type credentials struct {
 	accept, dial *tls.Config
 	// verified has the certificates that a peer with the same files would verify.
 	verified []presentedChain
+	// authorities, in DER, verify the nodes that this one dials.
+	authorities [][]byte
 }
 
 // presentedChain is what one side of a connection presents, and how the other side verifies it.

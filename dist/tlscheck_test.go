@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/clusterhook"
 )
 
 func TestReloadedCertificateIsChecked(t *testing.T) {
@@ -59,7 +61,13 @@ func TestNewAuthorityIsTakenWhenAPeerUsesIt(t *testing.T) {
 	writePEM(t, ca.file, "CERTIFICATE", next.cert.Raw)
 	next.good(t, "a", "h")
 	begin(t, m, "b@h", with(next.good(t, "b", "h")))
-	begin(t, m, "c@h", with(next.good(t, "c", "h")))
+	restarted, _ := begin(t, m, "c@h", with(next.good(t, "c", "h")))
+	var old, renewed clusterhook.Connections
+	old.Chain, old.Authorities = internals{}.TLSCertificates(running)
+	renewed.Chain, renewed.Authorities = internals{}.TLSCertificates(restarted)
+	if !old.Distrusts(&renewed) || old.Distrusts(&old) {
+		t.Error("the reports of the nodes do not show that their authorities differ")
+	}
 	if _, err := running.Peer(t.Context(), "b@h"); !errors.Is(err, ErrTLS) {
 		t.Fatalf("the first connection: got %v", err)
 	}

@@ -79,7 +79,7 @@ func (k *keyring) config(accept bool) (*tls.Config, error) {
 // reload is called with mu held. Refused files are checked each time, because the verdict depends on the date.
 func (k *keyring) reload(now time.Time) {
 	changed := k.seen.changed()
-	if changed {
+	if changed || k.pending == nil && k.refusal != nil { // a repair of permissions changes no stamp
 		k.pending, k.refusal = k.read()
 	}
 	if k.pending != nil {
@@ -165,15 +165,19 @@ func (k *keyring) read() (_ *credentials, err error) {
 		k.seen.add(f)
 	}
 	k.keyFiles = slices.Compact([]string{a.key, d.key})
-	accept, err := a.build(true)
+	accept, _, err := a.build(true)
 	if err != nil {
 		return nil, err
 	}
-	dial, err := d.build(false)
+	dial, authorities, err := d.build(false)
 	if err != nil {
 		return nil, err
 	}
-	return newCredentials(accept, dial), nil
+	c := newCredentials(accept, dial)
+	if d.verify {
+		c.authorities = authorities
+	}
+	return c, nil
 }
 
 // warnOfExposedKeys applies the cookie's permission check to the private keys.
@@ -214,7 +218,7 @@ func (s stamps) changed() bool {
 const maxAuthorities = 4 << 20
 
 // readAuthorities reads PEM. Unlike x509.CertPool.AppendCertsFromPEM it says what is wrong.
-func readAuthorities(name string) (*x509.CertPool, error) {
+func readAuthorities(name string) (list []*x509.Certificate, _ error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -228,7 +232,6 @@ func readAuthorities(name string) (*x509.CertPool, error) {
 		return nil, fmt.Errorf("reading authorities from %s: %w", name, err)
 	}
 	rest = textfile.PEM(rest)
-	pool, n := x509.NewCertPool(), 0
 	for {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
@@ -239,13 +242,12 @@ func readAuthorities(name string) (*x509.CertPool, error) {
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("authority %d in %s: %w", n+1, name, err)
+			return nil, fmt.Errorf("authority %d in %s: %w", len(list)+1, name, err)
 		}
-		pool.AddCert(cert)
-		n++
+		list = append(list, cert)
 	}
-	if n == 0 || len(bytes.TrimSpace(rest)) > 0 && bytes.Contains(rest, []byte("-----BEGIN")) {
-		return nil, fmt.Errorf("%s: %d certificates, and data that is not a certificate", name, n)
+	if len(list) == 0 || len(bytes.TrimSpace(rest)) > 0 && bytes.Contains(rest, []byte("-----BEGIN")) {
+		return nil, fmt.Errorf("%s: %d certificates, and data that is not a certificate", name, len(list))
 	}
-	return pool, nil
+	return list, nil
 }

@@ -235,10 +235,9 @@ func (o *Observer) confirmNode(ctx context.Context, want deed) (any, error) {
 			c.Consequence = append(c.Consequence, fmt.Sprintf("%d placed %s there: other nodes take over.", n, plural(n, "process runs", "processes run")))
 		}
 	}
-	if why, err := o.opts.Storage.Unsafe(ctx, want.Node); err == nil { // likewise
-		for _, w := range why {
-			c.Consequence = append(c.Consequence, "Do not stop it afterwards: "+w+".")
-		}
+	why, _ := o.opts.Storage.Unsafe(ctx, want.Node) // likewise; it may have some reasons despite an error
+	for _, w := range why {
+		c.Consequence = append(c.Consequence, "Do not stop it afterwards: "+w+".")
 	}
 	return c, nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pace"
 )
 
 // proxyNoticeTime is how long a node behind a proxy keeps serving after it has begun to fail its readiness check. The
@@ -41,15 +42,30 @@ func (s *Service) watchSignals(parent context.Context, grace time.Duration, sign
 		}
 		s.beginShutdown()
 		_ = systemd.send("STOPPING=1\nSTATUS=draining") // it sees the exit anyway
-		noticed := time.After(proxyNoticeTime)
+		graceful, abort := context.WithCancel(life)
+		defer abort()
+		go s.abortOnSignal(graceful, came, abort)
+		noticed := time.Now().Add(proxyNoticeTime)
 		if s.ready.Load() {
-			s.drain(s.Node.Context(life), grace, came)
+			s.drain(s.Node.Context(graceful), grace)
 		}
 		if s.proxied.Load() {
-			<-noticed
+			pace.Sleep(graceful, time.Until(noticed))
 		}
 	}()
 	return life, stop
+}
+
+// abortOnSignal returns when ctx is done.
+func (s *Service) abortOnSignal(ctx context.Context, signals <-chan os.Signal, abort func()) {
+	select {
+	case <-signals:
+		if s.ready.Load() {
+			logqueue.Of(s.Node).Warn("second signal received, stopping without a complete drain")
+		}
+		abort()
+	case <-ctx.Done():
+	}
 }
 
 func (s *Service) beginShutdown() {
@@ -58,21 +74,13 @@ func (s *Service) beginShutdown() {
 	s.gateway.Load().StopAccepting()
 }
 
-func (s *Service) drain(ctx context.Context, grace time.Duration, abort <-chan os.Signal) {
+func (s *Service) drain(ctx context.Context, grace time.Duration) {
 	dbHooks.SetStopping(s.DB, true) // nodes that stop together wait for each other, also without a drain
 	if grace == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	go func() {
-		select {
-		case <-abort:
-			logqueue.Of(s.Node).Warn("second signal received, stopping without a complete drain")
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
 	if s.alone() {
 		s.finishRequests(ctx)
 		return

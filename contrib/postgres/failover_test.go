@@ -43,11 +43,12 @@ func awaitAlarm(t *testing.T, node *banyan.Node, kind sysmon.Kind, advice string
 
 func TestStartingNodeAvoidsTheFormerPrimary(t *testing.T) {
 	t.Parallel()
-	former := serverWithRole(t)
+	former := pgtest.New(t)
+	query(t, former.Postgres, "CREATE ROLE shop LOGIN; GRANT CREATE ON SCHEMA public TO shop")
 	standby, err := former.Standby()
 	check(t, err)
 	check(t, standby.Promote())
-	url := strings.Replace(sqlserver.URL("postgres", former.Port, standby.Port), "test@", "shop:first@", 1) // without privileges
+	url := strings.Replace(sqlserver.URL("postgres", former.Port, standby.Port), "test@", "shop@", 1) // without privileges
 	e, err := engine.Open(url, "shop")
 	check(t, err)
 	defer e.Close()

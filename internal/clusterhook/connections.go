@@ -2,6 +2,11 @@
 
 package clusterhook
 
+import (
+	"crypto/x509"
+	"errors"
+)
+
 // Connections describes how a node is connected to its peers.
 type Connections struct {
 	// Direct has the nodes to which it has a connection of its own that is not silent.
@@ -10,6 +15,32 @@ type Connections struct {
 	Relayed map[string]string
 	// TLSProblem says why peers would refuse its next connection, now or after a restart. It is empty if they would not.
 	TLSProblem string
+	// Chain is the certificate in use, and Authorities verify those of peers. Both are DER, and empty without TLS files.
+	Chain, Authorities [][]byte
+}
+
+// Distrusts reports whether the node does not know the authority of a peer. Neither can see that in its own files.
+// Either may be nil.
+func (c *Connections) Distrusts(peer *Connections) bool {
+	if c == nil || peer == nil || len(c.Authorities) == 0 || len(peer.Chain) == 0 {
+		return false
+	}
+	leaf, err := x509.ParseCertificate(peer.Chain[0])
+	if err == nil {
+		_, err = leaf.Verify(x509.VerifyOptions{Roots: poolOf(c.Authorities), Intermediates: poolOf(peer.Chain[1:])})
+	}
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	return unknown
+}
+
+func poolOf(certificates [][]byte) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, der := range certificates {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			pool.AddCert(cert)
+		}
+	}
+	return pool
 }
 
 // Reporter is a node-local value that cluster.Start sets.

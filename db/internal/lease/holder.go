@@ -91,7 +91,7 @@ func (c *Core) probeAnswered(now Time, m Message) {
 	if m.Life != h.life || h.futile <= maxFutile {
 		return
 	}
-	lasts := c.cfg.held(max(h.longest, c.cfg.Support))
+	lasts := c.cfg.held(max(h.longest, c.cfg.TTL, m.TTL))
 	if s := h.sent[m.Num%window]; m.Num != 0 && (s.seq != m.Num || now-s.at >= lasts) { // released builds send no number
 		return
 	}

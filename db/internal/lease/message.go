@@ -15,7 +15,7 @@ type Kind byte
 const (
 	KindHeartbeat Kind = iota + 1 // Life, Num: which heartbeat, TTL, Conf: the version of the voters that the holder counts by
 	KindAck                       // Life, Num, TTL: how long the support lasts, if that is longer than was asked
-	KindAsk                       // Life: has your support ended? The answer repeats Num
+	KindAsk                       // Life: has your support ended? The answer has Num and TTL as an Ack does
 	KindSilent                    // Life: it has
 	KindAlive                     // Life: it has not
 	KindClaim                     // Life, Num: grant this round

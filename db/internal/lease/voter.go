@@ -126,7 +126,7 @@ func (c *Core) asked(now Time, m Message) {
 	if c.ended(now, m.Life) {
 		kind = KindSilent
 	}
-	c.send(Message{Kind: kind, To: m.From, Life: m.Life, Num: m.Num})
+	c.send(Message{Kind: kind, To: m.From, Life: m.Life, Num: m.Num, TTL: c.longSupport()})
 }
 
 // claimed grants a round, if it can.

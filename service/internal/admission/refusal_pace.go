@@ -5,6 +5,7 @@ package admission
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/cpu"
@@ -36,7 +37,15 @@ func (a *Control) AfterRefusal(done <-chan struct{}, flush func()) {
 	flush()
 	sleep(done, hold)
 	granted := make(chan struct{})
-	if a.gauge.Retries.Take(func() { close(granted) }) {
+	var left atomic.Bool
+	defer left.Store(true)
+	grant := func() {
+		close(granted)
+		if left.Load() {
+			a.gauge.Retries.Pass()
+		}
+	}
+	if a.gauge.Retries.Take(grant) {
 		return
 	}
 	select {

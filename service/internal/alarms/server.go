@@ -22,7 +22,7 @@ func (s *Set) watchServer() {
 	s.monitor.AddSource(func(now time.Time) (list []sysmon.Reading) {
 		if err := dbHooks.Unavailable(s.db); err != nil {
 			list = append(list, sysmon.Reading{Kind: databaseUnavailable, On: "database", Over: true, Text: err.Error(),
-				Advice: outageAdvice(err) + " The node resumes automatically."})
+				Advice: outageAdvice(err)})
 		}
 		if at := dbHooks.CommitsLostAt(s.db); at != nil && now.Sub(*at) < lossShown {
 			list = append(list, sysmon.Reading{Kind: commitsLost, On: "database", Over: true,
@@ -44,7 +44,8 @@ func outageAdvice(err error) string {
 	case errors.Is(err, external.ErrNoStandby):
 		return "The server is running. Start its synchronous standby, or change synchronous_standby_names."
 	case errors.Is(err, external.ErrSuperseded):
-		return "Stop the former primary, and check that -postgres leads to the new one."
+		return "Stop the former primary, and check that -postgres leads to the new one. If the promotion was a mistake, " +
+			"stop the promoted server and all nodes instead, and start the nodes again."
 	}
-	return "Check that the database server is running and accepts connections."
+	return "Check that the database server is running and accepts connections. The node resumes automatically."
 }

@@ -52,6 +52,8 @@ func (c *connector) probe(ctx context.Context, config *pgx.ConnConfig) (*pgconn.
 	if err := c.callHook(ctx, config); err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, config.ConnectTimeout*time.Duration(1+len(config.Fallbacks))) // also for DNS
+	defer cancel()
 	return pgconn.ConnectConfig(ctx, &config.Config)
 }
 

@@ -122,7 +122,10 @@ func OpenWith(url, service string, hook BeforeConnect) (external.Engine, error) 
 func (e *Engine) watch() {
 	e.watchHosts()
 	e.closing.Go(func() {
-		e.every(credentialsPoll, func() { e.connector.reload(e.life, e.pool.Config().ConnConfig) })
+		e.every(credentialsPoll, func() {
+			e.connector.credentials.deferred.Store(false)
+			e.connector.reload(e.life, e.pool.Config().ConnConfig)
+		})
 	})
 }
 
@@ -184,6 +187,7 @@ func (e *Engine) awaitConn(ctx context.Context, pool *pgxpool.Pool) (*pgxpool.Co
 		e.accepted.Store(true)
 		return conn, nil
 	}
+	e.connector.credentials.deferred.Store(false)
 	// In a rotation, the server and the node get the new credentials at different times. Open connections still work.
 	rotating := e.accepted.Load() && strings.HasPrefix(code(err), invalidAuthorization)
 	if isRefusal(code(err)) && !rotating {

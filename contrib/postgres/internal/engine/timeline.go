@@ -27,6 +27,8 @@ const selectTimeline = `SELECT (pg_control_system()).system_identifier, CASE WHE
 
 const (
 	hostPoll = time.Second
+	// refusedPoll applies to a host that refuses the query, which it logs each time.
+	refusedPoll = 10 * time.Minute
 	// timelineKey is the key of a connection's external.Timeline.
 	timelineKey = "timeline"
 )
@@ -58,8 +60,8 @@ func (all *timelines) use(t external.Timeline) error {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	if latest := all.latest[t.System]; t.Number < latest {
-		return fmt.Errorf("the server is on timeline %d, but %w, on timeline %d: stop this server, or if it is a "+
-			"deliberate restore, stop all nodes and start them again", t.Number, external.ErrSuperseded, latest)
+		return fmt.Errorf("the server is on timeline %d, but %w, on timeline %d: use that one, or to abandon "+
+			"it, stop it and all nodes, and start the nodes again", t.Number, external.ErrSuperseded, latest)
 	}
 	all.system = t.System
 	return nil
@@ -128,23 +130,30 @@ func addressOf(host *pgconn.FallbackConfig) string {
 
 // hostWatch has a connection to one host, which may be a standby.
 type hostWatch struct {
-	engine  *Engine
-	address string
-	conn    *pgconn.PgConn // nil after a failure
+	engine    *Engine
+	address   string
+	conn      *pgconn.PgConn // nil after a failure
+	refusedAt time.Time
 }
 
 // poll ignores a host that is down.
 func (w *hostWatch) poll() {
-	config := w.engine.pool.Config().ConnConfig
-	ctx, cancel := context.WithTimeout(w.engine.life, config.ConnectTimeout)
-	defer cancel()
-	if w.conn == nil && w.connect(ctx, config) != nil {
+	if time.Since(w.refusedAt) < refusedPoll {
 		return
 	}
+	config := w.engine.pool.Config().ConnConfig
+	if w.conn == nil && w.connect(w.engine.life, config) != nil { // the hook and the dial have their own timeouts
+		return
+	}
+	ctx, cancel := context.WithTimeout(w.engine.life, config.ConnectTimeout)
+	defer cancel()
 	t, err := timelineOf(ctx, w.conn)
 	if err != nil {
 		w.disconnect()
 		return
+	}
+	if t == (external.Timeline{}) {
+		w.refusedAt = time.Now()
 	}
 	w.engine.Observe(t)
 }
