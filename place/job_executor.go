@@ -33,9 +33,10 @@ type executor struct {
 
 	mu       sync.Mutex // a leaf
 	runs     map[string]*execution
-	active   map[string]int // functions that have not returned, by job type
-	stopping int            // drains and stops under way
-	changed  pace.News      // that an execution has finished, or its result has been fetched
+	active   map[string]int      // functions that have not returned, by job type
+	holds    map[string]*jobHold // by job type
+	stopping int                 // drains and stops under way
+	changed  pace.News           // that an execution has finished, or its result has been fetched
 }
 
 type execution struct {
@@ -111,7 +112,7 @@ func (x *executor) hasCapacity(t *jobType) bool {
 
 // fits is hasCapacity with mu held.
 func (x *executor) fits(t *jobType) bool {
-	return x.stopping == 0 && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency)
+	return x.stopping == 0 && !x.isHeld(t.d.name) && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency)
 }
 
 // reserve returns an execution that the caller must run, or nil.

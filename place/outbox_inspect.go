@@ -166,6 +166,7 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 	for _, r := range o.runners.Range {
 		r := r.(*jobRunner)
 		j := of(r.name)
+		_, j.Oldest = o.executor.held(r.name)
 		r.mu.Lock()
 		for _, jobs := range r.queue.Lanes() {
 			j.Oldest = max(j.Oldest, time.Since(jobs[0].Since))

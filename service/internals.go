@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/servicehook"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/internal/gateway"
 	"github.com/banyan-go/banyan/sysmon"
 )
 
@@ -48,6 +49,7 @@ func (internals) Watch(ctx context.Context, s *Service, m *sysmon.Monitor) {
 	s.alarms.Start(s.Node, m, &s.stats, s.ready.Load)
 	s.alarms.WatchDatabase(s.Cluster, s.DB)
 	s.alarms.WatchProcesses(s.Placer)
+	gateway.WatchWorkers(s.Node, m)
 	s.keepWatch(ctx)
 }
 

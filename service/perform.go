@@ -23,6 +23,9 @@ const maxModuleName = 200
 // killed when the job's context is done. While no node runs the module, jobs wait without using up attempts. See
 // docs/elixir.md.
 //
+// An attempt does not outlive its Go node, so a rolling deploy can kill and repeat a long job on each node in turn. To
+// avoid that, set place.Grace to the job's timeout, and the flag -drain to ten seconds more.
+//
 // Perform panics if the name of the module is empty, or if T has no form as an Erlang term.
 func Perform[T any](module string) func(context.Context, T) error {
 	module = strings.TrimPrefix(module, "Elixir.")

@@ -28,6 +28,7 @@ import (
 	"github.com/banyan-go/banyan/observer"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/service/internal/backups"
+	"github.com/banyan-go/banyan/service/internal/gateway"
 	"github.com/banyan-go/banyan/service/internal/outcome"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -123,6 +124,7 @@ func (p *parts) run(ctx context.Context, name string, c *config) (err error) {
 		return s.brokenOff(ctx, err)
 	}
 	s.alarms.WatchProcesses(s.Placer)
+	gateway.WatchWorkers(s.Node, monitor)
 	s.admission.Start(pressure.Of(s.Node), c.queueTimeout)
 	s.admission.Watch(monitor)
 	if c.observer != "" {

@@ -56,7 +56,7 @@ type gatewayClients struct {
 	heard   map[banyan.PID]heardClient
 	swept   time.Time
 	running map[banyan.PID]int // this node's jobs, by runner
-	warned  time.Time          // of a job without a worker
+	missing map[etf.Atom]missingWorker
 }
 
 func init() { banyan.RegisterType[gatewayClient]("#{}") }

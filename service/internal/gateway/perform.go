@@ -14,15 +14,8 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/nodelocal"
-	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/plaintext"
 	"github.com/banyan-go/banyan/place"
-)
-
-const (
-	// workerWait is how long a job without a worker holds its slot. That bounds the commits of a backlog.
-	workerWait = 5 * time.Second
-	workerPoll = 100 * time.Millisecond
 )
 
 // elixirJob is one attempt. Its owner is a process that lives as long as the attempt may.
@@ -120,35 +113,6 @@ func (job elixirJob) own(owner *banyan.Self, runner banyan.PID) (outcome jobOutc
 	return outcome, err
 }
 
-// awaitWorker returns an error that puts the job back, so that its next attempt has the whole timeout.
-func (all *gatewayClients) awaitWorker(ctx context.Context, worker etf.Atom) error {
-	node := banyan.NodeOf(ctx)
-	missing := fmt.Errorf("no connected Elixir node runs %s", moduleName(worker))
-	began := time.Now()
-	for ctx.Err() == nil && time.Since(began) < workerWait {
-		pace.Sleep(ctx, workerPoll)
-		if runner, found := all.reserveRunner(node, worker); found {
-			all.releaseRunner(runner)
-			return place.RetryAfter(missing, 0)
-		}
-	}
-	if all.shouldWarn(time.Now()) {
-		logqueue.Of(node).Warn("jobs are waiting for an Elixir worker", "worker", moduleName(worker),
-			"remedy", "list the module in the option :workers of Banyan.Client, and start the service with -erlang")
-	}
-	return place.RetryAfter(missing, time.Second)
-}
-
-func (all *gatewayClients) shouldWarn(now time.Time) bool {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if now.Sub(all.warned) < time.Minute {
-		return false
-	}
-	all.warned = now
-	return true
-}
-
 // reserveRunner returns a runner of a module that has the fewest jobs of this node. Call releaseRunner afterwards.
 func (all *gatewayClients) reserveRunner(node *banyan.Node, worker etf.Atom) (best banyan.PID, found bool) {
 	connected := node.Nodes()
@@ -164,6 +128,7 @@ func (all *gatewayClients) reserveRunner(node *banyan.Node, worker etf.Atom) (be
 	}
 	if found {
 		all.running[best]++
+		delete(all.missing, worker)
 	}
 	return best, found
 }
