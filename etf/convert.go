@@ -35,7 +35,8 @@ func FromTerm(t any, into any, env any) error {
 	return copyInto(t, env, func(d *Decoder) error { return d.Into(into) })
 }
 
-// fromTermStrictly is FromTerm, except that a key which is not a field of its struct is an error.
+// fromTermStrictly is FromTerm, except that a key which is not a field of its struct is an error. It is for
+// requests that people write: a key may also be a binary, and nil stands for a nested struct that is missing.
 func fromTermStrictly(t, into, env any) error { //lint:any terms
 	return copyInto(t, env, func(d *Decoder) error {
 		d.strict = true

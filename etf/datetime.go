@@ -4,10 +4,11 @@ package etf
 
 import "time"
 
-// Elixir's DateTime, NaiveDateTime and calendar.
+// Elixir's DateTime, NaiveDateTime, Date and calendar.
 const (
 	dateTimeModule = "Elixir.DateTime"
 	naiveModule    = "Elixir.NaiveDateTime"
+	dateModule     = "Elixir.Date"
 	isoCalendar    = "Elixir.Calendar.ISO"
 )
 
@@ -78,7 +79,7 @@ func (d *Decoder) small(to *int) error {
 	return err
 }
 
-// dateTime reads a map with the fields of Elixir's DateTime or, for one in UTC, NaiveDateTime.
+// dateTime reads a map with the fields of Elixir's DateTime or, for one in UTC, NaiveDateTime or Date.
 func (d *Decoder) dateTime(to *time.Time) error {
 	start := d.pos
 	n, err := d.MapHeader()
@@ -121,7 +122,7 @@ func (d *Decoder) dateTime(to *time.Time) error {
 func (d *Decoder) dateTimeField(c *civil, key string) error {
 	switch key {
 	case structKey:
-		return d.oneOf("a DateTime", dateTimeModule, naiveModule)
+		return d.oneOf("a DateTime", dateTimeModule, naiveModule, dateModule)
 	case "calendar":
 		return d.oneOf("a date of the calendar Calendar.ISO", isoCalendar)
 	case "year":

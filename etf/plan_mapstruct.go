@@ -3,6 +3,7 @@
 package etf
 
 import (
+	"reflect"
 	"strings"
 	"unsafe"
 )
@@ -70,10 +71,8 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	expect := 0 // the field that comes next if the sender keeps our order
 	for range n {
 		d.owed--
-		if d.Peek() != KindAtom {
-			if d.strict {
-				return d.want("an atom as the key of a field")
-			}
+		kind := d.Peek()
+		if kind != KindAtom && !d.strict {
 			d.owed--
 			if err := d.skipPair(); err != nil {
 				return err
@@ -81,7 +80,7 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			continue
 		}
 		pos := d.pos
-		key, _, err := d.atomText()
+		key, err := d.fieldKey(kind)
 		if err != nil {
 			return err
 		}
@@ -105,6 +104,10 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 			return d.fail(pos, "a map with the key %s twice", f.key)
 		}
 		seen[i], expect = true, i+1
+		if d.strict && !f.required && f.plan.typ.Kind() == reflect.Struct && !f.plan.receiver && d.skipNil() {
+			seen[i] = false // Elixir has nil for a nested struct that is absent
+			continue
+		}
 		if err := f.plan.dec(d, unsafe.Add(p, f.offset)); err != nil {
 			return at("."+f.name, err)
 		}
@@ -118,6 +121,19 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 	}
 	d.depth--
 	return nil
+}
+
+// fieldKey reads an atom, or a binary as in the params of Phoenix.
+func (d *Decoder) fieldKey(kind Kind) (string, error) {
+	switch kind {
+	case KindAtom:
+		key, _, err := d.atomText()
+		return key, err
+	case KindBinary:
+		key, err := d.Bytes()
+		return string(key), err
+	}
+	return "", d.want("an atom or a binary as the key of a field")
 }
 
 func keysOf(fields []fieldPlan) (keys []Atom) {

@@ -89,7 +89,7 @@ defmodule BanyanTest do
           {{"totals", "a"}, :count, "is a singleton"},
           {{"counter", "a"}, Banyan.message(:subtract), "no message %subtract"},
           {{"counter", "a"}, Banyan.message(:add, bye: 2), "unknown key bye"},
-          {{"counter", "a"}, Banyan.message(:add, %{"by" => 2}), "want an atom as the key"},
+          {{"counter", "a"}, Banyan.message(:add, %{"bye" => 2}), "unknown key bye"},
           {{"counter", "a"}, %{by: 2}, "Banyan.message"},
           {{"counter", "a"}, add("two"), "want integer"}
         ] do
