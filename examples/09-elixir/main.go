@@ -57,7 +57,7 @@ func (m AddItem) Call(c *Cart, self *banyan.Self) (int, error) {
 // Mail is the argument of a job.
 type Mail struct{ To, Subject string }
 
-// Banyan stores, limits and retries these jobs. Shop.Mailer in web/shop.ex runs them.
+// Banyan stores, limits and retries these jobs. Shop.Mailer in web/lib/shop.ex runs them.
 var mails = place.Jobs("mail", service.Perform[Mail]("Shop.Mailer"), place.JobTimeout(10*time.Second))
 
 // Order is the input of a workflow.

@@ -6,6 +6,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -54,6 +56,44 @@ mailed: "Thank you"`
 	if !strings.HasSuffix(strings.TrimSpace(got), want) { // Mix first reports what it compiles
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
+}
+
+func mix(t *testing.T, args ...string) harness.Command {
+	home := t.TempDir()
+	cmd := harness.Cmd(needs.Elixir(t), append([]string{"-S", "mix"}, args...)...)
+	cmd.Dir = "web"
+	return cmd.WithEnv("HOME="+home, "MIX_BUILD_ROOT="+home, "LC_ALL=C.UTF-8")
+}
+
+func TestElixirTestsNeedNoGoNode(t *testing.T) {
+	if out := harness.Run(t, mix(t, "test")); !regexp.MustCompile(`2 tests, 0 failures|2 passed`).MatchString(out) {
+		t.Error(out)
+	}
+}
+
+func TestElixirRelease(t *testing.T) {
+	needs.Time(t)
+	c, dir := startShop(t, 1), t.TempDir()
+	harness.Run(t, mix(t, "release", "--path", dir).WithEnv("MIX_ENV=prod"))
+	release := func(args ...string) harness.Command {
+		return harness.Cmd(filepath.Join(dir, "bin", "web"), args...).WithEnv("RELEASE_DISTRIBUTION=name",
+			"RELEASE_NODE=web@127.0.0.1", "RELEASE_COOKIE="+threenodes.Cookie, "HOME="+dir, "LC_ALL=C.UTF-8",
+			"ERL_AFLAGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}", fmt.Sprint("ERL_EPMD_PORT=", c.EPMDPort))
+	}
+
+	// "eval" is not distributed. With this timeout, a request that waited would outlast the test.
+	const add = `IO.inspect(Shop.add_item("ann", "tea", 2, once: 1, timeout: 600_000))`
+	if out := harness.Run(t, release("eval", "Application.ensure_all_started(:web); "+add)); !strings.Contains(out, "RELEASE_COOKIE") {
+		t.Errorf("without distribution: got %s", out)
+	}
+
+	harness.Start(t, release("start"))
+	harness.Check(t, c.Await(t.Context(), "a call of the release", func(ctx context.Context) error {
+		if out, err := release("rpc", add).Run(ctx); !strings.Contains(out, "{:ok, 2}") {
+			return fmt.Errorf("got %s, %v", out, err)
+		}
+		return nil
+	}))
 }
 
 // webTier is the Elixir nodes that run testdata/load.exs.

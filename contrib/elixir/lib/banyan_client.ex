@@ -23,7 +23,7 @@ defmodule Banyan.Client do
   Everything except `call/4`, `cast/4` and `rpc/5` needs `service.Expose` in Go.
   """
 
-  alias Banyan.{Nodes, Request, Subscription}
+  alias Banyan.{Discovery, Nodes, Request, Sandbox, Subscription}
 
   @type client :: atom
   @type key :: String.t() | integer
@@ -54,14 +54,17 @@ defmodule Banyan.Client do
   ## Options
 
     * `:name` - the atom that the other functions take. Required.
-    * `:nodes` - some nodes of the service. One must be running, and it names the others. Required.
+    * `:nodes` - some nodes of the service. One must be running, and it names the others. Required. Instead of a
+      list it takes `{:dns, name}`, for nodes that are named after their IP address, or a function or
+      `{module, function, args}` that returns a list. These are polled every two seconds.
+    * `:testing` - if true, the client connects to nothing and needs no `:nodes`. See `Banyan.Testing`.
     * `:workers` - the `Banyan.Worker` modules whose jobs this node runs.
     * `:grace` - how many milliseconds running jobs may continue when the client stops; 15,000 by default.
     * `:connect_timeout` - the longest time that the start waits for nodes; 5,000 by default.
   """
   @spec start_link(keyword) :: Supervisor.on_start()
   def start_link(opts) do
-    opts = Keyword.validate!(opts, [:name, :nodes, workers: [], grace: 15_000, connect_timeout: 5_000])
+    opts = Keyword.validate!(opts, [:name, :nodes, :testing, workers: [], grace: 15_000, connect_timeout: 5_000])
     name = opts[:name]
 
     unless is_atom(name) and name not in [nil, Banyan] do
@@ -72,21 +75,22 @@ defmodule Banyan.Client do
       raise ArgumentError, "the worker #{inspect(worker)} has no function perform/1"
     end
 
-    config = %{
-      name: name,
-      nodes: Nodes.validate!(opts[:nodes]),
-      workers: opts[:workers],
-      grace: opts[:grace],
-      discovers: true
-    }
+    if opts[:testing], do: start_children(name, [{Sandbox, name}]), else: start_connected(name, opts)
+  end
+
+  defp start_connected(name, opts) do
+    {nodes, source} = Discovery.parse!(opts[:nodes])
+    config = %{name: name, nodes: nodes, source: source, workers: opts[:workers], grace: opts[:grace], discovers: true}
 
     # The runner stops first, because its jobs may still make requests.
-    children = [{Nodes, config}, {Banyan.Runner, config}]
-
-    with {:ok, pid} <- Supervisor.start_link(children, strategy: :one_for_one, name: Module.concat(name, __MODULE__)) do
+    with {:ok, pid} <- start_children(name, [{Nodes, config}, {Banyan.Runner, config}]) do
       Nodes.await(name, opts[:connect_timeout])
       {:ok, pid}
     end
+  end
+
+  defp start_children(name, children) do
+    Supervisor.start_link(children, strategy: :one_for_one, name: Module.concat(name, __MODULE__))
   end
 
   @doc "Returns the nodes that the client knows."
@@ -163,8 +167,8 @@ defmodule Banyan.Client do
   @spec await(client, run, keyword) :: {:ok, term} | error
   def await(client, {_, _} = run, opts \\ []) do
     if opts[:timeout] == :infinity do
-      with {:error, %{class: :unavailable}} <- await(client, run, Keyword.put(opts, :timeout, @max_timeout)) do
-        await(client, run, opts)
+      with {:error, %{class: :unavailable}} = error <- await(client, run, Keyword.put(opts, :timeout, @max_timeout)) do
+        if Node.alive?() and not Sandbox.running?(client), do: await(client, run, opts), else: error
       end
     else
       request(client, to(:await, run, nil), opts, [])
@@ -269,12 +273,21 @@ defmodule Banyan.Client do
 
   defp request(client, fields, opts, allowed) do
     opts = Keyword.validate!(opts, [:timeout | allowed])
+    fields = Enum.into(opts, fields)
 
-    unless (is_atom(client) and :ets.whereis(client) != :undefined) or restarting?(client) do
-      raise ArgumentError, "the client #{inspect(client)} is not running: add Banyan.Client to a supervision tree"
+    cond do
+      is_atom(client) and :ets.whereis(client) != :undefined ->
+        result(Request.run({client, :all}, fields))
+
+      Sandbox.running?(client) ->
+        Sandbox.request(client, fields, opts)
+
+      restarting?(client) ->
+        result(Request.run({client, :all}, fields))
+
+      true ->
+        raise ArgumentError, "the client #{inspect(client)} is not running: add Banyan.Client to a supervision tree"
     end
-
-    result(Request.run({client, :all}, Enum.into(opts, fields)))
   end
 
   defp restarting?(client), do: is_atom(client) and Process.whereis(Module.concat(client, __MODULE__)) != nil

@@ -7,6 +7,7 @@ defmodule Banyan.Nodes do
   # answer is old, whatever its prober is doing. Requests read the table, and never call this process.
 
   use GenServer
+  require Logger
 
   @heartbeat 500
   @silence 2_000
@@ -14,6 +15,9 @@ defmodule Banyan.Nodes do
   # How long a node is probed after it was last named by another node, or by a call of `Banyan`.
   @memory 60_000
   @shared_memory 600_000
+  # How long a client may reach no node before it logs that, and how often it does so again.
+  @outage 3_000
+  @outage_reminder 60_000
 
   @typedoc "The nodes that a request may use: all in the table, or only some."
   @type view :: {client :: atom, [node] | :all}
@@ -67,7 +71,9 @@ defmodule Banyan.Nodes do
   def await(client, timeout), do: await_until(client, now() + timeout)
 
   defp await_until(table, deadline) do
-    if now() < deadline and Enum.any?(list({table, :all}), &(elem(&1, 1) == :connecting)) do
+    looking? = GenServer.call(Module.concat(table, __MODULE__), :lookup, :infinity) == :pending
+
+    if now() < deadline and (looking? or Enum.any?(list({table, :all}), &(elem(&1, 1) == :connecting))) do
       Process.sleep(10)
       await_until(table, deadline)
     end
@@ -80,12 +86,26 @@ defmodule Banyan.Nodes do
     Process.flag(:trap_exit, true)
     table = :ets.new(config.name, [:named_table, read_concurrency: true])
     Process.send_after(self(), :sweep, @heartbeat)
-    state = %{config: config, table: table, probers: %{}, named_at: %{}, reported: %{}}
+
+    state = %{
+      config: config,
+      table: table,
+      probers: %{},
+      named_at: %{},
+      reported: %{},
+      discovery: config[:source] && Banyan.Discovery.start_link(config.source),
+      # The last result of the discovery: :pending, :ok or {:error, text}.
+      lookup: if(config[:source], do: :pending, else: :ok),
+      warn_at: now() + @outage,
+      warned: false
+    }
+
     {:ok, named(state, config.nodes ++ :persistent_term.get(memory_key(config), []))}
   end
 
   @impl true
   def handle_call({:named, nodes}, _from, state), do: {:reply, :ok, named(state, nodes)}
+  def handle_call(:lookup, _from, state), do: {:reply, state.lookup, state}
 
   @impl true
   def handle_cast({:named, nodes}, state), do: {:noreply, named(state, nodes)}
@@ -98,6 +118,9 @@ defmodule Banyan.Nodes do
     {:noreply, report(state, node)}
   end
 
+  def handle_info({:discovered, {:ok, nodes}}, state), do: {:noreply, named(%{state | lookup: :ok}, nodes)}
+  def handle_info({:discovered, error}, state), do: {:noreply, %{state | lookup: error}}
+
   def handle_info({:banyan_gateway, node, :stopping}, state) do
     :ets.update_element(state.table, node, {2, :stopping})
     {:noreply, state}
@@ -107,11 +130,12 @@ defmodule Banyan.Nodes do
     Process.send_after(self(), :sweep, @heartbeat)
     nodes = Map.keys(state.probers)
     state = Enum.reduce(nodes, state, &report(&2, &1))
+    state = if state.config.discovers, do: log_outage(state), else: state
     {:noreply, nodes |> Enum.filter(&forgotten?(state, &1)) |> Enum.reduce(state, &forget(&2, &1))}
   end
 
   def handle_info({:EXIT, pid, reason}, state) do
-    if pid in Map.values(state.probers), do: {:stop, reason, state}, else: {:noreply, state}
+    if pid in [state.discovery | Map.values(state.probers)], do: {:stop, reason, state}, else: {:noreply, state}
   end
 
   def handle_info(_other, state), do: {:noreply, state}
@@ -127,7 +151,7 @@ defmodule Banyan.Nodes do
     learned
   end
 
-  defp memory_key(config), do: {__MODULE__, config.name, config.nodes}
+  defp memory_key(config), do: {__MODULE__, config.name, config[:source] || config.nodes}
 
   defp named(state, nodes) do
     Enum.reduce(nodes, state, fn node, state ->
@@ -165,6 +189,52 @@ defmodule Banyan.Nodes do
     end
 
     put_in(state.reported[node], status)
+  end
+
+  defp log_outage(state) do
+    client = inspect(state.config.name)
+
+    cond do
+      Enum.any?(Map.values(state.reported), &(&1 in [:up, :draining])) ->
+        if state.warned, do: Logger.info("Banyan client #{client} has reached a node")
+        %{state | warn_at: now() + @outage, warned: false}
+
+      now() >= state.warn_at ->
+        Logger.warning("Banyan client #{client} reaches no node: #{causes(state)}")
+        %{state | warn_at: now() + @outage_reminder, warned: true}
+
+      true ->
+        state
+    end
+  end
+
+  defp causes(state) do
+    of_lookup =
+      case state.lookup do
+        :ok -> []
+        :pending -> ["the lookup of :nodes has not finished"]
+        {:error, text} -> [text]
+      end
+
+    of_nodes = for {node, status} <- Enum.take(state.reported, 5), do: cause(node, status)
+    (of_lookup ++ of_nodes) |> Enum.uniq() |> Enum.join("; ")
+  end
+
+  defp cause(_node, {:down, text}), do: text
+  defp cause(node, status), do: "#{node} is #{status}"
+
+  @doc "Returns the error of a node that has no name."
+  def not_distributed do
+    "this node is not distributed: start it with --name and --cookie, or in a release set RELEASE_DISTRIBUTION=name " <>
+      "and RELEASE_COOKIE; in tests, give the client the option testing: true"
+  end
+
+  defp cannot_connect(node) do
+    if :net_kernel.longnames() == false and String.contains?(Atom.to_string(node), ".") do
+      "cannot connect to #{node} from a node with a short name: use --name, or in a release RELEASE_DISTRIBUTION=name"
+    else
+      "cannot connect to #{node}: check its name, the cookie (RELEASE_COOKIE in a release) and the port mapper"
+    end
   end
 
   @doc "Returns a status without its cause."
@@ -208,8 +278,8 @@ defmodule Banyan.Nodes do
     else
       {:error, {:banyan, :invalid, _}} -> {:up, 1, []}
       {:error, _} -> {{:down, "#{node} is overloaded"}, 0, []}
-      :ignored -> {{:down, "this node is not distributed: start it with --name or --sname"}, 0, []}
-      _ -> {{:down, "cannot connect to #{node}: check its name, the cookie and the port mapper"}, 0, []}
+      :ignored -> {{:down, not_distributed()}, 0, []}
+      _ -> {{:down, cannot_connect(node)}, 0, []}
     end
   catch
     :exit, {:noproc, _} -> {{:down, "#{node} is not running with -erlang"}, 0, []}

@@ -25,16 +25,20 @@ defmodule Banyan.Request do
   @doc "Runs a request of the gateway, which is a map."
   def run({client, _} = view, fields) do
     metadata = %{client: client, op: fields.op, name: fields[:name]}
-    Banyan.Telemetry.span(:request, metadata, fn -> outcome(run_quietly(view, fields)) end)
+
+    Banyan.Telemetry.span(:request, metadata, fn ->
+      if Node.alive?() do
+        outcome(run_quietly(view, fields))
+      else
+        outcome({:error, error(:unavailable, Nodes.not_distributed())})
+      end
+    end)
   end
 
   @doc "Runs a request without telemetry."
   def run_quietly(view, fields) do
-    {timeout, fields} = Map.pop(fields, :timeout, @default_timeout)
-
-    unless is_integer(timeout) and timeout in 1..@max_timeout do
-      raise ArgumentError, ":timeout must be 1 to #{@max_timeout} milliseconds, got: #{inspect(timeout)}"
-    end
+    timeout = timeout!(fields)
+    fields = Map.delete(fields, :timeout)
 
     request = %{
       view: view,
@@ -52,6 +56,14 @@ defmodule Banyan.Request do
       {:error, error(:invalid, "the request is too large: the limit is #{@max_size} bytes")}
     else
       next(request)
+    end
+  end
+
+  @doc "Returns the timeout of a request, or raises."
+  def timeout!(fields) do
+    case Map.get(fields, :timeout, @default_timeout) do
+      timeout when timeout in 1..@max_timeout -> timeout
+      other -> raise ArgumentError, ":timeout must be 1 to #{@max_timeout} milliseconds, got: #{inspect(other)}"
     end
   end
 
@@ -87,7 +99,7 @@ defmodule Banyan.Request do
       node in Node.list(:connected)
   end
 
-  defp no_node([], _request), do: error(:unavailable, "the client is not running")
+  defp no_node([], _request), do: error(:unavailable, "the client is not running, or has found no node: see its log")
 
   defp no_node(rows, request) do
     causes =

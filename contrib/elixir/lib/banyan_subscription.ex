@@ -15,6 +15,7 @@ defmodule Banyan.Subscription do
 
     spawn(fn ->
       Request.exit_with(owner)
+      if Banyan.Sandbox.running?(client), do: Process.sleep(:infinity)
       loop(client, owner, Map.put(fields, :timeout, @poll), cursor)
     end)
   end

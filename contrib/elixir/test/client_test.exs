@@ -236,6 +236,32 @@ defmodule ClientTest do
     assert_receive {:loose, ^args}
   end
 
+  test "a struct takes strings as keys, a date, and nil for a nested struct" do
+    :ok = Client.enqueue(Shop, "task", %{"tag" => "params", "do" => "ok", "at" => ~D[2024-02-29], "bonus" => nil})
+    assert_receive {:performing, "params", %{args: %{at: ~U[2024-02-29 00:00:00Z], bonus: %{points: 0}}}, _}
+    assert {:ok, _} = Client.call(Shop, {"room", "params"}, Banyan.message(:say, %{"text" => "hi", "style" => nil}))
+    assert {:error, %Error{class: :invalid}} = Client.enqueue(Shop, "task", %{"tag" => "a", tag: "b"})
+  end
+
+  test "nodes come from DNS" do
+    start_supervised!({Client, name: ByName, nodes: {:dns, "localhost"}})
+    assert Map.take(Client.nodes(ByName), nodes()) == Map.new(nodes(), &{&1, :up})
+  end
+
+  test "a function for the nodes may fail, which is logged" do
+    answer = start_supervised!({Agent, fn -> nil end})
+
+    log =
+      ExUnit.CaptureLog.capture_log(fn ->
+        start_supervised!({Client, name: ByFunction, nodes: fn -> Agent.get(answer, & &1) || raise "no registry" end})
+        eventually(fn -> :sys.get_state(Module.concat(ByFunction, Banyan.Nodes)).warned end)
+      end)
+
+    assert log =~ ~r/ByFunction reaches no node: .*no registry/
+    Agent.update(answer, fn _ -> [hd(nodes())] end)
+    assert {:ok, nil} = Client.peek(ByFunction, {"room", "found"})
+  end
+
   test "a snooze is no attempt, and a cancellation or a discard ends the job" do
     :ok = enqueue("snoozes", "ask")
 
@@ -353,6 +379,21 @@ defmodule ClientTest do
     :ok = Client.start_workflow(Shop, {"approval", "deploy"}, %{points: 1})
     :ok = Client.signal(Shop, {"approval", "deploy"}, "verdict", "yes")
     assert {:ok, %{text: "yes 1"}} = Task.await(waiter, 20_000)
+  end
+
+  @tag :faults
+  test "with a long grace, a deploy kills no job" do
+    jobs =
+      for tag <- ~w(a b c d e f g h) do
+        :ok = Client.enqueue(Shop, "long", %{tag: tag, do: "ask"})
+        assert_receive {:performing, ^tag, _, pid}
+        Process.send_after(pid, :ok, 9_000)
+        Process.monitor(pid)
+      end
+
+    for node <- nodes(), verb <- [:stop, :start], do: command(verb, node)
+    for monitor <- jobs, do: assert_receive({:DOWN, ^monitor, _, _, :normal})
+    refute_received {:performing, _, _, _}
   end
 
   @tag :faults

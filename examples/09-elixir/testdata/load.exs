@@ -3,7 +3,7 @@
 # One node of a web tier under load, for TestDeployAndPause. It reads a command from each line of its input, and
 # answers "done". It crashes if a request fails.
 Mix.install([{:banyan, path: Path.expand("../../../contrib/elixir", __DIR__)}])
-Code.require_file("../web/shop.ex", __DIR__)
+Code.require_file("../web/lib/shop.ex", __DIR__)
 
 defmodule Load do
   def serve(users) do
@@ -62,5 +62,5 @@ defmodule Load do
 end
 
 Process.register(self(), Shop.Inbox)
-{:ok, _} = Supervisor.start_link([{Shop, Enum.map(System.argv(), &String.to_atom/1)}], strategy: :one_for_one)
+{:ok, _} = Supervisor.start_link([{Shop, nodes: Enum.map(System.argv(), &String.to_atom/1)}], strategy: :one_for_one)
 Load.serve([])

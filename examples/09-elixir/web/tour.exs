@@ -2,12 +2,12 @@
 #
 # Uses each part of the service once. The arguments are the names of Go nodes.
 Mix.install([{:banyan, path: Path.expand("../../../contrib/elixir", __DIR__)}])
-Code.require_file("shop.ex", __DIR__)
+Code.require_file("lib/shop.ex", __DIR__)
 alias Banyan.Client
 
 Process.register(self(), Shop.Inbox)
 nodes = Enum.map(System.argv(), &String.to_atom/1)
-{:ok, _} = Supervisor.start_link([{Shop, nodes}], strategy: :one_for_one)
+{:ok, _} = Supervisor.start_link([{Shop, nodes: nodes}], strategy: :one_for_one)
 user = System.os_time()
 
 # Live updates arrive as messages, as in the handle_info/2 of a LiveView.

@@ -49,6 +49,7 @@ type (
 	task   struct {
 		Tag, Do string
 		At      time.Time
+		Bonus   score
 	}
 )
 
@@ -66,12 +67,13 @@ var (
 	tasks = place.Jobs("task", service.Perform[task]("ClientTest.Worker"),
 		place.JobTimeout(2*time.Second), place.MaxAttempts(3), place.Interruptible())
 	unmanned = place.Jobs("unmanned", service.Perform[task]("ClientTest.LateWorker"), place.MaxAttempts(1))
+	long     = place.Jobs("long", service.Perform[task]("ClientTest.Worker"), place.Grace(time.Minute))
 	loose    = place.Jobs("loose", service.Perform[map[string]any]("ClientTest.Worker")) //lint:any as a user might
 
 	approvals = workflow.Define("approval", approve)
 	shouts    = pubsub.NewPhoenixTopics[shout]("Test.PubSub")
 
-	exposedParts = service.Expose(rooms, lines, bySize, tasks, unmanned, loose, approvals, verdict)
+	exposedParts = service.Expose(rooms, lines, bySize, tasks, unmanned, long, loose, approvals, verdict)
 )
 
 const verdict workflow.Signal[string] = "verdict"

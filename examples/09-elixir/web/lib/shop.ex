@@ -1,9 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 defmodule Shop do
-  @moduledoc "The Elixir side of the shop. An application would list `Shop` in its supervision tree."
+  @moduledoc "The Elixir side of the shop."
+  use Application
 
-  def child_spec(nodes) do
-    Banyan.Client.child_spec(name: Shop, nodes: nodes, workers: [Shop.Mailer])
+  @impl true
+  def start(_type, _args) do
+    Supervisor.start_link([{Shop, Application.fetch_env!(:web, Shop)}], strategy: :one_for_one)
+  end
+
+  def child_spec(opts) do
+    Banyan.Client.child_spec([name: Shop, workers: [Shop.Mailer]] ++ opts)
   end
 
   def add_item(user, item, count, opts \\ []) do

@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+defmodule Banyan.Testing do
+  @moduledoc """
+  Helpers for ExUnit tests that run without a Go node. Start the client with `testing: true`, and then:
+
+      use ExUnit.Case, async: true
+      use Banyan.Testing, client: Shop
+
+      test "a signup sends a mail" do
+        stub(Shop, :call, fn {"account", "ann"}, _message -> {:ok, true} end)
+        :ok = MyApp.sign_up("ann")
+        job = assert_enqueued(Shop, type: "mail", args: %{to: "ann"})
+        assert :ok = perform_job(Shop.Mailer, job.args)
+      end
+
+  Each test has its own stubs and jobs. It shares them with the tasks, servers and LiveViews that it starts, and with
+  `async: false` with all processes.
+
+  Values do not pass through Go, so neither their keys nor their types are checked or converted.
+  """
+
+  alias Banyan.Sandbox
+
+  @compile {:no_warn_undefined, ExUnit.Assertions}
+
+  @type job :: %{type: String.t(), args: term, name: term, once: term, delay: non_neg_integer, urgent: boolean}
+
+  @arities [
+    call: 2,
+    cast: 2,
+    rpc: 3,
+    enqueue: 2,
+    cancel_job: 2,
+    start_workflow: 2,
+    signal: 3,
+    cancel_workflow: 1,
+    await: 1,
+    peek: 1,
+    page: 2,
+    page_log: 2
+  ]
+
+  defmacro __using__(opts) do
+    client = Keyword.fetch!(opts, :client)
+
+    quote do
+      import Banyan.Testing
+
+      setup context do
+        Banyan.Sandbox.checkout(unquote(client), !context[:async])
+      end
+    end
+  end
+
+  @doc """
+  Makes a function of `Banyan.Client` return what `stub` returns. The stub takes the same arguments without the client,
+  and with or without the options.
+
+  A function without a stub raises, except that `enqueue` and `cancel_job` succeed, and logs are empty. `watch` uses the
+  stub of `:peek`. A subscription sends nothing, so the test can send its messages.
+  """
+  @spec stub(Banyan.Client.client(), atom, function) :: :ok
+  def stub(client, function, stub) do
+    arity = @arities[function] || raise ArgumentError, "stub one of #{inspect(Keyword.keys(@arities))}"
+
+    unless is_function(stub, arity) or is_function(stub, arity + 1) do
+      raise ArgumentError, "the stub of #{function} must take #{arity} arguments, and optionally the options"
+    end
+
+    Sandbox.command!(client, {:stub, function, stub})
+  end
+
+  @doc "Shares the test's stubs and jobs with a process that it has not started."
+  @spec allow(Banyan.Client.client(), pid) :: :ok
+  def allow(client, pid) when is_pid(pid), do: Sandbox.command!(client, {:allow, pid})
+
+  @doc """
+  Returns the jobs that the test has enqueued and not replaced or canceled, oldest first.
+
+  The filter has fields of `t:job/0`. A map in `:args` matches if the job has at least its keys and values, whether the
+  keys are atoms or strings.
+  """
+  @spec all_enqueued(Banyan.Client.client(), keyword) :: [job]
+  def all_enqueued(client, filter \\ []) do
+    filter = filter |> Keyword.validate!([:type, :args, :name, :once, :delay, :urgent]) |> Map.new()
+    client |> Sandbox.command!(:jobs) |> Enum.filter(&matches?(&1, filter))
+  end
+
+  @doc "Returns the oldest job that matches the filter of `all_enqueued/2`, or fails the test."
+  @spec assert_enqueued(Banyan.Client.client(), keyword) :: job
+  def assert_enqueued(client, filter) do
+    case all_enqueued(client, filter) do
+      [job | _] -> job
+      [] -> flunk("Expected a job that matches #{inspect(filter)}", all_enqueued(client))
+    end
+  end
+
+  @doc "Fails the test if a job matches the filter of `all_enqueued/2`."
+  @spec refute_enqueued(Banyan.Client.client(), keyword) :: :ok
+  def refute_enqueued(client, filter \\ []) do
+    case all_enqueued(client, filter) do
+      [] -> :ok
+      jobs -> flunk("Expected no job that matches #{inspect(filter)}", jobs)
+    end
+  end
+
+  @doc """
+  Runs a worker in the calling process, and returns its result. The options are `:id` and `:attempt`.
+
+  Pass `args` as Go would: a struct has all its fields, with atoms as keys.
+  """
+  @spec perform_job(module, term, keyword) :: term
+  def perform_job(worker, args, opts \\ []) do
+    opts = Keyword.validate!(opts, id: "test-#{System.unique_integer([:positive])}", attempt: 1)
+    worker.perform(struct!(Banyan.Job, [worker: worker, args: args] ++ opts))
+  end
+
+  defp flunk(text, jobs), do: ExUnit.Assertions.flunk("#{text}, but found:\n\n#{inspect(jobs, pretty: true)}")
+
+  defp matches?(%{} = got, %{} = wanted) when not is_struct(wanted) do
+    got = Map.new(Map.to_list(got), fn {key, value} -> {text(key), value} end)
+    Enum.all?(wanted, fn {key, value} -> is_map_key(got, text(key)) and matches?(got[text(key)], value) end)
+  end
+
+  defp matches?(got, wanted), do: got == wanted
+
+  defp text(key), do: if(is_atom(key), do: Atom.to_string(key), else: key)
+end
