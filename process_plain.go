@@ -39,8 +39,9 @@ func (pp *plainProcess) resume() { pp.Acquire() }
 //
 // What a call costs depends on who makes it, too. On one node a call takes about 0.4 us from a handler, from a plain process and from
 // any other goroutine: the latter two run the handler of an idle callee themselves, as they would only wait. It takes about 1 us if the callee is at
-// work or its handlers run long, and from a goroutine that runtime.LockOSThread has locked to its thread. To another node a handler's call is the
-// cheapest, because the reader of the connection resumes the handler, and has to wake any other caller.
+// work or its handlers run long, and from a goroutine that runtime.LockOSThread has locked to its thread. To another
+// node a handler's call is the cheapest, because the reader of the connection resumes the handler, and has to wake any
+// other caller.
 func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error) {
 	n, parent := by.spawner()
 	p := n.newPlain(fn)

@@ -38,21 +38,24 @@ func (c *Cluster) addressOf(node string) (e clusterhook.Entry, ok bool) {
 	return e, true
 }
 
-func connectionsOf(layer linkLayer) clusterhook.Connections {
-	c := clusterhook.Connections{Relayed: map[string]string{}}
+func (c *Cluster) connections(layer linkLayer) clusterhook.Connections {
+	report := clusterhook.Connections{Relayed: map[string]string{}}
 	for _, link := range layer.Links() {
 		switch {
 		case link.Via != "":
-			c.Relayed[string(link.Node)] = string(link.Via)
+			report.Relayed[string(link.Node)] = string(link.Via)
 		case link.Beat == 0 || !lapsed(&link):
-			c.Direct = append(c.Direct, string(link.Node))
+			report.Direct = append(report.Direct, string(link.Node))
+			if m, known := c.Member(link.Node); !known || m.Reach == Unreachable {
+				report.NoGossip = append(report.NoGossip, string(link.Node))
+			}
 		}
 	}
 	if t, ok := layer.(*dist.Transport); ok {
 		if err := friend.Of[dist.Transport]().TLSProblem(t); err != nil {
-			c.TLSProblem = err.Error()
+			report.TLSProblem = err.Error()
 		}
-		c.Chain, c.Authorities = friend.Of[dist.Transport]().TLSCertificates(t)
+		report.Chain, report.Authorities = friend.Of[dist.Transport]().TLSCertificates(t)
 	}
-	return c
+	return report
 }

@@ -28,7 +28,7 @@ func (c *Cluster) listen() error {
 	if !ok || c.cfg.NoLinks {
 		return nil
 	}
-	nodelocal.Set(c.node, clusterhook.Reporter(func() clusterhook.Connections { return connectionsOf(layer) }))
+	nodelocal.Set(c.node, clusterhook.Reporter(func() clusterhook.Connections { return c.connections(layer) }))
 	beat := c.cfg.Profile.beat()
 	if err := layer.Beat(beat); err != nil {
 		return err

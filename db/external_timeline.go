@@ -28,8 +28,8 @@ func (n timelineNotice) Cast(d *rpcServer, _ *banyan.Self) error {
 	return nil
 }
 
-// shareTimeline follows each renewal. It notifies all connected nodes of a new timeline, and from then on those that have
-// no lease on this server.
+// shareTimeline follows each renewal. It notifies all connected nodes of a new timeline, and from then on those that
+// have no lease on this server.
 func (l *serverLeases) shareTimeline(leases []external.Lease) {
 	timeline := l.s.engine.Health().Timeline
 	if timeline.Number <= 1 {

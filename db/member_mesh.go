@@ -86,6 +86,11 @@ func (m *member) aliveNodes() (names []banyan.Atom) {
 	return names
 }
 
+func (all mesh) has(node string) bool {
+	_, ok := all[banyan.Atom(node)]
+	return ok
+}
+
 // direct reports whether two nodes are connected without a third.
 func (all mesh) direct(a, b banyan.Atom) bool {
 	lists := func(from, to banyan.Atom) bool {
@@ -120,6 +125,11 @@ func (all mesh) obstacles(node banyan.Atom) (reasons []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if c := all[name]; c != nil && c.TLSProblem != "" {
 			reasons = append(reasons, fmt.Sprintf("%s could not reconnect: %s", name, c.TLSProblem))
+		}
+		if c := all[name]; c != nil {
+			if i := slices.IndexFunc(c.NoGossip, all.has); i >= 0 {
+				reasons = append(reasons, fmt.Sprintf("gossip is blocked between %s and %s", name, c.NoGossip[i]))
+			}
 		}
 		if name != node && (all[name].Distrusts(all[node]) || all[node].Distrusts(all[name])) {
 			reasons = append(reasons, fmt.Sprintf("%s could not reconnect to %s: list the TLS authorities of both on both", node, name))

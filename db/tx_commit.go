@@ -34,7 +34,8 @@ func (d *DB) Update(ctx context.Context, fn func(tx *Tx) error) error {
 	return err
 }
 
-// UpdateConflicts is DB.Conflicts for the program's own updates. Those of Banyan are retried, and fail in each failover.
+// UpdateConflicts is DB.Conflicts for the program's own updates. Those of Banyan are retried, and fail in each
+// failover.
 func (internals) UpdateConflicts(d *DB) uint64 { return d.updateConflicts.Load() }
 
 // update runs a transaction of its own. Banyan's own code uses it, because it relies on the commit when it returns.

@@ -24,8 +24,8 @@ import (
 // to us ends then, as Go's server side refuses that.
 //
 // Files are looked at for each handshake, and read again when they have changed: to rotate certificates, replace the files.
-// Established connections stay open. Files that cannot be read, or whose certificate peers would refuse for its name, its
-// authority or its dates, are logged and not loaded. To change the authority, list both in CAFile meanwhile.
+// Established connections stay open. Files that cannot be read, or whose certificate peers would refuse for its name,
+// its authority or its dates, are logged and not loaded. To change the authority, list both in CAFile meanwhile.
 type TLS struct {
 	// CertFile has the certificate of this node and what leads to the authority, KeyFile its key, CAFile the authorities that
 	// certificates of peers must be signed by. All three are PEM and needed.

@@ -98,7 +98,9 @@ func TestTLSCallersShowACertificate(t *testing.T) {
 	ca, other := newAuthority(t), newAuthority(t)
 	good := ca.good(t, "good", "h")
 	bare := &TLS{Provider: func(accept bool) (*tls.Config, error) {
-		pool, err := readAuthorities(ca.file)
+		pool := x509.NewCertPool()
+		pool.AddCert(ca.cert)
+		var err error
 		cfg := &tls.Config{RootCAs: pool}
 		if accept {
 			cert, lerr := tls.LoadX509KeyPair(good.CertFile, good.KeyFile)

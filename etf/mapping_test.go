@@ -251,7 +251,7 @@ func TestMappingErrors(t *testing.T) {
 	decodeFails[profile](t, Map{{Atom("unix"), math.MaxInt64}}, "etf: etf.profile.Unix: the time 9223372036854775807 is out of range")
 	decodeFails[profile](t, Map{{Atom("erl"), Tuple{Tuple{2023, 2, 29}, Tuple{0, 0, 0}}}}, "etf: etf.profile.Erl: 2023-02-29 00:00:00 is no date and time")
 	decodeFails[profile](t, Map{{Atom("erl"), Tuple{Tuple{2023, 2, 29}, 5}}}, "etf: etf.profile.Erl: want {Hour,Minute,Second}, got integer 5")
-	decodeFails[time.Time](t, Map{{Atom("__struct__"), Atom("Elixir.Date")}}, "etf: time.Time[__struct__]: want a DateTime, got atom Elixir.Date")
+	decodeFails[time.Time](t, Map{{Atom("__struct__"), Atom("Elixir.Time")}}, "etf: time.Time[__struct__]: want a DateTime, got atom Elixir.Time")
 	decodeFails[time.Time](t, Map{{Atom("year"), 1 << 40}}, "etf: time.Time[year]: 1099511627776 is out of range")
 	decodeFails[time.Time](t, Map{{Atom("year"), 2024}}, "etf: time.Time: a map that is no valid DateTime")
 	decodeFails[profile](t, Map{{Atom("failure"), Tuple{Atom("error"), 1, 2}}}, "etf: etf.profile.Failure: want {error, Reason}, ok or nil, got a tuple of 3")

@@ -93,8 +93,8 @@ type DatabaseGroup struct {
 	Behind    uint64 // entries that this replica has yet to carry out
 	Refused   string // why the replica does not run
 	Committed uint64
-	// AtRisk is how many of the voters that are alive are reached only through a relay, or could not reconnect. It is set
-	// only in a node's view of itself.
+	// AtRisk is how many of the voters that are alive are reached only through a relay, or could not reconnect. It is
+	// set only in a node's view of itself.
 	AtRisk int
 }
 

@@ -19,8 +19,8 @@ import (
 	"github.com/banyan-go/banyan/internal/test/needs"
 )
 
-// TestReplaceEveryMachine follows docs/operations.md. Each node has a loopback address of its own, and all have the same
-// ports.
+// TestReplaceEveryMachine follows docs/operations.md. Each node has a loopback address of its own, and all have the
+// same ports.
 func TestReplaceEveryMachine(t *testing.T) {
 	needs.Time(t)
 	t.Parallel()

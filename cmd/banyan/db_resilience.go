@@ -52,6 +52,9 @@ func printResilience(out io.Writer, r db.Resilience, nodes []dbNode) {
 		fmt.Fprintln(out, "\nAt least one group has no quorum.")
 	case 0:
 		fmt.Fprintln(out, "\nThe cluster can take no more node failures.")
+		if len(nodes) >= 3 && !slices.ContainsFunc(nodes, func(n dbNode) bool { return n.State != "up" && n.State != "gone" }) {
+			fmt.Fprintln(out, `Nodes with a relayed connection or invalid TLS files do not count: see "banyan alarms".`)
+		}
 	case 1:
 		fmt.Fprintln(out, "\nThe cluster can take 1 more node failure.")
 	default:

@@ -20,7 +20,7 @@ func alarmsCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "alarms", Short: "List active alarms", Args: cobra.NoArgs,
 		Long: `Alarms lists the active alarms of all nodes that run package sysmon. If there are none, it prints
-only the header.
+only the header. With -o wide, it also prints what to do.
 
 Exit codes: 0 success, even if there are alarms, 4 unreachable or timed out, 5 denied, 6 some nodes
 did not respond.`,

@@ -58,8 +58,8 @@ func (n Nodes) subscribe(word string, room int) (<-chan *nats.Msg, func(), error
 }
 
 // refused is the error of a server that does not let this connection use the subjects. It closes nothing for that, and
-// Subscribe and Publish have returned before it says so. The connection keeps its last error for ever, so the caller passes
-// the one from before it subscribed.
+// Subscribe and Publish have returned before it says so. The connection keeps its last error for ever, so the caller
+// passes the one from before it subscribed.
 func (n Nodes) refused(stale error) error {
 	if !n.Conn.IsConnected() || n.Conn.FlushTimeout(flushFor) != nil {
 		return nil // told elsewhere

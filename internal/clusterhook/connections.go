@@ -11,11 +11,15 @@ import (
 type Connections struct {
 	// Direct has the nodes to which it has a connection of its own that is not silent.
 	Direct []string
+	// NoGossip has those of them that gossip does not know, or has lost. That includes tools and Erlang nodes.
+	NoGossip []string
 	// Relayed has the nodes that it reaches only through another, and that other node.
 	Relayed map[string]string
-	// TLSProblem says why peers would refuse its next connection, now or after a restart. It is empty if they would not.
+	// TLSProblem says why peers would refuse its next connection, now or after a restart. It is empty if they would
+	// not.
 	TLSProblem string
-	// Chain is the certificate in use, and Authorities verify those of peers. Both are DER, and empty without TLS files.
+	// Chain is the certificate in use, and Authorities verify those of peers. Both are DER, and empty without TLS
+	// files.
 	Chain, Authorities [][]byte
 }
 

@@ -90,7 +90,7 @@ func TestReadme(t *testing.T) {
 	}
 }
 
-var testName = regexp.MustCompile("`(?:([\\w./]+)\\.)?((?:Test|Fuzz|Benchmark|Example)\\w*)`")
+var testName = regexp.MustCompile("`(?:([\\w./]+)\\.)?((?:Test|Fuzz|Benchmark|Example)(?:[A-Z0-9_]\\w*)?)`")
 
 // TestDocsNameRealTests keeps the proofs that the documents give.
 func TestDocsNameRealTests(t *testing.T) {

@@ -14,9 +14,9 @@
 // clock and in memory only, and acknowledges. The node holds its lease until the time at which it sent the newest heartbeat that a majority has
 // acknowledged + TTL*(1-2*Drift): never counted from when the acknowledgement came. Neither a leader nor a log is needed for that.
 //
-// A node whose heartbeats arrive, but which gets no acknowledgements in time, would keep its names without being able to
-// use them. So after two TTLs without a lease it sends probes instead, which voters answer without giving support. It
-// resumes the heartbeats when a majority answers in time.
+// A node whose heartbeats arrive, but which gets no acknowledgements in time, would keep its names without being able
+// to use them. So after two TTLs without a lease it sends probes instead, which voters answer without giving support.
+// It resumes the heartbeats when a majority answers in time.
 //
 // # Burying
 //

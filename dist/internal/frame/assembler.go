@@ -183,8 +183,8 @@ const copyPiece = 256 << 10
 // Pending is how many messages are unfinished, and their bytes.
 func (a *Assembler) Pending() (sequences, bytes int) { return len(a.open), a.total }
 
-// uncleared returns an empty buffer with a capacity of at least n. Unlike make, a strings.Builder does not clear memory,
-// which takes as long as reading a message into it. Only bytes that have been written become part of a message.
+// uncleared returns an empty buffer with a capacity of at least n. Unlike make, a strings.Builder does not clear
+// memory, which takes as long as reading a message into it. Only bytes that have been written become part of a message.
 func uncleared(n int) []byte {
 	var b strings.Builder
 	b.Grow(n)

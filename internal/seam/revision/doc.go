@@ -11,4 +11,4 @@
 package revision
 
 // Number is the current revision.
-const Number = 3
+const Number = 4

@@ -25,8 +25,8 @@ var refusalResponse = fmt.Appendf(nil, "HTTP/1.1 503 Service Unavailable\r\nCont
 // pacedListener accepts slowly while refusals exceed their rate, or the node is short of CPU. Each connection costs a
 // goroutine and buffers before its request can be queued.
 //
-// That moves the queue into the kernel, which has no time limit and keeps the connections of clients that have left. The
-// listener discards both kinds without a pause, which costs only a few system calls.
+// That moves the queue into the kernel, which has no time limit and keeps the connections of clients that have left.
+// The listener discards both kinds without a pause, which costs only a few system calls.
 type pacedListener struct {
 	net.Listener
 	life    context.Context // until Close

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/clusterhook"
 	"github.com/banyan-go/banyan/internal/nodelocal"
 	"github.com/banyan-go/banyan/introspect/storage"
@@ -31,11 +30,11 @@ func (s *Set) watchGossip() {
 		var strangers []string
 		known := 0
 		for _, n := range d.Nodes {
-			m, ok := s.cluster.Member(n.Name)
+			_, ok := s.cluster.Member(n.Name)
 			if ok {
 				known++
 			}
-			lost := m.Reach == cluster.Unreachable && slices.Contains(connections.Direct, string(n.Name))
+			lost := slices.Contains(connections.NoGossip, string(n.Name))
 			if (!ok || lost) && n.State == "up" && n.Silent < time.Second {
 				strangers = append(strangers, string(n.Name))
 			}
@@ -53,6 +52,6 @@ func (s *Set) watchGossip() {
 			return nil
 		}
 		return []sysmon.Reading{{Kind: noGossip, On: "cluster", Over: true, Text: text,
-			Advice: "Open the port of -gossip for TCP and UDP between all nodes. Nodes with loopback names need -meet."}}
+			Advice: "Open the port of -gossip for TCP and UDP between all nodes. Nodes on one machine can use -meet."}}
 	})
 }

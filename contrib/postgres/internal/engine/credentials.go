@@ -23,7 +23,8 @@ const credentialsPoll = 10 * time.Second
 // credentials has the content of the files that the URL names. It is safe for concurrent use.
 type credentials struct {
 	reloading sync.Mutex
-	// deferred spares the server a failing login for each connection. The poll clears it, and so does a failure with config.
+	// deferred spares the server a failing login for each connection. The poll clears it, and so does a failure with
+	// config.
 	deferred atomic.Bool
 
 	mu      sync.Mutex

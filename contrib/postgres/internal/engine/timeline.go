@@ -19,8 +19,8 @@ import (
 // so the engine remembers the latest one, and uses no connection to an earlier. It learns of timelines from each new
 // connection, by polling all hosts of the URL, and from its peers.
 
-// selectTimeline needs no privilege. The name of a WAL file begins with its timeline. The control file, which is all that
-// a standby has, lags behind a promotion.
+// selectTimeline needs no privilege. The name of a WAL file begins with its timeline. The control file, which is all
+// that a standby has, lags behind a promotion.
 const selectTimeline = `SELECT (pg_control_system()).system_identifier, CASE WHEN pg_is_in_recovery()
 	THEN greatest((pg_control_checkpoint()).timeline_id, (pg_control_recovery()).min_recovery_end_timeline)
 	ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END`
