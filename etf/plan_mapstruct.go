@@ -105,7 +105,7 @@ func (s *mapPlan) dec(d *Decoder, p unsafe.Pointer) error {
 		}
 		seen[i], expect = true, i+1
 		if d.strict && !f.required && f.plan.typ.Kind() == reflect.Struct && !f.plan.receiver && d.skipNil() {
-			seen[i] = false // Elixir has nil for a nested struct that is absent
+			_ = f.missing(d, start, p) // it fails only for a required field
 			continue
 		}
 		if err := f.plan.dec(d, unsafe.Add(p, f.offset)); err != nil {

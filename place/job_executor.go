@@ -34,7 +34,7 @@ type executor struct {
 	mu       sync.Mutex // a leaf
 	runs     map[string]*execution
 	active   map[string]int      // functions that have not returned, by job type
-	holds    map[string]*jobHold // by job type
+	idle     map[string]idleJobs // likewise
 	stopping int                 // drains and stops under way
 	changed  pace.News           // that an execution has finished, or its result has been fetched
 }
@@ -49,6 +49,7 @@ type execution struct {
 	returned chan struct{} // closed when the function has; it stays in runs until then
 	fetched  bool          // guarded by executor.mu
 	polled   atomic.Bool   // a holder has asked for it since outlast last checked
+	idle     atomic.Bool   // see AwaitWorker
 
 	// stepped opens when the job of a workflow calls its first step, or has a result.
 	stepped banyan.Latch
@@ -112,7 +113,7 @@ func (x *executor) hasCapacity(t *jobType) bool {
 
 // fits is hasCapacity with mu held.
 func (x *executor) fits(t *jobType) bool {
-	return x.stopping == 0 && !x.isHeld(t.d.name) && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency)
+	return x.stopping == 0 && x.active[t.d.name] < positiveOr(t.d.job.concurrency, defaultConcurrency)
 }
 
 // reserve returns an execution that the caller must run, or nil.

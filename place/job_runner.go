@@ -172,9 +172,6 @@ func (r *jobRunner) capacity() int {
 
 // mayStart is called with mu held.
 func (r *jobRunner) mayStart() bool {
-	if held, _ := r.o.executor.held(r.name); held && !r.remote() { // a worker that holds them refuses them
-		return false
-	}
 	return r.active < r.capacity() && r.o.executor.open() && !r.o.pauses.holds(r.name)
 }
 

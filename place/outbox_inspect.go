@@ -166,7 +166,6 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 	for _, r := range o.runners.Range {
 		r := r.(*jobRunner)
 		j := of(r.name)
-		_, j.Oldest = o.executor.held(r.name)
 		r.mu.Lock()
 		for _, jobs := range r.queue.Lanes() {
 			j.Oldest = max(j.Oldest, time.Since(jobs[0].Since))
@@ -174,6 +173,7 @@ func (o *office) jobStats(paused []string) (list []JobStats) {
 		r.mu.Unlock()
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
+		o.executor.addIdle(all[name])
 		list = append(list, *all[name])
 	}
 	return list
@@ -253,6 +253,9 @@ func (m workQuery) Call(s *remoteServer, self *banyan.Self) (workList, error) {
 		coldsort.Sort(couriers, func(a, b *courier) int { return cmp.Compare(a.stream, b.stream) })
 		for _, c := range couriers {
 			c.Runs(func(i store.Item, run queue.Run) {
+				if e, local := run.Local.(*execution); local && e.idle.Load() {
+					return // its row is listed as waiting
+				}
 				search.running[i.ID] = true
 				search.add(i, WorkRunning, run.Node, run.Began)
 			})

@@ -78,7 +78,7 @@ func newOffice(p *Placer) *office {
 	o.life, o.cancel = context.WithCancel(context.Background())
 	o.context, o.pauses.o, o.failing = p.node.Context(o.life), o, queue.NewFailing()
 	o.awaitingBuild = queue.NewFailing()
-	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}, holds: map[string]*jobHold{}}
+	o.executor = &executor{o: o, runs: map[string]*execution{}, active: map[string]int{}, idle: map[string]idleJobs{}}
 	return o
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/etf"
 	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/nodelocal"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -20,26 +21,42 @@ import (
 const workerMissing sysmon.Kind = "Elixir worker is missing"
 
 const (
+	// workerWait is how long a job without a worker holds its slot.
+	workerWait = 5 * time.Second
+	workerPoll = 100 * time.Millisecond
 	// missingTime exceeds the restart of an Elixir node.
 	missingTime = 30 * time.Second
-	// missingMemory is how long a worker counts as missing after a job has last needed it.
-	missingMemory = 20 * time.Second
+	// missingMemory is how long a worker counts as missing after a job has last needed it. A low Rate makes that rare.
+	missingMemory = 2 * time.Minute
 )
 
 // missingWorker has the times at which jobs first and last found no node for a module.
 type missingWorker struct{ first, last time.Time }
 
-// awaitWorker holds up the jobs of the type, and returns an error that puts this one back.
+// awaitWorker returns an error that puts the job back, so that its next attempt has the whole timeout.
 func (all *gatewayClients) awaitWorker(ctx context.Context, worker etf.Atom) error {
-	node := banyan.NodeOf(ctx)
-	pause := friend.Of[place.Placer]().HoldJobs(ctx, all.noteMissing(worker, time.Now()), func() bool {
-		runner, found := all.reserveRunner(node, worker)
-		if found {
-			all.releaseRunner(runner)
+	node, began := banyan.NodeOf(ctx), time.Now()
+	found := friend.Of[place.Placer]().AwaitWorker(ctx, all.noteMissing(worker, began), func() bool {
+		for time.Since(began) < workerWait && pace.Sleep(ctx, workerPoll) {
+			if all.hasRunner(node, worker) {
+				return true
+			}
 		}
-		return found
+		return false
 	})
+	var pause time.Duration
+	if !found && ctx.Err() != nil { // a short timeout must not make the retries frequent
+		pause = time.Second
+	}
 	return place.RetryAfter(fmt.Errorf("no connected Elixir node runs %s", moduleName(worker)), pause)
+}
+
+func (all *gatewayClients) hasRunner(node *banyan.Node, worker etf.Atom) bool {
+	runner, found := all.reserveRunner(node, worker)
+	if found {
+		all.releaseRunner(runner)
+	}
+	return found
 }
 
 // noteMissing returns since when the worker has been missing.
@@ -63,9 +80,11 @@ func WatchWorkers(node *banyan.Node, monitor *sysmon.Monitor) {
 	all := nodelocal.Shared[gatewayClients](node)
 	monitor.AddSource(func(now time.Time) (list []sysmon.Reading) {
 		all.mu.Lock()
-		defer all.mu.Unlock()
-		for _, worker := range slices.Sorted(maps.Keys(all.missing)) {
-			if m := all.missing[worker]; now.Sub(m.last) <= missingMemory && m.last.Sub(m.first) >= missingTime {
+		missing := maps.Clone(all.missing)
+		all.mu.Unlock()
+		for _, worker := range slices.Sorted(maps.Keys(missing)) {
+			m := missing[worker]
+			if now.Sub(m.last) <= missingMemory && !all.hasRunner(node, worker) && now.Sub(m.first) >= missingTime {
 				list = append(list, sysmon.Reading{Kind: workerMissing, On: moduleName(worker), Over: true,
 					Text: "jobs are waiting for an Elixir worker: no connected node runs " + moduleName(worker),
 					Advice: "List the module in the option :workers of Banyan.Client, and start the service with -erlang. " +
