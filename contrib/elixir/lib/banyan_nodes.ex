@@ -71,12 +71,18 @@ defmodule Banyan.Nodes do
   def await(client, timeout), do: await_until(client, now() + timeout)
 
   defp await_until(table, deadline) do
-    looking? = GenServer.call(Module.concat(table, __MODULE__), :lookup, :infinity) == :pending
+    looking? = looking?(table, deadline)
 
     if now() < deadline and (looking? or Enum.any?(list({table, :all}), &(elem(&1, 1) == :connecting))) do
       Process.sleep(10)
       await_until(table, deadline)
     end
+  end
+
+  defp looking?(client, deadline) do
+    GenServer.call(Module.concat(client, __MODULE__), :lookup, max(deadline - now(), 0)) == :pending
+  catch
+    :exit, _ -> false
   end
 
   @impl true
@@ -229,8 +235,11 @@ defmodule Banyan.Nodes do
       "and RELEASE_COOKIE; in tests, give the client the option testing: true"
   end
 
+  # OTP would log an error for each attempt.
+  defp needs_long_name?(node), do: :net_kernel.longnames() == false and Atom.to_string(node) =~ ~r/@.*\./
+
   defp cannot_connect(node) do
-    if :net_kernel.longnames() == false and String.contains?(Atom.to_string(node), ".") do
+    if needs_long_name?(node) do
       "cannot connect to #{node} from a node with a short name: use --name, or in a release RELEASE_DISTRIBUTION=name"
     else
       "cannot connect to #{node}: check its name, the cookie (RELEASE_COOKIE in a release) and the port mapper"
@@ -272,7 +281,7 @@ defmodule Banyan.Nodes do
     workers = if runner, do: config.workers, else: []
     hello = %{op: :hello, client: keeper, discovers: config.discovers, runner: runner, workers: workers}
 
-    with true <- Node.connect(node),
+    with true <- not needs_long_name?(node) and Node.connect(node),
          {:ok, %{status: status, nodes: peers}} <- GenServer.call({:banyan_gateway, node}, hello, :infinity) do
       {status, 2, peers}
     else

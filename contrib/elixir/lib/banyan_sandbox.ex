@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 defmodule Banyan.Sandbox do
   @moduledoc false
-  # Stands in for the service while a client has `testing: true`. It keeps the stubs and jobs of each test until the
-  # test's process exits. Stubs run in the process that makes the request.
+  # Stands in for the service while a client has `testing: true`. It keeps the stubs and jobs of each test until its
+  # teardown has ended. Stubs run in the process that makes the request.
 
   use GenServer
 
@@ -15,14 +15,23 @@ defmodule Banyan.Sandbox do
   @doc "Makes the calling process a test. A shared test also gets the requests of processes that belong to none."
   def checkout(client, shared?), do: call(client, {:checkout, self(), shared?})
 
+  def checkin(client, test), do: if(running?(client), do: call(client, {:checkin, test}))
+
   @doc "Runs a command for the test of the calling process."
   def command!(client, command) do
     with :no_test <- command(client, command), do: raise(ArgumentError, no_test(client))
   end
 
   defp command(client, command) do
-    lineage = [self() | Process.get(:"$callers", [])] ++ Process.get(:"$ancestors", [])
+    lineage = [self() | Process.get(:"$callers", [])] ++ Process.get(:"$ancestors", []) ++ parents(self())
     call(client, {:command, Enum.map(lineage, &GenServer.whereis/1), command})
+  end
+
+  defp parents(pid) do
+    case Process.info(pid, :parent) do
+      {:parent, parent} when is_pid(parent) and node(parent) == node() -> [parent | parents(parent)]
+      _ -> []
+    end
   end
 
   defp call(client, message) do
@@ -102,8 +111,7 @@ defmodule Banyan.Sandbox do
 
   @impl true
   def handle_call({:checkout, pid, shared?}, _from, state) do
-    Process.monitor(pid)
-    state = put_in(state.tests[pid], %{stubs: %{}, jobs: [], keys: MapSet.new()})
+    state = update_in(state.tests, &Map.put_new(&1, pid, %{stubs: %{}, jobs: [], keys: MapSet.new()}))
     state = put_in(state.owners[pid], pid)
     {:reply, :ok, %{state | shared: if(shared?, do: pid, else: state.shared)}}
   end
@@ -114,7 +122,8 @@ defmodule Banyan.Sandbox do
         {:reply, :no_test, state}
 
       {owner, {:allow, pid}} ->
-        {:reply, :ok, put_in(state.owners[pid], owner)}
+        state = update_in(state.owners, &Map.put_new(&1, pid, owner))
+        {:reply, if(state.owners[pid] == owner, do: :ok, else: :taken), state}
 
       {owner, command} ->
         {reply, test} = run(command, state.tests[owner])
@@ -122,12 +131,10 @@ defmodule Banyan.Sandbox do
     end
   end
 
-  @impl true
-  def handle_info({:DOWN, _, _, pid, _}, state) do
+  def handle_call({:checkin, pid}, _from, state) do
     owners = Map.reject(state.owners, fn {_, owner} -> owner == pid end)
-
-    {:noreply,
-     %{tests: Map.delete(state.tests, pid), owners: owners, shared: if(state.shared != pid, do: state.shared)}}
+    shared = if state.shared != pid, do: state.shared
+    {:reply, :ok, %{tests: Map.delete(state.tests, pid), owners: owners, shared: shared}}
   end
 
   defp run({:stub, function, stub}, test), do: {:ok, put_in(test.stubs[function], stub)}
@@ -141,8 +148,8 @@ defmodule Banyan.Sandbox do
     if fields[:once] && key in test.keys do
       {:ok, test}
     else
-      job = %{type: fields.name, args: fields.value, name: fields.key, once: nil, delay: 0, urgent: false}
-      job = Map.merge(job, Map.take(fields, [:once, :delay, :urgent]))
+      job = %{type: fields.name, args: fields.value, name: digits(fields.key), once: digits(fields[:once])}
+      job = Map.merge(job, %{delay: fields[:delay] || 0, urgent: fields[:urgent] || false})
       {:ok, %{test | jobs: [job | without_namesake(test.jobs, fields)], keys: MapSet.put(test.keys, key)}}
     end
   end
@@ -150,8 +157,9 @@ defmodule Banyan.Sandbox do
   defp without_namesake(jobs, %{key: nil}), do: jobs
 
   defp without_namesake(jobs, %{name: type, key: name}) do
-    Enum.reject(jobs, &(&1.type == type and digits(&1.name) == digits(name)))
+    Enum.reject(jobs, &(&1.type == type and &1.name == digits(name)))
   end
 
-  defp digits(key), do: if(is_integer(key), do: Integer.to_string(key), else: key)
+  @doc "Returns a key as the service sees it."
+  def digits(key), do: if(is_integer(key), do: Integer.to_string(key), else: key)
 end

@@ -13,7 +13,7 @@ defmodule Banyan.Testing do
         assert :ok = perform_job(Shop.Mailer, job.args)
       end
 
-  Each test has its own stubs and jobs. It shares them with the tasks, servers and LiveViews that it starts, and with
+  Each test has its own stubs and jobs. It shares them with the processes that it starts, and with
   `async: false` with all processes.
 
   Values do not pass through Go, so neither their keys nor their types are checked or converted.
@@ -47,6 +47,8 @@ defmodule Banyan.Testing do
       import Banyan.Testing
 
       setup context do
+        test = self()
+        ExUnit.Callbacks.on_exit(fn -> Banyan.Sandbox.checkin(unquote(client), test) end)
         Banyan.Sandbox.checkout(unquote(client), !context[:async])
       end
     end
@@ -71,8 +73,14 @@ defmodule Banyan.Testing do
   end
 
   @doc "Shares the test's stubs and jobs with a process that it has not started."
-  @spec allow(Banyan.Client.client(), pid) :: :ok
-  def allow(client, pid) when is_pid(pid), do: Sandbox.command!(client, {:allow, pid})
+  @spec allow(Banyan.Client.client(), GenServer.server()) :: :ok
+  def allow(client, process) do
+    pid = GenServer.whereis(process) || raise ArgumentError, "there is no process #{inspect(process)}"
+
+    with :taken <- Sandbox.command!(client, {:allow, pid}) do
+      raise ArgumentError, "#{inspect(process)} belongs to another running test: use async: false"
+    end
+  end
 
   @doc """
   Returns the jobs that the test has enqueued and not replaced or canceled, oldest first.
@@ -82,7 +90,7 @@ defmodule Banyan.Testing do
   """
   @spec all_enqueued(Banyan.Client.client(), keyword) :: [job]
   def all_enqueued(client, filter \\ []) do
-    filter = filter |> Keyword.validate!([:type, :args, :name, :once, :delay, :urgent]) |> Map.new()
+    filter = filter |> Keyword.validate!([:type, :args, :name, :once, :delay, :urgent]) |> Map.new(&criterion/1)
     client |> Sandbox.command!(:jobs) |> Enum.filter(&matches?(&1, filter))
   end
 
@@ -116,6 +124,13 @@ defmodule Banyan.Testing do
   end
 
   defp flunk(text, jobs), do: ExUnit.Assertions.flunk("#{text}, but found:\n\n#{inspect(jobs, pretty: true)}")
+
+  defp criterion({field, key}) when field in [:name, :once], do: {field, Sandbox.digits(key)}
+  defp criterion({:type, type}), do: {:type, to_string(type)}
+  defp criterion(other), do: other
+
+  defp matches?(%DateTime{} = got, %DateTime{} = wanted), do: DateTime.compare(got, wanted) == :eq
+  defp matches?([got | more], [wanted | rest]), do: matches?(got, wanted) and matches?(more, rest)
 
   defp matches?(%{} = got, %{} = wanted) when not is_struct(wanted) do
     got = Map.new(Map.to_list(got), fn {key, value} -> {text(key), value} end)

@@ -6,11 +6,14 @@ defmodule TestingTest do
 
   setup_all do
     start_supervised!({Client, name: Offline, testing: true})
+    start_supervised!(%{id: Stranger, start: {Agent, :start_link, [fn -> nil end, [name: Stranger]]}})
     :ok
   end
 
   defp in_other_process(function, prepare \\ & &1) do
-    {pid, monitor} = spawn_monitor(fn -> receive(do: (:go -> exit({:result, function.()}))) end)
+    run = fn -> receive(do: (:go -> exit({:result, function.()}))) end
+    pid = Agent.get(Stranger, fn _ -> spawn(run) end)
+    monitor = Process.monitor(pid)
     prepare.(pid)
     send(pid, :go)
     assert_receive {:DOWN, ^monitor, _, _, {:result, result}}
@@ -22,16 +25,21 @@ defmodule TestingTest do
     call = fn -> Client.call(Offline, {"cart", 1}, :size, once: 7) end
     assert {:ok, 7} = Task.await(Task.async(call))
     assert {:ok, 7} = Agent.get(start_supervised!({Agent, call}), & &1)
+    test = self()
+    spawn_link(fn -> send(test, call.()) end)
+    assert_receive {:ok, 7}
     assert {:ok, 7} = in_other_process(call, &allow(Offline, &1))
     assert {:error, %Error{class: :unavailable}} = in_other_process(call)
   end
 
   test "concurrent tests have their own jobs" do
     :ok = Client.enqueue(Offline, "mail", :mine)
+    test = self()
 
     other_test = fn ->
       Banyan.Sandbox.checkout(Offline, false)
       :ok = Client.enqueue(Offline, "mail", :theirs)
+      assert_raise ArgumentError, ~r/another running test/, fn -> allow(Offline, test) end
       all_enqueued(Offline)
     end
 
@@ -42,7 +50,8 @@ defmodule TestingTest do
   test "jobs are added once, replaced and canceled" do
     for key <- [1, "1"], do: :ok = Client.enqueue(Offline, "mail", %{"to" => "ann", "n" => 1}, once: key)
     for delay <- [5, 9], do: :ok = Client.enqueue(Offline, "mail", %{to: "bob"}, name: 2, delay: delay)
-    assert [%{once: 1}, %{delay: 9}] = all_enqueued(Offline, type: "mail")
+    assert [%{once: "1"}, %{delay: 9}] = all_enqueued(Offline, type: "mail")
+    assert_enqueued(Offline, name: 2)
     :ok = Client.cancel_job(Offline, "mail", "2")
     assert_raise ExUnit.AssertionError, ~r/"ann"/, fn -> assert_enqueued(Offline, args: %{to: "bob"}) end
     assert_raise ExUnit.AssertionError, fn -> refute_enqueued(Offline, args: %{to: "ann"}) end
