@@ -1,0 +1,16 @@
+# SPDX-License-Identifier: Apache-2.0
+version: 2
+updates:
+  - package-ecosystem: gomod
+    directories: ["/", "/bench", "/bench/fanout", "/contrib/*", "/examples/19-chat", "/internal/lint/staticcheck"]
+    schedule:
+      interval: weekly
+    ignore:
+      - dependency-name: "github.com/banyan-go/banyan*" # the modules are released together
+    groups: # one pull request, because the other modules replace the root and need its versions
+      go:
+        patterns: ["*"]
+  - package-ecosystem: github-actions
+    directories: ["/", "/.github/actions/script"]
+    schedule:
+      interval: monthly
