@@ -159,7 +159,7 @@ func ExampleKeyLog_Consume() {
 	archive := chat.Consume("archive", func(ctx context.Context, batch []place.Logged[string]) error {
 		for _, e := range batch {
 			select {
-			case entries <- e: // a real consumer writes to another system, and recognizes a repeat by Key and Cursor
+			case entries <- e: // a real consumer writes to another system, and recognizes a repeat by its ID
 			case <-ctx.Done():
 				return ctx.Err()
 			}

@@ -18,7 +18,7 @@ func (c *config) addDriver(d *external.Driver) {
 	c.flags.StringVar(&c.postgres, "postgres", "",
 		"the `URL` of a PostgreSQL database that stores everything, in place of -data [BANYAN_POSTGRES]")
 	c.flags.DurationVar(&c.lease, "postgres-lease", external.DefaultLease,
-		"the longest outage of PostgreSQL that a node rides out; failover takes about this `time` [BANYAN_POSTGRES_LEASE]")
+		"the longest outage of PostgreSQL that a node rides out; failover takes up to 1.4 times this `time` [BANYAN_POSTGRES_LEASE]")
 }
 
 func (c *config) checkDriver() error {

@@ -51,5 +51,5 @@
 //
 // A run that cannot continue safely is [Parked], and [Info.Problem] says why. "banyan workflow" and the observer show
 // runs. A run is an entity of the kind "banyan_workflow", and a job of the type "workflow/NAME" calls its function.
-// docs/workflows.md has the rules for deploys, and the limits.
+// docs/rules/workflows.md has the rules for deploys, and docs/limits.md the limits.
 package workflow

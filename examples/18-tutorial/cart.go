@@ -4,9 +4,10 @@ package main
 
 import (
 	"context"
-	"errors"
+	"net/http"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/service"
 )
 
 // Cart is the state of one user's cart. Its exported fields are committed before a reply is sent.
@@ -21,7 +22,7 @@ type AddItem struct{ Item string }
 type Contents struct{ Items []string }
 
 // ErrFull is returned when a cart has reached its item limit.
-var ErrFull = errors.New("the cart is full")
+var ErrFull = service.Error("cart_full", http.StatusUnprocessableEntity, "the cart is full")
 
 // Call returns all items. If it returns an error, its changes are rolled back.
 func (m AddItem) Call(c *Cart, _ *banyan.Self) (Contents, error) {
@@ -51,5 +52,4 @@ func (ListItems) Call(c *Cart, _ *banyan.Self) (Contents, error) {
 func init() {
 	banyan.RegisterCall[AddItem]("%cart_add")
 	banyan.RegisterCall[ListItems]("%cart_list")
-	banyan.RegisterError("cart_full", ErrFull)
 }

@@ -17,7 +17,7 @@ import (
 const (
 	// stall is the time from which a turn delays others enough to make their calls fail.
 	stall = 500 * millisecond
-	// mostDeaths is the number after which docs/jobs.md gives work up. A move or another fault may hide a few.
+	// mostDeaths is the number after which docs/failures.md gives work up. A move or another fault may hide a few.
 	mostDeaths, hiddenDeaths = 5, 2
 	// retryDelay is that of the outcome RetryAfter.
 	retryDelay = 3 * second
@@ -169,7 +169,7 @@ func (n *node) conclude(ctx context.Context, e *execution) error {
 }
 
 // crowdedByHangs reports whether half of the default Concurrency of e's type is taken by hung executions on the node.
-// If all of it were taken forever, the node could run no more jobs of the type, as docs/jobs.md says.
+// If all of it were taken forever, the node could run no more jobs of the type, as docs/rules/jobs.md says.
 func (n *node) crowdedByHangs(e *execution) bool {
 	w := n.w
 	w.mu.Lock()
