@@ -59,12 +59,7 @@ func (c *credentials) add(p presentedChain) {
 }
 
 func (p presentedChain) verify(chain []*x509.Certificate, at time.Time) (path []*x509.Certificate, _ error) {
-	opts := x509.VerifyOptions{Roots: p.roots, Intermediates: x509.NewCertPool(), CurrentTime: at,
-		KeyUsages: []x509.ExtKeyUsage{p.usage}}
-	for _, c := range chain[1:] {
-		opts.Intermediates.AddCert(c)
-	}
-	paths, err := chain[0].Verify(opts)
+	paths, err := verifyChain(chain, p.roots, p.usage, at)
 	if err != nil {
 		return nil, err
 	}

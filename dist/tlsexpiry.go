@@ -89,13 +89,8 @@ func expiringAuthority(cfg *tls.Config, at time.Time) []*x509.Certificate {
 	if len(chain) == 0 || cfg.RootCAs == nil {
 		return nil
 	}
-	opts := x509.VerifyOptions{Roots: cfg.RootCAs, Intermediates: x509.NewCertPool(), CurrentTime: at,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	for _, c := range chain[1:] {
-		opts.Intermediates.AddCert(c)
-	}
 	var bad x509.CertificateInvalidError
-	if _, err := chain[0].Verify(opts); errors.As(err, &bad) && bad.Reason == x509.Expired {
+	if _, err := verifyChain(chain, cfg.RootCAs, x509.ExtKeyUsageAny, at); errors.As(err, &bad) && bad.Reason == x509.Expired {
 		return []*x509.Certificate{bad.Cert}
 	}
 	return nil

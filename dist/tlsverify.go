@@ -8,17 +8,14 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"time"
 )
 
 // verifyUnnamed verifies a server as package tls does, but for the name.
 func verifyUnnamed(cfg *tls.Config) func(tls.ConnectionState) error {
 	next, roots := cfg.VerifyConnection, cfg.RootCAs
 	return func(s tls.ConnectionState) error {
-		opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-		for _, c := range s.PeerCertificates[1:] {
-			opts.Intermediates.AddCert(c)
-		}
-		chains, err := s.PeerCertificates[0].Verify(opts)
+		chains, err := verifyChain(s.PeerCertificates, roots, x509.ExtKeyUsageServerAuth, time.Now())
 		if err != nil {
 			return &tls.CertificateVerificationError{UnverifiedCertificates: s.PeerCertificates, Err: err}
 		}
@@ -46,4 +43,18 @@ func (t *Transport) checkPeerName(conn net.Conn, node string) error {
 		return fmt.Errorf("%w: the certificate of %.64q is not for its host: %w", ErrTLS, node, err)
 	}
 	return nil
+}
+
+// verifyChain returns the paths from the first certificate of chain to roots. It does not check names.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage, at time.Time) ([][]*x509.Certificate, error) {
+	opts := x509.VerifyOptions{
+		Roots:         roots,
+		Intermediates: x509.NewCertPool(),
+		CurrentTime:   at,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+	}
+	for _, c := range chain[1:] {
+		opts.Intermediates.AddCert(c)
+	}
+	return chain[0].Verify(opts)
 }
