@@ -123,10 +123,10 @@ func (all mesh) dependable(nodes []uint64, name func(uint64) banyan.Atom) []uint
 // obstacles returns why a node should not be restarted.
 func (all mesh) obstacles(node banyan.Atom) (reasons []string) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if c := all[name]; c != nil && c.TLSProblem != "" {
-			reasons = append(reasons, fmt.Sprintf("%s could not reconnect: %s", name, c.TLSProblem))
-		}
 		if c := all[name]; c != nil {
+			if c.TLSProblem != "" {
+				reasons = append(reasons, fmt.Sprintf("%s could not reconnect: %s", name, c.TLSProblem))
+			}
 			if i := slices.IndexFunc(c.NoGossip, all.has); i >= 0 {
 				reasons = append(reasons, fmt.Sprintf("gossip is blocked between %s and %s", name, c.NoGossip[i]))
 			}

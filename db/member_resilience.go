@@ -184,6 +184,11 @@ func (g ledGroup) spareWithout(gone func(node uint64) bool) int {
 	return max(spare(g.Voters, func(n uint64) bool { return slices.Contains(g.Alive, n) && !gone(n) }), -1)
 }
 
+// spareWith is spare for the group, if all but nodes had failed.
+func (g ledGroup) spareWith(nodes []uint64) int {
+	return g.spareWithout(func(n uint64) bool { return !slices.Contains(nodes, n) })
+}
+
 func (m *member) resilience(ctx context.Context) (Resilience, error) {
 	groups, err := m.allGroups(ctx)
 	r := m.roster()
@@ -217,14 +222,11 @@ func (m *member) resilience(ctx context.Context) (Resilience, error) {
 		if txn.ClassOf(g.Group).Copies() == 1 {
 			continue
 		}
-		spareOf := func(nodes []uint64) int {
-			return max(spare(g.Voters, func(n uint64) bool { return slices.Contains(nodes, n) }), -1)
-		}
-		dependably := max(spareOf(connections.dependable(g.Alive, m.peers.name)), 0) // a quorum through a relay works for now
-		out.Tolerates = min(out.Tolerates, spareOf(g.Alive), dependably)
+		dependably := max(g.spareWith(connections.dependable(g.Alive, m.peers.name)), 0) // a quorum through a relay works for now
+		out.Tolerates = min(out.Tolerates, g.spareWith(g.Alive), dependably)
 		for zone := range out.Zones {
 			elsewhere := slices.DeleteFunc(slices.Clone(g.Alive), func(n uint64) bool { return r.profiles[n].Zone == zone })
-			if spareOf(connections.dependable(elsewhere, m.peers.name)) < 0 {
+			if g.spareWith(connections.dependable(elsewhere, m.peers.name)) < 0 {
 				critical[zone] = true
 			}
 		}

@@ -20,7 +20,7 @@ func Add[K any, V ~int | ~int64](tx *Tx, t *Table[K, V], k K, by V) error {
 	}
 	if t.core.readBack.remedies != nil {
 		if err := checkCounter(by); err != nil {
-			return fmt.Errorf("db: table %q: %w", t.core.name, err)
+			return tableError(t.core.name, err)
 		}
 	}
 	return tx.add(key, int64(by))

@@ -207,7 +207,7 @@ func (t *untypedTable) delete(tx *Tx, key []byte) error {
 	return tx.write(txn.Write{Key: key, Delete: true})
 }
 
-// scan yields the rows between two stored keys. A nil key is no bound.
+// scan yields the rows between two stored keys. A nil key leaves that end open.
 func (t *untypedTable) scan(tx *Tx, from, to []byte, backward bool, yield func(key, value []byte) bool) error {
 	var ranges []txn.Scan
 	if tx.narrow {
