@@ -74,11 +74,11 @@ func writeJSON(w http.ResponseWriter, status int, body any) { //lint:any what JS
 
 // responseTo is outcome.Of for the request that w answers.
 func responseTo(w http.ResponseWriter, err error) outcome.Outcome {
-	v := placeHooks.Classify(err)
-	if !outcome.IsRefusal(err) && isShortBody(w, err) {
+	if isShortBody(w, err) && !outcome.IsRefusal(err) {
 		return outcome.PlainRefusal(err)
 	}
 	o := outcome.Of(err)
+	v := placeHooks.Classify(err)
 	o.Maybe = o.Maybe || v.Maybe && v.Temporary // a declared status does not take doubt back
 	return o
 }

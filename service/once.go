@@ -58,12 +58,8 @@ func once(r *http.Request, scope func(key string) string) banyan.CallOption {
 	return friend.Of[banyan.Node]().Once(key)
 }
 
-const (
-	maxKey = outcome.MaxKey
-)
-
 // refusedKey stands for an invalid header. An option cannot return an error, but a call refuses a key of this length.
-var refusedKey = strings.Repeat("?", maxKey+1)
+var refusedKey = strings.Repeat("?", outcome.MaxKey+1)
 
 // The grammar of a string with parameters, from section 3 of RFC 8941. The header defines no parameters, so they are
 // ignored.
@@ -92,5 +88,5 @@ func idempotencyKey(h http.Header) (key string, ok bool) {
 		}
 		key = unescape.Replace(m[1])
 	}
-	return key, len(key) <= maxKey
+	return key, len(key) <= outcome.MaxKey
 }

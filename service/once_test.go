@@ -15,10 +15,11 @@ import (
 	"github.com/banyan-go/banyan/db"
 	"github.com/banyan-go/banyan/internal/test/needs"
 	"github.com/banyan-go/banyan/place"
+	"github.com/banyan-go/banyan/service/internal/outcome"
 )
 
 func TestIdempotencyKey(t *testing.T) {
-	longest := strings.Repeat("k", maxKey)
+	longest := strings.Repeat("k", outcome.MaxKey)
 	for value, want := range map[string]string{
 		`8e03-40d5`: "8e03-40d5", `"8e03-40d5"`: "8e03-40d5", " \"k\"\t": "k", `a b/c+d==`: "a b/c+d==", `"a, b"`: "a, b",
 		`a\b`: `a\b`, `"a\\b"`: `a\b`, `"\\\""`: `\"`, `"k";a;b=1.5; c="x;y";d=?1;e=:aGk=:;f=t/1`: "k",
@@ -76,11 +77,11 @@ func TestOnce(t *testing.T) {
 			{[]string{`k`}, deposit{Cents: 2}, 422, "another message"},
 			{[]string{`"k`}, one, 400, "Idempotency-Key"},
 			{[]string{`k`, `k`}, one, 400, "Idempotency-Key"},
-			{[]string{strings.Repeat("k", maxKey+1)}, one, 400, "Idempotency-Key"},
+			{[]string{strings.Repeat("k", outcome.MaxKey+1)}, one, 400, "Idempotency-Key"},
 			{[]string{`large`}, deposit{1, 5 << 20}, 422, "too large"},
 			{[]string{`busy`}, deposit{1, conflicted}, 503, `"maybe":false`},
 			{nil, deposit{1, conflicted}, 503, "the database is busy"},
-			{[]string{strings.Repeat("k", maxKey)}, one, 200, "4"},
+			{[]string{strings.Repeat("k", outcome.MaxKey)}, one, 200, "4"},
 		} {
 			r, w := httptest.NewRequest("POST", "/", nil), httptest.NewRecorder()
 			r.Header["Idempotency-Key"] = c.header
