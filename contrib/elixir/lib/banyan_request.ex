@@ -246,11 +246,13 @@ defmodule Banyan.Request do
   end
 
   defp term(1, fields, timeout) do
-    digits = fn key -> if is_integer(key), do: Integer.to_string(key), else: key end
-    {fields.op, fields.name, digits.(fields.key), fields.value, %{once: digits.(fields[:once]), timeout: timeout}}
+    {fields.op, fields.name, digits(fields.key), fields.value, %{once: digits(fields[:once]), timeout: timeout}}
   end
 
   defp term(_protocol, fields, timeout), do: Map.put(fields, :timeout, timeout)
+
+  @doc "Returns a key as the service sees it."
+  def digits(key), do: if(is_integer(key), do: Integer.to_string(key), else: key)
 
   defp no_answer(node, reason), do: {:error, error(:unknown, "no answer from #{node}: #{inspect(reason)}")}
 

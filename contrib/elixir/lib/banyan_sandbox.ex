@@ -6,6 +6,8 @@ defmodule Banyan.Sandbox do
 
   use GenServer
 
+  alias Banyan.Request
+
   def start_link(client), do: GenServer.start_link(__MODULE__, nil, name: server(client))
 
   def running?(client), do: is_atom(client) and Process.whereis(server(client)) != nil
@@ -143,12 +145,13 @@ defmodule Banyan.Sandbox do
   defp run({:cancel_job, fields}, test), do: {:ok, %{test | jobs: without_namesake(test.jobs, fields)}}
 
   defp run({:enqueue, fields}, test) do
-    key = {fields.name, digits(fields[:once])}
+    key = {fields.name, Request.digits(fields[:once])}
 
     if fields[:once] && key in test.keys do
       {:ok, test}
     else
-      job = %{type: fields.name, args: fields.value, name: digits(fields.key), once: digits(fields[:once])}
+      name = Request.digits(fields.key)
+      job = %{type: fields.name, args: fields.value, name: name, once: Request.digits(fields[:once])}
       job = Map.merge(job, %{delay: fields[:delay] || 0, urgent: fields[:urgent] || false})
       {:ok, %{test | jobs: [job | without_namesake(test.jobs, fields)], keys: MapSet.put(test.keys, key)}}
     end
@@ -157,9 +160,6 @@ defmodule Banyan.Sandbox do
   defp without_namesake(jobs, %{key: nil}), do: jobs
 
   defp without_namesake(jobs, %{name: type, key: name}) do
-    Enum.reject(jobs, &(&1.type == type and &1.name == digits(name)))
+    Enum.reject(jobs, &(&1.type == type and &1.name == Request.digits(name)))
   end
-
-  @doc "Returns a key as the service sees it."
-  def digits(key), do: if(is_integer(key), do: Integer.to_string(key), else: key)
 end

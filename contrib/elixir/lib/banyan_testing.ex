@@ -19,7 +19,7 @@ defmodule Banyan.Testing do
   Values do not pass through Go, so neither their keys nor their types are checked or converted.
   """
 
-  alias Banyan.Sandbox
+  alias Banyan.{Request, Sandbox}
 
   @compile {:no_warn_undefined, ExUnit.Assertions}
 
@@ -125,7 +125,7 @@ defmodule Banyan.Testing do
 
   defp flunk(text, jobs), do: ExUnit.Assertions.flunk("#{text}, but found:\n\n#{inspect(jobs, pretty: true)}")
 
-  defp criterion({field, key}) when field in [:name, :once], do: {field, Sandbox.digits(key)}
+  defp criterion({field, key}) when field in [:name, :once], do: {field, Request.digits(key)}
   defp criterion({:type, type}), do: {:type, to_string(type)}
   defp criterion(other), do: other
 
