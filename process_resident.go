@@ -37,7 +37,8 @@ func (n *Node) keepRunning(ctx context.Context, name string, start func() (PID, 
 	if err != nil {
 		return func() {}, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	owner := ctx
+	ctx, cancel := context.WithCancel(owner)
 	r := &resident{node: n, name: name, start: start, cancel: cancel}
 	n.residents.add(r)
 	done := make(chan struct{})
@@ -48,7 +49,7 @@ func (n *Node) keepRunning(ctx context.Context, name string, start func() (PID, 
 	}
 	running := n.goroutines.start(func() {
 		defer finish()
-		r.run(ctx, pid)
+		r.run(ctx, owner, pid)
 	})
 	if !running {
 		finish()
@@ -56,13 +57,13 @@ func (n *Node) keepRunning(ctx context.Context, name string, start func() (PID, 
 	return func() { <-done }, nil
 }
 
-// run restarts the process until ctx is done.
-func (r *resident) run(ctx context.Context, pid PID) {
+// run restarts the process until ctx, which derives from owner, is done.
+func (r *resident) run(ctx, owner context.Context, pid PID) {
 	delay := firstRestartDelay
 	for {
 		began := time.Now()
 		reason := r.awaitExit(ctx, pid)
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || owner.Err() != nil { // the process can see the cancellation before it reaches ctx
 			return
 		}
 		logqueue.Of(r.node).Warn("internal process exited, restarting", "name", r.name, "reason", reason)
