@@ -104,7 +104,7 @@ func isOwnMessage(t reflect.Type) bool {
 // observes reports whether the handling of a message is observed. Ask and Tell are Banyan's own types, and serve its
 // own servers as well as the program's.
 func (p *Self) observes(rec *record) bool {
-	return !rec.own || rec.server == foreignType && p.kind.server != nil && !isOwnMessage(p.kind.server)
+	return !rec.own || rec.foreign && p.kind.server != nil && !isOwnMessage(p.kind.server)
 }
 
 // annotatedCast is the box of a cast with an annotation. It also serves as a *M.

@@ -20,7 +20,8 @@ import (
 func Cast[S any, M Note[S]](ctx context.Context, to Dest[S], m M) error {
 	rec := castRecord[S, M]()
 	ref, isRef := to.(Ref[S])
-	o := outgoing{rec: rec, message: pack(&rec.msg, m), dest: to, isRef: isRef, ref: ref.h}
+	o := outgoing{rec: rec, dest: to, isRef: isRef, ref: ref.h}
+	o.message = pack(&rec.msg, m) // not in the literal: see Call
 	return o.cast(ctx)
 }
 
@@ -67,7 +68,7 @@ func (o *outgoing) cast(ctx context.Context) error {
 	}
 	e := envelope{rec: rec}
 	var typed *record
-	if rec.server == foreignType {
+	if rec.foreign {
 		if tell, ok := o.value().(Tell); ok {
 			typed, e.ptr, err = h.proc.typed(tell, false)
 		}

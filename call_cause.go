@@ -68,7 +68,7 @@ func (o *outgoing) nestedTicket(ctx context.Context, h *handle, rec *record, unt
 		return nil, nil
 	}
 	to := turn.Address{PID: h.pid, Name: h.atom()}
-	if rec.server != foreignType {
+	if !rec.foreign {
 		to.State = rec.server
 	}
 	return cause.Stamp(ctx, to, o.value(), h.node.sched.Time(until))

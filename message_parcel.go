@@ -21,10 +21,12 @@ type parcel struct {
 type inlineWords struct{ low, high uint64 }
 
 // pack makes a shallow copy of v.
-func pack[T any](pl *payload, v T) (p parcel) {
-	if unsafe.Sizeof(v) <= unsafe.Sizeof(p.inline) && pl.inline { // the compiler drops the branch for larger types
-		*(*T)(unsafe.Pointer(&p.inline)) = v
-		return p
+func pack[T any](pl *payload, v T) parcel {
+	var words inlineWords
+	if unsafe.Sizeof(v) <= unsafe.Sizeof(words) && pl.inline { // the compiler drops the branch for larger types
+		*(*T)(unsafe.Pointer(&words)) = v
+		// Word by word: the CPU stalls if a load is wider than the store before it.
+		return parcel{inline: inlineWords{words.low, words.high}}
 	}
 	box := new(T)
 	*box = v

@@ -28,6 +28,7 @@ type record struct {
 	name             string  // the message type, for logs and errors
 	err              error   // the types cannot be messages
 	nilable          bool    // a message may be nil, which nobody can handle
+	foreign          bool    // server is foreignType
 	own              bool    // see isOwnMessage
 	audited          bool    // it is an audit.Request
 	annotationOffset uintptr // casts only; in an annotatedCast
@@ -248,7 +249,8 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())
 	r.asType.r, r.own = r, isOwnMessage(t)
 	r.audited = t.Implements(reflect.TypeFor[audit.Request]())
-	if r.server == foreignType { // Ask and Tell stand for the term in them
+	r.foreign = r.server == foreignType
+	if r.foreign { // Ask and Tell stand for the term in them
 		r.wire.Store(&wireName{})
 	}
 	return r

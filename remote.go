@@ -425,7 +425,7 @@ func (c *call) sendRemote(ctx context.Context, h *handle, from caller, gen uint3
 		return ErrMailboxFull
 	}
 	value := c.rec.msg.pointerIn(&c.query)
-	if !l.greeting.known.Load() && c.rec.server != foreignType {
+	if !l.greeting.known.Load() && !c.rec.foreign {
 		if err = l.awaitHints(ctx, from, value, true, until); err == nil && !noWait(ctx) {
 			err = l.awaitGreeting(ctx, from, until, helloTime) // so that the deadline travels
 		}
@@ -495,7 +495,7 @@ func (t *remoteTable) pendingReply(ref Reference) (ReplyType, bool) {
 	}
 	pr := v.(*pendingReply)
 	return ReplyType{Type: pr.rec.reply.typ, Raw: pr.rec == callRecord[Foreign, any, Ask[any]](),
-		Term: pr.rec.server == foreignType || pr.rec == systemRecord(), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
+		Term: pr.rec.foreign || pr.rec == systemRecord(), rec: pr.rec, c: pr.c, gen: pr.gen, ref: ref, l: pr.l}, true
 }
 
 // takeRef removes a call from the tables; only one gets it.
