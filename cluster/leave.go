@@ -287,7 +287,14 @@ func processName(p banyan.ProcessInfo) string {
 	if len(p.Names) > 0 {
 		name = string(p.Names[0]) + " " + name
 	}
-	return fmt.Sprintf("%s %s (%s, %d messages queued, %d calls to answer)", p.Kind, name, p.Status, p.Queue, p.Owed)
+	state := fmt.Sprint(p.Status)
+	if p.Queue > 0 {
+		state += fmt.Sprintf(", %d messages queued", p.Queue)
+	}
+	if p.Owed > 0 {
+		state += fmt.Sprintf(", %d deferred replies", p.Owed)
+	}
+	return fmt.Sprintf("%s %s (%s)", p.Kind, name, state)
 }
 
 // works reports whether a server has something to do. Others always run, for all that can be seen.
