@@ -141,10 +141,3 @@ func demoNodeCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return launch.NodeMain(c.Context()) },
 	}
 }
-
-func demoPlainCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: launch.PlainCommand, Hidden: true, Args: cobra.NoArgs, Short: "Compute the demo's reference index (internal)",
-		RunE: func(c *cobra.Command, _ []string) error { return launch.PlainMain(c.Context()) },
-	}
-}

@@ -35,7 +35,7 @@ func root() *cobra.Command {
 	}
 	c.AddCommand(alarmsCommand(), auditCommand(), backupCommand(), callCommand(), eventsCommand(), logsCommand(), procCommand(), psCommand(), topCommand(), treeCommand(),
 		groupsCommand(), linksCommand(), namesCommand(), poolsCommand(), routersCommand(),
-		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), demoPlainCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
+		dbCommand(), deadCommand(), demoCommand(), demoNodeCommand(), newCommand(), nodeCommand(), entityCommand(), jobCommand(), pingCommand(), placeCommand(), tableCommand(), traceCommand(), versionCommand(), workflowCommand())
 	organizeHelp(c)
 	ignoreBlanks(c)
 	return strict(c)

@@ -35,7 +35,7 @@ func tree(t testing.TB, files map[string]string) string {
 func plain(t testing.TB, dir string) (string, Summary) {
 	t.Helper()
 	var b bytes.Buffer
-	sum, err := Plain(context.Background(), dir, &b)
+	sum, err := Sequential(context.Background(), dir, &b)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,75 +61,40 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// sharded makes the index from pieces, in random order and with repetitions, over some shards.
-func sharded(t testing.TB, dir string, shards int, rng *rand.Rand) (string, Summary) {
+// sharded builds the index from pieces and shards.
+func sharded(t testing.TB, dir string, shards int) (string, Summary) {
 	t.Helper()
 	plan, err := Walk(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := plan.Encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if plan, err = DecodePlan(b); err != nil {
-		t.Fatal(err)
-	}
-	parts := make([]*Shard, shards)
-	for i := range parts {
-		parts[i] = NewShard()
-	}
-	results := make([][]FileResult, len(plan.Pieces))
-	order := append(rng.Perm(len(plan.Pieces)), rng.Perm(len(plan.Pieces))...) // each piece twice
-	for _, p := range order {
+	var files []FileResult
+	lines := make([][]byte, shards)
+	for i, piece := range plan.Pieces {
 		var texts []Text
-		for _, path := range plan.Paths(p) {
+		for _, path := range plan.Paths(i) {
 			texts = append(texts, Read(dir, path))
 		}
-		r, err := DecodeResult(Compute(p, plan.Pieces[p].First, texts, shards).Encode())
-		if err != nil {
+		results, segments := Map(piece.First, texts, shards)
+		files = append(files, results...)
+		for _, s := range segments {
+			lines[s.Shard] = append(lines[s.Shard], s.Lines...)
+		}
+	}
+	for i := range lines {
+		if lines[i], err = Reduce(lines[i]); err != nil {
 			t.Fatal(err)
 		}
-		again := results[p] != nil
-		results[p] = r.Files
-		for i, seg := range r.Segments {
-			if applied, err := parts[i].Apply(p, seg); err != nil || applied == again {
-				t.Fatalf("piece %d, again %v: applied %v, %v", p, again, applied, err)
-			}
-		}
-	}
-	var files []FileResult
-	for _, r := range results {
-		files = append(files, r...)
 	}
 	var out bytes.Buffer
-	x := NewWriter(&out)
-	if err := x.Files(plan, files); err != nil {
-		t.Fatal(err)
-	}
-	var sources []Source
-	for _, s := range parts {
-		at, end := 0, false
-		sources = append(sources, func() ([]byte, error) {
-			if end {
-				return nil, nil
-			}
-			b, next, err := s.Lines(at, 1+rng.IntN(200))
-			at, end = next, next == 0
-			return b, err
-		})
-	}
-	if err := Merge(x, sources); err != nil {
-		t.Fatal(err)
-	}
-	sum, err := x.Close()
+	sum, err := Write(&out, plan, files, lines)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return out.String(), sum
 }
 
-// The heart of the matter: whatever the order, the repetitions and the number of shards, the bytes are the same.
+// The number of pieces and shards does not change the index.
 func TestShardedIsPlain(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for round := range 20 {
@@ -143,7 +108,7 @@ func TestShardedIsPlain(t *testing.T) {
 		}
 		dir := tree(t, files)
 		want, wantSum := plain(t, dir)
-		got, gotSum := sharded(t, dir, 1+rng.IntN(9), rng)
+		got, gotSum := sharded(t, dir, 1+rng.IntN(9))
 		if got != want || !reflect.DeepEqual(gotSum, wantSum) {
 			t.Fatalf("round %d: %+v against %+v", round, gotSum, wantSum)
 		}
@@ -167,11 +132,7 @@ func TestUnreadable(t *testing.T) {
 		t.Errorf("a vanished file: %+v", text)
 	}
 	var b bytes.Buffer
-	x := NewWriter(&b)
-	if err := x.Files(plan, []FileResult{{}, {Status: text.Status, Why: text.Why}, {}}); err != nil {
-		t.Fatal(err)
-	}
-	sum, err := x.Close()
+	sum, err := Write(&b, plan, []FileResult{{}, {Status: text.Status, Why: text.Why}, {}}, nil)
 	if err != nil || sum.Unreadable != 1 || len(sum.Trouble) != 1 || !strings.HasPrefix(sum.Trouble[0], "b: ") {
 		t.Errorf("%+v, %v", sum, err)
 	}
@@ -218,47 +179,19 @@ func TestPlanPieces(t *testing.T) {
 	}
 }
 
-// Whatever the bytes, reading them must neither panic nor allocate out of proportion.
-func FuzzDecodeResult(f *testing.F) {
-	r := Compute(3, 7, []Text{{Data: []byte("one two two")}, {Status: Unreadable, Why: "x"}}, 4)
-	f.Add(r.Encode())
-	f.Add([]byte{0, 0xff, 0xff, 0xff, 0xff, 0x0f})
+// Reduce accepts its own result, and returns an error for other input instead of panicking.
+func FuzzReduce(f *testing.F) {
+	f.Add([]byte("a\t2\t1\t0:2\na\t1\t1\t3:1\n"))
+	f.Add([]byte("a\t1"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := DecodeResult(b)
+		once, err := Reduce(b)
 		if err != nil {
 			return
 		}
-		s := NewShard()
-		for i, seg := range r.Segments {
-			if _, err := s.Apply(i, seg); err != nil {
-				return
-			}
+		if twice, err := Reduce(once); err != nil || len(twice) != len(once) {
+			t.Errorf("%q became %q: %v", once, twice, err)
 		}
-		_, _, _ = s.Lines(0, 1<<20) // an error is fine
 	})
-}
-
-func TestMergeRefusesDisorder(t *testing.T) {
-	one := func(s string) Source {
-		sent := false
-		return func() ([]byte, error) {
-			if sent {
-				return nil, nil
-			}
-			sent = true
-			return []byte(s), nil
-		}
-	}
-	for name, sources := range map[string][]Source{
-		"the same word twice": {one("a\t1\t1\t0:1\n"), one("a\t1\t1\t0:1\n")},
-		"out of order":        {one("b\t1\t1\t0:1\na\t1\t1\t0:1\n")},
-		"half a line":         {one("a\t1")},
-		"no line":             {one("rubbish\n")},
-	} {
-		if err := Merge(NewWriter(&bytes.Buffer{}), sources); err == nil {
-			t.Errorf("%s: no error", name)
-		}
-	}
 }
 
 func TestEqual(t *testing.T) {

@@ -3,8 +3,6 @@
 package index
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -191,26 +189,4 @@ func (p *Plan) Paths(piece int) []string {
 		paths = append(paths, f.Path)
 	}
 	return paths
-}
-
-// Encode makes the plan bytes, to be copied to other nodes.
-func (p *Plan) Encode() ([]byte, error) { return json.Marshal(p) }
-
-// DecodePlan reads what Encode made, and checks that it holds together.
-func DecodePlan(b []byte) (*Plan, error) {
-	p := &Plan{}
-	if err := json.Unmarshal(b, p); err != nil {
-		return nil, fmt.Errorf("reading the plan: %w", err)
-	}
-	next := 0
-	for _, c := range p.Pieces {
-		if c.First != next || c.Last <= c.First || c.Last > len(p.Files) {
-			return nil, errors.New("reading the plan: its pieces do not cover its files")
-		}
-		next = c.Last
-	}
-	if next != len(p.Files) || next == 0 {
-		return nil, errors.New("reading the plan: its pieces do not cover its files")
-	}
-	return p, nil
 }

@@ -21,15 +21,12 @@ import (
 
 // The test's own program is the nodes' too.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Getenv("BANYAN_DEMO_TEST") != "" {
-		run := map[string]func(context.Context) error{NodeCommand: NodeMain, PlainCommand: PlainMain}[os.Args[1]]
-		if run != nil {
-			if err := run(context.Background()); err != nil {
-				fmt.Fprintln(os.Stderr, err)
-				os.Exit(1)
-			}
-			os.Exit(0)
+	if os.Getenv("BANYAN_DEMO_TEST") != "" {
+		if err := NodeMain(context.Background()); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
 		}
+		return
 	}
 	os.Exit(m.Run())
 }

@@ -38,7 +38,7 @@ type Options struct {
 	In       io.Reader
 	Out      io.Writer
 	Terminal bool
-	// Command starts this program; the word demo-node or demo-plain is added. Default: this executable.
+	// Command starts this program; the word demo-node is added. Default: this executable.
 	Command []string
 	// Env is added to the environment of the children.
 	Env []string
