@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log"
 	"log/slog"
 	"net"
 	"net/http"
@@ -193,10 +194,18 @@ func TestAdminAddress(t *testing.T) {
 	n := startNode(t, parts{}, alone(t, "-http", public, "-admin", admin, "-admin-auth", users,
 		"-backup-dir", backups, "-backup-every", "1s")...)
 	n.ready()
-	for _, user := range []string{"ann", "bob"} {
-		if status, body := get("http://" + public + "/cart/" + user); status != http.StatusOK {
-			t.Fatal(status, body)
+	// Java's client offers an upgrade with each request, which must still count in the metrics.
+	for user, upgrade := range map[string]string{"ann": "", "bob": "h2c"} {
+		r, err := http.NewRequest("GET", "http://"+public+"/cart/"+user, nil)
+		if err != nil {
+			t.Fatal(err)
 		}
+		r.Header.Set("Upgrade", upgrade)
+		response, err := http.DefaultClient.Do(r)
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatal(response, err)
+		}
+		response.Body.Close()
 	}
 	eventually(t, func() error {
 		if !strings.Contains(n.log.String(), "backup written") {
@@ -400,5 +409,30 @@ func TestOpen(t *testing.T) {
 	cancel()
 	if _, err := Open(canceled, "shop", alone(t, "-node", "a@127.0.0.1", "-nodes", "a@127.0.0.1,b@127.0.0.1")); !errors.Is(err, context.Canceled) {
 		t.Error(err)
+	}
+}
+
+func TestOnlyMainFailsIfItsDrainTimesOut(t *testing.T) {
+	needs.Time(t)
+	defer slog.SetDefault(slog.Default()) // Main replaces it
+	defer log.SetOutput(log.Writer())
+	dir, cookie := t.TempDir(), writeFile(t, "a-secret-of-this-test")
+	start := func(name string, p parts) *testNode {
+		return startNode(t, p, "-node", name+"@127.0.0.1", "-nodes", "a@127.0.0.1,b@127.0.0.1,c@127.0.0.1", "-data", dir,
+			"-meet", filepath.Join(dir, "meet"), "-cookie-file", cookie, "-http", free(t), "-port", portOf(free(t)), "-drain", "1s")
+	}
+	nodes := []*testNode{start("a", parts{ownsProgram: true}), start("b", parts{}), start("c", parts{})}
+	for _, n := range nodes {
+		n.ready()
+	}
+	for i, want := range []error{errDrainTimedOut, nil} {
+		n := nodes[i]
+		n.Cluster.OnDrain(func(ctx context.Context) error {
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		if err := n.stop(); !errors.Is(err, want) {
+			t.Errorf("node %d: got %v, want %v", i, err, want)
+		}
 	}
 }
