@@ -179,3 +179,35 @@ func TestUserWithoutPermission(t *testing.T) {
 		}
 	}
 }
+
+func TestPermissionGrantedLater(t *testing.T) {
+	options := func(p *server.Permissions) *server.Options {
+		return &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true,
+			Users: []*server.User{{Username: "shop", Password: "p", Permissions: p}}}
+	}
+	s, err := server.NewServer(options(&server.Permissions{Publish: &server.SubjectPermission{Deny: []string{">"}}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(s.Shutdown)
+	if !s.ReadyForConnections(30 * time.Second) {
+		t.Fatal("the server does not start")
+	}
+	c, err := nats.Connect(s.ClientURL(), nats.UserInfo("shop", "p"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	n := banyannats.Nodes{Conn: c}
+	if err := n.Discover(t.Context(), func([]string) {}); !errors.Is(err, nats.ErrPermissionViolation) {
+		t.Fatal(err)
+	}
+	if err := s.ReloadOptions(options(nil)); err != nil {
+		t.Fatal(err)
+	}
+	found := make(chan []string, 100)
+	run(t, func(ctx context.Context) error { return n.Announce(ctx, "10.0.0.1:7946") })
+	run(t, func(ctx context.Context) error { return n.Discover(ctx, func(list []string) { found <- list }) })
+	await(t, found, "10.0.0.1:7946")
+}
