@@ -21,7 +21,7 @@ var (
 	ErrLimit = errors.New("limit exceeded")
 )
 
-// The limits. The package documentation and docs/pubsub.md list them.
+// The limits. The package documentation and docs/limits.md list them.
 const (
 	maxName    = 255 // bytes in a family name, a topic or a member ID
 	maxMessage = 1 << 20
