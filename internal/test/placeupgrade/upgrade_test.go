@@ -30,8 +30,8 @@ func coldKey(i int) string { return fmt.Sprintf("cold%04d", i) }
 func TestRollingUpdate(t *testing.T) {
 	needs.Time(t)
 	old, current := build(t, "6fe7244", "main.go")
-	c := newCluster(t)
-	l := newLoad(c)
+	c := newScript(t, basic)
+	l := c.ledger
 	a, b := c.Nodes[0], c.Nodes[1]
 	roll := func(age, program string, nodes ...*harness.Node) {
 		t.Helper()
@@ -39,19 +39,18 @@ func TestRollingUpdate(t *testing.T) {
 			c.step("restart %s with the %s build", n.Name, age)
 			c.stop(n)
 			c.start(program)
-			l.awaitProgress(c.Nodes...)
+			c.awaitProgress(c.Nodes...)
 		}
 	}
 
 	c.step("start with the old build")
 	c.start(old)
 	writeColdKeys(l)
-	l.horizon.Store(int64(20 * time.Second)) // set by one build, fired by the other, also after the migration
-	l.start(20*time.Millisecond, l.sendBasic)
-	l.awaitProgress(c.Nodes...)
+	load := c.startLoad(20 * time.Millisecond)
+	c.awaitProgress(c.Nodes...)
 
 	roll("new", current, a, b)
-	if err := post(a, "/upgrade", nil); err == nil || !strings.Contains(err.Error(), db.ErrOldBuild.Error()) {
+	if err := post(a, "/upgrade", new(bool)); err == nil || !strings.Contains(err.Error(), db.ErrOldBuild.Error()) {
 		t.Fatalf("an upgrade with an old node returned %v, want %v", err, db.ErrOldBuild)
 	}
 	roll("old", old, b, a)
@@ -62,10 +61,10 @@ func TestRollingUpdate(t *testing.T) {
 	survivors := c.others(victim)
 	c.step("wait for the migration")
 	c.awaitNoOldRows(survivors[0], "account:")
-	l.awaitProgress(survivors...)
+	c.awaitProgress(survivors...)
 	c.step("restart %s", victim.Name)
 	c.start(current)
-	l.awaitProgress(c.Nodes...)
+	c.awaitProgress(c.Nodes...)
 	c.await(func() error {
 		if len(c.logged("entity migration finished")) == 0 {
 			return errors.New("no node has logged the end of the migration")
@@ -85,18 +84,18 @@ func TestRollingUpdate(t *testing.T) {
 	}
 	c.step("start all nodes")
 	c.start(current)
-	l.awaitProgress(c.Nodes...)
-	l.stop()
+	c.awaitProgress(c.Nodes...)
+	load.Stop()
 
 	c.step("wait for the reminders")
 	l.awaitReminders()
 	c.step("verify")
-	harness.Check(t, l.verify(nil))
+	harness.Check(t, l.verify(c.client))
 	l.logOutcomes()
 	c.awaitNoOldRows(a, "account:")
 }
 
-func writeColdKeys(l *load) {
+func writeColdKeys(l *Ledger) {
 	var keys []string
 	for i := range coldKeys {
 		keys = append(keys, coldKey(i))
@@ -108,7 +107,7 @@ func writeColdKeys(l *load) {
 }
 
 // upgradeAndKill upgrades the database, and kills the migrating node as soon as it has moved the first cold key.
-func upgradeAndKill(c *cluster) *harness.Node {
+func upgradeAndKill(c *script) *harness.Node {
 	var rows int
 	c.await(func() error { return post(c.Nodes[0], "/oldrows/account:cold", &rows) })
 	if rows != coldKeys {
@@ -119,7 +118,7 @@ func upgradeAndKill(c *cluster) *harness.Node {
 	victim := c.Nodes[slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.Name == planner })]
 
 	c.step("upgrade the database")
-	c.await(func() error { return post(c.Nodes[0], "/upgrade", nil) })
+	c.await(func() error { return post(c.Nodes[0], "/upgrade", new(bool)) })
 	c.awaitNoOldRows(victim, "account:"+coldKey(0))
 	victim.Kill()
 	c.step("killed %s", victim.Name)
@@ -129,7 +128,7 @@ func upgradeAndKill(c *cluster) *harness.Node {
 	return victim
 }
 
-func (c *cluster) awaitNoOldRows(n *harness.Node, prefix string) {
+func (c *script) awaitNoOldRows(n *harness.Node, prefix string) {
 	c.t.Helper()
 	c.await(func() error {
 		var rows int

@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
-
 package placeupgrade
 
 import (
@@ -18,14 +16,14 @@ const memberKeys = 20
 
 var addedBy00f144bd = features{
 	files:   []string{"00f144bd.go"},
-	senders: []func(*load, *harness.Node) bool{(*load).sendEnrollOrClaim},
-	probes:  []func(*load){probeSchedule("sweeps")},
-	checks:  []check{(*load).checkJournals, (*load).checkSeats, (*load).checkNoWorkLeft},
+	senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendEnrollOrClaim},
+	probes:  []func(*Ledger){probeSchedule("sweeps")},
+	checks:  []check{(*Ledger).checkJournals, (*Ledger).checkSeats, (*Ledger).checkNoWorkLeft},
 }
 
 func memberKey(i int) string { return fmt.Sprint("member-", i) }
 
-func (l *load) sendEnrollOrClaim(n *harness.Node) bool {
+func (l *Ledger) sendEnrollOrClaim(n *harness.Node) bool {
 	if rand.N(2) == 0 {
 		return l.begin(n, l.newEnroll())
 	}
@@ -33,7 +31,7 @@ func (l *load) sendEnrollOrClaim(n *harness.Node) bool {
 }
 
 // newEnroll returns a turn with a nested call, a log entry, limited jobs that reply, and a workflow.
-func (l *load) newEnroll() *operation {
+func (l *Ledger) newEnroll() *operation {
 	op := l.newOperation("enroll", memberKey(rand.N(memberKeys)), l.delay())
 	vault := randomVault()
 	op.query.Set("vault", vault)
@@ -56,7 +54,7 @@ func (l *load) newEnroll() *operation {
 
 // newClaim returns the claim of a new entity to a unique value. Half of the claims race for the newest seat, and the
 // others try an older one, which the other build may have given away.
-func (l *load) newClaim() *operation {
+func (l *Ledger) newClaim() *operation {
 	op := l.newOperation("claim", fmt.Sprint("claimant-", rand.Uint64()), 0)
 	seat := int(time.Since(l.c.created) / (500 * time.Millisecond))
 	if rand.N(2) == 0 {
@@ -67,7 +65,7 @@ func (l *load) newClaim() *operation {
 }
 
 // checkJournals checks that each log is in the order of its entity's turns, and that the consumer has had all of it.
-func (l *load) checkJournals(stored ledgers) (problems []string) {
+func (l *Ledger) checkJournals(stored ledgers) (problems []string) {
 	for i := range memberKeys {
 		key := memberKey(i)
 		turns := slices.DeleteFunc(slices.Clone(stored[key]), func(id string) bool { return strings.Contains(id, ".") })
@@ -84,7 +82,7 @@ func (l *load) checkJournals(stored ledgers) (problems []string) {
 }
 
 // checkSeats checks that exactly one claim to each seat has succeeded, and that the unique index finds it.
-func (l *load) checkSeats(ledgers) (problems []string) {
+func (l *Ledger) checkSeats(ledgers) (problems []string) {
 	winners := map[string][]string{}
 	for _, op := range l.keyed {
 		if op.verb != "claim" {
@@ -107,7 +105,7 @@ func (l *load) checkSeats(ledgers) (problems []string) {
 }
 
 // checkNoWorkLeft finds a named job that was not replaced, and one that keeps failing.
-func (l *load) checkNoWorkLeft(ledgers) (problems []string) {
+func (l *Ledger) checkNoWorkLeft(ledgers) (problems []string) {
 	for _, n := range l.c.Nodes {
 		var left []string
 		if err := post(n, "/bills/"+n.Name, &left); err != nil || len(left) > 0 {

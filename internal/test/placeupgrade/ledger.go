@@ -1,16 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
-
 package placeupgrade
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"log"
 	"maps"
 	"math/rand/v2"
-	"net/http"
 	"net/url"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/internal/test/soak"
 )
 
 const (
@@ -26,13 +26,43 @@ const (
 	clientsPerNode = 4
 )
 
-// load sends operations, each with an ID of its own, and records their outcomes.
-type load struct {
-	c *cluster
+// features are the operations and checks for what a release has added.
+type features struct {
+	files   []string                            // of testdata/node
+	senders []func(*Ledger, *harness.Node) bool // clients choose among them at random
+	probes  []func(*Ledger)                     // they run under load, after each restart
+	checks  []check                             // they run once the clients have stopped
+}
+
+func (f features) with(more features) features {
+	return features{
+		files:   slices.Concat(f.files, more.files),
+		senders: slices.Concat(f.senders, more.senders),
+		probes:  slices.Concat(f.probes, more.probes),
+		checks:  slices.Concat(f.checks, more.checks),
+	}
+}
+
+// releases lists the releases after 6fe7244, oldest first.
+var releases = []struct {
+	commit string
+	added  features
+}{
+	{"f29c4384", addedByF29c4384},
+	{"00f144bd", addedBy00f144bd},
+	{"cf9841e8", features{}},
+}
+
+var basic = features{files: []string{"main.go"}, senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendBasic}}
+
+// Ledger is the soak.Workload that uses the features of all releases. Each operation has an ID of its own, and each
+// effect of an acknowledged operation must be stored exactly once.
+type Ledger struct {
+	features
+	c     *cluster
+	front []*harness.Node // the nodes that get operations
 	// horizon is how far ahead reminders and other delayed work are set, at most.
 	horizon atomic.Int64
-	stopped atomic.Bool
-	clients sync.WaitGroup
 
 	mu    sync.Mutex
 	sent  []*operation
@@ -46,7 +76,7 @@ type operation struct {
 	query         url.Values
 	effects       []entry // what it adds to ledgers
 
-	// Guarded by load.mu:
+	// Guarded by Ledger.mu:
 	outcome outcome
 	reply   int // of a keyed operation whose outcome is known
 }
@@ -64,14 +94,57 @@ const (
 
 func (o outcome) String() string { return []string{"unknown", "acknowledged", "refused"}[o] }
 
-func newLoad(c *cluster) *load {
-	l := &load{c: c, acks: map[*harness.Node]int{}}
-	c.t.Cleanup(l.stop)
-	return l
+func (l *Ledger) Setup(ctx context.Context, c *harness.Cluster) (soak.Setup, error) {
+	ctx, abort := context.WithCancelCause(ctx)
+	*l = Ledger{features: basic, front: slices.Clone(c.Nodes), acks: map[*harness.Node]int{}}
+	l.c = &cluster{Cluster: c, ctx: ctx, abort: abort, created: time.Now(), events: map[string][]int{}}
+	l.horizon.Store(int64(20 * time.Second)) // so that work is set by one incarnation or build, and due on another
+	for _, r := range releases {
+		l.features = l.with(r.added)
+	}
+	const program = "github.com/banyan-go/banyan/internal/test/placeupgrade/testdata/node"
+	return soak.Setup{
+		Build:    []string{program},
+		BuildSQL: []string{"-tags=postgres", program},
+		Env:      []string{"LEDGER_LOCKS=" + c.Dir},
+		Consume:  l.c.record,
+		Kinds:    map[string]int{"wallet": 12, "vault": 12, "member": 12},
+		Pace:     soak.Pace{Clients: 3 * clientsPerNode, Pause: 100 * time.Millisecond},
+		OnReady:  l.probe,
+		Close:    func() { abort(nil) },
+	}, nil
+}
+
+func (l *Ledger) Operate(_ context.Context, c *soak.Client) error {
+	l.c.cutOff.Store(!c.Graceful)
+	l.sendRandom(l.front[rand.N(len(l.front))])
+	return nil // the audit judges the outcome
+}
+
+func (l *Ledger) sendRandom(n *harness.Node) bool { return l.senders[rand.N(len(l.senders))](l, n) }
+
+func (l *Ledger) probe(context.Context, *soak.Client) error {
+	for _, p := range l.probes {
+		p(l)
+	}
+	return context.Cause(l.c.ctx)
+}
+
+func (l *Ledger) Audit(ctx context.Context, c *soak.Client) error {
+	// Each keyed operation is repeated until it gets a reply, so that no outcome stays unknown.
+	repeating, cancel := context.WithTimeout(ctx, harness.Timeout)
+	defer cancel()
+	forEach(l.c, l.keyed, func(n *harness.Node, op *operation) {
+		l.c.problems.Add(l.c.Await(repeating, "a reply", func(context.Context) error { return l.sendKeyed(n, op) }))
+	})
+	l.awaitReminders()
+	l.c.await(func() error { return l.verify(c) }) // posts, jobs and workflows finish in the background
+	l.logOutcomes()
+	return errors.Join(context.Cause(l.c.ctx), l.c.problems.Err())
 }
 
 // newOperation records an operation that adds its ID to the ledger of key.
-func (l *load) newOperation(verb, key string, after time.Duration) *operation {
+func (l *Ledger) newOperation(verb, key string, after time.Duration) *operation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	id := fmt.Sprint(verb[:1], len(l.sent))
@@ -91,10 +164,10 @@ func (op *operation) path() string {
 }
 
 // delay returns a random duration within the horizon.
-func (l *load) delay() time.Duration { return rand.N(time.Duration(l.horizon.Load())) }
+func (l *Ledger) delay() time.Duration { return rand.N(time.Duration(l.horizon.Load())) }
 
 // send sends an operation without an idempotency key, and reports whether it was acknowledged.
-func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool {
+func (l *Ledger) send(n *harness.Node, verb, key string, after time.Duration) bool {
 	op := l.newOperation(verb, key, after)
 	var done bool
 	err := post(n, op.path(), &done)
@@ -106,7 +179,7 @@ func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool
 	case err == nil && done:
 		op.outcome = acknowledged
 		l.acks[n]++
-	case unavailable(err) && strings.Contains(err.Error(), `"maybe":false`):
+	case err != nil && strings.Contains(err.Error(), `"maybe":false`):
 		op.outcome = refused
 	}
 	return op.outcome == acknowledged
@@ -114,7 +187,7 @@ func (l *load) send(n *harness.Node, verb, key string, after time.Duration) bool
 
 // sendKeyed sends or repeats an operation whose ID is its idempotency key. The reply is the length of its ledger, so
 // a second run would give another one, or 0 for a refusal.
-func (l *load) sendKeyed(n *harness.Node, op *operation) error {
+func (l *Ledger) sendKeyed(n *harness.Node, op *operation) error {
 	var reply int
 	err := post(n, op.path(), &reply)
 	l.checkStatus(err)
@@ -128,7 +201,7 @@ func (l *load) sendKeyed(n *harness.Node, op *operation) error {
 	switch {
 	case op.outcome != unknown:
 		if reply != op.reply {
-			l.c.t.Errorf("%s got the reply %d, and its repeat on %s got %d", op.path(), op.reply, n.Name, reply)
+			l.c.problems.Add(fmt.Errorf("%s got the reply %d, and its repeat on %s got %d", op.path(), op.reply, n.Addr, reply))
 		}
 	case reply == 0:
 		op.outcome = refused
@@ -139,33 +212,31 @@ func (l *load) sendKeyed(n *harness.Node, op *operation) error {
 	return nil
 }
 
-// checkStatus fails the test if a node has responded with an error that is not temporary.
-func (l *load) checkStatus(err error) {
-	if _, answered := errors.AsType[*harness.StatusError](err); answered && !unavailable(err) {
-		l.c.t.Errorf("no handler returns an error, but: %v", err)
+// checkStatus records a problem if a node has responded with an error that is not temporary.
+func (l *Ledger) checkStatus(err error) {
+	if r, failed := errors.AsType[soak.Response](err); failed && !r.Temporary() {
+		l.c.problems.Add(fmt.Errorf("no handler returns an error, but: %v", err))
 	}
 }
 
-// start runs clients against every node, whether it is up or not. The pause between the operations of a client limits
-// the rate, and so the size of the states.
-func (l *load) start(pause time.Duration, send func(*harness.Node) bool) {
-	for _, n := range l.c.Nodes {
-		for range clientsPerNode {
-			l.clients.Go(func() {
-				for !l.stopped.Load() {
-					if send(n) {
-						<-time.After(pause)
-					} else {
-						<-time.After(max(pause, 100*time.Millisecond))
-					}
-				}
-			})
-		}
-	}
+// begin sends a keyed operation for the first time. From now on, clients may repeat it.
+func (l *Ledger) begin(n *harness.Node, op *operation) bool {
+	l.mu.Lock()
+	l.keyed = append(l.keyed, op)
+	l.mu.Unlock()
+	return l.sendKeyed(n, op) == nil
+}
+
+// repeatRandom repeats an earlier keyed operation, whether its outcome is known or not.
+func (l *Ledger) repeatRandom(n *harness.Node) bool {
+	l.mu.Lock()
+	earlier := l.keyed
+	l.mu.Unlock()
+	return len(earlier) > 0 && l.sendKeyed(n, earlier[rand.N(len(earlier))]) == nil
 }
 
 // sendBasic sends a random operation that 6fe7244 supports.
-func (l *load) sendBasic(n *harness.Node) bool {
+func (l *Ledger) sendBasic(n *harness.Node) bool {
 	hot := fmt.Sprint("hot", rand.N(40))      // always awake
 	sleepy := fmt.Sprint("idle", rand.N(600)) // mostly asleep
 	other := []string{"treasury", "branch0", "branch1"}[rand.N(3)]
@@ -187,30 +258,6 @@ func (l *load) sendBasic(n *harness.Node) bool {
 	}
 }
 
-func (l *load) stop() {
-	l.stopped.Store(true)
-	l.clients.Wait()
-}
-
-// awaitProgress waits until each of the nodes has acknowledged further operations.
-func (l *load) awaitProgress(nodes ...*harness.Node) {
-	l.c.t.Helper()
-	const further = 150
-	l.mu.Lock()
-	before := maps.Clone(l.acks)
-	l.mu.Unlock()
-	l.c.await(func() error {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		for _, n := range nodes {
-			if got := l.acks[n] - before[n]; got < further {
-				return fmt.Errorf("%s has acknowledged only %d further operations", n.Name, got)
-			}
-		}
-		return nil
-	})
-}
-
 // forEach calls f for all items, concurrently and with all nodes in turn.
 func forEach[T any](c *cluster, items []T, f func(*harness.Node, T)) {
 	var work sync.WaitGroup
@@ -225,8 +272,7 @@ func forEach[T any](c *cluster, items []T, f func(*harness.Node, T)) {
 }
 
 // awaitReminders waits until all acknowledged reminders have fired. It calls no entity, since that would wake it.
-func (l *load) awaitReminders() {
-	l.c.t.Helper()
+func (l *Ledger) awaitReminders() {
 	waiting := slices.Clone(l.sent)
 	l.c.await(func() error {
 		waiting = slices.DeleteFunc(waiting, func(op *operation) bool {
@@ -243,7 +289,7 @@ func (l *load) awaitReminders() {
 type ledgers map[string][]string
 
 // read returns the ledgers that operations may have changed.
-func (l *load) read() (ledgers, error) {
+func (l *Ledger) read(c *soak.Client) (ledgers, error) {
 	stored := ledgers{}
 	for _, op := range l.sent {
 		for _, e := range op.effects {
@@ -251,13 +297,10 @@ func (l *load) read() (ledgers, error) {
 		}
 	}
 	var failure error
-	deadline := time.Now().Add(harness.Timeout)
-	forEach(l.c, slices.Collect(maps.Keys(stored)), func(n *harness.Node, key string) {
-		var ids []string
-		err := post(n, "/read/"+key, &ids)
-		for unavailable(err) && time.Now().Before(deadline) {
-			err = post(n, "/read/"+key, &ids)
-		}
+	ctx, cancel := context.WithTimeout(l.c.ctx, harness.Timeout)
+	defer cancel()
+	forEach(l.c, slices.Collect(maps.Keys(stored)), func(_ *harness.Node, key string) {
+		ids, err := soak.Decode[[]string](c.Do(ctx, "POST /read/"+key, ""))
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		stored[key] = ids
@@ -267,16 +310,16 @@ func (l *load) read() (ledgers, error) {
 }
 
 // A check returns the problems that it finds in the ledgers, or in what must agree with them.
-type check func(*load, ledgers) []string
+type check func(*Ledger, ledgers) []string
 
 // verify compares all ledgers with the outcomes, and runs further checks. The clients must have stopped.
-func (l *load) verify(checks []check) error {
-	stored, err := l.read()
+func (l *Ledger) verify(c *soak.Client) error {
+	stored, err := l.read(c)
 	if err != nil {
 		return err
 	}
 	problems := l.checkEffects(stored)
-	for _, check := range checks {
+	for _, check := range l.checks {
 		problems = append(problems, check(l, stored)...)
 	}
 	if len(problems) > 0 {
@@ -286,7 +329,7 @@ func (l *load) verify(checks []check) error {
 }
 
 // checkEffects finds entries that are lost, doubled, or not the effect of any operation.
-func (l *load) checkEffects(stored ledgers) (problems []string) {
+func (l *Ledger) checkEffects(stored ledgers) (problems []string) {
 	counts := map[entry]int{}
 	for key, ids := range stored {
 		for _, id := range ids {
@@ -307,17 +350,12 @@ func (l *load) checkEffects(stored ledgers) (problems []string) {
 	return problems
 }
 
-func (l *load) logOutcomes() {
+func (l *Ledger) logOutcomes() {
 	counts := map[string][3]int{}
 	for _, op := range l.sent {
 		count := counts[op.verb]
 		count[op.outcome]++
 		counts[op.verb] = count
 	}
-	l.c.t.Logf("operations [unknown acknowledged refused]: %v", counts)
-}
-
-func unavailable(err error) bool {
-	answer, ok := errors.AsType[*harness.StatusError](err)
-	return ok && answer.Status == http.StatusServiceUnavailable
+	log.Printf("operations [unknown acknowledged refused]: %v", counts)
 }

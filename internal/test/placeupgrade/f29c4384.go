@@ -1,7 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build unix
-
 package placeupgrade
 
 import (
@@ -21,9 +19,9 @@ const (
 
 var addedByF29c4384 = features{
 	files:   []string{"f29c4384.go"},
-	senders: []func(*load, *harness.Node) bool{(*load).sendTransfer, (*load).sendUnkeyed, (*load).repeatRandom},
-	probes:  []func(*load){(*load).probeWatch, (*load).probePubsub, probeSchedule("clock")},
-	checks:  []check{(*load).checkPostOrder, (*load).checkIndex, (*load).checkPublished},
+	senders: []func(*Ledger, *harness.Node) bool{(*Ledger).sendTransfer, (*Ledger).sendUnkeyed, (*Ledger).repeatRandom},
+	probes:  []func(*Ledger){(*Ledger).probeWatch, (*Ledger).probePubsub, probeSchedule("clock")},
+	checks:  []check{(*Ledger).checkPostOrder, (*Ledger).checkIndex, (*Ledger).checkPublished},
 }
 
 func walletKey(i int) string { return fmt.Sprint("wallet-", i%walletKeys) }
@@ -31,7 +29,7 @@ func walletKey(i int) string { return fmt.Sprint("wallet-", i%walletKeys) }
 func randomVault() string { return fmt.Sprint("vault-", rand.N(40)) }
 
 // newTransfer returns a turn of a wallet with a nested call, posts, jobs and a reminder. Each wallet posts to the next.
-func (l *load) newTransfer(wallet int) *operation {
+func (l *Ledger) newTransfer(wallet int) *operation {
 	op := l.newOperation("transfer", walletKey(wallet), l.delay())
 	vault := randomVault()
 	peer := walletKey(wallet + 1)
@@ -47,7 +45,7 @@ func (l *load) newTransfer(wallet int) *operation {
 	return op
 }
 
-func (l *load) sendTransfer(n *harness.Node) bool {
+func (l *Ledger) sendTransfer(n *harness.Node) bool {
 	op := l.newTransfer(rand.N(walletKeys))
 	switch rand.N(8) {
 	case 0:
@@ -60,7 +58,7 @@ func (l *load) sendTransfer(n *harness.Node) bool {
 
 // sendUnkeyed sends an operation without an idempotency key to a Transactional process. After a failover, the runtime
 // resends the calls.
-func (l *load) sendUnkeyed(n *harness.Node) bool {
+func (l *Ledger) sendUnkeyed(n *harness.Node) bool {
 	wallet := walletKey(rand.N(walletKeys))
 	switch rand.N(5) {
 	case 0:
@@ -75,8 +73,7 @@ func (l *load) sendUnkeyed(n *harness.Node) bool {
 }
 
 // probeWatch changes each watched wallet, and waits until the watchers on all nodes have seen that.
-func (l *load) probeWatch() {
-	l.c.t.Helper()
+func (l *Ledger) probeWatch() {
 	for i := range watchedWallets {
 		op := l.newTransfer(i)
 		n := l.c.Nodes[i%len(l.c.Nodes)]
@@ -88,14 +85,13 @@ func (l *load) probeWatch() {
 }
 
 // probePubsub publishes on each node. While the nodes are connected, all must receive each message once and in order.
-func (l *load) probePubsub() {
+func (l *Ledger) probePubsub() {
 	c := l.c
-	c.t.Helper()
 	c.awaitAllListed("/present")
 	for _, publisher := range c.Nodes {
 		round := fmt.Sprint("round", rand.Uint64())
 		c.await(func() error { // messages are lost until the publisher knows of all subscriptions
-			if err := post(publisher, "/publish/"+round, nil); err != nil {
+			if err := post(publisher, "/publish/"+round, new(bool)); err != nil {
 				return err
 			}
 			return c.everywhere("received", round)
@@ -103,7 +99,7 @@ func (l *load) probePubsub() {
 		var ids []string
 		for i := range 10 {
 			ids = append(ids, fmt.Sprint(round, ".", i))
-			harness.Check(c.t, post(publisher, "/publish/"+ids[i], nil))
+			c.problems.Add(post(publisher, "/publish/"+ids[i], new(bool)))
 		}
 		for _, id := range ids {
 			c.await(func() error { return c.everywhere("received", id) })
@@ -114,14 +110,15 @@ func (l *load) probePubsub() {
 				positions = append(positions, c.occurrences("received", n.Name, id)...)
 			}
 			if len(positions) != len(ids) || !slices.IsSorted(positions) {
-				c.t.Errorf("%s has received the %d messages of %s as events %v", n.Name, len(ids), publisher.Name, positions)
+				c.problems.Add(fmt.Errorf("%s has received the %d messages of %s as events %v",
+					n.Name, len(ids), publisher.Name, positions))
 			}
 		}
 	}
 }
 
 // checkPostOrder checks that each wallet has handled posts in the order of their sender's turns.
-func (l *load) checkPostOrder(stored ledgers) (problems []string) {
+func (l *Ledger) checkPostOrder(stored ledgers) (problems []string) {
 	for i := range walletKeys {
 		var sent, handled []string
 		for _, id := range stored[walletKey(i)] {
@@ -142,7 +139,7 @@ func (l *load) checkPostOrder(stored ledgers) (problems []string) {
 }
 
 // checkIndex checks that the index has one row for each wallet, with the length of its ledger.
-func (l *load) checkIndex(stored ledgers) []string {
+func (l *Ledger) checkIndex(stored ledgers) []string {
 	var got, want []string
 	if err := post(l.c.Nodes[0], "/sizes", &got); err != nil {
 		return []string{err.Error()}
@@ -162,7 +159,7 @@ func (l *load) checkIndex(stored ledgers) []string {
 
 // checkPublished checks that a node has received the message of a transfer at most once, and none that was rolled back.
 // It also checks that exactly the transfers that ask for it were declined.
-func (l *load) checkPublished(ledgers) (problems []string) {
+func (l *Ledger) checkPublished(ledgers) (problems []string) {
 	for _, op := range l.keyed {
 		if op.verb != "transfer" {
 			continue
@@ -177,4 +174,22 @@ func (l *load) checkPublished(ledgers) (problems []string) {
 		}
 	}
 	return problems
+}
+
+// probeSchedule returns a probe for a ledger that gets an entry each second. The schedule must continue, and must not
+// have run more often than it was due. It may have run less often, because missed times count as one.
+func probeSchedule(key string) func(*Ledger) {
+	return func(l *Ledger) {
+		var before, now []string
+		l.c.await(func() error { return post(l.c.Nodes[0], "/read/"+key, &before) })
+		l.c.await(func() error {
+			if err := post(l.c.Nodes[0], "/read/"+key, &now); err != nil || len(now) > len(before) {
+				return err
+			}
+			return fmt.Errorf("the schedule of %s has stalled after %d runs", key, len(now))
+		})
+		if due := int(time.Since(l.c.created)/time.Second) + 1; len(now) > due {
+			l.c.problems.Add(fmt.Errorf("the schedule of %s has run %d times, but was due at most %d times", key, len(now), due))
+		}
+	}
 }

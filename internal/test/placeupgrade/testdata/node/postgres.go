@@ -1,0 +1,10 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build postgres
+
+package main
+
+import "github.com/banyan-go/banyan/contrib/postgres"
+
+// The soak builds this file from the module contrib/postgres.
+func init() { parts = append(parts, postgres.Backend()) }
