@@ -5,51 +5,26 @@ package restoredrill
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/soak"
+	"github.com/banyan-go/banyan/internal/test/soak/workload"
+	"github.com/banyan-go/banyan/service"
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv("PROVIDER") != "" {
-		runService()
-		return
+	if os.Getenv(workload.ProgramVariable) == "" {
+		os.Exit(m.Run())
 	}
-	os.Exit(m.Run())
-}
-
-// provider charges once for each idempotency key.
-type provider struct {
-	mu       sync.Mutex
-	requests int
-	keys     map[string]bool
-	charged  map[string]int // by account and item
-}
-
-func (p *provider) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	what, key := filepath.Split(r.URL.Path)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.requests++
-	if !p.keys[key] {
-		p.keys[key] = true
-		p.charged[strings.Trim(what, "/")]++
-	}
-}
-
-func (p *provider) counts() (requests, charges int) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.requests, len(p.keys)
+	workload.Serve(service.With())
 }
 
 // TestBooksAreExactAfterRestore takes a backup early in a billing run, loses all disks before the run has finished,
@@ -57,20 +32,25 @@ func (p *provider) counts() (requests, charges int) {
 func TestBooksAreExactAfterRestore(t *testing.T) {
 	needs.Time(t)
 	const customers, spacing = 200, 60 * time.Millisecond
-	ctx, total := t.Context(), customers*len(items)
-	books := &provider{keys: map[string]bool{}, charged: map[string]int{}}
-	server := httptest.NewServer(books)
-	defer server.Close()
-	command, service := harness.Build(t, "../../../cmd/banyan"), harness.Self().WithEnv("PROVIDER="+server.URL)
-	c, err := harness.New(t).NewCluster(service, 3, "the-cookie-of-the-restore-drill")
+	ctx := t.Context()
+	books := new(workload.Billing)
+	provider := httptest.NewServer(books)
+	defer provider.Close()
+	command := harness.Build(t, "../../../cmd/banyan")
+	c, err := harness.New(t).NewCluster(harness.Self(), 3, "the-cookie-of-the-restore-drill")
 	harness.Check(t, err)
+	setup, err := books.Setup(ctx, c)
+	harness.Check(t, err)
+	c.Command.Env = append(setup.Env, soak.ProviderVariable+"="+provider.URL)
+	client := soak.NewClient(10*time.Second, c.Nodes...)
+	client.RetryFor = 0
 	operate := func(args ...string) string {
 		args = append(args, "--node", c.Nodes[0].Name, "--epmd-port", strconv.Itoa(c.EPMDPort), "--cookie-file", c.CookieFile)
 		return harness.Run(t, harness.Cmd(command, args...))
 	}
 	awaitCharges := func(want int) {
 		harness.Check(t, c.Await(ctx, "charges", func(context.Context) error {
-			if _, charges := books.counts(); charges < want {
+			if _, charges, _ := books.Counts(); charges < want {
 				return fmt.Errorf("%d of %d", charges, want)
 			}
 			return nil
@@ -81,21 +61,21 @@ func TestBooksAreExactAfterRestore(t *testing.T) {
 	start := time.Now().Add(3 * time.Second)
 	for i := range customers {
 		due := max(time.Until(start.Add(time.Duration(i)*spacing)), 0)
-		_, err := c.Nodes[i%3].Do("POST", fmt.Sprintf("/accounts/c%d/%d", i, due.Milliseconds()), nil)
-		harness.Check(t, err)
+		harness.Check(t, books.Subscribe(ctx, client, due))
 	}
+	_, _, total := books.Counts()
 	awaitCharges(total / 10)
 	backup := filepath.Join(c.Dir, "billing.backup")
 	operate("db", "backup", backup)
-	_, inBackup := books.counts()
+	_, inBackup, _ := books.Counts()
 	awaitCharges(total * 3 / 4)
 	c.KillAll()
 	harness.Check(t, os.RemoveAll(filepath.Join(c.Dir, "data")))
 	harness.Check(t, os.RemoveAll(filepath.Join(c.Dir, "meet")))
 
-	c.Command = service.WithEnv("BANYAN_RESTORE="+backup, "BANYAN_RESTORE_PAUSED=true")
+	c.Command = c.Command.WithEnv("BANYAN_RESTORE="+backup, "BANYAN_RESTORE_PAUSED=true")
 	harness.Check(t, c.Up(ctx))
-	requests, lost := books.counts()
+	requests, lost, _ := books.Counts()
 	harness.Check(t, c.Await(ctx, "the alarm", func(ctx context.Context) error {
 		args := []string{"alarms", "--node", c.Nodes[1].Name, "--epmd-port", strconv.Itoa(c.EPMDPort), "--cookie-file", c.CookieFile}
 		if text, _ := harness.Cmd(command, args...).Run(ctx); !strings.Contains(text, "work is paused") { // an alarm sets the exit code
@@ -103,34 +83,22 @@ func TestBooksAreExactAfterRestore(t *testing.T) {
 		}
 		return nil
 	}))
-	if now, _ := books.counts(); now != requests {
+	if now, _, _ := books.Counts(); now != requests {
 		t.Fatalf("the provider got %d requests from a paused cluster", now-requests)
 	}
 	operate("job", "resume", "--all")
 
-	harness.Check(t, c.Await(ctx, "the end of the run", func(context.Context) error {
-		for i := range customers {
-			var a account
-			if _, err := c.Nodes[0].Do("GET", fmt.Sprint("/accounts/c", i), &a); err != nil || a != (account{1, 1, 1, instalments}) {
-				return fmt.Errorf("account %d has %+v, %v", i, a, err)
-			}
-		}
+	harness.Check(t, books.Audit(ctx, client))
+	harness.Check(t, c.Await(ctx, "the last jobs", func(context.Context) error {
 		if pending := operate("job", "pending", "-o", "name"); strings.TrimSpace(pending) != "" {
 			return fmt.Errorf("pending: %s", pending)
 		}
 		return nil
 	}))
-	awaitCharges(total)
 	c.KillAll()
-	requests, charges := books.counts()
+	requests, charges, _ := books.Counts()
 	t.Logf("%d charges after the backup, %d at the loss, %d at the end, in %d requests", inBackup, lost, charges, requests)
-	for i := range customers {
-		for _, what := range items {
-			if n := books.charged[fmt.Sprintf("c%d/%s", i, what)]; n != 1 {
-				t.Errorf("c%d was charged %d times for %s", i, n, what)
-			}
-		}
-	}
+	harness.Check(t, books.CheckCharges())
 	if requests == charges {
 		t.Error("the restore has repeated nothing, so the drill shows nothing")
 	}

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-//go:build linux
-
-package ordersoak
+package workload
 
 import (
 	"bytes"
@@ -17,14 +15,14 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/test/soak"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/workflow"
 )
 
-// Parts are the parts of the service that the nodes run. It takes orders like examples/17-orders, but also moves points
-// from the customer's wallet to the shop's, and pays in a child. Both happen while the order waits for its approval.
-var Parts = []any{wallets, payment, checkout, service.HTTP(routes)} //lint:any the arguments of service.Main
+// The service takes orders like examples/17-orders, but also moves points from the customer's wallet to the shop's, and
+// pays in a child. Both happen while the order waits for its approval.
 
 const shopWallet = "shop"
 
@@ -39,8 +37,7 @@ func (m add) Call(w *wallet, _ *banyan.Self) (int64, error) {
 
 func init() { banyan.RegisterCall[add]("%soak_add") }
 
-var wallets = place.Entities("wallet", func(context.Context, *banyan.Self) (*wallet, error) { return &wallet{}, nil },
-	place.Transactional())
+var wallets = place.Entities("wallet", zero[wallet], place.Transactional())
 
 type purchase struct {
 	ID        string
@@ -138,7 +135,7 @@ func askBank(ctx context.Context, m request) (reference string, _ error) {
 	if err != nil {
 		return "", err
 	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(bankVariable), bytes.NewReader(body))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, os.Getenv(soak.ProviderVariable), bytes.NewReader(body))
 	if err != nil {
 		return "", err
 	}
@@ -158,7 +155,7 @@ func askBank(ctx context.Context, m request) (reference string, _ error) {
 	return "", place.Temporary(fmt.Errorf("the bank responded with %s", response.Status))
 }
 
-func routes(*service.Service) http.Handler {
+func orderRoutes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("PUT /orders/{id}", service.Handle(func(r *http.Request) (bool, error) {
 		cents, badCents := strconv.ParseInt(r.FormValue("cents"), 10, 64)

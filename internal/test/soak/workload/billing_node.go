@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-package restoredrill
+package workload
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/test/harness"
+	"github.com/banyan-go/banyan/internal/test/soak"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/service"
 	"github.com/banyan-go/banyan/workflow"
@@ -49,8 +50,6 @@ type (
 		At            time.Time // differs after the restore
 	}
 )
-
-func zero[T any](context.Context, *banyan.Self) (*T, error) { return new(T), nil }
 
 var (
 	accounts = place.Entities("account", zero[account], place.Transactional(), place.Shards(6), invoices)
@@ -96,7 +95,7 @@ func init() {
 }
 
 func charge(ctx context.Context, i item, key string) error {
-	_, err := harness.Request(ctx, http.DefaultClient, "POST", os.Getenv("PROVIDER")+"/"+i.Account+"/"+i.What+"/"+key)
+	_, err := harness.Request(ctx, http.DefaultClient, "POST", os.Getenv(soak.ProviderVariable)+"/"+i.Account+"/"+i.What+"/"+key)
 	return err
 }
 
@@ -144,19 +143,16 @@ func (tax) Call(a *account, self *banyan.Self) (bool, error) {
 	return true, charges.Add(self, item{place.Key(self), "tax", time.Now()})
 }
 
-func routes(*service.Service) http.Handler {
+func billingRoutes(*service.Service) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /accounts/{key}/{ms}", service.Handle(func(r *http.Request) (bool, error) {
 		ms, _ := strconv.Atoi(r.PathValue("ms"))
-		return banyan.Call(r.Context(), accounts.Of(r.PathValue("key")), subscribe{time.Duration(ms) * time.Millisecond})
+		m := subscribe{time.Duration(ms) * time.Millisecond}
+		return banyan.Call(r.Context(), accounts.Of(r.PathValue("key")), m, service.Once(r))
 	}))
 	mux.Handle("GET /accounts/{key}", service.Handle(func(r *http.Request) (*account, error) {
 		a, _, err := accounts.Peek(r.Context(), r.PathValue("key"))
 		return a, err
 	}))
 	return mux
-}
-
-func runService() {
-	service.Main("billing", accounts, ledgers, charges, fees, shipment, insurance, sink, service.HTTP(routes))
 }
