@@ -3,13 +3,18 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"log"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/banyan-go/banyan/internal/test/soak"
+	"github.com/banyan-go/banyan/internal/test/soak/workload"
 )
 
 // manual is the text of docs/operations.md.
@@ -51,7 +56,29 @@ type operator struct {
 	work    string
 	manual  manual
 	kubelet *kubelet
-	load    *load
+	carts   workload.Carts
+	load    *soak.Load
+	reader  *soak.Client
+}
+
+// startLoad adds items to carts through the ready pods, and never retries.
+func (o *operator) startLoad() {
+	// On a reused connection, net/http would resend a request that has an idempotency key.
+	direct := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	writer := &soak.Client{HTTP: direct, URLs: o.kubelet.endpoints}
+	o.reader = &soak.Client{HTTP: direct, URLs: o.kubelet.endpoints, RetryFor: 3 * time.Minute}
+	o.load = soak.Start(context.Background(), workload.CartsPace, func(int) error {
+		if o.carts.Len() == 0 && len(writer.URLs()) == 0 {
+			return nil // the cluster has not started yet
+		}
+		return o.carts.Operate(context.Background(), writer)
+	})
+}
+
+// awaitWrites waits until n more writes have been acknowledged.
+func (o *operator) awaitWrites(n int) {
+	goal := o.carts.Len() + n
+	await("writes", func() error { return unless(o.carts.Len() >= goal, "too few were acknowledged") })
 }
 
 func (o *operator) run(script string) string {
@@ -63,18 +90,16 @@ func (o *operator) follow(heading string) { o.run(o.manual.commands(heading)) }
 // step runs do under load. It then checks that every acknowledged write is there, and that a planned step has failed
 // no request.
 func (o *operator) step(name string, planned bool, do func()) {
-	began := time.Now()
-	o.load.take()
+	began := o.load.Elapsed()
 	do()
-	took := time.Since(began).Round(time.Second)
+	took := (o.load.Elapsed() - began).Round(time.Second)
 	<-time.After(2 * time.Second)
-	o.load.awaitWrites(1) // so that requests that hang are reported with their errors
-	r := o.load.take()
-	lost := o.load.lost(o.load.acknowledged())
-	log.Printf("%-26s %6v requests=%d failed=%d slowest=%v lost=%d", name, took, r.requests, len(r.failures),
-		r.slowest.Round(time.Millisecond), lost)
-	if lost > 0 || planned && len(r.failures) > 0 {
-		log.Fatalf("%s: %s", name, strings.Join(r.failures[:min(len(r.failures), 10)], "\n"))
+	o.awaitWrites(1) // so that requests that hang are reported with their errors
+	r := o.load.Since(began)
+	log.Printf("%-26s %6v %v", name, took, r)
+	check(o.carts.Audit(context.Background(), o.reader))
+	if planned {
+		check(r.Err)
 	}
 	check(o.kubelet.failure())
 }
@@ -87,7 +112,7 @@ func (o *operator) awaitReady(pods int) {
 
 func (o *operator) awaitMetric(pod, line string) {
 	await(line, func() error {
-		_, body := request("GET", o.kubelet.pod(pod).metricsURL(), "")
+		body := o.reader.Send(context.Background(), o.kubelet.pod(pod).metricsURL(), "GET", "").Body
 		return unless(strings.Contains(body, "\n"+line+"\n"), "no such line")
 	})
 }
@@ -114,7 +139,7 @@ func (o *operator) loseMachine() {
 	o.awaitMetric(survivor, "banyan_db_nodes_absent 2")
 	o.awaitOutput("kubectl exec "+survivor+" -- banyan db status", "can take no more node failures")
 	o.awaitReady(2)
-	o.load.awaitWrites(200)
+	o.awaitWrites(200)
 	for _, p := range lost {
 		p.hold(false)
 	}
@@ -125,7 +150,8 @@ func drill(work string) {
 	m := manual(must(os.ReadFile("docs/operations.md")))
 	api := startControlPlane(work)
 	k := startKubelet(work, api, m.firewall())
-	o := &operator{work, m, k, startLoad(k.endpoints)}
+	o := &operator{work: work, manual: m, kubelet: k}
+	o.startLoad()
 
 	o.planned("Start a cluster")
 	for _, name := range []string{"shop-0", "shop-1", "shop-2"} {
@@ -169,14 +195,13 @@ func drill(work string) {
 	o.planned("Replace a disk")
 	o.planned("Shrink to three nodes")
 	o.awaitMetric("shop-0", "banyan_db_nodes_absent 0")
-	backedUp := o.load.acknowledged()
+	backedUp := o.carts.Snapshot()
 	o.planned("Back up")
 
-	o.load.stop()
+	o.load.Stop()
 	o.follow("Restore")
 	o.awaitReady(3)
-	lost := o.load.lost(backedUp)
-	log.Printf("%-26s writes=%d lost=%d", "Restore", len(backedUp), lost)
-	check(unless(lost == 0, "the backup lacks acknowledged writes"))
+	check(backedUp.Audit(context.Background(), o.reader))
+	log.Printf("%-26s writes=%d", "Restore", backedUp.Len())
 	check(k.failure())
 }

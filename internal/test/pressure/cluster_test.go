@@ -17,6 +17,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/test/harness"
 	"github.com/banyan-go/banyan/internal/test/needs"
+	"github.com/banyan-go/banyan/internal/test/soak"
 )
 
 var (
@@ -97,11 +98,11 @@ func (c *cluster) load(clients int, nodes ...*harness.Node) *load {
 }
 
 // measure runs clients on all nodes for a time.
-func (c *cluster) measure(clients int, d time.Duration) result {
+func (c *cluster) measure(clients int, d time.Duration) soak.Result {
 	l := c.load(clients, c.Nodes...)
 	pass(d)
 	l.stop()
-	r := l.between(0, d)
+	r := l.Between(0, d)
 	c.t.Logf("%d clients for %v: %v", clients, d, r)
 	return r
 }

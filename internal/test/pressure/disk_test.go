@@ -31,10 +31,10 @@ func TestSlowDisk(t *testing.T) {
 	setDelay("600ms")
 	pass(avoidedWithin + 10*time.Second)
 	for from := time.Duration(0); from < avoidedWithin; from += 5 * time.Second {
-		t.Logf("from %v: %v", from, l.between(from, from+5*time.Second))
+		t.Logf("from %v: %v", from, l.Between(from, from+5*time.Second))
 	}
 	// Closed-loop clients would hide slow keys from the p99, because those get few requests.
-	if r := l.between(avoidedWithin, l.elapsed()); r.perSecond == 0 || r.p99 >= 100*time.Millisecond || r.max >= 600*time.Millisecond {
+	if r := l.Since(avoidedWithin); r.PerSecond == 0 || r.P99 >= 100*time.Millisecond || r.Max >= 600*time.Millisecond {
 		t.Errorf("after %v: %v", avoidedWithin, r)
 	}
 	if alarms := c.logged(`msg="alarm: `); len(alarms) != 1 || !strings.Contains(alarms[0], "disk is slow") {
@@ -52,7 +52,7 @@ func TestSlowDisk(t *testing.T) {
 		return nil
 	}))
 	l.stop()
-	if r := l.between(0, l.elapsed()); len(r.failures) > 0 {
+	if r := l.Since(0); len(r.Failures) > 0 {
 		t.Errorf("requests have failed: %v", r)
 	}
 	c.expectIntact()

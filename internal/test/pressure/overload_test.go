@@ -42,16 +42,16 @@ func TestBurst(t *testing.T) {
 			pass(3 * recoveryTime)
 			steady.stop()
 
-			ofSteady := steady.between(0, *burstTime)
-			ofExtra := extra.between(0, *burstTime)
-			after := steady.between(*burstTime+recoveryTime, *burstTime+3*recoveryTime)
+			ofSteady := steady.Between(0, *burstTime)
+			ofExtra := extra.Between(0, *burstTime)
+			after := steady.Between(*burstTime+recoveryTime, *burstTime+3*recoveryTime)
 			t.Logf("the first %d clients in the burst: %v", normalClients, ofSteady)
 			t.Logf("the others: %v", ofExtra)
 			t.Logf("from %v after the burst: %v", recoveryTime, after)
-			if during := ofSteady.perSecond + ofExtra.perSecond; during < normal.perSecond/2 {
-				t.Errorf("%.0f writes/s in the burst, and %.0f before", during, normal.perSecond)
+			if during := ofSteady.PerSecond + ofExtra.PerSecond; during < normal.PerSecond/2 {
+				t.Errorf("%.0f writes/s in the burst, and %.0f before", during, normal.PerSecond)
 			}
-			if len(after.failures) > 0 || after.perSecond == 0 || after.p50 > 2*normal.p50 {
+			if len(after.Failures) > 0 || after.PerSecond == 0 || after.P50 > 2*normal.P50 {
 				t.Error("the latency is not back to normal")
 			}
 			c.expectIntact()
@@ -67,7 +67,7 @@ func TestHandlersThatOnlyCompute(t *testing.T) {
 	c.route = "hashes"
 	for range 3 {
 		pass(8 * time.Second) // the pressure falls
-		if r := c.measure(900, 7*time.Second); r.perSecond == 0 {
+		if r := c.measure(900, 7*time.Second); r.PerSecond == 0 {
 			t.Error("nothing was served")
 		}
 	}
@@ -90,9 +90,9 @@ func TestGrowth(t *testing.T) {
 	pass(*burstTime)
 	l.stop()
 
-	r := l.between(0, l.elapsed())
+	r := l.Since(0)
 	t.Log(r)
-	if len(r.failures) > 0 {
+	if len(r.Failures) > 0 {
 		t.Error("requests have failed")
 	}
 	harness.Check(t, c.Ready(t.Context()))
@@ -117,14 +117,14 @@ func TestFailover(t *testing.T) {
 				c.limit(0.25)
 				l := c.load(clients, c.Nodes[:2]...)
 				pass(3 * time.Second)
-				stopped := l.elapsed()
+				stopped := l.Elapsed()
 				c.Nodes[2].Signal(signal)
 				pass(8 * time.Second)
 				l.stop()
 
-				r := l.between(stopped, l.elapsed())
+				r := l.Since(stopped)
 				t.Log(r)
-				if len(r.failures) > 0 || r.perSecond == 0 { // a call has five seconds
+				if len(r.Failures) > 0 || r.PerSecond == 0 { // a call has five seconds
 					t.Error("requests have failed")
 				}
 			})
@@ -139,7 +139,7 @@ func TestLongerLease(t *testing.T) {
 	c.Nodes[2].Signal(syscall.SIGSTOP)
 	pass(3 * time.Second)
 	c.Nodes[2].Signal(syscall.SIGCONT)
-	if r := c.measure(10, 5*time.Second); len(r.failures) > 0 {
+	if r := c.measure(10, 5*time.Second); len(r.Failures) > 0 {
 		t.Error("requests have failed")
 	}
 	c.expectIntact()
@@ -172,10 +172,10 @@ func TestLapse(t *testing.T) {
 	pass(2 * recoveryTime)
 	l.stop()
 
-	t.Log("in all:", l.between(0, l.elapsed()))
-	after := l.between(l.elapsed()-recoveryTime, l.elapsed())
+	t.Log("in all:", l.Since(0))
+	after := l.Since(l.Elapsed() - recoveryTime)
 	t.Log("at the end:", after)
-	if len(after.failures) > 0 || after.perSecond == 0 {
+	if len(after.Failures) > 0 || after.PerSecond == 0 {
 		t.Error("the cluster has not recovered")
 	}
 	if lapses := len(c.logged("lease expired")); lapses == 0 || lapses > len(c.Nodes) {
