@@ -4,9 +4,10 @@
 # shellcheck shell=bash disable=SC2086 # lists of packages are split into words
 export CI=true
 export BANYAN_REQUIRE=${BANYAN_REQUIRE-all}
-# With -trimpath, tests that build in other directories share the cache. Nothing here needs debug information, and vet
-# has a step of its own. GOGC=400 saves the compiler and the linker about 30 % of their CPU time; tests do not see it.
-export GOFLAGS="${GOFLAGS-} -trimpath -gcflags=all=-dwarf=false -vet=off '-toolexec=env GOGC=400'"
+# Nothing here needs debug information, and vet has a step of its own. GOGC=400 saves the compiler and the linker about
+# 30 % of their CPU time; tests do not see it. With -trimpath, the other modules would compile the library again.
+export GOFLAGS="${GOFLAGS-} -gcflags=all=-dwarf=false -vet=off '-toolexec=env GOGC=400'"
+export CGO_CFLAGS=-O0 # nearly all C code is a compressor that Pebble links and Banyan does not use
 scratch=$(mktemp -d) || exit 1
 trap 'rm -rf "$scratch"' EXIT
 
