@@ -59,6 +59,7 @@ func TestReplaceEveryMachine(t *testing.T) {
 		for i := old; i <= old+3; i++ {
 			await(i, "GET", "/health/ready")
 		}
+		nodes[old].AllowExit() // it can exit before the last command does
 		for line := range strings.Lines(strings.ReplaceAll(string(script), "$OLD", name(old))) {
 			harness.Check(t, group.Await(t.Context(), line, func(ctx context.Context) error {
 				_, err := harness.Cmd(tool, strings.Fields(line)[1:]...).WithEnv(env...).Run(ctx)

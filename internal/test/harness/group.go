@@ -102,7 +102,7 @@ func (g *Group) KillAll() {
 	kills.Wait()
 }
 
-// Crashed returns an error if a process has exited without a call of Kill, Stop or Wait.
+// Crashed returns an error if a process has exited without a call of AllowExit, Kill, Stop or Wait.
 func (g *Group) Crashed() (err error) {
 	for _, p := range g.all() {
 		if !p.Running() && !p.expected.Load() {

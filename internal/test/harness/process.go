@@ -178,6 +178,9 @@ func (p *Process) Signal(s os.Signal) { _ = p.cmd.Process.Signal(s) }
 // CloseInput closes standard input.
 func (p *Process) CloseInput() { _ = p.input.Close() } // it may be closed already
 
+// AllowExit tells the group that an exit of the process is not a crash.
+func (p *Process) AllowExit() { p.expected.Store(true) }
+
 // Wait waits for the exit, and returns an error unless the status is 0. After limit it kills the process.
 func (p *Process) Wait(limit time.Duration) error {
 	p.expected.Store(true)
