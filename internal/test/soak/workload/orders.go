@@ -71,7 +71,7 @@ type Orders struct {
 
 func (w *Orders) Setup(context.Context, *harness.Cluster) (soak.Setup, error) {
 	w.bank = bank{byKey: map[string]request{}, actions: map[string][]string{}, voided: map[string]bool{}}
-	pace := soak.Pace{Clients: 100, Rate: 5} // on a slow machine, the retries of more clients starve the runs
+	pace := soak.Pace{Clients: 500, Rate: 5}
 	return served("orders", soak.Setup{Provider: &w.bank, Kinds: map[string]int{"wallet": 64}, Pace: pace}), nil
 }
 
