@@ -9,6 +9,7 @@ import (
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cmd/banyan/internal/demo/index"
+	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/wholefile"
 	"github.com/banyan-go/banyan/pg"
 	"github.com/banyan-go/banyan/route"
@@ -84,7 +85,7 @@ func (m mapPiece) Call(w *worker, self *banyan.Self) (struct{}, error) {
 	reply := banyan.Defer[struct{}](self)
 	tables := w.tables
 	self.Go(func(ctx context.Context) error {
-		sleep(ctx, time.Until(due))
+		pace.Sleep(ctx, time.Until(due))
 		// A reply fails only if the coordinator is gone, and the next one reads the tables.
 		if err := tables.commit(ctx, m.Piece, files, segments); err != nil {
 			_ = reply.Fail(err)
@@ -115,12 +116,4 @@ func (m reduceShard) Call(w *worker, self *banyan.Self) (struct{}, error) {
 		_, err := file.Write(lines)
 		return err
 	})
-}
-
-// sleep waits for d, or until ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
