@@ -24,15 +24,7 @@ var (
 // start starts a real server on loopback, and gives a way to connect.
 func start(t *testing.T) (connect func() *nats.Conn, s *server.Server) {
 	t.Helper()
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(30 * time.Second) {
-		t.Fatal("the server does not start")
-	}
+	s = startServer(t, &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true})
 	return func() *nats.Conn {
 		c, err := nats.Connect(s.ClientURL())
 		if err != nil {
@@ -41,6 +33,21 @@ func start(t *testing.T) (connect func() *nats.Conn, s *server.Server) {
 		t.Cleanup(c.Close)
 		return c
 	}, s
+}
+
+// startServer runs a server until the test finishes.
+func startServer(t *testing.T, options *server.Options) *server.Server {
+	t.Helper()
+	s, err := server.NewServer(options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	t.Cleanup(s.Shutdown)
+	if !s.ReadyForConnections(30 * time.Second) {
+		t.Fatal("the server does not start")
+	}
+	return s
 }
 
 // run runs f until the test ends or stop is called, which wait for it.
@@ -152,18 +159,10 @@ func TestServerThatIsGone(t *testing.T) {
 // TestUserWithoutPermission: a server that does not let the program's user use the subjects says so, and so do we.
 func TestUserWithoutPermission(t *testing.T) {
 	none := &server.SubjectPermission{Deny: []string{"banyan.nodes.>"}}
-	s, err := server.NewServer(&server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true, Users: []*server.User{
+	s := startServer(t, &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true, Users: []*server.User{
 		{Username: "deaf", Password: "p", Permissions: &server.Permissions{Subscribe: none}},
 		{Username: "mute", Password: "p", Permissions: &server.Permissions{Publish: none}},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	defer s.Shutdown()
-	if !s.ReadyForConnections(30 * time.Second) {
-		t.Fatal("the server does not start")
-	}
 	for _, user := range []string{"deaf", "mute"} {
 		c, err := nats.Connect(s.ClientURL(), nats.UserInfo(user, "p"), nats.ErrorHandler(func(*nats.Conn, *nats.Subscription, error) {}))
 		if err != nil {
@@ -185,15 +184,7 @@ func TestPermissionGrantedLater(t *testing.T) {
 		return &server.Options{Host: "127.0.0.1", Port: server.RANDOM_PORT, NoLog: true, NoSigs: true,
 			Users: []*server.User{{Username: "shop", Password: "p", Permissions: p}}}
 	}
-	s, err := server.NewServer(options(&server.Permissions{Publish: &server.SubjectPermission{Deny: []string{">"}}}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.Start()
-	t.Cleanup(s.Shutdown)
-	if !s.ReadyForConnections(30 * time.Second) {
-		t.Fatal("the server does not start")
-	}
+	s := startServer(t, options(&server.Permissions{Publish: &server.SubjectPermission{Deny: []string{">"}}}))
 	c, err := nats.Connect(s.ClientURL(), nats.UserInfo("shop", "p"))
 	if err != nil {
 		t.Fatal(err)
