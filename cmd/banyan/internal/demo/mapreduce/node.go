@@ -61,10 +61,13 @@ func Options(c Config) []service.Option {
 
 // supervise returns a supervisor of n servers, which are registered as name_1, name_2 and so on.
 func supervise[S *reader | *worker](name string, n int, start func(context.Context, *banyan.Self) (S, error)) *supervisor.Tree {
-	items := []supervisor.Item{supervisor.Intensity(10, 10*time.Second)}
+	// A server cannot start while the groups are down. Without a delay, its failed starts could exhaust the intensity
+	// of both supervisors before the root has received the exit of the groups.
+	backoff := supervisor.Backoff(10*time.Millisecond, time.Second)
+	var items []supervisor.Item
 	for i := range n {
 		id := fmt.Sprintf("%s_%d", name, i+1)
-		items = append(items, supervisor.Worker(id, start, supervisor.With(banyan.Name(banyan.Atom(id)))))
+		items = append(items, supervisor.Worker(id, start, backoff, supervisor.With(banyan.Name(banyan.Atom(id)))))
 	}
 	return supervisor.New(name+"s", supervisor.OneForOne, items...)
 }
