@@ -54,6 +54,12 @@ func TestBurst(t *testing.T) {
 			if len(after.Failures) > 0 || after.PerSecond == 0 || after.P50 > 2*normal.P50 {
 				t.Error("the latency is not back to normal")
 			}
+			// The last requests of the burst may finish late. No new request may wait behind them.
+			fresh := steady.Within(*burstTime+recoveryTime, *burstTime+3*recoveryTime)
+			t.Logf("without the requests that were sent earlier: %v", fresh)
+			if fresh.P99 > 3*normal.P99 {
+				t.Error("the tail latency is not back to normal")
+			}
 			c.expectIntact()
 		})
 	}

@@ -94,8 +94,13 @@ type Result struct {
 // Since returns the result from a value of Elapsed until now.
 func (l *Load) Since(from time.Duration) Result { return l.Between(from, l.Elapsed()) }
 
-// Between returns the result between two values of Elapsed.
-func (l *Load) Between(from, to time.Duration) Result {
+// Between returns the result of the operations that finished between two values of Elapsed.
+func (l *Load) Between(from, to time.Duration) Result { return l.result(0, from, to) }
+
+// Within is like Between, but omits the operations that started before from.
+func (l *Load) Within(from, to time.Duration) Result { return l.result(from, from, to) }
+
+func (l *Load) result(earliestStart, from, to time.Duration) Result {
 	l.mu.Lock()
 	samples := l.samples
 	l.mu.Unlock()
@@ -104,7 +109,7 @@ func (l *Load) Between(from, to time.Duration) Result {
 	var problems Problems
 	for _, s := range samples {
 		switch {
-		case s.finished < from || s.finished > to:
+		case s.finished < from || s.finished > to || s.finished-s.took < earliestStart:
 		case s.err == nil:
 			times = append(times, s.took)
 		default:
