@@ -158,6 +158,19 @@ func TestWalkErrors(t *testing.T) {
 	}
 }
 
+func TestRootMayBeASymbolicLink(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(tree(t, map[string]string{"a/b": "word"}), link); err != nil {
+		t.Skip(err)
+	}
+	if err := Check(link); err != nil {
+		t.Error(err)
+	}
+	if plan, err := Walk(link); err != nil || len(plan.Files) != 1 || plan.Files[0].Path != "a/b" {
+		t.Errorf("got %+v, %v", plan, err)
+	}
+}
+
 func TestPlanPieces(t *testing.T) {
 	files := map[string]string{}
 	for i := range 1000 {

@@ -118,6 +118,7 @@ func ChangedSince(dir string, t time.Time) (changed string) {
 // walk visits all below dir that may be indexed, by paths with slashes. Directories whose name begins with a dot are
 // left out.
 func walk(dir string, visit func(rel string, d fs.DirEntry, err error) error) error {
+	dir = resolved(dir) // WalkDir does not follow a root that is a symbolic link, as GOROOT/src is on Debian
 	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		rel, rerr := filepath.Rel(dir, path)
 		if rerr != nil {

@@ -205,3 +205,12 @@ func TestOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestMissingDirectoryForIndexFailsBeforeTheJob(t *testing.T) {
+	out := new(output)
+	o := options(t, out)
+	o.Index = filepath.Join(t.TempDir(), "missing", "index")
+	if err := Run(t.Context(), o); !errors.Is(err, os.ErrNotExist) || out.String() != "" {
+		t.Errorf("got %v\n%s", err, out)
+	}
+}

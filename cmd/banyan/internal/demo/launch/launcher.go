@@ -51,6 +51,8 @@ func Run(ctx context.Context, o Options) error {
 	if err := o.prepare(); err != nil {
 		return err
 	}
+	ctx, release := handleTerminalSignals(ctx)
+	defer release()
 	dir, err := os.MkdirTemp("", "banyan-demo-")
 	if err != nil {
 		return err

@@ -101,6 +101,11 @@ func (o *Options) prepare() error {
 			return fmt.Errorf("the directory for logs: %w", err)
 		}
 	}
+	if o.Index != "" {
+		if _, err := os.Stat(filepath.Dir(o.Index)); err != nil {
+			return fmt.Errorf("the directory for --index: %w: create it, or choose another file", err)
+		}
+	}
 	if len(o.Command) == 0 {
 		exe, err := os.Executable()
 		if err != nil {
