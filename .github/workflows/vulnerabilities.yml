@@ -18,14 +18,14 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v5
+      - uses: actions/setup-go@v6
         with:
           go-version: stable
           cache-dependency-path: "**/go.sum"
-      - run: go install golang.org/x/vuln/cmd/govulncheck@v1.10.0
+      - run: go install golang.org/x/vuln/cmd/govulncheck@latest # it must understand the stable version of Go
       - name: Check the modules that users import
         run: |
           status=0

@@ -17,7 +17,7 @@ runs:
     - id: go
       shell: bash
       run: awk '$1 == "go" { split($2, v, "."); print "minor=" v[1] "." v[2] }' go.mod >>"$GITHUB_OUTPUT"
-    - uses: actions/setup-go@v5
+    - uses: actions/setup-go@v6
       with:
         go-version: ${{ steps.go.outputs.minor }}
         check-latest: true
