@@ -115,7 +115,6 @@ func keepsKey(ctx context.Context, holder entry, opened time.Time) bool {
 	return holder.Opened > opened.UnixMicro() && holder.Opened < time.Now().UnixMicro()
 }
 
-// lost reports whether a connection certainly does not hold its key any more.
 var errDeleted = errors.New("the entry of the key was deleted")
 
 // lost returns an error if a connection certainly does not hold its key any more.

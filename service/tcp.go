@@ -12,10 +12,12 @@ import (
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
+	"github.com/banyan-go/banyan/internal/pressure"
 )
 
 // TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
-// that address. A node listens from when it is ready until it is asked to stop.
+// that address. A node listens from when it is ready until it is asked to stop. While it is short of CPU, it accepts
+// connections more slowly.
 //
 // The context is like that of an HTTP request: it carries the node, and works with [UntilDrain]. The connection is
 // closed when handle returns or panics, or at a stop after -http-stop-timeout. Package registry gives it a process and
@@ -54,7 +56,10 @@ func (in *instance) listenTCP(address string, stopTimeout time.Duration) (stop f
 }
 
 func (in *instance) acceptTCP(ctx context.Context, listener net.Listener) {
-	for {
+	// Clients tend to connect all at once, after a crash. If a node that is short of CPU took them all, their first
+	// calls would time out, and they would connect again without end.
+	budget := &pressure.Of(in.s.Node).Accepts
+	for budget.Wait(ctx.Done()) {
 		conn, err := listener.Accept()
 		switch {
 		case errors.Is(err, net.ErrClosed):

@@ -59,12 +59,7 @@ func TestFleet(t *testing.T) {
 	defer f.work.Wait()
 	defer cancel()
 	before := f.memory()
-	for i := range *fleetSize {
-		d := &fleetDevice{id: fmt.Sprint("c", i), roam: make(chan struct{}, 1)}
-		f.devices = append(f.devices, d)
-		f.work.Go(func() { f.stayConnected(ctx, d) })
-	}
-	t.Logf("all connected after %v", f.await("connections", time.Now(), (*fleetDevice).connected))
+	f.connectAll(ctx)
 	pause(ctx, 5*time.Second)
 	t.Logf("resident memory for each charger: %d KiB", (f.memory()-before) / *fleetSize)
 
@@ -117,6 +112,16 @@ func startFleet(t *testing.T) *fleet {
 	harness.Check(t, f.cluster.Ready(t.Context()))
 	pause(t.Context(), 5*time.Second)
 	return f
+}
+
+// connectAll starts the devices, which connect within a second.
+func (f *fleet) connectAll(ctx context.Context) {
+	for i := range *fleetSize {
+		d := &fleetDevice{id: fmt.Sprint("c", i), roam: make(chan struct{}, 1)}
+		f.devices = append(f.devices, d)
+		f.work.Go(func() { f.stayConnected(ctx, d) })
+	}
+	f.t.Logf("all connected after %v", f.await("connections", time.Now(), (*fleetDevice).connected))
 }
 
 func (f *fleet) restart(i int, signal syscall.Signal) {

@@ -24,7 +24,7 @@ type Gauge struct {
 	Starts Budget
 	// WakeUps paces the starts of entities that are due.
 	WakeUps Budget
-	// Accepts paces new HTTP connections.
+	// Accepts paces new HTTP and TCP connections.
 	Accepts Budget
 	// Retries paces the HTTP connections that are read again after a refusal.
 	Retries Budget
