@@ -96,15 +96,21 @@ func checkJSONLines(first []byte) error {
 	if err := checkText(first); err != nil {
 		return err
 	}
-	switch err := json.NewDecoder(bytes.NewReader(first)).Decode(new(json.RawMessage)); {
+	switch {
 	case first[0] == '[':
 		return errors.New("found a JSON array, want one object per line: convert the file with jq -c '.[]'")
 	case first[0] != '{':
 		return fmt.Errorf(`found %.40q, %s on each line, as "banyan entity export" writes it`, first, wantLine)
-	case errors.Is(err, io.ErrUnexpectedEOF):
+	case isIncomplete(first):
 		return errIncompleteLine
 	}
 	return nil
+}
+
+// isIncomplete reports whether text is only the beginning of a JSON value.
+func isIncomplete(text []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))
+	return errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 var errIncompleteLine = errors.New("the object does not end on this line: the file is truncated or pretty-printed; " +
@@ -116,7 +122,7 @@ func parseEntityLine(text []byte) (key string, state []byte, _ error) {
 		return "", nil, err
 	}
 	syntax := func(err error) error {
-		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		if isIncomplete(text) { // the error of a token does not say so on all versions of Go
 			return errIncompleteLine
 		}
 		return fmt.Errorf("invalid JSON: %w", err)

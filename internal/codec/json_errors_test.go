@@ -4,8 +4,10 @@ package codec
 
 import (
 	"encoding/json"
+	"go/build"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -37,7 +39,7 @@ var jsonErrors = []struct{ input, want string }{
 	{``, `invalid JSON: unexpected end of input`},
 	{`null`, `found null, expected an object`},
 	{`{} x`, `found the trailing data "x" in line 1, expected the end of the input`},
-	{"{\n\"Small\":1,\n}", `invalid JSON in line 3: invalid character '}'`},
+	{"{\n\"Small\":1\n,}", `invalid JSON in line 3: invalid character`}, // Go 1.26 names the brace, and 1.27 the comma
 	{`{"Pair":[true`, `field Pair: invalid JSON: unexpected end of input`},
 	{`{"small":1}`, `found the unknown field "small", expected one of Orders, Small, N, Ratio,`},
 	{`{"Small":1,"Small":1}`, `field Small: found a duplicate field`},
@@ -82,6 +84,9 @@ var jsonErrors = []struct{ input, want string }{
 	{`{"Any":}`, `field Any: invalid JSON`},
 }
 
+// Since Go 1.27, json.Decoder.Token accepts only 10,000 levels of nesting.
+var tokenizerLimitsDepth = slices.Contains(build.Default.ReleaseTags, "go1.27")
+
 func TestFromJSONErrors(t *testing.T) {
 	check := func(input, want string) {
 		t.Helper()
@@ -94,7 +99,11 @@ func TestFromJSONErrors(t *testing.T) {
 	for _, c := range jsonErrors {
 		check(c.input, c.want)
 	}
-	check(`{"Any":`+strings.Repeat("[", maxDepth), "[0][0]...: found more than 131072 levels of nesting")
+	tooDeep := "found more than 131072 levels of nesting"
+	if tokenizerLimitsDepth {
+		tooDeep = "invalid JSON in line 1: exceeded max depth"
+	}
+	check(`{"Any":`+strings.Repeat("[", maxDepth), "[0][0]...: "+tooDeep)
 }
 
 func TestToJSONRefusesWhatCannotBeSaved(t *testing.T) {

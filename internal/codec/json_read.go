@@ -250,7 +250,7 @@ func (r *jsonReader) list(p *plan, v reflect.Value) error {
 		v.Set(reflect.MakeSlice(p.typ, 0, 0))
 	}
 	n := 0
-	for ; r.dec.More(); n++ {
+	for ; r.more(); n++ {
 		if v.Kind() == reflect.Slice {
 			v.Grow(1)
 			v.SetLen(n + 1)

@@ -179,7 +179,11 @@ func TestJSONRoundTrip(t *testing.T) {
 	roundTripJSON(t, reflect.ValueOf(big.NewInt(5)))
 	roundTripJSON(t, reflect.ValueOf(&one[*big.Float]{new(big.Float).SetPrec(200).SetMode(big.ToZero).SetInt64(7)}))
 	var long *chain
-	for i := range 20_000 {
+	levels := 20_000
+	if tokenizerLimitsDepth {
+		levels = 10_000
+	}
+	for i := range levels {
 		long = &chain{i, long}
 	}
 	roundTripJSON(t, reflect.ValueOf(long))

@@ -40,6 +40,13 @@ func (t jsonTokens) peek() byte {
 	return 0
 }
 
+// more reports whether the array or object has another element. Since Go 1.27, Decoder.More reports one at the end of
+// the input too.
+func (t jsonTokens) more() bool {
+	next := t.peek()
+	return next != 0 && next != ']' && next != '}'
+}
+
 func (t jsonTokens) beginsWith(name string) bool { return beginsWith(t.ahead(), name) }
 
 // beginsWith reports whether data begins with an object whose first member has the name, without escapes.
@@ -126,7 +133,7 @@ func (t jsonTokens) object(expected func() string, member func(name string) erro
 	if err := t.delim('{', expected); err != nil {
 		return err
 	}
-	for t.dec.More() {
+	for t.more() {
 		name, err := t.string(aString)
 		if err == nil {
 			err = member(name)
