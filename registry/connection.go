@@ -15,6 +15,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/internal/guard"
 	"github.com/banyan-go/banyan/internal/logqueue"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/service"
 )
 
@@ -44,7 +45,7 @@ func (r *Registry[S]) Serve(ctx context.Context, key string, conn io.Closer, sta
 		process, err = banyan.SpawnState(keeper, state, banyan.Linked(), banyan.Supervised(&banyan.Child{ID: r.keys.name + "/" + key}))
 		return process.PID(), err
 	}
-	c := &connection{keys: r.keys, key: key, opened: time.Now()}
+	c := &connection{keys: r.keys, key: key, opened: pressure.Arrival(ctx)}
 	if err := c.serve(ctx, conn, spawn, func(ctx context.Context) error { return read(ctx, process) }); err != nil {
 		return fmt.Errorf("registry: %s %.200q: %w", r.keys.name, key, err)
 	}

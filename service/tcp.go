@@ -13,6 +13,7 @@ import (
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/pace"
 	"github.com/banyan-go/banyan/internal/pressure"
+	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
 // TCP applies to plain TCP clients. It adds the flag -tcp, and calls handle on a new goroutine for each connection to
@@ -80,6 +81,8 @@ func (in *instance) serveTCP(ctx context.Context, conn net.Conn) {
 	defer s.tcpHandlers.Add(-1)
 	ctx, cancel := context.WithCancel(s.requestContext(ctx))
 	defer cancel()
+	ctx = pressure.WithArrival(ctx, admission.Established(conn))
+
 	context.AfterFunc(ctx, func() { _ = conn.Close() }) // the handler may have closed it
 	if p := guard.Call(func() { in.parts.tcp(ctx, conn) }); p != nil {
 		logqueue.Of(s.Node).Error("TCP handler panicked", "client", conn.RemoteAddr(), "panic", p.Value, "stack", p.Stack)

@@ -84,3 +84,10 @@ type socketState struct {
 
 // HungUp reports whether the client has closed a connection. net/http notices that only after the body has been read.
 func HungUp(conn net.Conn) bool { return stateOf(conn).hungUp }
+
+// Established returns when a connection was established, or a later time. Call it before the first write.
+func Established(conn net.Conn) time.Time {
+	const kernelTick = 10 * time.Millisecond // at most; the kernel may round up
+	waited := max(stateOf(conn).idle-kernelTick, 0)
+	return time.Now().Add(-waited)
+}
