@@ -180,7 +180,7 @@ func TestJSONRoundTrip(t *testing.T) {
 	roundTripJSON(t, reflect.ValueOf(&one[*big.Float]{new(big.Float).SetPrec(200).SetMode(big.ToZero).SetInt64(7)}))
 	var long *chain
 	levels := 20_000
-	if tokenizerLimitsDepth {
+	if sinceGo127 {
 		levels = 10_000
 	}
 	for i := range levels {
