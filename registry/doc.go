@@ -15,8 +15,8 @@
 // # Guarantees
 //
 //   - A key has one connection, and the newest wins. The process of the older one is stopped before the newer one can
-//     be reached. The age of a service.TCP connection counts from its arrival, which on Linux includes the wait to be
-//     accepted. That of any other counts from the call of Serve.
+//     be reached. The age of a WebSocket or a service.TCP connection counts from its arrival, which on Linux includes
+//     the wait to be accepted. That of any other counts from the call of Serve.
 //   - Each message looks up its key in the database, so none that is sent after a replacement goes to the older
 //     connection.
 //   - A node that does not answer within two seconds is not waited for, and the clocks decide which connection is

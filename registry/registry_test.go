@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/banyan-go/banyan"
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/internal/test/warnings"
 	"github.com/banyan-go/banyan/place"
 	"github.com/banyan-go/banyan/registry"
@@ -110,6 +111,17 @@ func TestNewestConnectionWins(t *testing.T) {
 		third.Close()
 		third.expectEnd(t, time.Second, nil)
 		expectHolder(t, c.On(2), "")
+	}, sessions)
+}
+
+func TestConnectionThatWaitedIsNotNewer(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		waiting := pressure.WithArrival(c.On(0), time.Now())
+		c.Pass(time.Second)
+		open(c.On(1), key, "newer")
+		c.Pass(time.Second)
+		open(waiting, key, "older").expectEnd(t, 5*time.Second, registry.ErrReplaced)
+		expectHolder(t, c.On(2), "newer")
 	}, sessions)
 }
 

@@ -81,6 +81,7 @@ type exchange struct {
 func withLimits(h http.Handler, l httpLimits) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		x := &exchange{ResponseWriter: w, conn: http.NewResponseController(w), maxBody: l.maxBody, write: l.stallTimeout}
+		r = withArrival(r)
 		r = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
 		if r.Body != nil && r.Body != http.NoBody {
 			x.read, r.Body = l.stallTimeout, &limitedBody{ReadCloser: r.Body, x: x, declared: r.ContentLength}

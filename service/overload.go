@@ -9,11 +9,22 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/pressure"
 	"github.com/banyan-go/banyan/service/internal/admission"
 )
 
 // connKey is the context key of a request's net.Conn.
 type connKey struct{}
+
+// withArrival records when the handshake of a WebSocket reached the node, so that its wait for admission does not make
+// it newer than another. The age of the TCP connection would not do, because a proxy reuses connections.
+func withArrival(r *http.Request) *http.Request {
+	if len(r.Header["Upgrade"]) == 0 {
+		return r
+	}
+	conn, _ := r.Context().Value(connKey{}).(net.Conn)
+	return r.WithContext(pressure.WithArrival(r.Context(), admission.Received(conn)))
+}
 
 // admit reports whether a request is to be handled. If so, it counts as in progress until x.leave is called. If not, it
 // has been refused.

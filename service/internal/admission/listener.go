@@ -80,14 +80,20 @@ func (l *pacedListener) Accept() (net.Conn, error) {
 type socketState struct {
 	hungUp bool
 	idle   time.Duration // since this side last sent data, or else since the connection was established
+	silent time.Duration // since the client last sent data
 }
 
 // HungUp reports whether the client has closed a connection. net/http notices that only after the body has been read.
 func HungUp(conn net.Conn) bool { return stateOf(conn).hungUp }
 
 // Established returns when a connection was established, or a later time. Call it before the first write.
-func Established(conn net.Conn) time.Time {
+func Established(conn net.Conn) time.Time { return ago(stateOf(conn).idle) }
+
+// Received returns when the latest data of a connection reached the kernel, or a later time.
+func Received(conn net.Conn) time.Time { return ago(stateOf(conn).silent) }
+
+// ago converts an age that the kernel has reported.
+func ago(age time.Duration) time.Time {
 	const kernelTick = 10 * time.Millisecond // at most; the kernel may round up
-	waited := max(stateOf(conn).idle-kernelTick, 0)
-	return time.Now().Add(-waited)
+	return time.Now().Add(-max(age-kernelTick, 0))
 }

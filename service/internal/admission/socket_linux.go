@@ -17,6 +17,7 @@ func stateOf(conn net.Conn) (s socketState) {
 		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			s.hungUp = info.State != tcpEstablished
 			s.idle = time.Duration(info.Last_data_sent) * time.Millisecond
+			s.silent = time.Duration(info.Last_data_recv) * time.Millisecond
 		}
 	})
 	s.hungUp = s.hungUp || err != nil
