@@ -14,16 +14,6 @@ import (
 // Bug replaces the first occurrence of a text in a file, whose path is relative to the module.
 type Bug struct{ File, Correct, Broken string }
 
-// Test runs go test with the bug and the given arguments until the first failure, and returns its output.
-func (b Bug) Test(t *testing.T, args ...string) string {
-	t.Helper()
-	files := map[string]string{}
-	b.apply(t, files)
-	args = append([]string{"test", "-vet=off", "-failfast", "-timeout", "1h", "-overlay", overlay(t, files)}, args...)
-	out, _ := exec.Command("go", args...).CombinedOutput() // it is meant to fail
-	return string(out)
-}
-
 // apply changes a file in files, which it reads first if it is not there, and returns its path.
 func (b Bug) apply(t *testing.T, files map[string]string) string {
 	t.Helper()
