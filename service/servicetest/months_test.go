@@ -233,7 +233,7 @@ func passSteadily(t *testing.T, c *servicetest.Cluster, d *diary, length time.Du
 }
 
 func TestPassNinetyDays(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	const month, accounts = 30 * fullDay, 200
 	runDiary(t, func(c *servicetest.Cluster, d *diary) {
 		began := time.Now()
@@ -350,7 +350,7 @@ func TestLongPassAfterPowerCut(t *testing.T) {
 }
 
 func TestFaultsAroundLongPass(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	runDiary(t, func(c *servicetest.Cluster, d *diary) {
 		remind := func(in time.Duration) {
 			for i := range 6 {

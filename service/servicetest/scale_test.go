@@ -49,7 +49,7 @@ func stopTogether(c *servicetest.Cluster, nodes ...int) {
 var allPairs = flag.Bool("all-pairs", false, "TestAnyTwoOfFiveNodesMayFail kills all ten pairs of nodes, not three")
 
 func TestAnyTwoOfFiveNodesMayFail(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	for a := range 5 {
 		for b := range a {
 			if !*allPairs && a+b != 4 && a+b != 1 {
@@ -74,7 +74,7 @@ func TestAnyTwoOfFiveNodesMayFail(t *testing.T) {
 }
 
 func TestFiveNodesShrinkToThreeByStopping(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	for _, together := range []bool{false, true} {
 		servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 			tr := startTraffic(t, c, 0)
@@ -94,7 +94,7 @@ func TestFiveNodesShrinkToThreeByStopping(t *testing.T) {
 
 // Seven nodes have more groups than three, and each leads its share.
 func TestThreeNodesGrowToSevenAndBack(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		for range 4 {
@@ -128,7 +128,7 @@ func TestThreeNodesGrowToSevenAndBack(t *testing.T) {
 }
 
 func TestReplicasOfAbsentNodesAreRebuilt(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	servicetest.Run(t, 7, func(c *servicetest.Cluster) {
 		c.Pass(20 * time.Second)
 		tr := startTraffic(t, c, 0)
@@ -213,7 +213,7 @@ func TestRemovedNodeDrainsAndIsNotReady(t *testing.T) {
 
 // A rollout that waits for readiness always has a node to spare.
 func TestReadyNodeVotes(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		for node := 1; node < 5; node++ {
@@ -264,7 +264,7 @@ func reshard(t *testing.T, c *servicetest.Cluster, shards int, meanwhile func())
 }
 
 func TestReshardUnderLoad(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 1)
 		c.Pass(10 * time.Second)
@@ -299,7 +299,7 @@ func TestReshardUnderLoad(t *testing.T) {
 
 // Shards and groups split at the same time, while nodes are killed and cut off.
 func TestReshardAndGrowUnderFaults(t *testing.T) {
-	needs.Time(t)
+	needs.Nightly(t)
 	servicetest.Run(t, 5, func(c *servicetest.Cluster) {
 		tr := startTraffic(t, c, 0)
 		c.Pass(5 * time.Second)
