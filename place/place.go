@@ -67,6 +67,7 @@ type Placer struct {
 	tree     supervisor.Ref                  // the last one that has started; read it only after restarts
 	restarts func()                          // waits until tree is no longer restarted
 	links    atomic.Pointer[links]
+	retries  retryPace
 	dials    sync.Map        // banyan.Atom: nodes to which a link is being made
 	renewed  sync.Map        // the names that renewTokens has given up
 	holders  sync.Map        // banyan.Atom to banyan.PID: of each other node, one that held a place

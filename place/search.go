@@ -58,6 +58,7 @@ func (s *slot) changes() *banyan.Latch { return s.news.Wait() }
 type search struct {
 	at     sought
 	tries  int           // how often the process was not reached
+	polls  int           // how often its node was not connected
 	before time.Duration // the pauses of earlier tries: all tries of a message share one patience
 	try    banyan.Attempt
 	cancel context.CancelFunc
@@ -67,7 +68,7 @@ type search struct {
 // next gives the node. It waits while there is none, and before it gives one again.
 func (w *search) next(ctx context.Context) (banyan.Atom, error) {
 	if w.tries > 0 {
-		if err := w.rest(ctx, w.at.changes(), pause(w.tries)); err != nil {
+		if err := w.rest(ctx, w.at.changes(), w.tries, pause(w.tries)); err != nil {
 			return "", w.failed(err)
 		}
 	}
@@ -90,11 +91,19 @@ func (w *search) wait(ctx context.Context, changed *banyan.Latch, somewhere bool
 	if !somewhere {
 		return changed.Wait(w.bound(ctx))
 	}
-	return w.rest(ctx, changed, lastPause)
+	w.polls++
+	return w.rest(ctx, changed, w.polls, lastPause)
 }
 
-// rest waits for a change, for a time at most. The error is that ctx has ended, or an exit signal.
-func (w *search) rest(ctx context.Context, changed *banyan.Latch, most time.Duration) error {
+// rest waits for a change, but no longer than the usual pause or that of the node's retryPace. The error is that ctx
+// is done, or an exit signal.
+func (w *search) rest(ctx context.Context, changed *banyan.Latch, tries int, usual time.Duration) error {
+	retries := &w.at.placer().retries
+	most := max(usual, retries.begin(tries))
+	defer retries.end()
+	if !w.hasDeadline(ctx) { // its timeout is a sum of usual pauses
+		most = usual
+	}
 	ctx = w.bound(ctx)
 	moment, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
@@ -173,6 +182,12 @@ func (w *search) bound(ctx context.Context) context.Context {
 		}
 	}
 	return w.ctx
+}
+
+func (w *search) hasDeadline(ctx context.Context) bool {
+	_, ofAttempt := w.try.Deadline()
+	_, ofContext := ctx.Deadline()
+	return ofAttempt || ofContext
 }
 
 func (w *search) end() {
