@@ -99,10 +99,11 @@ func (w *search) wait(ctx context.Context, changed *banyan.Latch, somewhere bool
 // is done, or an exit signal.
 func (w *search) rest(ctx context.Context, changed *banyan.Latch, tries int, usual time.Duration) error {
 	retries := &w.at.placer().retries
-	most := max(usual, retries.begin(tries))
+	paced := retries.begin(tries)
 	defer retries.end()
-	if !w.hasDeadline(ctx) { // its timeout is a sum of usual pauses
-		most = usual
+	most := usual
+	if deadline, ok := w.deadline(ctx); ok { // without one, the timeout is a sum of usual pauses
+		most = max(usual, min(paced, time.Until(deadline)/2))
 	}
 	ctx = w.bound(ctx)
 	moment, cancel := context.WithTimeout(ctx, most)
@@ -173,9 +174,7 @@ func pauses(tries int) (sum time.Duration) {
 // bound is ctx, which has an end.
 func (w *search) bound(ctx context.Context) context.Context {
 	if w.ctx == nil {
-		if t, ok := w.try.Deadline(); ok {
-			w.ctx, w.cancel = context.WithDeadline(ctx, t)
-		} else if t, ok := ctx.Deadline(); ok { // that of banyan.Within moves with the clock
+		if t, ok := w.deadline(ctx); ok { // that of banyan.Within moves with the clock
 			w.ctx, w.cancel = context.WithDeadline(ctx, t)
 		} else {
 			w.ctx, w.cancel = context.WithTimeout(ctx, patience-w.before)
@@ -184,10 +183,11 @@ func (w *search) bound(ctx context.Context) context.Context {
 	return w.ctx
 }
 
-func (w *search) hasDeadline(ctx context.Context) bool {
-	_, ofAttempt := w.try.Deadline()
-	_, ofContext := ctx.Deadline()
-	return ofAttempt || ofContext
+func (w *search) deadline(ctx context.Context) (time.Time, bool) {
+	if t, ok := w.try.Deadline(); ok {
+		return t, true
+	}
+	return ctx.Deadline()
 }
 
 func (w *search) end() {
