@@ -195,3 +195,10 @@ func (m yield) Call(c *connection, self *banyan.Self) (refused bool, _ error) {
 	banyan.Defer[bool](self)
 	return false, nil
 }
+
+// askAge asks a keeper how long its connection has been open.
+type askAge struct{}
+
+func (askAge) Call(c *connection, _ *banyan.Self) (time.Duration, error) {
+	return time.Since(c.opened), nil
+}

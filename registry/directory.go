@@ -40,6 +40,7 @@ func init() {
 	banyan.RegisterCall[claim]("%banyan_registry_claim")
 	banyan.RegisterCall[release]("%banyan_registry_release")
 	banyan.RegisterCall[yield]("%banyan_registry_yield")
+	banyan.RegisterCall[askAge]("%banyan_registry_age")
 }
 
 // entry is the stored state of a key. Its processes may have exited.
@@ -86,11 +87,17 @@ type directory struct {
 
 // take gives a connection its key.
 func (d directory) take(ctx context.Context, c *connection) error {
+	m := claimOf(c)
+	var holder entry
+	err := d.withSlot(ctx, c, claimTime, func() (err error) {
+		holder, err = banyan.Call(ctx, d.entries.Of(c.key), m, banyan.Timeout(claimTime))
+		return err
+	})
+
+	// The first claim paces the others. Those must not queue again, because the holder has exited by then.
 	ctx, cancel := context.WithTimeout(ctx, claimTime)
 	defer cancel()
-	m := claimOf(c)
 	for {
-		holder, err := banyan.Call(ctx, d.entries.Of(c.key), m)
 		switch {
 		case err != nil:
 			return fmt.Errorf("claim the key: %w", err)
@@ -100,19 +107,30 @@ func (d directory) take(ctx context.Context, c *connection) error {
 			return ErrReplaced
 		}
 		m.Replaces = holder.Keeper
+		holder, err = banyan.Call(ctx, d.entries.Of(c.key), m)
 	}
 }
 
 // keepsKey asks a holder to yield to a connection that was opened at the given time, and reports whether it does not.
+//
+// A comparison of ages needs no common clock, but is uncertain by the delay of a message. The clocks decide within that
+// uncertainty, and if the holder does not answer.
 func keepsKey(ctx context.Context, holder entry, opened time.Time) bool {
-	if ref, err := banyan.RefOf[*connection](banyan.NodeOf(ctx), holder.Keeper); err == nil && reaches(ctx, holder.Keeper.Node) {
-		refused, err := banyan.Call(ctx, ref, yield{time.Since(opened)}, banyan.Timeout(yieldTime)) // it yields by its exit
-		if !errors.Is(err, banyan.ErrTimeout) && !errors.Is(err, banyan.ErrNoConnection) {
-			return refused
+	// A time in the future is wrong, and must not lock the client out.
+	seemsNewer := holder.Opened > opened.UnixMicro() && holder.Opened < time.Now().UnixMicro()
+	ref, err := banyan.RefOf[*connection](banyan.NodeOf(ctx), holder.Keeper)
+	if err != nil || !reaches(ctx, holder.Keeper.Node) {
+		return seemsNewer
+	}
+	if seemsNewer {
+		age, err := banyan.Call(ctx, ref, askAge{}, banyan.Timeout(yieldTime))
+		silent := errors.Is(err, banyan.ErrTimeout) || errors.Is(err, banyan.ErrNoConnection)
+		if silent || err == nil && age <= time.Since(opened) {
+			return true
 		}
 	}
-	// Only the clocks can tell now. A time in the future is wrong, and must not lock the client out.
-	return holder.Opened > opened.UnixMicro() && holder.Opened < time.Now().UnixMicro()
+	refused, _ := banyan.Call(ctx, ref, yield{time.Since(opened)}, banyan.Timeout(yieldTime)) // it yields by its exit
+	return refused
 }
 
 var errDeleted = errors.New("the entry of the key was deleted")
@@ -131,13 +149,19 @@ func (d directory) lost(ctx context.Context, c *connection) error {
 
 // renew keeps the entry of a connection from expiring.
 func (d directory) renew(ctx context.Context, c *connection) error {
-	_, err := banyan.Call(ctx, d.entries.Of(c.key), claimOf(c))
-	return err
+	return d.withSlot(ctx, c, claimTime, func() error {
+		_, err := banyan.Call(ctx, d.entries.Of(c.key), claimOf(c))
+		return err
+	})
 }
 
-// free removes the entry of a connection. If that fails, the entry names a dead process, which is as good.
+// free removes the entry of a connection. If that fails or no slot is free, the entry names a dead process, which is
+// as good.
 func (d directory) free(ctx context.Context, c *connection) {
-	_, _ = banyan.Call(ctx, d.entries.Of(c.key), release{c.keeper}, banyan.Timeout(yieldTime))
+	_ = d.withSlot(ctx, c, 0, func() error {
+		_, err := banyan.Call(ctx, d.entries.Of(c.key), release{c.keeper}, banyan.Timeout(yieldTime))
+		return err
+	})
 }
 
 // find returns the process of a key for one attempt at a message.

@@ -16,7 +16,8 @@
 //
 //   - A key has one connection, and the newest wins. The process of the older one is stopped before the newer one can
 //     be reached. The age of a WebSocket or a service.TCP connection counts from its arrival, which on Linux includes
-//     the wait to be accepted. That of any other counts from the call of Serve.
+//     the wait to be accepted. That of any other counts from the call of Serve. Of two that arrive within about
+//     10 ms, either may win.
 //   - Each message looks up its key in the database, so none that is sent after a replacement goes to the older
 //     connection.
 //   - A node that does not answer within two seconds is not waited for, and the clocks decide which connection is

@@ -125,6 +125,55 @@ func TestConnectionThatWaitedIsNotNewer(t *testing.T) {
 	}, sessions)
 }
 
+func TestSlowNetworkDoesNotMakeConnectionNewer(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		waiting := pressure.WithArrival(c.On(0), time.Now())
+		c.Pass(50 * time.Millisecond)
+		open(c.On(1), key, "newer")
+		c.Pass(time.Second)
+		c.Sim.Delay("n0@sim", "n1@sim", 100*time.Millisecond, 100*time.Millisecond)
+		open(waiting, key, "older").expectEnd(t, 5*time.Second, registry.ErrReplaced)
+		expectHolder(t, c.On(1), "newer")
+	}, sessions)
+}
+
+// More connections than a node has slots wait for the end of a partition. They then close at once, so that some
+// leave their entries behind, and return.
+func TestCrowdOutlastsOutage(t *testing.T) {
+	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
+		clients := make([]client, 300)
+		expectAll := func(want string, wantErr error) {
+			t.Helper()
+			for i := range clients {
+				got, err := banyan.Call(c.On(2), sessions.Of(fmt.Sprint(i)), identify{})
+				if got != want || !errors.Is(err, wantErr) {
+					t.Fatalf("key %d: got %q and %v, want %q and %v", i, got, err, want, wantErr)
+				}
+			}
+		}
+		c.Sim.Isolate("n0@sim")
+		for i := range clients {
+			clients[i] = open(c.On(0), fmt.Sprint(i), "first")
+		}
+		c.Pass(12 * time.Second)
+		c.Sim.HealAll()
+		c.Pass(20 * time.Second)
+		expectAll("first", nil)
+
+		for _, each := range clients {
+			each.Close()
+		}
+		c.Pass(5 * time.Second)
+		expectAll("", registry.ErrOffline)
+
+		for i := range clients {
+			open(c.On(1), fmt.Sprint(i), "second")
+		}
+		c.Pass(5 * time.Second)
+		expectAll("second", nil)
+	}, sessions)
+}
+
 func TestRaceOfConnections(t *testing.T) {
 	servicetest.Run(t, 3, func(c *servicetest.Cluster) {
 		var clients []client

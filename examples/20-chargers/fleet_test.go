@@ -25,6 +25,9 @@ import (
 
 var fleetSize = flag.Int("chargers", 10_000, "the number of connections in TestFleet")
 
+// redialTime separates the connections of a device. The kernel reports their ages only to about 10 ms.
+const redialTime = 50 * time.Millisecond
+
 // fleet is three real nodes and their devices.
 type fleet struct {
 	t       *testing.T
@@ -66,7 +69,7 @@ func TestFleet(t *testing.T) {
 	load, stopLoad := context.WithCancel(ctx)
 	var clients sync.WaitGroup
 	defer clients.Wait()
-	defer stopLoad()
+	defer cancel() // after a failure, the clients may never get a response
 	for range 8 {
 		clients.Go(func() {
 			for pause(load, 40*time.Millisecond) {
@@ -204,6 +207,7 @@ func (f *fleet) stayConnected(ctx context.Context, d *fleetDevice) {
 			defer close(closed)
 			f.converse(ctx, d, conn, number)
 		})
+		pause(ctx, redialTime)
 		select {
 		case <-closed:
 			pause(ctx, rand.N(time.Second))
