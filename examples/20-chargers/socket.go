@@ -6,6 +6,7 @@ import (
 	"bufio"
 	"context"
 	"net"
+	"time"
 
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/place"
@@ -28,7 +29,7 @@ func serve(ctx context.Context, conn net.Conn) {
 	err = sockets.Serve(ctx, id, conn, &Socket{conn}, func(ctx context.Context, _ banyan.Ref[*Socket]) error {
 		err := writeLine(conn, "ready", 0)
 		for err == nil {
-			if _, err := banyan.Call(ctx, chargers.Of(id), report); err != nil {
+			if _, err := banyan.Call(ctx, chargers.Of(id), report, banyan.Timeout(30*time.Second)); err != nil {
 				return err // the device reconnects, and reports again
 			}
 			report, err = readReport(conn, lines)
