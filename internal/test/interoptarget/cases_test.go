@@ -75,7 +75,7 @@ var scenarios = []scenario{
 	{"the target demonitors", "P = spawn(fun() -> receive stop -> exit(stopped) end end), {ok, Ref} = " + drive + "({monitor, P}), {ok, true} = " + drive + "({demonitor, Ref}), P ! stop, receive {driver_event, E} -> E after 300 -> none end", "none", ""},
 	{"the target links", "P = spawn(fun() -> receive stop -> exit({s, 1}) end end), {ok, true} = " + drive + "({link, P}), P ! stop, receive {driver_event, {exit, P, R}} -> R after 5000 -> late end", "{s,1}", ""},
 	{"the target unlinks", "P = spawn(fun() -> receive stop -> exit({s, 1}) end end), {ok, true} = " + drive + "({link, P}), {ok, true} = " + drive + "({unlink, P}), P ! stop, receive {driver_event, E} -> E after 300 -> none end", "none", ""},
-	{"the target sends exit signals", "P = spawn(fun() -> receive never -> ok end end), M = monitor(process, P), {ok, _} = " + drive + "({exit, P, {by, driver}}), receive {'DOWN', M, process, P, R} -> R after 5000 -> late end", "{by,driver}", ""},
+	{"the target sends exit signals", "{P, M} = spawn_monitor(fun() -> receive never -> ok end end), {ok, _} = " + drive + "({exit, P, {by, driver}}), receive {'DOWN', M, process, P, R} -> R after 5000 -> late end", "{by,driver}", ""},
 
 	// rpc, erpc.
 	{"rpc:call", "rpc:call(T, math, add, [2, 3])", "5", ""},
