@@ -27,13 +27,10 @@ func (n *Node) deadlineOf(ctx context.Context, from caller, opts []CallOption) i
 	return n.in(n.cfg.callTimeout)
 }
 
-// in is the moment after a time, on the node's clock. Where a machine is overloaded the coarse clock may be late by
-// milliseconds, which a short time must not lose.
+// in returns the time d from now, on the node's clock. It does not use the coarse clock, which after a pause can be
+// behind by more than d.
 func (n *Node) in(d time.Duration) int64 {
-	if d < time.Second {
-		return n.sched.Exact() + int64(d)
-	}
-	return n.sched.Now() + int64(min(d, century))
+	return n.sched.Exact() + int64(min(d, century))
 }
 
 // century stands for longer times, with which the node's clock would overflow.

@@ -63,7 +63,7 @@ func (n *Node) Detail(pid PID) (d ProcessDetail, ok bool) {
 			d.Watches = append(d.Watches, Watch{PID: w.pid})
 		}
 	}
-	now := n.sched.Now()
+	now := n.sched.Exact()
 	for t := range p.ext.timers {
 		if len(d.Timers) < maxTimers {
 			d.Timers = append(d.Timers, t.info(now))

@@ -149,7 +149,6 @@ func (p *Self) terminate(reason *error) {
 	if !ok {
 		return
 	}
-	p.node.sched.Refresh() // its calls get their whole time: there is no second try
 	ok = false
 	defer func() {
 		if !ok {

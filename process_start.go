@@ -271,7 +271,7 @@ func (n *Node) startAndWait(p *Self, parent *Self, run func(*Self) error, opts [
 		st.ready = c.ready
 	}
 	if c.timeout > 0 {
-		st.deadline = n.sched.Exact() + int64(min(c.timeout, century))
+		st.deadline = n.in(c.timeout)
 	}
 	p.starting.Store(st)
 	p.scheduled = true // before anybody can send: the first turn is ours to begin

@@ -120,7 +120,7 @@ func (t *Timer) begin(d time.Duration) *Timer {
 
 // setDue notes when the timer fires: in a century at the latest, so that no clock overflows. With mu held.
 func (t *Timer) setDue(d time.Duration) {
-	t.due = t.p.node.sched.Now() + int64(min(d, century))
+	t.due = t.p.node.in(d)
 }
 
 const tickName = "tick"

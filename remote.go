@@ -224,7 +224,7 @@ func (n *Node) endOf(ctx context.Context) int64 {
 // connect makes a link. A process that wants it gives its worker away meanwhile, and has a bound in any case.
 func (n *Node) connect(ctx context.Context, from caller, node Atom, until int64) error {
 	if from.self != nil && (until == 0 || from.is(ctx)) { // the call that it serves may have all the time in the world
-		most := n.sched.Exact() + int64(min(n.cfg.callTimeout, century))
+		most := n.in(n.cfg.callTimeout)
 		if until == 0 || most < until {
 			until = most
 		}

@@ -14,11 +14,7 @@ import (
 
 // timeLeft returns the time until a deadline on the node's clock. It is positive even if the deadline has passed.
 func (n *Node) timeLeft(deadline int64) time.Duration {
-	left := time.Duration(deadline - n.sched.Now())
-	if left < time.Second { // as in Node.in
-		left = time.Duration(deadline - n.sched.Exact())
-	}
-	return max(left, 1)
+	return max(time.Duration(deadline-n.sched.Exact()), 1)
 }
 
 // abandoned reports whether nobody waits for the reply to c: its deadline has passed, or its caller is on a Banyan node

@@ -95,7 +95,8 @@ func (s *Scheduler) endedLocked(n int) {
 func (s *Scheduler) isClosed() bool { return s.closed.Load() }
 
 // Now is a coarse monotonic clock in nanoseconds since the scheduler's start: within about a tick of the real one while
-// anything runs, and exact when nothing does. It costs a load or two.
+// anything runs, and exact when nothing does. It costs a load or two. It stops while the monitor is stalled, so
+// deadlines must use Exact.
 func (s *Scheduler) Now() int64 {
 	if s.asleep.Load() {
 		return s.Exact()
@@ -111,9 +112,6 @@ func (s *Scheduler) At(t time.Time) int64 { return int64(t.Sub(s.start)) }
 
 // Time is the other way round.
 func (s *Scheduler) Time(at int64) time.Time { return s.start.Add(time.Duration(at)) }
-
-// Refresh brings Now up to date. It is for work that must not lose time to a monitor that stands still.
-func (s *Scheduler) Refresh() { s.refresh() }
 
 // refresh reads the real clock, and sets the coarse one where that has fallen behind: not each time, for every worker
 // looks at it.
