@@ -5,6 +5,7 @@ package simulator
 import (
 	"io/fs"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -74,17 +75,43 @@ func (d *disk) intercept(op errorfs.Op) error {
 			return &fs.PathError{Op: "write", Path: op.Path, Err: syscall.ENOSPC}
 		}
 	case errorfs.OpFileSync, errorfs.OpFileSyncData:
-		// Pebble syncs its other files under a mutex, and virtual time cannot advance while a goroutine waits for one.
-		if strings.HasSuffix(op.Path, ".log") {
+		if inLogFlusher() {
 			time.Sleep(delay)
 		}
 	}
 	return nil
 }
 
+// inLogFlusher reports whether the caller is the goroutine that syncs Pebble's log for commits. Pebble may hold a mutex
+// during any other sync, and virtual time cannot advance while a goroutine waits for one. The file's name does not
+// distinguish them, because a log is also synced when it is rotated.
+func inLogFlusher() bool {
+	var callers [32]uintptr
+	depth := runtime.Callers(1, callers[:])
+	frames := runtime.CallersFrames(callers[:depth])
+	for {
+		frame, more := frames.Next()
+		if strings.HasSuffix(frame.Function, "record.(*LogWriter).flushLoop") {
+			return true
+		}
+		if !more {
+			return false
+		}
+	}
+}
+
 type mounted struct {
 	vfs.FS
 	disk *disk
+}
+
+// ReuseForWrite applies delays and faults to a recycled log, which errorfs returns unwrapped.
+func (m mounted) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := m.FS.ReuseForWrite(oldName, newName, category)
+	if err != nil {
+		return nil, err
+	}
+	return errorfs.WrapFile(file, errorfs.InjectorFunc(m.disk.intercept)), nil
 }
 
 func (m mounted) GetDiskUsage(string) (vfs.DiskUsage, error) {
