@@ -19,8 +19,9 @@ import (
 
 // failingDisk fails one change of the WAL or its directory.
 type failingDisk struct {
-	files *vfs.MemFS
-	left  atomic.Int64 // the change that takes this to 0 fails
+	vfs.FS // files, with the failure
+	files  *vfs.MemFS
+	left   atomic.Int64 // the change that takes this to 0 fails
 }
 
 func (d *failingDisk) intercept(op errorfs.Op) error {
@@ -32,6 +33,18 @@ func (d *failingDisk) intercept(op errorfs.Op) error {
 		}
 	}
 	return nil
+}
+
+// ReuseForWrite lets a recycled WAL fail too, which errorfs returns unwrapped.
+func (d *failingDisk) ReuseForWrite(oldName, newName string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := d.FS.ReuseForWrite(oldName, newName, category)
+	if err != nil {
+		return nil, err
+	}
+	return errorfs.WrapFile(file, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		op.Path = newName
+		return d.intercept(op)
+	})), nil
 }
 
 func openSmall(t *testing.T, fs vfs.FS) *Store {
@@ -47,7 +60,8 @@ func openSmall(t *testing.T, fs vfs.FS) *Store {
 func openOnFailingDisk(t *testing.T) (*Store, *failingDisk) {
 	t.Helper()
 	d := &failingDisk{files: vfs.NewCrashableMem()}
-	return openSmall(t, errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept))), d
+	d.FS = errorfs.Wrap(d.files, errorfs.InjectorFunc(d.intercept))
+	return openSmall(t, d), d
 }
 
 // commitOrAbandon stops waiting for a store that has failed, as the host does: a commit may be waiting for a flush.
