@@ -213,15 +213,7 @@ func (w *worker) serve() error {
 				}
 				w.say("halt")
 			case "leave":
-				go func() {
-					for {
-						err := w.db.Leave(w.ctx)
-						if !retryable(err) {
-							left <- err
-							return
-						}
-					}
-				}()
+				go func() { left <- retryLeave(w.ctx, w.db.Leave) }()
 			case "remove":
 				go w.remove(banyan.Atom(strings.TrimPrefix(line, "remove ")))
 			case "status":
@@ -255,6 +247,22 @@ func (w *worker) halt() error {
 	}
 	w.work.Wait()
 	return nil
+}
+
+// retryLeave calls leave until it succeeds or fails permanently. During a fault the other nodes may need this one for
+// their quorum. A refusal that lasts for a minute is a failure, since a fault lasts seconds.
+func retryLeave(ctx context.Context, leave func(context.Context) error) error {
+	const maxRefusals = 60
+	for refusals := 0; ; {
+		err := leave(ctx)
+		switch {
+		case errors.Is(err, db.ErrNeeded) && refusals < maxRefusals:
+			refusals++
+			pause(ctx, time.Second)
+		case !retryable(err):
+			return err
+		}
+	}
 }
 
 // remove takes another node out of the database.
