@@ -128,19 +128,41 @@ func Run(ctx context.Context, w Workload, config Config) (err error) {
 	return d.runPhases()
 }
 
+// sqlModule builds the nodes for every store but the embedded one.
+const sqlModule = "contrib/postgres"
+
+// DownloadModules fetches the modules that Run builds from. Call it before firewall.RunIsolated, whose network cannot
+// reach a module proxy.
+func DownloadModules(ctx context.Context) error {
+	root, err := repositoryRoot(ctx)
+	if err != nil {
+		return err
+	}
+	for _, dir := range []string{root, filepath.Join(root, sqlModule)} {
+		if _, err := harness.Cmd("go", "-C", dir, "mod", "download").Run(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func repositoryRoot(ctx context.Context) (string, error) {
+	goMod, err := harness.Cmd("go", "env", "GOMOD").Run(ctx)
+	return filepath.Dir(goMod), err
+}
+
 func (d *driver) build() error {
 	module, args := ".", d.setup.Build
 	if d.config.Store != "embedded" {
-		module, args = "contrib/postgres", d.setup.BuildSQL
+		module, args = sqlModule, d.setup.BuildSQL
 	}
 	if args == nil {
 		return fmt.Errorf("the workload does not run on the store %q", d.config.Store)
 	}
-	goMod, err := harness.Cmd("go", "env", "GOMOD").Run(d.ctx)
+	root, err := repositoryRoot(d.ctx)
 	if err != nil {
 		return err
 	}
-	root := filepath.Dir(goMod)
 	args = append([]string{"build", "-C", filepath.Join(root, module), "-o", d.Command.Args[0]}, args...)
 	_, err = harness.Cmd("go", args...).Run(d.ctx)
 	if err == nil && slices.Contains(d.config.Faults, "reshard") {

@@ -68,6 +68,9 @@ func run(w soak.Workload, c soak.Config) error {
 	defer stop()
 	if c.NeedsFirewall() {
 		if !firewall.Isolated() {
+			if err := soak.DownloadModules(ctx); err != nil {
+				return err
+			}
 			return firewall.RunIsolated(ctx, os.Args[1:])
 		}
 		if err := firewall.SetUp(); err != nil {
