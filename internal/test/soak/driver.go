@@ -268,8 +268,16 @@ func (d *driver) checkDeadLetters() error {
 		return err
 	}
 	defer func() { _ = node.Stop(context.Background()) }()
+
+	// A partition also separates a node from the port mapper of its own host. The node may be ready before it has
+	// registered again, which it attempts every dist.EPMD.Retry.
+	target := banyan.Atom(d.Nodes[0].Name)
+	err = d.Await(d.ctx, "a connection for the audit", func(ctx context.Context) error { return node.Connect(ctx, target) })
+	if err != nil {
+		return err
+	}
 	var problems Problems
-	for letter, err := range place.At(banyan.Atom(d.Nodes[0].Name)).DeadLetters(node.Context(d.ctx)) {
+	for letter, err := range place.At(target).DeadLetters(node.Context(d.ctx)) {
 		if err == nil {
 			err = fmt.Errorf("dead letter: %+v", letter)
 		}
