@@ -259,25 +259,35 @@ func (d *driver) injectFaults() (err error) {
 	return nil
 }
 
-func (d *driver) checkDeadLetters() error {
+// connect starts a node and waits until it has a connection to the first node. The caller stops it.
+//
+// A partition also separates a node from the port mapper of its own host. The node may be ready before it has
+// registered again, which it attempts every dist.EPMD.Retry.
+func (d *driver) connect() (*banyan.Node, error) {
 	node, err := banyan.Start("audit@127.0.0.1", banyan.WithTransport(dist.New(dist.Config{
 		CookieFile: d.CookieFile, Listen: "127.0.0.1:0",
 		Names: &dist.EPMD{Port: d.EPMDPort, Listen: "127.0.0.1"},
 	})))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer func() { _ = node.Stop(context.Background()) }()
+	err = d.Await(d.ctx, "a connection to the first node", func(ctx context.Context) error {
+		return node.Connect(ctx, banyan.Atom(d.Nodes[0].Name))
+	})
+	if err != nil {
+		return nil, errors.Join(err, node.Stop(context.Background()))
+	}
+	return node, nil
+}
 
-	// A partition also separates a node from the port mapper of its own host. The node may be ready before it has
-	// registered again, which it attempts every dist.EPMD.Retry.
-	target := banyan.Atom(d.Nodes[0].Name)
-	err = d.Await(d.ctx, "a connection for the audit", func(ctx context.Context) error { return node.Connect(ctx, target) })
+func (d *driver) checkDeadLetters() error {
+	node, err := d.connect()
 	if err != nil {
 		return err
 	}
+	defer func() { _ = node.Stop(context.Background()) }()
 	var problems Problems
-	for letter, err := range place.At(target).DeadLetters(node.Context(d.ctx)) {
+	for letter, err := range place.At(banyan.Atom(d.Nodes[0].Name)).DeadLetters(node.Context(d.ctx)) {
 		if err == nil {
 			err = fmt.Errorf("dead letter: %+v", letter)
 		}

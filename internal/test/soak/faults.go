@@ -5,6 +5,7 @@
 package soak
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -120,6 +121,12 @@ func (d *driver) replace(int) error {
 
 // reshard asks for twice as many shards, at most three times, and does not wait: the next faults hit the splits.
 func (d *driver) reshard(int) error {
+	// The command's error is ignored below, so first make sure that it can reach the node.
+	node, err := d.connect()
+	if err != nil {
+		return err
+	}
+	_ = node.Stop(context.Background())
 	d.splits = min(d.splits+1, 3)
 	_ = d.awaitShards(time.Second) // it is refused while an earlier one is under way
 	return nil
