@@ -4,11 +4,13 @@ package banyan
 
 import (
 	"fmt"
+	"reflect"
 	"sync"
 	"time"
 
 	"github.com/banyan-go/banyan/internal/logqueue"
 	"github.com/banyan-go/banyan/internal/repeated"
+	"github.com/banyan-go/banyan/internal/sched"
 )
 
 // functionTable holds what Export made known. It only grows, by what the program exports.
@@ -35,6 +37,7 @@ func (n *Node) miss(from PID, f *UndefinedError) {
 // exported is one of them.
 type exported struct {
 	run  func(*Self, []any) error
+	key  sched.Key
 	pace Pace
 }
 
@@ -69,7 +72,7 @@ func (n *Node) Export(module, function Atom, arity int, f func(self *Self, args 
 	if t.m == nil {
 		t.m = map[functionKey]*exported{}
 	}
-	t.m[k] = &exported{run: f}
+	t.m[k] = &exported{run: f, key: plainKey(reflect.ValueOf(f))}
 }
 
 // Exported reports whether Export has made a function known.

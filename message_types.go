@@ -13,6 +13,7 @@ import (
 
 	"github.com/banyan-go/banyan/internal/audit"
 	"github.com/banyan-go/banyan/internal/clone"
+	"github.com/banyan-go/banyan/internal/sched"
 	"github.com/banyan-go/banyan/internal/turn"
 )
 
@@ -36,6 +37,8 @@ type record struct {
 	mayBeReadOnly bool
 	// mayNeedServer is the same for the method IfExists.
 	mayNeedServer bool
+	// turnKey is the scheduler's key for the turns that this message begins; 0 if all types of server share the record.
+	turnKey sched.Key
 
 	wire      atomic.Pointer[wireName]  // set by registration, nil before
 	replyFits atomic.Bool               // the reply's type can come from other nodes
@@ -244,6 +247,7 @@ func newRecord(key unsafe.Pointer, kind recordKind, dests destinations, nilPoint
 	t := reflect.TypeOf(nilPointer).Elem()
 	r := &record{key: key, kind: kind, dests: dests, server: dests.state(), name: t.String()}
 	r.msg, r.err = payloadOf(t)
+	r.turnKey = sched.NewKey()
 	r.nilable = t.Kind() == reflect.Interface || t.Kind() == reflect.Pointer
 	r.mayBeReadOnly = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[readOnlyMessage]())
 	r.mayNeedServer = t.Kind() == reflect.Interface || t.Implements(reflect.TypeFor[turn.IfExists]())

@@ -320,8 +320,7 @@ func (p *Self) stopAfterTurn() {
 		return
 	}
 	p.dead.v.Store(endsAfterTurn)
-	wake := !p.scheduled
-	p.scheduled = true
+	wake := p.schedule(nil)
 	p.mu.Unlock()
 	if wake {
 		p.wake(nil, false)

@@ -21,6 +21,8 @@ type kind struct {
 	own    bool            // its type is one of Banyan's own packages
 	labels context.Context // Go's profiler shows them
 	target Target
+	// The scheduler's keys for the constructor, and for all turns that no typed message begins.
+	startKey, otherKey sched.Key
 }
 
 var kinds sync.Map // reflect.Type or name to *kind: grows with the program's types only
@@ -35,6 +37,7 @@ func kindFor(server reflect.Type, name string) *kind {
 		return k.(*kind)
 	}
 	k := &kind{server: server, name: name, labels: pprof.WithLabels(context.Background(), pprof.Labels("banyan", name)), target: Target{server}}
+	k.startKey, k.otherKey = sched.NewKey(), sched.NewKey()
 	k.own = server != nil && isOwn(server)
 	got, _ := kinds.LoadOrStore(key, k)
 	return got.(*kind)
@@ -67,6 +70,33 @@ func functionOf(f func(*Self) error) (name string, own bool) {
 	}
 	path := runtime.FuncForPC(reflect.ValueOf(f).Pointer()).Name()
 	return path[strings.LastIndexByte(path, '/')+1:], isOwnPath(path)
+}
+
+var plainKeys sync.Map // the address of a function's code to sched.Key: grows with the program's functions only
+
+// plainKey returns the scheduler's key for the plain processes that run the function f.
+func plainKey(f reflect.Value) sched.Key {
+	code := f.Pointer()
+	key, ok := plainKeys.Load(code)
+	if !ok {
+		key, _ = plainKeys.LoadOrStore(code, sched.NewKey())
+	}
+	return key.(sched.Key)
+}
+
+// schedule marks the process as scheduled, for a message of rec, or for a signal if rec is nil. It reports whether the
+// process was idle, in which case the caller must wake it. With mu held.
+func (p *Self) schedule(rec *record) (wake bool) {
+	if p.scheduled {
+		return false
+	}
+	p.scheduled = true
+	if rec != nil && rec.turnKey != 0 {
+		sched.SetKey(&p.Task, rec.turnKey)
+	} else {
+		sched.SetKey(&p.Task, p.kind.otherKey)
+	}
+	return true
 }
 
 // label makes the profiler count what the coroutine does for this kind. It costs nothing while the kind stays the same.
@@ -150,8 +180,7 @@ func (p *Self) labelPlain() {
 
 // settled ends a turn's account with the scheduler. With mu held, or nobody else could still be the runner.
 func (p *Self) settled(c *sched.Coro) {
-	c.Settle()
-	if !p.labelled && sched.Long(&p.Task) {
+	if c.Settle() {
 		p.labelled = true // from the next turn on
 	}
 }

@@ -74,8 +74,7 @@ func (p *Self) put(e *envelope, force bool) (wake, crowded bool, err error) {
 		p.node.overflow(p)
 		return false, false, err
 	}
-	wake = !p.scheduled
-	p.scheduled = true
+	wake = p.schedule(e.rec)
 	p.mu.Unlock()
 	pausepoint.Here("mailbox: message queued, process not woken")
 	return wake, n > manyQueued, nil

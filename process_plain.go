@@ -4,6 +4,7 @@ package banyan
 
 import (
 	"context"
+	"reflect"
 	"sync/atomic"
 	"time"
 
@@ -44,7 +45,7 @@ func (pp *plainProcess) resume() { pp.Acquire() }
 // other caller.
 func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error) {
 	n, parent := by.spawner()
-	p := n.newPlain(fn)
+	p := n.newPlain(fn, plainKey(reflect.ValueOf(fn)))
 	if err := n.introduce(p, parent, opts); err != nil {
 		return PID{}, err
 	}
@@ -58,7 +59,7 @@ func Go(by Spawner, fn func(self *Self) error, opts ...SpawnOption) (PID, error)
 
 var plainKind = kindFor(nil, "process")
 
-func (n *Node) newPlain(fn func(*Self) error) *Self {
+func (n *Node) newPlain(fn func(*Self) error, key sched.Key) *Self {
 	both := &struct { // both live as long
 		Self
 		plainProcess
@@ -69,7 +70,7 @@ func (n *Node) newPlain(fn func(*Self) error) *Self {
 	p.proc = p
 	p.plain = &both.plainProcess
 	p.plain.fn = fn
-	n.sched.Init(&p.plain.Plain)
+	n.sched.Init(&p.plain.Plain, key)
 	return p
 }
 
@@ -198,6 +199,7 @@ func (p *Self) Receive(ctx context.Context, match ...Matcher) (any, error) {
 		} else if err := p.sleep(ctx, &timer); err != nil {
 			return nil, err
 		}
+		p.plain.Resumed()
 	}
 }
 
@@ -402,6 +404,7 @@ func (p *Self) sleep(ctx context.Context, timer **time.Timer) error {
 	p.mu.Unlock()
 	if woken {
 		<-p.plain.Woken()
+		p.plain.Resumed()
 	} else {
 		p.plain.resume()
 	}

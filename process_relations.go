@@ -525,8 +525,7 @@ func (p *Self) receiveExit(from PID, reason error, how exitKind) {
 	} else if p.plain != nil {
 		p.node.sched.Recall() // it may have lent its goroutine to whom it calls
 	}
-	wake := !p.scheduled
-	p.scheduled = true
+	wake := p.schedule(nil)
 	p.mu.Unlock()
 	if wake {
 		p.wake(nil, false)
@@ -577,8 +576,7 @@ func (p *Self) informEnvelope(e envelope) {
 		p.outer.env = append(p.outer.env, e)
 	}
 	p.stats.in++
-	wake := !p.scheduled
-	p.scheduled = true
+	wake := p.schedule(e.rec)
 	p.mu.Unlock()
 	if wake {
 		p.wake(nil, false)

@@ -278,6 +278,7 @@ func (n *Node) startAndWait(p *Self, parent *Self, run func(*Self) error, opts [
 	if err := n.introduce(p, parent, opts); err != nil {
 		return err
 	}
+	sched.SetKey(&p.Task, p.kind.startKey)
 	n.sched.Ready(&p.Task, from.co)
 	if c.timeout > 0 {
 		t := time.AfterFunc(c.timeout, func() {

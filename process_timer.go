@@ -56,6 +56,7 @@ func castEvery(self *Self, d time.Duration, rec *record, m parcel) *Timer {
 	t := &Timer{p: self, every: max(d, 1)}
 	// Of kindInfo, as all ticks: they are not left to the next process, whose constructor starts an interval of its own.
 	t.rec = &record{kind: kindInfo, server: rec.server, foreign: rec.foreign, msg: rec.msg, name: rec.name, err: rec.err, invoke: rec.invoke}
+	t.rec.turnKey = rec.turnKey
 	t.rec.run = func(p *Self, e *envelope) {
 		t.taken()
 		rec.run(p, e)

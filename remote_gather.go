@@ -136,8 +136,7 @@ func (p *Self) putAll(list []envelope) (wake bool, refused int, err error) {
 		}
 	}
 	if refused < len(list) {
-		wake = !p.scheduled
-		p.scheduled = true
+		wake = p.schedule(list[0].rec)
 	}
 	p.mu.Unlock()
 	for range refused {

@@ -376,7 +376,7 @@ func (n *Node) spawnFunction(l *remoteNode, s *Signal, f *exported, t *Turns) {
 	}()
 	reply.Op, reply.To, reply.Ref = OpSpawnReply, s.From, s.Ref
 	args := req.Args
-	p := n.newPlain(func(self *Self) error { return f.run(self, args) })
+	p := n.newPlain(func(self *Self) error { return f.run(self, args) }, f.key)
 	if !n.goroutines.enter() {
 		reply.Err = "system_limit"
 		l.control(reply)

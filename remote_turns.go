@@ -198,7 +198,17 @@ func (p *Self) onTurns(l *remoteNode) bool {
 
 // Pace is what is known of how long some work takes, see Self.Paced. The zero Pace knows nothing. It may be used by any number
 // of processes.
-type Pace struct{ rest atomic.Int32 }
+type Pace struct {
+	rest atomic.Int32
+	key  atomic.Uint32 // a sched.Key; 0 until it is first needed
+}
+
+func (c *Pace) turnKey() sched.Key {
+	if c.key.Load() == 0 {
+		c.key.CompareAndSwap(0, uint32(sched.NewKey()))
+	}
+	return sched.Key(c.key.Load())
+}
 
 // paceRest is how often work that has lasted is expected to last again, before it is tried once more.
 const paceRest = 64
@@ -210,10 +220,15 @@ func (c *Pace) lasts() bool { return c.rest.Load() > 0 && c.rest.Add(-1) >= 0 }
 
 // Paced says that the process is going to do work of which c keeps how long it takes. It is for functions (see Export) that do
 // quick things and lasting ones: where only the former run on the reader of the link that asked, the latter do not hold that
-// up for two milliseconds each time. It does nothing in other processes.
+// up for two milliseconds each time. The scheduler also keeps such work from delaying work with another Pace. It does nothing
+// in a server.
 func (p *Self) Paced(c *Pace) {
 	if _, ok := p.mine(); !ok || p.plain == nil {
 		return
+	}
+	if slow := p.plain.ChangeKey(c.turnKey()); slow {
+		p.plain.pause()
+		p.plain.resume()
 	}
 	t := p.plain.turns
 	if t == nil {

@@ -9,5 +9,8 @@
 // Go promises neither the layout of a goroutine's record nor that a goroutine may take another's place in iter.Pull. A
 // caller that runs its callee's turn needs both, so [Unlocked] is false except on Go versions for which they are tested.
 //
+// The scheduler must know whether a handler is blocked or computes. [StateOf] reads that from the goroutine's record.
+// It only reads, so it is enabled on every version of Go on which a self-test finds the status.
+//
 // The build tag banyan_portable turns all of this off. ID then parses a stack trace, which takes microseconds.
 package goid

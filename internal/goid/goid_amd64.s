@@ -10,10 +10,9 @@ TEXT ·ID(SB), NOSPLIT, $0-8
 	MOVQ AX, ret+0(FP)
 	RET
 
-// func word(offset uintptr) uintptr
-TEXT ·word(SB), NOSPLIT, $0-16
-	MOVQ (TLS), AX
-	MOVQ offset+0(FP), CX
-	MOVQ (AX)(CX*1), DX
+// func peek(address uintptr) uintptr
+TEXT ·peek(SB), NOSPLIT, $0-16
+	MOVQ address+0(FP), CX
+	MOVQ (CX), DX
 	MOVQ DX, ret+8(FP)
 	RET

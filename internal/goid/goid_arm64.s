@@ -10,10 +10,9 @@ TEXT ·ID(SB), NOSPLIT, $0-8
 	MOVD R0, ret+0(FP)
 	RET
 
-// func word(offset uintptr) uintptr
-TEXT ·word(SB), NOSPLIT, $0-16
-	MOVD offset+0(FP), R1
-	ADD g, R1, R1
+// func peek(address uintptr) uintptr
+TEXT ·peek(SB), NOSPLIT, $0-16
+	MOVD address+0(FP), R1
 	MOVD (R1), R0
 	MOVD R0, ret+8(FP)
 	RET

@@ -14,9 +14,6 @@ import (
 // Tested reports whether this build may rely on internals of the Go runtime.
 const Tested = true
 
-// words is how much of that is looked at: less than there is in any version of Go.
-const words = 44
-
 // lockedAt is where the runtime keeps the thread that a goroutine is locked to; 0: it was not found.
 var lockedAt uintptr
 
@@ -26,6 +23,9 @@ var Prepare = sync.OnceFunc(func() { lockedAt = findLocked() })
 // Unlocked reports whether the current goroutine is surely not locked to its thread, by runtime.LockOSThread or
 // because C has called it. False where that cannot be told.
 func Unlocked() bool { return lockedAt != 0 && word(lockedAt) == 0 }
+
+// word reads from the runtime's record of the current goroutine.
+func word(offset uintptr) uintptr { return peek(ID() + offset) }
 
 // findLocked locks a goroutine of its own, and looks which word tells it. That must be the same one each time, and
 // only one.

@@ -1,37 +1,39 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// Package sched runs turns of tasks on a bounded number of workers.
+// Package sched runs the turns of tasks, and bounds how many of them are runnable.
 //
-// A task is something that sometimes has work (a server process) and then wants one turn. At most as many turns run at
-// once as there are tokens, GOMAXPROCS of them; so the node's own goroutines (links, heartbeats, timers) never stand
-// behind a crowd. A plain goroutine takes part through [Plain]: it holds a token while it runs.
+// A task is something that sometimes has work, such as a server process, and then wants one turn. A goroutine takes
+// part through [Plain]. Go has no priorities, so each runnable turn delays the node's connections, heartbeats and
+// timers. A blocked turn delays nothing, and is not bounded.
 //
 //	s := sched.New(runtime.GOMAXPROCS(0), turn) // turn(task, coro) does the work
+//	sched.SetKey(&owner.Task, key)              // which code the turn runs
 //	s.Ready(&owner.Task, nil)                   // from anywhere; once until its turn begins
 //	s.Close()
 //
-// # How
+// # Short turns run on tokens
 //
-//   - A token has a LIFO slot, a queue and one holder, a worker goroutine (or a Plain). Go's scheduler calls these P and M.
-//   - A worker runs turns inside a coroutine ([Coro], iter.Pull). A turn that must wait calls [Coro.Park]: the coroutine
-//     yields to its worker, which goes on with another coroutine under the same token. Parking costs two coroutine
-//     switches instead of two goroutine switches.
-//   - A monitor ticks each millisecond while something runs. It takes the token from a turn that has run for a tick and
-//     gives it to another worker: at once if the machine has idle capacity (the turn is blocked in I/O), after ten ticks
-//     and more otherwise (a crowd of CPU-bound turns is not multiplied). The worker that lost its token ends its turn
-//     and becomes a spare. If nobody waits the token is taken after a second, so that the monitor can sleep.
-//   - A queue belongs to its worker until tasks wait in it for 0.1 ms or turns are not short: then others may take from it,
-//     and one is woken. Before that, a second processor would spend more on fetching what the tasks share than it could help.
-//   - A goroutine that calls a task, and would only wait for it, runs the task's turn itself ([Scheduler.Lend], [Plain.Lend]): it resumes a
-//     coroutine as a worker does, and nobody has to wake up. If that lasts, another goroutine takes its place beside the coroutine.
-//   - While long turns run on all tokens, one more token serves the tasks that are known to be quick. So a timer or a
-//     link's messages wait for the slices in which Go shares its processors among goroutines, not for handlers that
-//     compute for long or for ever.
-//   - Tasks whose turns are short go before those of which that is not known, and these before those whose turns ran
-//     long; but none is starved: every fourth and eighth pick is theirs.
+// There is one token for each CPU. A token has a LIFO slot, a queue and one holder (token.go).
+//
+//   - A worker runs turns inside a coroutine (worker.go). A turn that waits for another task calls [Coro.Park], and
+//     the worker continues with another coroutine.
+//   - A worker keeps its queue until tasks wait in it for 0.1 ms, or turns are not short. Then others may steal.
+//   - A goroutine that has made a task ready can run the turn itself, so that no worker has to wake up: the caller of a
+//     task (lend.go), or the reader of a connection (guest.go).
+//
+// # Other turns run detached
+//
+// The tasks with one [Key] form a flow (flow.go). A monitor checks the tokens each millisecond (monitor.go). It takes
+// the token from a turn that is blocked or has lasted, and marks the flow as slow. The turns of a slow flow start
+// without a token, each on a worker of its own, up to the flow's limit. The flow returns to the tokens when its turns
+// are short again.
+//
+// The monitor reads the state of each detached turn's goroutine (watch.go). A pure function turns these observations
+// into the limit (limit.go): all blocked turns, plus as many runnable ones as the CPUs can soon finish.
 //
 // # Concurrency
 //
-// Ready, Now and Close may be called from any goroutine. Park only from the goroutine that runs the turn, see Coro.Mine.
-// A task must not be made ready again before its turn began (the owner keeps that state under its own lock).
+// Ready, Now, Waits and Close may be called from any goroutine. Park may be called only from the goroutine that runs
+// the turn: see [Coro.Mine]. A task must not be made ready again before its turn has begun; its owner keeps that state
+// under its own lock.
 package sched

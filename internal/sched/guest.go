@@ -52,10 +52,9 @@ func (s *Scheduler) NewGuest(late func()) *Guest {
 // Coro is what to give to Ready so that the task becomes the guest's.
 func (g *Guest) Coro() *Coro { return &g.co }
 
-// accept takes a task to be run by Run; false if it is not for a guest: there is one, its turns run long, or it only asks
-// for a token.
+// accept takes a task to be run by Run; false if it is not for a guest: there is one, or it only asks for a token.
 func (g *Guest) accept(t *Task) bool {
-	if g.task != nil || t.class == long || t.plain {
+	if g.task != nil || t.plain {
 		return false
 	}
 	g.task = t
@@ -110,6 +109,7 @@ func (g *Guest) take(t *Task) bool {
 	k.shares.Store(true) // a guest runs nothing of the queue
 	old := k.slot.Swap(t)
 	if old != nil {
+		old.readyAt = stampOf(w.last)
 		s.pushLocked(old)
 	}
 	w.hold(k)
@@ -133,13 +133,9 @@ func (g *Guest) turns() {
 		}
 		c.w = w
 		c.enter()
-		w.noteLoss()
-		if c.why == whyParked && g.state.Load() == dismissed {
-			c.task.class = long // what it does next may take as long: not on a guest again
-		}
 		w.came(c)
 	}
-	w.noteLoss() // if the monitor took the token before its slot was looked at
+	w.noteLoss()
 }
 
 // Begin opens a series of Plains that the guest's goroutine runs itself, each after TakeIdle; End closes it. As in Run the
@@ -181,7 +177,7 @@ func (g *Guest) giveBack() {
 func (g *Guest) ended() (stillOnDuty bool) {
 	s := g.w.s
 	s.mu.Lock()
-	s.endedLocked(1)
+	s.endedLocked()
 	s.mu.Unlock()
 	if g.state.CompareAndSwap(inTurn, onDuty) {
 		return true

@@ -42,7 +42,7 @@ func TestGuestLeavesTheRestToWorkers(t *testing.T) {
 	done := make(chan string, 3)
 	job := func(name string) *job { return newJob(func(*Coro) bool { done <- name; return false }) }
 	first, second, slow := job("first"), job("second"), job("slow")
-	slow.class = long
+	makeSlow(s, &slow.Task)
 	s.Ready(&slow.Task, g.Coro())
 	if got := <-done; got != "slow" {
 		t.Fatal(got)
@@ -100,8 +100,8 @@ func TestGuestIsRelieved(t *testing.T) {
 		<-done // without Run
 		g.Close()
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 {
-			t.Errorf("live is %d, lost %d after Close", s.live, s.lost.Load())
+		if s.live != 0 || s.detachedTurns() != 0 {
+			t.Errorf("live is %d, lost %d after Close", s.live, s.detachedTurns())
 		}
 	})
 }
@@ -120,8 +120,8 @@ func TestGoexitOnAGuest(t *testing.T) {
 		<-ended
 		synchronize(s)
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 {
-			t.Errorf("live is %d, lost %d after Close", s.live, s.lost.Load())
+		if s.live != 0 || s.detachedTurns() != 0 {
+			t.Errorf("live is %d, lost %d after Close", s.live, s.detachedTurns())
 		}
 	})
 }

@@ -22,8 +22,8 @@ type Waiting interface{ Over() bool }
 
 // Lend runs the turn of a task, which is to be made ready, on the caller's goroutine, for that has to wait for the
 // task anyhow: so nobody has to wake up. True: the task has had its turn, or is in it; in either case somebody sees
-// to what it does next. False: nothing was done, as no token is idle, others wait for one, or the task's turns run
-// long.
+// to what it does next. False: nothing was done, as no token is idle, others wait for one, or the task's flow is
+// slow.
 //
 // It returns early when a turn lasts: after two ticks of the monitor, or at Recall, another goroutine takes the
 // caller's place.
@@ -35,7 +35,7 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 	if p != nil {
 		s = p.s // the task may be of another node of this program
 	}
-	if s.glen.Load() > 0 || t.class == long || !goid.Unlocked() {
+	if s.glen.Load() > 0 || s.slowFlow(t) != nil || !goid.Unlocked() {
 		return false
 	}
 	var g *Guest
@@ -51,7 +51,7 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 	w, now := &g.w, s.Now()
 	w.last = now + int64(tick) // it may be a tick behind, and a short turn must not be taken for a long one
 	w.every, w.left = 1, 1
-	if t.class == quick && g.round%timedEvery != 0 {
+	if t.brief && g.round%timedEvery != 0 {
 		w.left, g.over = 2, now
 	}
 	g.task, g.until = t, until
@@ -73,7 +73,6 @@ func (s *Scheduler) Lend(t *Task, until Waiting, p *Plain) bool {
 			close(g.free)
 			return true
 		}
-		g.forgetLoss()
 		if c.why == whyNothing {
 			w.keep(c)
 			g.drop()
@@ -109,13 +108,13 @@ func (s *Scheduler) lendIdleToken() (*Guest, *token) {
 // lendToken gives the Plain's token to its lender; nil if it has none to lend.
 func (p *Plain) lendToken() (*Guest, *token) {
 	k := p.tok.Load()
-	if k == nil || k == p.s.extra || p.guest != nil {
+	if k == nil || p.guest != nil {
 		return nil, nil
 	}
 	if !p.tok.CompareAndSwap(k, nil) {
 		return nil, nil // the monitor has it; Release will see to that
 	}
-	p.task.holding = false
+	p.holding = false
 	p.since = 0 // the calls are not one long turn
 	return p.s.lender(k), k
 }
@@ -158,8 +157,8 @@ func (s *Scheduler) lender(k *token) *Guest {
 	if k.guest.Load() != g {
 		k.guest.Store(g)
 	}
-	if k.holder.Load() != &w.tok {
-		k.holder.Store(&w.tok)
+	if k.holder.Load() != &w.runner {
+		k.holder.Store(&w.runner)
 	}
 	w.tok.Store(k) // last: from here on the monitor may give the token to another
 	return g
@@ -192,7 +191,7 @@ func (g *Guest) giveUp(k *token, p *Plain) {
 	w, s := &g.w, g.w.s
 	g.until = nil
 	if !w.tok.CompareAndSwap(k, nil) {
-		g.forgetLoss() // the monitor took it this very moment
+		g.forgetLoss() // the monitor has taken it
 		g.Close()
 		return
 	}
@@ -211,8 +210,7 @@ func (g *Guest) giveUp(k *token, p *Plain) {
 // forgetLoss is noteLoss for one who has lent himself, and so is none of the workers that Close waits for.
 func (g *Guest) forgetLoss() {
 	if w := &g.w; w.holding && w.tok.Load() == nil {
-		w.holding = false
-		w.s.lost.Add(-1)
+		w.s.finish(&w.runner)
 	}
 }
 
@@ -259,9 +257,6 @@ func (g *Guest) takeOver(from int32) {
 		return
 	}
 	goesOn = true
-	if c.why == whyParked {
-		c.task.class = long // what it does next may take as long: not on a caller's goroutine again
-	}
 	g.join()
 	w.came(c)
 	w.main()
@@ -280,7 +275,6 @@ func (g *Guest) join() {
 		s.live++
 	}
 	s.mu.Unlock()
-	w.noteLoss()
 	w.startClock()
 	g.drop()
 }

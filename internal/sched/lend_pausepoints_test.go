@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
@@ -33,11 +34,14 @@ func oneToken(t *testing.T, f func(s *Scheduler, another func())) {
 		f(s, func() { s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil) })
 		synchronize(s)
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 || s.idle.len() != 1 {
-			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), s.idle.len())
+		if s.live != 0 || s.detachedTurns() != 0 || s.idle.len() != 1 {
+			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.detachedTurns(), s.idle.len())
 		}
 	})
 }
+
+// staleSample makes the monitor believe that the holder of the first token is in a turn.
+func staleSample(s *Scheduler) { s.tokens[0].holder.Load().g = goid.ID() }
 
 // The monitor takes the token of one who stood still before the turn, just as the turn begins. Nobody finds him by
 // his token then, and he must not wait for the turn's end.
@@ -45,7 +49,7 @@ func TestTokenTakenAsALentTurnBegins(t *testing.T) {
 	oneToken(t, func(s *Scheduler, another func()) {
 		stuck, begun, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		defer at(map[string]func(){
-			"sched: goroutine lent, turn not begun":        func() { another(); <-stuck },
+			"sched: goroutine lent, turn not begun":        func() { staleSample(s); another(); <-stuck },
 			"sched: turn found stuck, its token not taken": func() { close(stuck); <-begun },
 		})()
 		j := newJob(func(c *Coro) bool {
@@ -72,10 +76,11 @@ func TestTokenTakenAsALentTurnEnds(t *testing.T) {
 	for _, plain := range []bool{false, true} {
 		oneToken(t, func(s *Scheduler, another func()) {
 			defer at(map[string]func(){
-				"sched: lent turn over, token not given up": func() { another(); time.Sleep(30 * tick) }, //lint:sleep it stands still here, in virtual time
+				"sched: lent turn over, token not given up": func() { staleSample(s); another(); time.Sleep(30 * tick) }, //lint:sleep it stands still here, in virtual time
 			})()
 			var a answer
 			j := newJob(func(*Coro) bool { a.Store(true); return false })
+			SetKey(&j.Task, NewKey())
 			if !plain {
 				s.Lend(&j.Task, &a, nil)
 				return
@@ -86,7 +91,7 @@ func TestTokenTakenAsALentTurnEnds(t *testing.T) {
 			if p.tok.Load() != nil {
 				t.Error("the token was not taken")
 			}
-			p.Regain()
+			p.Acquire()
 			if p.tok.Load() == nil {
 				t.Error("it has no token again")
 			}

@@ -28,8 +28,8 @@ func inBubble(t *testing.T, f func(t *testing.T, s *Scheduler)) {
 		f(t, s)
 		synchronize(s)
 		s.Close()
-		if s.live != 0 || s.lost.Load() != 0 || s.idle.len() != 2 {
-			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.lost.Load(), s.idle.len())
+		if s.live != 0 || s.detachedTurns() != 0 || s.idle.len() != 2 {
+			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.detachedTurns(), s.idle.len())
 		}
 	})
 }
@@ -138,6 +138,7 @@ func TestLentTurnGoesOn(t *testing.T) {
 				runtime.Goexit()
 				return false
 			})
+			SetKey(&j.Task, NewKey()) // the flow of the last round is slow
 			s.Lend(&j.Task, &a, nil)
 			<-asked
 			synctest.Wait()
@@ -172,7 +173,7 @@ func TestLendRefuses(t *testing.T) {
 		runtime.LockOSThread()
 		locked := s.Lend(&j.Task, &a, nil)
 		runtime.UnlockOSThread()
-		j.class = long
+		makeSlow(s, &j.Task)
 		if locked || s.Lend(&j.Task, &a, nil) {
 			t.Error("it lent itself")
 		}
@@ -227,9 +228,9 @@ func TestLendIsReplacedAtAnyMoment(t *testing.T) {
 // Who has his answer does not wait until all that others have sent is handled.
 func TestLenderDoesNotServeOthersForLong(t *testing.T) {
 	lend := func(s *Scheduler, t *Task, a *answer) { s.Lend(t, a, nil) }
-	lenderServesOthers(t, unknown, lend)
-	lenderServesOthers(t, quick, lend) // its first message is not timed
-	lenderServesOthers(t, quick, func(s *Scheduler, t *Task, a *answer) {
+	lenderServesOthers(t, false, lend)
+	lenderServesOthers(t, true, lend) // its first message is not timed
+	lenderServesOthers(t, true, func(s *Scheduler, t *Task, a *answer) {
 		older, p := &Scheduler{}, newPlain(s) // the task's node has another clock
 		older.now.Store(int64(time.Hour))
 		p.Acquire()
@@ -238,7 +239,7 @@ func TestLenderDoesNotServeOthersForLong(t *testing.T) {
 	})
 }
 
-func lenderServesOthers(t *testing.T, known class, lend func(*Scheduler, *Task, *answer)) {
+func lenderServesOthers(t *testing.T, brief bool, lend func(*Scheduler, *Task, *answer)) {
 	inBubble(t, func(t *testing.T, s *Scheduler) {
 		const each = 20 * time.Microsecond
 		var a answer
@@ -256,7 +257,7 @@ func lenderServesOthers(t *testing.T, known class, lend func(*Scheduler, *Task, 
 			close(done)
 			return false
 		})
-		j.class = known
+		j.brief = brief
 		time.Sleep(tick) //lint:sleep the clock leaves 0, in virtual time
 		start := time.Now()
 		lend(s, &j.Task, &a)
@@ -264,19 +265,24 @@ func lenderServesOthers(t *testing.T, known class, lend func(*Scheduler, *Task, 
 			t.Errorf("it came back after %v", d)
 		}
 		<-done
-		if Long(&j.Task) {
+		if s.slowFlow(&j.Task) != nil {
 			t.Error("turns that were broken off count as long")
 		}
 	})
 }
 
-// A Plain that has lost its token to the monitor, and has its answer before it waits, gets another one.
+// A Plain whose token the monitor takes during a lent turn gets another turn, on a token because its own flow is not slow.
 func TestPlainRegainsALostToken(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *Scheduler) {
 		p := newPlain(s)
 		p.Acquire()
-		s.take(p.tok.Load(), &p.tok)
-		p.Regain()
+		var a answer
+		callee := newJob(func(c *Coro) bool { s.take(c.w.tok.Load(), &c.w.runner); return false })
+		SetKey(&callee.Task, NewKey())
+		if !s.Lend(&callee.Task, &a, p) || p.holding {
+			t.Error("the token was not taken")
+		}
+		p.Acquire()
 		if p.tok.Load() == nil {
 			t.Error("it has none")
 		}
@@ -296,8 +302,8 @@ func TestCallsOfAPlainAreNotOneLongTurn(t *testing.T) {
 		}
 		p.tok.Load().flagged.Store(true) // a tick
 		p.Release()
-		if p.task.class != quick {
-			t.Errorf("its class is %v", p.task.class)
+		if !p.task.brief {
+			t.Error("its turn counts as long")
 		}
 	})
 }

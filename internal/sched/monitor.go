@@ -3,81 +3,78 @@
 package sched
 
 import (
-	"runtime/metrics"
-	"sync/atomic"
 	"time"
 
+	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
 
 const (
-	tick        = time.Millisecond
-	quietTicks  = 10                    // ticks without any turn after which the monitor sleeps
-	longSleep   = tick / 2              // after which the next one begins at the first quiet tick: turns are rare
-	rescue      = 10                    // ticks after which even a CPU-bound turn is replaced, times (1 + lost/tokens) squared
-	rescueExtra = 2                     // likewise for what ran on the extra token: it was quick before
-	abandoned   = 1000                  // ticks after which a turn loses its token though nobody waits for one
-	lateBy      = 40 * time.Millisecond // own lateness from which on a token is withheld
-	onTime      = 50                    // ticks in time after which it is given back
+	tick       = time.Millisecond
+	quietTicks = 10        // ticks without any turn after which the monitor sleeps
+	longSleep  = tick / 2  // after which the next one begins at the first quiet tick: turns are rare
+	closeGrace = 10 * tick // age up to which Close waits for a detached turn
 )
 
-// monitor replaces turns that hold a token for long, keeps the coarse clock, and withholds a token while it is itself late.
+// monitor detaches turns that hold a token for long, sets the limits of flows, and keeps the coarse clock.
 func (s *Scheduler) monitor() {
 	defer close(s.over)
-	samples := []metrics.Sample{
-		{Name: "/sched/goroutines/runnable:goroutines"},
-		{Name: "/sched/goroutines/running:goroutines"},
-	}
+	watcher := flowWatcher{s: s}
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
-	quiet, linger, punctual := quietTicks, quietTicks, 0
+	quiet, linger := quietTicks, quietTicks
 	last := s.refresh()
 	for {
 		if quiet >= linger {
-			if s.sleep() {
+			if !s.sleep() && !s.hasYoungTurn() {
 				return
 			}
 			now := s.refresh()
-			if linger = quietTicks; time.Duration(now-last) > longSleep {
+			linger = quietTicks
+			if time.Duration(now-last) > longSleep {
 				linger = 1
 			}
 			quiet, last = 0, now
+			watcher.awakeSince = now
 		}
 		timer.Reset(tick)
 		<-timer.C
 		now := s.refresh()
-		if time.Duration(now-last) > lateBy {
-			punctual = 0
-			s.late.Store(true)
-		} else if punctual++; punctual == onTime {
-			s.onTimeAgain()
-		}
+		s.countWaits(time.Duration(now - last))
 		last = now
 		if s.taken.Swap(false) {
 			quiet = 0
 		}
-		if s.allIdle() {
-			quiet++
-			continue
+		idle := s.allIdle()
+		if !idle {
+			s.checkTokens()
 		}
-		quiet = 0
-		s.checkTokens(samples)
+		if watcher.watch(now) || !idle {
+			quiet = 0
+		} else {
+			quiet++
+		}
+		if idle && s.isClosed() {
+			quiet = linger // detached turns that compute must not delay Close
+		}
 	}
 }
 
-// sleep waits until a token is given out; true: the scheduler is closed and quiet.
+// sleep waits until there is something to watch. It returns false if the scheduler is closed and its tokens are idle.
 func (s *Scheduler) sleep() bool {
 	s.asleep.Store(true)
 	for s.allIdle() {
 		if s.isClosed() && !s.hasWork() && s.allIdle() { // who lends a thread from now on sees that
-			s.onTimeAgain()
-			return true
+			return false
+		}
+		if s.changed.Load() {
+			break
 		}
 		<-s.kick
 	}
 	s.refresh()
 	s.asleep.Store(false)
-	return false
+	return true
 }
 
 // tokenTaken has the monitor watch. Short turns between its ticks keep it awake too: else it would fall asleep beside
@@ -98,117 +95,79 @@ func (s *Scheduler) kickMonitor() {
 	}
 }
 
-func (s *Scheduler) allIdle() bool {
-	n := s.idle.len()
-	if s.late.Load() {
-		s.mu.Lock()
-		n = s.idle.len() // or a token that was withheld meanwhile would count twice
-		if s.withheld != nil {
-			n++
-		}
-		s.mu.Unlock()
-	}
-	return n >= len(s.tokens) && !s.lent.Load()
-}
+func (s *Scheduler) allIdle() bool { return s.idle.len() >= len(s.tokens) }
 
-func (s *Scheduler) onTimeAgain() {
-	s.late.Store(false)
-	s.mu.Lock()
-	k := s.withheld
-	s.withheld = nil
-	s.mu.Unlock()
-	if k != nil {
-		s.release(k)
-	}
-}
-
-// checkTokens looks for turns that have run since the last tick.
-func (s *Scheduler) checkTokens(samples []metrics.Sample) {
-	for i := range len(s.tokens) + 1 {
-		k := s.extra
-		if i < len(s.tokens) {
-			k = s.tokens[i]
-		}
-		h := k.holder.Load()
-		if h == nil || h.Load() != k {
-			k.stuck = 0
+// checkTokens detaches the turns that have run since the last tick, and those that are blocked while tasks wait.
+func (s *Scheduler) checkTokens() {
+	for _, k := range s.tokens {
+		r := k.holder.Load()
+		if r == nil || r.tok.Load() != k {
 			continue
 		}
 		if g := k.guest.Load(); g != nil {
 			g.tick()
 		}
 		pausepoint.Here("sched: tick counted, token not flagged")
-		if !k.flagged.Swap(true) {
-			k.stuck = 0
-			continue
-		}
-		k.stuck++
-		k.ranLong.Store(true)
-		s.setLong(k, true)
-		closed := s.isClosed() && k.stuck >= rescue
-		if !closed && k.stuck < abandoned && !s.hasWork() {
-			continue
-		}
-		if k.hasWork() { // nobody else looks there, and its holder is busy
-			s.mu.Lock()
-			s.flushLocked(k)
-			s.mu.Unlock()
-			if s.idle.len() > 0 {
-				s.wakeOne()
-			}
-			s.helpQuick()
-		}
-		if closed || s.mayReplace(k, samples) {
+		lasted := k.flagged.Swap(true)
+		_, g := r.current()
+		switch {
+		case g == 0 && lasted && k.hasWork():
+			// The holder waits for a CPU between two turns. A replacement would wait as long, unless a token is idle.
+			s.flush(k)
+		case g == 0:
+		case lasted || s.blocksOthers(k, r, g):
 			pausepoint.Here("sched: turn found stuck, its token not taken")
-			s.take(k, h)
+			s.take(k, r)
 		}
 	}
 }
 
-// take gives the token of a stuck turn to another worker.
-func (s *Scheduler) take(k *token, h *atomic.Pointer[token]) {
+// blocksOthers reports whether the turn on k is blocked while tasks wait for a token. This finds handlers whose waits
+// are shorter than a tick.
+func (s *Scheduler) blocksOthers(k *token, r *runner, g uintptr) bool {
+	if !s.hasWork() || goid.StateOf(g) != goid.Blocked {
+		return false
+	}
+	// A coroutine is also blocked after its turn has parked or returned.
+	_, still := r.current()
+	return still == g && k.flagged.Load()
+}
+
+// take detaches the turn of r, and gives its token to another worker.
+func (s *Scheduler) take(k *token, r *runner) {
 	s.mu.Lock()
-	if !h.CompareAndSwap(k, nil) {
+	if !r.tok.CompareAndSwap(k, nil) {
 		s.mu.Unlock()
 		return
 	}
 	g := k.guest.Load()
 	k.holder.Store(nil)
 	k.guest.Store(nil)
-	k.stuck = 0
-	k.ranLong.Store(false)
-	s.lost.Add(1)
+	id, _ := r.current()
+	f := s.flowLocked(id)
+	s.detachLocked(r, f)
+	f.addScoreLocked(lastedScore)
 	if k.worker.Load() {
-		s.endedLocked(1)
+		s.endedLocked()
 	}
-	s.giveLocked(k)
+	s.mu.Unlock()
+	s.release(k)
 	if g != nil {
 		g.relieve() // nobody finds it by its token any more
 	}
 }
 
-// returned notes that a worker has ended the turn for which it had lost its token.
-func (s *Scheduler) returned() {
-	s.lost.Add(-1)
+// hasYoungTurn reports whether a detached turn is likely to finish soon.
+func (s *Scheduler) hasYoungTurn() bool {
+	now := s.Exact()
 	s.mu.Lock()
-	s.live++
-	s.mu.Unlock()
-}
-
-// mayReplace: at once while processors are idle, for the turn must be blocked; else ever more slowly.
-func (s *Scheduler) mayReplace(k *token, samples []metrics.Sample) bool {
-	if s.virtual {
-		// A tick passes only while the turn is blocked. The metrics would count goroutines outside the bubble.
-		return true
+	defer s.mu.Unlock()
+	for _, f := range s.flows {
+		for _, d := range f.turns {
+			if time.Duration(now-d.created) < closeGrace {
+				return true
+			}
+		}
 	}
-	metrics.Read(samples)
-	if samples[0].Value.Kind() == metrics.KindUint64 && samples[1].Value.Kind() == metrics.KindUint64 &&
-		samples[0].Value.Uint64() == 0 && samples[1].Value.Uint64() <= uint64(len(s.tokens)) {
-		return true
-	}
-	f, ticks := 1+int(s.lost.Load())/len(s.tokens), rescue
-	if k == s.extra {
-		ticks = rescueExtra
-	}
-	return k.stuck >= ticks*f*f
+	return false
 }

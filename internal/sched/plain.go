@@ -3,54 +3,68 @@
 package sched
 
 import (
-	"sync/atomic"
 	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/goid"
 )
 
-// Plain lets an ordinary goroutine take part: it holds a token while it runs its own code, and gives it up while it waits.
-// Its methods, but for Wake, are for that one goroutine. To wait for something, it calls Release, then lets it be known
-// that it waits, then receives from Woken once; who ends the wait calls Wake once. So it wakes with a token in its hand,
-// and one channel does for both. The zero Plain must be given to Init.
+// Plain lets an ordinary goroutine take part: it has a turn, on a token or detached, while it runs its own code, and ends
+// it before it waits. Its methods, but for Wake, are for that one goroutine. To wait for something, it calls Release, then
+// lets it be known that it waits, then receives from Woken once and calls Resumed; who ends the wait calls Wake once. So it
+// wakes with the right to run, and one channel does for both. The zero Plain must be given to Init.
 type Plain struct {
-	task  Task // first, so that it leads back to the Plain
+	task Task // first, so that it leads back to the Plain
+	runner
 	s     *Scheduler
-	tok   atomic.Pointer[token] // nil: none, or lost to the monitor
-	woken chan struct{}         // one slot: filled with the token granted
-	guest *Guest                // on whose goroutine it runs, nil if that is its own; the goroutine's
+	woken chan struct{} // one slot: filled when its turn begins
+	guest *Guest        // on whose goroutine it runs, nil if that is its own; the goroutine's
 
 	since int64 // when it was granted a token for which it had waited, else 0
+	long  bool  // see Long
 }
 
 // Init readies p; the goroutine calls Acquire before it starts and Release when it ends.
-func (s *Scheduler) Init(p *Plain) {
+func (s *Scheduler) Init(p *Plain, key Key) {
 	p.s, p.woken = s, make(chan struct{}, 1)
 	p.task.plain = true
+	SetKey(&p.task, key)
 }
 
-// Acquire waits for a token, in turn with all other tasks. It does nothing if the goroutine holds one.
+// Acquire waits for a turn, in line with all other tasks. It does nothing if the goroutine has one.
 func (p *Plain) Acquire() {
-	if p.tok.Load() != nil || p.takeIdle() {
+	if p.g == 0 {
+		p.g = goid.ID()
+	}
+	if p.holding || p.takeIdle() {
 		return
 	}
 	p.s.push(&p.task)
 	<-p.woken
+	p.Resumed()
 }
 
-// Regain gets a token for a goroutine that may have come back from Lend without one.
-func (p *Plain) Regain() {
-	if p.tok.Load() == nil {
-		p.Release()
-		p.Acquire()
+// ChangeKey sets the key of the goroutine's turns. It reports whether those start detached: the goroutine should then
+// end its turn, and wait for another.
+func (p *Plain) ChangeKey(key Key) (slow bool) {
+	SetKey(&p.task, key)
+	p.flow = p.task.flow
+	return p.s.slowFlow(&p.task) != nil
+}
+
+// Long reports whether the goroutine's turns run long.
+func (p *Plain) Long() bool { return p.long }
+
+// Woken is where a goroutine that has called Release waits for Wake.
+func (p *Plain) Woken() <-chan struct{} { return p.woken }
+
+// Resumed must be called after a receive from Woken.
+func (p *Plain) Resumed() {
+	if d := p.detached.Load(); d != nil && d.starting {
+		p.s.begin(d)
 	}
 }
 
-// Long reports whether the goroutine keeps its tokens for long.
-func (p *Plain) Long() bool { return Long(&p.task) }
-
-// Woken is where a goroutine that has released its token waits for Wake.
-func (p *Plain) Woken() <-chan struct{} { return p.woken }
-
-// Wake gets a token for the goroutine, at once or in turn, and wakes it with that. From anywhere, once for each wait.
+// Wake gets a turn for the goroutine, at once or in line, and wakes it with that. From anywhere, once for each wait.
 func (p *Plain) Wake() {
 	if p.takeIdle() {
 		p.woken <- struct{}{}
@@ -59,27 +73,29 @@ func (p *Plain) Wake() {
 	p.s.push(&p.task)
 }
 
-// takeIdle takes a token that nobody holds, if there is one.
+// takeIdle takes a token that nobody holds, if there is one and the flow is not slow.
 func (p *Plain) takeIdle() bool {
 	s := p.s
+	if s.slowFlow(&p.task) != nil {
+		return false
+	}
 	k := s.idle.pop()
 	if k == nil {
 		return false
 	}
 	p.since = 0
 	p.hold(k)
-	s.setLong(k, p.task.class == long)
 	s.tokenTaken()
 	return true
 }
 
 // TakeOn takes an idle token on the goroutine of a guest, between its Begin and End; false if there is none.
 func (p *Plain) TakeOn(g *Guest) bool {
-	p.guest = g
+	p.guest, p.g = g, goid.ID()
 	if p.takeIdle() {
 		return true
 	}
-	p.guest = nil
+	p.guest, p.g = nil, 0
 	return false
 }
 
@@ -91,111 +107,69 @@ func (p *Plain) Leave() {
 	}
 }
 
-// Release gives the token up; the goroutine may then block.
+// Release ends the turn; the goroutine may then block.
 func (p *Plain) Release() {
-	k := p.tok.Load()
-	if k == nil && !p.task.holding {
-		return // it came without one from Lend
+	if !p.holding {
+		return // it came without a token from Lend
 	}
-	p.task.ended(k == nil || p.ranLong(k))
+	s := p.s
+	k := p.tok.Load()
+	lasted := k != nil && k.flagged.Load() && p.since != 0 && s.refresh()-p.since > longTurn
 	if k == nil || !p.tok.CompareAndSwap(k, nil) {
-		if p.task.holding {
-			p.task.holding = false
-			p.s.lost.Add(-1)
-		}
+		p.long = s.settleDetached(&p.task, &p.runner)
+		s.finish(&p.runner)
 		return
 	}
-	p.task.holding = false
-	if k == p.s.extra || !k.hasWork() && p.s.glen.Load() == 0 {
-		p.s.release(k)
+	p.holding = false
+	if lasted { // where many wait, the monitor is itself late
+		s.noteLasted(&p.task)
+	}
+	p.long = p.task.ended(lasted, false)
+	if !k.hasWork() && s.glen.Load() == 0 {
+		s.release(k)
 		return
 	}
-	p.s.mu.Lock()
+	s.mu.Lock()
 	k.holder.Store(nil)
-	next := p.s.popPlainLocked(k)
-	if next == nil {
-		p.s.giveLocked(k)
+	next := s.shared.head
+	if k.hasWork() || next == nil || !next.plain || s.slowFlow(next) != nil {
+		s.giveLocked(k)
 		return
 	}
-	p.s.mu.Unlock()
-	next.grant(k)
+	s.popLocked() // a worker would only pass the token on
+	s.mu.Unlock()
+	plainOf(next).grant(k)
 }
 
-// popPlainLocked takes the Plain that a worker would give k to at once, if there is one: then no worker has to wake up.
-func (s *Scheduler) popPlainLocked(k *token) *Plain {
-	if k.hasWork() || s.withholds(k) {
-		return nil
-	}
-	for _, c := range order(s.picks + 1) {
-		switch t := s.shared[c].head; {
-		case t == nil:
-		case !t.plain || c == long: // a worker lets other goroutines run before a long turn
-			return nil
-		default:
-			s.picks++
-			s.shared[c].pop()
-			s.countLocked()
-			return plainOf(t)
-		}
-	}
-	return nil
-}
-
-// ranLong reports whether the goroutine has had the token for long. The monitor tells; where many wait it is itself late,
-// and the clock is asked too.
-func (p *Plain) ranLong(k *token) bool {
-	if !k.ranLong.Load() && !k.flagged.Load() {
-		return false
-	}
-	told := k.ranLong.Swap(false)
-	if p.since == 0 {
-		return told
-	}
-	return p.s.refresh()-p.since > longTurn
-}
-
-// Yield lets others have the token if this goroutine has had it for a tick and somebody waits. It costs a load otherwise.
+// Yield ends the turn and waits for another, if the goroutine is detached, or has had its token for a tick while somebody
+// waits. It costs two loads otherwise.
 func (p *Plain) Yield() {
-	k := p.tok.Load()
-	if k == nil {
-		if p.task.holding { // taken by the monitor: queue up for another
-			p.Release()
-			p.Acquire()
+	if k := p.tok.Load(); k != nil {
+		if !k.flagged.Load() {
+			return
 		}
-		return
-	}
-	if !k.flagged.Load() && !p.overdue() {
-		return
-	}
-	if !p.s.wanted() {
-		k.flagged.Store(false)
-		return
+		if !p.s.wanted() {
+			k.flagged.Store(false)
+			return
+		}
 	}
 	p.Release()
 	p.Acquire()
-}
-
-// overdue reports whether a goroutine that is known to run long has had its turn. The monitor would tell, but it is late
-// itself where such goroutines wait for each other.
-func (p *Plain) overdue() bool {
-	return p.task.class == long && p.since != 0 && p.s.refresh()-p.since > longTurn
 }
 
 func (p *Plain) hold(k *token) {
 	if k.flagged.Load() { // a load costs nothing beside a store
 		k.flagged.Store(false)
 	}
-	if k.ranLong.Load() {
-		k.ranLong.Store(false)
-	}
-	p.task.holding = true
+	p.holding = true
+	p.flow = p.task.flow
 	if k.worker.Load() {
 		k.worker.Store(false)
 	}
 	if k.guest.Load() != p.guest {
 		k.guest.Store(p.guest)
 	}
-	k.holder.Store(&p.tok)
+	k.holder.Store(&p.runner)
 	p.tok.Store(k) // last: from here on the monitor may give the token to another
 }
 
@@ -205,7 +179,6 @@ func plainOf(t *Task) *Plain { return (*Plain)(unsafe.Pointer(t)) }
 // grant is called by who found the request; he gives his own token.
 func (p *Plain) grant(k *token) {
 	p.hold(k)
-	p.s.setLong(k, p.task.class == long)
 	p.since = p.s.refresh()
 	p.woken <- struct{}{}
 }

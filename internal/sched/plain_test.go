@@ -13,7 +13,7 @@ import (
 
 func newPlain(s *Scheduler) *Plain {
 	p := &Plain{}
-	s.Init(p)
+	s.Init(p, 0)
 	return p
 }
 
@@ -41,6 +41,7 @@ func TestPlainIsWokenWithAToken(t *testing.T) {
 				synctest.Wait()
 				other.Release()
 				<-p.Woken()
+				p.Resumed()
 			}
 			if p.tok.Load() == nil {
 				t.Error("no token")
@@ -84,7 +85,7 @@ func TestPlainThatBlocksIsReplaced(t *testing.T) {
 	p.Acquire()
 	synchronize(s) // although this goroutine holds the only token and waits
 	p.Release()
-	if got := s.lost.Load(); got != 0 {
+	if got := s.detachedTurns(); got != 0 {
 		t.Errorf("lost is %d", got)
 	}
 	p.Acquire()

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/banyan-go/banyan/internal/bubble"
 	"github.com/banyan-go/banyan/internal/goid"
 	"github.com/banyan-go/banyan/internal/pausepoint"
 )
@@ -15,36 +14,31 @@ import (
 // Scheduler shares its tokens among the tasks that are ready.
 type Scheduler struct {
 	tokens []*token
-	extra  *token // for quick tasks while all tokens are in long turns, see extra.go
 	turn   Turn
 	start  time.Time
 
-	virtual bool // the clock is that of testing/synctest
+	flowByID [2 * maxKeys]atomic.Pointer[flow] // written under mu
 
-	idle   idleStack
-	glen   atomic.Int32 // tasks in shared, for a look without the lock; written under mu
-	closed atomic.Bool  // written under mu
-	asleep atomic.Bool  // the monitor waits on kick, and now is stale
-	taken  atomic.Bool  // a token was taken since the monitor's last tick
-	late   atomic.Bool  // the node's own ticks run late: the last token is withheld
-	nlong  atomic.Int32 // tokens that a long turn runs on, or that are withheld
-	nquick atomic.Int32 // quick tasks in shared; written under mu
-	lent   atomic.Bool  // extra is given out; written under mu
+	idle    idleStack
+	glen    atomic.Int32 // tasks in shared, for a look without the lock; written under mu
+	closed  atomic.Bool  // written under mu
+	asleep  atomic.Bool  // the monitor waits on kick, and now is stale
+	taken   atomic.Bool  // a token was taken since the monitor's last tick
+	changed atomic.Bool  // a flow has changed since the monitor's last tick
 
 	_   apart
 	now atomic.Int64 // coarse clock, see Now
 	_   apart
 
-	mu       sync.Mutex
-	shared   [classes]list // ready, from outside or overflown
-	picks    uint32
-	withheld *token    // taken away while late
-	spare    []*worker // waiting for a token
+	mu     sync.Mutex
+	shared list                     // tasks that wait for a token, from outside or overflown
+	flows  []*flow                  // those of flowByID
+	spare  []*worker                // waiting for a token or a detached turn
+	live   int                      // workers that Close waits for: all but those in detached turns
+	ended  sync.Cond                // signals that live has fallen to 0
+	waited time.Duration            // see Waits.Total
+	record func(*flow, observation) // set by tests that record a load
 
-	lost atomic.Int32  // turns that go on without a token
-	live int           // workers that Close waits for: all but those; guarded by mu
-	done chan struct{} // closed when closed and live is 0
-	once sync.Once
 	kick chan struct{}
 	over chan struct{} // the monitor has ended
 }
@@ -52,14 +46,13 @@ type Scheduler struct {
 // New starts a scheduler with that many tokens, from one to maxTokens. turn runs the tasks.
 func New(tokens int, turn Turn) *Scheduler {
 	goid.Prepare()
-	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), done: make(chan struct{}), over: make(chan struct{})}
-	s.virtual = bubble.Inside()
+	s := &Scheduler{turn: turn, start: time.Now(), kick: make(chan struct{}, 1), over: make(chan struct{})}
+	s.ended.L = &s.mu
 	for i := range min(max(tokens, 1), maxTokens) {
 		k := &token{id: i}
 		s.tokens = append(s.tokens, k)
 		s.idle.push(k)
 	}
-	s.extra = &token{id: len(s.tokens)}
 	s.idle.all = s.tokens
 	s.asleep.Store(true)
 	go s.monitor()
@@ -67,28 +60,39 @@ func New(tokens int, turn Turn) *Scheduler {
 }
 
 // Close waits until running turns have ended, ends the workers and returns. Tasks that are ready still get their turns;
-// none may become ready afterwards. Turns without a token (stuck in a handler) are not waited for.
+// none may become ready afterwards. Detached turns (stuck in a handler) are waited for only until they are closeGrace old.
 func (s *Scheduler) Close() {
 	s.mu.Lock()
 	s.closed.Store(true)
 	spare := s.spare
 	s.spare = nil
-	s.endedLocked(0)
+	for _, f := range s.flows {
+		for t := f.queue.pop(); t != nil; t = f.queue.pop() {
+			s.pushLocked(t)
+		}
+	}
 	s.mu.Unlock()
 	for _, w := range spare {
 		w.wake <- struct{}{}
 	}
+	if s.wanted() {
+		s.wakeOne()
+	}
 	s.kickMonitor()
 	<-s.over
-	<-s.done
+	s.mu.Lock()
+	for s.live > 0 {
+		s.ended.Wait()
+	}
+	s.mu.Unlock()
 	s.closeLenders()
 }
 
-// endedLocked notes that n workers have ended, or run on without a token.
-func (s *Scheduler) endedLocked(n int) {
-	s.live -= n
-	if s.isClosed() && s.live == 0 {
-		s.once.Do(func() { close(s.done) })
+// endedLocked notes that a worker has ended, or runs on without a token.
+func (s *Scheduler) endedLocked() {
+	s.live--
+	if s.live == 0 {
+		s.ended.Broadcast()
 	}
 }
 
@@ -126,123 +130,112 @@ func (s *Scheduler) refresh() int64 {
 // Ready queues a task for its turn, or for the rest of a turn that was parked. from is the coroutine on which the caller
 // runs, nil if it runs on none.
 func (s *Scheduler) Ready(t *Task, from *Coro) {
-	if from != nil {
-		if g := from.w.guest; g != nil && from == &g.co {
-			if !g.accept(t) {
-				s.push(t)
-			}
-			return
-		}
-		if k := from.w.tok.Load(); k != nil {
-			if t.class != long && (k != s.extra || t.class.isQuick()) {
-				t = k.slot.Swap(t)
-				if from.w.tok.Load() != k { // taken away meanwhile: the token may be idle, with nobody to look at its slot
-					if mine := k.takeSlot(); mine != nil {
-						s.push(mine)
-					}
-					if t != nil {
-						s.push(t)
-					}
-					return
-				}
-				if t == nil {
-					return
-				}
-				pausepoint.Here("sched: slot taken, the task that was there in no queue")
-				k.push(t)
-				if from.w.tok.Load() != k {
-					s.flush(k)
-				} else if k.shares.Load() && s.idle.len() > 0 {
-					s.wakeOne()
-				}
-				return
-			}
-		}
+	if from == nil || s.slowFlow(t) != nil {
+		s.push(t)
+		return
 	}
-	s.push(t)
+	if g := from.w.guest; g != nil && from == &g.co {
+		if !g.accept(t) {
+			s.push(t)
+		}
+		return
+	}
+	k := from.w.tok.Load()
+	if k == nil {
+		s.push(t)
+		return
+	}
+	t = k.slot.Swap(t)
+	if from.w.tok.Load() != k { // taken away meanwhile: the token may be idle, with nobody to look at its slot
+		if mine := k.takeSlot(); mine != nil {
+			s.push(mine)
+		}
+		if t != nil {
+			s.push(t)
+		}
+		return
+	}
+	if t != nil {
+		pausepoint.Here("sched: slot taken, the task that was there in no queue")
+		s.pushLocal(t, k, from.w)
+	}
 }
 
 // ReadyBehind is Ready for a task that need not be next: if others wait at the caller's worker, it goes behind them.
 func (s *Scheduler) ReadyBehind(t *Task, from *Coro) {
-	if from != nil && t.class != long {
+	if from != nil && s.slowFlow(t) == nil {
 		if k := from.w.tok.Load(); k != nil && k.qlen.Load() > 0 {
 			pausepoint.Here("sched: queue chosen, task not in it")
-			k.push(t)
-			if from.w.tok.Load() != k {
-				s.flush(k)
-			} else if k.shares.Load() && s.idle.len() > 0 {
-				s.wakeOne()
-			}
+			s.pushLocal(t, k, from.w)
 			return
 		}
 	}
 	s.Ready(t, from)
 }
 
-// push queues a task for any worker and sees to it that one is awake.
+// pushLocal queues a task at the token that w has, or had a moment ago.
+func (s *Scheduler) pushLocal(t *Task, k *token, w *worker) {
+	t.readyAt = stampOf(s.now.Load())
+	k.push(t)
+	if w.tok.Load() != k {
+		s.flush(k)
+	} else if k.shares.Load() && s.idle.len() > 0 {
+		s.wakeOne()
+	}
+}
+
+// push queues a task in its flow if that is slow. Otherwise it queues it for any worker, and sees to it that one is awake.
 func (s *Scheduler) push(t *Task) {
+	t.readyAt = stampOf(s.Now())
+	if s.divert(t) {
+		return
+	}
 	s.mu.Lock()
 	s.pushLocked(t)
 	s.mu.Unlock()
 	s.wakeForShared()
 }
 
-// wakeForShared sees to it that somebody comes for what has just been put into the shared queues.
+// wakeForShared sees to it that somebody comes for what has just been put into the shared queue.
 func (s *Scheduler) wakeForShared() {
 	if s.idle.len() > 0 {
 		s.wakeOne()
-		return
 	}
-	s.helpQuick()
 }
 
 func (s *Scheduler) pushLocked(t *Task) {
-	s.shared[t.class].push(t)
-	s.countLocked()
+	s.shared.push(t)
+	s.glen.Store(int32(s.shared.n))
 }
 
-// countLocked brings the counters of what is in shared up to date.
-func (s *Scheduler) countLocked() {
-	n := 0
-	for i := range s.shared {
-		n += s.shared[i].n
-	}
-	s.glen.Store(int32(n))
-	if n := int32(s.shared[quick].n + s.shared[lapsed].n); s.nquick.Load() != n {
-		s.nquick.Store(n)
-	}
+func (s *Scheduler) popLocked() *Task {
+	t := s.shared.pop()
+	s.glen.Store(int32(s.shared.n))
+	return t
 }
 
 // requeue puts a task whose quantum is over behind the others. The caller runs on w.
 func (s *Scheduler) requeue(t *Task, w *worker) {
 	k := w.tok.Load()
-	if k == nil || t.class == long || s.glen.Load() > 0 || k == s.extra && !t.class.isQuick() {
+	if k == nil || s.glen.Load() > 0 || s.slowFlow(t) != nil {
 		s.push(t)
 		return
 	}
 	pausepoint.Here("sched: quantum over, task in no queue")
+	t.readyAt = stampOf(s.now.Load())
 	k.push(t)
 	if w.tok.Load() != k {
 		s.flush(k)
 	}
 }
 
-// popShared takes from the shared queues.
+// popShared takes from the shared queue.
 func (s *Scheduler) popShared() *Task {
 	if s.glen.Load() == 0 {
 		return nil
 	}
 	s.mu.Lock()
-	s.picks++
-	var t *Task
-	for _, c := range order(s.picks) {
-		if t = s.shared[c].pop(); t != nil {
-			break
-		}
-	}
-	if t != nil {
-		s.countLocked()
-	}
+	t := s.popLocked()
 	s.mu.Unlock()
 	return t
 }
@@ -257,7 +250,7 @@ func (s *Scheduler) hasWork() bool {
 			return true
 		}
 	}
-	return s.extra.hasWork()
+	return false
 }
 
 // wanted reports whether there is something that a worker with an empty token would take.
@@ -288,37 +281,31 @@ func (s *Scheduler) wakeOne() {
 func (s *Scheduler) giveLocked(k *token) {
 	k.flagged.Store(false)
 	k.shares.Store(true) // until its worker knows better
-	if n := len(s.spare); n > 0 {
-		w := s.spare[n-1]
-		s.spare = s.spare[:n-1]
-		w.hold(k)
-		s.mu.Unlock()
-		w.wake <- struct{}{}
-	} else {
-		w := &worker{s: s, wake: make(chan struct{}, 1)}
-		w.startClock()
-		w.hold(k)
-		s.live++
-		s.mu.Unlock()
-		go w.main()
-	}
+	w, spare := s.workerLocked()
+	w.hold(k)
+	s.live++
+	s.mu.Unlock()
+	w.start(spare)
 	s.tokenTaken()
 }
 
-// withholds reports whether the token is the one that goes to nobody while ticks run late.
-func (s *Scheduler) withholds(k *token) bool {
-	return s.late.Load() && k.id > 0 && k.id == len(s.tokens)-1
+// workerLocked returns a spare or new worker, which does not count in live. The caller must start it.
+func (s *Scheduler) workerLocked() (w *worker, spare bool) {
+	n := len(s.spare)
+	if n == 0 {
+		w = &worker{s: s, wake: make(chan struct{}, 1)}
+		w.startClock()
+		return w, false
+	}
+	w = s.spare[n-1]
+	s.spare[n-1] = nil
+	s.spare = s.spare[:n-1]
+	s.live--
+	return w, true
 }
 
 // release takes back a token that its holder has given up (its tok field is nil already).
 func (s *Scheduler) release(k *token) {
-	if k == s.extra {
-		s.releaseExtra()
-		return
-	}
-	if k.long.Load() {
-		s.setLong(k, false)
-	}
 	if g := k.guest.Load(); g == nil {
 		k.holder.Store(nil)
 	} else if g != k.lender { // that one is likely to be the next, too
@@ -330,28 +317,13 @@ func (s *Scheduler) release(k *token) {
 		s.flushLocked(k)
 		s.mu.Unlock()
 	}
-	if !s.withholds(k) || !s.withhold(k) {
-		if s.isClosed() && k.lender != nil { // Close may have been here. A later one waits for the token
-			go k.takeLender().Close()
-		}
-		s.idle.push(k)
+	if s.isClosed() && k.lender != nil { // Close may have been here. A later one waits for the token
+		go k.takeLender().Close()
 	}
+	s.idle.push(k)
 	if s.wanted() { // who pushed before the token was idle woke nobody
 		s.wakeOne()
 	}
-}
-
-// withhold keeps a token from everybody until ticks are on time again. False: they are.
-func (s *Scheduler) withhold(k *token) bool {
-	s.mu.Lock()
-	if !s.withholds(k) {
-		s.mu.Unlock()
-		return false
-	}
-	s.withheld = k
-	s.mu.Unlock()
-	s.setLong(k, true)
-	return true
 }
 
 // flush lets any worker have what is queued at a token. Whoever queues a task there calls it if the token was taken from him
@@ -366,6 +338,7 @@ func (s *Scheduler) flush(k *token) {
 // flushLocked moves what is queued at a token to the shared queue.
 func (s *Scheduler) flushLocked(k *token) {
 	if t := k.takeSlot(); t != nil {
+		t.readyAt = stampOf(s.Now())
 		s.pushLocked(t)
 	}
 	for t := k.pop(); t != nil; t = k.pop() {

@@ -35,6 +35,21 @@ func (g *gate) CommitPark() bool {
 	return g.commit
 }
 
+func (s *Scheduler) detachedTurns() (n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range s.flows {
+		n += len(f.turns)
+	}
+	return n
+}
+
+// makeSlow gives a task a flow of its own, whose turns start detached.
+func makeSlow(s *Scheduler, t *Task) {
+	SetKey(t, NewKey())
+	s.noteLasted(t)
+}
+
 func newSched(t testing.TB, tokens int) *Scheduler {
 	s := New(tokens, turn)
 	t.Cleanup(s.Close)
@@ -269,11 +284,9 @@ func TestGoexitInATurn(t *testing.T) {
 			synchronize(s)
 		}
 		s.Close() // must not hang
-		s.mu.Lock()
-		if s.live != 0 || s.lost.Load() != 0 {
-			t.Errorf("lost %v: live is %d, lost %d after Close", lost, s.live, s.lost.Load())
+		if s.live != 0 || s.detachedTurns() != 0 {
+			t.Errorf("lost %v: live is %d, lost %d after Close", lost, s.live, s.detachedTurns())
 		}
-		s.mu.Unlock()
 	}
 }
 

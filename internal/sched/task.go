@@ -2,65 +2,51 @@
 
 package sched
 
+import "sync/atomic"
+
 // Turn does the work of a task, on a worker, on coroutine c. It returns true to be queued again at once. It must not panic;
 // it may end by runtime.Goexit after it has cleaned up: the worker survives that.
 type Turn func(t *Task, c *Coro) (again bool)
 
 // Task is one schedulable thing, embedded in its owner as the first field. The zero Task is ready to use. There may be
 // millions: so it is small, and what a turn does is known to the scheduler alone.
+//
+// Except for next, the fields belong to the goroutine that runs the task or makes it ready.
 type Task struct {
-	next   *Task // in one queue at most; owned by that queue's lock
-	parked *Coro // its turn waits on this coroutine; set before the waker can know
-	class  class // by its last turns: which of the shared queues it waits in. Written by who runs it
-	plain  bool  // it is the task of a Plain: it only asks for a token
-
-	// holding is of that Plain, here because it fills a gap: it was given a token and has not given it back; with tok nil the
-	// monitor took it. Its goroutine's own.
-	holding bool
+	next    *Task  // in one queue at most; owned by that queue's lock
+	parked  *Coro  // its turn waits on this coroutine; set before the waker can know
+	readyAt stamp  // when it was queued; valid while it is in a queue
+	flow    flowID // of its next turn
+	brief   bool   // its last turn was short
+	plain   bool   // it is the task of a Plain: it only asks for the right to run
 }
 
-// class says what is known of how long a task's turns run. One long turn does not send a quick task behind the crowd: the
-// machine may have been busy elsewhere.
-type class uint8
+// Key identifies the code that a turn runs, such as the handler of one message type. The scheduler expects turns with
+// the same key to behave alike, and keeps them from delaying turns with other keys.
+type Key uint16
 
-const (
-	unknown class = iota // new
-	lapsed               // quick until one long turn
-	quick
-	long
-	classes
-)
+// maxKeys is the number of distinct keys. A program that needs more shares some.
+const maxKeys = 4096
 
-// Long reports whether a task's turns run long. Only for who runs it. It is no method, for owners embed their task.
-func Long(t *Task) bool { return t.class == long }
+var lastKey atomic.Uint32
 
-// ended notes whether the turn that ends was long.
-func (t *Task) ended(wasLong bool) {
-	c := quick
-	if wasLong {
-		c = long
-		if t.class == quick {
-			c = lapsed
-		}
+// NewKey returns an unused key. It is never 0.
+func NewKey() Key { return Key(1 + lastKey.Add(1)%(maxKeys-1)) }
+
+// SetKey sets the key of a task's next turns. Only the caller that is about to make the task ready may call it. It is
+// not a method, because owners embed their task.
+func SetKey(t *Task, key Key) { t.flow = flowID(key)<<1 | t.flow&computedBit }
+
+// ended records how a turn went. It reports whether the turn lasted and did not follow a short one: a busy machine
+// stretches single turns.
+func (t *Task) ended(lasted, computed bool) (long bool) {
+	long = lasted && !t.brief
+	t.brief = !lasted
+	t.flow &^= computedBit
+	if computed {
+		t.flow |= computedBit
 	}
-	if t.class != c {
-		t.class = c
-	}
-}
-
-// isQuick reports whether the turns of the class are short, as far as is known.
-func (c class) isQuick() bool { return c == quick || c == lapsed }
-
-// order is the one in which the shared queues are looked at: quick tasks first, but each queue is first in turn now and
-// then, so that none is starved.
-func order(pick uint32) [classes]class {
-	switch {
-	case pick&7 == 0:
-		return [classes]class{long, lapsed, unknown, quick}
-	case pick&3 == 0:
-		return [classes]class{unknown, lapsed, quick, long}
-	}
-	return [classes]class{quick, lapsed, unknown, long}
+	return long
 }
 
 // list is an intrusive FIFO.

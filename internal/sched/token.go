@@ -18,18 +18,15 @@ type token struct {
 	queue list         // guarded by mu
 	qlen  atomic.Int32 // queue.n, for a look without the lock; written under mu
 
-	// holder is the field that names this token in the worker or Plain that runs on it. While the token is idle it is nil,
-	// or lender's field, which names none. Whoever moves the token CASes *holder from the token to nil first: so exactly
-	// one takes it.
-	holder atomic.Pointer[atomic.Pointer[token]]
+	// holder is the worker or Plain that runs on it. While the token is idle it is nil, or the lender, whose tok is nil.
+	// Whoever moves the token CASes holder.tok from the token to nil first: so exactly one takes it.
+	holder atomic.Pointer[runner]
 	worker atomic.Bool           // the holder is a worker, not a Plain; written with holder
 	guest  atomic.Pointer[Guest] // the worker is a guest's, or nil; likewise
 
 	below atomic.Uint32 // while it is idle: length and uppermost id of the idleStack under it
 
 	lender *Guest // for whoever lends himself next, see Lend; owned by who has the token
-
-	long atomic.Bool // a long turn runs on it: counted in the scheduler's nlong
 
 	// shares says that others may take from the queue: tasks wait long in it, or one runs long. Mostly written by the
 	// holder, by the monitor too.
@@ -38,8 +35,6 @@ type token struct {
 	// flagged is set by the monitor at a tick and cleared when a turn begins or a batch goes on: still set at the next
 	// tick means that one turn ran all the time between.
 	flagged atomic.Bool
-	ranLong atomic.Bool // set by the monitor with stuck > 0, cleared by Coro.Settle
-	stuck   int         // ticks for which flagged stayed set; monitor only
 	_       apart
 }
 

@@ -5,36 +5,35 @@ package sched
 import (
 	"iter"
 	"runtime"
-	"sync/atomic"
 
 	"github.com/banyan-go/banyan/internal/goid"
 )
 
 const (
 	slotTurns   = 32      // the slot is passed over every so many picks, so that two chatting tasks cannot keep a worker
-	longTurn    = 1e6     // ns: a turn that lasts this long ends, and goes behind the others next time
+	longTurn    = 1e6     // ns: a turn that lasts this long ends, and makes its flow slow
 	slowMessage = 4_000   // ns: where messages take longer than this, the clock is read after each
 	maxUnread   = 64      // messages between two readings, where they take less
 	shareAfter  = 100_000 // ns that short tasks wait in a worker's queue before another worker is woken for them
 	yieldEvery  = 200_000 // ns after which a worker lets other goroutines run
+	maxRest     = 10e6    // ns: a worker that has waited for other goroutines runs as long itself, up to this
 	maxIdleCoro = 32      // coroutines a worker keeps for later
 	maxSpare    = 64      // workers kept without a token
 )
 
-// worker is a goroutine that runs turns while it holds a token.
+// worker is a goroutine that runs turns while it holds a token, or the detached turns of one flow.
 type worker struct {
-	_       apart
+	_ apart
+	runner
 	s       *Scheduler
-	guest   *Guest                // nil for a worker proper
-	tok     atomic.Pointer[token] // nil: none, or lost to the monitor
+	guest   *Guest // nil for a worker proper
 	wake    chan struct{}
+	task    *Task   // whose detached turn is to start; written with detached
 	resume  *Coro   // go on with this one next; own goroutine and its coroutines only
 	idle    []*Coro // likewise
-	holding bool    // it was given a token and has not given it back; with tok nil: the monitor took it
 	picks   uint32
-	yielded int64 // when other goroutines were last let run
+	yielded int64 // when other goroutines were last let run, plus the time that they took
 	yield   bool  // it is time to do so again
-	rested  bool  // they were let run since the last turn
 	begun   int64 // when the running turn began
 	last    int64 // when the clock was read last
 	every   int   // messages from one reading to the next
@@ -52,8 +51,23 @@ func (w *worker) hold(k *token) {
 	if k.guest.Load() != w.guest {
 		k.guest.Store(w.guest)
 	}
-	k.holder.Store(&w.tok)
-	w.s.setLong(k, false)
+	k.holder.Store(&w.runner)
+}
+
+// assignLocked gives the worker a detached turn of t to run.
+func (w *worker) assignLocked(t *Task, f *flow) *detachedTurn {
+	w.holding = true
+	w.task = t
+	return w.s.detachLocked(&w.runner, f)
+}
+
+// start runs a worker that workerLocked has returned.
+func (w *worker) start(spare bool) {
+	if spare {
+		w.wake <- struct{}{}
+		return
+	}
+	go w.main()
 }
 
 // why a coroutine came back to its worker.
@@ -104,6 +118,7 @@ func (c *Coro) Park(p Parker) {
 	t.parked = c
 	c.commit = p
 	c.why = whyParked
+	c.w.g = 0
 	if c.plain() {
 		c.yield(struct{}{})
 		if c.w.guest != nil {
@@ -113,6 +128,7 @@ func (c *Coro) Park(p Parker) {
 		c.back()
 	}
 	c.task = t
+	c.w.flow, c.w.g = t.flow, c.g
 	c.w.begun = c.w.last
 }
 
@@ -136,20 +152,26 @@ func (c *Coro) Progress() (enough bool) {
 	return c.ticked
 }
 
-// Lost reports that the turn goes on without a token: it should end soon.
-func (c *Coro) Lost() bool { return c.w.tok.Load() == nil }
+// Lost reports that the monitor has taken the turn's token: it should end soon.
+func (c *Coro) Lost() bool { return c.w.tok.Load() == nil && !c.w.startedDetached() }
 
-// Settle notes for the next queueing whether this turn ran long. Turn calls it while its task cannot be made ready yet.
-func (c *Coro) Settle() {
-	long := c.ticked
+func (w *worker) startedDetached() bool {
+	d := w.detached.Load()
+	return d != nil && d.began != 0
+}
+
+// Settle records how the turn went, and reports whether the task's turns run long. Turn calls it while its task cannot be
+// made ready yet.
+func (c *Coro) Settle() (long bool) {
+	w, lasted := c.w, c.ticked
 	c.ticked = false
-	if k := c.w.tok.Load(); k == nil {
-		long = true
-	} else if k.ranLong.Load() {
-		k.ranLong.Store(false)
-		long = long || c.w.s.refresh()-c.w.begun > longTurn // it may have been told of the turn before
+	if w.tok.Load() == nil {
+		return w.s.settleDetached(c.task, &w.runner)
 	}
-	c.task.ended(long)
+	if lasted {
+		w.s.noteLasted(c.task)
+	}
+	return c.task.ended(lasted, false)
 }
 
 // readClock is called when it is time to look at the clock again: after each message where they take long, after many
@@ -175,6 +197,8 @@ func (w *worker) readClock() {
 // startClock begins anew after a pause that is not to be counted.
 func (w *worker) startClock() {
 	w.last = w.s.refresh()
+	w.yield = false
+	w.yielded = w.last
 	w.every, w.left = 1, 1
 	w.mark, w.markAt = w.pops, w.last
 }
@@ -233,18 +257,15 @@ func (w *worker) main() {
 	ended := false
 	defer func() {
 		if !ended { // a handler called runtime.Goexit, and iter.Pull passed it on: go on in a new goroutine
-			w.noteLoss()
 			go w.main()
 			return
 		}
 		w.s.mu.Lock()
-		w.s.endedLocked(1)
+		w.s.endedLocked()
 		w.s.mu.Unlock()
 	}()
 	for {
-		k := w.tok.Load()
-		if k == nil && w.resume == nil {
-			w.noteLoss() // if the monitor took the token between two turns
+		if w.tok.Load() == nil && w.resume == nil && !w.nextDetached() {
 			if !w.wait() {
 				break
 			}
@@ -262,13 +283,44 @@ func (w *worker) main() {
 		} else {
 			c.enter()
 		}
-		w.noteLoss()
 		w.came(c)
 	}
 	for _, c := range w.idle {
 		c.end()
 	}
 	ended = true
+}
+
+// nextDetached is called between turns by a worker without a token. It finishes the detached turn that the worker has run,
+// and prepares the next one. It returns false if there is none.
+func (w *worker) nextDetached() bool {
+	s := w.s
+	if !w.holding {
+		return false
+	}
+	w.g = 0
+	if w.task == nil {
+		s.mu.Lock()
+		f := s.finishLocked(&w.runner)
+		if !f.hasCapacityLocked() || f.queue.head.plain {
+			s.live++
+			s.dispatchLocked(f)
+			return false
+		}
+		w.assignLocked(f.queue.pop(), f)
+		expensive := f.expensive
+		s.dispatchLocked(f)
+		if expensive { // the last turn may have woken goroutines, such as the writer of a connection
+			runtime.Gosched()
+		}
+	}
+	s.begin(w.detached.Load())
+	w.startClock()
+	if t := w.task; t.parked != nil {
+		w.task = nil
+		w.resume, t.parked = t.parked, nil
+	}
+	return true
 }
 
 // came sees to a coroutine that has come back.
@@ -290,7 +342,7 @@ func (w *worker) came(c *Coro) {
 	}
 }
 
-// wait keeps the worker as a spare until it is given a token; false: it should end.
+// wait keeps the worker as a spare until it is given a token or a detached turn; false: it should end.
 func (w *worker) wait() bool {
 	s := w.s
 	s.mu.Lock()
@@ -301,20 +353,18 @@ func (w *worker) wait() bool {
 	s.spare = append(s.spare, w)
 	s.mu.Unlock()
 	<-w.wake
-	if w.tok.Load() != nil {
-		return true
-	}
-	return w.noteLoss() // given a token, and robbed of it before it woke; else closed
+	return w.holding
 }
 
-// noteLoss notes that the turn for which the monitor took the token is over. False: there was no such turn.
-func (w *worker) noteLoss() bool {
+// noteLoss ends the detached turn of a guest whose token the monitor has taken.
+func (w *worker) noteLoss() {
 	if !w.holding || w.tok.Load() != nil {
-		return false
+		return
 	}
-	w.holding = false
-	w.s.returned()
-	return true
+	s := w.s
+	s.mu.Lock()
+	s.live++
+	s.dispatchLocked(s.finishLocked(&w.runner))
 }
 
 // body is a coroutine's life: take a task, run its turn.
@@ -327,6 +377,7 @@ func (c *Coro) body(yield func(struct{}) bool) {
 	for {
 		t := c.w.find(c)
 		if t == nil {
+			c.w.g = 0
 			goOn := false
 			if g := c.w.guest; g != nil && g.lends { // as back does, see plain
 				g.comesHome()
@@ -346,6 +397,7 @@ func (c *Coro) body(yield func(struct{}) bool) {
 			continue
 		}
 		c.task = t
+		c.w.flow, c.w.g = t.flow, c.g
 		again := c.w.s.turn(t, c)
 		c.task = nil
 		if again {
@@ -359,23 +411,20 @@ func (w *worker) find(c *Coro) *Task {
 	s := w.s
 	k := w.tok.Load()
 	if k == nil {
+		t := w.task
+		w.task = nil
+		w.begun = w.last
 		c.why = whyNothing
-		return nil
-	}
-	if k.long.Load() {
-		s.setLong(k, false)
+		return t
 	}
 	w.picks++
-	if w.yield && w.guest == nil { // a guest goes back to wait for more at once
+	// A guest goes back to wait for more at once. A worker that has nothing to do must not keep its token in Go's queue.
+	if w.yield && w.guest == nil && (k.hasWork() || s.glen.Load() > 0) {
 		w.rest()
 	}
 	w.begun = w.last
 	if k.flagged.Load() { // after the others have run: the monitor among them
 		k.flagged.Store(false)
-	}
-	if s.withholds(k) {
-		c.why = whyNothing // withheld in release
-		return nil
 	}
 	var t *Task
 	if w.guest == nil {
@@ -387,20 +436,11 @@ func (w *worker) find(c *Coro) *Task {
 	} else if w.picks <= maxGuestTurns {
 		t = k.takeSlot()
 	}
-	if t != nil && t.class == long {
-		s.setLong(k, true)
-		if !w.restBeforeLong(k) {
-			s.push(t)
-			c.why = whyNothing
-			return nil
-		}
-	}
-	w.rested = false
 	if t == nil {
 		c.why = whyNothing
 		return nil
 	}
-	if t.parked == nil && t.class != quick { // this may take long
+	if t.parked == nil && !t.brief { // this may take long
 		w.share(true)
 	}
 	if t.plain {
@@ -424,33 +464,34 @@ func (w *worker) find(c *Coro) *Task {
 // rest lets other goroutines run.
 func (w *worker) rest() {
 	w.yield = false
+	w.g = 0
+	began := w.last
 	runtime.Gosched()
 	w.last = w.s.refresh()
-	w.yielded = w.last
-	w.rested = true
+	// Without this, goroutines that compute would leave short turns a fiftieth of the CPU.
+	w.yielded = w.last + min(w.last-began, maxRest)
 }
 
-// restBeforeLong lets others run before a long turn. A quick turn before it may have woken goroutines, a link's writer
-// perhaps: it is not enough to rest after long turns. False: the monitor took the token meanwhile.
-func (w *worker) restBeforeLong(k *token) bool {
-	if !w.rested {
-		w.rest()
-	}
-	w.begun = w.last
-	if k.flagged.Load() {
-		k.flagged.Store(false)
-	}
-	return w.tok.Load() == k
-}
-
-// pick takes the task to run next.
+// pick takes the task to run next. It diverts tasks whose flows have become slow since they were queued.
 func (w *worker) pick(k *token) *Task {
-	s := w.s
-	if k == s.extra {
-		return s.nextQuick()
+	for {
+		t := w.pop(k)
+		if t == nil || w.s.slowFlow(t) == nil {
+			return t
+		}
+		w.g = 0
+		if !w.s.divert(t) {
+			return t
+		}
 	}
+}
+
+// pop takes the next task from the slot or a queue.
+func (w *worker) pop(k *token) *Task {
+	s := w.s
 	t := k.takeSlot()
 	if t != nil && w.picks%slotTurns == 0 {
+		t.readyAt = stampOf(w.last)
 		k.push(t)
 		t = s.popShared()
 	}

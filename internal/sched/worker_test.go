@@ -13,8 +13,8 @@ type slowParker chan struct{}
 
 func (p slowParker) CommitPark() bool { <-p; return true }
 
-// A worker that loses its token between two turns is counted again afterwards. Else rescues come ever later, and Close
-// returns early or never.
+// A worker that loses its token between two turns is counted again afterwards. Else its flow loses a turn of its limit,
+// and Close returns early or never.
 func TestTokenTakenBetweenTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, gate := New(1, turn), make(slowParker)
@@ -22,16 +22,18 @@ func TestTokenTakenBetweenTurns(t *testing.T) {
 		s.Ready(&parks.Task, nil)
 		s.Ready(&newJob(func(*Coro) bool { return false }).Task, nil)
 		<-time.After(time.Second)
-		if s.lost.Load() != 1 {
-			t.Error("the monitor has not taken the token")
+		k := s.tokens[0]
+		s.take(k, k.holder.Load()) // as the monitor does after a stale sample
+		if s.detachedTurns() != 1 {
+			t.Error("the token was not taken")
 		}
 		close(gate)
 		synctest.Wait()
 		s.Ready(&parks.Task, nil)
 		s.Close()
 		synctest.Wait()
-		if s.live != 0 || s.lost.Load() != 0 {
-			t.Errorf("live is %d and lost %d after Close", s.live, s.lost.Load())
+		if s.live != 0 || s.detachedTurns() != 0 {
+			t.Errorf("live is %d and lost %d after Close", s.live, s.detachedTurns())
 		}
 	})
 }

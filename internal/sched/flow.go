@@ -1,0 +1,216 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import "sync/atomic"
+
+// A turn that blocks or computes for long must not hold a token. Such a turn is detached: it has a goroutine of its
+// own, and counts against the limit of its flow. The life of a detached turn is:
+//
+//  1. Its task waits in the queue of the flow, until dispatchLocked starts it. Or the turn starts on a token, and the
+//     monitor detaches it.
+//  2. The runner calls begin when it gets a CPU.
+//  3. The runner calls finishLocked when the turn returns or parks.
+
+// flowID is a Key, shifted left, and computedBit. Tasks whose last turn computed for long have a flow of their own, so
+// that they do not delay tasks for which the same handler is cheap.
+type flowID uint16
+
+const computedBit flowID = 1
+
+// The score of a flow says for how many more short turns it stays slow.
+const (
+	blockedScore = 256 // set by a turn that is seen blocked
+	lastedScore  = 16  // added by a turn that has lasted, which a busy machine can also cause
+)
+
+// startingPerToken bounds the turns of a flow that have been started but have not run yet. Without it, a flow of cheap
+// turns that become expensive would start its whole queue before the monitor could notice.
+const startingPerToken = 8
+
+// flow is the tasks of one flowID. It is created when one of their turns lasts. Scheduler.mu guards its fields, except
+// where noted.
+type flow struct {
+	score atomic.Int32 // written under Scheduler.mu; the flow is slow while it is positive
+
+	queue     list            // ready tasks
+	turns     []*detachedTurn // in progress
+	limit     int             // of len(turns), for new turns; at least 1
+	starting  int             // turns that have not called begin
+	expensive bool            // a turn costs more than longTurn
+
+	started, finished int // turns since the last observation
+
+	watch flowWatch // monitor only
+}
+
+// detachedTurn is a turn that runs without a token.
+type detachedTurn struct {
+	flow     *flow
+	runner   *runner
+	index    int // in flow.turns; guarded by Scheduler.mu
+	created  int64
+	starting bool        // it counts in flow.starting; runner only
+	began    int64       // runner only; 0 if the monitor detached it
+	computed atomic.Bool // the monitor has seen it compute for long
+	history  history     // monitor only
+}
+
+// runner is the part of a worker or Plain that the monitor sees. While holding is set, it has either tok or detached.
+type runner struct {
+	tok      atomic.Pointer[token]        // nil: none, or lost to the monitor
+	detached atomic.Pointer[detachedTurn] // written under Scheduler.mu
+	holding  bool                         // it has a right to run, and has not given it back; the runner's own
+
+	// The runner writes these without synchronization, because an atomic store in each turn would slow down messages.
+	// The monitor reads them with current. A stale value costs one wrong sample.
+	flow flowID  // of the current or last turn
+	g    uintptr // the goroutine that runs the turn; 0 between turns
+}
+
+// current returns what the runner is probably running.
+//
+//go:norace
+//go:noinline
+func (r *runner) current() (flowID, uintptr) { return r.flow, r.g }
+
+// slowFlow returns the flow of t if its turns start detached, and otherwise nil.
+func (s *Scheduler) slowFlow(t *Task) *flow {
+	if f := s.flowByID[t.flow%(2*maxKeys)].Load(); f != nil && f.score.Load() > 0 {
+		return f
+	}
+	return nil
+}
+
+func (s *Scheduler) flowLocked(id flowID) *flow {
+	f := s.flowByID[id].Load()
+	if f == nil {
+		f = &flow{limit: len(s.tokens)}
+		f.watch.limiter = newLimiter(len(s.tokens), id&computedBit != 0)
+		s.flows = append(s.flows, f)
+		s.flowByID[id].Store(f)
+	}
+	return f
+}
+
+// addScoreLocked changes the score of f within its bounds.
+func (f *flow) addScoreLocked(n int32) { f.score.Store(min(max(f.score.Load()+n, 0), blockedScore)) }
+
+// noteLasted records that a turn of t has lasted on a token before the monitor noticed.
+func (s *Scheduler) noteLasted(t *Task) {
+	s.mu.Lock()
+	s.flowLocked(t.flow).addScoreLocked(lastedScore)
+	s.mu.Unlock()
+}
+
+// divert queues t in its flow, if that is slow. A scheduler that is closing runs all turns on tokens.
+func (s *Scheduler) divert(t *Task) (queued bool) {
+	f := s.slowFlow(t)
+	if f == nil {
+		return false
+	}
+	s.mu.Lock()
+	if s.isClosed() {
+		s.mu.Unlock()
+		return false
+	}
+	f.queue.push(t)
+	s.dispatchLocked(f)
+	return true
+}
+
+// hasCapacityLocked reports whether a task waits whose turn may start.
+func (f *flow) hasCapacityLocked() bool { return f.queue.n > 0 && len(f.turns) < f.limit }
+
+// dispatchLocked starts as many turns of f as it may. It is called with mu held and returns without it.
+func (s *Scheduler) dispatchLocked(f *flow) {
+	for f.hasCapacityLocked() && f.starting < startingPerToken*len(s.tokens) {
+		t := f.queue.pop()
+		f.starting++
+		if t.plain {
+			p := plainOf(t)
+			p.holding = true
+			s.detachLocked(&p.runner, f).starting = true
+			s.mu.Unlock()
+			p.woken <- struct{}{}
+		} else {
+			w, spare := s.workerLocked()
+			w.assignLocked(t, f).starting = true
+			s.mu.Unlock()
+			w.start(spare)
+		}
+		s.mu.Lock()
+	}
+	s.mu.Unlock()
+	s.flowChanged()
+}
+
+// detachLocked makes the turn of r a detached turn of f.
+func (s *Scheduler) detachLocked(r *runner, f *flow) *detachedTurn {
+	d := &detachedTurn{flow: f, runner: r, index: len(f.turns), created: s.Now()}
+	f.turns = append(f.turns, d)
+	f.started++
+	r.detached.Store(d)
+	return d
+}
+
+// begin is called by a runner that has been given a detached turn, before it runs the turn.
+func (s *Scheduler) begin(d *detachedTurn) {
+	if d.starting {
+		d.starting = false
+		s.mu.Lock()
+		d.flow.starting--
+		s.dispatchLocked(d.flow)
+	}
+	d.began = max(s.refresh(), 1)
+}
+
+// lasted reports whether the turn has taken longer than longTurn. Only its runner may call it.
+func (d *detachedTurn) lasted(now int64) bool { return d.began == 0 || now-d.began > longTurn }
+
+// settleDetached is Task.ended for a turn that runs on r without a token.
+func (s *Scheduler) settleDetached(t *Task, r *runner) (long bool) {
+	d := r.detached.Load()
+	if d == nil { // the monitor is detaching it right now
+		return t.ended(true, false)
+	}
+	lasted := d.lasted(s.refresh())
+	return t.ended(lasted, lasted && d.computed.Load())
+}
+
+// finishLocked removes the detached turn of r from its flow, and returns the flow. The caller must dispatch it.
+func (s *Scheduler) finishLocked(r *runner) *flow {
+	r.holding = false
+	d := r.detached.Swap(nil)
+	f := d.flow
+	last := len(f.turns) - 1
+	f.turns[d.index] = f.turns[last]
+	f.turns[d.index].index = d.index
+	f.turns[last] = nil
+	f.turns = f.turns[:last]
+	f.finished++
+	switch {
+	case d.began == 0: // the monitor has scored it
+	case d.lasted(s.refresh()):
+		f.addScoreLocked(lastedScore)
+	default:
+		f.addScoreLocked(-1)
+	}
+	return f
+}
+
+// finish ends the detached turn of a runner that takes no further turn of the flow.
+func (s *Scheduler) finish(r *runner) {
+	s.mu.Lock()
+	s.dispatchLocked(s.finishLocked(r))
+}
+
+// flowChanged makes the monitor observe the flows.
+func (s *Scheduler) flowChanged() {
+	if !s.changed.Load() {
+		s.changed.Store(true)
+	}
+	if s.asleep.Load() {
+		s.kickMonitor()
+	}
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import "time"
+
+// stamp is a time in units of about a millisecond. It wraps around after 52 days.
+type stamp uint32
+
+const stampShift = 20
+
+func stampOf(now int64) stamp { return stamp(now >> stampShift) }
+
+// Waits describes the tasks that are ready, and wait for their turns.
+type Waits struct {
+	Ready   int           // tasks that wait now
+	Longest time.Duration // the wait so far of the task that has waited longest, to about a tick
+	Task    *Task         // that task; nil if none waits
+	Total   time.Duration // the sum of all waits since the scheduler's start, sampled at each tick
+}
+
+// Waits returns the current waits. Its cost does not depend on the number of tasks.
+func (s *Scheduler) Waits() Waits {
+	var waits Waits
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := stampOf(s.Exact())
+	add := func(queue *list) {
+		if queue.n == 0 {
+			return
+		}
+		waits.Ready += queue.n
+		// The difference is negative for a task that was queued at a token after now was read.
+		wait := time.Duration(max(int32(now-queue.head.readyAt), 0)) << stampShift
+		if waits.Task == nil || wait > waits.Longest {
+			waits.Longest, waits.Task = wait, queue.head
+		}
+	}
+	add(&s.shared)
+	for _, f := range s.flows {
+		add(&f.queue)
+	}
+	for _, k := range s.tokens {
+		k.mu.Lock()
+		add(&k.queue)
+		k.mu.Unlock()
+	}
+	waits.Total = s.waited
+	return waits
+}
+
+// countWaits adds the time since the last tick to the total wait, once for each task that waits.
+func (s *Scheduler) countWaits(elapsed time.Duration) {
+	ready := 0
+	for _, k := range s.tokens {
+		ready += int(k.qlen.Load())
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ready += s.shared.n
+	for _, f := range s.flows {
+		ready += f.queue.n
+	}
+	s.waited += time.Duration(ready) * elapsed
+}

@@ -1,0 +1,156 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package sched
+
+import (
+	"runtime/metrics"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/goid"
+)
+
+const (
+	// observePerTurn, times the turns of a flow, is the least time between two of its observations. It keeps the
+	// monitor's CPU use near 1 % however many turns are blocked.
+	observePerTurn = 2 * time.Microsecond
+
+	// computedAfter is the CPU time from which the next turn of a task belongs to the flow with computedBit.
+	computedAfter = 5 * time.Millisecond
+)
+
+// flowWatch is the monitor's state for one flow.
+type flowWatch struct {
+	limiter    limiter
+	last       observation // zero while the flow has no turns
+	observedAt int64
+}
+
+// rivalTurns returns the runnable turns with which the flow competes for CPUs. Cheap turns are negligible.
+func (w *flowWatch) rivalTurns() int {
+	if w.limiter.cost() < longTurn {
+		return 0
+	}
+	return w.last.Runnable + w.last.Computing
+}
+
+// flowWatcher is the part of the monitor that observes detached turns, and applies the decisions of limit.go.
+type flowWatcher struct {
+	s          *Scheduler
+	awakeSince int64 // nothing is known about the time before
+
+	// Sums over all flows, from their last observations.
+	rivals, rivalTurns, threads int
+
+	// Reused buffers.
+	due     []*flow
+	turns   []*detachedTurn
+	samples []sample
+}
+
+// watch updates the limits of the flows. It reports whether any needs another observation soon.
+func (w *flowWatcher) watch(now int64) (busy bool) {
+	s := w.s
+	s.changed.Store(false)
+	w.due = w.due[:0]
+	s.mu.Lock()
+	for _, f := range s.flows {
+		last := &f.watch.last
+		active := f.queue.n+f.started+f.finished+last.Runnable+last.Computing+last.Overdue > 0
+		busy = busy || active
+		switch {
+		case !active && len(f.turns) == 0:
+			f.watch.observedAt = now
+		case time.Duration(now-f.watch.observedAt) >= observePerTurn*time.Duration(len(f.turns)):
+			w.due = append(w.due, f)
+		}
+	}
+	s.mu.Unlock()
+	for _, f := range w.due {
+		w.update(f, now)
+	}
+	return busy
+}
+
+// update observes one flow, sets its limit, and starts the turns that the limit allows.
+func (w *flowWatcher) update(f *flow, now int64) {
+	s, watch := w.s, &f.watch
+	s.mu.Lock()
+	w.turns = append(w.turns[:0], f.turns...)
+	started, finished := f.started, f.finished
+	f.started, f.finished = 0, 0
+	s.mu.Unlock()
+
+	w.count(watch, -1) // a flow is not its own rival
+	elapsed := time.Duration(now - max(watch.observedAt, w.awakeSince))
+	o := observe(w.sample(), elapsed, fairShare(len(s.tokens), w.rivals, w.rivalTurns))
+	o.Threads = w.threads + o.Syscalls
+	o.Started, o.Finished = started, finished
+	for _, d := range w.turns {
+		if d.history.cpu >= computedAfter {
+			d.computed.Store(true)
+		}
+	}
+	clear(w.turns)
+	clear(w.samples)
+	watch.limiter = watch.limiter.next(o)
+	watch.last = o
+	watch.observedAt = now
+	w.count(watch, +1)
+
+	s.mu.Lock()
+	f.limit = int(watch.limiter.limit)
+	f.expensive = watch.limiter.cost() >= longTurn
+	if o.NewlyBlocked > 0 {
+		f.addScoreLocked(blockedScore)
+	}
+	if s.record != nil {
+		s.record(f, o)
+	}
+	if !f.hasCapacityLocked() {
+		s.mu.Unlock()
+		return
+	}
+	s.dispatchLocked(f)
+}
+
+// count adds a flow to the sums, or with sign -1 removes it.
+func (w *flowWatcher) count(watch *flowWatch, sign int) {
+	turns := watch.rivalTurns()
+	w.rivals += sign * min(turns, 1)
+	w.rivalTurns += sign * turns
+	w.threads += sign * watch.last.Syscalls
+}
+
+// sample reads the states of w.turns.
+func (w *flowWatcher) sample() []sample {
+	w.samples = w.samples[:0]
+	known := true
+	for _, d := range w.turns {
+		state := goid.Runnable // until its runner gets a CPU
+		if _, g := d.runner.current(); g != 0 {
+			state = goid.StateOf(g)
+		}
+		known = known && state != goid.Unknown
+		w.samples = append(w.samples, sample{state, &d.history})
+	}
+	if !known {
+		guessStates(w.samples, activeGoroutines(), len(w.s.tokens))
+	}
+	return w.samples
+}
+
+// activeGoroutines returns the number of other goroutines that run or are runnable.
+func activeGoroutines() int {
+	samples := []metrics.Sample{
+		{Name: "/sched/goroutines/runnable:goroutines"},
+		{Name: "/sched/goroutines/running:goroutines"},
+	}
+	metrics.Read(samples)
+	active := -1
+	for _, sample := range samples {
+		if sample.Value.Kind() == metrics.KindUint64 {
+			active += int(sample.Value.Uint64())
+		}
+	}
+	return max(active, 0)
+}
