@@ -16,8 +16,11 @@ type Waits struct {
 	Ready   int           // tasks that wait now
 	Longest time.Duration // the wait so far of the task that has waited longest, to about a tick
 	Task    *Task         // that task; nil if none waits
-	Total   time.Duration // the sum of all waits since the scheduler's start, sampled at each tick
+	Total   time.Duration // the sum of all waits since the scheduler's start, sampled at each tick; it may wrap around
 }
+
+// IsPlain reports whether t is the task of a [Plain]. It is not a method, because owners embed their task.
+func IsPlain(t *Task) bool { return t.plain }
 
 // Waits returns the current waits. Its cost does not depend on the number of tasks.
 func (s *Scheduler) Waits() Waits {

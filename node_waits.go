@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package banyan
+
+import (
+	"unsafe"
+
+	"github.com/banyan-go/banyan/internal/sched"
+)
+
+// Waits describes the processes of n that are ready, and wait for their turns.
+func (internals) Waits(n *Node) sched.Waits { return n.sched.Waits() }
+
+// SampleOf describes the process of a task that Waits has returned. The process may have exited since.
+func (internals) SampleOf(t *sched.Task) Sample {
+	var s Sample
+	processOf(t).sample(&s, true, &lastFunction{})
+	return s
+}
+
+// plainAllocation has the layout that newPlain allocates.
+type plainAllocation struct {
+	Self
+	plainProcess
+}
+
+// processOf returns the process that owns a task. The task is the first field of a Self or of a plainProcess.
+func processOf(t *sched.Task) *Self {
+	if !sched.IsPlain(t) {
+		return (*Self)(unsafe.Pointer(t))
+	}
+	const offset = int(unsafe.Offsetof(plainAllocation{}.plainProcess))
+	return &(*plainAllocation)(unsafe.Add(unsafe.Pointer(t), -offset)).Self
+}
