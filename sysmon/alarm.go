@@ -33,11 +33,13 @@ const (
 	GoroutineLeak Kind = "goroutine leak"     // goroutines become more and more, and processes do not
 	ClockJump     Kind = "clock jump"         // the wall clock was set, or the machine was suspended
 	SourceFailed  Kind = "source failed"      // a function of AddSource panics, or does not return
+
+	LongWait Kind = "long wait for a turn" // processes have work, and wait long for the scheduler to run them
 )
 
 // Kinds are all of them.
 var Kinds = []Kind{LongQueue, LongHandler, Unkillable, Crashing, HotProcess, Refused, Dropped, SlowNode, Memory, BusyLink, SilentLink, Flapping,
-	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed, NearIntensity}
+	GaveUp, LostMessages, SlowGC, GoroutineLeak, ClockJump, SourceFailed, NearIntensity, LongWait}
 
 // Alarm is something that needs a look. It lasts until it is cleared.
 type Alarm struct {

@@ -28,6 +28,7 @@ type gauges struct {
 	zombies     zombies
 	supervisors supervisors
 	trends      trends
+	turnWaits   turnWaits
 	stack       time.Time // when the last one was taken
 
 	runtime []metrics.Sample
@@ -96,6 +97,9 @@ func (g *gauges) read(now time.Time, l *Limits) (list []Reading, events []Event)
 	list = append(append(list, more...), g.goRuntime(now, l)...)
 	more, moreEvents := g.peers(now, l)
 	list = append(list, g.trends.step(now, g.vitals(now), l, string(g.node.Name()))...)
+	waits := nodeHooks.Waits(g.node)
+	g.moment.set(TurnWait, waits.Longest.Seconds())
+	list = append(list, g.turnWaits.step(now, waits, l.TurnWait, g.node)...)
 	g.at = now
 	list = groupAlike(append(list, more...))
 	deferToSlowNode(list)

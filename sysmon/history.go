@@ -23,6 +23,8 @@ const (
 	Goroutines Measure = "goroutines"
 	Processes  Measure = "processes"
 	Traffic    Measure = "traffic" // bytes over all links, both ways
+
+	TurnWait Measure = "turn wait" // seconds: the longest current wait of a ready process for its turn
 )
 
 // measures are all of them. A rate is joined to its mean, anything else to its highest value: a peak must stay visible.
@@ -30,7 +32,7 @@ var measures = [...]struct {
 	Measure
 	mean bool
 }{{Received, true}, {Sent, true}, {Waiting, false}, {Lost, true}, {Busy, true}, {Collecting, true}, {Delay, false}, {Heap, false}, {Goroutines, false},
-	{Processes, false}, {Traffic, true}}
+	{Processes, false}, {Traffic, true}, {TurnWait, false}}
 
 // History is how a node was, up to End, each Step.
 type History struct {

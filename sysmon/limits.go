@@ -42,6 +42,9 @@ type Limits struct {
 	Goroutines float64
 	// ClockJump is how far the wall clock jumps, 500 ms by default.
 	ClockJump time.Duration
+	// TurnWait is how long a ready process has waited for its turn when LongWait is set: 1 s by default. The longest
+	// wait must stay that high for two seconds. The alarm is cleared at a third.
+	TurnWait time.Duration
 }
 
 func (l Limits) withDefaults() Limits {
@@ -59,6 +62,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.GCPause, 50*time.Millisecond)
 	setDefault(&l.Goroutines, 2)
 	setDefault(&l.ClockJump, 500*time.Millisecond)
+	setDefault(&l.TurnWait, time.Second)
 	return l
 }
 
