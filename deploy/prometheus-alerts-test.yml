@@ -242,3 +242,14 @@ tests:
         eval_time: 10m
         exp_samples:
           - { value: 1, labels: '{alertname="BanyanDatabaseServerDown",instance="a"}' }
+  - name: processes wait long on node a, and on node b only in a burst
+    interval: 1m
+    input_series:
+      - { series: 'banyan_turn_wait_max_seconds{instance="a"}', values: '0 0 0 4 5 4 5' }
+      - { series: 'banyan_turn_wait_max_seconds{instance="b"}', values: '0 0 0 0 0 4 5' }
+      - { series: 'banyan_turn_wait_max_seconds{instance="c"}', values: '0.2+0x6' }
+    promql_expr_test:
+      - expr: 'count by (instance) (ALERTS{alertstate="firing",alertname="BanyanLongTurnWait"})'
+        eval_time: 6m45s
+        exp_samples:
+          - { value: 1, labels: '{instance="a"}' }

@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is short of CPU"
           description: "The p99 wait of goroutines for a CPU is {{ $value | humanizeDuration }}. The observer's CPU profile shows which processes use the most CPU."
+      - alert: BanyanLongTurnWait
+        expr: banyan_turn_wait_max_seconds > 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }}: ready processes wait {{ $value | humanizeDuration }} for their turn"
+          description: "Handlers need more CPU than the node has, or never return. \"banyan alarms\" names the process that has waited longest, and the observer's CPU profile shows the busiest ones."
       - alert: BanyanCallsTimeOut
         expr: >
           sum without (result) (rate(banyan_calls_total{result="timeout"}[3m]))

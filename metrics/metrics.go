@@ -93,7 +93,7 @@ var (
 		outboxFailing, oldestJob, jobsWaiting, jobsRunning, jobsOldest, jobsPaused, consumerLag,
 		tolerated, absentNodes, backupAge, backupEvery, clockOffset, clockChecked, responses, shed, diskFree, diskSize, certificateExpiry,
 		httpStreams, subscriptions, topics, present,
-		serverUp, commitFailures}
+		serverUp, commitFailures, readyProcesses, turnWaitMax, turnWaitTotal}
 
 	outboxPending   = desc("outbox_pending", "Posts and jobs that are due on this node and have not finished.", "type")
 	outboxOldest    = desc("outbox_oldest_post_seconds", "How long this node has been trying to deliver its oldest post.")
@@ -118,6 +118,8 @@ type collector struct {
 
 	indexes   map[uint64]uint64 // up to which each group had committed at the last scrape
 	committed uint64
+
+	waited waitCounter
 }
 
 // Describe lists the metrics.
@@ -168,6 +170,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if h := waits(); h != nil {
 		ch <- h
 	}
+	c.turns(out)
 	c.links(out)
 	c.latencies(out)
 	c.backups(out)
