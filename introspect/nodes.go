@@ -16,6 +16,7 @@ import (
 	"github.com/banyan-go/banyan"
 	"github.com/banyan-go/banyan/cluster"
 	"github.com/banyan-go/banyan/internal/coldsort"
+	"github.com/banyan-go/banyan/internal/friend"
 	"github.com/banyan-go/banyan/internal/live"
 	"github.com/banyan-go/banyan/sysmon"
 )
@@ -54,6 +55,8 @@ type Node struct {
 
 	// Streams is zero for a node of an earlier release.
 	Streams Streams
+	// Waits is nil if this node is silent, or if it or the node that was asked runs an earlier release.
+	Waits *Waits
 
 	Links   []Link
 	Sees    []Belief
@@ -63,6 +66,13 @@ type Node struct {
 	// Queues, Busiest and Restarted are the first five of its processes: by messages that wait, by messages a second
 	// received, and by restarts. Only those that have any are listed, and none of Banyan's own.
 	Queues, Busiest, Restarted []Process
+}
+
+// Waits describes the processes of a node that have work, and wait for their turn to run. A process whose handler is
+// running or blocked is not one of them.
+type Waits struct {
+	Ready   int           // processes that wait now
+	Longest time.Duration // the longest of their waits so far
 }
 
 // Streams counts what is open on a node for live updates.
@@ -282,6 +292,8 @@ func (q nodesQuery) here(ctx context.Context, s *inspector) ([]Node, error) {
 		v.Program = b.Path
 	}
 	v.Streams = streamsOf(n)
+	waits := friend.Of[banyan.Node]().Waits(n)
+	v.Waits = &Waits{Ready: waits.Ready, Longest: waits.Longest}
 	v.Processors, v.Goroutines = runtime.GOMAXPROCS(0), runtime.NumGoroutine()
 	m := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}, {Name: "/memory/classes/heap/objects:bytes"}}
 	metrics.Read(m)

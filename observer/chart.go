@@ -76,6 +76,7 @@ var charts = []struct {
 	{"Queued messages", sysmon.Waiting, rate, 10},
 	{"CPUs in use", sysmon.Busy, percent, 0.1},
 	{"Scheduling latency", sysmon.Delay, seconds, 0.001},
+	{"Longest wait for a turn", sysmon.TurnWait, seconds, 0.01},
 	{"Memory", sysmon.Heap, func(v float64) string { return size(int64(v)) }, 1 << 20},
 	{"Garbage collection", sysmon.Collecting, percent, 0.1},
 	{"Processes", sysmon.Processes, rate, 10},

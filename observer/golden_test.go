@@ -38,6 +38,7 @@ func sample(n int) (v overview, list processesPage, trees treePage) {
 	list.Matching, list.All, list.Nodes = n, n+8, []banyan.Atom{"a@host", "b@host"}
 	list.Silent = []introspect.Failure{{Node: "b@host", Why: "it gives no answer in time"}}
 	a := introspect.Node{Name: "a@host", State: "up", Reach: "reachable", Processes: n + 8, Queue: n, In: 12.5 * float64(n), Memory: 31 << 20, Runnable: 1}
+	a.Waits = &introspect.Waits{Ready: n, Longest: time.Duration(n) * time.Millisecond}
 	b := introspect.Node{Name: "b@host", State: "up", Reach: "suspect", Silent: "it gives no answer in time", Processes: -1, Queue: -1, In: -1, Memory: -1, Runnable: -1, Crashed: -1}
 	v.Nodes, v.Silent = []introspect.Node{a, b}, 1
 	first := list.Rows[:min(5, len(list.Rows))]
