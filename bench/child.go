@@ -57,8 +57,10 @@ func runChild(args []string) {
 		b.failf("child: no test %q", args[1])
 	}
 	c := ours
-	if args[2] == plain.String() {
-		c = plain
+	for other := range contenders {
+		if args[2] == other.String() {
+			c = other
+		}
 	}
 	w := t.client[c]
 	if args[0] == "server" {

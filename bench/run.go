@@ -106,7 +106,7 @@ func (w *world) runPair(ctx context.Context, t *test, c contender, env []string)
 
 // start starts one end of a test.
 func (w *world) start(ctx context.Context, t *test, c contender, role string, env []string) (*process, error) {
-	if c != erlang {
+	if c != erlang || role == "server" && t.server[erlang] != nil {
 		return start(ctx, env, w.self, childCommand, role, t.name, c.String())
 	}
 	function := t.function

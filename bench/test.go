@@ -65,7 +65,7 @@ type test struct {
 
 	client [contenders]work // of erlang: nil, see function
 	server [contenders]work // the other end, if the test takes two processes
-	// function of the Erlang module bench_<module>; its other end is <function>_server.
+	// function of the Erlang module bench_<module>; its other end is <function>_server, unless server has one for erlang.
 	module, function string
 
 	paired  bool     // two operating system processes
