@@ -24,7 +24,7 @@ const againstRounds = 15
 var sideNames = [2]string{"old", "new"}
 
 // aside are rows that run only if -only is given: a run of them takes seconds.
-var aside = regexp.MustCompile(`^(cpu-|ets-|db-(three|two-keys|ram|dirty)$|skynet$|remote-bulk$)`)
+var aside = regexp.MustCompile(`^(cpu-|io-|ets-|db-(three|two-keys|ram|dirty)$|skynet$|remote-bulk$)`)
 
 // comparison runs the same rows with the library of a commit and with that of the working tree, in turns.
 // It prints the results in the Go benchmark format, for benchstat.

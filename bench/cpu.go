@@ -44,10 +44,11 @@ const (
 )
 
 // spin computes for about 10 ms.
-//
+func spin(x uint64) uint64 { return xorshift(x, 8_000_000) }
+
 //go:noinline
-func spin(x uint64) uint64 {
-	for range 8_000_000 {
+func xorshift(x uint64, steps int) uint64 {
+	for range steps {
 		x ^= x << 13
 		x ^= x >> 7
 		x ^= x << 17

@@ -7,8 +7,8 @@ import "slices"
 // suite is every test, in the order of the table.
 func suite() []*test {
 	return slices.Concat(orderTests(), idleTests(), pingPongTests(), fanInTests(), pairsTests(), ringTests(), callTests(),
-		failureTests(), skynetTests(), sliceTests(), blockingTests(), cpuTests(), remotePingPongTests(), remoteOneWayTests(),
-		remoteCallTests(), remoteBulkTests(), remoteKillTests(), restartTests(), etsTests(), dbTests())
+		failureTests(), skynetTests(), sliceTests(), blockingTests(), cpuTests(), crowdTests(), ioTests(),
+		remotePingPongTests(), remoteOneWayTests(), remoteCallTests(), remoteBulkTests(), remoteKillTests(), restartTests(), etsTests(), dbTests())
 }
 
 // find gives a test by its name.
