@@ -115,6 +115,7 @@ func runBanyanNode(args []string, scaling bool) error {
 	banyan.RegisterCall[read]("read")
 	banyan.RegisterCall[transfer]("transfer")
 	banyan.RegisterCall[incrementWithJobs]("increment-with-jobs")
+	banyan.RegisterCall[mixedIncrement]("mixed-increment")
 	banyan.RegisterCall[checksum]("checksum")
 	banyan.RegisterCast[credit]("credit")
 
@@ -143,6 +144,9 @@ func runBanyanNode(args []string, scaling bool) error {
 			},
 			opJobs: func(ctx context.Context, key string) (int64, error) {
 				return banyan.Call(ctx, counters.Of(key), incrementWithJobs{key, opJobs.jobs()})
+			},
+			opMixed: func(ctx context.Context, key string) (int64, error) {
+				return banyan.Call(ctx, counters.Of(key), mixedIncrement{})
 			},
 			opSettle: func(ctx context.Context, _ string) (int64, error) {
 				for s.Placer.Outbox().Posts > 0 && ctx.Err() == nil {

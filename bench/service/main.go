@@ -10,6 +10,7 @@
 //	go run -C bench ./service -nodes 3,12,20 -copies 3           # Banyan alone, by the number of nodes
 //	go run -C bench ./service -nodes 3 -stored 500000,5000000    # and by the number of stored entities
 //	go run -C bench ./service -scaling -svg /tmp/scaling.svg     # both sides, with a CPU quota for each node
+//	go run -C bench ./service -mixed    # Banyan alone at 90 % CPU, with handlers that compute and wait for I/O
 //
 // It starts and stops all servers itself. Progress goes to standard error and the table to standard output. The exit
 // status is 1 if a request fails, a reply is wrong or a final count is wrong. bench/README.md describes the method.
@@ -44,6 +45,7 @@ type config struct {
 	sides      []side
 	scales     []scale       // run instead of the rows
 	scaling    scalingConfig // likewise, if it is enabled
+	mixed      mixedConfig   // likewise
 	copies     int
 	profileDir string // empty if profiling is off
 }
@@ -83,6 +85,9 @@ func run(args []string) error {
 	if cfg.scaling.enabled {
 		return runScaling(ctx, cfg)
 	}
+	if cfg.mixed.enabled {
+		return runMixed(ctx, cfg)
+	}
 	if cfg.scales != nil {
 		return runScales(ctx, cfg)
 	}
@@ -97,7 +102,7 @@ func run(args []string) error {
 func parseFlags(args []string) (cfg config, err error) {
 	flags := flag.NewFlagSet("service", flag.ExitOnError)
 	flags.IntVar(&cfg.rounds, "rounds", 3, "number of rounds")
-	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round; 3s with -scaling")
+	flags.DurationVar(&cfg.duration, "for", 4*time.Second, "measured time per row and side in each round; 3s with -scaling, 10s with -mixed")
 	only := flags.String("only", "", "run only the rows whose name matches this `regexp`")
 	sides := flags.String("sides", "both", "sides to run: banyan, postgres or both")
 	flags.StringVar(&cfg.profileDir, "cpuprofile", "", "write a CPU profile per row, round and Banyan node to `dir`")
@@ -107,10 +112,14 @@ func parseFlags(args []string) (cfg config, err error) {
 	flags.IntVar(&cfg.copies, "copies", 5, "with -nodes: the service's -copies; 3 with -scaling")
 	onPostgres := flags.Int("on-postgres", 0, "run the Banyan side as so many `nodes` that store everything in PostgreSQL")
 	cfg.scaling.addFlags(flags)
+	cfg.mixed.addFlags(flags)
 	_ = flags.Parse(args) // exits on error
 	given := map[string]bool{}
 	flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	if err := checkModeFlags(given, cfg.scaling.enabled); err != nil {
+		return cfg, err
+	}
+	if err := cfg.mixed.check(given); err != nil {
 		return cfg, err
 	}
 	if *nodes != "" && !cfg.scaling.enabled {
@@ -142,6 +151,12 @@ func parseFlags(args []string) (cfg config, err error) {
 		if err != nil {
 			return cfg, err
 		}
+	}
+	if cfg.mixed.enabled {
+		if !given["for"] {
+			cfg.duration = defaultMixedDuration
+		}
+		return cfg, nil
 	}
 	if cfg.scaling.enabled {
 		if !given["for"] {

@@ -18,6 +18,8 @@ const (
 	opPairTransfer operation = "POST /pair-transfers/"
 	// opRouted calls a worker through a router, and returns the checksum of the key.
 	opRouted operation = "GET /routed/"
+	// opMixed is an increment whose handler also computes and waits for a query.
+	opMixed operation = "POST /mixed/"
 	// opSettle returns when the server has no transfer that is only half applied.
 	opSettle operation = "GET /settle/"
 	// opJob and opJobs increment the key and add 1 or jobsPerBatch no-op jobs, all or nothing.
