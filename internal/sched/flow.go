@@ -41,7 +41,8 @@ type flow struct {
 
 	started, finished int // turns since the last observation
 
-	watch flowWatch // monitor only
+	limiter    limiter // monitor only
+	observedAt int64   // monitor only
 }
 
 // detachedTurn is a turn that runs without a token.
@@ -50,7 +51,7 @@ type detachedTurn struct {
 	runner   *runner
 	index    int // in flow.turns; guarded by Scheduler.mu
 	created  int64
-	starting bool        // it counts in flow.starting; runner only
+	starting atomic.Bool // it counts in flow.starting
 	began    int64       // runner only; 0 if the monitor detached it
 	computed atomic.Bool // the monitor has seen it compute for long
 	history  history     // monitor only
@@ -86,7 +87,7 @@ func (s *Scheduler) flowLocked(id flowID) *flow {
 	f := s.flowByID[id].Load()
 	if f == nil {
 		f = &flow{limit: len(s.tokens)}
-		f.watch.limiter = newLimiter(len(s.tokens), id&computedBit != 0)
+		f.limiter = newLimiter(len(s.tokens), id&computedBit != 0)
 		s.flows = append(s.flows, f)
 		s.flowByID[id].Store(f)
 	}
@@ -130,12 +131,12 @@ func (s *Scheduler) dispatchLocked(f *flow) {
 		if t.plain {
 			p := plainOf(t)
 			p.holding = true
-			s.detachLocked(&p.runner, f).starting = true
+			s.detachLocked(&p.runner, f).starting.Store(true)
 			s.mu.Unlock()
 			p.woken <- struct{}{}
 		} else {
 			w, spare := s.workerLocked()
-			w.assignLocked(t, f).starting = true
+			w.assignLocked(t, f).starting.Store(true)
 			s.mu.Unlock()
 			w.start(spare)
 		}
@@ -156,8 +157,7 @@ func (s *Scheduler) detachLocked(r *runner, f *flow) *detachedTurn {
 
 // begin is called by a runner that has been given a detached turn, before it runs the turn.
 func (s *Scheduler) begin(d *detachedTurn) {
-	if d.starting {
-		d.starting = false
+	if d.starting.Swap(false) {
 		s.mu.Lock()
 		d.flow.starting--
 		s.dispatchLocked(d.flow)

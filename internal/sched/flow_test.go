@@ -3,57 +3,238 @@
 package sched
 
 import (
-	"github.com/banyan-go/banyan/internal/test/needs"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/banyan-go/banyan/internal/goid"
 )
 
-// teach lets a task have one short turn, so that it is known to be quick.
-func teach(s *Scheduler, j *job) {
-	run, done := j.run, make(chan struct{})
-	j.run = func(c *Coro) bool { c.Settle(); close(done); return false }
-	s.Ready(&j.Task, nil)
-	<-done
-	synchronize(s)
-	j.run = run
+// needStates skips a test in a build that only guesses the states of goroutines.
+func needStates(t *testing.T) {
+	if goid.StateOf(goid.ID()) == goid.Unknown {
+		t.Skip("this build cannot read the states of goroutines")
+	}
 }
 
-// Handlers that never return hold every token; a task that was quick before still gets its turns.
-func TestQuickTasksRunBesideEndlessTurns(t *testing.T) {
-	needs.Time(t)
-	const tokens = 2
-	s := newSched(t, tokens)
-	var turns atomic.Int32
-	over := make(chan struct{})
-	var q *job
-	q = newJob(func(c *Coro) bool {
-		c.Settle()
-		if turns.Add(1) == 100 {
-			close(over)
-		}
-		return false
-	})
-	teach(s, q)
+// starters run f as the first turn of a new task, or of a new Plain.
+var starters = map[string]func(s *Scheduler, key Key, f func()){
+	"task": func(s *Scheduler, key Key, f func()) {
+		j := newJob(func(c *Coro) bool {
+			f()
+			c.Settle()
+			return false
+		})
+		SetKey(&j.Task, key)
+		s.Ready(&j.Task, nil)
+	},
+	"plain": func(s *Scheduler, key Key, f func()) {
+		go func() {
+			var p Plain
+			s.Init(&p, key)
+			p.Acquire()
+			defer p.Release()
+			f()
+		}()
+	},
+}
+
+// Handlers that never return use all CPUs, and more of them wait. Turns with another key all start, although each
+// blocks until the last has started. Those that compute stay few.
+func TestBlockedTurnsStartNextToEndlessTurns(t *testing.T) {
+	needStates(t)
+	for name, start := range starters {
+		t.Run(name, func(t *testing.T) {
+			const tokens = 2
+			s := newSched(t, tokens)
+			var stop atomic.Bool
+			var computing atomic.Int32
+			var all, started sync.WaitGroup
+			all.Add(1000 + 300)
+			endless, blocking := NewKey(), NewKey()
+			for range 1000 {
+				start(s, endless, func() {
+					defer all.Done()
+					computing.Add(1)
+					for !stop.Load() {
+						continue
+					}
+				})
+			}
+			started.Add(300)
+			for range 300 {
+				start(s, blocking, func() {
+					defer all.Done()
+					started.Done()
+					started.Wait()
+				})
+			}
+			started.Wait()
+			if n := computing.Load(); n > 20*tokens {
+				t.Errorf("%d turns compute", n)
+			}
+			stop.Store(true)
+			all.Wait()
+		})
+	}
+}
+
+// Turns that never return do not stop other turns with the same key.
+func TestEndlessTurnsDoNotStopTheirFlow(t *testing.T) {
+	s := newSched(t, 2)
 	var stop atomic.Bool
-	started := make(chan struct{}, 8*tokens)
-	for range 8 * tokens {
-		s.Ready(&newJob(func(*Coro) bool {
-			started <- struct{}{}
+	defer stop.Store(true)
+	key := NewKey()
+	for range 2 {
+		starters["task"](s, key, func() {
 			for !stop.Load() {
+				continue
+			}
+		})
+	}
+	var done sync.WaitGroup
+	done.Add(100)
+	for range 100 {
+		starters["task"](s, key, done.Done)
+	}
+	done.Wait()
+}
+
+// Virtual time runs the same decisions: a new flow starts its turns gradually, and a flow that is known to be cheap
+// starts them at once.
+func TestFlowLearnsThatItsTurnsBlock(t *testing.T) {
+	needStates(t)
+	for name, start := range starters {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSched(t, 2)
+				key := NewKey()
+				const tasks = 2000
+				burst := func() (within10ms int32) {
+					var started atomic.Int32
+					for range tasks {
+						start(s, key, func() {
+							started.Add(1)
+							<-time.After(100 * ms)
+						})
+					}
+					<-time.After(10 * ms)
+					within10ms = started.Load()
+					<-time.After(300 * ms)
+					if n := s.detachedTurns(); started.Load() != tasks || n != 0 {
+						t.Errorf("%d turns have started, and %d have not finished", started.Load(), n)
+					}
+					return within10ms
+				}
+				if n := burst(); n < 4 || n > 50 {
+					t.Errorf("a new flow has started %d turns", n)
+				}
+				if n := burst(); n != tasks {
+					t.Errorf("a known flow has started %d turns", n)
+				}
+			})
+		})
+	}
+}
+
+// Waits that are shorter than a tick overlap too.
+func TestShortWaitsOverlap(t *testing.T) {
+	needStates(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSched(t, 2)
+		var done atomic.Int32
+		key := NewKey()
+		for range 10_000 {
+			starters["task"](s, key, func() {
+				<-time.After(170 * time.Microsecond)
+				done.Add(1)
+			})
+		}
+		<-time.After(100 * ms)
+		if n := done.Load(); n != 10_000 {
+			t.Errorf("%d turns are done", n)
+		}
+	})
+}
+
+// A flow whose turns are short again returns to the tokens.
+func TestFlowReturnsToTokens(t *testing.T) {
+	needStates(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newSched(t, 2)
+		key := NewKey()
+		starters["task"](s, key, func() { <-time.After(time.Second) })
+		<-time.After(2 * time.Second)
+		detached := 0
+		j := newJob(func(c *Coro) bool {
+			if c.w.tok.Load() == nil {
+				detached++
 			}
 			return false
-		}).Task, nil)
-	}
-	for range tokens {
-		<-started
-	}
-	for i := int32(1); i <= 100; i++ {
-		s.Ready(&q.Task, nil)
-		for turns.Load() < i {
-			runtime.Gosched()
+		})
+		SetKey(&j.Task, key)
+		for range 2 * blockedScore {
+			s.Ready(&j.Task, nil)
+			synctest.Wait()
 		}
-	}
-	<-over
-	stop.Store(true)
+		if detached != blockedScore {
+			t.Errorf("%d turns were detached", detached)
+		}
+	})
+}
+
+// A detached turn may park, continue, and exit its goroutine. Each gives its place in the flow back.
+func TestDetachedTurnParksAndExits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(1, turn)
+		for range 5 {
+			steps := 0
+			j := newJob(func(c *Coro) bool {
+				c.Park(&gate{commit: false})
+				steps += s.detachedTurns()
+				c.Park(parked{})
+				steps += s.detachedTurns()
+				runtime.Goexit()
+				return false
+			})
+			makeSlow(s, &j.Task)
+			for step := 1; step <= 2; step++ {
+				s.Ready(&j.Task, nil)
+				synctest.Wait()
+				if steps != step || s.detachedTurns() != 0 {
+					t.Fatalf("%d steps, want %d; %d turns are detached", steps, step, s.detachedTurns())
+				}
+			}
+		}
+		s.Close()
+		if s.live != 0 {
+			t.Errorf("live is %d after Close", s.live)
+		}
+	})
+}
+
+// Close runs the tasks that wait for the limit of their flow.
+func TestCloseRunsTasksOfFlows(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(1, turn)
+		hold := make(chan struct{})
+		stuck := newJob(func(*Coro) bool {
+			<-hold
+			return false
+		})
+		makeSlow(s, &stuck.Task)
+		s.Ready(&stuck.Task, nil)
+		var ran atomic.Int32
+		for range 100 {
+			starters["task"](s, Key(stuck.flow>>1), func() { ran.Add(1) })
+		}
+		s.Close()
+		if ran.Load() != 100 {
+			t.Errorf("%d tasks have run", ran.Load())
+		}
+		close(hold)
+	})
 }

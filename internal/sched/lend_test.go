@@ -27,6 +27,7 @@ func inBubble(t *testing.T, f func(t *testing.T, s *Scheduler)) {
 		s := New(2, turn)
 		f(t, s)
 		synchronize(s)
+		synctest.Wait() // Close does not wait for old detached turns
 		s.Close()
 		if s.live != 0 || s.detachedTurns() != 0 || s.idle.len() != 2 {
 			t.Errorf("live is %d, lost %d, idle %d after Close", s.live, s.detachedTurns(), s.idle.len())

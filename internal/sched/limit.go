@@ -10,27 +10,35 @@ import (
 
 // This file decides how many turns of one flow may be in progress. It reads no clock and no shared state.
 //
-// The monitor passes the state of each turn to observe, and the result to limiter.next. The limit is the number of
+// The monitor passes the state of each turn to observe, and the result to shares.decide. The limit is the number of
 // blocked turns, which cost nothing, plus an allowance of runnable turns, which depends on the CPU time of a turn. The
-// limit falls at once. It rises only as fast as the CPUs could run the additional turns, because a turn that is
+// limit rises only as fast as the CPUs could run the additional turns, because a turn that is
 // blocked now may compute later, and nothing can stop it then.
 
 const (
 	// backlog is the CPU time, for each CPU, that the runnable turns of a flow may need. Everything else in Go's run
 	// queue, such as a heartbeat, waits about that long.
-	backlog = 40 * time.Millisecond
+	backlog     = 40 * time.Millisecond
+	backlogPeak = 4 // times backlog, above which the limit falls at once
 
 	// The cost of a turn is its CPU time. Go preempts a goroutine after maxCost at the latest, so a longer turn delays
 	// others no more than that.
-	minCost     = 25 * time.Microsecond
-	cheapCost   = 250 * time.Microsecond
-	initialCost = 400 * time.Microsecond // assumed until turns have finished
-	maxCost     = 20 * time.Millisecond
+	minCost   = 25 * time.Microsecond
+	cheapCost = 250 * time.Microsecond
+	maxCost   = 20 * time.Millisecond
 
-	costMemory    = 1024 // turns over which the cost is averaged
-	initialWeight = 8    // finished turns after which the assumed cost has halved
-	growthFactor  = 2    // above 1, so that the CPUs stay busy if the cost is overestimated
-	surgeFactor   = 4    // computing turns for each CPU that prove the cost to be out of date
+	// Until turns have been measured, a cost is assumed. It fades as turns finish, and as they stay blocked.
+	assumedCost  = 2 * time.Millisecond
+	assumedTurns = 16
+	assumedTime  = 100 * time.Millisecond
+
+	// The limit changes by these multiples of the turns that the CPUs could have run in the meantime. It falls slowly,
+	// because turns wake in bunches, and each cut leaves the CPUs idle one wait later.
+	growthFactor = 1.5
+	shrinkFactor = 1.0 / 16
+
+	costMemory  = 1024 // turns over which the cost is averaged
+	surgeFactor = 4    // computing turns for each CPU that prove the cost to be out of date
 
 	// A turn that has computed for firstOverdue no longer counts, so that a handler that never returns cannot stop its
 	// flow. The time is multiplied by four for each further set of overdue turns.
@@ -50,13 +58,14 @@ type history struct {
 	age     time.Duration
 	cpu     time.Duration // estimated from samples, up to maxCost
 	active  time.Duration // since the turn was last seen blocked
-	blocked bool          // it has been seen blocked
+	blocked bool          // it is known to have blocked
 	overdue bool          // false while it is blocked
 }
 
 // sample is the current state of a turn, which must not be goid.Unknown.
 type sample struct {
 	state   goid.State
+	begun   bool // it has run; if it is runnable now, it has been woken
 	history *history
 }
 
@@ -79,13 +88,13 @@ func guessStates(turns []sample, active, cpus int) {
 // observation describes one flow at one time. Each turn counts in one of Blocked, Runnable, Computing and Overdue.
 type observation struct {
 	Elapsed time.Duration // since the previous observation
-	CPUs    int           // that the flow may keep busy, at least 1: see fairShare
+	CPUs    int           // that the flow may keep busy, at least 1: see shares.of
 	Threads int           // turns of all flows that are in system calls
 
 	Blocked, Runnable, Computing, Overdue int
 
 	Syscalls     int           // of the blocked turns
-	NewlyBlocked int           // turns that are seen blocked for the first time
+	NewlyBlocked int           // turns that were not known to have blocked
 	CPU          time.Duration // used since the previous observation
 	Started      int           // likewise
 	Finished     int           // likewise
@@ -116,15 +125,19 @@ func (o *observation) addBlocked(turn sample) {
 	if turn.state == goid.InSyscall {
 		o.Syscalls++
 	}
-	if !h.blocked {
-		o.NewlyBlocked++
-	}
+	o.noteBlocked(h)
 	if h.overdue {
 		o.Overdue--
 	}
-	h.blocked = true
 	h.overdue = false
 	h.active = 0
+}
+
+func (o *observation) noteBlocked(h *history) {
+	if !h.blocked {
+		h.blocked = true
+		o.NewlyBlocked++
+	}
 }
 
 func (o *observation) addActive(turn sample) {
@@ -133,6 +146,11 @@ func (o *observation) addActive(turn sample) {
 		used := min(o.Elapsed, maxCost-h.cpu)
 		h.cpu += used
 		o.CPU += used
+	}
+	// On a busy node, a short wait is over before the monitor runs. A turn that has computed may look woken too, because
+	// the garbage collector removes the mark of a preemption.
+	if turn.state == goid.Runnable && turn.begun && h.cpu == 0 {
+		o.noteBlocked(h)
 	}
 	sets := min(o.Overdue/o.CPUs, maxOverdue)
 	switch {
@@ -152,11 +170,12 @@ func (o *observation) addActive(turn sample) {
 
 // limiter is the state of the decision for one flow.
 type limiter struct {
-	limit    float64       // turns that may be in progress; the fraction accumulates slow growth
-	assumed  time.Duration // the cost before any turn has finished
-	cpu      time.Duration // of the latest turns
-	turns    int           // that used cpu, at most costMemory
-	finished int           // ever
+	limit   float64       // turns that may be in progress; the fraction accumulates slow changes
+	assumed time.Duration // the least cost
+	last    observation
+
+	// Of the latest turns, at most costMemory: their number, how many of them have blocked, and their CPU time.
+	turns, blocking, cpu float64
 }
 
 // newLimiter returns the state of a new flow. computed says that its tasks have computed in their previous turns.
@@ -164,48 +183,100 @@ func newLimiter(cpus int, computed bool) limiter {
 	if computed {
 		return limiter{limit: float64(cpus), assumed: maxCost}
 	}
-	return limiter{limit: float64(cpus), assumed: initialCost}
+	return limiter{limit: float64(cpus), assumed: assumedCost}
 }
 
 // cost estimates the CPU time of a turn.
 func (l limiter) cost() time.Duration {
-	measured := l.cpu / time.Duration(max(l.turns, 1))
-	assumed := l.assumed * initialWeight / time.Duration(initialWeight+l.finished)
-	return min(max(measured, assumed, minCost), maxCost)
+	measured := time.Duration(l.cpu / max(l.turns, 1))
+	return min(max(measured, l.assumed, minCost), maxCost)
+}
+
+// learn returns the state with the estimates updated.
+func (l limiter) learn(o observation) limiter {
+	l.last = o
+	l.turns += float64(o.Started)
+	l.blocking += float64(o.NewlyBlocked)
+	l.cpu += float64(o.CPU)
+	if l.turns > costMemory {
+		kept := costMemory / l.turns
+		l.turns *= kept
+		l.blocking *= kept
+		l.cpu *= kept
+	}
+	l.assumed = l.assumed * assumedTurns / time.Duration(assumedTurns+o.Finished)
+	if o.Blocked > 0 {
+		l.assumed = l.assumed * assumedTime / (assumedTime + o.Elapsed)
+	}
+	return l
 }
 
 // next returns the state after an observation.
 func (l limiter) next(o observation) limiter {
-	l.cpu += o.CPU
-	l.turns += o.Started
-	l.finished += o.Finished
-	if l.turns > costMemory {
-		l.cpu = l.cpu * costMemory / time.Duration(l.turns)
-		l.turns = costMemory
-	}
-	cost := l.cost()
-	grown := l.limit + growthFactor*float64(o.CPUs)*float64(o.Elapsed)/float64(cost)
-	allowed := o.Blocked + o.Overdue + allowance(o, cost)
-	l.limit = max(min(grown, float64(allowed)), float64(o.CPUs))
+	l = l.learn(o)
+	free := float64(o.Blocked + o.Overdue)
+	usual, most := l.allowance(o)
+	capacity := float64(o.CPUs) * float64(o.Elapsed) / float64(l.cost()) // turns that the CPUs could have run
+
+	target := free + float64(usual)
+	l.limit = min(max(target, l.limit-capacity*shrinkFactor), l.limit+capacity*growthFactor)
+	l.limit = min(l.limit, free+float64(most))
+	l.limit = max(l.limit, float64(o.CPUs))
 	return l
 }
 
-// allowance returns how many turns of a flow may be runnable.
-func allowance(o observation, cost time.Duration) int {
-	if o.Computing >= surgeFactor*(o.CPUs+1) {
-		return o.CPUs
-	}
-	turns := o.CPUs * int(backlog/cost)
-	if cost > cheapCost {
+// allowance returns how many turns of a flow should be runnable, and how many may be. Both are at least o.CPUs.
+func (l limiter) allowance(o observation) (usual, most int) {
+	usual = o.CPUs * int(backlog/l.cost())
+	most = backlogPeak * usual
+	switch {
+	case o.Computing >= surgeFactor*(o.CPUs+1) && l.cost() < longTurn:
+		most = 0
+	case l.blocking < l.turns/8 && l.cost() > cheapCost:
 		// A backlog keeps the CPUs busy while other turns are blocked. Turns that only compute need none.
-		turns = min(turns, o.CPUs+o.Blocked)
+		most = min(most, o.CPUs+o.Blocked)
 	}
-	return max(min(turns, maxThreads-o.Threads), o.CPUs)
+	most = max(min(most, maxThreads-o.Threads), o.CPUs)
+	return min(usual, most), most
 }
 
-// fairShare returns how many of the CPUs a flow may keep busy, if rivals other flows have that many expensive turns
-// that are runnable. Every flow gets at least one CPU, so none can stop another.
-func fairShare(cpus, rivals, rivalTurns int) int {
-	equal := (cpus + rivals) / (rivals + 1)
-	return max(equal, cpus-rivalTurns)
+// rivalTurns returns the runnable turns with which the flow competes for CPUs. Cheap turns are negligible.
+func (l limiter) rivalTurns() int {
+	if l.cost() < longTurn {
+		return 0
+	}
+	return l.last.Runnable + l.last.Computing
+}
+
+// shares divides the CPUs and threads among the flows. It holds sums over the last observations of all flows.
+type shares struct {
+	cpus       int
+	rivals     int // flows that have rival turns
+	rivalTurns int
+	threads    int
+}
+
+// add returns the sums with a flow added, or removed if sign is -1.
+func (s shares) add(l limiter, sign int) shares {
+	s.rivals += sign * min(l.rivalTurns(), 1)
+	s.rivalTurns += sign * l.rivalTurns()
+	s.threads += sign * l.last.Syscalls
+	return s
+}
+
+// of returns how many CPUs a flow may keep busy: an equal share, or what the others leave. That is at least one, so no
+// flow can stop another.
+func (s shares) of(l limiter) int {
+	others := s.add(l, -1)
+	equal := (s.cpus + others.rivals) / (others.rivals + 1)
+	return max(equal, s.cpus-others.rivalTurns)
+}
+
+// decide returns the state of a flow after an observation, and updates the sums.
+func (s *shares) decide(l limiter, o observation) limiter {
+	others := s.add(l, -1)
+	o.Threads = others.threads + o.Syscalls
+	l = l.next(o)
+	*s = others.add(l, +1)
+	return l
 }

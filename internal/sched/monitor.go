@@ -19,7 +19,7 @@ const (
 // monitor detaches turns that hold a token for long, sets the limits of flows, and keeps the coarse clock.
 func (s *Scheduler) monitor() {
 	defer close(s.over)
-	watcher := flowWatcher{s: s}
+	watcher := flowWatcher{s: s, shares: shares{cpus: len(s.tokens)}}
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	quiet, linger := quietTicks, quietTicks

@@ -59,7 +59,7 @@ func (p *Plain) Woken() <-chan struct{} { return p.woken }
 
 // Resumed must be called after a receive from Woken.
 func (p *Plain) Resumed() {
-	if d := p.detached.Load(); d != nil && d.starting {
+	if d := p.detached.Load(); d != nil && d.starting.Load() {
 		p.s.begin(d)
 	}
 }

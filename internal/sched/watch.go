@@ -18,28 +18,12 @@ const (
 	computedAfter = 5 * time.Millisecond
 )
 
-// flowWatch is the monitor's state for one flow.
-type flowWatch struct {
-	limiter    limiter
-	last       observation // zero while the flow has no turns
-	observedAt int64
-}
-
-// rivalTurns returns the runnable turns with which the flow competes for CPUs. Cheap turns are negligible.
-func (w *flowWatch) rivalTurns() int {
-	if w.limiter.cost() < longTurn {
-		return 0
-	}
-	return w.last.Runnable + w.last.Computing
-}
-
 // flowWatcher is the part of the monitor that observes detached turns, and applies the decisions of limit.go.
 type flowWatcher struct {
 	s          *Scheduler
 	awakeSince int64 // nothing is known about the time before
 
-	// Sums over all flows, from their last observations.
-	rivals, rivalTurns, threads int
+	shares shares
 
 	// Reused buffers.
 	due     []*flow
@@ -54,13 +38,13 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 	w.due = w.due[:0]
 	s.mu.Lock()
 	for _, f := range s.flows {
-		last := &f.watch.last
+		last := &f.limiter.last
 		active := f.queue.n+f.started+f.finished+last.Runnable+last.Computing+last.Overdue > 0
 		busy = busy || active
 		switch {
 		case !active && len(f.turns) == 0:
-			f.watch.observedAt = now
-		case time.Duration(now-f.watch.observedAt) >= observePerTurn*time.Duration(len(f.turns)):
+			f.observedAt = now
+		case time.Duration(now-f.observedAt) >= observePerTurn*time.Duration(len(f.turns)):
 			w.due = append(w.due, f)
 		}
 	}
@@ -73,18 +57,18 @@ func (w *flowWatcher) watch(now int64) (busy bool) {
 
 // update observes one flow, sets its limit, and starts the turns that the limit allows.
 func (w *flowWatcher) update(f *flow, now int64) {
-	s, watch := w.s, &f.watch
+	s := w.s
 	s.mu.Lock()
 	w.turns = append(w.turns[:0], f.turns...)
 	started, finished := f.started, f.finished
 	f.started, f.finished = 0, 0
 	s.mu.Unlock()
 
-	w.count(watch, -1) // a flow is not its own rival
-	elapsed := time.Duration(now - max(watch.observedAt, w.awakeSince))
-	o := observe(w.sample(), elapsed, fairShare(len(s.tokens), w.rivals, w.rivalTurns))
-	o.Threads = w.threads + o.Syscalls
+	elapsed := time.Duration(now - max(f.observedAt, w.awakeSince))
+	f.observedAt = now
+	o := observe(w.sample(), elapsed, w.shares.of(f.limiter))
 	o.Started, o.Finished = started, finished
+	f.limiter = w.shares.decide(f.limiter, o)
 	for _, d := range w.turns {
 		if d.history.cpu >= computedAfter {
 			d.computed.Store(true)
@@ -92,19 +76,15 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	}
 	clear(w.turns)
 	clear(w.samples)
-	watch.limiter = watch.limiter.next(o)
-	watch.last = o
-	watch.observedAt = now
-	w.count(watch, +1)
 
 	s.mu.Lock()
-	f.limit = int(watch.limiter.limit)
-	f.expensive = watch.limiter.cost() >= longTurn
+	f.limit = int(f.limiter.limit)
+	f.expensive = f.limiter.cost() >= longTurn
 	if o.NewlyBlocked > 0 {
 		f.addScoreLocked(blockedScore)
 	}
 	if s.record != nil {
-		s.record(f, o)
+		s.record(f, f.limiter.last)
 	}
 	if !f.hasCapacityLocked() {
 		s.mu.Unlock()
@@ -113,25 +93,19 @@ func (w *flowWatcher) update(f *flow, now int64) {
 	s.dispatchLocked(f)
 }
 
-// count adds a flow to the sums, or with sign -1 removes it.
-func (w *flowWatcher) count(watch *flowWatch, sign int) {
-	turns := watch.rivalTurns()
-	w.rivals += sign * min(turns, 1)
-	w.rivalTurns += sign * turns
-	w.threads += sign * watch.last.Syscalls
-}
-
 // sample reads the states of w.turns.
 func (w *flowWatcher) sample() []sample {
 	w.samples = w.samples[:0]
 	known := true
 	for _, d := range w.turns {
 		state := goid.Runnable // until its runner gets a CPU
-		if _, g := d.runner.current(); g != 0 {
+		_, g := d.runner.current()
+		begun := g != 0 && !d.starting.Load()
+		if begun {
 			state = goid.StateOf(g)
 		}
 		known = known && state != goid.Unknown
-		w.samples = append(w.samples, sample{state, &d.history})
+		w.samples = append(w.samples, sample{state, begun, &d.history})
 	}
 	if !known {
 		guessStates(w.samples, activeGoroutines(), len(w.s.tokens))
