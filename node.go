@@ -118,7 +118,8 @@ func WithMaxProcesses(n int) Option { return option(func(c *config) { c.maxProce
 // WithCallTimeout sets the deadline of calls whose context has none; 5 s by default.
 func WithCallTimeout(d time.Duration) Option { return option(func(c *config) { c.callTimeout = d }) }
 
-// WithWorkers sets how many handlers run at once, up to 65,535; GOMAXPROCS by default.
+// WithWorkers sets how many CPUs handlers may keep busy, up to 65,535; GOMAXPROCS by default. Handlers that are blocked do
+// not count, so I/O needs no higher value.
 func WithWorkers(n int) Option { return option(func(c *config) { c.workers = n }) }
 
 // Start starts a node. Its name is like shop@host; without a transport any name will do.
