@@ -10,5 +10,6 @@ const (
 	Blocked                // waits for a socket, channel, lock or timer
 	InSyscall              // is in a system call or in C, and occupies a thread
 	Runnable               // has been woken, and waits for a CPU
-	Computing              // runs, or was preempted at the end of its time slice
+	Running                // has a CPU
+	Preempted              // has used up its time slice, and waits for a CPU
 )

@@ -43,13 +43,13 @@ func StateOf(id uintptr) State {
 		return InSyscall
 	case statusRunnable:
 		if peek(id+stackGuardOffset) == stackPreempt {
-			return Computing
+			return Preempted
 		}
 		return Runnable
 	case statusDead:
 		return Runnable
 	}
-	return Computing
+	return Running
 }
 
 func status(id, offset uintptr) uint32 { return uint32(peek(id+offset)) &^ statusScan }

@@ -36,7 +36,7 @@ func await(t *testing.T, id uintptr, want State) {
 
 // Go does not promise the layout that StateOf relies on.
 func TestStateOfBlockedGoroutines(t *testing.T) {
-	if got := StateOf(ID()); got != Computing {
+	if got := StateOf(ID()); got != Running {
 		t.Fatalf("the current goroutine has state %d", got)
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -72,7 +72,7 @@ func TestStateOfRunnableGoroutines(t *testing.T) {
 			continue
 		}
 	})
-	await(t, computes, Computing)
+	await(t, computes, Preempted)
 	stop.Store(true)
 	wg.Wait()
 }

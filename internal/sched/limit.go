@@ -32,10 +32,11 @@ const (
 	assumedTurns = 16
 	assumedTime  = 100 * time.Millisecond
 
-	// The limit changes by these multiples of the turns that the CPUs could have run in the meantime. It falls slowly,
-	// because turns wake in bunches, and each cut leaves the CPUs idle one wait later.
+	// The limit rises by this multiple of the turns that the CPUs could have run in the meantime.
 	growthFactor = 1.5
-	shrinkFactor = 1.0 / 16
+
+	// The limit falls slowly, because turns wake in bunches, and each cut leaves the CPUs idle one wait later.
+	shrinkTime = 500 * time.Millisecond
 
 	costMemory  = 1024 // turns over which the cost is averaged
 	surgeFactor = 4    // computing turns for each CPU that prove the cost to be out of date
@@ -56,7 +57,7 @@ const (
 // history is what observe remembers about one turn.
 type history struct {
 	age     time.Duration
-	cpu     time.Duration // estimated from samples, up to maxCost
+	cpu     time.Duration // estimated from samples; stops growing at maxCost
 	active  time.Duration // since the turn was last seen blocked
 	blocked bool          // it is known to have blocked
 	overdue bool          // false while it is blocked
@@ -76,7 +77,7 @@ func guessStates(turns []sample, active, cpus int) {
 		switch {
 		case turns[i].state != goid.Unknown:
 		case i < min(active, cpus):
-			turns[i].state = goid.Computing
+			turns[i].state = goid.Preempted
 		case i < active:
 			turns[i].state = goid.Runnable
 		default:
@@ -142,23 +143,28 @@ func (o *observation) noteBlocked(h *history) {
 
 func (o *observation) addActive(turn sample) {
 	h := turn.history
-	if turn.state == goid.Computing {
+	computing := turn.state != goid.Runnable
+	if computing && h.cpu < maxCost {
 		used := min(o.Elapsed, maxCost-h.cpu)
+		if turn.state == goid.Running {
+			// This sample stands for all turns that its CPU has run meanwhile, and for those on the monitor's CPU.
+			used = o.Elapsed + o.Elapsed/time.Duration(max(o.CPUs-1, 1))
+		}
 		h.cpu += used
 		o.CPU += used
 	}
 	// On a busy node, a short wait is over before the monitor runs. A turn that has computed may look woken too, because
 	// the garbage collector removes the mark of a preemption.
-	if turn.state == goid.Runnable && turn.begun && h.cpu == 0 {
+	if !computing && turn.begun && h.cpu == 0 {
 		o.noteBlocked(h)
 	}
 	sets := min(o.Overdue/o.CPUs, maxOverdue)
 	switch {
 	case h.overdue:
-	case turn.state == goid.Computing && h.active >= firstOverdue<<(2*sets):
+	case computing && h.active >= firstOverdue<<(2*sets):
 		h.overdue = true
 		o.Overdue++
-	case turn.state == goid.Computing:
+	case computing:
 		o.Computing++
 	case h.blocked && h.age > residentAge:
 		o.Blocked++
@@ -219,7 +225,11 @@ func (l limiter) next(o observation) limiter {
 	capacity := float64(o.CPUs) * float64(o.Elapsed) / float64(l.cost()) // turns that the CPUs could have run
 
 	target := free + float64(usual)
-	l.limit = min(max(target, l.limit-capacity*shrinkFactor), l.limit+capacity*growthFactor)
+	if l.limit < target {
+		l.limit = min(l.limit+capacity*growthFactor, target)
+	} else {
+		l.limit -= (l.limit - target) * float64(o.Elapsed) / float64(o.Elapsed+shrinkTime)
+	}
 	l.limit = min(l.limit, free+float64(most))
 	l.limit = max(l.limit, float64(o.CPUs))
 	return l

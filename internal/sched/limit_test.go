@@ -24,13 +24,14 @@ func TestObserve(t *testing.T) {
 		"blocked":          {repeat(goid.Blocked, 1), observation{Blocked: 1, NewlyBlocked: 1}},
 		"still blocked":    {repeat(goid.Blocked, 2), observation{Blocked: 1}},
 		"in a system call": {repeat(goid.InSyscall, 2), observation{Blocked: 1, Syscalls: 1}},
-		"computes":         {repeat(goid.Computing, 2), observation{Computing: 1, CPU: 10 * ms}},
-		"beyond maxCost":   {repeat(goid.Computing, 3), observation{Computing: 1}},
-		"never returns":    {repeat(goid.Computing, 11), observation{Overdue: 1}},
+		"computes":         {repeat(goid.Preempted, 2), observation{Computing: 1, CPU: 10 * ms}},
+		"runs":             {repeat(goid.Running, 1), observation{Computing: 1, CPU: 20 * ms}},
+		"beyond maxCost":   {repeat(goid.Preempted, 3), observation{Computing: 1}},
+		"never returns":    {repeat(goid.Preempted, 11), observation{Overdue: 1}},
 		"waits for a CPU":  {repeat(goid.Runnable, 200), observation{Runnable: 1}},
 		"woken":            {append(repeat(goid.Blocked, 5), goid.Runnable), observation{Runnable: 1}},
 		"resident, woken":  {append(repeat(goid.Blocked, 100), goid.Runnable), observation{Blocked: 1}},
-		"overdue, blocks":  {append(repeat(goid.Computing, 11), goid.Blocked), observation{Blocked: 1, NewlyBlocked: 1}},
+		"overdue, blocks":  {append(repeat(goid.Preempted, 11), goid.Blocked), observation{Blocked: 1, NewlyBlocked: 1}},
 	} {
 		var h history
 		var got observation
@@ -103,7 +104,7 @@ func TestShares(t *testing.T) {
 func TestGuessStates(t *testing.T) {
 	turns := make([]sample, 5)
 	guessStates(turns, 3, 2)
-	for i, want := range []goid.State{goid.Computing, goid.Computing, goid.Runnable, goid.Blocked, goid.Blocked} {
+	for i, want := range []goid.State{goid.Preempted, goid.Preempted, goid.Runnable, goid.Blocked, goid.Blocked} {
 		if turns[i].state != want {
 			t.Errorf("turn %d: state %d, want %d", i, turns[i].state, want)
 		}

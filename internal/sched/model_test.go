@@ -149,7 +149,7 @@ func (m *model) step(cpu int) {
 			m.advance(turn)
 		case turn.slice >= modelSlice:
 			m.running[cpu] = nil
-			m.enqueue(turn, goid.Computing)
+			m.enqueue(turn, goid.Preempted)
 		}
 	}
 }
@@ -165,7 +165,7 @@ func (m *model) schedule(cpu int) bool {
 	turn := m.runQueue[0]
 	m.runQueue = m.runQueue[1:]
 	m.maxDelay = max(m.maxDelay, m.now-turn.queuedAt)
-	turn.state = goid.Computing
+	turn.state = goid.Running
 	turn.slice = 0
 	m.running[cpu] = turn
 	return true
